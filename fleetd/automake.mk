@@ -356,6 +356,7 @@ fleetd_machine_libmachine_a_SOURCES = \
 	fleetd/machine/data_lock.c fleetd/machine/data_lock.h \
 	fleetd/machine/identity.c fleetd/machine/identity.h \
 	fleetd/machine/known_members.c fleetd/machine/known_members.h \
+	fleetd/machine/interfaces.c fleetd/machine/interfaces.h \
 	fleetd/machine/last_ip.c fleetd/machine/last_ip.h \
 	fleetd/machine/learn_members.c \
 	fleetd/machine/local_machine.c fleetd/machine/local_machine.h \
@@ -504,6 +505,7 @@ fleetd_journal_libjournal_a_SOURCES = \
 
 sbin_PROGRAMS += fleetd/fleetd
 fleetd_fleetd_SOURCES = \
+	fleetd/address_wait.c fleetd/address_wait.h \
 	fleetd/api_service.c fleetd/api_service.h \
 	fleetd/cluster.c fleetd/cluster.h \
 	fleetd/daemon.c fleetd/daemon.h \

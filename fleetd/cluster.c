@@ -17,6 +17,7 @@
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/leader_proof.h"
 #include "fleetd/leader/sessions.h"
+#include "fleetd/machine/interfaces.h"
 #include "fleetd/membership/moved_address.h"
 #include "fleetd/membership/renewal.h"
 #include "fleetd/parts.h"
@@ -128,6 +129,42 @@ static void on_yield(void *data)
 static void on_fatal(const char *why, void *data)
 {
     fatal(why);
+}
+
+/* ---- this host's address ---- */
+
+/* No packet tells a connection that its own address has gone. 'data' keeps the last address that was found,
+ * because most connections have the same. */
+static const char *why_stranded(const struct conn *conn, void *data)
+{
+    _cleanup_(freep) char *ip = conn_own_ip(conn);
+    char **found = data;
+
+    if (ip == NULL || (*found != NULL && streq(*found, ip)))
+        return NULL;
+    if (!interfaces_have(ip))
+        return "this host has lost its address";
+    free(*found);
+    *found = TAKE_PTR(ip);
+    return NULL;
+}
+
+void cluster_refresh_identity(struct cluster *cluster, struct identity *fresh)
+{
+    const struct parts *parts = cluster->parts;
+    _cleanup_(freep) char *before = xstrdup(local_machine_address(parts->machine)), *found = NULL;
+
+    last_ip_restore(parts->config, fresh);
+    if (local_machine_is_member(parts->machine))
+        last_ip_save(parts->config, fresh);
+    if (local_machine_refresh(parts->machine, fresh))
+        worker_announce(parts->worker);
+    port_end(cluster->port, why_stranded, &found);
+    if (cluster->store == NULL || streq(before, local_machine_address(parts->machine)))
+        return;
+    store_set_address(cluster->store, local_machine_address(parts->machine));
+    moved_address_start(parts->membership, cluster->store);
+    on_role(cluster); /* A leader opens its own session at its address. */
 }
 
 /* ---- histories ---- */
@@ -309,6 +346,13 @@ static int check_server(const struct conn *conn, uint64_t server_id, struct err 
     return admission_check_dialled_server(conn, server_id, err, cluster->parts->leader);
 }
 
+static void on_moved(const char *machine_id, const uint8_t *boot_id, void *data)
+{
+    struct cluster *cluster = data;
+
+    leader_hear_stand_in(cluster->parts->leader, machine_id, boot_id);
+}
+
 static struct port_identity port_identity(const struct cluster *cluster)
 {
     struct port_identity identity = {
@@ -471,7 +515,8 @@ int cluster_listen(struct cluster *cluster, struct err *err)
                                                     .on_later_history = on_later_history,
                                                     .prove = prove,
                                                     .check_key = check_key,
-                                                    .check_server = check_server};
+                                                    .check_server = check_server,
+                                                    .on_moved = on_moved};
     const char *address = cluster->parts->config->cluster_listen;
     struct port_identity identity = port_identity(cluster);
     int r;

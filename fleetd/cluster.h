@@ -12,6 +12,8 @@
 struct cluster;
 struct parts;
 
+struct identity;
+
 struct cluster *cluster_new(const struct parts *parts);
 void cluster_free(struct cluster *cluster);
 
@@ -19,6 +21,9 @@ int cluster_listen(struct cluster *cluster, struct err *err); /* Opens the port.
 struct port *cluster_port(const struct cluster *cluster);
 /* This host is a member: opens its session to the leader, and its copy of the data. */
 int cluster_enter(struct cluster *cluster, struct err *err);
+
+/* Takes over what the host is now (and empties it), and follows a change of its addresses. */
+void cluster_refresh_identity(struct cluster *cluster, struct identity *fresh);
 
 /* The leader's data are of this history. False: this host must not follow that leader. */
 bool cluster_follow_history(struct cluster *cluster, const struct cluster_history *history);

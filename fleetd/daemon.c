@@ -9,10 +9,12 @@
 #include <systemd/sd-daemon.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/heap.h"
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/debug_dump.h"
+#include "fleetd/machine/interfaces.h"
 #include "fleetd/machine/last_ip.h"
 #include "fleetd/membership/moved_address.h"
 #include "fleetd/membership/removal.h"
@@ -32,6 +34,7 @@ struct daemon {
     struct config config;
     struct reload *reload;
     struct debug_dump *dump;
+    int interfaces; /* From interfaces_watch(). */
     bool stopping;
 
     uv_prepare_t prepare; /* Once in each turn of the loop, before it sleeps. */
@@ -105,7 +108,7 @@ static void on_prepare(uv_prepare_t *prepare)
 
 /* ---- once a second ---- */
 
-/* Once a minute (tests/COMPATIBILITY.md §5.4): the host's address may change while fleetd runs. */
+/* After a change of the host's addresses, and once a minute for its name (tests/COMPATIBILITY.md §5.4). */
 static void refresh_identity(struct daemon *daemon)
 {
     struct identity fresh;
@@ -116,11 +119,7 @@ static void refresh_identity(struct daemon *daemon)
         log_warn("Unable to refresh machine state: %s", err_text(&err, r));
         return;
     }
-    last_ip_restore(&daemon->config, &fresh);
-    if (local_machine_is_member(daemon->parts.machine))
-        last_ip_save(&daemon->config, &fresh);
-    if (local_machine_refresh(daemon->parts.machine, &fresh))
-        worker_announce(daemon->parts.worker);
+    cluster_refresh_identity(daemon->parts.cluster, &fresh);
 }
 
 static void on_chores(uv_timer_t *timer)
@@ -130,7 +129,7 @@ static void on_chores(uv_timer_t *timer)
 
     daemon->turn++;
     if (!daemon->stopping) {
-        if (daemon->turn % IDENTITY_TURNS == 0)
+        if (interfaces_changed(daemon->interfaces) || daemon->turn % IDENTITY_TURNS == 1)
             refresh_identity(daemon);
         if (local_machine_refresh_podman(parts->machine))
             worker_announce(parts->worker);
@@ -448,6 +447,7 @@ int daemon_start(uv_loop_t *loop, struct config *config, const char *config_file
     daemon->parts.loop = loop;
     daemon->parts.config = &daemon->config;
     daemon->watchdog_ms = watchdog_ms();
+    daemon->interfaces = interfaces_watch();
     r = make_parts(daemon, err);
     if (r < 0)
         return r;
@@ -481,6 +481,7 @@ void daemon_free(struct daemon *daemon)
     local_machine_free(parts->machine);
     reload_free(daemon->reload);
     debug_dump_free(daemon->dump);
+    closep(&daemon->interfaces);
     config_done(&daemon->config);
     free(daemon);
 }

@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/heap.h"
 #include "base/log.h"
+#include "fleetd/address_wait.h"
 #include "fleetd/config/command_line.h"
 #include "fleetd/config/config.h"
 #include "fleetd/daemon.h"
@@ -96,6 +97,7 @@ static int run(const char *config_file)
         log_error("%s", err_text(&err, r));
         return EXIT_FAILURE;
     }
+    address_wait(config_file, &config);
     log_set_debug(config.verbosity > 0);
     r = data_lock(config.data_dir, &err);
     if (r < 0) {

@@ -13,7 +13,6 @@
 #include "base/log.h"
 #include "fleetd/http/sockets.h"
 #include "fleetd/journal/message_ids.h"
-#include "fleetd/machine/last_ip.h"
 #include "fleetd/parts.h"
 #include "fleetd/worker/members.h"
 
@@ -156,13 +155,11 @@ static void apply(const struct parts *parts, struct reading *reading)
     if (strlist_has(&changed, "voters") && local_machine_is_member(parts->machine))
         worker_set_voters(parts->worker, config->voters);
     local_machine_describe(parts->machine); /* It borrows from the configuration. */
-    if (reading->identity_status < 0) {
+    if (reading->identity_status < 0)
         log_warn("Unable to refresh machine state: %s",
                  err_text(&reading->identity_err, reading->identity_status));
-    } else {
-        last_ip_restore(config, &reading->identity);
-        local_machine_refresh(parts->machine, &reading->identity);
-    }
+    else
+        cluster_refresh_identity(parts->cluster, &reading->identity);
     worker_announce(parts->worker);
     leader_reconfigure(parts->leader);
     worker_reconfigure(parts->worker);

@@ -11,6 +11,7 @@
 #include <jansson.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/str.h"
 #include "base/times.h"
 #include "base/utf8.h"
@@ -29,6 +30,24 @@ struct status {
 
 /* ---- for systemd ---- */
 
+/* A new certificate helps only if this host's clock is right. */
+static void describe_expiry(const struct parts *parts, size_t units_here, char *to, size_t size)
+{
+    _cleanup_(freep) char *end = wall_format(local_machine_credentials(parts->machine)->info.not_after_ms),
+                          *now = wall_format(wall_ms() / 60000 * 60000); /* systemd is told of each change. */
+
+    if (uplink_clock(worker_uplink(parts->worker)) == UPLINK_CLOCK_PLAUSIBLE)
+        snprintf(to, size,
+                 "this host's certificate has expired at %s, and it is %s (fleetctl join HOST:PORT "
+                 "--token-file FILE gives it a new one); %zu units here keep running",
+                 end, now, units_here);
+    else
+        snprintf(to, size,
+                 "this host's clock shows %s, after the expiry of its certificate at %s: check the clock "
+                 "(timedatectl); %zu units here keep running",
+                 now, end, units_here);
+}
+
 static void describe_status(const struct parts *parts, char *to, size_t size)
 {
     const struct store *store = leader_store(parts->leader);
@@ -44,10 +63,7 @@ static void describe_status(const struct parts *parts, char *to, size_t size)
     }
     if (credentials_ended(local_machine_credentials(parts->machine), wall_ms()) &&
         !worker_is_connected(parts->worker)) {
-        snprintf(to, size,
-                 "this host's certificate has expired (fleetctl join HOST:PORT --token-file FILE gives it a "
-                 "new one); %zu units here keep running",
-                 units_here);
+        describe_expiry(parts, units_here, to, size);
         return;
     }
     if (local_machine_superseded(parts->machine) != NULL) {

@@ -45,6 +45,7 @@ struct port_identity {
     uint32_t level_needed;
     struct cluster_history history; /* Raft connects only hosts with the same history. */
     bool has_log;                   /* This host has a log of that history. */
+    bool moved;                     /* See port_callbacks.on_moved. */
 };
 
 /* Who gets a TLS handshake when many peers call. A rank is only a claim, and grants nothing else. */
@@ -107,6 +108,9 @@ struct port_callbacks {
     /* Checks whether a dialled peer may be this server, for PURPOSE_RAFT. If not (a negative errno with a
      * text), this host sends nothing to it. May be NULL. */
     int (*check_server)(const struct conn *conn, uint64_t server_id, struct err *err, void *data);
+    /* A machine that has lost its address calls with PURPOSE_IDENTIFY, to say that it is up in this boot. Its
+     * certificate and key were checked. May be NULL. */
+    void (*on_moved)(const char *machine_id, const uint8_t *boot_id, void *data);
 };
 
 /* Ignores SIGPIPE in the whole process, because libuv writes to sockets without MSG_NOSIGNAL. */
@@ -123,7 +127,7 @@ void port_set_level_needed(struct port *port, uint32_t level);
  * join token. The ALPN protocol names the purpose: fleet-raft/1, fleet-session/1, fleet-identify/1,
  * fleet-join/1. Without credentials the port uses plain text. If only one side uses TLS, both learn it. A
  * connection continues when its certificate expires, because a wrong clock must not separate a host from its
- * leader. */
+ * leader. For the same reason, PURPOSE_IDENTIFY accepts expired certificates. */
 void port_set_credentials(struct port *port, struct tls_credentials *credentials);
 
 /* Listens on an IP address and a port. "[::]:7390" and ":7390" mean IPv4 and IPv6. May be called for several
@@ -180,8 +184,12 @@ int conn_handshake_error(const struct conn *conn);
 uint64_t conn_busy_ms(const struct conn *conn);
 /* For PURPOSE_SESSION, right after port_dial(). PURPOSE_RAFT and PURPOSE_IDENTIFY have the highest rank. */
 void conn_set_rank(struct conn *conn, enum conn_rank rank);
-bool conn_is_connected(const struct conn *conn); /* Whether the peer's kernel has accepted the connection. */
-const char *conn_peer(const struct conn *conn);  /* The other side's "address:port", for messages. */
+/* Right after port_dial(): replaces PORT_GREETING_MS for the steps after the peer's kernel has accepted. */
+void conn_set_patience(struct conn *conn, uint64_t ms);
+bool conn_is_connected(const struct conn *conn);  /* Whether the peer's kernel has accepted the connection. */
+bool conn_has_connected(const struct conn *conn); /* The same for on_close, if this side has dialled. */
+char *conn_own_ip(const struct conn *conn); /* Of an open connection; NULL: unknown. The caller owns it. */
+const char *conn_peer(const struct conn *conn); /* The other side's "address:port", for messages. */
 const struct origin *conn_origin(const struct conn *conn); /* Where an accepted connection comes from. */
 uint64_t conn_peer_server_id(const struct conn *conn);
 

@@ -11,6 +11,7 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
+#include "base/hostname.h"
 
 #define USER_TIMEOUT_MS 10000 /* If the peer does not acknowledge sent bytes for this long, it is gone. */
 #define KEEPALIVE_S     10
@@ -45,6 +46,7 @@ struct conn *conn_new(struct port *port, bool dialled)
 
     conn->port = port;
     conn->dialled = dialled;
+    conn->answer_ms = port->greeting_ms;
     conn->state = dialled ? CONN_RESOLVING : port->credentials != NULL ? CONN_ARRIVED : CONN_GREETING;
     if (port->credentials != NULL)
         conn->credentials = tls_credentials_ref(port->credentials);
@@ -97,7 +99,7 @@ static int conn_begin(struct conn *conn)
     conn_set_options(conn);
     if (conn->credentials != NULL)
         return conn_start_handshake(conn);
-    conn_start_timer(conn, conn->port->greeting_ms);
+    conn_start_timer(conn, conn->answer_ms);
     return conn_start_greeting(conn);
 }
 
@@ -131,6 +133,7 @@ static void on_connected(uv_connect_t *request, int status)
     }
     free(conn->reason);
     conn->reason = NULL;
+    conn->has_connected = true;
     conn_set_peer(conn);
     conn_move(conn, conn->credentials != NULL ? CONN_HANDSHAKING : CONN_GREETING);
     r = conn_begin(conn);
@@ -242,9 +245,31 @@ void conn_set_rank(struct conn *conn, enum conn_rank rank)
     conn->rank = rank;
 }
 
+void conn_set_patience(struct conn *conn, uint64_t ms)
+{
+    conn->answer_ms = ms;
+}
+
 bool conn_is_connected(const struct conn *conn)
 {
     return conn->state != CONN_RESOLVING && conn->state != CONN_CONNECTING && conn->state != CONN_CLOSED;
+}
+
+bool conn_has_connected(const struct conn *conn)
+{
+    return conn->has_connected;
+}
+
+char *conn_own_ip(const struct conn *conn)
+{
+    struct sockaddr_storage own;
+    int size = sizeof(own);
+    char text[PORT_PEER_MAX];
+
+    if (uv_tcp_getsockname(&conn->tcp, (struct sockaddr *)&own, &size) < 0)
+        return NULL;
+    port_format_peer((struct sockaddr *)&own, text);
+    return hostname_of_address(text);
 }
 
 const char *conn_peer(const struct conn *conn)

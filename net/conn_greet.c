@@ -76,14 +76,20 @@ static void conn_send_welcome(struct conn *conn, bool accepted, const char *reas
     const struct port_identity *identity = conn->handshake_error == 0 ? &conn->port->identity : &nobody;
     struct port_proof own = {0};
     Fleet__Proof proof;
-    const Fleet__Proof *shown =
-        (accepted && conn->purpose != FLEET__PURPOSE__PURPOSE_IDENTIFY) || conn->other_history
-            ? conn_prove(conn, &proof, &own)
-            : NULL;
+    Fleet__Welcome welcome = FLEET__WELCOME__INIT;
+    _cleanup_(freep) uint8_t *bytes = NULL;
     size_t size;
-    _cleanup_(freep) uint8_t *bytes =
-        greeting_pack_welcome(identity, conn->is_ours, accepted, reason, leader_address, shown, &size);
 
+    welcome.accepted = accepted;
+    welcome.reason = (char *)reason;
+    welcome.leader_address = (char *)leader_address;
+    if ((accepted && conn->purpose != FLEET__PURPOSE__PURPOSE_IDENTIFY) || conn->other_history)
+        welcome.proof = (Fleet__Proof *)conn_prove(conn, &proof, &own);
+    if (conn->purpose == FLEET__PURPOSE__PURPOSE_IDENTIFY) {
+        welcome.wall_ms = wall_ms();
+        welcome.caller_expired = conn->peer_expired;
+    }
+    bytes = greeting_pack_welcome(identity, conn->is_ours, welcome, &size);
     conn_queue_frame(conn, bytes, size);
     pki_blob_done(&own.signature);
 }
@@ -130,7 +136,7 @@ static void conn_check_history(struct conn *conn, uint64_t recoveries, const Pro
     const struct port *port = conn->port;
     struct history_claim claim = {.machine_id = machine_id};
 
-    if ((conn->tls != NULL && conn_peer_name(conn) == NULL) ||
+    if ((conn->tls != NULL && conn_peer_name(conn) == NULL) || conn->peer_expired ||
         greeting_check_certificate(conn_peer_name(conn), machine_id, NULL) < 0 ||
         conn_check_key(conn, server_id, NULL) < 0)
         return;
@@ -141,6 +147,18 @@ static void conn_check_history(struct conn *conn, uint64_t recoveries, const Pro
     if (!claim.proved && conn->dialled && conn->purpose != FLEET__PURPOSE__PURPOSE_JOIN)
         claim.ask = conn->peer;
     port->callbacks.on_later_history(&claim, port->data);
+}
+
+/* The Welcome answers the question who is here. */
+static void conn_identify(struct conn *conn, const Fleet__Hello *hello)
+{
+    const struct port *port = conn->port;
+
+    conn->purpose = hello->purpose;
+    conn_send_welcome(conn, true, "", "");
+    if (hello->moved && port->callbacks.on_moved != NULL && conn_check_key(conn, hello->server_id, NULL) >= 0)
+        port->callbacks.on_moved(hello->machine_id, hello->boot_id.data, port->data);
+    conn_close(conn, "identification is complete");
 }
 
 /* Answers a Hello. */
@@ -157,7 +175,8 @@ void conn_receive_hello(struct conn *conn, const uint8_t *bytes, size_t size)
     r = hello == NULL ? -EBADMSG : greeting_check_hello(&port->identity, hello, &err);
     conn->is_ours = r != -EBADMSG && greeting_is_of_cluster(&port->identity, hello);
     if (conn->is_ours) {
-        conn->other_history = conn_peer_name(conn) != NULL && greeting_is_behind(&port->identity, hello);
+        conn->other_history =
+            conn_peer_name(conn) != NULL && !conn->peer_expired && greeting_is_behind(&port->identity, hello);
         conn_check_history(conn, hello->recoveries, &hello->history, hello->machine_id, hello->server_id,
                            hello->proof);
     }
@@ -170,8 +189,7 @@ void conn_receive_hello(struct conn *conn, const uint8_t *bytes, size_t size)
         port_log_stranger(port, conn->peer, err_text(&err, r));
         conn_refuse(conn, err_text(&err, r), "");
     } else if (hello->purpose == FLEET__PURPOSE__PURPOSE_IDENTIFY) {
-        conn_send_welcome(conn, true, "", ""); /* This answers the question who is here. */
-        conn_close(conn, "identification is complete");
+        conn_identify(conn, hello);
     } else {
         conn->purpose = hello->purpose;
         conn->peer_server_id = hello->server_id;

@@ -27,7 +27,8 @@ static const struct tls_protocol ranked_sessions[][2] = {
 static const struct tls_protocol protocols[] = {
     {.name = ALPN_RAFT, .demand = TLS_DEMAND_CERTIFICATE},
     {.name = ALPN_SESSION, .demand = TLS_DEMAND_CERTIFICATE},
-    {.name = ALPN_IDENTIFY, .demand = TLS_DEMAND_CERTIFICATE},
+    /* A wrong clock on either side must not make a living host look dead. The peer gets only a Welcome. */
+    {.name = ALPN_IDENTIFY, .demand = TLS_DEMAND_CERTIFICATE, .takes_expired = true},
     {.name = "fleet-join/1", .demand = TLS_DEMAND_NOTHING},
     {.name = "fleet-file-transfer/1", .demand = TLS_DEMAND_CERTIFICATE},
     {.name = "fleet-file-store/1", .demand = TLS_DEMAND_CERTIFICATE},
@@ -102,12 +103,13 @@ static void on_handshake(struct tls_result *result, void *data)
     conn->tls = TAKE_PTR(result->stream);
     if (result->peer != NULL)
         conn->peer_info = *result->peer;
+    conn->peer_expired = result->peer_expired;
     if (result->peer != NULL && !conn->dialled)
         port_count_member(conn->port);
     if (!conn->dialled)
         conn->purpose = purposes[result->protocol - protocols];
     conn_move(conn, CONN_GREETING);
-    conn_start_timer(conn, conn->port->greeting_ms);
+    conn_start_timer(conn, conn->answer_ms);
     r = conn_start_greeting(conn);
     if (r < 0)
         conn_shut(conn, uv_strerror(r));
@@ -125,7 +127,7 @@ int conn_start_handshake(struct conn *conn)
         .protocol_count = ARRAY_SIZE(protocols),
         .take = TLS_TAKE_MACHINES,
         .pinned = conn->pinned,
-        .timeout_ms = port->greeting_ms,
+        .timeout_ms = conn->answer_ms,
     };
     int fd, r;
 

@@ -8,6 +8,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 
 #include <utlist.h>
 
@@ -203,10 +204,23 @@ void conn_shut(struct conn *conn, const char *reason)
     conn->addresses = conn->address = NULL;
 }
 
+static bool has_unread_bytes(const struct conn *conn)
+{
+    int fd, count;
+
+    return uv_fileno((const uv_handle_t *)&conn->tcp, &fd) == 0 && ioctl(fd, FIONREAD, &count) == 0 &&
+           count > 0;
+}
+
 static void on_timeout(uv_timer_t *timer)
 {
     struct conn *conn = timer->data;
 
+    /* libuv runs timers before it reads. If this process stood still, the caller is not the slow one. */
+    if (!conn->dialled && conn->state != CONN_LINGERING && has_unread_bytes(conn)) {
+        conn_start_timer(conn, conn->answer_ms);
+        return;
+    }
     switch (conn->state) {
     case CONN_RESOLVING: conn_shut(conn, "the name was not resolved in time"); break;
     case CONN_ARRIVED:

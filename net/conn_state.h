@@ -76,12 +76,13 @@ struct conn {
     struct lane *lane; /* NULL: it was dialled, or its peer is known. */
     struct conn *lane_prev, *lane_next;
     uint64_t entered_ms; /* When it entered the lane. */
-    bool dialled, dirty, shut, finished;
+    bool dialled, has_connected, dirty, shut, finished;
     bool is_ours;       /* The caller belongs to this cluster. */
     bool other_history; /* The caller's history is outdated, so it gets a proof even with a refusal. */
 
     Fleet__Purpose purpose;
     uint64_t to_server_id, peer_server_id;
+    uint64_t answer_ms; /* The limit for the handshake, and for the greeting. */
     char peer[ADDRESS_MAX + 1];
     struct origin origin; /* Only of an accepted connection. */
     char *reason;
@@ -108,6 +109,7 @@ struct conn {
     struct tls_handshake *handshake; /* Only in HANDSHAKING. */
     struct tls_stream *tls;          /* After the handshake. */
     bool tls_ended;
+    bool peer_expired;         /* Only with PURPOSE_IDENTIFY: the peer's certificate has expired. */
     bool peer_proved;          /* The peer proved in its greeting that it has an authority's key. */
     struct pki_info proved_by; /* The authority of that proof. */
     struct pki_info peer_info; /* name.kind is PKI_NOBODY if the peer showed no certificate. */

@@ -33,6 +33,7 @@ uint8_t *greeting_pack_hello(const struct port_identity *identity, Fleet__Purpos
     hello.recoveries = identity->history.recoveries;
     hello.history = history_id(&identity->history);
     hello.has_log = identity->has_log;
+    hello.moved = identity->moved;
     hello.proof = (Fleet__Proof *)proof;
 
     bytes = xmalloc(fleet__hello__get_packed_size(&hello));
@@ -40,23 +41,17 @@ uint8_t *greeting_pack_hello(const struct port_identity *identity, Fleet__Purpos
     return bytes;
 }
 
-uint8_t *greeting_pack_welcome(const struct port_identity *identity, bool ours, bool accepted,
-                               const char *reason, const char *leader_address, const Fleet__Proof *proof,
+uint8_t *greeting_pack_welcome(const struct port_identity *identity, bool ours, Fleet__Welcome welcome,
                                size_t *ret_size)
 {
-    Fleet__Welcome welcome = FLEET__WELCOME__INIT;
     uint8_t *bytes;
 
-    welcome.accepted = accepted;
-    welcome.reason = (char *)reason;
     welcome.server_id = identity->server_id;
     welcome.machine_id = (char *)identity->machine_id;
-    welcome.leader_address = (char *)leader_address;
     welcome.version = (char *)PACKAGE_VERSION;
     welcome.level = identity->level;
     welcome.boot_id.data = (uint8_t *)identity->boot_id;
     welcome.boot_id.len = sizeof(identity->boot_id);
-    welcome.proof = (Fleet__Proof *)proof;
     if (ours) {
         welcome.recoveries = identity->history.recoveries;
         welcome.history = history_id(&identity->history);

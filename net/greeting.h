@@ -9,9 +9,8 @@
 /* Both functions return the message for the frame; the caller frees it. 'proof' may be NULL. */
 uint8_t *greeting_pack_hello(const struct port_identity *identity, Fleet__Purpose purpose,
                              uint64_t to_server_id, const Fleet__Proof *proof, size_t *ret_size);
-/* 'ours': the peer is a member of this cluster. */
-uint8_t *greeting_pack_welcome(const struct port_identity *identity, bool ours, bool accepted,
-                               const char *reason, const char *leader_address, const Fleet__Proof *proof,
+/* Adds the identity to 'welcome'. 'ours': the peer is a member of this cluster. */
+uint8_t *greeting_pack_welcome(const struct port_identity *identity, bool ours, Fleet__Welcome welcome,
                                size_t *ret_size);
 
 bool greeting_is_of_cluster(const struct port_identity *identity, const Fleet__Hello *hello);

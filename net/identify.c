@@ -8,7 +8,11 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/str.h"
+#include "base/times.h"
+
+#define PATIENCE_MS (365ull * 24 * 3600 * 1000)
 
 struct identify {
     struct conn *conn;
@@ -16,6 +20,7 @@ struct identify {
     char machine_id[sizeof(((struct port_identity *)NULL)->machine_id)]; /* "": any. */
     enum identify_result result;
     uint8_t boot_id[BOOT_ID_SIZE];
+    struct identify_details details;
     void (*done)(enum identify_result result, const uint8_t *boot_id, void *data);
     void *data;
 };
@@ -31,6 +36,30 @@ static void read_welcome(struct identify *identify, const struct conn *conn, con
     } else {
         identify->result = IDENTIFY_THERE;
         memcpy(identify->boot_id, welcome->boot_id.data, BOOT_ID_SIZE);
+        identify->details.wall_ms = welcome->wall_ms;
+    }
+    if (welcome->caller_expired)
+        strcpy(identify->details.trouble,
+               "it refuses the handshake, because by its clock the leader's certificate has expired");
+}
+
+static void read_end(struct identify *identify, const struct conn *conn, const char *reason)
+{
+    struct identify_details *details = &identify->details;
+    const struct pki_info *peer = conn_peer_info(conn);
+    _cleanup_(freep) char *end = NULL;
+
+    details->has_connected = conn_has_connected(conn);
+    details->has_key = peer != NULL && streq(peer->name.id, identify->machine_id) &&
+                       conn_check_key(conn, identify->server_id, NULL) >= 0;
+    if (!details->has_key)
+        return;
+    if (identify->result == IDENTIFY_NOBODY) {
+        snprintf(details->trouble, sizeof details->trouble, "it does not complete the handshake: %s", reason);
+    } else if (peer->not_after_ms <= wall_ms()) {
+        end = wall_format(peer->not_after_ms);
+        snprintf(details->trouble, sizeof details->trouble,
+                 "by the leader's clock, its certificate expired at %s", end);
     }
 }
 
@@ -51,6 +80,7 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
 
     if (refusal != NULL && identify->result == IDENTIFY_NOBODY)
         read_welcome(identify, conn, refusal);
+    read_end(identify, conn, reason);
     identify->done(identify->result, identify->result == IDENTIFY_THERE ? identify->boot_id : NULL,
                    identify->data);
     free(identify);
@@ -74,6 +104,16 @@ struct identify *identify_start(struct port *port, const char *address, uint64_t
     identify->conn =
         port_dial(port, address, FLEET__PURPOSE__PURPOSE_IDENTIFY, server_id, &callbacks, identify);
     return identify;
+}
+
+void identify_set_patient(struct identify *identify)
+{
+    conn_set_patience(identify->conn, PATIENCE_MS);
+}
+
+const struct identify_details *identify_details(const struct identify *identify)
+{
+    return &identify->details;
 }
 
 void identify_cancel(struct identify *identify)

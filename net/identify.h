@@ -16,6 +16,17 @@ enum identify_result {
     IDENTIFY_NOBODY, /* No server answered, or the question was cancelled. */
 };
 
+#define IDENTIFY_TROUBLE_SIZE 200
+
+/* What a question has shown besides its result. */
+struct identify_details {
+    bool has_connected; /* A kernel has accepted the connection. */
+    bool has_key;       /* The peer has proved that it has the machine's key, even if it has not answered. */
+    uint64_t wall_ms;   /* What the server's clock shows; 0: unknown. */
+    char
+        trouble[IDENTIFY_TROUBLE_SIZE]; /* Why the machine can open no session with this host; "": unknown. */
+};
+
 struct identify;
 
 /* Asks at 'address' for this server. The answer is IDENTIFY_OTHER if the server id differs, if the machine is
@@ -28,4 +39,7 @@ struct identify *identify_start(struct port *port, const char *address, uint64_t
                                 const char *machine_id,
                                 void (*done)(enum identify_result result, const uint8_t *boot_id, void *data),
                                 void *data);
+/* Right after identify_start(): waits for as long as the peer's kernel keeps the connection. */
+void identify_set_patient(struct identify *identify);
+const struct identify_details *identify_details(const struct identify *identify); /* For 'done'. */
 void identify_cancel(struct identify *identify);

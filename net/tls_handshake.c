@@ -46,6 +46,7 @@ static void report(struct tls_handshake *handshake)
         .stream = TAKE_PTR(handshake->stream),
         .protocol = handshake->protocol,
         .peer = handshake->verified ? &handshake->peer : NULL,
+        .peer_expired = handshake->expired,
     };
 
     uncount(handshake);

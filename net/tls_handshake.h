@@ -33,6 +33,7 @@ enum tls_demand {
 struct tls_protocol {
     const char *name;
     enum tls_demand demand;
+    bool takes_expired; /* The peer's certificate is accepted if its only fault is its expiry. */
 };
 
 enum { TLS_TAKE_MACHINES = 1 << 0, TLS_TAKE_CLIENTS = 1 << 1 };
@@ -69,6 +70,7 @@ struct tls_result {
     struct tls_stream *stream;
     const struct tls_protocol *protocol; /* The agreed protocol. */
     const struct pki_info *peer;         /* NULL: the peer showed no certificate. */
+    bool peer_expired;                   /* See tls_protocol.takes_expired. */
 };
 
 /* The result is borrowed for the call. */

@@ -63,7 +63,7 @@ struct tls_handshake {
     uv_poll_t poll;
     uv_timer_t timer;
     unsigned handles;
-    bool reported, lingers, closing, verified;
+    bool reported, lingers, closing, verified, expired;
     int polled;
     size_t drained;
     int alert; /* The alert to send after a failure; -1: GnuTLS chooses. */

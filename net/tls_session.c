@@ -21,6 +21,7 @@ static int verify_chain(struct tls_handshake *handshake, const gnutls_datum_t *c
                         struct err *err)
 {
     const struct tls_options *options = &handshake->options;
+    const struct tls_protocol *protocol = options->client ? &options->protocols[0] : handshake->protocol;
     struct pki_blob chain[PKI_CHAIN_MAX];
     int r;
 
@@ -33,6 +34,10 @@ static int verify_chain(struct tls_handshake *handshake, const gnutls_datum_t *c
         r = pki_verify_pinned(chain, count, options->pin, wall_ms(), &handshake->peer, NULL, err);
     else
         r = pki_roots_verify(tls_credentials_parsed_roots(options->credentials), chain, count, wall_ms(),
+                             &handshake->peer, err);
+    handshake->expired = r == -EKEYEXPIRED && protocol->takes_expired;
+    if (handshake->expired) /* In 1970 no certificate has expired. */
+        r = pki_roots_verify(tls_credentials_parsed_roots(options->credentials), chain, count, 0,
                              &handshake->peer, err);
     if (r < 0)
         return r;

@@ -73,7 +73,16 @@ struct pki_info {
     uint8_t issuer[PKI_KEY_ID_SIZE];
     /* The key_id of the root that pki_verify() found above it; zeroes: pki_verify() was not used. */
     uint8_t root[PKI_KEY_ID_SIZE];
+    struct pki_ips {
+        struct pki_ip {
+            uint8_t size, bytes[16];
+        } items[3];
+        uint8_t count;
+    } ips; /* The first addresses among its alternative names. A machine has no more. */
 };
+
+/* Whether 'host' is an IP address that is not among them. */
+bool pki_ips_lack(const struct pki_ips *ips, const char *host);
 
 /* ---- names ---- */
 

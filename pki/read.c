@@ -5,6 +5,7 @@
 
 #include "pki/private.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <string.h>
 
@@ -18,7 +19,7 @@
 #define PURPOSES_MAX     4u
 
 /* Reads the owner's name. A certificate may also have host names and addresses, but only one owner. */
-static int read_name(gnutls_x509_crt_t certificate, struct pki_name *ret, struct err *err)
+static int read_name(gnutls_x509_crt_t certificate, struct pki_info *ret, struct err *err)
 {
     unsigned names = 0;
 
@@ -31,9 +32,14 @@ static int read_name(gnutls_x509_crt_t certificate, struct pki_name *ret, struct
             break;
         if (type < 0 || i >= ALTERNATIVES_MAX)
             return err_set(err, -EKEYREJECTED, "its alternative names are not those of a fleet certificate");
+        if (type == GNUTLS_SAN_IPADDRESS && size <= sizeof ret->ips.items[0].bytes &&
+            ret->ips.count < ARRAY_SIZE(ret->ips.items)) {
+            ret->ips.items[ret->ips.count].size = (uint8_t)size;
+            memcpy(ret->ips.items[ret->ips.count++].bytes, san, size);
+        }
         if (type == GNUTLS_SAN_DNSNAME || type == GNUTLS_SAN_IPADDRESS)
             continue;
-        if (type != GNUTLS_SAN_URI || pki_name_parse(san, size, ret) < 0)
+        if (type != GNUTLS_SAN_URI || pki_name_parse(san, size, &ret->name) < 0)
             return err_set(err, -EKEYREJECTED, "it has an alternative name that is not a fleet name");
         names++;
     }
@@ -151,7 +157,7 @@ int pki_certificate_open(const void *der, size_t size, gnutls_x509_crt_t *ret, s
     if (r == 0)
         r = read_key(certificate, &info, err);
     if (r == 0)
-        r = read_name(certificate, &info.name, err);
+        r = read_name(certificate, &info, err);
     if (r == 0)
         r = check_use(certificate, info.name.kind, err);
     if (r < 0)
@@ -166,4 +172,15 @@ int pki_read(const void *der, size_t size, struct pki_info *ret, struct err *err
     _cleanup_(certificate_freep) gnutls_x509_crt_t certificate = NULL;
 
     return pki_certificate_open(der, size, &certificate, ret, err);
+}
+
+bool pki_ips_lack(const struct pki_ips *ips, const char *host)
+{
+    struct pki_ip ip;
+
+    ip.size = inet_pton(AF_INET, host, ip.bytes) == 1 ? 4 : inet_pton(AF_INET6, host, ip.bytes) == 1 ? 16 : 0;
+    for (size_t i = 0; i < ips->count; i++)
+        if (ips->items[i].size == ip.size && memcmp(ips->items[i].bytes, ip.bytes, ip.size) == 0)
+            return false;
+    return ip.size > 0;
 }

@@ -136,16 +136,23 @@ static void search_from(struct search *search, size_t count)
     }
 }
 
-static int report_expired(const struct search *search, struct err *err)
+static void format_time(uint64_t ms, char *text, size_t size)
 {
-    time_t ended = (time_t)(search->ended_ms / 1000);
-    char text[64] = "";
+    const time_t seconds = (time_t)(ms / 1000);
     struct tm tm;
 
-    if (gmtime_r(&ended, &tm) != NULL)
-        strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S UTC", &tm);
-    return err_set(err, -EKEYEXPIRED, "the %s expired on %s",
-                   search->authority_ended ? "CA that signed the certificate" : "certificate", text);
+    if (gmtime_r(&seconds, &tm) != NULL)
+        strftime(text, size, "%Y-%m-%d %H:%M:%S UTC", &tm);
+}
+
+static int report_expired(const struct search *search, struct err *err)
+{
+    char ended[64] = "", now[64] = "";
+
+    format_time(search->ended_ms, ended, sizeof(ended));
+    format_time(search->now_ms, now, sizeof(now));
+    return err_set(err, -EKEYEXPIRED, "the %s expired on %s, and this host's clock shows %s",
+                   search->authority_ended ? "CA that signed the certificate" : "certificate", ended, now);
 }
 
 static int report_rejected(const struct search *search, struct err *err)

@@ -159,6 +159,9 @@ void store_change_server(struct store *store, uint64_t id, const char *address, 
  * turn. */
 const char *store_own_address(const struct store *store);
 
+/* Replaces store_config.address: this host has moved. The log follows as it does after a start. */
+void store_set_address(struct store *store, const char *address);
+
 /* The new address of a server that the log has at 'address', according to store_config.moves; NULL: it was
  * not moved. */
 const char *store_moved_to(const struct store *store, uint64_t server_id, const char *address);

@@ -81,6 +81,12 @@ const char *store_own_address(const struct store *store)
     return self != NULL ? self->address : "";
 }
 
+void store_set_address(struct store *store, const char *address)
+{
+    free(store->address);
+    store->address = xstrdup(address);
+}
+
 /* Whether this server, the only voter, has another address than in its log, and has not taken the new one
  * yet. */
 static bool has_old_address(const struct store *store)

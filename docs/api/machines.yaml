@@ -295,4 +295,5 @@ components:
         preference: {$ref: VotePreference}
         leaving: {type: boolean}
         value: {type: string, description: "The machine's value of the metadata key spreadBy."}
+        unreachable: {type: boolean, description: "The voter has not responded to the leader in consensus for 3 seconds."}
         untrusted: {type: boolean, description: "The machine must be promoted before it gets a copy of the data."}

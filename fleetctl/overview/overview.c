@@ -136,8 +136,9 @@ static struct voters find_voters(const struct overview *o)
         if (!streq(ctl_api_text(member, "role"), "voter"))
             continue;
         voters.count++;
-        if (state[0] != '\0' && !streq(state, "ready"))
-            strlist_add(&voters.silent, hostname);
+        if ((state[0] != '\0' && !streq(state, "ready")) ||
+            json_is_true(json_object_get(member, "unreachable")))
+            strlist_add(&voters.silent, hostname[0] != '\0' ? hostname : ctl_api_text(member, "address"));
     }
     return voters;
 }

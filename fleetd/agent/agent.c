@@ -253,6 +253,7 @@ int agent_want(struct agent *agent, const struct agent_unit *wanted, size_t want
             if (unit->named_batch != agent->batch)
                 unassign(agent, unit);
         prepare_note_complete(agent);
+        agent_lease_kill_overdue(agent);
     }
     want_placeholders(agent);
     return 0;

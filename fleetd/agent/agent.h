@@ -221,6 +221,9 @@ bool agent_wants_lease(const struct agent *agent);
 void agent_lease_sent(struct agent *agent, uint64_t sequence);
 void agent_lease_granted(struct agent *agent, uint64_t sequence, uint64_t lease_ms);
 void agent_lease_session_lost(struct agent *agent);
+/* A leader has accepted a session, and says that this host's last lease ended this long ago (0: it has not).
+ */
+void agent_lease_session_opened(struct agent *agent, uint64_t over_ms);
 
 size_t agent_unit_count(const struct agent *agent);
 /* Whether the states of all units are current, and their runs are known. */

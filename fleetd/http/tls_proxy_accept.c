@@ -23,7 +23,7 @@
 _Static_assert(TLS_PROXY_HANDSHAKES_MAX <= TLS_HANDSHAKES_MAX,
                "all handshakes of the TLS proxy fit its handshaker");
 
-static const struct tls_protocol protocols[] = {{"http/1.1", TLS_DEMAND_CERTIFICATE}};
+static const struct tls_protocol protocols[] = {{.name = "http/1.1", .demand = TLS_DEMAND_CERTIFICATE}};
 
 /* Tells a client that speaks HTTP without TLS what is wrong. */
 static void answer_plain(const struct tls_proxy_conn *conn)

@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hostname.h"
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/journal/message_ids.h"
@@ -28,6 +29,7 @@ struct holder {
     char machine_id[MACHINE_ID_SIZE];
     uint64_t not_after_ms;
     uint8_t certified_by[FINGERPRINT_SIZE];
+    struct pki_ips ips;
     /* When the host was asked to renew; 0: not since it got this certificate, or not in this session. */
     uint64_t renew_sent_ms;
     bool may_request; /* The host was asked to renew, and has not sent its request yet. */
@@ -95,12 +97,23 @@ static uint64_t lifetime_ms(const struct certifier *certifier, uint64_t now_wall
     return left_ms < wanted_ms ? left_ms : wanted_ms;
 }
 
+/* Clients of the API check the address at which they reach a host against its certificate. */
+static bool lacks_address(const struct certifier *certifier, const struct holder *holder)
+{
+    const struct registry_machine *machine = registry_machine(registry_of(certifier), holder->machine_id);
+    _cleanup_(freep) char *host = machine != NULL ? hostname_of_address(machine->cluster_address) : NULL;
+
+    return machine != NULL &&
+           (pki_ips_lack(&holder->ips, machine->public_ip) || pki_ips_lack(&holder->ips, host));
+}
+
 static bool is_due(const struct certifier *certifier, const struct holder *holder)
 {
     uint64_t now = wall_ms();
 
     return rotation_certificate_due(holder->not_after_ms, holder->certified_by, certifier->issuing_key,
-                                    lifetime_ms(certifier, now), now);
+                                    lifetime_ms(certifier, now), now) ||
+           lacks_address(certifier, holder);
 }
 
 /* Tells a host which authorities to trust. 'renew': also asks it to renew its certificate, if that is due. */
@@ -136,6 +149,7 @@ void certifier_opened(struct certifier *certifier, const char *machine_id, const
         HASH_ADD_STR(certifier->holders, machine_id, holder);
     }
     holder->not_after_ms = shown->not_after_ms;
+    holder->ips = shown->ips;
     memcpy(holder->certified_by, shown->issuer, FINGERPRINT_SIZE);
     holder->renew_sent_ms = 0;
     holder->may_request = false;
@@ -217,6 +231,7 @@ void certifier_requested(struct certifier *certifier, const char *machine_id,
     certificate.roots = bundle.roots;
     certificate.n_roots = bundle.root_count;
     holder->not_after_ms = info.not_after_ms;
+    holder->ips = info.ips;
     holder->renew_sent_ms = 0;
     memcpy(holder->certified_by, info.issuer, FINGERPRINT_SIZE);
     log_debug("Renewed the certificate of machine %s", machine_id);

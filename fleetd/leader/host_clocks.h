@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares the wall clocks of the hosts with the leader's. The journal gets one warning for each host whose
- * clock is off by more than HOST_CLOCK_MS, and another one when that changes. Nothing else depends on this.
- */
+ * clock is off by more than HOST_CLOCK_MS, and another one when that changes. The scheduler makes it a
+ * problem. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "fleetd/scheduler/scheduler.h"
 #include "raftstore/registry/registry.h"
 
 #define HOST_CLOCK_MS 1000
@@ -15,8 +16,13 @@ struct host_clocks;
 
 struct host_clocks *host_clocks_new(void);
 void host_clocks_free(struct host_clocks *clocks);
+void host_clocks_clear(struct host_clocks *clocks); /* For a new term. */
 
-/* A heartbeat of the machine has arrived. 'ahead_ms': its clock, less the leader's. Returns whether that was
+/* The machine has told its time. 'ahead_ms': its clock, less the leader's. Returns whether that was
  * logged. */
 bool host_clocks_compare(struct host_clocks *clocks, const struct registry_machine *machine,
                          int64_t ahead_ms);
+
+/* Once a second: tells the scheduler which clocks are wrong. That is the leader's own if most machines agree
+ * on another time. */
+void host_clocks_report(struct host_clocks *clocks, struct scheduler *scheduler);

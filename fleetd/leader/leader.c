@@ -30,11 +30,11 @@
 
 /* ---- silent hosts ---- */
 
-static void on_answer(const char *machine_id, bool accepted, void *data)
+static void on_answer(const char *machine_id, bool is_up, void *data)
 {
     struct leader *leader = data;
 
-    scheduler_probed(leader->scheduler, machine_id, accepted, now_ms());
+    scheduler_probed(leader->scheduler, machine_id, is_up, now_ms());
 }
 
 static bool on_named(const char *machine_id, const uint8_t *boot_id, void *data)
@@ -47,9 +47,29 @@ static bool on_named(const char *machine_id, const uint8_t *boot_id, void *data)
     return scheduler_identified(leader->scheduler, machine_id, boot, now_ms());
 }
 
+static void on_details(const char *machine_id, const struct identify_details *details, void *data)
+{
+    struct leader *leader = data;
+    const struct registry_machine *machine;
+
+    if (!scheduler_leads(leader->scheduler))
+        return;
+    machine = registry_machine(store_registry(leader->store), machine_id);
+    if (machine != NULL && details->wall_ms != 0)
+        host_clocks_compare(leader->host_clocks, machine, (int64_t)(details->wall_ms - wall_ms()));
+    scheduler_set_trouble(leader->scheduler, machine_id, details->trouble);
+}
+
+void leader_hear_stand_in(struct leader *leader, const char *machine_id, const uint8_t *boot_id)
+{
+    if (leader_is_open(leader) && scheduler_wants_probe(leader->scheduler, machine_id))
+        on_named(machine_id, boot_id, leader);
+}
+
 static struct prober *new_prober(struct leader *leader)
 {
-    static const struct prober_callbacks callbacks = {.on_answer = on_answer, .on_named = on_named};
+    static const struct prober_callbacks callbacks = {
+        .on_answer = on_answer, .on_named = on_named, .on_details = on_details};
 
     return prober_new(leader->loop, leader->port, &callbacks, leader);
 }
@@ -162,6 +182,7 @@ static void do_chores(struct leader *leader)
     removals_tick(leader->removals);
     report_cluster_health(leader);
     leader_check_ports(leader);
+    host_clocks_report(leader->host_clocks, leader->scheduler);
     leader_drive_reboots(leader);
 }
 
@@ -195,6 +216,7 @@ void leader_start(struct leader *leader, uint64_t term)
     log_message(LOG_NOTICE, log_fields(MESSAGE_LEADS, field), "This host leads now (term %" PRIu64 ")", term);
     leader->engine.leader_since_ms = wall_ms();
     voting_begin(leader->voting);
+    host_clocks_clear(leader->host_clocks);
     reconnects_begin(&leader->reconnects, reconnect_spread_ms(leader), now_ms());
     strlist_done(&leader->announced);
     if (!leader_cluster_exists(leader))

@@ -70,3 +70,6 @@ struct api *leader_api(const struct leader *leader);             /* NULL: not op
 struct scheduler *leader_scheduler(const struct leader *leader); /* NULL: not open. */
 struct store *leader_store(const struct leader *leader);         /* NULL: not open, or closed. */
 const struct metrics_engine *leader_metrics(const struct leader *leader);
+
+/* The stand-in of a machine that has lost its address has called, in this boot (BOOT_ID_SIZE bytes). */
+void leader_hear_stand_in(struct leader *leader, const char *machine_id, const uint8_t *boot_id);

@@ -33,8 +33,18 @@
  * that starts reads its log first, after it has taken the port over from the stand-in
  * (fleetd/worker/shutdown/stand_in.h), which ends connections every PORT_GREETING_MS. */
 #define NAMED_TICKS 8u
-/* At the same time. Handshakes take CPU time that hosts that connect need, too. */
+/* At the same time. Handshakes take CPU time that hosts that connect need, too. Half of them may wait for a
+ * slow peer without a time limit. */
 #define INQUIRIES_MAX 64u
+
+/* A fleetd keeps an idle connection for PORT_GREETING_MS. A peer that ends one much sooner is not slow. */
+#define IDLE_MS (PORT_GREETING_MS - 1000u)
+/* For this many ticks after a slow fleetd has ended a connection, every response of the kernel counts, even a
+ * refusal: the watchdog may have killed fleetd, and the stand-in starts as slowly. */
+#define TRAIL_TICKS 300u
+#define GAP_TICKS   2u /* After this many ticks without a response, the host may have been booted. */
+/* A peer is no fleetd if it ends this many inquiries in a row without showing the machine's key. */
+#define REBUFFS_MAX 3u
 
 /* A machine that is probed. */
 struct subject {
@@ -44,7 +54,11 @@ struct subject {
     bool wanted;
     bool doubtful;       /* Another machine may have its address; only its name counts now. */
     bool unasked;        /* The peer that has accepted is yet to be asked for its name. */
+    bool is_rebuffed;    /* The peer has ended the last inquiry. The next tick asks again. */
     unsigned named;      /* Ticks for which the machine's last answer to that question still counts. */
+    unsigned trail;      /* Ticks for which each response counts (TRAIL_TICKS). */
+    unsigned gap;        /* Ticks since the last response. */
+    unsigned rebuffs;    /* See REBUFFS_MAX. */
     struct probe *probe; /* NULL: no connection. For 'inquiry': no question is under way. */
     struct inquiry *inquiry;
     UT_hash_handle hh;
@@ -55,6 +69,7 @@ struct inquiry {
     struct prober *prober;
     struct subject *subject; /* NULL: the machine is not probed any more. */
     struct identify *identify;
+    bool is_patient; /* It has no time limit, so only the peer can end it. */
 };
 
 /* One connection. */
@@ -63,7 +78,9 @@ struct probe {
     struct probe *prev, *next;
     struct subject *subject; /* NULL: closing. */
     bool connected, resolving;
-    bool believed;  /* While this connection lasts, the machine is there. */
+    bool believed; /* While this connection lasts, the machine is there. */
+    bool is_named; /* The machine has named itself since the connection was begun. */
+    uint64_t connected_ms;
     unsigned refs;  /* References: the handle, and the resolver, which cannot always be cancelled. */
     unsigned ticks; /* Ticks since the connection was begun. */
     uv_tcp_t tcp;
@@ -132,53 +149,97 @@ static void probe_close(struct probe *probe)
     uv_close((uv_handle_t *)&probe->tcp, on_closed);
 }
 
-static void report_answer(const struct prober *prober, const struct subject *subject, bool accepted)
+static void report_answer(const struct prober *prober, struct subject *subject, bool is_up)
 {
-    prober->callbacks.on_answer(subject->machine_id, accepted, prober->data);
+    subject->gap = 0;
+    prober->callbacks.on_answer(subject->machine_id, is_up, prober->data);
 }
 
 /* ---- asking who it is ---- */
 
 static void ask_waiting(struct prober *prober);
 
-static void accept_name(struct prober *prober, struct subject *subject, enum identify_result result,
-                        const uint8_t *boot_id)
+/* The peer is not the machine, or not in the boot in which its units run. */
+static void disbelieve(struct subject *subject)
 {
-    bool is_it =
-        result != IDENTIFY_OTHER && prober->callbacks.on_named(subject->machine_id, boot_id, prober->data);
-
-    subject->doubtful = !is_it;
-    subject->named = is_it ? NAMED_TICKS : 0;
+    subject->doubtful = true;
+    subject->named = subject->trail = 0;
     if (subject->probe != NULL)
-        subject->probe->believed = is_it;
+        subject->probe->believed = false;
+}
+
+static void believe(struct subject *subject)
+{
+    subject->doubtful = false;
+    subject->named = NAMED_TICKS;
+    if (subject->probe != NULL)
+        subject->probe->believed = subject->probe->is_named = true;
+}
+
+static void take_result(const struct inquiry *inquiry, enum identify_result result, const uint8_t *boot_id)
+{
+    const struct prober *prober = inquiry->prober;
+    const struct identify_details *details = identify_details(inquiry->identify);
+    struct subject *subject = inquiry->subject;
+
+    if (result == IDENTIFY_NOBODY && !details->has_key) {
+        if (!inquiry->is_patient || !details->has_connected)
+            return;
+        subject->is_rebuffed = true;
+        if (++subject->rebuffs >= REBUFFS_MAX)
+            disbelieve(subject);
+        return;
+    }
+    if (result == IDENTIFY_OTHER ||
+        (result != IDENTIFY_NOBODY &&
+         !prober->callbacks.on_named(subject->machine_id, boot_id, prober->data))) {
+        disbelieve(subject);
+        return;
+    }
+    subject->rebuffs = 0;
+    if (result != IDENTIFY_NOBODY)
+        believe(subject);
+    if (prober->callbacks.on_details != NULL)
+        prober->callbacks.on_details(subject->machine_id, details, prober->data);
 }
 
 static void on_identified(enum identify_result result, const uint8_t *boot_id, void *data)
 {
     struct inquiry *inquiry = data;
     struct prober *prober = inquiry->prober;
-    struct subject *subject = inquiry->subject;
 
     prober->inquiries--;
-    free(inquiry);
-    if (subject != NULL) {
-        subject->inquiry = NULL;
-        if (result != IDENTIFY_NOBODY)
-            accept_name(prober, subject, result, boot_id);
+    if (inquiry->subject != NULL) {
+        inquiry->subject->inquiry = NULL;
+        take_result(inquiry, result, boot_id);
     }
+    free(inquiry);
     if (!prober->closing)
         ask_waiting(prober);
     prober_finish(prober);
 }
 
+static void cancel_inquiry(struct subject *subject)
+{
+    if (subject->inquiry == NULL)
+        return;
+    identify_cancel(subject->inquiry->identify);
+    subject->inquiry->subject = NULL;
+    subject->inquiry = NULL;
+}
+
 static void inquire(struct prober *prober, struct subject *subject)
 {
-    subject->unasked = false;
+    subject->unasked = subject->is_rebuffed = false;
     subject->inquiry = NEW0(struct inquiry);
     *subject->inquiry = (struct inquiry){.prober = prober, .subject = subject};
     prober->inquiries++;
     subject->inquiry->identify = identify_start(prober->port, subject->address, subject->server_id,
                                                 subject->machine_id, on_identified, subject->inquiry);
+    subject->inquiry->is_patient =
+        subject->probe != NULL && subject->probe->believed && prober->inquiries <= INQUIRIES_MAX / 2;
+    if (subject->inquiry->is_patient)
+        identify_set_patient(subject->inquiry->identify);
 }
 
 /* Asks the next machines in turn. A machine that was asked moves to the end of the list. */
@@ -208,16 +269,50 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
     *ret = uv_buf_init(nobody_reads, sizeof nobody_reads);
 }
 
-/* The connection has ended, or the peer sends data without being asked, which no fleetd does. A fleetd that
- * lives also ends idle connections, but it tells its name when it is asked. */
+static bool read_tcp_info(const struct probe *probe, struct tcp_info *ret)
+{
+    socklen_t size = sizeof *ret;
+    uv_os_fd_t fd;
+
+    return uv_fileno((const uv_handle_t *)&probe->tcp, &fd) == 0 &&
+           getsockopt(fd, IPPROTO_TCP, TCP_INFO, ret, &size) == 0;
+}
+
+/* Whether the kernel that accepted the connection has ended it. Any other kernel does not know the
+ * connection, and resets it only in response to a keep-alive. */
+static bool is_ended_by_same_kernel(const struct probe *probe, ssize_t status)
+{
+    struct tcp_info info = {0};
+
+    return status == UV_EOF ||
+           (status == UV_ECONNRESET && read_tcp_info(probe, &info) && info.tcpi_probes == 0);
+}
+
+static void probe_start(struct prober *prober, struct subject *subject);
+
+/* The connection has ended, or the peer sends data without being asked, which no fleetd does. */
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
     struct probe *probe = stream->data;
+    struct subject *subject = probe->subject;
+    bool is_same;
 
-    if (count == 0 || probe->subject == NULL)
+    if (count == 0 || subject == NULL)
         return;
-    probe->subject->doubtful = true;
+    is_same = is_ended_by_same_kernel(probe, count);
+    subject->doubtful = true;
     probe_close(probe);
+    if (!is_same) {
+        subject->trail = 0;
+        cancel_inquiry(subject);
+    } else if (probe->believed && uv_now(probe->prober->loop) - probe->connected_ms >= IDLE_MS) {
+        if (probe->is_named && subject->named > 0)
+            subject->named = NAMED_TICKS;
+        else
+            subject->trail = TRAIL_TICKS;
+        report_answer(probe->prober, subject, true);
+        probe_start(probe->prober, subject); /* At once, before another host can take the address. */
+    }
 }
 
 static void keep_alive(struct probe *probe)
@@ -238,15 +333,18 @@ static void on_connected(uv_connect_t *request, int status)
 
     if (probe->subject == NULL)
         return;
-    if (status == UV_ECONNREFUSED)
-        report_answer(probe->prober, probe->subject, false);
+    if (status == UV_ECONNREFUSED) {
+        probe->subject->rebuffs = 0; /* The end of the process explains them. */
+        report_answer(probe->prober, probe->subject, probe->subject->trail > 0);
+    }
     if (status < 0 || uv_read_start((uv_stream_t *)&probe->tcp, on_alloc, on_read) < 0) {
         probe_close(probe);
         return;
     }
     keep_alive(probe);
     probe->connected = true;
-    probe->believed = !probe->subject->doubtful || probe->subject->named > 0;
+    probe->connected_ms = uv_now(probe->prober->loop);
+    probe->believed = !probe->subject->doubtful || probe->subject->named > 0 || probe->subject->trail > 0;
     probe->subject->unasked = probe->subject->inquiry == NULL;
     if (probe->believed)
         report_answer(probe->prober, probe->subject, true);
@@ -315,21 +413,17 @@ static void probe_start(struct prober *prober, struct subject *subject)
 static uint32_t acknowledged_ms(const struct probe *probe)
 {
     struct tcp_info info = {0};
-    socklen_t size = sizeof info;
-    uv_os_fd_t fd;
 
-    if (uv_fileno((const uv_handle_t *)&probe->tcp, &fd) < 0 ||
-        getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) < 0 || info.tcpi_state != TCP_ESTABLISHED)
-        return UINT32_MAX;
-    return info.tcpi_last_ack_recv;
+    return read_tcp_info(probe, &info) && info.tcpi_state == TCP_ESTABLISHED ? info.tcpi_last_ack_recv
+                                                                             : UINT32_MAX;
 }
 
 static void probe_tick(struct probe *probe)
 {
     if (probe->connected) {
-        if (!probe->believed)
+        if (!probe->believed || probe->subject->is_rebuffed)
             probe->subject->unasked = true;
-        else if (acknowledged_ms(probe) <= ACKNOWLEDGED_MS)
+        if (probe->believed && acknowledged_ms(probe) <= ACKNOWLEDGED_MS)
             report_answer(probe->prober, probe->subject, true);
     } else if (++probe->ticks > CONNECT_TICKS_MAX) {
         probe_close(probe);
@@ -352,10 +446,7 @@ static void subject_free(struct prober *prober, struct subject *subject)
 {
     if (subject->probe != NULL)
         probe_close(subject->probe);
-    if (subject->inquiry != NULL) {
-        identify_cancel(subject->inquiry->identify);
-        subject->inquiry->subject = NULL;
-    }
+    cancel_inquiry(subject);
     DL_DELETE(prober->subjects, subject);
     HASH_DEL(prober->by_id, subject);
     free(subject->machine_id);
@@ -396,6 +487,7 @@ void prober_tick(struct prober *prober, const struct prober_target *targets, siz
     for (size_t i = 0; i < count; i++) {
         subject = subject_get(prober, &targets[i]);
         subject->wanted = true;
+        subject->trail = subject->trail > 0 && subject->gap++ < GAP_TICKS ? subject->trail - 1 : 0;
         if (subject->probe != NULL)
             probe_tick(subject->probe);
         else

@@ -8,16 +8,9 @@
  *                                    \--> accepted, kept: reported while acknowledgements arrive
  *
  * A connection alone proves only that the address is in use: the machine may be dead, and another one may
- * have its address. For a fleetd that hangs, the proof is that the same connection lasts, since another
- * machine would reset it. Once it has ended, an accepted connection does not count any more. The peer must
- * tell its name, which fleetd does if it lives, and its stand-in (fleetd/worker/shutdown/stand_in.h) if
- * fleetd does not run. For some seconds after that a new connection counts, too, because one may follow the
- * other. A peer with another name, another key or another boot id does not count.
- *
- * What remains undetected: another machine takes over the address within the ttl after a machine has died
- * while its fleetd hung, or within seconds after its stand-in has answered; it listens on fleetd's port, and
- * sends nothing. And for a fleetd that was stopped, a refused connection is enough. Then a person must
- * confirm that the machine is lost. */
+ * have its address. So the prober also asks the peer for its name, which fleetd or its stand-in tells
+ * (fleetd/worker/shutdown/stand_in.h). A peer that is too slow for that counts for as long as it is
+ * evidently the same kernel. docs/design/liveness.md has the rules, and the cases that they miss. */
 #pragma once
 
 #include <stdbool.h>
@@ -25,7 +18,7 @@
 
 #include <uv.h>
 
-#include "net/cluster_port.h"
+#include "net/identify.h"
 
 struct prober_target {
     const char *machine_id, *address; /* "host:port" */
@@ -35,13 +28,15 @@ struct prober_target {
 struct prober;
 
 struct prober_callbacks {
-    /* The machine's kernel has 'accepted' a connection, or acknowledged data, a moment ago; or it has refused
-     * one. May be called inside prober_tick(). */
-    void (*on_answer)(const char *machine_id, bool accepted, void *data);
+    /* A kernel has responded at the machine's address a moment ago. 'is_up': it counts as the machine's
+     * kernel; otherwise it has refused a connection. May be called inside prober_tick(). */
+    void (*on_answer)(const char *machine_id, bool is_up, void *data);
     /* The peer has named itself as this machine, in this boot (BOOT_ID_SIZE bytes; NULL: its version does not
      * tell). Return false if that is another boot than the one that the machine's units run in: then it
      * counts as another machine. */
     bool (*on_named)(const char *machine_id, const uint8_t *boot_id, void *data);
+    /* The machine has named itself, or has at least shown its key. May be NULL. */
+    void (*on_details)(const char *machine_id, const struct identify_details *details, void *data);
 };
 
 /* The port must outlive the prober. */

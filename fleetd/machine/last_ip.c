@@ -3,10 +3,8 @@
 
 #include "fleetd/machine/last_ip.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ifaddrs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,63 +12,93 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/hostname.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "fleetd/machine/interfaces.h"
+#include "fleetd/machine/member_file.h"
 
-#define LAST_IP_FILE "last-ip"
+#define LAST_IP_FILE  "last-ip"
+#define HELD_IPS_FILE "held-ips" /* One line, with a space before and after each address. */
 
-/* Returns "" if there is no file. The caller owns the text. */
-static char *load(const char *data_dir)
+/* Returns the first line, or "" if there is no file. The caller owns the text. */
+static char *load(const char *data_dir, const char *name)
 {
-    _cleanup_(freep) char *path = xasprintf("%s/" LAST_IP_FILE, data_dir);
+    _cleanup_(freep) char *path = xasprintf("%s/%s", data_dir, name);
     _cleanup_(fclosep) FILE *file = fopen(path, "re");
-    char line[INET_ADDRSTRLEN + 1];
+    char line[4 * INET6_ADDRSTRLEN];
 
     if (file == NULL || fgets(line, sizeof line, file) == NULL)
         return xstrdup("");
     return xasprintf("%.*s", (int)strcspn(line, "\r\n"), line);
 }
 
-static bool is_on_an_interface(const char *ip)
+static void save(const char *data_dir, const char *name, const char *text)
 {
-    struct ifaddrs *all = NULL;
-    struct in_addr wanted;
-    bool found = false;
+    _cleanup_(freep) char *saved = load(data_dir, name), *line = xasprintf("%s\n", text);
+    _cleanup_(closep) int directory = -1;
+    int r;
 
-    if (inet_pton(AF_INET, ip, &wanted) != 1 || getifaddrs(&all) < 0)
-        return false;
-    for (const struct ifaddrs *a = all; a != NULL && !found; a = a->ifa_next) {
-        struct sockaddr_in in;
-
-        if (a->ifa_addr == NULL || a->ifa_addr->sa_family != AF_INET)
-            continue;
-        memcpy(&in, a->ifa_addr, sizeof in);
-        found = in.sin_addr.s_addr == wanted.s_addr;
-    }
-    freeifaddrs(all);
-    return found;
+    if (streq(saved, text))
+        return;
+    directory = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    r = directory < 0 ? -errno : file_replace(directory, name, line, strlen(line), 0600);
+    if (r < 0)
+        log_warn("Cannot write %s/%s: %s", data_dir, name, strerror(-r));
 }
 
 void last_ip_save(const struct config *config, const struct identity *identity)
 {
-    _cleanup_(freep) char *saved = load(config->data_dir), *line = xasprintf("%s\n", identity->public_ip);
-    _cleanup_(closep) int directory = -1;
-    int r;
-
-    if (config->public_ip[0] != '\0' || identity->public_ip[0] == '\0' || streq(saved, identity->public_ip))
-        return;
-    directory = open(config->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    r = directory < 0 ? -errno : file_replace(directory, LAST_IP_FILE, line, strlen(line), 0600);
-    if (r < 0)
-        log_warn("Cannot write %s/" LAST_IP_FILE ": %s", config->data_dir, strerror(-r));
+    if (config->public_ip[0] == '\0' && identity->public_ip[0] != '\0')
+        save(config->data_dir, LAST_IP_FILE, identity->public_ip);
 }
 
 void last_ip_restore(const struct config *config, struct identity *identity)
 {
-    _cleanup_(freep) char *saved = identity->public_ip[0] == '\0' ? load(config->data_dir) : NULL;
+    _cleanup_(freep) char *saved =
+        identity->public_ip[0] == '\0' ? load(config->data_dir, LAST_IP_FILE) : NULL;
+    struct member member;
 
-    if (saved == NULL || !is_on_an_interface(saved))
+    if (saved == NULL || saved[0] == '\0')
         return;
-    free(identity->public_ip);
-    identity->public_ip = TAKE_PTR(saved);
+    if (interfaces_have(saved)) {
+        free(identity->public_ip);
+        identity->public_ip = TAKE_PTR(saved);
+    } else if (member_load(config->data_dir, &member, NULL) >= 0) {
+        free(identity->public_ip);
+        identity->public_ip = interfaces_source(&member.peers);
+        member_done(&member);
+    }
+}
+
+void last_ip_find_lost(const struct config *config, const struct strlist *peers, struct lost_ip *ret)
+{
+    _cleanup_(freep) char *address = hostname_of_address(config->cluster_address),
+                          *listen = hostname_of_address(config->cluster_listen),
+                          *held = load(config->data_dir, HELD_IPS_FILE), *present = NULL;
+    const struct {
+        const char *key, *ip;
+    } rows[] = {{"public_ip", config->public_ip}, {"cluster_address", address}, {"cluster_listen", listen}};
+    _cleanup_(strbuf_done) struct strbuf line = {0};
+
+    *ret = (struct lost_ip){0};
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(freep) char *word = xasprintf(" %s ", rows[i].ip);
+        const bool has = interfaces_have(rows[i].ip),
+                   had = rows[i].ip[0] != '\0' && strstr(held, word) != NULL;
+
+        if (has || had)
+            strbuf_add(&line, word);
+        if (has || !had || ret->key != NULL)
+            continue;
+        ret->key = rows[i].key;
+        snprintf(ret->ip, sizeof ret->ip, "%s", rows[i].ip);
+        present = interfaces_source(peers);
+        if (present[0] == '\0') {
+            free(present);
+            present = identity_detect_ip("/proc/net/route");
+        }
+        snprintf(ret->present_ip, sizeof ret->present_ip, "%s", present);
+    }
+    save(config->data_dir, HELD_IPS_FILE, line.size > 0 ? line.text : "");
 }

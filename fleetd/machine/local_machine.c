@@ -108,6 +108,11 @@ const char *local_machine_address(const struct local_machine *machine)
     return machine->address;
 }
 
+const struct lost_ip *local_machine_lost_ip(const struct local_machine *machine)
+{
+    return &machine->lost_ip;
+}
+
 const struct member *local_machine_member(const struct local_machine *machine)
 {
     return &machine->member;

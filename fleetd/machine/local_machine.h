@@ -13,6 +13,7 @@
 #include "fleetd/config/config.h"
 #include "fleetd/machine/credentials.h"
 #include "fleetd/machine/identity.h"
+#include "fleetd/machine/last_ip.h"
 #include "fleetd/machine/member_file.h"
 #include "protocol/fleet.pb-c.h"
 
@@ -31,8 +32,9 @@ int local_machine_load(struct local_machine *machine, bool *ret_member, struct e
 /* ---- what it is ---- */
 
 const struct identity *local_machine_identity(const struct local_machine *machine);
-/* For the other hosts: "host:port". */
+/* For the other hosts: "host:port". Borrowed until local_machine_refresh(). */
 const char *local_machine_address(const struct local_machine *machine);
+const struct lost_ip *local_machine_lost_ip(const struct local_machine *machine);
 const struct member *local_machine_member(const struct local_machine *machine);
 /* Empty if "insecure = true" is set. */
 struct credentials *local_machine_credentials(struct local_machine *machine);
@@ -44,7 +46,7 @@ bool local_machine_is_member(const struct local_machine *machine);
 const Fleet__RegisterMachine *local_machine_registration(const struct local_machine *machine);
 /* Makes the registration anew, from configuration, identity, membership and credentials. */
 void local_machine_describe(struct local_machine *machine);
-/* Takes over what the host is now (and empties it). Returns whether its host name or public address has
+/* Takes over what the host is now (and empties it). Returns whether its host name or an address has
  * changed. The machine id stays what it was at the start: this host's membership depends on it. */
 bool local_machine_refresh(struct local_machine *machine, struct identity *fresh);
 /* Looks for Podman's Quadlet generator. Returns whether the registration has changed. */

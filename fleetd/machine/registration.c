@@ -8,8 +8,10 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hostname.h"
 #include "base/log.h"
 #include "fleetd/journal/message_ids.h"
+#include "fleetd/machine/interfaces.h"
 #include "fleetd/machine/state.h"
 #include "units/quadlet/quadlet.h"
 
@@ -101,25 +103,58 @@ static void check_machine_id(struct local_machine *machine, const char *now)
             now, own, machine->config->data_dir);
 }
 
+/* Whether the other hosts still reach this one at its cluster address. A move takes a voter out of consensus
+ * for a moment, so a new default route alone causes none. */
+static bool keeps_address(const struct local_machine *machine)
+{
+    _cleanup_(freep) char *ip = hostname_of_address(machine->address),
+                          *source = interfaces_source(&machine->member.peers);
+
+    return machine->config->public_ip[0] != '\0' ? interfaces_have(ip) : streq(source, ip);
+}
+
+static bool refresh_address(struct local_machine *machine)
+{
+    _cleanup_(freep) char *address = config_cluster_address(machine->config, machine->identity.public_ip);
+
+    if (address[0] == '\0' || streq(address, machine->address) || keeps_address(machine))
+        return false;
+    log_notice("This host has moved from %s to %s", machine->address, address);
+    free(machine->address);
+    machine->address = TAKE_PTR(address);
+    return true;
+}
+
+static void refresh_lost_ip(struct local_machine *machine)
+{
+    const struct lost_ip before = machine->lost_ip, *lost = &machine->lost_ip;
+
+    last_ip_find_lost(machine->config, &machine->member.peers, &machine->lost_ip);
+    if (lost->key != NULL && lost->key != before.key)
+        log_error("%s in fleet.conf has %s, which this host no longer has: correct or remove that key, and "
+                  "restart fleetd",
+                  lost->key, lost->ip);
+}
+
 bool local_machine_refresh(struct local_machine *machine, struct identity *fresh)
 {
     struct identity *identity = &machine->identity;
-    bool moved = !streq(fresh->public_ip, identity->public_ip);
-    bool changed = moved || !streq(fresh->hostname, identity->hostname);
+    bool changed =
+        !streq(fresh->public_ip, identity->public_ip) || !streq(fresh->hostname, identity->hostname);
 
     check_machine_id(machine, fresh->machine_id);
     if (changed) {
-        log_notice("This host is %s now, public address \"%s\"%s", fresh->hostname, fresh->public_ip,
-                   machine->config->cluster_address[0] == '\0' && moved
-                       ? " (the other daemons keep connecting to the old one until fleetd is restarted)"
-                       : "");
+        log_notice("This host is %s now, public address \"%s\"", fresh->hostname, fresh->public_ip);
         free(identity->hostname);
         free(identity->public_ip);
         identity->hostname = TAKE_PTR(fresh->hostname);
         identity->public_ip = TAKE_PTR(fresh->public_ip);
-        local_machine_describe(machine);
     }
     identity_done(fresh);
+    refresh_lost_ip(machine);
+    changed = refresh_address(machine) || changed;
+    if (changed)
+        local_machine_describe(machine);
     return changed;
 }
 

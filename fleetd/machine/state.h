@@ -11,6 +11,7 @@ struct local_machine {
     struct identity identity;
     struct podman_version podman;
     char *address;
+    struct lost_ip lost_ip;
     struct member member;
     struct credentials credentials;
     bool active;      /* This host's part in the cluster has begun. */

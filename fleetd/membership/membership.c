@@ -539,14 +539,16 @@ void membership_client_gone(struct membership *membership, struct http_request *
         give_up(membership);
 }
 
-/* Joins again by the configuration after the certificate has ended, if there is a token. */
+/* Joins again by the configuration after the certificate has ended, if there is a token. The leader renews
+ * it if there is a session, and no certificate helps if this host's clock is wrong. */
 static void join_again_if_ended(struct membership *membership)
 {
     const struct config *config = membership->config;
     struct err err = {0};
 
     if (!local_machine_is_member(membership->machine) || local_machine_member(membership->machine)->removed ||
-        membership->join_client != NULL ||
+        membership->join_client != NULL || worker_is_connected(membership->worker) ||
+        uplink_clock(worker_uplink(membership->worker)) == UPLINK_CLOCK_SUSPECT ||
         !credentials_ended(local_machine_credentials(membership->machine), wall_ms()) ||
         config->join.count == 0 || (config->join_token[0] == '\0' && config->join_token_file[0] == '\0'))
         return;

@@ -75,6 +75,9 @@ struct host_run {
     UT_hash_handle hh;
 };
 
+#define HOST_IP_SIZE      46u /* The longest IPv6 address, and a NUL. */
+#define HOST_TROUBLE_SIZE 200u
+
 /* What a machine says of itself in its heartbeats. */
 struct host_health {
     bool known; /* This leader has had a heartbeat. */
@@ -84,6 +87,15 @@ struct host_health {
     bool private_ports;    /* The value of the setting that it follows. */
     unsigned open_ports;   /* Its private ports that other hosts can reach. */
     char ports_error[200]; /* Why its rules are not as the setting says; "": they are. */
+    char lost_ip[HOST_IP_SIZE], lost_ip_key[HOST_IP_SIZE], present_ip[HOST_IP_SIZE]; /* As in HostHealth. */
+};
+
+/* What the leader has found out about a machine. */
+struct host_diagnosis {
+    bool knows_clock;
+    bool is_clock_of_majority;       /* 'clock_ahead_ms' compares with most machines, not with the leader. */
+    int64_t clock_ahead_ms;          /* 0: the clock is right. */
+    char trouble[HOST_TROUBLE_SIZE]; /* Why it opens no session; "": unknown. */
 };
 
 /* What other machines have found of a machine's cluster port (problems/cluster_ports.h). */
@@ -126,6 +138,7 @@ struct host {
     struct machine_capacity capacity; /* As it was last told. */
     struct host_health health;
     struct port_health port;
+    struct host_diagnosis diagnosis;
 
     enum host_shutdown shutdown;
     uint64_t shutdown_ms;      /* When the shutdown was announced. */

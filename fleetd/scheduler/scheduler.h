@@ -105,8 +105,8 @@ void scheduler_excuse_waiting(struct scheduler *scheduler, uint64_t ms);
 
 /* Whether the leader should probe fleetd's port on the machine, about once a second. */
 bool scheduler_wants_probe(const struct scheduler *scheduler, const char *machine_id);
-/* The machine's kernel accepted a connection to fleetd's port, or refused it. Not called if neither happened.
- */
+/* The machine's kernel has shown that it is up ('accepted'), or a kernel at its address has refused a
+ * connection to fleetd's port. */
 void scheduler_probed(struct scheduler *scheduler, const char *machine_id, bool accepted, uint64_t now_ms);
 /* fleetd, or its stand-in, answered a probe as this machine, with its boot id ("": unknown). Returns false if
  * the machine was booted since its last session: then it runs none of the units that it had. */
@@ -149,6 +149,9 @@ void scheduler_place(struct scheduler *scheduler, const struct scheduler_request
                      struct effects *out);
 
 /* ---- leases ---- */
+
+/* How long ago the machine's last lease ended; 0: it may hold one, or never had one. */
+uint64_t scheduler_lease_over_ms(const struct scheduler *scheduler, const char *machine_id, uint64_t now_ms);
 
 /* Grants this session's machine a lease for a heartbeat that arrived at 'heard_ms'. Returns the lease's
  * length, which the machine counts from when it sent the heartbeat; 0: no lease. To be called only after a

@@ -3,6 +3,7 @@
 
 #include "fleetd/worker/uplink.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -83,6 +84,7 @@ struct uplink {
     uint64_t discard_since_ms, discard_last_ms;
     struct followed_leader followed;
     char trouble[512];
+    enum uplink_clock clock;
     uint64_t unproved_ms; /* When a peer was last logged that claims to lead without proof; 0: never. */
     struct budget undecoded_logged;
     uint64_t undecoded_ms;       /* When such a message has ended a session last. */
@@ -511,6 +513,12 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
         uv_close((uv_handle_t *)&uplink->timer, on_timer_closed);
         return;
     }
+    if (conn_handshake_error(conn) == -EKEYEXPIRED)
+        uplink->clock = UPLINK_CLOCK_SUSPECT;
+    else if (was_open) /* The handshake may have been long ago. */
+        uplink->clock = UPLINK_CLOCK_UNKNOWN;
+    else if (conn_peer_name(conn) != NULL)
+        uplink->clock = UPLINK_CLOCK_PLAUSIBLE;
     if (was_open || uplink->refused)
         set_trouble(uplink, reason);
     else
@@ -695,6 +703,11 @@ const char *uplink_leader(const struct uplink *uplink)
 const char *uplink_trouble(const struct uplink *uplink)
 {
     return uplink->trouble;
+}
+
+enum uplink_clock uplink_clock(const struct uplink *uplink)
+{
+    return uplink->clock;
 }
 
 bool uplink_send(struct uplink *uplink, const Fleet__SessionUp *message)

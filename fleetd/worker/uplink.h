@@ -102,3 +102,12 @@ bool uplink_send(struct uplink *uplink, const Fleet__SessionUp *message);
 size_t uplink_queued(const struct uplink *uplink); /* Bytes that wait to be sent. */
 
 void uplink_close(struct uplink *uplink, void (*done)(void *data), void *data);
+
+/* What the latest handshake since the last session says about this host's clock. */
+enum uplink_clock {
+    UPLINK_CLOCK_UNKNOWN,
+    UPLINK_CLOCK_PLAUSIBLE, /* By this clock, the other member's certificate is valid. */
+    UPLINK_CLOCK_SUSPECT,   /* By this clock, it has expired. */
+};
+
+enum uplink_clock uplink_clock(const struct uplink *uplink);

@@ -166,11 +166,12 @@ static int on_accepted(const Fleet__SessionAccepted *accepted, void *data)
     worker->asks_for_machines = false;
     worker_announce(worker); /* The registration may have changed while the session was opening. */
     shutdown_delay_accepted(worker->shutdown_delay, accepted->moves_on_shutdown);
+    agent_lease_session_opened(worker->agent, accepted->lease_over_ms);
     names_session_opened(worker->names);
     trees_session_opened(worker->trees);
     worker->callbacks->on_connected(worker->data);
     if (!worker->config->systemd_user)
-        stand_in_note(worker->config);
+        stand_in_note(worker->config, worker->machine);
     worker->callbacks->on_status(worker->data);
     return 0;
 }
@@ -275,6 +276,7 @@ static void fill_health(Fleet__HostHealth *health, void *data)
 {
     const struct worker *worker = data;
     const struct host_state *state = usage_host_state(worker->usage);
+    const struct lost_ip *lost = local_machine_lost_ip(worker->machine);
 
     health->systemd_lost = !agent_bus_connected(worker->agent);
     health->disk_low = state->disk_low;
@@ -282,6 +284,11 @@ static void fill_health(Fleet__HostHealth *health, void *data)
     health->reboot_required = state->reboot_required;
     health->certificate_end_wall_ms = local_machine_credentials(worker->machine)->info.not_after_ms;
     private_ports_fill_health(worker->agent, health);
+    if (lost->key == NULL)
+        return;
+    health->lost_ip = (char *)lost->ip;
+    health->lost_ip_key = (char *)lost->key;
+    health->present_ip = (char *)lost->present_ip;
 }
 
 static void on_lease(uint64_t sequence, uint64_t lease_ms, void *data)

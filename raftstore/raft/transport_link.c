@@ -88,7 +88,6 @@ static void on_accepted(struct conn *conn, void *data)
     snprintf(link->address, sizeof(link->address), "%s", conn_peer(conn));
     link->verified = true; /* transport_check_caller() withdraws this if the server has a known address. */
     link->open = true;
-    transport_cancel_stale_inquiry(net, link->server_id);
     transport_check_caller(link);
     transport_close_older(link);
     /* The peer is alive now. A connection that was dialled while it was away may never open, so it is dialled

@@ -167,6 +167,13 @@ static void refuse_link(struct link *link, enum identify_result result)
 
 static void inquire(struct link *link);
 
+/* Whether the only voter calls again in the boot for which the question was asked. If it has moved, the
+ * question at its old address takes longer than the voter waits for a response. */
+static bool is_repeated_call(const struct inquiry *inquiry, const struct link *link)
+{
+    return link->may_move && memcmp(inquiry->boot_id, link->boot_id, BOOT_ID_SIZE) == 0;
+}
+
 /* Accepts or refuses the callers of a server, now that it is known who answers at the server's address. If a
  * caller came after the question, the answer may be outdated, because the host may have rebooted since. So
  * the question is asked again. */
@@ -182,7 +189,7 @@ static void check_callers(struct inquiry *inquiry, enum identify_result result, 
         else if (result == IDENTIFY_OLD ||
                  (result == IDENTIFY_THERE && memcmp(link->boot_id, boot_id, BOOT_ID_SIZE) == 0))
             accept_link(link);
-        else if (inquiry->begun_ms < link->begun_ms)
+        else if (inquiry->begun_ms < link->begun_ms && !is_repeated_call(inquiry, link))
             later = link;
         else if (link->may_move && result != IDENTIFY_THERE)
             accept_moved_link(link);
@@ -209,12 +216,13 @@ static void on_identified(enum identify_result result, const uint8_t *boot_id, v
     transport_maybe_closed(net);
 }
 
-void transport_cancel_stale_inquiry(struct transport *net, uint64_t server_id)
+/* Cancels a question that began before the server called. It may wait for a host that was away. */
+static void cancel_stale_inquiry(struct transport_peer *peer, const struct link *link)
 {
-    struct transport_peer *peer = transport_peer_find(net, server_id);
-    struct inquiry *inquiry = peer != NULL ? peer->inquiry : NULL;
+    struct inquiry *inquiry = peer->inquiry;
 
-    if (inquiry == NULL || net_now(net) - inquiry->begun_ms < DIAL_STALE_MS)
+    if (inquiry == NULL || link->begun_ms < inquiry->begun_ms + DIAL_STALE_MS ||
+        is_repeated_call(inquiry, link))
         return;
     peer->inquiry = NULL;
     identify_cancel(inquiry->identify);
@@ -226,6 +234,7 @@ static void inquire(struct link *link)
     struct transport_peer *peer = transport_peer_get(net, link->server_id);
     struct inquiry *inquiry;
 
+    cancel_stale_inquiry(peer, link);
     if (peer->inquiry != NULL)
         return;
     inquiry = NEW0(struct inquiry);
@@ -233,6 +242,7 @@ static void inquire(struct link *link)
     inquiry->server_id = link->server_id;
     inquiry->begun_ms = net_now(net);
     strcpy(inquiry->address, link->address);
+    memcpy(inquiry->boot_id, link->boot_id, BOOT_ID_SIZE);
     DL_APPEND(net->inquiries, inquiry);
     peer->inquiry = inquiry;
     inquiry->identify =

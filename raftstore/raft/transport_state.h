@@ -92,6 +92,7 @@ struct inquiry {
     struct transport *net;
     struct identify *identify;
     uint64_t server_id, begun_ms;
+    uint8_t boot_id[BOOT_ID_SIZE]; /* Of the caller for which it was begun. */
     char address[ADDRESS_MAX + 1];
 };
 
@@ -188,8 +189,6 @@ void transport_check_caller(struct link *link);
 /* Closes older incoming connections of the same server. An unverified caller closes only its own. */
 void transport_close_older(struct link *link);
 void transport_drop_waiting(struct link *link);
-/* Cancels a question that began before the server called. It may wait for a host that was away. */
-void transport_cancel_stale_inquiry(struct transport *net, uint64_t server_id);
 
 /* ---- transport_link.c ---- */
 

@@ -109,6 +109,11 @@ void conn_close(struct conn *conn, const char *reason)
         conn->reason = xstrdup(reason);
 }
 
+int conn_handshake_error(const struct conn *conn)
+{
+    return 0;
+}
+
 const char *conn_peer(const struct conn *conn)
 {
     return "192.0.2.1:50000";

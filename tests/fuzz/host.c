@@ -171,7 +171,7 @@ void followed_leader_write(const char *where, const uint8_t cluster_id[CLUSTER_I
 {
 }
 
-void stand_in_note(const struct config *config)
+void stand_in_note(const struct config *config, const struct local_machine *machine)
 {
 }
 

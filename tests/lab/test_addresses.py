@@ -4,12 +4,13 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 
 from fleet import PORT, Cluster, write_service
 from lab import Host, wait_until
 from testing import lab_test
-from witness import assert_stays, lives, start_jobs
+from witness import assert_stays, fleetd_pid, lives, start_jobs, wait_once_each
 
 CONF = {"agent_ttl": "4s"}
 NAMES = [f"job@{number}.service" for number in range(6)]
@@ -159,3 +160,149 @@ def test_all_voters_have_moved(cluster: Cluster) -> None:
     stop_each(cluster)
     cluster.add(cluster.lab.hosts[3])
     assert lives(cluster.hosts, "job@*") == jobs
+
+
+def add_default_route(host: Host) -> None:
+    host.run(["ip", "route", "add", "default", "dev", "eth0"])
+
+
+def detect_addresses(cluster: Cluster) -> None:
+    """The hosts have no public_ip, as with DHCP."""
+    for host in cluster.hosts:
+        add_default_route(host)
+        cluster.configure(host, {"public_ip": None})
+        host.systemctl("reload", "fleetd")
+        wait_until(lambda: "changed: public_ip" in host.journal("fleetd"), 10, "the reload")
+
+
+def certified_ips(host: Host) -> list[str]:
+    names = host.run(["openssl", "x509", "-in", "/var/lib/fleet/tls/host.crt", "-noout", "-ext", "subjectAltName"]).stdout
+    return re.findall(r"IP Address:([0-9.]+)", names)
+
+
+def move_while_running(cluster: Cluster, host: Host, roles: dict[Host, str], has_route: bool = True) -> None:
+    jobs, pid = lives(cluster.hosts, "job@*"), fleetd_pid(host)
+    renumber(host)
+    if has_route:
+        add_default_route(host)
+    wait_until(lambda: certified_ips(host), 40, "a certificate for the new address", accept=lambda ips: ips == [host.ip])
+    cluster.wait_ready(deadline_s=60)
+    wait_at_rest(cluster, {f"{each.ip}:{PORT}": role for each, role in roles.items()})
+    assert f"{host.ip} " in cluster.ctl(host, "list-machines", "--fields=ip,state").stdout.replace("\t", " ")
+    assert lives(cluster.hosts, "job@*") == jobs and fleetd_pid(host) == pid
+
+
+@lab_test(hosts=3, conf=CONF, deadline_s=120)
+def test_a_running_voter_gets_a_new_address(cluster: Cluster) -> None:
+    start_jobs(cluster, NAMES)
+    detect_addresses(cluster)
+    move_while_running(cluster, cluster.others_of(cluster.wait_leader())[0], dict.fromkeys(cluster.hosts, "voter"))
+
+
+@lab_test(hosts=3, conf=CONF, deadline_s=240, long=True)
+def test_all_running_voters_get_new_addresses_in_turn(cluster: Cluster) -> None:
+    """The leader is the first. The others get no default route with the new address."""
+    start_jobs(cluster, NAMES)
+    detect_addresses(cluster)
+    leader = cluster.wait_leader()
+    for host in (leader, *cluster.others_of(leader)):
+        move_while_running(cluster, host, dict.fromkeys(cluster.hosts, "voter"), has_route=host is leader)
+    for host in cluster.hosts:
+        cluster.configure(host)
+    stop_each(cluster)
+
+
+@lab_test(hosts=3, conf=CONF, deadline_s=240, long=True)
+def test_the_only_voter_and_a_worker_get_new_addresses_while_running(cluster: Cluster) -> None:
+    start_jobs(cluster, NAMES)
+    detect_addresses(cluster)
+    cluster.ctl(cluster.hosts[0], "set", "voters=1")
+    seen, _ = wait_until(lambda: members(cluster, cluster.hosts[0]), 60, "one voter",
+                         accept=lambda seen: sorted(seen[0].values()) == ["host", "standby", "voter"] and not seen[1])
+    roles = {host: seen[f"{host.ip}:{PORT}"] for host in cluster.hosts}
+    for host in cluster.hosts:
+        if roles[host] != "standby":
+            move_while_running(cluster, host, roles)
+
+
+@lab_test(hosts=3, conf=CONF, deadline_s=120, long=True)
+def test_a_host_gets_a_new_address_while_fleetd_is_stopped(cluster: Cluster) -> None:
+    """Its stand-in calls the leader, for as long as the host lives."""
+    jobs = start_jobs(cluster, NAMES)
+    host = cluster.others_of(cluster.wait_leader())[0]
+    others = cluster.others_of(host)
+    host.systemctl("stop", "fleetd")
+    wait_until(lambda: cluster.state_of(host, others[0]), 20, "it to be stopped", accept=lambda state: state == "stopped")
+    renumber(host)
+    assert_stays(lambda: lives(cluster.hosts, "job@*"), 12, "who runs what")
+    assert lives(cluster.hosts, "job@*") == jobs and cluster.state_of(host, others[0]) == "stopped"
+    host.power_cut()
+    wait_once_each(others, NAMES, 12)
+
+
+@lab_test(hosts=3, conf=CONF, deadline_s=120, long=True)
+def test_a_configured_address_that_is_gone(cluster: Cluster) -> None:
+    jobs = start_jobs(cluster, NAMES)
+    leader = cluster.wait_leader()
+    host = cluster.others_of(leader)[0]
+
+    def status() -> str:
+        return " ".join(cluster.ctl(leader, "status", check=False).stdout.split())
+
+    reason = f"public_ip in its fleet.conf has {renumber(host)}, but the host is at {host.ip} now; correct or remove"
+    wait_until(status, 30, "the problem", accept=lambda text: reason in text)
+    host.systemctl("restart", "fleetd")
+    cluster.wait_ready()
+    wait_until(status, 30, "the voter not to count",
+               accept=lambda text: reason in text and "Voters: 3 (cannot survive the loss of a voter)" in text)
+    cluster.configure(host)
+    host.systemctl("reload", "fleetd")
+    wait_at_rest(cluster, all_vote(cluster))
+    wait_until(status, 30, "the end of the problem", accept=lambda text: "public_ip" not in text and "loss of 1" in text)
+    assert lives(cluster.hosts, "job@*") == jobs
+
+
+@lab_test(hosts=1, deadline_s=60, long=True)
+def test_fleetd_waits_for_its_address(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    cluster.configure(host, {"public_ip": None})
+    host.systemctl("restart", "fleetd")
+    assert cluster.status(host).startswith("waiting for an address")
+    pid = fleetd_pid(host)
+    add_default_route(host)
+    cluster.wait_ready()
+    assert fleetd_pid(host) == pid
+
+
+# Like a server with a timeout for idle clients, of another protocol.
+STRANGER = """
+import socket, sys, threading
+server = socket.create_server((sys.argv[1], int(sys.argv[2])))
+for _ in range(1000):
+    threading.Timer(5, server.accept()[0].close).start()
+"""
+
+
+@lab_test(long=True, hosts=4, spare=1, conf=CONF, deadline_s=180)
+def test_a_stranger_at_the_address_of_a_dead_host(cluster: Cluster) -> None:
+    """It is there before the first probe, and looks like a slow fleetd. Later it only refuses, after a hung fleetd."""
+    stranger = cluster.lab.hosts[3]
+    for listens in (True, False):
+        start_jobs(cluster, NAMES)
+        host = cluster.others_of(cluster.wait_leader())[0]
+        others = cluster.others_of(host)
+        if not listens:
+            host.systemctl("kill", "--signal=STOP", "fleetd")
+            assert_stays(lambda: lives(cluster.hosts, "job@*"), 12, "who runs what")
+        host.power_cut()
+        stranger.run(["ip", "address", "add", f"{host.ip}/32", "dev", "eth0"])
+        if listens:
+            stranger.run(["systemd-run", "--unit=stranger", "python3", "-c", STRANGER, host.ip, str(PORT)])
+        for other in others:
+            other.run(["ip", "neighbour", "flush", "to", host.ip])
+        wait_once_each(others, NAMES, 35 if listens else 12)
+        stranger.systemctl("stop", "stranger", check=False)
+        stranger.run(["ip", "address", "delete", f"{host.ip}/32", "dev", "eth0"])
+        host.boot()
+        for other in others:
+            other.run(["ip", "neighbour", "flush", "to", host.ip])

@@ -257,13 +257,13 @@ def test_a_changed_machine_id_is_reported_and_not_taken_over(cluster: Cluster) -
     reload(cluster, one)
 
 
-@lab_test(deadline_s=120, long=True)  # It takes that minute.
-def test_public_ip_is_looked_for_every_minute(cluster: Cluster) -> None:
+@lab_test(deadline_s=120, long=True)
+def test_public_ip_follows_the_default_route(cluster: Cluster) -> None:
     one, _, three = cluster.hosts
     reload(cluster, three, {"public_ip": None})
     wait_until(lambda: listed(cluster, one, three)[0], 20, "no address without a default route", accept=lambda ip: ip == "-")
     three.run(["ip", "route", "add", "default", "via", one.ip])
-    wait_until(lambda: listed(cluster, one, three)[0], 70, "the address of its interface", accept=lambda ip: ip == three.ip)
+    wait_until(lambda: listed(cluster, one, three)[0], 20, "the address of its interface", accept=lambda ip: ip == three.ip)
     three.run(["ip", "route", "delete", "default"])
     reload(cluster, three)
 
@@ -284,9 +284,14 @@ def test_a_member_keeps_its_address_without_a_default_route(cluster: Cluster) ->
         assert listed(cluster, three, three)[0] == three.ip
 
         three.write(saved, "192.0.2.1\n")  # No interface has it.
+        three.systemctl("restart", "fleetd")
+        wait_until(lambda: three.read(saved), 20, "the address towards the members", accept=lambda ip: ip == three.ip + "\n")
+
+        three.systemctl("stop", "fleetd")
+        three.run(["rm", saved])
         since = now_in_journal(three)
         three.run(["systemctl", "restart", "--no-block", "fleetd"])
-        lines = wait_until(lambda: said(three, "no default route", since=since), 20, "the refusal")
+        lines = wait_until(lambda: said(three, "no default route", since=since), 20, "the reason")
         assert "set public_ip in fleet.conf" in lines[0], lines
     finally:
         three.run(["rm", "-f", saved])

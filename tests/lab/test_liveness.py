@@ -147,3 +147,39 @@ def test_a_host_that_reboots_within_the_ttl(cluster: Cluster) -> None:
     kept = of_host(before, *cluster.others_of(host))
     assert {unit: after[unit] for unit in kept} == kept
     assert fleetd_pid(host)
+
+
+SLOWLY = "for i in 1 2 3; do kill -STOP $0; sleep 11; kill -CONT $0; sleep 0.03; done; kill -STOP $0"
+
+
+@lab_test(long=True, deadline_s=180)
+def test_a_slow_fleetd_is_killed_and_nothing_starts(cluster: Cluster) -> None:
+    """As on a host without free memory: fleetd runs only for moments, and neither it nor the stand-in starts in time."""
+    before = start_jobs(cluster, NAMES)
+    host = cluster.others_of(cluster.wait_leader())[0]
+    others = cluster.others_of(host)
+    host.write("/run/systemd/system/fleetd.service.d/slow.conf", "[Service]\nExecStartPre=/bin/sleep 100\n")
+    host.write("/run/systemd/system/fleet-stand-in.service.d/slow.conf", "[Service]\nExecStartPre=/bin/sleep 80\n")
+    host.systemctl("daemon-reload")
+    with host.popen(["sh", "-c", SLOWLY, str(fleetd_pid(host))]) as slowly:
+        while slowly.poll() is None:
+            assert_stays(lambda: lives(cluster.hosts, "job@*"), 2, "who runs what")
+    assert_stays(lambda: lives(cluster.hosts, "job@*"), 3 * AGENT_TTL_S, "who runs what")
+    host.systemctl("kill", "--signal=KILL", "fleetd")
+    assert_stays(lambda: lives(cluster.hosts, "job@*"), 4 * AGENT_TTL_S, "who runs what")
+    assert lives(cluster.hosts, "job@*") == before and cluster.state_of(host, others[0]) == "hung"
+    host.power_cut()
+    wait_once_each(others, NAMES, AGENT_TTL_S + 8)
+    host.boot()
+    cluster.wait_ready(3)
+
+
+def test_the_daemons_are_protected_up_to_the_root(cluster: Cluster) -> None:
+    """The kernel protects a service only as far as its slices are protected."""
+    host, daemons = cluster.hosts[0], ("fleetd.service", "fleet-lease.service", "fleet-stand-in.service")
+    assert {host.show(unit, "Slice") for unit in daemons} == {"fleetd.slice"}
+    assert host.show("fleetd.service", "ControlGroup") == "/fleetd.slice/fleetd.service"
+    assert int(host.show("fleetd.slice", "CPUWeight")) > 100
+    for protection in ("MemoryMin", "MemoryLow"):
+        shares = [int(host.show(unit, protection)) for unit in daemons]
+        assert min(shares) > 0 and sum(shares) <= int(host.show("fleetd.slice", protection))

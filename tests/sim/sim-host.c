@@ -24,6 +24,7 @@
 #include "fleetd/http/sockets.h"
 #include "fleetd/machine/credentials.h"
 #include "fleetd/machine/identity.h"
+#include "fleetd/machine/interfaces.h"
 #include "fleetd/machine/last_ip.h"
 #include "fleetd/machine/podman_version.h"
 #include "fleetd/startup_timeout.h"
@@ -486,6 +487,31 @@ void last_ip_save(const struct config *config, const struct identity *identity)
 
 void last_ip_restore(const struct config *config, struct identity *identity)
 {
+}
+
+void last_ip_find_lost(const struct config *config, const struct strlist *peers, struct lost_ip *ret)
+{
+    *ret = (struct lost_ip){0};
+}
+
+bool interfaces_have(const char *ip)
+{
+    return true;
+}
+
+char *interfaces_source(const struct strlist *peers)
+{
+    return xstrdup("");
+}
+
+int interfaces_watch(void)
+{
+    return -1;
+}
+
+bool interfaces_changed(int watch)
+{
+    return false;
 }
 
 bool podman_version_refresh(struct podman_version *version)

@@ -103,7 +103,16 @@ static const char *check_unit(const struct scheduler *scheduler, const struct re
     return NULL;
 }
 
-/* Each problem is about a unit that exists, or about spare room, and the registry has exactly these. */
+static bool clocks_differ(void)
+{
+    for (unsigned i = 1; i < sim.host_count; i++)
+        if (sim.hosts[i].wall_offset_ms != sim.hosts[0].wall_offset_ms)
+            return true;
+    return false;
+}
+
+/* Each problem is about a unit that exists, spare room or clocks that differ, and the registry has exactly
+ * these. */
 static const char *check_list(const struct scheduler *scheduler)
 {
     size_t stored = 0, listed = 0;
@@ -113,7 +122,8 @@ static const char *check_list(const struct scheduler *scheduler)
              problem = problem->next) {
             const char *name = problem_kind_row(kind)->name;
 
-            if ((registry_unit(laws.truth, problem->unit) == NULL && kind != PROBLEM_NO_SPARE_ROOM) ||
+            if ((registry_unit(laws.truth, problem->unit) == NULL && kind != PROBLEM_NO_SPARE_ROOM &&
+                 !(kind == PROBLEM_CLOCK_WRONG && clocks_differ())) ||
                 problem->reason[0] == '\0')
                 return UNLIKE("there is the problem %s (%s%.8s): %s", name, problem->unit,
                               problem->machine_id, problem->reason);

@@ -567,6 +567,20 @@ bool conn_is_connected(const struct conn *conn)
     return conn->connected && !conn->closing;
 }
 
+bool conn_has_connected(const struct conn *conn)
+{
+    return conn->connected;
+}
+
+void conn_set_patience(struct conn *conn, uint64_t ms)
+{
+}
+
+char *conn_own_ip(const struct conn *conn)
+{
+    return NULL;
+}
+
 const char *conn_peer(const struct conn *conn)
 {
     return conn->at->name;

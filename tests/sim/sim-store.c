@@ -224,6 +224,12 @@ const struct conn_callbacks *store_accept(struct store *store, const Fleet__Hell
 }
 
 /* No simulated host changes its address. */
+/* A simulated host keeps its address while fleetd runs. */
+void store_set_address(struct store *store, const char *address)
+{
+    abort();
+}
+
 const char *store_own_address(const struct store *store)
 {
     const struct server *self = sim_find_server(store->server_id);

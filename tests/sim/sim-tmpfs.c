@@ -434,7 +434,7 @@ void names_note_network(const char *network)
 
 /* ---- the stand-in ---- */
 
-void stand_in_note(const struct config *config)
+void stand_in_note(const struct config *config, const struct local_machine *machine)
 {
     if (!sim_dies_here())
         sim.current->tmpfs->noted = true;

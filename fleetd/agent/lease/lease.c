@@ -4,6 +4,7 @@
 #include "fleetd/agent/lease/lease.h"
 
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -14,6 +15,9 @@
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/prepare/step.h"
 #include "fleetd/agent/systemd/call.h"
+
+#define KEEPER_TIMEOUT_TEXT \
+    "the start of " AGENT_KEEPER_UNIT " timed out (TimeoutStartSec=): is the host overloaded?"
 
 void agent_lease_init(struct agent *agent, const char *file)
 {
@@ -80,6 +84,10 @@ static void set_lapsed(struct agent *agent, struct local_unit *unit, bool lapsed
     agent_unit_mark_unreported(agent, unit);
     if (!lapsed)
         return;
+    if (agent_lease_keeper_error(agent, unit) != NULL) {
+        agent_unit_set_error(agent, unit, agent_lease_keeper_error(agent, unit));
+        return;
+    }
     if (lease->keeper == AGENT_KEEPER_FAILED && holds(lease)) {
         agent_unit_fail(agent, unit, "keep", "fleet-lease.service has failed");
         return;
@@ -111,6 +119,8 @@ void agent_lease_update_unit(struct agent *agent, struct local_unit *unit)
     struct agent_facts facts;
 
     unit->no_lease = agent_lease_applies(unit) && !may_start(&agent->lease, unit);
+    if (!agent->lease.keeper_timed_out && unit->error != NULL && streq(unit->error, KEEPER_TIMEOUT_TEXT))
+        agent_unit_set_error(agent, unit, NULL);
     if (unit->is_host_unit)
         return; /* The host's own unit needs no lease. */
     if (!agent_lease_applies(unit) || unit->has_succeeded ||
@@ -148,10 +158,54 @@ static void touch_all(struct agent *agent)
             agent_unit_mark_dirty(agent, unit);
 }
 
+/* The clock of a paused virtual machine may stand still. Then the keeper believes in a lease that has ended
+ * long ago, and only the leader knows that the time for an orderly stop is over. */
+void agent_lease_kill_overdue(struct agent *agent)
+{
+    const uint64_t over_ms = agent->lease.over_ms;
+    struct local_unit *unit, *tmp;
+
+    agent->lease.over_ms = 0;
+    HASH_ITER (hh, agent->units, unit, tmp) {
+        const uint64_t stop_ms = unit->dropin.stop_ms;
+        struct agent_facts facts;
+        sd_bus_message *m;
+
+        if (stop_ms == 0 || over_ms <= stop_ms + stop_ms / 10 || unit->desired != AGENT_DESIRED_ABSENT ||
+            unit->is_host_unit || !agent->attached)
+            continue;
+        agent_facts(unit, &facts);
+        if (!agent_facts_up(&facts))
+            continue;
+        agent_unit_log(unit, LOG_WARNING,
+                       "killing it: its lease ended %" PRIu64 " s ago. Was this host paused?",
+                       over_ms / 1000);
+        m = systemd_new_call(agent, "KillUnit");
+        if (m != NULL)
+            sd_bus_message_append(m, "ssi", unit->name, "all", (int32_t)SIGKILL);
+        systemd_send(agent, m, systemd_ignore_reply, NULL, 0);
+    }
+}
+
 /* ---- the lease ---- */
+
+void agent_lease_set_keeper_result(struct agent *agent, const char *result)
+{
+    if (result != NULL && !streq(result, "success")) /* Each start begins with "success". */
+        agent->lease.keeper_timed_out = streq(result, "timeout");
+}
+
+const char *agent_lease_keeper_error(const struct agent *agent, const struct local_unit *unit)
+{
+    return agent->lease.keeper_timed_out && agent_lease_applies(unit) && holds(&agent->lease)
+               ? KEEPER_TIMEOUT_TEXT
+               : NULL;
+}
 
 void agent_lease_set_keeper_state(struct agent *agent, const char *active_state)
 {
+    if (streq(active_state, "active"))
+        agent->lease.keeper_timed_out = false;
     if (streq(active_state, "active"))
         agent->lease.keeper = AGENT_KEEPER_WELL;
     else if (streq(active_state, "failed") && agent->lease.keeper == AGENT_KEEPER_WELL)
@@ -229,6 +283,11 @@ void agent_lease_granted(struct agent *agent, uint64_t sequence, uint64_t lease_
     if (lease->sent[i].batch > lease->granted_batch)
         lease->granted_batch = lease->sent[i].batch;
     touch_all(agent);
+}
+
+void agent_lease_session_opened(struct agent *agent, uint64_t over_ms)
+{
+    agent->lease.over_ms = over_ms;
 }
 
 void agent_lease_session_lost(struct agent *agent)

@@ -38,7 +38,9 @@ struct agent_lease {
     uint64_t granted_batch;
     /* The latest batch when the last session ended. Only later batches count for a new lease. */
     uint64_t session_batch;
+    uint64_t over_ms; /* From agent_lease_session_opened(), until the first assignments of that session. */
     enum agent_keeper keeper;
+    bool keeper_timed_out; /* The keeper's last start has exceeded its TimeoutStartSec=. */
 };
 
 void agent_lease_init(struct agent *agent, const char *file);
@@ -50,6 +52,15 @@ bool agent_lease_applies(const struct local_unit *unit);
 
 /* Updates the unit's lease facts (struct local_unit). Called before each plan. */
 void agent_lease_update_unit(struct agent *agent, struct local_unit *unit);
+
+/* The leader has named all units of this host. Kills those that may already run elsewhere. */
+void agent_lease_kill_overdue(struct agent *agent);
+
+/* systemd has signalled this Result= of AGENT_KEEPER_UNIT; NULL: none. */
+void agent_lease_set_keeper_result(struct agent *agent, const char *result);
+
+/* The error of a unit that is down because the keeper did not start; NULL: that is not the cause. */
+const char *agent_lease_keeper_error(const struct agent *agent, const struct local_unit *unit);
 
 /* systemd has signalled this state of AGENT_KEEPER_UNIT. */
 void agent_lease_set_keeper_state(struct agent *agent, const char *active_state);

@@ -69,7 +69,8 @@ static void on_started(struct systemd_call *call, sd_bus_message *m, const sd_bu
     if (sd_bus_message_read(m, "o", &path) < 0)
         return;
     agent_unit_reset_retry(unit);
-    agent_unit_set_error(agent, unit, NULL);
+    agent_unit_set_error(agent, unit,
+                         agent_lease_keeper_error(agent, unit)); /* Until the keeper has started. */
     agent_unit_set_state(agent, unit, unit->load_state, "loaded");
     unit->job = AGENT_JOB_START;
     unit->job_id = systemd_job_id(path);

@@ -85,7 +85,11 @@ static void start_job_removed(struct agent *agent, struct local_unit *unit, cons
     if (!unit->record.launched && unit->record.generation > unit->job_generation)
         return;
     if (!streq(result, "done")) {
-        error = streq(result, "assert") ? with_assertions(unit, start_error(result)) : start_error(result);
+        const char *keeper = streq(result, "dependency") ? agent_lease_keeper_error(agent, unit) : NULL;
+
+        error = keeper != NULL ? xstrdup(keeper) : start_error(result);
+        if (streq(result, "assert"))
+            error = with_assertions(unit, error);
         agent_unit_log(unit, LOG_WARNING, "%s", error);
         agent_unit_set_error(agent, unit, error);
         if (streq(result, "failed"))
@@ -408,15 +412,28 @@ static void note_exit(struct agent *agent, struct local_unit *unit, const struct
                  size > 0 ? ", " : "", c->result);
 }
 
+static bool is_of_keeper(const struct agent *agent, sd_bus_message *m)
+{
+    _cleanup_(freep) char *name = NULL;
+
+    return is_from_systemd(agent, m) &&
+           sd_bus_path_decode(sd_bus_message_get_path(m), UNIT_PATH, &name) > 0 &&
+           streq(name, AGENT_KEEPER_UNIT);
+}
+
 static int on_service(sd_bus_message *m, void *data, sd_bus_error *ret_error)
 {
     struct agent *agent = data;
     struct local_unit *unit = signalled_unit(agent, m);
     struct service_changes c;
 
-    if (unit == NULL || sd_bus_message_skip(m, "s") < 0)
+    if ((unit == NULL && !is_of_keeper(agent, m)) || sd_bus_message_skip(m, "s") < 0)
         return 0;
     read_service_changes(m, &c);
+    if (unit == NULL) {
+        agent_lease_set_keeper_result(agent, c.result);
+        return 0;
+    }
     note_exit(agent, unit, &c);
     if (!c.has_restarts || c.restarts == unit->record.restarts)
         return 0;

@@ -43,6 +43,17 @@ static const char *preference_word(enum vote_wish wish)
     return words[wish];
 }
 
+/* Only the leader hears all servers. */
+static bool is_unheard(const struct members *members, uint64_t server_id)
+{
+    for (size_t i = 0; i < members->server_count; i++)
+        if (members->servers[i].id == server_id)
+            return !members->request->stale && server_id != members->leader &&
+                   members->servers[i].role == SERVER_VOTER &&
+                   members->servers[i].silent_ms >= VOTERS_ANSWER_MS;
+    return false;
+}
+
 static json_t *server_json(const struct members *members, uint64_t server_id, const char *address,
                            enum server_role role)
 {
@@ -55,6 +66,8 @@ static json_t *server_json(const struct members *members, uint64_t server_id, co
     http_json_set_text(json, "address", address);
     http_json_set_text(json, "role", role_word(role));
     json_object_set_new(json, "leader", json_boolean(members->leader != 0 && server_id == members->leader));
+    if (is_unheard(members, server_id))
+        json_object_set_new(json, "unreachable", json_true());
     return json;
 }
 

@@ -29,6 +29,15 @@ uint64_t scheduler_lease_grant(struct scheduler *scheduler, const char *machine_
 
 /* ---- ends ---- */
 
+uint64_t scheduler_lease_over_ms(const struct scheduler *scheduler, const char *machine_id, uint64_t now_ms)
+{
+    const struct host *host = scheduler->leads ? host_find(scheduler->hosts, machine_id) : NULL;
+
+    return host != NULL && host->lease_until_ms != 0 && host->lease_until_ms < now_ms
+               ? now_ms - host->lease_until_ms
+               : 0;
+}
+
 uint64_t scheduler_stop_ms(const struct registry_unit *unit)
 {
     return unit->stop_ms > unit->requirements->stop_ms ? unit->stop_ms : unit->requirements->stop_ms;

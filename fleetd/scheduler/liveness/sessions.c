@@ -76,6 +76,7 @@ void scheduler_session_open(struct scheduler *scheduler, const char *machine_id,
     host_attend(host);
     host->session_id = session_id;
     host->stand_in_ms = 0;
+    host->diagnosis.trouble[0] = '\0';
     host->called = true;
     host->heard_ms = now_ms;
     scheduler_mark_held(scheduler, host);

@@ -4,6 +4,7 @@
 #include "fleetd/scheduler/problems/machines.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -28,6 +29,14 @@ static uint64_t wall_of(const struct scheduler *scheduler)
 
 /* ---- machines ---- */
 
+static const char *why_hung(const struct scheduler *scheduler, const struct host *host)
+{
+    if (scheduler_daemon_was_stopped(scheduler, host))
+        return "fleetd was stopped there";
+    return host->diagnosis.trouble[0] != '\0' ? host->diagnosis.trouble
+                                              : "the host is up, but fleetd is silent";
+}
+
 static void find_silence(const struct scheduler *scheduler, const struct registry_machine *machine,
                          const struct host *host, struct findings *out)
 {
@@ -42,9 +51,7 @@ static void find_silence(const struct scheduler *scheduler, const struct registr
     case MACHINE_HUNG:
         findings_add(out, PROBLEM_MACHINE_HUNG, host->id,
                      xasprintf("%s; its units keep running, but cannot be watched or changed",
-                               scheduler_daemon_was_stopped(scheduler, host)
-                                   ? "fleetd was stopped there"
-                                   : "the host is up, but fleetd is silent"));
+                               why_hung(scheduler, host)));
         break;
     case MACHINE_MISSING:
         findings_add(out, PROBLEM_MACHINE_MISSING, host->id,
@@ -62,6 +69,39 @@ static void find_silence(const struct scheduler *scheduler, const struct registr
     }
 }
 
+static void find_in_clock(const struct scheduler *scheduler, const struct host *host, struct findings *out)
+{
+    const struct host_diagnosis *diagnosis = &host->diagnosis;
+    const uint64_t off_ms = (uint64_t)llabs(diagnosis->clock_ahead_ms);
+    _cleanup_(freep) char *off = NULL;
+
+    if (!diagnosis->knows_clock)
+        findings_add_unknown(out, PROBLEM_CLOCK_WRONG, host->id);
+    if (off_ms == 0)
+        return;
+    off = duration_format((off_ms + 500) / 1000 * 1000);
+    /* The grace is for delayed heartbeats, and for those of the other machines, which may clear this one. */
+    findings_add(
+        out, PROBLEM_CLOCK_WRONG, host->id,
+        xasprintf("it is %s %s %s; synchronize the clocks with NTP", off,
+                  diagnosis->clock_ahead_ms > 0 ? "ahead of" : "behind",
+                  diagnosis->is_clock_of_majority ? "the clocks of most machines" : "the leader's clock"))
+        ->grace_ms = scheduler->ttl_ms / 4;
+}
+
+static void find_lost_ip(const struct host *host, struct findings *out)
+{
+    const struct host_health *health = &host->health;
+
+    if (health->lost_ip[0] != '\0')
+        findings_add(
+            out, PROBLEM_ADDRESS_LOST, host->id,
+            xasprintf("%s in its fleet.conf has %s, but the host is at %s now; correct or remove that "
+                      "key, and restart fleetd there",
+                      health->lost_ip_key, health->lost_ip,
+                      health->present_ip[0] != '\0' ? health->present_ip : "another address"));
+}
+
 static void find_in_health(const struct registry_machine *machine, const struct host *host,
                            struct findings *out)
 {
@@ -73,8 +113,10 @@ static void find_in_health(const struct registry_machine *machine, const struct 
         findings_add_unknown(out, PROBLEM_CERTIFICATE_ENDING, host->id);
         findings_add_unknown(out, PROBLEM_PORT_RULES_FAILED, host->id);
         findings_add_unknown(out, PROBLEM_PORTS_OPEN, host->id);
+        findings_add_unknown(out, PROBLEM_ADDRESS_LOST, host->id);
         return;
     }
+    find_lost_ip(host, out);
     if (health->systemd_lost)
         findings_add(
             out, PROBLEM_SYSTEMD_UNREACHABLE, host->id,
@@ -136,10 +178,11 @@ void problems_find_in_machine(const struct scheduler *scheduler, const char *mac
         return;
     if (!machine_is_down_as_planned(machine))
         find_silence(scheduler, machine, host, out);
-    if (host->state != MACHINE_LOST)
+    if (host->state != MACHINE_LOST) {
         problems_find_in_cluster_port(host, out);
-    if (host->state != MACHINE_LOST)
         find_in_health(machine, host, out);
+        find_in_clock(scheduler, host, out);
+    }
     find_lapsed_credential(scheduler, machine, out);
 }
 

@@ -3,6 +3,9 @@
 
 #include "fleetd/scheduler/problems/problems.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "fleetd/scheduler/problems/machines.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "raftstore/registry/feature_level.h"
@@ -42,6 +45,22 @@ static void copy_error(char *to, size_t size, const char *from)
         to[i] = (char)(from[i] >= ' ' && from[i] <= '~' ? from[i] : '?');
 }
 
+/* Not at once: a machine may send any number of heartbeats. */
+static void examine_soon(struct scheduler *scheduler, const char *machine_id)
+{
+    subject_enqueue(scheduler->problems, subject_get(scheduler->problems, SUBJECT_MACHINE, machine_id),
+                    QUEUE_SOON, scheduler->now_ms);
+}
+
+/* Copies an address or a key of fleet.conf that a machine has sent. Any other text is left out. */
+static void copy_word(char to[HOST_IP_SIZE], const char *word)
+{
+    const size_t size = strspn(word, "0123456789abcdefghijklmnopqrstuvwxyzABCDEF.:_");
+
+    if (size < HOST_IP_SIZE && word[size] == '\0')
+        memcpy(to, word, size + 1);
+}
+
 void scheduler_set_health(struct scheduler *scheduler, const char *machine_id,
                           const Fleet__HostHealth *message)
 {
@@ -59,16 +78,45 @@ void scheduler_set_health(struct scheduler *scheduler, const char *machine_id,
         health.open_ports = message->open_ports;
         copy_error(health.ports_error, sizeof health.ports_error, message->ports_error);
         health.renewal_overdue = problems_renewal_is_overdue(scheduler, message->certificate_end_wall_ms);
+        copy_word(health.lost_ip, message->lost_ip);
+        copy_word(health.lost_ip_key, message->lost_ip_key);
+        copy_word(health.present_ip, message->present_ip);
     }
-    /* Not at once: a machine may send any number of heartbeats. */
     if (health.systemd_lost != host->health.systemd_lost || health.disk_low != host->health.disk_low ||
         health.renewal_overdue != host->health.renewal_overdue ||
         health.open_ports != host->health.open_ports ||
         !streq(health.ports_error, host->health.ports_error) ||
+        !streq(health.lost_ip, host->health.lost_ip) ||
+        !streq(health.lost_ip_key, host->health.lost_ip_key) ||
+        !streq(health.present_ip, host->health.present_ip) ||
         (!host->health.known && subject_find(scheduler->problems, SUBJECT_MACHINE, machine_id) != NULL))
-        subject_enqueue(scheduler->problems, subject_get(scheduler->problems, SUBJECT_MACHINE, machine_id),
-                        QUEUE_SOON, scheduler->now_ms);
+        examine_soon(scheduler, machine_id);
     host->health = health;
+}
+
+void scheduler_set_clock(struct scheduler *scheduler, const char *machine_id, const struct clock_error *error)
+{
+    struct host *host = scheduler->leads ? host_find(scheduler->hosts, machine_id) : NULL;
+
+    if (host == NULL)
+        return;
+    if (error->ahead_ms != host->diagnosis.clock_ahead_ms ||
+        (!host->diagnosis.knows_clock &&
+         subject_find(scheduler->problems, SUBJECT_MACHINE, machine_id) != NULL))
+        examine_soon(scheduler, machine_id);
+    host->diagnosis.knows_clock = true;
+    host->diagnosis.clock_ahead_ms = error->ahead_ms;
+    host->diagnosis.is_clock_of_majority = error->of_majority;
+}
+
+void scheduler_set_trouble(struct scheduler *scheduler, const char *machine_id, const char *trouble)
+{
+    struct host *host = scheduler->leads ? host_find(scheduler->hosts, machine_id) : NULL;
+
+    if (host == NULL || streq(host->diagnosis.trouble, trouble))
+        return;
+    snprintf(host->diagnosis.trouble, sizeof host->diagnosis.trouble, "%s", trouble);
+    examine_soon(scheduler, machine_id);
 }
 
 bool scheduler_knows_health(const struct scheduler *scheduler, const char *machine_id)

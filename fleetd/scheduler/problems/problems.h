@@ -45,6 +45,16 @@ bool scheduler_is_gathering(const struct scheduler *scheduler, uint64_t now_ms);
 void scheduler_set_health(struct scheduler *scheduler, const char *machine_id,
                           const Fleet__HostHealth *message);
 
+struct clock_error {
+    int64_t ahead_ms; /* 0: the clock is right. */
+    bool of_majority; /* Ahead of the clocks of most machines; otherwise of the leader's. */
+};
+
+void scheduler_set_clock(struct scheduler *scheduler, const char *machine_id,
+                         const struct clock_error *error);
+/* Why a machine that responds to probes opens no session; "": unknown. */
+void scheduler_set_trouble(struct scheduler *scheduler, const char *machine_id, const char *trouble);
+
 #define PROBLEM_VOTERS_MAX 16u
 
 struct cluster_health {

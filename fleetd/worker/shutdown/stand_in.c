@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fleet-stand-in answers on the cluster port while fleetd does not run. It tells which machine this is, and
  * in which boot (net/identify.h), and proves it by the host's certificate. It refuses all other connections,
- * with the reason. It starts no unit, stops none, and stores nothing.
+ * with the reason. It starts no unit, stops none, and stores nothing. If the host loses its address, the
+ * stand-in calls the members itself, because the leader's probes no longer reach it.
  *
  * systemd starts it whenever fleetd has ended, for any reason (data/fleetd.service):
  *
@@ -24,14 +25,17 @@
 
 #include "base/cleanup.h"
 #include "base/hex.h"
+#include "base/hostname.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "fleetd/agent/state_file.h"
 #include "fleetd/machine/credentials.h"
 #include "fleetd/machine/identity.h"
+#include "fleetd/machine/interfaces.h"
 #include "fleetd/machine/member_file.h"
 #include "fleetd/worker/shutdown/stand_in.h"
 #include "net/cluster_port.h"
+#include "net/identify.h"
 #include "net/tls_credentials.h"
 #include "raftstore/registry/feature_level.h"
 
@@ -46,11 +50,16 @@
 #define REMEMBER_MS \
     (10 * 60 * 1000u) /* A failure within this time after the last one counts as the second. */
 
+#define CALL_MS 1000u /* As often as the leader probes. */
+
 struct stand_in {
     uv_loop_t loop;
     uv_signal_t reader, failure;
-    uv_timer_t timer;  /* Runs while fleetd has the port, or may take it soon. */
+    uv_timer_t timer; /* Runs while fleetd has the port, or may take it soon. */
+    uv_timer_t calls;
     struct port *port; /* NULL: fleetd has it. */
+    char *ip;          /* Where the leader probes this host; "": unknown. */
+    struct strlist members;
     int lease;         /* The descriptor that holds the lease; -1: none. */
     uint64_t since_ms; /* When the stand-in last took the port; 0: never. */
     bool failed_again;
@@ -93,7 +102,8 @@ static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct 
     return err_set(err, -EAGAIN, "fleetd does not run on this host");
 }
 
-static int read_identity(const char *data_dir, struct port_identity *ret, struct err *err)
+static int read_identity(const char *data_dir, struct port_identity *ret, struct strlist *ret_members,
+                         struct err *err)
 {
     struct member member;
     char boot_id[IDENTITY_ID_SIZE];
@@ -106,10 +116,12 @@ static int read_identity(const char *data_dir, struct port_identity *ret, struct
     *ret = (struct port_identity){.has_cluster = true,
                                   .server_id = member.server_id,
                                   .level = FEATURE_LEVEL,
-                                  .history = member.history};
+                                  .history = member.history,
+                                  .moved = true};
     memcpy(ret->cluster_id, member.cluster_id, sizeof ret->cluster_id);
     memcpy(ret->machine_id, member.machine_id, sizeof member.machine_id);
     id_from_hex(boot_id, ret->boot_id, sizeof ret->boot_id);
+    strlist_copy(ret_members, &member.peers);
     member_done(&member);
     return 0;
 }
@@ -126,6 +138,21 @@ static int read_credentials(const char *data_dir, struct tls_credentials **ret, 
             : err_set(err, -ENOKEY, "%s has no certificate", own.directory);
     credentials_done(&own);
     return r;
+}
+
+static void on_called(enum identify_result result, const uint8_t *boot_id, void *data)
+{
+}
+
+/* The Hello is the message. One of the members leads. */
+static void on_call_due(uv_timer_t *timer)
+{
+    struct stand_in *self = timer->data;
+
+    if (self->port == NULL || self->ip[0] == '\0' || interfaces_have(self->ip))
+        return;
+    for (size_t i = 0; i < self->members.count; i++)
+        identify_start(self->port, self->members.items[i], 0, NULL, on_called, NULL);
 }
 
 /* ---- the port ---- */
@@ -154,7 +181,7 @@ static int take_port(struct stand_in *self, const struct config *config, struct 
     static const struct port_callbacks callbacks = {.on_accept = on_accept};
     _cleanup_(tls_credentials_unrefp) struct tls_credentials *credentials = NULL;
     struct port_identity identity;
-    int r = read_identity(config->data_dir, &identity, err);
+    int r = read_identity(config->data_dir, &identity, &self->members, err);
 
     if (r >= 0 && !config->insecure)
         r = read_credentials(config->data_dir, &credentials, err);
@@ -164,6 +191,8 @@ static int take_port(struct stand_in *self, const struct config *config, struct 
         r = take_lease(self, err);
     if (r < 0)
         return r;
+    free(self->ip);
+    self->ip = hostname_of_address(config->cluster_address);
     self->port = port_new(&self->loop, &identity, &callbacks, self);
     port_set_credentials(self->port, credentials);
     return port_listen(self->port, config->cluster_listen, err);
@@ -247,7 +276,9 @@ int main(int argc, char **argv)
     uv_timer_init(&self.loop, &self.timer);
     uv_signal_init(&self.loop, &self.reader);
     uv_signal_init(&self.loop, &self.failure);
-    self.timer.data = self.reader.data = self.failure.data = &self;
+    uv_timer_init(&self.loop, &self.calls);
+    uv_timer_start(&self.calls, on_call_due, 0, CALL_MS);
+    self.timer.data = self.calls.data = self.reader.data = self.failure.data = &self;
     /* fcntl(2): SIGIO means that a process wants to read the file. */
     uv_signal_start(&self.reader, on_reader, SIGIO);
     uv_signal_start(&self.failure, on_failure, SIGHUP);

@@ -12,11 +12,12 @@
 #pragma once
 
 #include "fleetd/config/config.h"
+#include "fleetd/machine/local_machine.h"
 
 #define STAND_IN_NOTE         "/run/fleet/stand-in.conf"
 #define STAND_IN_BOOT_ID_FILE "/run/fleet/boot-id"
 
-void stand_in_note(const struct config *config);
+void stand_in_note(const struct config *config, const struct local_machine *machine);
 void stand_in_forget(void);
 
 /* Makes the stand-in give the port back, and waits for that. */

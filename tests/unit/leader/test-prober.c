@@ -414,6 +414,58 @@ static void test_no_fleetd(void **state)
     }
 }
 
+/* Ticks until the connections that were made so far are as old as those that a fleetd ends as idle. */
+static void tick_until_idle(struct stage *stage, const char *address)
+{
+    const uint64_t end_ms = now_ms() + PORT_GREETING_MS;
+
+    while (now_ms() < end_ms)
+        tick(stage, address);
+}
+
+/* The kernel that ends the connection is the one that accepted it. Then the process is killed. */
+static void test_a_slow_process_is_there(void **state)
+{
+    _cleanup_(freep) char *address = NULL;
+    int fd = listening(&address);
+    struct stage stage;
+
+    stage_init(&stage);
+    tick_until(&stage, address, &stage.accepted, 1);
+    tick_until_idle(&stage, address);
+    close(accept(fd, NULL, NULL));
+    tick_until(&stage, address, &stage.accepted, stage.accepted + 20);
+    close(fd);
+    tick_until(&stage, address, &stage.accepted, stage.accepted + 20);
+    assert_int_equal(stage.refused, 0);
+    tick_until(&stage, address, &stage.refused, 1); /* Not for ever. */
+    stage_done(&stage);
+}
+
+/* It keeps the idle connection, like a process that hangs, but ends each one that asks for its name. */
+static void test_a_server_of_another_protocol(void **state)
+{
+    _cleanup_(freep) char *address = NULL;
+    _cleanup_(closep) int fd = listening(&address), idle = -1;
+    const uint64_t end_ms = now_ms() + DEADLINE_MS;
+    struct stage stage;
+
+    stage_init(&stage);
+    tick_until(&stage, address, &stage.accepted, 1);
+    idle = accept(fd, NULL, NULL);
+    fcntl(fd, F_SETFL, O_NONBLOCK);
+    for (unsigned asked = 0; asked < 4;) {
+        _cleanup_(closep) int peer = accept(fd, NULL, NULL);
+
+        assert_true(now_ms() < end_ms);
+        asked += peer >= 0;
+        tick(&stage, address);
+    }
+    assert_true(idle >= 0);
+    assert_no_more_accepted(&stage, address);
+    stage_done(&stage);
+}
+
 static void test_no_address(void **state)
 {
     static const char *const addresses[] = {"", "no port:", "[::1", "name.invalid:7390", "127.0.0.1:99999"};
@@ -442,6 +494,8 @@ int main(void)
         cmocka_unit_test(test_another_machine_that_says_to_be_the_server),
         cmocka_unit_test(test_the_former_key_of_the_machine),
         cmocka_unit_test(test_no_fleetd),
+        cmocka_unit_test(test_a_slow_process_is_there),
+        cmocka_unit_test(test_a_server_of_another_protocol),
         cmocka_unit_test(test_no_address),
     };
 

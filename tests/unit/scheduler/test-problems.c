@@ -660,6 +660,9 @@ static void tells(struct world *w, const char *name, Fleet__HostHealth health)
 {
     if (health.ports_error == NULL)
         health.ports_error = (char *)"";
+    health.lost_ip = health.lost_ip != NULL ? health.lost_ip : "";
+    health.lost_ip_key = health.lost_ip_key != NULL ? health.lost_ip_key : "";
+    health.present_ip = health.present_ip != NULL ? health.present_ip : "";
     scheduler_set_health(w->scheduler, machine_of(w, name)->id, &health);
 }
 
@@ -749,6 +752,45 @@ static void test_private_ports(void **state)
     loses_power(&w, "a");
     advance(&w, 3 * TTL_MS);
     assert_string_equal(obstacle_of(&w, "a"), "it does not respond");
+    world_done(&w);
+}
+
+static void test_a_lost_address(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    tells(&w, "a",
+          (Fleet__HostHealth){.lost_ip = "10.0.0.7", .lost_ip_key = "public_ip", .present_ip = "10.0.0.8"});
+    tells(&w, "b", (Fleet__HostHealth){.lost_ip = "10.0.0.7; run this\n"});
+    advance(&w, 2 * QUEUE_SOON_MS);
+    assert_problems(&w, "address-lost a");
+    assert_string_equal(
+        first(&w, PROBLEM_ADDRESS_LOST)->reason,
+        "public_ip in its fleet.conf has 10.0.0.7, but the host is at 10.0.0.8 now; correct or "
+        "remove that key, and restart fleetd there");
+    tells(&w, "a", (Fleet__HostHealth){0});
+    advance(&w, 2 * QUEUE_SOON_MS);
+    assert_problems(&w, "");
+    world_done(&w);
+}
+
+static void test_a_wrong_clock(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    scheduler_set_clock(w.scheduler, machine_of(&w, "b")->id, &(struct clock_error){.ahead_ms = -119980});
+    advance(&w, 5000);
+    assert_problems(&w, "clock-wrong b");
+    assert_string_equal(first(&w, PROBLEM_CLOCK_WRONG)->reason,
+                        "it is 2min behind the leader's clock; synchronize the clocks with NTP");
+    leads(&w);
+    all_call(&w);
+    assert_problems_for(&w, 2000, "clock-wrong b"); /* Until the new leader has compared the clocks. */
+    scheduler_set_clock(w.scheduler, machine_of(&w, "b")->id, &(struct clock_error){0});
+    advance(&w, 2 * QUEUE_SOON_MS);
+    assert_problems(&w, "");
     world_done(&w);
 }
 
@@ -908,6 +950,8 @@ int main(void)
         cmocka_unit_test(test_health_of_a_host),
         cmocka_unit_test(test_closed_cluster_port),
         cmocka_unit_test(test_private_ports),
+        cmocka_unit_test(test_a_lost_address),
+        cmocka_unit_test(test_a_wrong_clock),
         cmocka_unit_test(test_voters),
         cmocka_unit_test(test_certificates),
         cmocka_unit_test(test_election_neither_ends_nor_begins_a_problem),

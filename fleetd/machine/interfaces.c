@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/machine/interfaces.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <ifaddrs.h>
+#include <linux/rtnetlink.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/hostname.h"
+
+#define NOTICES_MAX 1024u /* For one call of interfaces_changed(). */
+
+union ip {
+    struct sockaddr any;
+    struct sockaddr_in v4;
+    struct sockaddr_in6 v6;
+};
+
+static bool parse(const char *text, union ip *ret)
+{
+    *ret = (union ip){.v6 = {.sin6_family = strchr(text, ':') != NULL ? AF_INET6 : AF_INET}};
+    return ret->any.sa_family == AF_INET ? inet_pton(AF_INET, text, &ret->v4.sin_addr) == 1
+                                         : inet_pton(AF_INET6, text, &ret->v6.sin6_addr) == 1;
+}
+
+static bool is_same(const union ip *ip, const struct sockaddr *address)
+{
+    union ip other;
+
+    if (address == NULL || address->sa_family != ip->any.sa_family)
+        return false;
+    memcpy(&other, address, address->sa_family == AF_INET ? sizeof other.v4 : sizeof other.v6);
+    return address->sa_family == AF_INET ? other.v4.sin_addr.s_addr == ip->v4.sin_addr.s_addr
+                                         : IN6_ARE_ADDR_EQUAL(&other.v6.sin6_addr, &ip->v6.sin6_addr);
+}
+
+bool interfaces_have(const char *text)
+{
+    struct ifaddrs *all = NULL;
+    union ip ip;
+    bool found = false;
+
+    if (!parse(text, &ip) || getifaddrs(&all) < 0)
+        return false;
+    for (const struct ifaddrs *a = all; a != NULL && !found; a = a->ifa_next)
+        found = is_same(&ip, a->ifa_addr);
+    freeifaddrs(all);
+    return found;
+}
+
+/* connect() on a datagram socket chooses the route, and sends nothing. */
+static bool find_source(const char *peer, char ret[INET6_ADDRSTRLEN])
+{
+    _cleanup_(closep) int fd = -1;
+    union ip ip;
+    socklen_t size = sizeof ip;
+
+    if (!parse(peer, &ip) || interfaces_have(peer))
+        return false;
+    fd = socket(ip.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 || connect(fd, &ip.any, size) < 0 || getsockname(fd, &ip.any, &size) < 0)
+        return false;
+    return inet_ntop(ip.any.sa_family,
+                     ip.any.sa_family == AF_INET ? (void *)&ip.v4.sin_addr : &ip.v6.sin6_addr, ret,
+                     INET6_ADDRSTRLEN) != NULL;
+}
+
+char *interfaces_source(const struct strlist *peers)
+{
+    for (size_t i = 0; i < peers->count; i++) {
+        _cleanup_(freep) char *peer = hostname_of_address(peers->items[i]);
+        char source[INET6_ADDRSTRLEN];
+
+        if (find_source(peer, source))
+            return xstrdup(source);
+    }
+    return xstrdup("");
+}
+
+int interfaces_watch(void)
+{
+    const struct sockaddr_nl groups = {
+        .nl_family = AF_NETLINK, .nl_groups = RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE};
+    const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_ROUTE);
+
+    if (fd < 0 || bind(fd, (const struct sockaddr *)&groups, sizeof groups) == 0)
+        return fd;
+    close(fd);
+    return -1;
+}
+
+bool interfaces_changed(int watch)
+{
+    unsigned count = 0;
+    char byte;
+
+    /* ENOBUFS: the kernel has dropped notices. */
+    while (count < NOTICES_MAX && (recv(watch, &byte, sizeof byte, 0) >= 0 || errno == ENOBUFS))
+        count++;
+    return count > 0;
+}

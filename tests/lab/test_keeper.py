@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The lease keeper on a host that was paused, or that is slow."""
+
+from __future__ import annotations
+
+from fleet import Cluster, write_service
+from lab import Host, wait_until
+from testing import lab_test
+from witness import lives, wait_once_each
+
+# Keeps the lease from ending, as a clock does that stands still while its virtual machine is paused.
+PAUSED_CLOCK = """
+import mmap, struct, time
+with open("/run/fleet/lease", "r+b") as file, mmap.mmap(file.fileno(), 8) as page:
+    struct.pack_into("=Q", page, 0, int(time.clock_gettime(time.CLOCK_BOOTTIME) * 1000) + {seconds} * 1000)
+"""
+
+
+def set_lease(host: Host, seconds: int) -> None:
+    host.run(["python3", "-c", PAUSED_CLOCK.format(seconds=seconds)])
+
+
+@lab_test(long=True, conf={"agent_ttl": "4s"}, deadline_s=120)
+def test_a_host_that_has_not_noticed_its_pause(cluster: Cluster) -> None:
+    """Its unit runs elsewhere already, so it gets no time to stop."""
+    cluster.wait_voters(3)
+    one, unit = cluster.hosts[0], "alone.service"
+    service = {"TimeoutStopSec": "2", "ExecStop": "/bin/sh -c 'sleep 1; kill -0 $$MAINPID && touch /root/stopped-in-order'"}
+    cluster.ctl(one, "start", write_service(one, unit, {"OnDisconnect": "stop"}, service=service))
+    [home] = cluster.wait_active(unit)
+    set_lease(home, 100)
+    home.cut()
+    wait_once_each(cluster.others_of(home), [unit], 30)
+    assert home.is_active(unit)
+    home.mend()
+    wait_until(lambda: lives([home], unit), 20, "the old copy to end", accept=lambda now: not now)
+    assert not (home.root / "root/stopped-in-order").exists()
+    assert "Was this host paused?" in home.journal("fleetd.service")
+
+
+@lab_test(long=True, hosts=1, deadline_s=60)
+def test_the_keeper_does_not_start_in_time(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    drop_in = "/run/systemd/system/fleet-lease.service.d/slow.conf"
+    host.write(drop_in, "[Service]\nExecStartPre=/bin/sleep 30\nTimeoutStartSec=1\n")
+    host.systemctl("daemon-reload")
+    cluster.ctl(host, "start", "--no-block", write_service(host, "alone.service", {"OnDisconnect": "stop"}))
+    wait_until(lambda: host.journal("fleet-lease.service").count("timed out"), 20, "three attempts", accept=lambda n: n >= 3)
+    wait_until(lambda: " ".join(cluster.ctl(host, "status", "alone.service", check=False).stdout.split()), 10, "the reason",
+               accept=lambda text: "the start of fleet-lease.service timed out" in text)
+    said = host.journal("fleetd.service")
+    assert "no contact to the leader" not in said and "requires did not start" not in said, said
+    host.run(["rm", drop_in])
+    host.systemctl("daemon-reload")
+    cluster.wait_active("alone.service")
+    wait_until(lambda: cluster.ctl(host, "status", "--lines=0", "alone.service").stdout, 10, "the reason to go",
+               accept=lambda text: "timed out" not in text)
+
+
+@lab_test(hosts=1, deadline_s=60)
+def test_the_lease_ends_without_a_bound_unit(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    set_lease(host, 2)
+    assert host.run(["/usr/libexec/fleet-lease"], check=False).returncode == 1
