@@ -354,6 +354,35 @@ def test_an_upgraded_cluster_changes_nothing_until_the_setting(lab: Lab) -> None
                accept=lambda text: re.search(r"^private_ports\s+no\b", text, re.MULTILINE) is not None)
 
 
+@lab_test(hosts=2, spare=1, long=True)
+def test_a_list_of_10000_machines_outlasts_a_flush(cluster: Cluster) -> None:
+    """It needs no Podman. So on Debian 12 it also tests an nft that cannot protect the table."""
+    one, other = cluster.lab.hosts
+    port = [f"tcp {one.ip} 8080"]
+    one.run(["systemd-run", "--quiet", "--unit=own", "python3", "-m", "http.server", "8080"])
+    wait_open(other, port)
+    machines = [f"machine=10.1.{number // 256}.{number % 256}" for number in range(10000)]
+
+    def apply(version: str, *entries: str) -> None:
+        one.write("/run/fleet/list", "\n".join([version, *entries]) + "\n")
+        one.run(["mv", "/run/fleet/list", "/run/fleet/private-ports"])
+        one.systemctl("start", "fleet-ports")
+        wait_until(lambda: one.run(["cat", "/run/fleet-ports/status"], check=False).stdout, 60, "the list to be confirmed",
+                   accept=lambda status: status == version + "\n")
+
+    apply("version=1", "socket=tcp/8080", *machines)
+    assert_closed(other, port)
+    one.run(["nft", "flush", "ruleset"])
+    wait_until(lambda: one.run(["nft", "list", "tables"]).stdout, 60, "the table", accept=lambda tables: "fleet_ports" in tables)
+    assert_closed(other, port)
+    apply("version=2", "socket=tcp/8080", f"machine={other.ip}", *machines)
+    wait_open(other, port)
+    apply("version=3", "socket=tcp/8080", *machines)
+    assert_closed(other, port)
+    apply("version=4")
+    wait_open(other, port)
+
+
 def check_firewall(cluster: Cluster, language: str, command: Sequence[str]) -> None:
     one, two, _, outsider = cluster.lab.hosts
     [rules] = re.findall(rf"^```{language}\n(.*?)^```", GUIDE.read_text(), re.MULTILINE | re.DOTALL)
