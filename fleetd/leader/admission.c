@@ -391,7 +391,13 @@ int admission_check_peer_key(const struct conn *conn, uint64_t server_id, struct
     const struct leader *leader = data;
     const struct pki_name *name = conn_peer_name(conn);
 
-    if (name == NULL || leader->store == NULL || is_key_known(leader, conn, name->id, server_id))
+    if (name == NULL || leader->store == NULL)
+        return 0;
+    /* Such a caller can keep its machine from being lost, and it has chosen the server id. */
+    if (conn_purpose(conn) == FLEET__PURPOSE__PURPOSE_IDENTIFY && !conn_is_dialled(conn) &&
+        store_leads(leader->store))
+        return admission_check_present_key(leader, conn, name->id, err);
+    if (is_key_known(leader, conn, name->id, server_id))
         return 0;
     return err_set(err, -EACCES,
                    "the host that responds there as machine %s has another key than that machine: it is an "

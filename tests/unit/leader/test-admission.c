@@ -387,6 +387,22 @@ static void test_a_removed_machine_that_is_waited_for(void **state)
     assert_false(goes_on(&it));
 }
 
+/* A caller that says that its machine is up chooses the server id in its greeting. */
+static void test_only_the_present_key_keeps_a_machine_alive(void **state)
+{
+    struct pretence it = session();
+    const struct conn *conn = (const struct conn *)&it;
+
+    it.purpose = FLEET__PURPOSE__PURPOSE_IDENTIFY;
+    assert_int_equal(admission_check_peer_key(conn, SERVER_A, NULL, &w.leader), 0);
+    assert_int_equal(admission_check_peer_key(conn, server_id_next(SERVER_A), NULL, &w.leader), 0);
+    joins(A, STRANGE, (const uint8_t[FINGERPRINT_SIZE]){"new key of A"});
+    assert_int_equal(admission_check_peer_key(conn, STRANGE, NULL, &w.leader), -EACCES);
+    assert_int_equal(admission_check_peer_key(conn, SERVER_A, NULL, &w.leader), -EACCES);
+    w.follows = true; /* Its registry may be old. */
+    assert_int_equal(admission_check_peer_key(conn, SERVER_A, NULL, &w.leader), 0);
+}
+
 /* ---- who speaks for a machine that was removed, and who takes its place ---- */
 
 #define BOOT       "b0000000000000000000000000000001"
@@ -778,6 +794,7 @@ int main(void)
         TEST(test_who_is_not_looked_at),
         TEST(test_a_machine_that_was_removed),
         TEST(test_a_removed_machine_that_is_waited_for),
+        TEST(test_only_the_present_key_keeps_a_machine_alive),
         TEST(test_only_the_host_itself_says_what_it_has),
         TEST(test_a_removed_machine_speaks_by_its_key),
         TEST(test_a_newcomer_waits_for_the_one_that_was_removed),
