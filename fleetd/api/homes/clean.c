@@ -106,6 +106,12 @@ static int check_unit(struct home_request *work, struct err *err)
     home_request_find_directories(work);
     if (home == NULL && work->directories.count == 0)
         return err_set(err, -EBUSY, "%s has no StateDirectory=", work->unit);
+    /* The home learns the directories only when the unit has run for a second. It may have written before. */
+    if (unit == NULL && work->directories.count == 0)
+        return err_set(err, -EBUSY,
+                       "%s was destroyed, and no StateDirectory= of it is known: submit its file and repeat "
+                       "the command, or delete its data on %s by hand and run: fleetctl move %s --empty",
+                       work->unit, registry_home_name(registry, home), work->unit);
     own = find_own_directory(&work->directories);
     if (own != NULL)
         return err_set(err, -EBUSY,

@@ -124,6 +124,22 @@ static void test_clean_forgets_the_home_only_after_the_state_is_gone(void **stat
     assert_string_equal(home_of(world, DB), "");
 }
 
+static void test_clean_does_not_claim_to_delete_unknown_directories(void **state)
+{
+    struct world *world = begin(state);
+
+    put(world, "brief.service", LAUNCHED(WITH_STATE("brief", "")), 201);
+    place(world, "brief.service", ID_A);
+    ask(world, "DELETE", V1 "/units/brief.service", NULL);
+    ask(world, "POST", V1 "/clean", "{\"unit\":\"brief.service\"}");
+    assert_error(world, 409, "brief.service was destroyed, and no StateDirectory= of it is known");
+    assert_string_equal(home_of(world, "brief.service"), ID_A);
+    put(world, "brief.service", "{\"desiredState\":\"inactive\"," WITH_STATE("brief", "") "}", 201);
+    post(world, V1 "/clean", "{\"unit\":\"brief.service\"}", "{}");
+    assert_has(world, "\"directories\":[\"brief\"]");
+    assert_string_equal(home_of(world, "brief.service"), "");
+}
+
 static void test_clean_spares_the_state_of_global_units_and_of_fleet(void **state)
 {
     struct world *world = begin(state);
@@ -275,6 +291,8 @@ int main(void)
                                         world_teardown),
         cmocka_unit_test_setup_teardown(test_moves_that_are_refused, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_clean_forgets_the_home_only_after_the_state_is_gone,
+                                        world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_clean_does_not_claim_to_delete_unknown_directories,
                                         world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_clean_spares_the_state_of_global_units_and_of_fleet,
                                         world_setup_newest, world_teardown),
