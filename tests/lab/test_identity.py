@@ -25,9 +25,11 @@ def server_id(host: Host) -> int:
 
 
 def restart_as_server(host: Host, number: int) -> None:
-    """The oldest format of the member file has no digest."""
+    """A log would belong to the former server id. The oldest format of the member file has no digest."""
     host.systemctl("stop", "fleetd")
-    lines = [line for line in host.read(MEMBER).splitlines() if not line.startswith(("format", "digest", "server_id"))]
+    host.run(["rm", "-rf", "/var/lib/fleet/raft"])
+    dropped = ("format", "digest", "server_id", "has_log")
+    lines = [line for line in host.read(MEMBER).splitlines() if not line.startswith(dropped)]
     host.write(MEMBER, "\n".join([*lines, f"server_id = {number % 2 ** 63:016x}\n"]), 0o600)
     host.systemctl("start", "fleetd")
 
@@ -60,6 +62,7 @@ def join_anew(cluster: Cluster, host: Host) -> None:
 def test_a_worker_cannot_reach_the_server_id_of_a_voter(cluster: Cluster) -> None:
     """The worker joins with the id before the leader's, so that its next id would be the leader's."""
     leader, worker = cluster.hosts
+    wait_until(lambda: "has_log" in worker.read(MEMBER), 30, "the worker to become a standby")
     cluster.ctl(leader, "demote", worker.name)
     limit_to(cluster, leader)
     cluster.configure(worker, {"join": None, "join_token_file": None})
