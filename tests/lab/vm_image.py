@@ -56,7 +56,7 @@ FILES = {
     "etc/hosts": "127.0.0.1 localhost\n::1 localhost\n",
     "etc/fstab": "",
     "etc/apt/sources.list": "",
-    "etc/sysctl.d/lab.conf": "vm.dirty_expire_centisecs = 360000\n",
+    "etc/systemd/system.conf.d/lab.conf": "[Manager]\nDefaultTimeoutStartSec=10min\n",
     "etc/systemd/network/50-eth0.network": "[Match]\nName=eth0\n[Network]\nDHCP=ipv4\n[DHCPv4]\nUseHostname=no\n",
     "etc/systemd/system/systemd-udev-trigger.service.d/lab.conf":
         "[Service]\nExecStart=\nExecStart=udevadm trigger --action=add --subsystem-match=net\n",

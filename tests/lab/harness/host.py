@@ -118,7 +118,8 @@ class Host:
             # The whole session: nsenter forks to enter a PID namespace, and the child would stay behind.
             if process.poll() is None:
                 os.killpg(process.pid, signal.SIGKILL)
-            process.communicate()
+            with process:  # Closes the pipes unread: a VM's shared ssh connection may hold their other ends.
+                pass
             if isinstance(error, subprocess.TimeoutExpired):
                 raise subprocess.TimeoutExpired(command, timeout) from None
             raise

@@ -4,16 +4,18 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from fleet import Cluster
+from fleet import TOP, Cluster
 from lab import VM
 from packages import package_of
 from vm_image import RELEASE
 
 DEADLINE_S = 180  # For anything that takes a second or two on another host.
+NETWORK_PAGE = TOP / "docs/guide/network.md"
 
 
 def package_for_vms(build: Path) -> Path:
@@ -39,11 +41,18 @@ def add_vms(cluster: Cluster, vms: Sequence[VM]) -> None:
     for vm in vms:
         if cluster.conf:
             vm.write("/etc/fleet/fleet.conf", "".join(f"{key} = {value}\n" for key, value in cluster.conf.items()))
+            vm.systemctl("restart", "fleetd")
         if cluster.hosts:
             vm.write("/root/token", cluster.ctl(cluster.hosts[0], "join-token").stdout, 0o600)
-            cluster.ctl(vm, "join", cluster.hosts[0].ip, "--token-file", "/root/token")
+            cluster.ctl(vm, "join", cluster.machines(cluster.hosts[0])[0].ip, "--token-file", "/root/token")
         else:
             cluster.ctl(vm, "init")
         vm.run(["sync"])
         cluster.hosts.append(vm)
         cluster.wait_ready(len(cluster.hosts), DEADLINE_S)
+
+
+def network_examples(heading: str) -> list[str]:
+    """The code blocks of a section of the guide's page on the network."""
+    [section] = re.findall(rf"^##+ {heading}\n(.*?)(?=^##|\Z)", NETWORK_PAGE.read_text(), re.DOTALL | re.MULTILINE)
+    return re.findall(r"^```\w+\n(.*?)^```$", section, re.DOTALL | re.MULTILINE)
