@@ -168,11 +168,6 @@ uint64_t conn_peer_server_id(const struct conn *conn)
     return conn->facts.server_id;
 }
 
-int conn_handshake_error(const struct conn *conn)
-{
-    return 0;
-}
-
 int conn_check_key(const struct conn *conn, uint64_t server_id, struct err *err)
 {
     return 0;

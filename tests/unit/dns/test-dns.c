@@ -31,10 +31,9 @@
 
 /* ---- records ---- */
 
-static Fleet__ServicePort http = {PROTOBUF_C_MESSAGE_INIT(&fleet__service_port__descriptor), "http", 8080,
-                                  false, 0},
-                          dns = {PROTOBUF_C_MESSAGE_INIT(&fleet__service_port__descriptor), "dns", 53, true,
-                                 0};
+static Fleet__ServicePort
+    http = {PROTOBUF_C_MESSAGE_INIT(&fleet__service_port__descriptor), "http", 8080, false, 0, false},
+    dns = {PROTOBUF_C_MESSAGE_INIT(&fleet__service_port__descriptor), "dns", 53, true, 0, false};
 static Fleet__ServicePort *ports[] = {&http, &dns};
 
 static void add_instance(Fleet__ServiceRecord *record, Fleet__ServiceInstance *instance, const char *name,
