@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hostname.h"
+#include "base/str.h"
 
 #define NOTICES_MAX 1024u /* For one call of interfaces_changed(). */
 
@@ -47,8 +48,12 @@ bool interfaces_have(const char *text)
     union ip ip;
     bool found = false;
 
-    if (!parse(text, &ip) || getifaddrs(&all) < 0)
+    if (!parse(text, &ip))
         return false;
+    /* All of 127.0.0.0/8 is local, such as the 127.0.1.1 of Debian's /etc/hosts. Without a list, no address
+     * counts as gone. */
+    if (str_has_prefix(text, "127.") || getifaddrs(&all) < 0)
+        return true;
     for (const struct ifaddrs *a = all; a != NULL && !found; a = a->ifa_next)
         found = is_same(&ip, a->ifa_addr);
     freeifaddrs(all);
