@@ -109,6 +109,15 @@ void conn_close(struct conn *conn, const char *reason)
         conn->reason = xstrdup(reason);
 }
 
+bool conn_has_connected(const struct conn *conn)
+{
+    return conn_is_connected(conn);
+}
+
+void conn_set_patience(struct conn *conn, uint64_t ms)
+{
+}
+
 int conn_handshake_error(const struct conn *conn)
 {
     return 0;

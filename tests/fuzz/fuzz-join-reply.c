@@ -77,6 +77,11 @@ bool worker_is_connected(const struct worker *worker)
     return false;
 }
 
+enum uplink_clock uplink_clock(const struct uplink *uplink)
+{
+    return UPLINK_CLOCK_UNKNOWN;
+}
+
 const char *uplink_trouble(const struct uplink *uplink)
 {
     return "";
