@@ -398,7 +398,7 @@ def test_a_persons_start_is_not_limited(cluster: Cluster) -> None:
 def test_a_unit_with_an_odd_section_can_be_destroyed(cluster: Cluster) -> None:
     """systemd cannot read its file; from version 255 on, it does not even disable it."""
     one = cluster.hosts[0]
-    [path] = write(cluster, {"odd.service": f"[It's mine]\nKey=1\n[Service]\n{RUN}[X-Fleet]\nMachineID={one.machine_id}\n"})
+    [path] = write(cluster, {"odd.service": f"[X-It's mine]\nKey=1\n[Service]\n{RUN}[X-Fleet]\nMachineID={one.machine_id}\n"})
     refused(cluster, one, FAILED, "Bad message", "start", path)
     destroy(cluster, "odd.service")
     assert one.run(["sh", "-c", "ls /run/fleet/units /run/systemd/system | grep odd"], check=False).stdout == ""

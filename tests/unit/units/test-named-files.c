@@ -236,7 +236,9 @@ static void test_warnings(void **state)
         {"ExecStart=%y/bin/web", "%y in ExecStart= is the unit file itself"},
         {"ExecStart=/bin/date +%%y/%%m\nLoadCredential=a:/etc/a=b", NULL},
         {"BindReadOnlyPaths=%Y/conf:/etc/web\nEnvironmentFile=/etc/web.env", NULL},
-        {"EnvironmentFile=-%Y/x\nEnvironmentFile=\nLoadCredential=x:db\nLoadCredential=y:%Y/y", NULL},
+        {"EnvironmentFile=-%Y/x\nEnvironmentFile=\nLoadCredential=x:db\nLoadCredentialEncrypted=y:%Y/y",
+         NULL},
+        {"LoadCredential=y:%Y/y", "is no secret"},
         {"ExecStart=/bin/date +%%Y\n[X-Fleet-Files]\nManifest=" HASH_A, NULL},
     };
 
