@@ -51,7 +51,7 @@ void is_restored(struct world *w, const char *name)
 {
     registry_renew(w->registry,
                    &(struct registry_renewal){.machine_id = machine_of(w, name)->id,
-                                              .server_id = 99,
+                                              .server_id = 999, /* No name gives it. */
                                               .cluster_id = (const uint8_t *)"restored cluster"});
 }
 
