@@ -233,8 +233,7 @@ static bool is_muted(const struct registry *registry, const struct registry_even
 
 static char *copy_text(const char *text, size_t max)
 {
-    char *copy =
-        xstrndup(text != NULL ? text : "", text != NULL ? strnlen(text, max < SIZE_MAX ? max + 1 : max) : 0);
+    char *copy = text == NULL ? xstrdup("") : max == SIZE_MAX ? xstrdup(text) : xstrndup(text, max + 1);
 
     if (strlen(copy) > max)
         utf8_cut(copy, max);
