@@ -159,9 +159,8 @@ struct local_unit {
     struct unit_update update;
 
     /* The lease (lease.c). */
-    bool no_lease;         /* The unit needs a lease that this host does not hold: do not start it. */
-    bool lease_ended;      /* The end of the lease has stopped the unit: start it under the next lease. */
-    bool stops_with_lease; /* The unit was still stopping when the lease or its keeper had ended. */
+    bool no_lease;    /* The unit needs a lease that this host does not hold: do not start it. */
+    bool lease_ended; /* The end of the lease has stopped the unit: start it under the next lease. */
     uint64_t
         stopped_generation; /* The stop of this generation is done: leave alone what was started since. */
 

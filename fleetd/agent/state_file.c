@@ -17,9 +17,10 @@
 #include "base/log.h"
 #include "units/name.h"
 
-#define HEADER      "fleet-agent 1\n"
-#define BOOT        "boot-id " /* The second line. fleetd 2.0 skips it, and writes none. */
-#define EARLIER_RUN " earlier-run\n"
+#define HEADER           "fleet-agent 1\n"
+#define BOOT             "boot-id "            /* The second line. fleetd 2.0 skips it, and writes none. */
+#define EARLIER_RUN      " earlier-run\n"      /* Since 2.10.2. */
+#define STOPS_WITH_LEASE " stops-with-lease\n" /* Since 2.11. */
 
 struct last_line {
     char name[UNIT_NAME_MAX + 1]; /* "": it has no record. */
@@ -41,14 +42,14 @@ static bool parse_restarts(const char *line, struct last_line *last)
     return true;
 }
 
-/* So does "NAME earlier-run", which versions before 2.10.2 skip. */
-static bool parse_earlier_run(const char *line, struct last_line *last)
+/* So does "NAME FLAG". Versions that do not know the flag skip the line. */
+static bool parse_flag(const char *line, const struct last_line *last, const char *flag, bool *ret)
 {
     const size_t size = strlen(last->name);
 
-    if (size == 0 || strncmp(line, last->name, size) != 0 || !streq(line + size, EARLIER_RUN))
+    if (size == 0 || strncmp(line, last->name, size) != 0 || !streq(line + size, flag))
         return false;
-    last->record.earlier_run = true;
+    *ret = true;
     return true;
 }
 
@@ -117,7 +118,8 @@ static void read_lines(struct agent_records *records,
         if (!str_has_suffix(line, "\n"))
             continue;
         records->lines++;
-        if (parse_restarts(line, &last) || parse_earlier_run(line, &last))
+        if (parse_restarts(line, &last) || parse_flag(line, &last, EARLIER_RUN, &last.record.earlier_run) ||
+            parse_flag(line, &last, STOPS_WITH_LEASE, &last.record.stops_with_lease))
             each(last.name, &last.record, data);
         else
             parse_line(line, &last, each, data);
@@ -148,6 +150,8 @@ void agent_records_note(struct agent_records *records, const char *name, const s
                     r->restarted_wall_ms);
     if (r->earlier_run)
         strbuf_addf(&records->pending, "%s" EARLIER_RUN, name);
+    if (r->stops_with_lease)
+        strbuf_addf(&records->pending, "%s" STOPS_WITH_LEASE, name);
 }
 
 static void records_failed(struct agent_records *records, int error)

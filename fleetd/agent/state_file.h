@@ -34,6 +34,8 @@ struct agent_record {
     bool restart;  /* A process of an older content may be running. */
     bool halfway;  /* The agent has stopped the unit for that reason, and is to start it again. */
     bool kept;     /* The unit was up under a lease, until the lease ended. */
+    /* The unit was still stopping when the lease or its keeper had ended. */
+    bool stops_with_lease;
     /* systemd may have begun a run by itself with an earlier file, whose tokens are still in use then. */
     bool earlier_run;
     /* The host's own unit of this name was running before: start it when the cluster's unit is removed. */

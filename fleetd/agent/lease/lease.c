@@ -65,11 +65,12 @@ static bool may_start(const struct agent_lease *lease, const struct local_unit *
 
 /* ---- units under the lease ---- */
 
-static void set_kept(struct agent *agent, struct local_unit *unit, bool kept)
+static void set_kept(struct agent *agent, struct local_unit *unit, bool kept, bool stops_with_lease)
 {
-    if (unit->record.kept == kept)
+    if (unit->record.kept == kept && unit->record.stops_with_lease == stops_with_lease)
         return;
     unit->record.kept = kept;
+    unit->record.stops_with_lease = stops_with_lease;
     agent_unit_save_record(agent, unit);
 }
 
@@ -109,8 +110,9 @@ static bool has_ended(const struct agent_lease *lease)
  * ended. */
 static void update_down_unit(struct agent *agent, struct local_unit *unit)
 {
-    if (unit->record.kept && !unit->lease_ended && !unit->stops_with_lease && !has_ended(&agent->lease))
-        set_kept(agent, unit, false);
+    if (unit->record.kept && !unit->lease_ended && !unit->record.stops_with_lease &&
+        !has_ended(&agent->lease))
+        set_kept(agent, unit, false, false);
     set_lapsed(agent, unit, unit->record.kept);
 }
 
@@ -129,20 +131,19 @@ void agent_lease_update_unit(struct agent *agent, struct local_unit *unit)
          * that: start it again. */
         if (unit->record.kept && !streq(unit->active_state, "active"))
             unit->record.launched = false;
-        set_kept(agent, unit, false);
+        set_kept(agent, unit, false, false);
         set_lapsed(agent, unit, false);
         return;
     }
     agent_facts(unit, &facts);
-    /* Remember this: when the unit is down, the keeper may be running again for a unit that stopped
-     * sooner. */
+    /* Record this, also for the next fleetd: when the unit is down, the keeper may be running again for a
+     * unit that stopped sooner. */
     if (facts.known && facts.active == AGENT_ACTIVE_DEACTIVATING && has_ended(&agent->lease))
-        unit->stops_with_lease = true;
+        set_kept(agent, unit, unit->record.kept, true);
     if (!facts.known || facts.job == AGENT_JOB_STOP || facts.active == AGENT_ACTIVE_DEACTIVATING)
         return;
     if (agent_facts_up(&facts)) {
-        unit->stops_with_lease = false;
-        set_kept(agent, unit, true);
+        set_kept(agent, unit, true, false);
         set_lapsed(agent, unit, false);
     } else {
         update_down_unit(agent, unit);

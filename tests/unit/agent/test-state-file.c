@@ -69,6 +69,7 @@ static void test_records(void **state)
                                         .restarting = 9,
                                         .invocation = RUN,
                                         .earlier_run = true,
+                                        .stops_with_lease = true,
                                         .displaced = true};
     struct agent_records records;
     struct seen seen = {0};
@@ -84,7 +85,7 @@ static void test_records(void **state)
     assert_int_equal(seen.count, 0);
 
     seen = read_file(path);
-    assert_int_equal(seen.count, 3); /* The second line of a record repeats it. */
+    assert_int_equal(seen.count, 4); /* Each further line of a record repeats it. */
     assert_int_equal(seen.forgotten, 1);
     assert_string_equal(seen.name, "a.service");
     assert_string_equal(seen.record.hash, record.hash);
@@ -95,7 +96,7 @@ static void test_records(void **state)
     assert_string_equal(seen.record.result, record.result);
     assert_int_equal(seen.record.restarting, record.restarting);
     assert_string_equal(seen.record.invocation, record.invocation);
-    assert_true(seen.record.displaced && seen.record.earlier_run);
+    assert_true(seen.record.displaced && seen.record.earlier_run && seen.record.stops_with_lease);
     unlink(path);
 }
 
