@@ -1,6 +1,7 @@
 # Unit names, unit files, [X-Fleet]. Pure: base/ and, for SHA-1, nettle.
 noinst_LIBRARIES += units/libunits.a
 units_libunits_a_SOURCES = \
+	units/active_state.c units/active_state.h \
 	units/check.c units/check.h \
 	units/credentials/missing.c units/credentials/missing.h \
 	units/credentials/uses.c units/credentials/uses.h \
