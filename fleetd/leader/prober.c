@@ -38,11 +38,8 @@
 #define INQUIRIES_MAX 64u
 
 /* A fleetd keeps an idle connection for PORT_GREETING_MS. A peer that ends one much sooner is not slow. */
-#define IDLE_MS (PORT_GREETING_MS - 1000u)
-/* For this many ticks after a slow fleetd has ended a connection, every response of the kernel counts, even a
- * refusal: the watchdog may have killed fleetd, and the stand-in starts as slowly. */
-#define TRAIL_TICKS 300u
-#define GAP_TICKS   2u /* After this many ticks without a response, the host may have been booted. */
+#define IDLE_MS   (PORT_GREETING_MS - 1000u)
+#define GAP_TICKS 2u /* After this many ticks without a response, the host may have been booted. */
 /* A peer is no fleetd if it ends this many inquiries in a row without showing the machine's key. */
 #define REBUFFS_MAX 3u
 
@@ -52,11 +49,13 @@ struct subject {
     char *machine_id, *address;
     uint64_t server_id;
     bool wanted;
-    bool doubtful;       /* Another machine may have its address; only its name counts now. */
-    bool unasked;        /* The peer that has accepted is yet to be asked for its name. */
-    bool is_rebuffed;    /* The peer has ended the last inquiry. The next tick asks again. */
-    unsigned named;      /* Ticks for which the machine's last answer to that question still counts. */
-    unsigned trail;      /* Ticks for which each response counts (TRAIL_TICKS). */
+    bool doubtful;    /* Another machine may have its address; only its name counts now. */
+    bool unasked;     /* The peer that has accepted is yet to be asked for its name. */
+    bool is_rebuffed; /* The peer has ended the last inquiry. The next tick asks again. */
+    unsigned named;   /* Ticks for which the machine's last answer to that question still counts. */
+    /* A slow fleetd has ended a connection, and its kernel has responded ever since. Each response counts,
+     * even a refusal: the watchdog may have killed fleetd, and the stand-in starts as slowly. */
+    bool is_slow;
     unsigned gap;        /* Ticks since the last response. */
     unsigned rebuffs;    /* See REBUFFS_MAX. */
     struct probe *probe; /* NULL: no connection. For 'inquiry': no question is under way. */
@@ -163,7 +162,8 @@ static void ask_waiting(struct prober *prober);
 static void disbelieve(struct subject *subject)
 {
     subject->doubtful = true;
-    subject->named = subject->trail = 0;
+    subject->is_slow = false;
+    subject->named = 0;
     if (subject->probe != NULL)
         subject->probe->believed = false;
 }
@@ -303,13 +303,13 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
     subject->doubtful = true;
     probe_close(probe);
     if (!is_same) {
-        subject->trail = 0;
+        subject->is_slow = false;
         cancel_inquiry(subject);
     } else if (probe->believed && uv_now(probe->prober->loop) - probe->connected_ms >= IDLE_MS) {
         if (probe->is_named && subject->named > 0)
             subject->named = NAMED_TICKS;
         else
-            subject->trail = TRAIL_TICKS;
+            subject->is_slow = true;
         report_answer(probe->prober, subject, true);
         probe_start(probe->prober, subject); /* At once, before another host can take the address. */
     }
@@ -335,7 +335,7 @@ static void on_connected(uv_connect_t *request, int status)
         return;
     if (status == UV_ECONNREFUSED) {
         probe->subject->rebuffs = 0; /* The end of the process explains them. */
-        report_answer(probe->prober, probe->subject, probe->subject->trail > 0);
+        report_answer(probe->prober, probe->subject, probe->subject->is_slow);
     }
     if (status < 0 || uv_read_start((uv_stream_t *)&probe->tcp, on_alloc, on_read) < 0) {
         probe_close(probe);
@@ -344,7 +344,7 @@ static void on_connected(uv_connect_t *request, int status)
     keep_alive(probe);
     probe->connected = true;
     probe->connected_ms = uv_now(probe->prober->loop);
-    probe->believed = !probe->subject->doubtful || probe->subject->named > 0 || probe->subject->trail > 0;
+    probe->believed = !probe->subject->doubtful || probe->subject->named > 0 || probe->subject->is_slow;
     probe->subject->unasked = probe->subject->inquiry == NULL;
     if (probe->believed)
         report_answer(probe->prober, probe->subject, true);
@@ -487,7 +487,7 @@ void prober_tick(struct prober *prober, const struct prober_target *targets, siz
     for (size_t i = 0; i < count; i++) {
         subject = subject_get(prober, &targets[i]);
         subject->wanted = true;
-        subject->trail = subject->trail > 0 && subject->gap++ < GAP_TICKS ? subject->trail - 1 : 0;
+        subject->is_slow = subject->is_slow && subject->gap++ < GAP_TICKS;
         if (subject->probe != NULL)
             probe_tick(subject->probe);
         else

@@ -436,9 +436,9 @@ static void test_a_slow_process_is_there(void **state)
     close(accept(fd, NULL, NULL));
     tick_until(&stage, address, &stage.accepted, stage.accepted + 20);
     close(fd);
-    tick_until(&stage, address, &stage.accepted, stage.accepted + 20);
+    for (unsigned i = 0; i < 20; i++) /* A tick stands for a second. */
+        tick_until(&stage, address, &stage.accepted, stage.accepted + 20);
     assert_int_equal(stage.refused, 0);
-    tick_until(&stage, address, &stage.refused, 1); /* Not for ever. */
     stage_done(&stage);
 }
 
