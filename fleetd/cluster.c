@@ -133,26 +133,26 @@ static void on_fatal(const char *why, void *data)
 
 /* ---- this host's address ---- */
 
-/* No packet tells a connection that its own address has gone. 'data' keeps the last address that was found,
- * because most connections have the same. */
+/* No packet tells a connection that its own address has gone. 'data' collects the addresses that were found,
+ * because connections share a few. */
 static const char *why_stranded(const struct conn *conn, void *data)
 {
     _cleanup_(freep) char *ip = conn_own_ip(conn);
-    char **found = data;
+    struct strlist *found = data;
 
-    if (ip == NULL || (*found != NULL && streq(*found, ip)))
+    if (ip == NULL || strlist_has(found, ip))
         return NULL;
     if (!interfaces_have(ip))
         return "this host has lost its address";
-    free(*found);
-    *found = TAKE_PTR(ip);
+    strlist_add(found, ip);
     return NULL;
 }
 
 void cluster_refresh_identity(struct cluster *cluster, struct identity *fresh)
 {
     const struct parts *parts = cluster->parts;
-    _cleanup_(freep) char *before = xstrdup(local_machine_address(parts->machine)), *found = NULL;
+    _cleanup_(freep) char *before = xstrdup(local_machine_address(parts->machine));
+    _cleanup_(strlist_done) struct strlist found = {0};
 
     last_ip_restore(parts->config, fresh);
     if (local_machine_is_member(parts->machine))

@@ -42,17 +42,28 @@ static bool is_same(const union ip *ip, const struct sockaddr *address)
                                          : IN6_ARE_ADDR_EQUAL(&other.v6.sin6_addr, &ip->v6.sin6_addr);
 }
 
+/* The address from which this host would connect to the peer. connect() on a datagram socket chooses the
+ * route, and sends nothing. */
+static bool find_source(const union ip *peer, union ip *ret)
+{
+    _cleanup_(closep) int fd = socket(peer->any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    socklen_t size = sizeof *ret;
+
+    return fd >= 0 && connect(fd, &peer->any, size) == 0 && getsockname(fd, &ret->any, &size) == 0;
+}
+
 bool interfaces_have(const char *text)
 {
     struct ifaddrs *all = NULL;
-    union ip ip;
+    union ip ip, source;
     bool found = false;
 
     if (!parse(text, &ip))
         return false;
-    /* All of 127.0.0.0/8 is local, such as the 127.0.1.1 of Debian's /etc/hosts. Without a list, no address
-     * counts as gone. */
-    if (str_has_prefix(text, "127.") || getifaddrs(&all) < 0)
+    /* All of 127.0.0.0/8 is local, such as the 127.0.1.1 of Debian's /etc/hosts. So is an address that is its
+     * own source, as after "ip route add local". Without a list, no address counts as gone. */
+    if (str_has_prefix(text, "127.") || (find_source(&ip, &source) && is_same(&ip, &source.any)) ||
+        getifaddrs(&all) < 0)
         return true;
     for (const struct ifaddrs *a = all; a != NULL && !found; a = a->ifa_next)
         found = is_same(&ip, a->ifa_addr);
@@ -60,31 +71,18 @@ bool interfaces_have(const char *text)
     return found;
 }
 
-/* connect() on a datagram socket chooses the route, and sends nothing. */
-static bool find_source(const char *peer, char ret[INET6_ADDRSTRLEN])
-{
-    _cleanup_(closep) int fd = -1;
-    union ip ip;
-    socklen_t size = sizeof ip;
-
-    if (!parse(peer, &ip) || interfaces_have(peer))
-        return false;
-    fd = socket(ip.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd < 0 || connect(fd, &ip.any, size) < 0 || getsockname(fd, &ip.any, &size) < 0)
-        return false;
-    return inet_ntop(ip.any.sa_family,
-                     ip.any.sa_family == AF_INET ? (void *)&ip.v4.sin_addr : &ip.v6.sin6_addr, ret,
-                     INET6_ADDRSTRLEN) != NULL;
-}
-
 char *interfaces_source(const struct strlist *peers)
 {
     for (size_t i = 0; i < peers->count; i++) {
         _cleanup_(freep) char *peer = hostname_of_address(peers->items[i]);
-        char source[INET6_ADDRSTRLEN];
+        char text[INET6_ADDRSTRLEN];
+        union ip ip, source;
 
-        if (find_source(peer, source))
-            return xstrdup(source);
+        if (parse(peer, &ip) && !interfaces_have(peer) && find_source(&ip, &source) &&
+            inet_ntop(source.any.sa_family,
+                      source.any.sa_family == AF_INET ? (void *)&source.v4.sin_addr : &source.v6.sin6_addr,
+                      text, sizeof text) != NULL)
+            return xstrdup(text);
     }
     return xstrdup("");
 }

@@ -6,7 +6,7 @@
 
 #include "base/str.h"
 
-/* Whether an interface has this IPv4 or IPv6 address. False for any other text. */
+/* Whether this IPv4 or IPv6 address belongs to this host. False for any other text. */
 bool interfaces_have(const char *ip);
 
 /* The address from which this host would connect to the first of the peers ("ip:port") that is another host

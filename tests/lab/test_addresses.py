@@ -262,6 +262,20 @@ def test_a_configured_address_that_is_gone(cluster: Cluster) -> None:
     assert lives(cluster.hosts, "job@*") == jobs
 
 
+@lab_test(hosts=2, conf=CONF, deadline_s=60, long=True)
+def test_an_address_of_a_local_route_is_not_gone(cluster: Cluster) -> None:
+    """Some providers give a host its address like this."""
+    one, two = cluster.hosts
+    two.run(["ip", "address", "add", "10.77.0.99/24", "dev", "eth0"])
+    two.run(["ip", "route", "add", "local", two.ip, "dev", "lo", "metric", "1"])
+    two.run(["sysctl", "net.ipv4.conf.eth0.promote_secondaries=1"])
+    two.run(["ip", "address", "delete", f"{two.ip}/24", "dev", "eth0"])
+    assert_stays(lambda: "public_ip" in cluster.ctl(one, "status", check=False).stdout, 6, "the problem address-lost")
+    assert "public_ip" not in cluster.ctl(one, "status", check=False).stdout
+    two.run(["ip", "route", "delete", "local", two.ip, "dev", "lo", "metric", "1"])
+    wait_until(lambda: "public_ip" in cluster.ctl(one, "status", check=False).stdout, 30, "the problem address-lost")
+
+
 @lab_test(hosts=1, deadline_s=60, long=True)
 def test_fleetd_waits_for_its_address(cluster: Cluster) -> None:
     [host] = cluster.hosts
