@@ -4,6 +4,7 @@
 
 #include <errno.h>
 
+#include "base/log.h"
 #include "net/conn_state.h"
 #include "net/tls_alert.h"
 
@@ -26,8 +27,8 @@ static int on_frame(const uint8_t *bytes, size_t size, void *data)
 
 static void conn_read_failed(struct conn *conn, int status)
 {
-    if (conn->state == CONN_GREETING && !conn->dialled)
-        port_log_stranger(conn->port, conn->peer, "disconnected without a greeting");
+    if (conn->state == CONN_GREETING && !conn->dialled) /* Like a check of the port. */
+        log_debug("connection from %s: disconnected without a greeting", conn->peer);
     if (status != UV_EOF)
         conn_shut(conn, uv_strerror(status));
     else if (conn->state == CONN_GREETING)
