@@ -108,13 +108,19 @@ static json_t *check_cgroups(const struct host_facts *f)
 static json_t *check_machine_id(const struct host_facts *f)
 {
     const char *id = f->machine_id != NULL ? f->machine_id : "";
+    const bool is_twin = !f->member.is_this_host && strcasecmp(f->member.machine_id, id) == 0;
 
     if (strlen(id) != 32 || strspn(id, "0123456789abcdefABCDEF") != 32 || strspn(id, "0") == 32)
         return UNFIT(NEW_ID, "/etc/machine-id is %s", id[0] == '\0' ? "missing or empty" : "not a valid ID");
     if (f->is_id_volatile)
         return UNFIT("systemd-machine-id-setup --commit",
                      "/etc/machine-id is not on a disk, so this host may have another ID after each boot");
-    if (!f->member.is_this_host && strcasecmp(f->member.machine_id, id) == 0)
+    /* The leader gives a session to only one host with an ID. Behind NAT, a host does not know its own
+     * address. */
+    if (is_twin && has_session(f))
+        return WARNING("on the clone: " NEW_ID,
+                       "%s has the same ID: it leads to this host, or to a clone of it", f->member.address);
+    if (is_twin)
         return UNFIT(NEW_ID, "%s has the same ID, so one host is a clone of the other", f->member.address);
     if (!has_session(f))
         return UNCHECKED("if this host is a clone of another one: " NEW_ID,

@@ -62,6 +62,8 @@ def test_before_and_after_a_join(lab: Lab) -> None:
     cluster.add(two)
     for host in lab.hosts:
         expect(host, cluster_port="ok", machine_id="ok", dynamic_ports="ok", member="ok")
+    set_rules(two, "", f"chain nat {{ type nat hook output priority -100; ip daddr 10.77.0.99 dnat ip to {two.ip}; }}")
+    expect(two, "10.77.0.99", machine_id="warning")
 
 
 @lab_test(hosts=2, deadline_s=240, long=True)
@@ -107,6 +109,20 @@ def test_a_closed_cluster_port_is_a_problem(cluster: Cluster) -> None:
         expect(host, cluster_port="ok")
         wait_until(lambda: closed_ports(cluster) == [], 30, "the problem to end")
     assert "disconnected without" not in cluster.journals(1000)
+
+
+@lab_test(hosts=2, deadline_s=120, long=True)
+def test_one_address_of_a_name_suffices(cluster: Cluster) -> None:
+    one, two = cluster.hosts
+    for host in cluster.hosts:
+        host.write("/etc/hosts", f"fd77::{two.number} both\n{two.ip} both\n")
+    cluster.configure(two, {"cluster_address": "both:7390"})
+    two.systemctl("restart", "fleetd")
+    cluster.wait_ready()
+    wait_until(lambda: "both:7390" in cluster.ctl(one, "list-members", "-o", "json").stdout, 30, "the new address")
+    for family in ("ipv4", "ipv6"):
+        set_rules(two, f"{BASE} meta nfproto {family} tcp dport 7390 reject with tcp reset")
+        assert check(two)["cluster-port"] == "ok", family
 
 
 @lab_test(hosts=2, deadline_s=240, long=True)
