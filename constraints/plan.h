@@ -28,7 +28,7 @@ struct plan_capacity {
 
 struct plan_denial {
     const char *credential; /* One that the unit needs and the machine may not get; NULL: there is none. */
-    bool is_lapsed;         /* The machine could get it before it joined anew. */
+    bool is_lapsed;         /* The machine could get it with its former key. */
 };
 
 /* 'stays': the unit may be running on the machine already. */

@@ -327,7 +327,7 @@ static void add_port(const struct planner *p, uint32_t id, struct strbuf *text)
     ports_explain(p, id, machine, NULL, text);
 }
 
-/* Appends how to readmit the first machine that lacks a credential only because it has joined anew. */
+/* Appends how to readmit the first machine that lacks a credential only because it has a new key. */
 static void add_lapsed_credential(const struct planner *p, uint32_t id, struct strbuf *text)
 {
     const struct cluster *c = &p->cluster;

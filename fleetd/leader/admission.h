@@ -34,7 +34,7 @@ int admission_check_peer(const struct leader *leader, const struct conn *conn, c
 int admission_check_key(const struct leader *leader, const struct conn *conn, const char *machine_id,
                         uint64_t server_id, struct err *err);
 /* The same for whatever server id the peer names. Only for a host whose registry is current: another one may
- * not know that the machine has joined anew. */
+ * not know that the machine has joined with a new key. */
 int admission_check_present_key(const struct leader *leader, const struct conn *conn, const char *machine_id,
                                 struct err *err);
 /* Checks the server id of a member's session or registration: its own, or its next one if a leader can have

@@ -12,7 +12,7 @@
 #include "base/network.h"
 #include "protocol/private_ports.h"
 
-/* Changes are collected for a millisecond for each so many hosts that get them. */
+/* The more hosts get the list, the longer changes are collected: a millisecond for this number of hosts. */
 #define HOSTS_PER_MS 10u
 
 /* Machines behind one router may have the same address. */

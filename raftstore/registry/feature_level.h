@@ -68,7 +68,7 @@
 /* A former voter or standby discards its log, and stays a member with its next server id. */
 #define FEATURE_LEVEL_DISCARD    10u
 #define FEATURE_LEVEL_MORE_UNITS 9u /* See level_units_max(). */
-/* The registry keeps server ids apart (peers.h), and a host that joins anew inherits neither the credentials
+/* The registry keeps server ids apart (peers.h), and a host with a new key inherits neither the credentials
  * nor the events of its machine id (scopes.h). */
 #define FEATURE_LEVEL_IDENTITY 11u
 /* HOST_QUESTION_CONNECT, and the problem port-unreachable. */

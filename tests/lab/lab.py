@@ -74,7 +74,7 @@ class Lab:
     disk_mb     puts every host's /var/lib/fleet on an ext4 file system of this size; or a dict from host number to
                 size, for some of them
     directory   where to keep it; must not exist. By default a new one in BASE_DIR
-    vms         so many virtual machines follow the other hosts; 'vm_image' is their image (vm_image.py)
+    vms         the number of virtual machines, after the other hosts; 'vm_image' is their image (vm_image.py)
     """
 
     def __init__(self, hosts: int = 3, build: Path | None = None, disk_mb: int | dict[int, int] | None = None,

@@ -50,7 +50,7 @@ def limit_to(cluster: Cluster, home: Host) -> str:
     return value
 
 
-def join_anew(cluster: Cluster, host: Host) -> None:
+def join_with_new_key(cluster: Cluster, host: Host) -> None:
     host.systemctl("stop", "fleetd")
     host.run(["sh", "-c", "rm -rf /var/lib/fleet/*"])
     cluster.configure_joining(host, cluster.hosts[0])
@@ -122,7 +122,7 @@ def test_a_scope_outlasts_a_rotation_and_units_outlast_a_restore(cluster: Cluste
     assert "lapsed" not in listed(cluster, "dbroot")
 
     command = f"fleetctl set-credential dbroot --readmit={home.name}"
-    join_anew(cluster, home)
+    join_with_new_key(cluster, home)
     wait_text(cluster, command, "status", "db.service")
     assert "gets the value again" in put(cluster, "dbroot", value, f"--only-on={home.name}")
 
@@ -132,7 +132,7 @@ def test_a_scope_outlasts_a_rotation_and_units_outlast_a_restore(cluster: Cluste
     cluster.configure(client, {"bootstrap": None})
     client.run(["fleetd", "--restore", "/root/fleet.backup"], timeout=60)
     client.systemctl("start", "fleetd")
-    join_anew(cluster, home)
+    join_with_new_key(cluster, home)
     cluster.ctl(client, "start", "--no-block", "later.service")
     cluster.ctl(client, "restart", "--no-block", "--all-at-once", "db.service")
     wait_text(cluster, command, "status", "later.service")

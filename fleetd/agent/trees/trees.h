@@ -58,7 +58,7 @@ void tree_request_release(struct tree_request *request);
 enum tree_status tree_request_status(const struct tree_request *request, const char **ret_text);
 
 /* Deletes the trees that have no request and are not in 'used', which is sorted. The others are checked
- * every few seconds, and restored if they vanish: a mount may hide them, or somebody may delete them. */
+ * every few seconds, and restored if they vanish: a mount may hide them, or a user may delete them. */
 void trees_collect(struct trees *trees, const struct strlist *used);
 
 /* Returns whether a tree that is in use has vanished, and then fetches it again. */

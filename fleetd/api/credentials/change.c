@@ -83,7 +83,7 @@ static void add_first_warnings(const struct registry *registry, json_t *warnings
 }
 
 /* Names the machines of the scope that get no value. Also those that "onlyOn" has readmitted, because a
- * script may repeat it without knowing that a host has joined anew. */
+ * script may repeat it without knowing that a host has a new key. */
 static void add_scope_warnings(const struct registry *registry, const struct credential_change *change,
                                const struct registry_credential *credential, json_t *warnings)
 {

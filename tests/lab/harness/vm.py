@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 ROUTER = "10.77.0.254"  # The switch's own address. It serves DHCP, and has no route to anywhere else.
 MEMORY_MB = 1024
-SLOWDOWN = 10  # A command may take so many times as long as on another host.
+SLOWDOWN = 10  # The factor by which a command may take longer than on another host.
 BOOT_DEADLINE_S = 600.0
 # Most of these save time in emulation. With "tsc=reliable", the kernel keeps its clock source on a busy computer. Without
 # periodic writeback, a power cut loses what was not synced, however slow the test is.
@@ -41,7 +41,7 @@ def in_lab(lab: Lab, group: Path, argv: Sequence[str | Path]) -> list[str]:
 
 
 def serve_addresses(lab: Lab, but: Sequence[VM] = ()) -> None:
-    """Starts the DHCP server anew. It gives each VM its 'ip', and does not respond to those in 'but'."""
+    """Starts or restarts the DHCP server. It gives each VM its 'ip', and does not respond to those in 'but'."""
     cgroup_end(lab.cgroup / "dhcp", REMOVE_DEADLINE_S)
     run_ip(f"address replace {ROUTER}/24 dev br0\n", lab.keeper_pid)
     result = subprocess.run(in_lab(lab, lab.cgroup / "dhcp", [

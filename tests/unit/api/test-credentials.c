@@ -463,7 +463,7 @@ static void test_an_insecure_cluster_restores_no_values(void **state)
     assert_false(registry_credential_is_set(registry_credential(world->registry, "db")));
 }
 
-/* ---- hosts that join anew ---- */
+/* ---- hosts that join with a new key ---- */
 
 #define READMIT(id) "{\"readmit\":[\"" id "\"]}"
 #define BOTH        ",\"onlyOn\":[\"" ID_A "\",\"" ID_B "\"]"
