@@ -151,7 +151,8 @@ bool local_machine_refresh(struct local_machine *machine, struct identity *fresh
         identity->public_ip = TAKE_PTR(fresh->public_ip);
     }
     identity_done(fresh);
-    refresh_lost_ip(machine);
+    if (local_machine_is_member(machine))
+        refresh_lost_ip(machine);
     changed = refresh_address(machine) || changed;
     if (changed)
         local_machine_describe(machine);
