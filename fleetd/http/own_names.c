@@ -42,15 +42,14 @@ static bool matches(const struct strlist *patterns, const char *name)
     return false;
 }
 
-/* No website can have "localhost", or a name below "internal", such as those of fleet-dns. */
+/* No public website can have a name without a dot, such as "localhost" and the "fleet" of many scripts, or a
+ * name below "internal", such as those of fleet-dns. */
 static bool is_own(const struct own_names_facts *facts, const char *name)
 {
-    _cleanup_(freep) char *advertised = name_of(facts->cluster_address),
-                          *short_name = xstrndup(facts->hostname, strcspn(facts->hostname, "."));
+    _cleanup_(freep) char *advertised = name_of(facts->cluster_address);
 
-    return strcasecmp(name, "localhost") == 0 || fnmatch("*.internal", name, FNM_CASEFOLD) == 0 ||
-           strcasecmp(name, facts->hostname) == 0 || strcasecmp(name, short_name) == 0 ||
-           strcasecmp(name, advertised) == 0;
+    return strchr(name, '.') == NULL || fnmatch("*.internal", name, FNM_CASEFOLD) == 0 ||
+           strcasecmp(name, facts->hostname) == 0 || strcasecmp(name, advertised) == 0;
 }
 
 /* A line that has the host name has the host's other names. */
@@ -79,7 +78,7 @@ int own_names_check(struct own_names *names, const struct own_names_facts *facts
 {
     _cleanup_(freep) char *name = name_of(header);
 
-    if (name[0] == '\0' || is_address(name) || is_own(facts, name) || matches(facts->allowed, name))
+    if (is_address(name) || is_own(facts, name) || matches(facts->allowed, name))
         return 0;
     if (facts->now_ms >= names->reread_ms) {
         names->reread_ms = facts->now_ms + OWN_NAMES_REREAD_MS;

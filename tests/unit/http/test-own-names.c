@@ -33,6 +33,7 @@ static void test_names(void **state)
                                            "localhost:1",
                                            "LOCALHOST.",
                                            "node1",
+                                           "fleet:49153",
                                            "Node1.dc:7391",
                                            "node1.machine.fleet.internal",
                                            "public.example:7391",
@@ -49,7 +50,7 @@ static void test_names(void **state)
                                           "[site.example]",
                                           "blocked.example",
                                           "comment.example",
-                                          "node2"};
+                                          "node2.dc"};
     char path[] = "/tmp/fleet-test-hosts-XXXXXX";
     const int fd = mkstemp(path);
     struct strlist allowed = {0};
@@ -61,7 +62,7 @@ static void test_names(void **state)
     struct err err = {0};
 
     strlist_add_split(&allowed, "proxy.example,*.lan.example", ',');
-    set_text(fd, "127.0.0.1 localhost\n127.0.0.1 blocked.example\n10.0.0.2 node2\n"
+    set_text(fd, "127.0.0.1 localhost\n127.0.0.1 blocked.example\n10.0.0.2 node2.dc\n"
                  "127.0.1.1\tnode1.example.org node1.dc # comment.example\r\n");
     for (size_t i = 0; i < ARRAY_SIZE(accepted); i++)
         if (own_names_check(&names, &facts, accepted[i], NULL) != 0)
