@@ -15,6 +15,9 @@
 
 #define USER_TIMEOUT_MS 10000 /* If the peer does not acknowledge sent bytes for this long, it is gone. */
 #define KEEPALIVE_S     10
+/* For all addresses of a name together. A firewall may drop the packets for one of them, and some callers
+ * give up after a second. The second round gives each address the full time. */
+#define FIRST_ROUND_MS 500u
 
 static void conn_connect_next(struct conn *conn);
 
@@ -141,19 +144,33 @@ static void on_connected(uv_connect_t *request, int status)
         conn_shut(conn, uv_strerror(r));
 }
 
+static size_t count_addresses(const struct conn *conn)
+{
+    size_t count = 0;
+
+    for (const struct addrinfo *address = conn->addresses; address != NULL; address = address->ai_next)
+        count++;
+    return count;
+}
+
 /* Tries the next address, with a new handle, because a handle can connect only once. */
 static void conn_connect_next(struct conn *conn)
 {
     struct addrinfo *address = conn->address;
     int r;
 
+    if (address == NULL && conn->is_hasty) {
+        conn->is_hasty = false;
+        address = conn->addresses;
+    }
     if (address == NULL) {
         conn_shut(conn, "no address responded");
         return;
     }
     conn->address = address->ai_next;
     port_format_peer(address->ai_addr, conn->peer);
-    uv_timer_start(&conn->timer, on_connect_timeout, conn->port->greeting_ms, 0);
+    uv_timer_start(&conn->timer, on_connect_timeout,
+                   conn->is_hasty ? FIRST_ROUND_MS / count_addresses(conn) : conn->port->greeting_ms, 0);
     r = conn_init_tcp(conn);
     if (r == 0)
         r = uv_tcp_connect(&conn->connect, &conn->tcp, address->ai_addr, on_connected);
@@ -183,6 +200,7 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
         return;
     }
     conn->addresses = conn->address = addresses;
+    conn->is_hasty = addresses->ai_next != NULL;
     conn_move(conn, CONN_CONNECTING);
     conn_connect_next(conn);
 }

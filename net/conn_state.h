@@ -99,6 +99,7 @@ struct conn {
     uv_getaddrinfo_t resolve;
     bool resolving;
     struct addrinfo *addresses, *address; /* The resolver's addresses, and the next one to try. */
+    bool is_hasty; /* The first round over several addresses: each has only a part of FIRST_ROUND_MS. */
     /* Used instead of the resolver's list if the host is an IP address. */
     struct addrinfo literal;
     struct sockaddr_storage literal_address;

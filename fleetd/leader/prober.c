@@ -58,6 +58,7 @@ struct subject {
     bool is_slow;
     unsigned gap;        /* Ticks since the last response. */
     unsigned rebuffs;    /* See REBUFFS_MAX. */
+    unsigned misses;     /* Probes that have not connected. Each one selects the next address of a name. */
     struct probe *probe; /* NULL: no connection. For 'inquiry': no question is under way. */
     struct inquiry *inquiry;
     UT_hash_handle hh;
@@ -79,6 +80,7 @@ struct probe {
     bool connected, resolving;
     bool believed; /* While this connection lasts, the machine is there. */
     bool is_named; /* The machine has named itself since the connection was begun. */
+    bool is_hasty; /* The next tick tries another address, unless this one has connected. */
     uint64_t connected_ms;
     unsigned refs;  /* References: the handle, and the resolver, which cannot always be cancelled. */
     unsigned ticks; /* Ticks since the connection was begun. */
@@ -141,6 +143,7 @@ static void probe_close(struct probe *probe)
 {
     if (probe->subject == NULL)
         return;
+    probe->subject->misses += !probe->connected;
     probe->subject->probe = NULL;
     probe->subject = NULL;
     if (probe->resolving)
@@ -357,6 +360,21 @@ static void connect_to(struct probe *probe, const struct sockaddr *address)
         probe_close(probe);
 }
 
+/* A firewall may drop the packets for one address of a name. The machine would be lost before
+ * CONNECT_TICKS_MAX ticks have passed, so the first round gives each address only one. */
+static void connect_to_next(struct probe *probe, const struct addrinfo *addresses)
+{
+    const unsigned misses = probe->subject->misses;
+    unsigned count = 1;
+
+    for (const struct addrinfo *other = addresses->ai_next; other != NULL; other = other->ai_next)
+        count++;
+    for (unsigned skip = misses % count; skip > 0 && addresses->ai_next != NULL; skip--)
+        addresses = addresses->ai_next;
+    probe->is_hasty = misses < count - 1;
+    connect_to(probe, addresses->ai_addr);
+}
+
 static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *addresses)
 {
     struct probe *probe = request->data;
@@ -365,7 +383,7 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
     if (probe->subject != NULL && status < 0)
         probe_close(probe);
     else if (probe->subject != NULL)
-        connect_to(probe, addresses->ai_addr);
+        connect_to_next(probe, addresses);
     uv_freeaddrinfo(addresses);
     probe_unref(probe);
 }
@@ -425,6 +443,11 @@ static void probe_tick(struct probe *probe)
             probe->subject->unasked = true;
         if (probe->believed && acknowledged_ms(probe) <= ACKNOWLEDGED_MS)
             report_answer(probe->prober, probe->subject, true);
+    } else if (probe->is_hasty) {
+        struct subject *subject = probe->subject;
+
+        probe_close(probe);
+        probe_start(probe->prober, subject);
     } else if (++probe->ticks > CONNECT_TICKS_MAX) {
         probe_close(probe);
     }

@@ -125,6 +125,23 @@ def test_one_address_of_a_name_suffices(cluster: Cluster) -> None:
         assert check(two)["cluster-port"] == "ok", family
 
 
+@lab_test(hosts=2, deadline_s=180, long=True)
+def test_a_firewall_drops_the_first_address_of_a_name(lab: Lab) -> None:
+    """The firewalls of the guide do that to a name with an IPv6 address."""
+    one, two = lab.hosts
+    for host in lab.hosts:
+        host.write("/etc/hosts", "".join(f"{other.ip6} {other.name}\n{other.ip} {other.name}\n" for other in lab.hosts))
+        set_rules(host, f"{BASE} meta nfproto ipv6 tcp dport 7390 drop")
+    cluster = Cluster(lab, conf={"voters": "1", "agent_ttl": "10s"},
+                      host_conf={two.number: {"join": f"{one.name}:7390", "cluster_address": f"{two.name}:7390"}})
+    cluster.start()
+    two.systemctl("kill", "--kill-whom=main", "--signal=STOP", "fleetd")
+    state = wait_until(lambda: cluster.state_of(two), 40, "the leader to probe the host",
+                       accept=lambda state: state in ("hung", "lost"))
+    two.systemctl("kill", "--kill-whom=main", "--signal=CONT", "fleetd")
+    assert state == "hung", state
+
+
 @lab_test(hosts=2, deadline_s=240, long=True)
 def test_a_firewall_elsewhere_and_names(cluster: Cluster) -> None:
     """The rules of the other host stand for a provider's firewall."""
