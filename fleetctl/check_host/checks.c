@@ -456,12 +456,38 @@ static struct passage_result pass_bridge(const struct host_facts *f, const char 
     return worse(firewall_pass(&f->firewall, &in), firewall_pass(&f->firewall, &out));
 }
 
+/* A published port whose rule is gone; 0: there is none. Podman's own socket still accepts connections there,
+ * so another machine finds the port open. A container without a network of its own has no rules. */
+static unsigned find_unforwarded_port(const struct host_facts *f)
+{
+    const json_t *container, *published;
+    size_t i, k;
+
+    json_array_foreach (f->containers, i, container) {
+        if (json_array_size(json_object_get(container, "Networks")) == 0)
+            continue;
+        json_array_foreach (json_object_get(container, "Ports"), k, published) {
+            const unsigned port = (unsigned)json_integer_value(json_object_get(published, "host_port"));
+
+            if (port != 0 && firewall_lacks_translation(&f->firewall, port))
+                return port;
+        }
+    }
+    return 0;
+}
+
 /* For Podman's default network, and for the first one that it creates. */
 static json_t *check_forwarding(const struct host_facts *f)
 {
     const struct passage_result result =
         worse(pass_bridge(f, "podman0", "10.88.0.2"), pass_bridge(f, "podman1", "10.89.0.2"));
+    const unsigned unforwarded = find_unforwarded_port(f);
 
+    if (unforwarded != 0)
+        return UNFIT("podman network reload --all (" GUIDE ")",
+                     "no rule forwards port %u to its container; a flush or a restart of nftables deletes "
+                     "Podman's rules",
+                     unforwarded);
     if (result.passage != PASSAGE_OPEN && streq(result.tool, "firewalld"))
         return UNCHECKED("run fleetctl check-host again while a container with Announce= runs here",
                          "Podman adds its rules to firewalld only when a container starts");

@@ -24,7 +24,8 @@
 #define FILE_MAX     16384u
 #define SYSTEM_PATH  "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define MACHINE_ID   "/etc/machine-id"
-#define CLOCK_OFF_US 16000000 /* The kernel's estimate of its error if nothing sets the clock. */
+#define PODMAN_ALIVE "/run/libpod/alive" /* Podman has been used since the boot. */
+#define CLOCK_OFF_US 16000000            /* The kernel's estimate of its error if nothing sets the clock. */
 
 #define ASK(ret, ...) ask_tool((const char *const[]){__VA_ARGS__, NULL}, ret)
 
@@ -203,6 +204,17 @@ static void gather_names(struct host_facts *facts)
 
 /* ---- the firewall ---- */
 
+/* The first use of Podman would create its storage. */
+static void gather_containers(struct host_facts *facts)
+{
+    _cleanup_(tool_output_done) struct tool_output listed = {0};
+
+    if (!facts->is_root || access(PODMAN_ALIVE, F_OK) < 0)
+        return;
+    ASK(&listed, "podman", "ps", "--format=json");
+    facts->containers = listed.text != NULL ? json_loads(listed.text, 0, NULL) : NULL;
+}
+
 static void gather_firewall(struct host_facts *facts)
 {
     _cleanup_(tool_output_done) struct tool_output ufw = {0};
@@ -240,6 +252,7 @@ void host_facts_gather(struct ctl *ctl, const char *member, struct host_facts *r
     gather_interface(ret);
     gather_disk(ctl_api_text(ret->config, "dataDir"), &ret->data);
     gather_disk(ctl_api_text(ret->config, "filesDirectory"), &ret->files);
+    gather_containers(ret); /* Before the rules: a container has its rules before it is listed. */
     gather_firewall(ret);
     if (member != NULL)
         member_try(member, &ret->member);
@@ -270,5 +283,6 @@ void host_facts_done(struct host_facts *facts)
     member_facts_done(&facts->member);
     free(facts->firewall.ufw);
     json_decref(facts->firewall.ruleset);
+    json_decref(facts->containers);
     free(facts->name);
 }

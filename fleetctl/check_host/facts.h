@@ -48,7 +48,8 @@ struct host_facts {
 
     struct member_facts member;
     struct firewall firewall;
-    char *name; /* This machine's DNS name; NULL with NAMES_UNASKED. */
+    json_t *containers; /* The output of "podman ps --format=json"; NULL: there is none. */
+    char *name;         /* This machine's DNS name; NULL with NAMES_UNASKED. */
     enum names_state names;
 };
 

@@ -423,3 +423,40 @@ struct passage_result firewall_pass(const struct firewall *firewall, const struc
     }
     return worst;
 }
+
+/* ---- destination NAT ---- */
+
+/* nft does not show the details of a rule of iptables. */
+static bool may_translate(const struct table *table, const json_t *statements, unsigned port)
+{
+    const struct operand wanted = {OPERAND_PORT, .port = port};
+    const struct packet packet = {.port = port};
+    bool has_port = false;
+
+    for (size_t i = 0; i < json_array_size(statements); i++) {
+        const json_t *statement = json_array_get(statements, i), *test = json_object_get(statement, "match"),
+                     *payload = json_object_get(json_object_get(test, "left"), "payload"),
+                     *xt = json_object_get(statement, "xt");
+
+        if (streq(ctl_api_text(payload, "field"), "dport"))
+            has_port = match_value(table, &packet, &wanted, json_object_get(test, "right")) != MATCH_NO;
+        if (json_is_null(xt) || streq(ctl_api_text(xt, "name"), "DNAT") ||
+            (has_port && json_object_get(statement, "dnat") != NULL))
+            return true;
+    }
+    return false;
+}
+
+bool firewall_lacks_translation(const struct firewall *firewall, unsigned port)
+{
+    const json_t *objects = json_object_get(firewall->ruleset, "nftables");
+
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        const json_t *rule = json_object_get(json_array_get(objects, i), "rule");
+        const struct table table = {objects, ctl_api_text(rule, "family"), ctl_api_text(rule, "table")};
+
+        if (may_translate(&table, json_object_get(rule, "expr"), port))
+            return false;
+    }
+    return objects != NULL && !firewall->has_legacy;
+}

@@ -6,7 +6,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from containers import Image, give_podman, write_quadlet
+from containers import Image, give_podman, podman, write_quadlet
 from fleet import Cluster, install_names, write_service
 from lab import Host, Lab, wait_until
 from testing import NotHere, lab_test
@@ -140,6 +140,21 @@ def test_a_firewall_drops_the_first_address_of_a_name(lab: Lab) -> None:
                        accept=lambda state: state in ("hung", "lost"))
     two.systemctl("kill", "--kill-whom=main", "--signal=CONT", "fleetd")
     assert state == "hung", state
+
+
+@lab_test(hosts=1, deadline_s=240, long=True)
+def test_a_flush_has_deleted_the_rules_of_podman(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    image = give_podman(cluster).push("web:1", Image("here"))
+    web = write_quadlet(host, "web.container", f"Image={image}", "PublishPort=8080-8081:8080-8081")
+    cluster.ctl(host, "start", web, timeout=120)
+    expect(host, forwarding="ok")
+    host.run(["nft", "flush", "ruleset"])
+    expect(host, forwarding="unfit")
+    podman(host, "run", "--detach", "--publish=81:8080", image)  # Podman writes only the rules of this container.
+    expect(host, forwarding="unfit")
+    podman(host, "network", "reload", "--all")
+    expect(host, forwarding="ok")
 
 
 @lab_test(hosts=2, deadline_s=240, long=True)
