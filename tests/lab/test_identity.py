@@ -144,3 +144,21 @@ def test_a_scope_outlasts_a_rotation_and_units_outlast_a_restore(cluster: Cluste
     wait_seen(home, "later", {"dbroot": value})
     wait_until(lambda: home.main_pid("db.service"), 20, "the restart", accept=lambda pid: pid != pids[0])
     assert home.main_pid("all.service") == pids[1]
+
+
+def test_a_reboot_waits_while_a_unit_could_not_start_again(cluster: Cluster) -> None:
+    client, home = cluster.hosts
+    value = limit_to(cluster, home)
+    pid = home.main_pid("db.service")
+    join_with_new_key(cluster, home)
+    cluster.wait_active("db.service")
+    cluster.ctl(client, "cordon", client.name)
+    cluster.ctl(client, "reboot", "--no-block", "--allow-downtime", home.name)
+    wait_text(cluster, "would not start there again: credential dbroot is limited to an earlier", "list-reboots", "--full")
+    cluster.ctl(client, "remove-credential", "--force", "dbroot")
+    wait_text(cluster, "would not start there again: credential dbroot is missing", "list-reboots", "--full")
+    assert home.main_pid("db.service") == pid
+
+    put(cluster, "dbroot", value, f"--only-on={home.name}", "--no-restart")
+    wait_text(cluster, "done", "list-reboots", "--fields=state")
+    assert home.main_pid("db.service") not in (0, pid)

@@ -126,6 +126,14 @@ char *reboot_machine_obstacle(const struct scheduler *scheduler, const struct re
 
 /* ---- units ---- */
 
+char *reboot_stranded_obstacle(const struct reboot_stops *stops)
+{
+    for (size_t i = 0; i < stops->count; i++)
+        if (stops->items[i].is_stranded)
+            return xasprintf("%s would stop, and %s", stops->items[i].unit->name, stops->items[i].reason);
+    return NULL;
+}
+
 char *reboot_downtime_obstacle(const struct registry_reboot *reboot, const struct reboot_stops *stops)
 {
     for (size_t i = 0; i < stops->count && !reboot->allow_downtime; i++)

@@ -15,6 +15,9 @@ char *reboot_cluster_obstacle(const struct scheduler *scheduler, const struct re
 char *reboot_machine_obstacle(const struct scheduler *scheduler, const struct reboot_consensus *consensus,
                               const struct registry_reboot *reboot);
 
+/* A unit would not start again. --allow-downtime does not accept that. */
+char *reboot_stranded_obstacle(const struct reboot_stops *stops);
+
 /* A unit would be down without --allow-downtime. */
 char *reboot_downtime_obstacle(const struct registry_reboot *reboot, const struct reboot_stops *stops);
 

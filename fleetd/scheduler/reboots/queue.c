@@ -120,7 +120,7 @@ static char *unit_obstacle(const struct round *round, const struct registry_rebo
 
     (reboot->state == REBOOT_QUEUED ? reboot_predict_stops : reboot_find_stops)(round->scheduler,
                                                                                 reboot->machine_id, &stops);
-    text = reboot_budget_obstacle(round->scheduler, reboot, &stops);
+    text = reboot_stranded_obstacle(&stops) ?: reboot_budget_obstacle(round->scheduler, reboot, &stops);
     *ret_is_downtime = text == NULL;
     return text != NULL ? text : reboot_downtime_obstacle(reboot, &stops);
 }

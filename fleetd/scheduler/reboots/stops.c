@@ -8,7 +8,9 @@
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/reboots/instances.h"
+#include "raftstore/registry/credentials.h"
 #include "raftstore/registry/homes/homes.h"
+#include "units/credentials/missing.h"
 
 void reboot_add_active_units(const struct scheduler *scheduler, const struct host *host, struct strlist *to)
 {
@@ -43,6 +45,26 @@ static char *staying_reason(const struct scheduler *scheduler, const struct drai
                                       : "it, or a unit that moves with it, fits on no other machine");
 }
 
+/* A running unit keeps a value that the cluster would not send again, but a reboot deletes it. NULL: the unit
+ * gets all its credentials. */
+static char *lost_credential(const struct scheduler *scheduler, const struct host *host,
+                             const struct registry_unit *unit)
+{
+    const struct credential_uses *uses = &unit->requirements->credentials;
+    const struct registry_credential *denied =
+        registry_denied_credential(scheduler->registry, uses, host->id, false);
+    _cleanup_(credential_list_done) struct credential_list needed = {0};
+
+    registry_credentials_for(scheduler->registry, uses, &needed);
+    for (size_t i = 0; i < needed.count; i++)
+        if (!registry_credential_is_set(needed.items[i]))
+            return credential_missing_text(needed.items[i]->name,
+                                           (enum credential_state)needed.items[i]->state);
+    if (denied == NULL || !scope_is_lapsed(scope_state_of(&denied->only_on, host->id)))
+        return NULL;
+    return credential_lapsed_text(denied->name, scheduler_hostname(scheduler, host->id));
+}
+
 static void add_stops(const struct scheduler *scheduler, const struct host *host, const struct drain *drain,
                       enum reboot_horizon horizon, struct reboot_stops *to)
 {
@@ -51,14 +73,18 @@ static void add_stops(const struct scheduler *scheduler, const struct host *host
     reboot_add_active_units(scheduler, host, &names);
     for (size_t i = 0; i < names.count; i++) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, names.items[i]);
+        _cleanup_(freep) char *lost = NULL;
 
         if (unit->requirements->job.ends ||
             (horizon == HORIZON_DRAINING && drain_find_move(drain, unit->name) != NULL))
             continue;
+        lost = lost_credential(scheduler, host, unit);
         GROW(to->items, to->capacity, to->count + 1);
         to->items[to->count++] = (struct reboot_stop){
             .unit = unit,
-            .reason = staying_reason(scheduler, drain, unit),
+            .reason = lost != NULL ? xasprintf("it would not start there again: %s", lost)
+                                   : staying_reason(scheduler, drain, unit),
+            .is_stranded = lost != NULL,
             .is_downtime = !reboot_has_other_instance(scheduler, unit, host->id, horizon),
         };
     }
