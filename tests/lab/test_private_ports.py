@@ -385,7 +385,8 @@ def test_a_list_of_10000_machines_outlasts_a_flush(cluster: Cluster) -> None:
 
 def check_firewall(cluster: Cluster, language: str, command: Sequence[str]) -> None:
     one, two, _, outsider = cluster.lab.hosts
-    [rules] = re.findall(rf"^```{language}\n(.*?)^```", GUIDE.read_text(), re.MULTILINE | re.DOTALL)
+    section = GUIDE.read_text().partition("\n## A firewall for three servers\n")[2].partition("\n## ")[0]
+    [rules] = re.findall(rf"^```{language}\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
     for host in cluster.hosts:
         install_names(host, cluster.build)
         host.write("/root/rules", rules)
