@@ -89,7 +89,8 @@ static void print_outcome(const json_t *answer)
     if (json_is_true(json_object_get(answer, "valueChanged")))
         print_line("Credential %s is set (version %" JSON_INTEGER_FORMAT ")", name, version);
     else if (json_is_true(json_object_get(answer, "machinesChanged")))
-        print_line("Credential %s keeps its value (version %" JSON_INTEGER_FORMAT "), for other machines",
+        print_line("Credential %s keeps its value (version %" JSON_INTEGER_FORMAT
+                   "), and has a new list of machines",
                    name, version);
     else
         print_line("Credential %s is unchanged (version %" JSON_INTEGER_FORMAT ")", name, version);

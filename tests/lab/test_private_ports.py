@@ -15,6 +15,7 @@ from pathlib import Path
 from containers import Image, container_of, give_podman, inside, podman, write_quadlet
 from fleet import TOP, Cluster, install_names, write_service
 from lab import Host, Lab, wait_until
+from test_identity import join_with_new_key
 from test_recovery import copy_file, restore
 from test_versions import previous_build, switch
 from testing import NotHere, lab_test
@@ -424,3 +425,24 @@ def test_the_ufw_rules_of_the_guide(cluster: Cluster) -> None:
     if shutil.which("ufw", path="/usr/sbin") is None:
         raise NotHere("ufw is missing: tools/setup containers")
     check_firewall(cluster, "sh", ["sh", "-e"])
+
+
+@lab_test(hosts=3, spare=1, long=True, deadline_s=300, conf={"voters": "1"})
+def test_a_port_stays_private_while_its_host_joins_again(cluster: Cluster) -> None:
+    """The container runs on, although the host has forgotten the cluster, and its credential has lapsed."""
+    one, two, outsider = cluster.lab.hosts
+    image = give_podman(cluster).push("server:1", server())
+    outsider.write("/root/knock.py", KNOCK)
+    outsider.run(["systemd-run", "--quiet", "--unit=knock", "python3", "/root/knock.py", two.ip, "8080"])
+    cluster.ctl(one, "set-credential", "password", f"--only-on={two.name}", input="secret")
+    ctl(cluster, "apply", write_server(cluster, "db", image, two, ["Secret=password"], "Announce=8080"))
+    container = podman(two, "ps", "--quiet")
+
+    join_with_new_key(cluster, two)
+    wait_problem(cluster, "credential-lapsed")
+    wait_open(one, [f"tcp {two.ip} 8080"])
+    assert "new list of machines" in ctl(cluster, "set-credential", "password", f"--readmit={two.name}")
+    wait_problem(cluster, "credential-lapsed", is_open=False)
+    wait_open(one, [f"tcp {two.ip} 8080"])
+    assert podman(two, "ps", "--quiet") == container
+    assert outsider.is_active("knock") and not (outsider.root / "run/connected").exists()
