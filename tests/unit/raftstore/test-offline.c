@@ -902,6 +902,66 @@ static void test_a_store_with_containers_and_reboots(void **state)
     offline_log_done(&log);
 }
 
+static const struct registry_event *first_event(const struct registry *registry,
+                                                enum registry_event_kind kind, const char *machine_id)
+{
+    const struct registry_event *event;
+    struct event_reader events;
+
+    event_reader_init(&events, registry, 0);
+    do
+        event = event_reader_next(&events);
+    while (event != NULL && (event->kind != kind || !streq(event->machine_id, machine_id)));
+    assert_non_null(event);
+    return event;
+}
+
+/* Feature level 11: private ports, lapsed entries of a scope, a machine's own digest, and events by origin.
+ */
+static void test_a_store_with_identities(void **state)
+{
+    static const uint8_t cluster[CLUSTER_ID_SIZE] = {0x72, 0x62, 0x6a, 0x09, 0x72, 0x1d, 0x39, 0xee,
+                                                     0x4d, 0xd9, 0xe8, 0xa6, 0xb9, 0x37, 0x52, 0x43};
+    static const char node1[] = "54f60a4f25594b0a9028e98b8ba1ec7f",
+                      node2[] = "3a06c5fbaf34436d947fda0ebeeea42c",
+                      spare[] = "b0b0d9b7243f4b438dedb546c064d9c4";
+    const struct registry_event *event;
+    const struct registry_unit *unit;
+    const struct strlist *scope;
+    struct event_reader events;
+    struct offline_log log;
+    struct err err = {0};
+    uint64_t number = 0;
+
+    if (offline_read(SOURCE_DIR "/tests/data/store-11", cluster, 0x72d064f3106f03b9, &log, &err) < 0)
+        fail_msg("%s", err.text);
+    assert_int_equal(registry_level(log.registry), 11);
+    assert_int_equal(registry_setting_number(log.registry, SETTING_PRIVATE_PORTS), 1);
+
+    scope = &registry_credential(log.registry, "db")->only_on;
+    assert_int_equal(scope_state_of(scope, node1), SCOPE_INSIDE);
+    assert_int_equal(scope_state_of(scope, node2), SCOPE_LAPSED_IN_USE);
+    assert_int_equal(scope_state_of(scope, spare), SCOPE_LAPSED);
+    assert_string_equal(registry_unit(log.registry, "db.service")->target, node2);
+    assert_non_null(registry_problem(log.registry, "credential-lapsed", "", spare));
+
+    unit = registry_unit(log.registry, "web.service");
+    assert_string_equal(registry_digest_of(unit->content, unit->requirements), "");
+    assert_string_equal(registry_resolution_of(unit->content, node2)->digest,
+                        "sha256:87acd04d10d1a3ec9c265ebc6d2e34be595c4e7b2cff792317a7b0658dbf9992");
+    assert_null(registry_resolution_of(unit->content, node1));
+
+    event = first_event(log.registry, EVENT_MACHINE_JOINED, spare);
+    assert_string_equal(registry_event_hostname(log.registry, event), "node3");
+    assert_string_equal(registry_machine(log.registry, spare)->hostname, "spare");
+    /* The snapshot has a queue for each origin. A reader gets one order. */
+    event_reader_init(&events, log.registry, 0);
+    while ((event = event_reader_next(&events)) != NULL)
+        assert_int_equal(event->number, ++number);
+    assert_true(number >= 35 && number == registry_last_event_number(log.registry));
+    offline_log_done(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -922,6 +982,7 @@ int main(void)
         cmocka_unit_test(test_a_store_with_copies),
         cmocka_unit_test(test_a_store_with_an_application),
         cmocka_unit_test(test_a_store_with_containers_and_reboots),
+        cmocka_unit_test(test_a_store_with_identities),
         cmocka_unit_test_setup_teardown(test_a_new_log_lives, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_power_cut_in_between, setup, teardown),
     };
