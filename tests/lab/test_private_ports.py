@@ -17,10 +17,9 @@ from fleet import TOP, Cluster, install_names, write_service
 from lab import Host, Lab, wait_until
 from test_identity import join_with_new_key
 from test_recovery import copy_file, restore
-from test_versions import previous_build, switch
+from test_versions import LEVEL_10, previous_build, switch
 from testing import NotHere, lab_test
 
-BEFORE_PRIVATE_PORTS = "efdbcc76"
 GUIDE = TOP / "docs/guide/network.md"
 
 # Debian's busybox has no UDP server.
@@ -318,7 +317,7 @@ def test_a_host_that_cannot_close_a_port_says_why(cluster: Cluster) -> None:
 def test_an_upgraded_cluster_changes_nothing_until_the_setting(lab: Lab) -> None:
     one, two, outsider = lab.hosts
     cluster = Cluster(lab, hosts=[one, two])
-    new, cluster.build = cluster.build, previous_build(BEFORE_PRIVATE_PORTS)
+    new, cluster.build = cluster.build, previous_build(LEVEL_10)
     cluster.start()
     image = give_podman(cluster).push("server:1", server())
     ctl(cluster, "apply", write_server(cluster, "db", image, two, [], "Announce=8080"),

@@ -25,6 +25,7 @@ NEWEST_LEVEL = VERSION.rpartition(".")[0] + ".0"  # A patch release adds no feat
 BEFORE_LEVELS = "8130dfb"  # 2.0.0, which knows no feature levels and no TLS.
 LEVEL_1 = "065ffde"  # 2.1.0
 LEVEL_6 = "e162bde8"  # 2.6.0
+LEVEL_10 = "efdbcc76"  # 2.10.2
 CONF = {"insecure": "true", "agent_ttl": "3s"}
 NAMES = [f"job@{number}.service" for number in range(10)]
 
@@ -232,6 +233,29 @@ def test_upgrade_of_a_secure_cluster(lab: Lab) -> None:
     cluster.ctl(leader, "set", "host_role=viewer")
     listed = json.loads(cluster.ctl(leader, "list-members", "--output=json").stdout)
     assert sorted(member["data"] for member in listed) == ["kept"] * 4, listed
+    check_units(cluster, running)
+
+
+@lab_test(hosts=3, long=True, deadline_s=900)
+def test_upgrade_from_level_10(lab: Lab) -> None:
+    """Both versions lead the mixed cluster. test_private_ports.py has the same upgrade with containers, and its warning."""
+    cluster, running = start_old(lab, LEVEL_10, {"agent_ttl": "10s"})
+    one, two, three = cluster.hosts
+    start_clients(cluster)
+    for upgraded in (one, two):
+        switch(cluster, upgraded, cluster.build)
+        for leader in (three, upgraded):
+            lead_from(cluster, leader)
+            assert cluster.ctl(one, "set", "private_ports=yes", check=False).returncode == 1
+            check_units(cluster, running)
+        assert "The features of fleet 2.11.0 are unavailable until" in waits_for(cluster, one)
+    switch(cluster, three, cluster.build)
+    stop_clients(cluster)
+    wait_until(lambda: waits_for(cluster, one), 30, "feature level 11", accept=lambda told: told == "")
+    assert re.search(r"^private_ports\s+no\b", cluster.ctl(one, "list-settings").stdout, re.MULTILINE)
+    check_alike(cluster)
+    check_ledger(cluster)
+    cluster.ctl(one, "set", "private_ports=yes")
     check_units(cluster, running)
 
 
