@@ -42,6 +42,7 @@ static bool lapse(struct leader *leader, const struct registry_credential *crede
     /* The command cannot store a scope without a value. */
     if (!registry_credential_is_set(credential) || !scope_lapse(&scope, machine_id, state))
         return false;
+    scope_add_twins(&scope);
     propose_scope(leader, credential, &scope);
     return true;
 }

@@ -298,9 +298,13 @@ static void change_scope(struct registry *registry, struct registry_credential *
 void registry_credentials_lapse(struct registry *registry, const char *machine_id, enum scope_state state)
 {
     for (struct registry_credential *scoped = registry->credentials.scoped; scoped != NULL;
-         scoped = scoped->scoped_next)
-        if (scope_lapse(&scoped->only_on, machine_id, state))
-            registry->changes.everything = true;
+         scoped = scoped->scoped_next) {
+        if (!scope_lapse(&scoped->only_on, machine_id, state))
+            continue;
+        if (registry->level < FEATURE_LEVEL_IDENTITY) /* Only a restore gets here. */
+            scope_add_twins(&scoped->only_on);
+        registry->changes.everything = true;
+    }
 }
 
 int registry_check_credential(const struct registry *registry, const char *name, size_t size, size_t machines,

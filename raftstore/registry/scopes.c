@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/credentials.h"
 
 /* Snapshots and the log have these texts. */
 static const char *const suffixes[] = {
@@ -24,12 +25,21 @@ static enum scope_state state_of_suffix(const char *suffix)
     return streq(suffix, suffixes[SCOPE_LAPSED_IN_USE]) ? SCOPE_LAPSED_IN_USE : SCOPE_LAPSED;
 }
 
+bool scope_is_twin(const struct strlist *scope, size_t index)
+{
+    const char *entry = scope->items[index];
+
+    return index + 1 < scope->count && str_has_prefix(scope->items[index + 1], entry) &&
+           scope->items[index + 1][strlen(entry)] == ':';
+}
+
 static char **find_entry(const struct strlist *scope, const char *machine_id)
 {
     const size_t size = strlen(machine_id);
 
     for (size_t i = 0; i < scope->count; i++)
-        if (strncmp(scope->items[i], machine_id, size) == 0 && strcspn(scope->items[i], ":") == size)
+        if (strncmp(scope->items[i], machine_id, size) == 0 && strcspn(scope->items[i], ":") == size &&
+            !scope_is_twin(scope, i))
             return &scope->items[i];
     return NULL;
 }
@@ -51,6 +61,16 @@ enum scope_state scope_read_entry(const char *entry, char ret_machine_id[MACHINE
     return state_of_suffix(entry + size);
 }
 
+void scope_add_twins(struct strlist *scope)
+{
+    char id[MACHINE_ID_SIZE];
+
+    for (size_t i = 0; i < scope->count && scope->count < CREDENTIAL_SCOPE_MAX; i++)
+        if (scope_read_entry(scope->items[i], id) == SCOPE_LAPSED_IN_USE && !strlist_has(scope, id))
+            strlist_add(scope, id);
+    strlist_sort(scope);
+}
+
 void scope_set(struct strlist *scope, const char *machine_id, enum scope_state state)
 {
     char **entry = find_entry(scope, machine_id);
@@ -58,6 +78,10 @@ void scope_set(struct strlist *scope, const char *machine_id, enum scope_state s
     assert(state != SCOPE_OUTSIDE);
     if (entry == NULL)
         return;
+    if (entry > scope->items && scope_is_twin(scope, (size_t)(entry - scope->items) - 1)) {
+        strlist_remove(scope, machine_id);
+        entry = find_entry(scope, machine_id);
+    }
     free(*entry);
     *entry = xasprintf("%s%s", machine_id, suffixes[state]); /* All ids have one length: the order stays. */
 }

@@ -5,7 +5,10 @@
  * lapses when a host with another key takes the id, and only an administrator can readmit the machine.
  *
  * A scope is a sorted list, and an empty one allows all machines. An entry is a machine id, with a suffix if
- * it has lapsed. Older versions store such an entry unchanged, and it matches none of their machines. */
+ * it has lapsed. Older versions store such an entry unchanged, and it matches none of their machines.
+ *
+ * So an older leader would stop the units of a SCOPE_LAPSED_IN_USE entry. Below FEATURE_LEVEL_IDENTITY, the
+ * bare machine id therefore precedes such an entry, as its twin. This version ignores a twin. */
 #pragma once
 
 #include "base/str.h"
@@ -28,7 +31,10 @@ static inline bool scope_is_lapsed(enum scope_state state)
 enum scope_state scope_state_of(const struct strlist *scope, const char *machine_id);
 enum scope_state scope_read_entry(const char *entry, char ret_machine_id[MACHINE_ID_SIZE]);
 
-/* Replaces the machine's entry, if it has one. */
+bool scope_is_twin(const struct strlist *scope, size_t index);
+void scope_add_twins(struct strlist *scope); /* As many as CREDENTIAL_SCOPE_MAX allows. */
+
+/* Replaces the machine's entry, if it has one, and removes its twin. */
 void scope_set(struct strlist *scope, const char *machine_id, enum scope_state state);
 /* Lets the machine's entry lapse, at least as far as 'state'. Returns whether the scope has changed. */
 bool scope_lapse(struct strlist *scope, const char *machine_id, enum scope_state state);

@@ -8,9 +8,11 @@ import re
 import secrets
 
 from fleet import PORT, TOKEN_FILE, Cluster
-from lab import Host, wait_until
+from lab import Host, Lab, wait_until
 from test_credentials import VALUES, files_with, listed, put, reader, set_up, wait_seen
+from test_versions import LEVEL_10, lead_from, start_old, switch
 from testing import Needs, lab_test
+from witness import assert_stays, lives
 
 CONF = {"agent_ttl": "4s", "voters": "1"}
 NEEDS = Needs(hosts=3, spare=1, deadline_s=180, conf=CONF, long=True)
@@ -110,6 +112,34 @@ def test_a_scope_does_not_follow_a_machine_id(cluster: Cluster) -> None:
 @lab_test(hosts=3, spare=1, deadline_s=180, conf=CONF | {"feature_level": "10"}, long=True)
 def test_a_scope_is_safe_during_an_upgrade(cluster: Cluster) -> None:
     check_copied_machine_id(cluster)
+
+
+@lab_test(hosts=3, spare=0, deadline_s=900, long=True)
+def test_an_older_leader_stops_no_unit_of_a_lapsed_entry(lab: Lab) -> None:
+    cluster, _ = start_old(lab, LEVEL_10, {"agent_ttl": "10s"})
+    new, old, home = cluster.hosts
+    limit_to(cluster, home)
+    for host in (new, home):
+        switch(cluster, host, cluster.build)
+    lead_from(cluster, new)
+    running = lives(cluster.hosts, "db.service")
+    join_with_new_key(cluster, home)
+    wait_text(cluster, f"{home.machine_id[:8]}(lapsed)", "list-credentials")
+    assert lives(cluster.hosts, "db.service") == running
+
+    cluster.ctl(new, "promote", home.name)  # Without a third voter, the older host would lose its vote.
+    wait_until(lambda: cluster.ctl(new, "transfer-leadership", old.name, check=False), 60, "the older version to lead",
+               accept=lambda done: done.returncode == 0)
+    assert cluster.wait_leader() is old
+    assert_stays(lambda: lives(cluster.hosts, "db.service"), 15, "db.service under the older leader")
+    assert lives(cluster.hosts, "db.service") == running
+
+    switch(cluster, old, cluster.build)
+    wait_text(cluster, f"fleetctl set-credential dbroot --readmit={home.name}", "status", "db.service")
+    assert listed(cluster, "dbroot")["onlyOn"] == listed(cluster, "dbroot")["lapsed"] == [home.machine_id]
+    cluster.ctl(new, "set-credential", "dbroot", f"--readmit={home.name}")
+    assert listed(cluster, "dbroot")["onlyOn"] == [home.machine_id] and "lapsed" not in listed(cluster, "dbroot")
+    assert lives(cluster.hosts, "db.service") == running
 
 
 def test_a_scope_outlasts_a_rotation_and_units_outlast_a_restore(cluster: Cluster) -> None:

@@ -94,7 +94,7 @@ static void add_scope_warnings(const struct registry *registry, const struct cre
         const struct registry_machine *machine = registry_machine(registry, id);
         _cleanup_(freep) char *text = NULL;
 
-        if (machine == NULL || !machine->registered)
+        if (machine == NULL || !machine->registered || scope_is_twin(&credential->only_on, i))
             continue;
         if (machine->awaited)
             text = xasprintf("%s has not joined the restored cluster (after that: fleetctl set-credential %s "

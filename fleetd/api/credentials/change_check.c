@@ -63,6 +63,8 @@ static int name_machines(const struct registry *registry, struct credential_chan
         if (machine->awaited)
             scope_set(&change->only_on, machine->id, SCOPE_LAPSED_IN_USE);
     }
+    if (registry_level(registry) < FEATURE_LEVEL_IDENTITY)
+        scope_add_twins(&change->only_on);
     return 0;
 }
 
@@ -73,7 +75,7 @@ static void find_readmitted(const struct registry_credential *old, struct creden
     strlist_done(&change->readmitted);
     for (size_t i = 0; old != NULL && i < change->only_on.count; i++)
         if (scope_read_entry(change->only_on.items[i], id) == SCOPE_INSIDE &&
-            scope_is_lapsed(scope_state_of(&old->only_on, id)))
+            !scope_is_twin(&change->only_on, i) && scope_is_lapsed(scope_state_of(&old->only_on, id)))
             strlist_add(&change->readmitted, id);
 }
 

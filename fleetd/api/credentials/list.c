@@ -86,6 +86,8 @@ static json_t *credential_json(const struct registry_credential *credential, con
     http_json_set_count(json, "changed", credential->wall_ms);
     http_json_set_text(json, "user", credential->user);
     for (size_t i = 0; i < credential->only_on.count; i++) {
+        if (scope_is_twin(&credential->only_on, i))
+            continue;
         if (scope_is_lapsed(scope_read_entry(credential->only_on.items[i], id)))
             json_array_append_new(lapsed, http_json_text(id));
         json_array_append_new(only_on, http_json_text(id));

@@ -531,6 +531,41 @@ static void test_a_scope_names_an_installation(void **state)
     assert_true(allows(world, ID_A) && allows(world, ID_B));
 }
 
+/* As a leader stores the scope below FEATURE_LEVEL_IDENTITY. An older version looks for the bare id. */
+static void test_the_twin_of_an_entry_admits_no_machine(void **state)
+{
+    struct world *world = *state;
+    _cleanup_(strlist_done) struct strlist scope = {0};
+    Fleet__SetCredential body = FLEET__SET_CREDENTIAL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    strlist_add(&scope, ID_A);
+    strlist_add(&scope, ID_B);
+    assert_true(scope_lapse(&scope, ID_A, SCOPE_LAPSED_IN_USE));
+    scope_add_twins(&scope);
+    scope_add_twins(&scope);
+    assert_true(scope.count == 3 && strlist_has(&scope, ID_A));
+    body.name = "db";
+    body.only_on = scope.items;
+    body.n_only_on = scope.count;
+    command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
+    command.set_credential = &body;
+    world_apply(world, &command);
+
+    set_as(world, PKI_ROLE_OPERATOR, "db", SECRET, "");
+    assert_has(world, "--readmit=host-a");
+    assert_true(!allows(world, ID_A) && allows(world, ID_B));
+    call(world, "GET", V1 "/credentials", NULL, NULL);
+    assert_has(world, "\"onlyOn\":[\"" ID_A "\",\"" ID_B "\"]");
+    assert_has(world, "\"lapsed\":[\"" ID_A "\"]");
+    readmit_as(world, PKI_ROLE_ADMIN, READMIT(ID_A));
+    assert_true(allows(world, ID_A));
+    assert_int_equal(registry_credential(world->registry, "db")->only_on.count, 2);
+
+    assert_true(scope_lapse(&scope, ID_A, SCOPE_LAPSED));
+    assert_false(strlist_has(&scope, ID_A));
+}
+
 static void test_only_a_listed_machine_is_readmitted(void **state)
 {
     struct world *world = *state;
@@ -634,6 +669,7 @@ int main(void)
         CASE(test_snapshots_and_backups),
         CASE(test_an_insecure_cluster_restores_no_values),
         CASE(test_a_scope_names_an_installation),
+        CASE(test_the_twin_of_an_entry_admits_no_machine),
         CASE(test_only_a_listed_machine_is_readmitted),
         CASE(test_a_removed_machine_is_outside_with_any_key),
         CASE(test_a_concurrent_change_readmits_nobody),
