@@ -27,6 +27,7 @@ struct download {
     struct link *link; /* NULL: the source is OWN_COPY, or it has failed. */
     bool has_source;
     bool answered; /* The source has sent a piece. */
+    bool resumed;  /* Other sources have sent the first pieces. */
     /* Sources in a row that have sent nothing; those of them without the file; wrong hashes. */
     unsigned failures, absences, mismatches;
     struct err trouble; /* The latest failure of a source. */
@@ -198,7 +199,12 @@ static void take_result(struct download *d, const struct piece_job *job)
         complain(d, job->job.err.text);
     } else if (r == -EBADMSG) {
         err_set(&d->trouble, r, "%s", job->job.err.text);
-        complain(d, "its copy is damaged");
+        if (d->resumed) { /* The wrong bytes may be those of another source, so this one begins again. */
+            link_give_back(TAKE_PTR(d->link));
+            d->has_source = false;
+        } else {
+            complain(d, "its copy is damaged");
+        }
         d->mismatches++;
         d->written = 0;
     } else if (r >= 0) {
@@ -291,6 +297,7 @@ static bool take_source(struct download *d)
                 d->link = link_take(d->all->links, d->all->port, d->sources.items[d->source], &callbacks, d);
             d->has_source = true;
             d->answered = false;
+            d->resumed = d->written > 0;
             d->asked = d->queued = d->written;
             return true;
         }

@@ -281,6 +281,18 @@ static void test_a_source_dies_in_the_middle(void **state)
     assert_int_equal(hosts[2].accepted, 1);
 }
 
+/* The wrong hash says nothing about the source that has sent the last piece. */
+static void test_a_source_sends_wrong_bytes_and_dies(void **state)
+{
+    put(&hosts[1], "", SIZE, true, 0);
+    put(&hosts[2], "", SIZE, false, 0);
+    start_hosts();
+    begin_fetch();
+    RUN_UNTIL(fetched_size() > (off_t)(SIZE / 2 + 6));
+    port_close(TAKE_PTR(hosts[1].port), on_closed, NULL);
+    assert_int_equal(end_fetch(), 0);
+}
+
 static void test_damaged_copies_are_passed_over_and_dropped(void **state)
 {
     put(&hosts[0], "", SIZE, true, 0);
@@ -472,6 +484,7 @@ int main(void)
         TEST(test_no_source_has_the_file),
         TEST(test_the_own_copy_needs_no_connection),
         TEST(test_a_source_dies_in_the_middle),
+        TEST(test_a_source_sends_wrong_bytes_and_dies),
         TEST(test_damaged_copies_are_passed_over_and_dropped),
         TEST(test_all_copies_are_damaged),
         TEST(test_damage_is_found_without_a_reader),
