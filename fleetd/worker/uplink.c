@@ -22,6 +22,7 @@
 
 #define REFUSED_MS         500u
 #define NAMED_FAILURES_MAX 20u
+#define REDIRECTS_MAX      3u /* In a row. A host with two addresses could otherwise keep a caller forever. */
 /* The timeout for one address. It is short, because a dead host does not answer, and others may. */
 #define DIALLING_MS           1000u
 #define HURRY_MS              250u  /* The longest pause when a request begins to wait. */
@@ -68,6 +69,7 @@ struct uplink {
     uint64_t leader_term;
     unsigned leader_level; /* The feature level of the peer's version. */
     unsigned failures;     /* Consecutive failures to reach the leader that Raft names. */
+    unsigned redirects;    /* Consecutive refusals that have named another leader. */
     bool greeted;          /* In GREETING: the peer has answered. */
     /* The leader has refused the session. Do not ask other members, and wait before the next attempt. */
     bool refused;
@@ -477,8 +479,14 @@ static void choose_address(struct uplink *uplink, enum redial_cause cause, uint6
         uplink->failures = 0;
     else if (uplink->named && (++uplink->failures >= NAMED_FAILURES_MAX || cause == REDIAL_REDIRECTED))
         uplink->named = false; /* The address from Raft may be outdated. */
+    uplink->redirects = cause == REDIAL_REDIRECTED ? uplink->redirects + 1 : 0;
     if (uplink->named)
         return;
+    if (uplink->redirects > REDIRECTS_MAX) {
+        uplink->redirects = 0;
+        forget_leader(uplink);
+        return;
+    }
     if (cause == REDIAL_REDIRECTED)
         snprintf(uplink->leader, sizeof uplink->leader, "%s", refusal->leader_address);
     /* After a closed session, only that connection may have broken. Only a leader is too busy for a seeker.
