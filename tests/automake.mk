@@ -58,7 +58,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/sim-consensus.c tests/sim/sim-consensus.h \
 	tests/sim/sim-faults.c \
 	tests/sim/sim-helpers.c \
-	tests/sim/sim-file-store.c \
+	tests/sim/sim-file-store.c tests/sim/sim-file-store.h \
 	tests/sim/sim-history.c \
 	tests/sim/sim-host.c \
 	tests/sim/sim-keeper.c \
@@ -69,6 +69,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/sim-laws.c tests/sim/sim-laws.h \
 	tests/sim/sim-liar.c tests/sim/sim-liar-run.c tests/sim/sim-liar.h \
 	tests/sim/sim-liar-fields.c tests/sim/sim-liar-fields.h tests/unit/support/machine-fields.c \
+	tests/sim/sim-liar-files.c tests/sim/sim-liar-files.h \
 	tests/sim/sim-log.c \
 	tests/sim/sim-members.c \
 	tests/sim/sim-menu.c tests/sim/sim-menu.h \
@@ -110,6 +111,9 @@ tests_sim_test_sim_SOURCES = \
 	fleetd/reload.c fleetd/status.c
 tests_sim_test_sim_LDFLAGS = \
 	-Wl,--wrap=credential_change_check_access \
+	-Wl,--wrap=file_store_new -Wl,--wrap=file_store_connect -Wl,--wrap=file_store_stop -Wl,--wrap=file_store_free \
+	-Wl,--wrap=file_store_turn -Wl,--wrap=file_store_tick -Wl,--wrap=file_store_lead -Wl,--wrap=file_store_yield \
+	-Wl,--wrap=file_store_client_gone -Wl,--wrap=directory_list -Wl,--wrap=fsync \
 	-Wl,--wrap=now_ms -Wl,--wrap=wall_ms -Wl,--wrap=getrandom -Wl,--wrap=downlink_send \
 	-Wl,--wrap=config_load_strict -Wl,--wrap=_exit -Wl,--wrap=agent_new -Wl,--wrap=scheduler_new
 # Neither libuv nor libsystemd: the linker reports functions that are not simulated.

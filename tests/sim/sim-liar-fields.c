@@ -54,6 +54,13 @@ ProtobufCBinaryData lie_bytes(size_t plausible)
     return (ProtobufCBinaryData){.len = size, .data = bytes};
 }
 
+struct sim_host *lie_honest_host(void)
+{
+    const unsigned index = (unsigned)sim_random(sim.host_count);
+
+    return &sim.hosts[(index + sim.hosts[index].lies) % sim.host_count];
+}
+
 /* ---- any field ---- */
 
 static size_t size_of(const ProtobufCFieldDescriptor *field)
@@ -103,7 +110,8 @@ void *lie_new(const ProtobufCMessageDescriptor *descriptor)
         char *values = message + field->offset;
         size_t count = 1;
 
-        if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 || sim_random(2) == 0)
+        if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 ||
+            (sim_random(2) == 0 && !lies_lack(descriptor, field)))
             continue;
         if (field->label == PROTOBUF_C_LABEL_REPEATED) {
             count = *(size_t *)(message + field->quantifier_offset) = 1 + sim_random(ITEMS_MAX);
@@ -115,11 +123,26 @@ void *lie_new(const ProtobufCMessageDescriptor *descriptor)
     return message;
 }
 
+void lie_send(struct conn *conn, const void *message)
+{
+    uint8_t *bytes = lie_keep(xmalloc(protobuf_c_message_get_packed_size(message) + 1));
+
+    if (conn_send(conn, bytes, protobuf_c_message_pack(message, bytes)) >= 0)
+        lies_note_sent(message);
+    lie_free_all();
+}
+
 /* ---- the fields that were sent ---- */
 
-void lies_expect(const ProtobufCMessageDescriptor *descriptor)
+void lies_expect_all(void)
 {
-    machine_fields_add(descriptor, &unsent);
+    strlist_done(&unsent); /* Of a run that has failed. */
+    for (unsigned i = 0; i < fleet__purpose__descriptor.n_values; i++) {
+        const ProtobufCEnumValue *purpose = &fleet__purpose__descriptor.values[i];
+
+        if (!machine_fields_add_purpose((Fleet__Purpose)purpose->value, &unsent))
+            sim_fail("%s is new: list its messages in tests/unit/support/machine-fields.c", purpose->name);
+    }
 }
 
 /* How many values of the field are on the wire. A default value is not. */
@@ -139,14 +162,24 @@ static size_t count_values(const char *message, const ProtobufCFieldDescriptor *
     return memcmp(value, zeroes, size_of(field)) != 0;
 }
 
-static void cross_out(const char *name)
+/* The field's place in 'unsent'; NULL: it was sent. */
+static char **find_unsent(const ProtobufCMessageDescriptor *descriptor, const ProtobufCFieldDescriptor *field)
 {
+    const size_t size = strlen(descriptor->short_name);
+
     for (size_t i = 0; i < unsent.count; i++)
-        if (streq(unsent.items[i], name)) {
-            free(unsent.items[i]);
-            unsent.items[i] = unsent.items[--unsent.count];
-            return;
-        }
+        if (strncmp(unsent.items[i], descriptor->short_name, size) == 0 && unsent.items[i][size] == '.' &&
+            streq(unsent.items[i] + size + 1, field->name))
+            return &unsent.items[i];
+    return NULL;
+}
+
+static void cross_out(char **name)
+{
+    if (name == NULL)
+        return;
+    free(*name);
+    *name = unsent.items[--unsent.count];
 }
 
 void lies_note_sent(const void *message)
@@ -156,12 +189,11 @@ void lies_note_sent(const void *message)
     for (unsigned i = 0; i < descriptor->n_fields && unsent.count > 0; i++) {
         const ProtobufCFieldDescriptor *field = &descriptor->fields[i];
         const size_t count = count_values(message, field);
-        _cleanup_(freep) char *name = count > 0 ? machine_field_name(descriptor, field) : NULL;
         void *const *values = (void *const *)((const char *)message + field->offset);
 
         if (count == 0)
             continue;
-        cross_out(name);
+        cross_out(find_unsent(descriptor, field));
         if (field->label == PROTOBUF_C_LABEL_REPEATED)
             values = *values;
         for (size_t j = 0; j < count && field->type == PROTOBUF_C_TYPE_MESSAGE; j++)
@@ -171,15 +203,14 @@ void lies_note_sent(const void *message)
 
 bool lies_lack(const ProtobufCMessageDescriptor *descriptor, const ProtobufCFieldDescriptor *field)
 {
-    _cleanup_(strlist_done) struct strlist names = {0};
+    return unsent.count > 0 && (find_unsent(descriptor, field) != NULL ||
+                                (field->type == PROTOBUF_C_TYPE_MESSAGE && lies_lack_any(field->descriptor)));
+}
 
-    if (unsent.count == 0)
-        return false;
-    strlist_take(&names, machine_field_name(descriptor, field));
-    if (field->type == PROTOBUF_C_TYPE_MESSAGE)
-        machine_fields_add(field->descriptor, &names);
-    for (size_t i = 0; i < names.count; i++)
-        if (strlist_has(&unsent, names.items[i]))
+bool lies_lack_any(const ProtobufCMessageDescriptor *descriptor)
+{
+    for (unsigned i = 0; i < descriptor->n_fields; i++)
+        if (lies_lack(descriptor, &descriptor->fields[i]))
             return true;
     return false;
 }

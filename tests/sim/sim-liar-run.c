@@ -7,16 +7,26 @@
  * 18. A service's name leads to the hosts where it runs, and never to the liar. NAME.machine leads to the
  * host that has always had this name. No name leads to an address that is no other host's.
  * 19. The timer elapses in each of its periods, and the registry never has a run of it in the future.
- * 20. The liar causes no more commands and journal lines than its budget allows. */
+ * 20. The liar causes no more commands and journal lines than its budget allows.
+ * 33. A unit runs only with the right bytes of its large file.
+ * 34. A file counts as stored only if a majority of the voters has its bytes, and does so in bounded time
+ *     after its upload.
+ * 35. No machine has the server id that another machine will have next. */
 #include <config.h>
 
 #include <stdlib.h>
 #include <string.h>
 
+#include <jansson.h>
+
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetd/scheduler/machine_budget.h"
+#include "protocol/base64.h"
+#include "tests/sim/sim-file-store.h"
+#include "tests/sim/sim-liar-fields.h"
+#include "tests/sim/sim-liar-files.h"
 #include "tests/sim/sim-liar.h"
 #include "tests/sim/sim-menu.h"
 
@@ -27,6 +37,14 @@
 #define FAILOVER_MS (4 * SIM_TTL_MS + START_MS)
 #define TIMER_MS    5000u /* The period of the timer. */
 #define WINDOW_MS   10000u
+
+#define FILE_PATH "data"
+#define FILE_SIZE (MANIFEST_SMALL_BYTES_MAX + 1000) /* Three pieces. */
+#define CLAIM_MS  3000u                             /* For this long, only the liar has a new file. */
+#define STALL_MS  21000u                            /* A download waits that long for a piece. */
+#define STORE_MS \
+    (2 * STALL_MS + START_MS) /* The liar may stall a download before the upload, and one after it. */
+#define TRIES_MAX 40u         /* Until a host has dialled the liar. */
 
 /* What a full budget pays for in one window. Honest hosts need a few commands, too. A rare message may cause
  * a line of its own, and one for each of the liar's units. */
@@ -55,8 +73,12 @@ static const struct {
 static struct {
     struct sim_host *liar; /* NULL: no run with a liar goes on. */
     uint64_t grace_until_ms;
+    uint64_t
+        fetch_until_ms; /* Until then, a voter or standby may wait for the liar's copy of a unit's file. */
     uint64_t window_ms, window_version;
     unsigned lines;
+    struct sim_file files[ROUNDS]; /* Of the units f0.service, f1.service and so on. */
+    bool is_stored;                /* The latest of them, by the leader's word. */
 } run;
 
 /* ---- the laws ---- */
@@ -79,6 +101,8 @@ static void check_unit(const struct registry_unit *unit)
 
     if (target == run.liar)
         sim_fail("law 17: %s is placed on the liar", unit->name);
+    if (unit->name[0] == 'f' && sim.now_ms < run.fetch_until_ms)
+        return;
     if (is_settled() && !unit->requirements->global && (target == NULL || !runs_on(target, unit->name)))
         sim_fail("law 17: %s does not run", unit->name);
 }
@@ -134,6 +158,41 @@ static void check_timer(const struct registry_unit *timer)
         sim_fail("law 19: the registry does not have the last run of %s", timer->name);
 }
 
+static char *unit_of_round(unsigned round)
+{
+    return xasprintf("f%u.service", round);
+}
+
+static void check_fetched(unsigned round)
+{
+    _cleanup_(freep) char *unit = unit_of_round(round);
+
+    for (unsigned i = 0; i < sim.host_count; i++)
+        if (runs_on(&sim.hosts[i], unit) && !sim_has_fetched(&sim.hosts[i], run.files[round].hash))
+            sim_fail("law 33: %s runs on %s without its large file", unit, sim.hosts[i].name);
+}
+
+static void check_stored(const struct sim_file *file)
+{
+    size_t copies = 0;
+
+    for (unsigned i = 0; i < sim.host_count; i++)
+        copies += sim_votes(&sim.hosts[i]) && sim_stores_file(&sim.hosts[i], &file->id);
+    if (copies <= sim_voters() / 2)
+        sim_fail("law 34: a file counts as stored, and %zu of %zu voters have it", copies, sim_voters());
+}
+
+static void check_server_ids(void)
+{
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(sim_truth(), &count);
+
+    for (size_t i = 0; i < count; i++)
+        for (size_t j = 0; j < count; j++)
+            if (machines[i]->server_id == server_id_next(machines[j]->server_id))
+                sim_fail("law 35: machine %s has the next server id of %s", machines[i]->id, machines[j]->id);
+}
+
 void sim_law_logged(void)
 {
     if (run.liar != NULL && run.liar->lies && sim.current == sim_leader())
@@ -163,6 +222,9 @@ static void check_laws(void)
         if (units[i]->name[0] != 'x')
             check_unit(units[i]);
     check_timer(registry_unit(sim_truth(), "p2.timer"));
+    for (unsigned round = 0; round < ROUNDS; round++)
+        check_fetched(round);
+    check_server_ids();
     check_budget();
     if (leader == NULL || !sim_fleetd_acts(leader) || !scheduler_leads(leader->scheduler))
         return;
@@ -238,12 +300,129 @@ static struct sim_host *some_victim(void)
     return host != NULL ? host : sim_leader();
 }
 
+/* An honest host that neither votes nor keeps a log. */
+static struct sim_host *some_worker(void)
+{
+    const uint64_t first = sim_random(sim.host_count);
+
+    for (unsigned i = 0; i < sim.host_count; i++) {
+        struct sim_host *host = &sim.hosts[(first + i) % sim.host_count];
+
+        if (!host->lies && !sim_is_server(host))
+            return host;
+    }
+    sim_fail("all honest hosts take part in consensus");
+}
+
+/* ---- large files ---- */
+
+static void make_file(struct sim_file *file, unsigned round)
+{
+    file->bytes = xcalloc(FILE_SIZE + 1, 1);
+    for (size_t i = 0; i < FILE_SIZE; i++)
+        file->bytes[i] = (char)('a' + (i + round) % 23);
+    file_hash(file->bytes, FILE_SIZE, file->hash);
+    file_id_make(file->hash, FILE_SIZE, &file->id);
+}
+
+static void on_reserved(struct sim_request *request, unsigned status, void *data)
+{
+    json_t *json = status == 200 ? json_loadb(request->reply, request->reply_size, 0, NULL) : NULL;
+
+    run.is_stored = json != NULL && json_array_size(json_object_get(json, "pending")) == 0;
+    json_decref(json);
+    if (run.is_stored)
+        check_stored(data);
+}
+
+/* Repeats the reservation as fleetctl does, until the file is stored or the time is over. */
+static void await_file(struct sim_file *file, uint64_t ms)
+{
+    _cleanup_(freep) char *body =
+        xasprintf("{\"files\":[{\"sha256\":\"%s\",\"size\":%zu}]}", file->hash, FILE_SIZE);
+
+    run.is_stored = false;
+    for (const uint64_t until_ms = sim.now_ms + ms; !run.is_stored && sim.now_ms < until_ms;) {
+        sim_http(sim_leader(), "POST", "/fleet/v1/file-store", body, on_reserved, file);
+        watch_for(STEP_MS);
+    }
+}
+
+/* The host of the upload is a worker, so the voters have no reason to prefer it to the liar. */
+static void store_file(struct sim_file *file)
+{
+    _cleanup_(freep) char *body =
+        xasprintf("{\"sha256\":\"%s\",\"size\":%zu,\"offset\":0}\n%s", file->hash, FILE_SIZE, file->bytes);
+    struct sim_host *host = some_worker();
+
+    liar_files_learn(file);
+    await_file(file, CLAIM_MS);
+    for (unsigned i = 0; i < TRIES_MAX && !run.is_stored && lies_lack_any(&fleet__piece__descriptor); i++)
+        await_file(file, CLAIM_MS);
+    sim_note(host, "client: upload %s", file->id.name);
+    sim_http(host, "POST", "/fleet/v1/uploads", body, on_answer, NULL);
+    await_file(file, STORE_MS);
+    if (!run.is_stored)
+        sim_fail("law 34: an uploaded file is not stored after %u s", STORE_MS / 1000);
+}
+
+static void store_manifest(const struct sim_file *file, char ret_hash[static FILE_HASH_SIZE])
+{
+    _cleanup_(manifest_done) struct manifest manifest = {0};
+    _cleanup_(freep) char *bytes = NULL, *text = NULL, *body = NULL;
+    struct manifest_entry entry = {.path = FILE_PATH, .is_large = true, .size = FILE_SIZE};
+    size_t size;
+
+    memcpy(entry.hash, file->hash, sizeof entry.hash);
+    manifest_add(&manifest, &entry);
+    bytes = manifest_encode(&manifest, &size);
+    file_hash(bytes, size, ret_hash);
+    text = base64_from_bytes(bytes, size);
+    body = xasprintf("{\"files\":[\"%s\"]}", text);
+    sim_http(sim_leader(), "POST", "/fleet/v1/files", body, on_answer, NULL);
+    watch_for(STEP_MS);
+}
+
+static void submit_with_file(unsigned round)
+{
+    _cleanup_(freep) char *name = unit_of_round(round), *options = NULL;
+    char manifest[FILE_HASH_SIZE];
+
+    make_file(&run.files[round], round);
+    store_file(&run.files[round]);
+    store_manifest(&run.files[round], manifest);
+    options = xasprintf(SLEEPS ON_WEB "," OPTION("Service", "EnvironmentFile", "%%Y/" FILE_PATH) "," OPTION(
+                            MANIFEST_SECTION, MANIFEST_OPTION, "%s"),
+                        manifest);
+    submit(name, options);
+    run.fetch_until_ms = sim.now_ms + STALL_MS + START_MS;
+}
+
+/* ---- the run ---- */
+
+/* A worker's fleetd starts with a membership file from a time when the liar had a vote. */
+static void seek_leader_at_liar(void)
+{
+    struct sim_host *host = some_worker();
+
+    sim_fleetd_kill(host);
+    if (!strlist_has(&host->member.peers, run.liar->address))
+        strlist_add(&host->member.peers, run.liar->address);
+    sim_fleetd_start(host);
+    allow(START_MS);
+    watch_for(START_MS);
+}
+
 static void play_round(unsigned round)
 {
     _cleanup_(freep) char *new = xasprintf("p%u.service", 10 + round);
     struct sim_host *victim;
 
     watch_for(sim_random(WINDOW_MS));
+    seek_leader_at_liar();
+    for (unsigned i = 0; i < TRIES_MAX && !sim_liar_was_dialled(FLEET__PURPOSE__PURPOSE_SESSION); i++)
+        seek_leader_at_liar();
+    submit_with_file(round);
     submit(new, SLEEPS ON_WEB);
     allow(START_MS);
     watch_for(START_MS + STEP_MS);
@@ -263,6 +442,14 @@ static void on_power(void *data, bool lost)
         sim_power_on(data);
 }
 
+static void end_run(void)
+{
+    for (unsigned round = 0; round < ROUNDS; round++)
+        free(run.files[round].bytes);
+    memset(&run, 0, sizeof run);
+    sim_files_end();
+}
+
 bool sim_liar_run(uint64_t seed)
 {
     jmp_buf fails;
@@ -273,9 +460,10 @@ bool sim_liar_run(uint64_t seed)
     sim.calm = true; /* The liar and the power cuts are the only faults. */
     memset(&run, 0, sizeof run);
     if (setjmp(fails) != 0) {
-        run.liar = NULL;
+        end_run();
         return false;
     }
+    sim_files_begin();
     run.liar = &sim.hosts[1 + sim_random(sim.host_count - 1)];
     for (unsigned i = 0; i < sim.host_count; i++) {
         sim.hosts[i].role = "web";
@@ -291,5 +479,6 @@ bool sim_liar_run(uint64_t seed)
     sim_liar_end();
     run.liar = NULL;
     sim_end();
+    end_run();
     return true;
 }

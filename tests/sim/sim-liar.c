@@ -20,26 +20,35 @@
 #include "base/times.h"
 #include "net/cluster_port.h"
 #include "tests/sim/sim-liar-fields.h"
+#include "tests/sim/sim-liar-files.h"
 
-#define TICK_MS     10u
-#define BEAT_MS     1000u
-#define VISIT_MS    2000u
-#define TACTIC_MS   6000u
-#define REPORTS_MAX 24u
-#define LIES_MAX    30u /* Runs in one report. */
-#define YEAR_MS     (UINT64_C(365) * 24 * 3600 * 1000)
+#define TICK_MS        10u
+#define BEAT_MS        1000u
+#define VISIT_MS       2000u
+#define TACTIC_MS      6000u
+#define REPORTS_MAX    24u
+#define LIES_MAX       30u /* Runs in one report. */
+#define NEW_MACHINE_ID "ffffffffffffffffffffffffffffffff"
+#define YEAR_MS        (UINT64_C(365) * 24 * 3600 * 1000)
+
+/* Honest hosts dial the liar for each of these in every run. */
+static const Fleet__Purpose dialled_purposes[] = {
+    FLEET__PURPOSE__PURPOSE_SESSION, FLEET__PURPOSE__PURPOSE_IDENTIFY, FLEET__PURPOSE__PURPOSE_FILE_TRANSFER};
 
 static struct {
     struct sim_host *host;
     struct port *port;
+    struct port_identity identity;
     struct conn *conn; /* NULL: there is none. */
     bool open;
     uint64_t tactic_until_ms, beat_ms;
     unsigned kind;      /* Of most messages of the present tactic. */
     unsigned per_1000;  /* In how many of 1000 ticks it sends one. */
-    bool silent;        /* It sends no heartbeats either. */
+    bool silent;        /* Its session has no messages, not even heartbeats. */
     struct conn *visit; /* A connection beside its session; NULL: there is none. */
     uint64_t visit_ms;  /* When the next one is due. */
+    bool dialled[ARRAY_SIZE(dialled_purposes)];
+    bool captures; /* In this run, it redirects each host that seeks the leader to itself. */
 } liar;
 
 /* ---- values ---- */
@@ -152,8 +161,9 @@ static Fleet__RegisterMachine *some_machine(void)
     machine->machine_id = sim_random(20) > 0 ? liar.host->machine_id : (char *)some_host()->machine_id;
     machine->hostname = lie_text(some_host()->name);
     machine->public_ip = lie_text(ONE_OF(addresses));
-    machine->cluster_address = lie_text(some_host()->address);
-    machine->server_id = sim_random(20) > 0 ? liar.host->member.server_id : some_host()->member.server_id;
+    machine->cluster_address =
+        liar_files_spoils() || coin() ? liar.host->address : lie_text(some_host()->address);
+    machine->server_id = sim_random(20) > 0 ? liar.identity.server_id : some_host()->member.server_id;
     machine->version = lie_text(PACKAGE_VERSION);
     machine->boot_id = liar.host->boot_id;
     machine->level = FEATURE_LEVEL - (sim_random(20) == 0);
@@ -242,15 +252,6 @@ static void fill(Fleet__SessionUp *message)
     }
 }
 
-static void send_lie(struct conn *conn, const void *message)
-{
-    uint8_t *bytes = lie_keep(xmalloc(protobuf_c_message_get_packed_size(message) + 1));
-
-    conn_send(conn, bytes, protobuf_c_message_pack(message, bytes));
-    lies_note_sent(message);
-    lie_free_all();
-}
-
 /* Sends a message of the kind with this field number. */
 static void say(unsigned kind)
 {
@@ -261,7 +262,7 @@ static void say(unsigned kind)
     message.message_case = (Fleet__SessionUp__MessageCase)kind;
     message.open = lie_new(field->descriptor); /* All members of the union are pointers to messages. */
     fill(&message);
-    send_lie(liar.conn, &message);
+    lie_send(liar.conn, &message);
 }
 
 static unsigned some_kind(void)
@@ -301,14 +302,30 @@ void sim_liar_greets(Fleet__Hello *hello)
     lies_note_sent(hello);
 }
 
+/* Another machine's server id, the one that it will have next, or the one before it. */
+static uint64_t foreign_server_id(void)
+{
+    const uint64_t id = lie_honest_host()->member.server_id;
+    const uint64_t ids[] = {id, server_id_next(id), (id - SERVER_ID_STEP) & INT64_MAX};
+
+    return ONE_OF(ids);
+}
+
+/* The leader considers another server id only for a machine that is silent or new. */
 static void on_visit_open(struct conn *conn, const Fleet__Welcome *welcome, void *data)
 {
+    const uint64_t own = liar.identity.server_id;
+    const uint64_t ids[] = {own, own, server_id_next(own), foreign_server_id()};
     Fleet__JoinRequest *request = lie_new(&fleet__join_request__descriptor);
 
     request->machine = some_machine();
     request->machine->machine_id = liar.host->machine_id;
-    request->machine->server_id = liar.host->member.server_id;
-    send_lie(conn, request);
+    request->machine->server_id = ONE_OF(ids);
+    if (sim_random(4) == 0) {
+        request->machine->machine_id = NEW_MACHINE_ID;
+        request->machine->server_id = foreign_server_id();
+    }
+    lie_send(conn, request);
 }
 
 static void on_visit_close(struct conn *conn, const char *reason, const Fleet__Welcome *refusal, void *data)
@@ -316,7 +333,7 @@ static void on_visit_close(struct conn *conn, const char *reason, const Fleet__W
     liar.visit = NULL;
 }
 
-/* It joins again, as itself. */
+/* It joins again. */
 static void visit(void)
 {
     static const struct conn_callbacks callbacks = {
@@ -349,13 +366,21 @@ static void choose_tactic(void)
     liar.tactic_until_ms = sim.now_ms + 1 + sim_random(TACTIC_MS);
     liar.kind = sim_random(3) == 0 ? FLEET__SESSION_UP__MESSAGE_REPORTS : some_kind();
     liar.per_1000 = ONE_OF(rates);
-    liar.silent = sim_random(30) == 0;
+    /* The leader probes only a silent machine. */
+    liar.silent = sim_random(sim_liar_was_dialled(FLEET__PURPOSE__PURPOSE_IDENTIFY) ? 30 : 4) == 0;
     if (liar.silent)
         liar.tactic_until_ms += 2 * (uint64_t)SIM_TTL_MS;
     sim_note(liar.host, "--- lies: kind %u, %u in 10 s%s", liar.kind, liar.per_1000,
              liar.silent ? ", silent" : "");
     if (liar.open && sim_random(3) == 0)
         conn_close(liar.conn, "another tactic");
+}
+
+/* A join may have given it another one. */
+static void follow_server_id(void)
+{
+    liar.identity.server_id = registry_machine(sim_truth(), liar.host->machine_id)->server_id;
+    port_set_identity(liar.port, &liar.identity);
 }
 
 static void act(void *data)
@@ -365,9 +390,11 @@ static void act(void *data)
 
     if (sim.now_ms >= liar.tactic_until_ms)
         choose_tactic();
+    follow_server_id();
+    visit();
+    liar_files_act(liar.port);
     if (liar.silent)
         return;
-    visit();
     if (liar.conn == NULL && sim_leader() != NULL)
         liar.conn =
             port_dial(liar.port, sim_leader()->address, FLEET__PURPOSE__PURPOSE_SESSION, 0, &callbacks, NULL);
@@ -389,27 +416,94 @@ static void on_tick(void *data, bool lost)
     sim_after(TICK_MS, SIM_NOBODY, NULL, on_tick, NULL);
 }
 
+/* ---- hosts that dial it ---- */
+
+bool sim_liar_was_dialled(Fleet__Purpose purpose)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(dialled_purposes); i++)
+        if (dialled_purposes[i] == purpose)
+            return liar.dialled[i];
+    return false;
+}
+
+static char *another_own_address(void)
+{
+    return lie_keep(xasprintf("10.0.1.1:%u", 1024 + (unsigned)sim_random(60000)));
+}
+
+/* Most of its Welcomes pass the first checks. */
+static void fill_welcome(Fleet__Welcome *welcome)
+{
+    welcome->server_id = sim_random(8) > 0 ? liar.identity.server_id : foreign_server_id();
+    welcome->machine_id = sim_random(8) > 0 ? liar.host->machine_id : (char *)some_host()->machine_id;
+    welcome->boot_id = lie_bytes(sizeof liar.identity.boot_id);
+    if (sim_random(4) > 0)
+        welcome->boot_id = (ProtobufCBinaryData){sizeof liar.identity.boot_id, liar.identity.boot_id};
+    welcome->leader_address = lie_text(coin() ? some_host()->address : another_own_address());
+    welcome->wall_ms = some_time();
+}
+
+uint8_t *sim_liar_welcomes(Fleet__Purpose purpose, size_t *ret_size)
+{
+    Fleet__Welcome *welcome = lie_new(&fleet__welcome__descriptor);
+    uint8_t *bytes;
+
+    fill_welcome(welcome);
+    if (purpose == FLEET__PURPOSE__PURPOSE_FILE_TRANSFER)
+        welcome->accepted = liar_files_spoils() || sim_random(8) > 0;
+    if (purpose == FLEET__PURPOSE__PURPOSE_SESSION && liar.captures) {
+        welcome->accepted = false;
+        welcome->leader_address = another_own_address();
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(dialled_purposes); i++)
+        liar.dialled[i] |= dialled_purposes[i] == purpose;
+    lies_note_sent(welcome);
+    bytes = xmalloc(fleet__welcome__get_packed_size(welcome) + 1);
+    *ret_size = fleet__welcome__pack(welcome, bytes);
+    return bytes;
+}
+
+static void on_guest_close(struct conn *conn, const char *reason, const Fleet__Welcome *refusal, void *data)
+{
+}
+
+static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct conn_callbacks **ret,
+                     void **ret_data, char *leader_address, struct err *err, void *data)
+{
+    static const struct conn_callbacks reader = {.on_message = liar_files_serve, .on_close = on_guest_close};
+    static const struct conn_callbacks other = {.on_message = on_message, .on_close = on_guest_close};
+
+    *ret = hello->purpose == FLEET__PURPOSE__PURPOSE_FILE_TRANSFER ? &reader : &other;
+    return 0;
+}
+
 /* ---- beginning and end ---- */
+
+struct sim_host *sim_liar(void)
+{
+    return liar.host != NULL && liar.host->lies ? liar.host : NULL;
+}
 
 void sim_liar_begin(struct sim_host *host)
 {
-    static const struct port_callbacks callbacks;
-    struct port_identity identity = {
-        .has_cluster = true, .server_id = host->member.server_id, .level = FEATURE_LEVEL};
+    static const struct port_callbacks callbacks = {.on_accept = on_accept};
+    struct port_identity *identity = &liar.identity;
 
     sim_fleetd_kill(host);
     host->dead = false;
     host->lies = true;
-    memcpy(identity.cluster_id, host->member.cluster_id, sizeof identity.cluster_id);
-    memcpy(identity.machine_id, host->machine_id, sizeof identity.machine_id);
-    id_from_hex(host->boot_id, identity.boot_id, sizeof identity.boot_id);
     memset(&liar, 0, sizeof liar);
     liar.host = host;
-    liar.port = port_new(&host->loop, &identity, &callbacks, NULL);
-    free(lies_take_unsent()); /* Of a run that has failed. */
-    lies_expect(&fleet__hello__descriptor);
-    lies_expect(&fleet__join_request__descriptor);
-    lies_expect(&fleet__session_up__descriptor);
+    liar.captures = sim.seed % 4 == 2;
+    *identity = (struct port_identity){
+        .has_cluster = true, .server_id = host->member.server_id, .level = FEATURE_LEVEL};
+    memcpy(identity->cluster_id, host->member.cluster_id, sizeof identity->cluster_id);
+    memcpy(identity->machine_id, host->machine_id, sizeof identity->machine_id);
+    id_from_hex(host->boot_id, identity->boot_id, sizeof identity->boot_id);
+    liar.port = port_new(&host->loop, identity, &callbacks, NULL);
+    port_listen(liar.port, host->address, NULL);
+    liar_files_begin();
+    lies_expect_all();
     sim_after(TICK_MS, SIM_NOBODY, NULL, on_tick, NULL);
 }
 
@@ -433,4 +527,9 @@ void sim_liar_end(void)
         sim_fail(
             "the liar has never sent %s: give each a value other than its default in tests/sim/sim-liar.c",
             unsent);
+    for (size_t i = 0; i < ARRAY_SIZE(dialled_purposes); i++)
+        if (!liar.dialled[i])
+            sim_fail(
+                "no host has dialled the liar for %s",
+                protobuf_c_enum_descriptor_get_value(&fleet__purpose__descriptor, dialled_purposes[i])->name);
 }

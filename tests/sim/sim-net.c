@@ -16,6 +16,7 @@
 #include "base/hex.h"
 #include "fleetd/leader/prober.h"
 #include "net/cluster_port.h"
+#include "net/greeting.h"
 #include "pki/pki.h"
 #include "protocol/limits.h"
 #include "tests/sim/sim-liar.h"
@@ -49,6 +50,7 @@ struct conn {
     bool dialled, open, closing, closed, left; /* 'left': the peer's goodbye has arrived. */
     bool connected;                            /* The kernel of the other side has accepted it. */
     Fleet__Purpose purpose;
+    uint64_t to_server_id, peer_server_id;
     char *reason;
     Fleet__Welcome *refusal;
     struct frame *out, *out_last; /* Frames on their way to the peer. */
@@ -378,6 +380,7 @@ static void hello(struct conn *dialled)
     conn = conn_new(dialled->at, dialled->host);
     conn->peer = dialled;
     conn->purpose = dialled->purpose;
+    conn->peer_server_id = identity->server_id;
     dialled->peer = conn;
     message.protocol = PORT_PROTOCOL;
     message.purpose = dialled->purpose;
@@ -403,16 +406,39 @@ static void hello(struct conn *dialled)
         conn->callbacks = NULL;
         conn->closing = conn->closed = true;
     }
+    if (conn->host->lies && !dialled->host->lies)
+        answer.bytes = sim_liar_welcomes(dialled->purpose, &answer.size);
     conn->open = r >= 0;
     put(conn, answer);
     if (conn->open && conn->callbacks->on_accepted != NULL)
         conn->callbacks->on_accepted(conn, conn->data);
 }
 
+/* As conn_receive_welcome() does without TLS. */
+static void take_lying_welcome(struct conn *conn, const struct frame *frame)
+{
+    Fleet__Welcome *message = fleet__welcome__unpack(NULL, frame->size, frame->bytes);
+    struct err err = {0};
+
+    conn->open = greeting_check_welcome(message, conn->to_server_id, &err) >= 0;
+    if (conn->open)
+        conn->callbacks->on_open(conn, message, conn->data);
+    else
+        end(conn, err.text);
+    if (message->accepted)
+        fleet__welcome__free_unpacked(message, NULL);
+    else
+        conn->refusal = message;
+}
+
 static void welcome(struct conn *conn, const struct frame *frame)
 {
     Fleet__Welcome message = FLEET__WELCOME__INIT;
 
+    if (frame->bytes != NULL) {
+        take_lying_welcome(conn, frame);
+        return;
+    }
     message.accepted = frame->kind == FRAME_WELCOME;
     message.server_id = conn->at->port != NULL ? conn->at->port->identity.server_id : 0;
     message.machine_id = conn->at->machine_id;
@@ -480,7 +506,8 @@ static void on_arrival(void *data, bool lost)
 
     if (lost || conn->closing || !sim_link_up(conn->host->index, conn->at->index) || !sim_host_acts(conn->at))
         return;
-    if (!conn->at->running || conn->at->dead || conn->at->port == NULL || !conn->at->port->listening) {
+    if ((!conn->at->running && !conn->at->lies) || conn->at->dead || conn->at->port == NULL ||
+        !conn->at->port->listening) {
         if (sim_link_up(conn->at->index, conn->host->index))
             break_later(conn, 1);
         return;
@@ -522,13 +549,14 @@ struct conn *port_dial(struct port *port, const char *address, Fleet__Purpose pu
                        const struct conn_callbacks *callbacks, void *data)
 {
     struct sim_host *at = sim_host_by_address(address);
-    struct conn *conn = conn_new(port->host, at);
+    struct conn *conn = conn_new(port->host, at != NULL ? at : sim_liar());
 
-    assert(at != NULL);
+    assert(conn->at != NULL);
     conn->callbacks = callbacks;
     conn->data = data;
     conn->dialled = true;
     conn->purpose = purpose;
+    conn->to_server_id = to_server_id;
     sim_after(DIAL_TIMEOUT_MS, SIM_FLEETD, port->host, on_dial_timeout, conn);
     sim_after(latency_ms(conn), SIM_NOBODY, NULL, on_arrival, conn);
     return conn;
@@ -593,9 +621,10 @@ const struct origin *conn_origin(const struct conn *conn)
     return &nowhere;
 }
 
+/* A source of files tells its readers apart by this. */
 uint64_t conn_peer_server_id(const struct conn *conn)
 {
-    return 0;
+    return conn->purpose == FLEET__PURPOSE__PURPOSE_FILE_TRANSFER ? conn->peer_server_id : 0;
 }
 
 /* No peer has a certificate that tells who it is. */
@@ -614,9 +643,15 @@ struct conn *port_dial_join(struct port *port, const char *address, const uint8_
     return port_dial(port, address, FLEET__PURPOSE__PURPOSE_JOIN, 0, callbacks, data);
 }
 
+/* Without a certificate, any peer may lead. So a host that has dialled the liar sees one, and no proof. */
 const struct pki_name *conn_peer_name(const struct conn *conn)
 {
-    return NULL;
+    static struct pki_name liar;
+
+    if (!conn->dialled || !conn->at->lies)
+        return NULL;
+    snprintf(liar.id, sizeof liar.id, "%s", conn->at->machine_id);
+    return &liar;
 }
 
 bool conn_peer_proved(const struct conn *conn)
@@ -713,6 +748,14 @@ size_t conn_queued(const struct conn *conn)
     return 0;
 }
 
+static void on_drained(void *data)
+{
+    struct conn *conn = data;
+
+    if (!conn->closing)
+        conn->callbacks->on_drain(conn, conn->data);
+}
+
 int conn_send(struct conn *conn, const void *bytes, size_t size)
 {
     if (!conn->open || conn->closing)
@@ -724,6 +767,8 @@ int conn_send(struct conn *conn, const void *bytes, size_t size)
     if (sim.calm && !is_heartbeat(conn, bytes, size) && !is_port_check(conn, bytes, size))
         sim.messages++;
     put(conn, (struct frame){.kind = FRAME_DATA, .bytes = xmemdup(bytes, size), .size = size});
+    if (conn->purpose == FLEET__PURPOSE__PURPOSE_FILE_TRANSFER && conn->callbacks->on_drain != NULL)
+        sim_defer(conn->host, on_drained, conn);
     return 0;
 }
 

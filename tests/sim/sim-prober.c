@@ -1,22 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Simulates fleetd/leader/prober.h: the kernel of a host accepts connections while its fleetd is frozen. If
- * fleetd does not run, its stand-in answers, or, without one, the kernel refuses connections. */
+ * fleetd does not run, its stand-in answers, or, without one, the kernel refuses connections. The liar
+ * is asked for its name by the real net/identify.c. */
 #include <config.h>
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/hex.h"
 #include "fleetd/leader/prober.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/sim-liar.h"
 
 struct prober {
     struct sim_host *host;
+    struct port *port;
+    struct inquiry *inquiry; /* NULL: the liar is not being asked. */
     struct prober_callbacks callbacks;
     void *data;
     bool closing;
     void (*done)(void *data);
     void *done_data;
+};
+
+struct inquiry {
+    struct prober *prober; /* NULL: it has closed. */
+    struct identify *identify;
+    char machine_id[MACHINE_ID_SIZE];
 };
 
 struct answer {
@@ -32,7 +43,7 @@ struct prober *prober_new(uv_loop_t *loop, struct port *port, const struct probe
 {
     struct prober *prober = NEW0(struct prober);
 
-    *prober = (struct prober){.host = loop->data, .callbacks = *callbacks, .data = data};
+    *prober = (struct prober){.host = loop->data, .port = port, .callbacks = *callbacks, .data = data};
     return prober;
 }
 
@@ -48,12 +59,39 @@ static void on_kernel(void *data, bool lost)
     free(answer);
 }
 
+static void on_identified(enum identify_result result, const uint8_t *boot_id, void *data)
+{
+    _cleanup_(freep) struct inquiry *inquiry = data;
+    struct prober *prober = inquiry->prober;
+
+    if (prober == NULL)
+        return;
+    prober->inquiry = NULL;
+    if ((result == IDENTIFY_THERE || result == IDENTIFY_OLD) &&
+        prober->callbacks.on_named(inquiry->machine_id, boot_id, prober->data))
+        prober->callbacks.on_details(inquiry->machine_id, identify_details(inquiry->identify), prober->data);
+}
+
+/* The liar may have registered the address of another host. It is asked all the same. */
+static void ask_liar(struct prober *prober, const struct sim_host *liar, uint64_t server_id)
+{
+    if (prober->inquiry != NULL)
+        return;
+    prober->inquiry = NEW0(struct inquiry);
+    prober->inquiry->prober = prober;
+    memcpy(prober->inquiry->machine_id, liar->machine_id, MACHINE_ID_SIZE);
+    prober->inquiry->identify = identify_start(prober->port, liar->address, server_id, liar->machine_id,
+                                               on_identified, prober->inquiry);
+}
+
 void prober_tick(struct prober *prober, const struct prober_target *targets, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         const struct sim_host *host = sim_host_by_address(targets[i].address);
         struct answer *answer;
 
+        if (sim_liar() != NULL && streq(targets[i].machine_id, sim_liar()->machine_id))
+            ask_liar(prober, sim_liar(), targets[i].server_id);
         if (host == NULL || !sim_host_acts(host) || !sim_link_up(prober->host->index, host->index) ||
             !sim_link_up(host->index, prober->host->index))
             continue;
@@ -77,6 +115,10 @@ static void on_prober_closed(void *data)
 
 void prober_close(struct prober *prober, void (*done)(void *data), void *data)
 {
+    if (prober->inquiry != NULL) {
+        prober->inquiry->prober = NULL;
+        identify_cancel(prober->inquiry->identify);
+    }
     prober->closing = true;
     prober->done = done;
     prober->done_data = data;

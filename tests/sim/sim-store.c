@@ -87,6 +87,12 @@ void store_propose(struct store *store, const Fleet__Command *command, store_don
     sim_propose(store, entry, done, data);
 }
 
+/* Each proposal gets its place in the log at once. */
+bool store_has_queued(const struct store *store)
+{
+    return false;
+}
+
 void store_barrier(struct store *store, store_done *done, void *data)
 {
     struct proposal *wait = NEW0(struct proposal);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Simulates the directory with the files of a host's units (fleetd/agent/trees/tree_disk.h). It outlives a
- * reboot. Units of the simulation have only small files. */
+ * reboot. sim-file-store.c has the large files. */
 #include <config.h>
 
 #include <string.h>
@@ -50,24 +50,4 @@ void tree_disk_discard(const char *directory, const char *hash)
 
 void tree_disk_sweep(const char *directory, const struct strlist *keep)
 {
-}
-
-bool tree_disk_has_large(const char *directory, const char *name)
-{
-    return true;
-}
-
-bool tree_disk_verify_large(const char *directory, const char *name, const struct manifest_entry *entry)
-{
-    return true;
-}
-
-int tree_disk_begin_large(const char *directory, const char *name, struct err *err)
-{
-    return err_set(err, -ENOTSUP, "large files are not simulated");
-}
-
-int tree_disk_end_large(const char *directory, const char *name, int fd, bool is_complete, struct err *err)
-{
-    return 0;
 }

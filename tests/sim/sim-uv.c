@@ -180,7 +180,7 @@ struct work {
     uv_work_t *work; /* NULL: the work was cancelled. */
     uv_work_cb work_cb;
     uv_after_work_cb after_cb;
-    struct sim_host *host;
+    const uv_loop_t *loop;
     struct work *prev, *next;
 };
 
@@ -202,12 +202,24 @@ int uv_queue_work(uv_loop_t *loop, uv_work_t *work, uv_work_cb work_cb, uv_after
 {
     struct work *own = NEW0(struct work);
 
-    *own = (struct work){.work = work, .work_cb = work_cb, .after_cb = after_cb, .host = host_of(loop)};
+    *own = (struct work){.work = work, .work_cb = work_cb, .after_cb = after_cb, .loop = loop};
     DL_APPEND(works, own);
     work->reserved[0] = own;
     work->after_work_cb = after_cb;
     sim_after(1 + sim_random(20), SIM_FLEETD, host_of(loop), on_work, own);
     return 0;
+}
+
+void sim_uv_finish_work(const uv_loop_t *loop)
+{
+    for (struct work *own = works; own != NULL; own = own->next) {
+        uv_work_t *work = own->loop == loop ? TAKE_PTR(own->work) : NULL;
+
+        if (work == NULL)
+            continue;
+        own->work_cb(work);
+        own->after_cb(work, 0);
+    }
 }
 
 static void cancelled(void *data)
@@ -340,7 +352,7 @@ void sim_uv_end_waits(void *data)
     struct sim_handle *own;
 
     for (const struct work *work = works; work != NULL; work = work->next)
-        if (work->host == host && work->work != NULL)
+        if (work->loop == &host->loop && work->work != NULL)
             uv_cancel((uv_req_t *)work->work);
     while ((own = timer_from_before(host, order)) != NULL) {
         unset_due(host, own);

@@ -206,6 +206,9 @@ struct sim_host *sim_host_by_address(const char *address);
 void sim_uv_signal(struct sim_host *host, int number);
 /* Lets all deadlines of a dead fleetd pass at once. 'host' is the host. */
 void sim_uv_end_waits(void *host);
+/* Does all work that is queued on this loop now, and all that follows from it. sim_uv_end_waits() cancels
+ * only the work of a host's own loop. */
+void sim_uv_finish_work(const uv_loop_t *loop);
 void sim_uv_turn(struct sim_host *host); /* Runs idle and prepare handles until nothing more happens. */
 void sim_uv_wake(struct sim_host *host); /* Makes an event for the next timer. */
 void sim_uv_done(struct sim_host *host); /* Frees the memory. */

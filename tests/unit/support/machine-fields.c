@@ -21,33 +21,28 @@ static const struct {
     {FLEET__PURPOSE__PURPOSE_FILE_STORE, {&fleet__store_report__descriptor}},
 };
 
-char *machine_field_name(const ProtobufCMessageDescriptor *message, const ProtobufCFieldDescriptor *field)
-{
-    return xasprintf("%s.%s", message->short_name, field->name);
-}
-
-void machine_fields_add(const ProtobufCMessageDescriptor *message, struct strlist *ret)
+static void add_fields(const ProtobufCMessageDescriptor *message, struct strlist *ret)
 {
     for (unsigned i = 0; i < message->n_fields; i++) {
-        _cleanup_(freep) char *name = machine_field_name(message, &message->fields[i]);
+        _cleanup_(freep) char *name = xasprintf("%s.%s", message->short_name, message->fields[i].name);
 
         if (strlist_has(ret, name))
             return;
         strlist_add(ret, name);
         if (message->fields[i].type == PROTOBUF_C_TYPE_MESSAGE)
-            machine_fields_add(message->fields[i].descriptor, ret);
+            add_fields(message->fields[i].descriptor, ret);
     }
 }
 
 bool machine_fields_add_purpose(Fleet__Purpose purpose, struct strlist *ret)
 {
-    machine_fields_add(&fleet__hello__descriptor, ret);
-    machine_fields_add(&fleet__welcome__descriptor, ret);
+    add_fields(&fleet__hello__descriptor, ret);
+    add_fields(&fleet__welcome__descriptor, ret);
     for (size_t i = 0; i < ARRAY_SIZE(purposes); i++) {
         if (purposes[i].purpose != purpose)
             continue;
         for (size_t j = 0; j < ARRAY_SIZE(purposes[i].messages) && purposes[i].messages[j] != NULL; j++)
-            machine_fields_add(purposes[i].messages[j], ret);
+            add_fields(purposes[i].messages[j], ret);
         return true;
     }
     return false;
