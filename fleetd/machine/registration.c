@@ -151,7 +151,7 @@ bool local_machine_refresh(struct local_machine *machine, struct identity *fresh
         identity->public_ip = TAKE_PTR(fresh->public_ip);
     }
     identity_done(fresh);
-    if (local_machine_is_member(machine))
+    if (machine->active)
         refresh_lost_ip(machine);
     changed = refresh_address(machine) || changed;
     if (changed)
