@@ -20,6 +20,7 @@
 #define ANSWER_MS      10000u
 #define RETRY_MS       500u
 #define RETRY_FINAL_MS 5000u
+#define REDIRECTS_MAX  3u /* In one attempt. Two hosts may name each other as the leader. */
 
 struct join_client {
     uv_loop_t *loop;
@@ -28,6 +29,7 @@ struct join_client {
     void *data;
     struct strlist addresses;
     size_t next;
+    unsigned redirects;
     char leader[ADDRESS_MAX + 1], dialled[ADDRESS_MAX + 1];
     struct join_token token; /* The token of this attempt, until its secret was sent. */
     struct conn *conn;
@@ -56,6 +58,7 @@ static void fail(struct join_client *join_client, bool final, const char *why)
     _cleanup_(freep) char *text =
         join_client->dialled[0] != '\0' ? xasprintf("%s: %s", join_client->dialled, why) : xstrdup(why);
 
+    join_client->redirects = 0;
     set_timer(join_client, final ? RETRY_FINAL_MS : RETRY_MS);
     join_client->callbacks.on_trouble(text, final, join_client->data);
 }
@@ -157,7 +160,7 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
     join_client->leader[0] = '\0';
     /* A host that names itself as the leader is elected, and not ready yet. */
     if (refusal != NULL && refusal->leader_address[0] != '\0' &&
-        !streq(refusal->leader_address, join_client->dialled)) {
+        !streq(refusal->leader_address, join_client->dialled) && join_client->redirects++ < REDIRECTS_MAX) {
         snprintf(join_client->leader, sizeof join_client->leader, "%s", refusal->leader_address);
         set_timer(join_client, 0);
         return;

@@ -110,7 +110,7 @@ struct world {
     uv_timer_t deadline;
     bool expired;
     struct port *client;
-    struct member members[2];
+    struct member members[3];
     unsigned member_count, ports, ports_closed;
     struct join_client *join_client;
     bool join_client_closed;
@@ -435,6 +435,19 @@ static void test_follows_the_word_of_a_member(void **state)
     assert_int_equal(world->troubles, 0);
 }
 
+static void test_two_members_name_each_other(void **state)
+{
+    struct world *world = *state;
+    struct member *one = add_member(world, &clusters[OURS]), *two = add_member(world, &clusters[OURS]),
+                  *leader = add_member(world, &clusters[OURS]);
+
+    one->leader = address_of(two);
+    two->leader = address_of(one);
+    join(world, true, address_of(one), address_of(leader));
+    WAIT(world, world->admitted == 1);
+    assert_int_equal(world->finals, 0);
+}
+
 static void test_tries_the_next_address(void **state)
 {
     struct world *world = *state;
@@ -686,6 +699,7 @@ int main(void)
         TEST(test_joins_by_token),
         TEST(test_joins_in_plain_text_without_a_token),
         TEST(test_follows_the_word_of_a_member),
+        TEST(test_two_members_name_each_other),
         TEST(test_tries_the_next_address),
         TEST(test_waits_for_its_token),
         TEST(test_asks_again_as_the_same),
