@@ -55,7 +55,7 @@ static bool find_source(const union ip *peer, union ip *ret)
 bool interfaces_have(const char *text)
 {
     struct ifaddrs *all = NULL;
-    union ip ip, source;
+    union ip ip, source = {.v6 = {0}};
     bool found = false;
 
     if (!parse(text, &ip))
@@ -76,7 +76,7 @@ char *interfaces_source(const struct strlist *peers)
     for (size_t i = 0; i < peers->count; i++) {
         _cleanup_(freep) char *peer = hostname_of_address(peers->items[i]);
         char text[INET6_ADDRSTRLEN];
-        union ip ip, source;
+        union ip ip, source = {.v6 = {0}};
 
         if (parse(peer, &ip) && !interfaces_have(peer) && find_source(&ip, &source) &&
             inet_ntop(source.any.sa_family,
