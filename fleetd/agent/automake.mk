@@ -1,0 +1,119 @@
+# Makes this host's systemd run the host's share of units.
+noinst_LIBRARIES += fleetd/agent/libagent.a
+fleetd_agent_libagent_a_SOURCES = \
+	fleetd/agent/agent.c fleetd/agent/agent.h \
+	fleetd/agent/local_unit.c fleetd/agent/local_unit.h \
+	fleetd/agent/plan.c fleetd/agent/plan.h \
+	fleetd/agent/reconcile.c fleetd/agent/reconcile.h \
+	fleetd/agent/state.c fleetd/agent/state.h \
+	fleetd/agent/state_file.c fleetd/agent/state_file.h \
+	fleetd/agent/containers/bridges.c fleetd/agent/containers/bridges.h \
+	fleetd/agent/containers/commands.c fleetd/agent/containers/commands.h \
+	fleetd/agent/containers/disk.c fleetd/agent/containers/disk.h \
+	fleetd/agent/containers/generator.c fleetd/agent/containers/generator.h \
+	fleetd/agent/containers/host.h \
+	fleetd/agent/containers/image.c fleetd/agent/containers/image.h \
+	fleetd/agent/containers/input.c fleetd/agent/containers/input.h \
+	fleetd/agent/containers/last_words.c fleetd/agent/containers/last_words.h \
+	fleetd/agent/containers/notes.c fleetd/agent/containers/notes.h \
+	fleetd/agent/containers/owned.c fleetd/agent/containers/owned.h \
+	fleetd/agent/containers/pull.c fleetd/agent/containers/pull.h \
+	fleetd/agent/containers/queries.c fleetd/agent/containers/queries.h \
+	fleetd/agent/containers/resources.c fleetd/agent/containers/resources.h \
+	fleetd/agent/containers/secrets.c fleetd/agent/containers/secrets.h \
+	fleetd/agent/containers/service.c fleetd/agent/containers/service.h \
+	fleetd/agent/containers/state.c fleetd/agent/containers/state.h \
+	fleetd/agent/containers/step.c fleetd/agent/containers/step.h \
+	fleetd/agent/containers/sweep.c fleetd/agent/containers/sweep.h \
+	fleetd/agent/containers/task.c fleetd/agent/containers/task.h \
+	fleetd/agent/containers/unit_image.c fleetd/agent/containers/unit_image.h \
+	fleetd/agent/credentials/credstore.c fleetd/agent/credentials/credstore.h \
+	fleetd/agent/credentials/grant.c fleetd/agent/credentials/grant.h \
+	fleetd/agent/credentials/step.c fleetd/agent/credentials/step.h \
+	fleetd/agent/credentials/values.c fleetd/agent/credentials/values.h \
+	fleetd/agent/files/aliases.c fleetd/agent/files/aliases.h \
+	fleetd/agent/files/claim.c fleetd/agent/files/claim.h \
+	fleetd/agent/files/dropin.c fleetd/agent/files/dropin.h \
+	fleetd/agent/files/dropin_rule.c fleetd/agent/files/dropin_rule.h \
+	fleetd/agent/files/edited_files.c fleetd/agent/files/edited_files.h \
+	fleetd/agent/files/environment.c fleetd/agent/files/environment.h \
+	fleetd/agent/files/host_unit.c fleetd/agent/files/host_unit.h \
+	fleetd/agent/files/host_dropins.c fleetd/agent/files/host_dropins.h \
+	fleetd/agent/files/log_limit.c fleetd/agent/files/log_limit.h \
+	fleetd/agent/files/templates.c fleetd/agent/files/templates.h \
+	fleetd/agent/files/unit_files.c fleetd/agent/files/unit_files.h \
+	fleetd/agent/health/probe.c fleetd/agent/health/probe.h \
+	fleetd/agent/health/status.h fleetd/agent/health/step.c fleetd/agent/health/step.h \
+	fleetd/agent/jobs/clock_watch.c fleetd/agent/jobs/clock_watch.h \
+	fleetd/agent/jobs/placeholder.c fleetd/agent/jobs/placeholder.h \
+	fleetd/agent/jobs/planned_time.c fleetd/agent/jobs/planned_time.h \
+	fleetd/agent/jobs/recorder.c fleetd/agent/jobs/recorder.h fleetd/agent/jobs/recorder_name.h \
+	fleetd/agent/jobs/run_disk.c fleetd/agent/jobs/run_disk.h \
+	fleetd/agent/jobs/run_end.c fleetd/agent/jobs/run_end.h \
+	fleetd/agent/jobs/run_files.c fleetd/agent/jobs/run_files.h \
+	fleetd/agent/jobs/run_note.c fleetd/agent/jobs/run_note.h \
+	fleetd/agent/jobs/run_peak.c fleetd/agent/jobs/run_peak.h \
+	fleetd/agent/jobs/run_update.c fleetd/agent/jobs/run_update.h \
+	fleetd/agent/jobs/runs.c fleetd/agent/jobs/runs.h \
+	fleetd/agent/jobs/systemd_runs.c fleetd/agent/jobs/systemd_runs.h \
+	fleetd/agent/jobs/timer_rules.c fleetd/agent/jobs/timer_rules.h \
+	fleetd/agent/jobs/timer_stamp.c fleetd/agent/jobs/timer_stamp.h \
+	fleetd/agent/jobs/timer_update.c fleetd/agent/jobs/timer_update.h \
+	fleetd/agent/jobs/timers.c fleetd/agent/jobs/timers.h \
+	fleetd/agent/lease/lease.c fleetd/agent/lease/lease.h \
+	fleetd/agent/lease/page.c fleetd/agent/lease/page.h \
+	fleetd/agent/ports/port_map.c fleetd/agent/ports/port_map.h \
+	fleetd/agent/ports/listener.c fleetd/agent/ports/listener.h \
+	fleetd/agent/ports/port_pool.c fleetd/agent/ports/port_pool.h \
+	fleetd/agent/ports/port_probe.c fleetd/agent/ports/port_probe.h \
+	fleetd/agent/ports/ports.c fleetd/agent/ports/ports.h \
+	fleetd/agent/ports/private_ports.c fleetd/agent/ports/private_ports.h \
+	fleetd/agent/ports/private_state.h \
+	fleetd/agent/ports/private_step.c fleetd/agent/ports/private_step.h \
+	fleetd/agent/ports/surge.c fleetd/agent/ports/surge.h \
+	fleetd/agent/prepare/attempt.c fleetd/agent/prepare/attempt.h \
+	fleetd/agent/prepare/command.c fleetd/agent/prepare/command.h \
+	fleetd/agent/prepare/files.c fleetd/agent/prepare/files.h \
+	fleetd/agent/prepare/helper.c fleetd/agent/prepare/helper.h \
+	fleetd/agent/prepare/helper_io.c fleetd/agent/prepare/helper_io.h \
+	fleetd/agent/prepare/helper_unit.c fleetd/agent/prepare/helper_unit.h \
+	fleetd/agent/prepare/settings.c fleetd/agent/prepare/settings.h \
+	fleetd/agent/sandbox.c fleetd/agent/sandbox.h \
+	fleetd/agent/prepare/phase.c fleetd/agent/prepare/phase.h \
+	fleetd/agent/prepare/state_check.c fleetd/agent/prepare/state_check.h \
+	fleetd/agent/prepare/step.c fleetd/agent/prepare/step.h \
+	fleetd/agent/prepare/steps.c fleetd/agent/prepare/steps.h \
+	fleetd/agent/prepare/ties.c fleetd/agent/prepare/ties.h \
+	fleetd/agent/prepare/tokens.c fleetd/agent/prepare/tokens.h \
+	fleetd/agent/prepare/written_unit.c fleetd/agent/prepare/written_unit.h \
+	fleetd/agent/systemd/bus.c fleetd/agent/systemd/bus.h \
+	fleetd/agent/systemd/call.c fleetd/agent/systemd/call.h \
+	fleetd/agent/systemd/connection.c fleetd/agent/systemd/connection.h \
+	fleetd/agent/systemd/exit_cause.c fleetd/agent/systemd/exit_cause.h \
+	fleetd/agent/systemd/failure_reason.c fleetd/agent/systemd/failure_reason.h \
+	fleetd/agent/systemd/journal_fields.c fleetd/agent/systemd/journal_fields.h \
+	fleetd/agent/systemd/jobs.c fleetd/agent/systemd/jobs.h \
+	fleetd/agent/systemd/link.c fleetd/agent/systemd/link.h \
+	fleetd/agent/systemd/oom.c fleetd/agent/systemd/oom.h \
+	fleetd/agent/systemd/signals.c fleetd/agent/systemd/signals.h \
+	fleetd/agent/systemd/states.c fleetd/agent/systemd/states.h \
+	fleetd/agent/systemd/unload.c fleetd/agent/systemd/unload.h \
+	fleetd/agent/trees/template_trees.c fleetd/agent/trees/template_trees.h \
+	fleetd/agent/trees/tree_disk.c fleetd/agent/trees/tree_disk.h \
+	fleetd/agent/trees/trees.c fleetd/agent/trees/trees.h
+
+# Keeps the lease that units with OnDisconnect=stop are bound to, without fleetd.
+libexec_PROGRAMS += fleetd/fleet-lease
+fleetd_fleet_lease_SOURCES = fleetd/agent/lease/keeper.c
+fleetd_fleet_lease_LDADD = fleetd/agent/libagent.a base/libbase.a $(SYSTEMD_LIBS)
+
+# Notes that a job has succeeded, without fleetd. It runs once for each job, so it links few libraries.
+libexec_PROGRAMS += fleetd/fleet-job-done
+fleetd_fleet_job_done_SOURCES = fleetd/agent/jobs/job_done.c
+fleetd_fleet_job_done_LDADD = fleetd/agent/libagent.a base/libbase.a $(SYSTEMD_LIBS)
+
+# Checks the health of a service from within its sandbox. Static, because the sandbox may have no libraries.
+libexec_PROGRAMS += fleetd/fleet-health
+fleetd_fleet_health_SOURCES = fleetd/agent/health/checker.c
+fleetd_fleet_health_LDADD = fleetd/agent/libagent.a units/libunits.a base/libbase.a
+fleetd_fleet_health_LDFLAGS = $(AM_LDFLAGS) $(STATIC_LDFLAGS)

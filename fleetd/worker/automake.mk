@@ -1,0 +1,63 @@
+# What every host does: session, share, reports, questions, shutdown.
+noinst_LIBRARIES += fleetd/worker/libworker.a
+fleetd_worker_libworker_a_SOURCES = \
+	fleetd/worker/files.c fleetd/worker/files.h \
+	fleetd/worker/followed_leader.c fleetd/worker/followed_leader.h \
+	fleetd/worker/members.c fleetd/worker/members.h \
+	fleetd/worker/redial.c fleetd/worker/redial.h \
+	fleetd/worker/reports.c fleetd/worker/reports.h \
+	fleetd/worker/share.c fleetd/worker/share.h \
+	fleetd/worker/state.h \
+	fleetd/worker/uplink.c fleetd/worker/uplink.h \
+	fleetd/worker/worker.c fleetd/worker/worker.h \
+	fleetd/worker/discovery/names.c fleetd/worker/discovery/names.h \
+	fleetd/worker/discovery/names_note.c fleetd/worker/discovery/names_note.h \
+	fleetd/worker/discovery/names_socket.c fleetd/worker/discovery/names_socket.h \
+	fleetd/worker/pipe/buffers.c fleetd/worker/pipe/buffers.h \
+	fleetd/worker/pipe/message.c fleetd/worker/pipe/message.h \
+	fleetd/worker/pipe/query.c fleetd/worker/pipe/query.h \
+	fleetd/worker/queries/connect.c fleetd/worker/queries/connect.h \
+	fleetd/worker/queries/journal_entry.c fleetd/worker/queries/journal_entry.h \
+	fleetd/worker/queries/journal_streams.c fleetd/worker/queries/journal_streams.h \
+	fleetd/worker/queries/journal_sync.c fleetd/worker/queries/journal_sync.h \
+	fleetd/worker/queries/output_origin.c fleetd/worker/queries/output_origin.h \
+	fleetd/worker/queries/podman_state.c fleetd/worker/queries/podman_state.h \
+	fleetd/worker/queries/run_streams.c fleetd/worker/queries/run_streams.h \
+	fleetd/worker/queries/unit_actions.c fleetd/worker/queries/unit_actions.h \
+	fleetd/worker/queries/unit_answers.c fleetd/worker/queries/unit_answers.h \
+	fleetd/worker/queries/unit_journal.c fleetd/worker/queries/unit_journal.h \
+	fleetd/worker/queries/unit_properties.c fleetd/worker/queries/unit_properties.h \
+	fleetd/worker/queries/unit_queries.c fleetd/worker/queries/unit_queries.h \
+	fleetd/worker/queries/unit_state.c fleetd/worker/queries/unit_state.h \
+	fleetd/worker/clean/state_tree.c fleetd/worker/clean/state_tree.h \
+	fleetd/worker/queries/unit_status.c fleetd/worker/queries/unit_status.h \
+	fleetd/worker/shutdown/delay.c fleetd/worker/shutdown/delay.h \
+	fleetd/worker/shutdown/logind.c fleetd/worker/shutdown/logind.h \
+	fleetd/worker/shutdown/stand_in.h \
+	fleetd/worker/shutdown/stand_in_note.c \
+	fleetd/worker/shutdown/reboot.c fleetd/worker/shutdown/reboot.h \
+	fleetd/worker/shutdown/stop_notice.c fleetd/worker/shutdown/stop_notice.h \
+	fleetd/worker/usage/capacity.c fleetd/worker/usage/capacity.h \
+	fleetd/worker/usage/cpu_rate.c fleetd/worker/usage/cpu_rate.h \
+	fleetd/worker/usage/host_state.c fleetd/worker/usage/host_state.h \
+	fleetd/worker/usage/measure.c fleetd/worker/usage/measure.h \
+	fleetd/worker/usage/usage.c fleetd/worker/usage/usage.h
+
+# Deletes state directories for "fleetctl clean", outside of fleetd's sandbox.
+libexec_PROGRAMS += fleetd/fleet-clean
+fleetd_fleet_clean_SOURCES = fleetd/worker/clean/clean.c
+fleetd_fleet_clean_LDADD = fleetd/worker/libworker.a units/libunits.a base/libbase.a $(NETTLE_LIBS)
+
+# Holds the standard streams of a job of "fleetctl run --pipe", without fleetd.
+libexec_PROGRAMS += fleetd/fleet-pipe
+fleetd_fleet_pipe_SOURCES = fleetd/worker/pipe/relay.c
+fleetd_fleet_pipe_LDADD = fleetd/worker/libworker.a fleetd/agent/libagent.a protocol/libprotocol.a base/libbase.a \
+	$(PROTOBUF_C_LIBS) $(UV_LIBS) $(SYSTEMD_LIBS)
+
+# Says that this host is there while fleetd does not run. Without libraft: the less it needs, the more can be broken.
+libexec_PROGRAMS += fleetd/fleet-stand-in
+fleetd_fleet_stand_in_SOURCES = fleetd/worker/shutdown/stand_in.c
+fleetd_fleet_stand_in_LDADD = fleetd/agent/libagent.a fleetd/machine/libmachine.a fleetd/config/libconfig.a \
+	raftstore/libraftstore.a raftstore/registry/libregistry.a net/libnet.a protocol/libprotocol.a units/libunits.a \
+	pki/libpki.a base/libbase.a \
+	$(GNUTLS_LIBS) $(NETTLE_LIBS) $(PROTOBUF_C_LIBS) $(INIH_LIBS) $(UV_LIBS) $(SYSTEMD_LIBS)
