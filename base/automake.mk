@@ -4,6 +4,7 @@ base_libbase_a_SOURCES = \
 	base/alloc.c base/alloc.h \
 	base/budget.c base/budget.h \
 	base/cleanup.h \
+	base/directory.c base/directory.h \
 	base/err.c base/err.h \
 	base/file.c base/file.h \
 	base/hash_free.h \
@@ -14,11 +15,13 @@ base_libbase_a_SOURCES = \
 	base/listen.c base/listen.h \
 	base/log.c base/log.h \
 	base/name_hash.c base/name_hash.h \
+	base/name_map.c base/name_map.h \
 	base/name_set.c base/name_set.h \
 	base/network.c base/network.h \
 	base/numbering.c base/numbering.h \
 	base/ordered.c base/ordered.h \
 	base/origin.c base/origin.h \
+	base/parse.c base/parse.h \
 	base/pattern.c base/pattern.h \
 	base/size.c base/size.h \
 	base/str.c base/str.h \

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "base/hostname.h"
 
 static unsigned bits_of(int family)
@@ -28,18 +29,14 @@ int network_parse(const char *text, struct network *ret, struct err *err)
 {
     const char *slash = strchr(text, '/');
     _cleanup_(freep) char *address = slash != NULL ? xstrndup(text, (size_t)(slash - text)) : NULL;
-    char *end = NULL;
-    unsigned long prefix;
 
     *ret = (struct network){0};
     if (address != NULL && inet_pton(AF_INET, address, ret->bytes) == 1)
         ret->family = AF_INET;
     else if (address != NULL && inet_pton(AF_INET6, address, ret->bytes) == 1)
         ret->family = AF_INET6;
-    prefix = ret->family != 0 && slash[1] >= '0' && slash[1] <= '9' ? strtoul(slash + 1, &end, 10) : 0;
-    if (end == NULL || *end != '\0' || prefix > bits_of(ret->family))
+    if (ret->family == 0 || parse_unsigned(slash + 1, 0, bits_of(ret->family), &ret->prefix) < 0)
         return err_set(err, -EINVAL, "\"%.64s\" is not a network such as 10.96.0.0/16", text);
-    ret->prefix = (unsigned)prefix;
     if (has_bits_behind(ret->bytes, ret->prefix, bits_of(ret->family)))
         return err_set(err, -EINVAL, "\"%.64s\" is a host address, not a network address", text);
     return 0;

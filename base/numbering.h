@@ -4,9 +4,11 @@
 
 #include <stdint.h>
 
+#include "base/name_map.h"
+
 /* {0} is an empty one. */
 struct numbering {
-    struct numbered_text *table;
+    struct name_map numbers;
     uint32_t count; /* Of distinct texts, and so the highest number. */
 };
 

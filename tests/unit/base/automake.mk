@@ -1,5 +1,8 @@
 UNIT_TESTS += \
 	tests/unit/base/test-base \
 	tests/unit/base/test-budget \
+	tests/unit/base/test-file \
+	tests/unit/base/test-name-map \
 	tests/unit/base/test-ordered \
+	tests/unit/base/test-parse \
 	tests/unit/base/test-pattern
