@@ -53,7 +53,7 @@ struct collection {
     json_t *cache, *subscribed;
 };
 
-static void add_report(const struct agent_report *report, void *data)
+static void add_report(const Fleet__UnitReport *report, void *data)
 {
     struct collection *to = data;
 

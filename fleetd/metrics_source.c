@@ -75,7 +75,7 @@ static void observe_process(struct metrics_process *process)
 
 /* ---- the cluster ---- */
 
-static void count_local(const struct agent_report *report, void *data)
+static void count_local(const Fleet__UnitReport *report, void *data)
 {
     struct metrics *metrics = data;
 

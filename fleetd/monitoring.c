@@ -74,7 +74,7 @@ struct unit_page {
 };
 
 /* Jobs are left out, because most have a new name each time. */
-static void add_unit(const struct agent_report *report, void *data)
+static void add_unit(const Fleet__UnitReport *report, void *data)
 {
     static const struct unit_use nothing;
     struct unit_page *page = data;

@@ -309,8 +309,7 @@ uint64_t agent_restart_count(const struct agent *agent)
     return agent->restart_count;
 }
 
-void agent_each(const struct agent *agent, void (*each)(const struct agent_report *report, void *data),
-                void *data)
+void agent_each(const struct agent *agent, agent_report_handler *each, void *data)
 {
     size_t count;
     _cleanup_(freep) struct local_unit **sorted = sorted_units(agent, &count);

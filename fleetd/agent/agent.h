@@ -59,72 +59,17 @@ struct agent_ports {
     size_t count;
 };
 
-/* What the tag of a revision's image stands for. */
-struct agent_digest {
-    const char *hash;
-    const char *digest; /* NULL or "": there is nothing to report. */
-};
-
-/* The state of one unit on this host. Valid during the callback. */
-struct agent_report {
-    const char *name;
-    const char *load_state, *active_state, *sub_state; /* systemd's words. */
-    const char *hash;                                  /* Of the file on this host; "" if unknown. */
-    /* The latest generation that was carried out: its start job has ended, or failed for good. */
-    uint64_t generation;
-    /* How that ended: "done", the result of systemd's job ("failed", "timeout", "dependency", ...), or
-     * "error". */
-    const char *result;
-    const char *error;     /* For people; "" if there is none. */
-    uint64_t deferred;     /* This generation waits only for the end of the present run; 0: none does. */
-    const char *preparing; /* The progress of the preparation of a newer generation; "": there is none. */
-    bool launched;         /* The agent's last request was a start, not a stop. */
-    /* The latest generation for which the unit was started, or was running already. */
-    uint64_t asked;
-    bool gone;                    /* Nothing of the unit is left on this host: its last report. */
-    const char *skipped;          /* The condition for which systemd has skipped the start, or "". */
-    uint64_t run;                 /* The first bytes of systemd's InvocationID; 0: unknown. */
-    uint32_t restarts;            /* By Restart=. */
-    const char *last_exit;        /* "exit status 1", "signal SEGV"; NULL or "": unknown. */
-    uint64_t restarted_wall_ms;   /* The latest of them; 0: unknown. */
-    const struct agent_run *runs; /* Those that have ended, and that the leader is yet to note. */
-    size_t run_count;
-    /* The newest "since" among the unit's credentials (0: it has none), and the names that neither the
-     * cluster nor the host had (may be NULL). */
-    uint64_t credentials_since;
-    const char *absent_credentials;
-    const char *warning; /* About its container; may be NULL. */
-    struct agent_digest resolved;
-    const char
-        *present_run; /* Of a service that has runs: the InvocationID of the one that goes on, or "". */
-    uint64_t present_run_planned_ms, present_run_begin_ms;
-    const struct agent_ports *ports; /* May be NULL. */
-    /* The revision and the ports of the surge copy, if that serves the unit's clients; otherwise NULL. */
-    const char *surge_hash;
-    const struct agent_ports *surge_ports;
-    /* Of a timer, in milliseconds since 1970; 0: none. */
-    struct agent_timer timer; /* Its last run here. */
-    uint64_t timer_next_ms;   /* When it elapses next. */
-    uint64_t timer_held_ms;   /* It is not started before this time, because the host's clock is behind. */
-};
-
-/* The state of a revision that is prepared ahead. Valid during the callback. */
-struct agent_preparation {
-    const char *name;
-    uint64_t request;
-    bool done, failed;
-    const char *text; /* The progress, or the reason of the failure. */
-    struct agent_digest resolved;
-};
+/* Receives the state of one unit on this host. The report is valid during the call. */
+typedef void agent_report_handler(const Fleet__UnitReport *report, void *data);
 
 struct agent_callbacks {
     /* A unit's report has changed. Called from the loop, never inside a function of the agent. */
-    void (*on_report)(const struct agent_report *report, void *data);
+    agent_report_handler *on_report;
     /* The connection to systemd is open, or lost. While it is lost no unit can be changed; the agent
      * connects again by itself. */
     void (*on_bus)(bool connected, const char *why, void *data);
     /* The state of a request of agent_prepare() has changed. Called from the loop. May be NULL. */
-    void (*on_preparation)(const struct agent_preparation *preparation, void *data);
+    void (*on_preparation)(Fleet__PreparationReport *report, void *data);
     /* Answers agent_resolve_tag(). If 'digest' and 'error' are NULL, the pull goes on. May be NULL if that
      * function is never called. */
     void (*on_tag)(uint64_t id, const char *digest, const char *error, void *data);
@@ -200,8 +145,7 @@ bool agent_is_job(const struct agent *agent, const char *name); /* RunOnce=yes *
 
 /* Calls 'each' for every unit of the agent, ordered by name, and then for units that have left runs to
  * report. */
-void agent_each(const struct agent *agent, void (*each)(const struct agent_report *report, void *data),
-                void *data);
+void agent_each(const struct agent *agent, agent_report_handler *each, void *data);
 
 /* How often systemd has restarted units (Restart=) since the agent began. */
 uint64_t agent_restart_count(const struct agent *agent);

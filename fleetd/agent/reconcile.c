@@ -247,54 +247,57 @@ static struct agent_ports running_ports(const struct local_unit *unit)
     return retired.count > 0 ? retired : ports;
 }
 
-void agent_report_unit(const struct agent *agent, const struct local_unit *unit, bool gone,
-                       void (*each)(const struct agent_report *, void *), void *data)
+/* The fields that follow from the tokens of the unit's file. */
+static void report_tokens(const struct local_unit *unit, struct unit_report *report)
 {
+    const struct agent_ports ports = running_ports(unit);
+    _cleanup_(strlist_done) struct strlist granted = {0};
+
+    grant_read(unit->file_text, unit->file_text_size, &granted);
+    report->message.ports = unit_report_ports(report, &ports);
+    report->message.n_ports = ports.count;
+    report->message.credentials_since = grant_newest(&granted);
+    report->message.absent_credentials = unit_report_keep(report, grant_absent_names(&granted));
+    report->message.warning =
+        unit_report_keep(report, container_warning(unit->file_text, unit->file_text_size));
+}
+
+void agent_report_unit(const struct agent *agent, struct local_unit *unit, bool gone,
+                       agent_report_handler *each, void *data)
+{
+    _cleanup_(unit_report_done) struct unit_report report = {.message = FLEET__UNIT_REPORT__INIT};
+    Fleet__UnitReport *message = &report.message;
+
+    message->name = unit->name;
+    message->load_state = unit->load_state;
     /* The leader lets a unit run where it is reported as running. So a unit that may run only once is
      * reported as running only if systemd has confirmed it. */
-    bool doubtful = !unit->known && agent_lease_applies(unit);
-    const struct agent_ports ports = running_ports(unit);
-    struct agent_report report = {
-        .name = unit->name,
-        .load_state = unit->load_state,
-        .active_state = doubtful ? "" : unit->active_state,
-        .sub_state = unit->sub_state,
-        .hash = unit->file_hash,
-        .generation = unit->lease_ended || unit->timer.held_ms != 0 ? 0 : unit->record.generation,
-        .result = unit->record.result,
-        .error = exit_cause_error(unit),
-        .preparing = "",
-        .ports = unit->file_hash[0] != '\0' ? &ports : NULL,
-        .deferred = unit->update.waits && unit->watch != NULL ? unit->generation : 0,
-        .launched = unit->record.launched,
-        .asked = unit->record.asked,
-        .gone = gone || placeholder_is(unit),
-        .skipped = unit->skipped != NULL ? unit->skipped : "",
-        .run = unit->run,
-        .restarts = unit->record.restarts,
-        .last_exit = unit->last_exit,
-        .restarted_wall_ms = unit->record.restarted_wall_ms,
-        .present_run = "",
-        .timer = unit->timer.seen,
-        .timer_next_ms = unit->timer.next_ms,
-        .timer_held_ms = unit->timer.held_ms,
-    };
-    _cleanup_(strlist_done) struct strlist granted = {0};
-    _cleanup_(freep) char *absent = NULL, *warning = NULL, *last_exit = NULL;
-
+    message->active_state = !unit->known && agent_lease_applies(unit) ? "" : unit->active_state;
+    message->sub_state = unit->sub_state;
+    message->hash = (char *)unit->file_hash;
+    message->generation = unit->lease_ended || unit->timer.held_ms != 0 ? 0 : unit->record.generation;
+    message->result = unit->record.result;
+    message->error = (char *)exit_cause_error(unit);
+    message->deferred = unit->update.waits && unit->watch != NULL ? unit->generation : 0;
+    message->launched = unit->record.launched;
+    message->asked = unit->record.asked;
+    message->gone = gone || placeholder_is(unit);
+    message->skipped = unit->skipped != NULL ? unit->skipped : "";
+    message->run = unit->run;
+    message->restarts = unit->record.restarts;
+    message->restarted_wall_ms = unit->record.restarted_wall_ms;
+    message->last_exit = unit->last_exit;
     if (unit->exit.cause != NULL)
-        report.last_exit = last_exit = xasprintf("%s: %s", unit->last_exit, unit->exit.cause);
+        message->last_exit =
+            unit_report_keep(&report, xasprintf("%s: %s", message->last_exit, unit->exit.cause));
     if (unit->file_hash[0] != '\0')
-        grant_read(unit->file_text, unit->file_text_size, &granted);
-    report.credentials_since = grant_newest(&granted);
-    report.absent_credentials = absent = grant_absent_names(&granted);
-    if (unit->file_hash[0] != '\0')
-        report.warning = warning = container_warning(unit->file_text, unit->file_text_size);
+        report_tokens(unit, &report);
+    agent_timer_fill_report(&unit->timer, &report);
     agent_runs_fill_report(agent, &report);
     systemd_runs_fill_report(agent, unit, &report);
     surge_fill_report(unit, &report);
-    prepare_fill_report(unit, &report);
-    each(&report, data);
+    prepare_fill_report(unit, message);
+    each(message, data);
 }
 
 /* The unit's last report: reports_flush() frees the unit. */

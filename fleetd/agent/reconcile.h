@@ -9,5 +9,5 @@
 void agent_reconcile(uv_idle_t *idle);
 
 /* Calls 'each' with the unit's report. 'gone': nothing of the unit is left on this host. */
-void agent_report_unit(const struct agent *agent, const struct local_unit *unit, bool gone,
-                       void (*each)(const struct agent_report *report, void *data), void *data);
+void agent_report_unit(const struct agent *agent, struct local_unit *unit, bool gone,
+                       agent_report_handler *each, void *data);

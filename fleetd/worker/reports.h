@@ -4,11 +4,8 @@
 
 #include "fleetd/worker/state.h"
 
-void reports_add(const struct agent_report *report, void *data); /* 'data': a struct report_list. */
+void reports_add(const Fleet__UnitReport *report, void *data); /* 'data': a struct report_list. */
 void reports_clear(struct report_list *list);
 void reports_done(struct report_list *list);
 /* Sends what has changed. Without a session the reports are dropped: the next one begins with all of them. */
 void reports_send(struct worker *worker);
-
-/* NULL: there is nothing to report. The caller frees it with fleet__image_digest__free_unpacked(). */
-Fleet__ImageDigest *reports_digest_message(const struct agent_digest *resolved);

@@ -66,7 +66,7 @@ void worker_set_voters(struct worker *worker, unsigned voters)
 
 /* ---- the agent ---- */
 
-static void on_report(const struct agent_report *report, void *data)
+static void on_report(const Fleet__UnitReport *report, void *data)
 {
     struct worker *worker = data;
 
@@ -78,25 +78,15 @@ static void on_report(const struct agent_report *report, void *data)
 }
 
 /* A report that is lost with the session does no harm: the next session asks again. */
-static void on_preparation(const struct agent_preparation *preparation, void *data)
+static void on_preparation(Fleet__PreparationReport *report, void *data)
 {
     struct worker *worker = data;
-    Fleet__PreparationReport report = FLEET__PREPARATION_REPORT__INIT;
     Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
 
-    report.unit = (char *)preparation->name;
-    report.request = preparation->request;
-    report.state = preparation->done     ? FLEET__PREPARATION_STATE__PREPARATION_DONE
-                   : preparation->failed ? FLEET__PREPARATION_STATE__PREPARATION_FAILED
-                                         : FLEET__PREPARATION_STATE__PREPARATION_RUNNING;
-    report.text = (char *)preparation->text;
     message.message_case = FLEET__SESSION_UP__MESSAGE_PREPARATION;
-    message.preparation = &report;
-    if (worker->uplink == NULL || !uplink_is_open(worker->uplink))
-        return;
-    report.resolved = reports_digest_message(&preparation->resolved);
-    uplink_send(worker->uplink, &message);
-    fleet__image_digest__free_unpacked(report.resolved, NULL);
+    message.preparation = report;
+    if (worker->uplink != NULL && uplink_is_open(worker->uplink))
+        uplink_send(worker->uplink, &message);
 }
 
 static void on_bus(bool connected, const char *why, void *data)

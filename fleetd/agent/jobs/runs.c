@@ -243,41 +243,52 @@ void agent_runs_update_unit(struct agent *agent, struct local_unit *unit)
 
 /* ---- reports ---- */
 
-void agent_runs_fill_report(const struct agent *agent, struct agent_report *report)
+static Fleet__Run *run_message(struct unit_report *report, struct agent_run *run)
 {
-    struct unit_runs *runs = agent->runs.units == NULL ? NULL : runs_find(agent, report->name);
+    Fleet__Run *message = unit_report_run(report, run->invocation);
+
+    message->result = (Fleet__RunResult)run->result; /* The same numbers (run_note.h). */
+    message->planned_wall_ms = run->planned_ms;
+    message->begin_wall_ms = run->begin_ms;
+    message->end_wall_ms = run->end_ms;
+    message->exit_status = run->exit_status;
+    message->reason = run->reason;
+    message->cpu_usec = run->cpu_usec;
+    message->memory_peak = run->memory_peak;
+    message->hash = run->hash;
+    message->generation = run->generation;
+    return message;
+}
+
+void agent_runs_fill_report(const struct agent *agent, struct unit_report *report)
+{
+    struct unit_runs *runs = runs_find(agent, report->message.name);
 
     if (runs == NULL)
         return;
-    for (size_t i = 0; i < runs->count;
-         i++) /* At the start of fleetd, notes are read before timers are known. */
+    report->message.ended_runs = unit_report_keep(report, xcalloc(runs->count, sizeof(Fleet__Run *)));
+    report->message.n_ended_runs = runs->count;
+    for (size_t i = 0; i < runs->count; i++) {
+        /* At the start of fleetd, notes are read before timers are known. */
         find_planned_time(agent, &runs->items[i]);
+        report->message.ended_runs[i] = run_message(report, &runs->items[i]);
+    }
     runs->unreported = false;
-    report->runs = runs->items;
-    report->run_count = runs->count;
 }
 
-void agent_runs_report_left(const struct agent *agent, bool all,
-                            void (*each)(const struct agent_report *report, void *data), void *data)
+void agent_runs_report_left(const struct agent *agent, bool all, agent_report_handler *each, void *data)
 {
     struct unit_runs *runs, *tmp;
 
     HASH_ITER (hh, agent->runs.units, runs, tmp) {
-        struct agent_report report = {.name = runs->unit,
-                                      .load_state = "",
-                                      .active_state = "",
-                                      .sub_state = "",
-                                      .hash = "",
-                                      .result = "",
-                                      .error = "",
-                                      .skipped = "",
-                                      .present_run = "",
-                                      .gone = true};
+        _cleanup_(unit_report_done) struct unit_report report = {.message = FLEET__UNIT_REPORT__INIT};
 
         if (runs->count == 0 || (!all && !runs->unreported) || agent_find(agent, runs->unit) != NULL)
             continue;
+        report.message.name = runs->unit;
+        report.message.gone = true;
         agent_runs_fill_report(agent, &report);
-        each(&report, data);
+        each(&report.message, data);
     }
 }
 

@@ -16,9 +16,8 @@
 
 #include "base/str.h"
 #include "fleetd/agent/jobs/run_note.h"
+#include "fleetd/agent/report.h"
 
-struct agent;
-struct agent_report;
 struct local_unit;
 struct run_peak;
 struct run_work;
@@ -76,8 +75,7 @@ bool agent_runs_add_missed_success(struct agent *agent, const struct local_unit 
 void agent_runs_update_unit(struct agent *agent, struct local_unit *unit);
 
 /* Adds the unit's runs to its report. */
-void agent_runs_fill_report(const struct agent *agent, struct agent_report *report);
+void agent_runs_fill_report(const struct agent *agent, struct unit_report *report);
 
 /* Reports the runs of units that are not on this host any more; with 'all' also those that were reported. */
-void agent_runs_report_left(const struct agent *agent, bool all,
-                            void (*each)(const struct agent_report *report, void *data), void *data);
+void agent_runs_report_left(const struct agent *agent, bool all, agent_report_handler *each, void *data);

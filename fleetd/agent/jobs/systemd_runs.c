@@ -729,11 +729,15 @@ bool systemd_runs_is_in_progress(const struct agent *agent, const struct local_u
 }
 
 void systemd_runs_fill_report(const struct agent *agent, const struct local_unit *unit,
-                              struct agent_report *report)
+                              struct unit_report *report)
 {
-    if (unit->watch == NULL || !unit->watch->has_begun || unit->watch->has_ended || !is_command(agent, unit))
+    const struct run_watch *watch = unit->watch;
+    Fleet__Run *run;
+
+    if (watch == NULL || !watch->has_begun || watch->has_ended || watch->invocation[0] == '\0' ||
+        !is_command(agent, unit))
         return;
-    report->present_run = unit->watch->invocation;
-    report->present_run_begin_ms = unit->watch->begin_ms;
-    report->present_run_planned_ms = agent_timer_planned_ms(agent, unit->name, unit->watch->begin_ms);
+    run = report->message.present_run = unit_report_run(report, watch->invocation);
+    run->begin_wall_ms = watch->begin_ms;
+    run->planned_wall_ms = agent_timer_planned_ms(agent, unit->name, watch->begin_ms);
 }

@@ -90,7 +90,7 @@ struct earlier_run systemd_runs_earlier(const struct local_unit *unit);
 
 /* Adds the run that goes on to the unit's report. */
 void systemd_runs_fill_report(const struct agent *agent, const struct local_unit *unit,
-                              struct agent_report *report);
+                              struct unit_report *report);
 
 /* Whether the unit's report waits for the reason of a failure, or for the note of a success. */
 bool systemd_runs_is_asked(const struct local_unit *unit);

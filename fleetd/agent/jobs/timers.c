@@ -337,3 +337,16 @@ void agent_timers_read(struct agent *agent)
         systemd_send(agent, systemd_new_get_all(agent, unit->name, SYSTEMD ".Timer"), on_timer, &unit, 1);
     }
 }
+
+void agent_timer_fill_report(const struct unit_timer *timer, struct unit_report *report)
+{
+    Fleet__TimerReport *message;
+
+    if (timer->seen.planned_ms == 0 && timer->next_ms == 0 && timer->held_ms == 0)
+        return;
+    message = report->message.timer = unit_report_part(report, &fleet__timer_report__descriptor);
+    message->planned_wall_ms = timer->seen.planned_ms;
+    message->triggered_wall_ms = timer->seen.triggered_ms;
+    message->next_wall_ms = timer->next_ms;
+    message->held_until_wall_ms = timer->held_ms;
+}

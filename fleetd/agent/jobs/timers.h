@@ -29,3 +29,5 @@ void agent_timers_read(struct agent *agent);
 
 /* This host's wall clock was set. 'data': the agent. */
 void agent_timers_clock_set(void *data);
+
+void agent_timer_fill_report(const struct unit_timer *timer, struct unit_report *report);

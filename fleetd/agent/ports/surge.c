@@ -195,18 +195,21 @@ uint64_t surges_advance(struct agent *agent)
 }
 
 /* A stop is complete only when the surge copy has stopped, too. */
-void surge_fill_report(const struct local_unit *unit, struct agent_report *report)
+void surge_fill_report(const struct local_unit *unit, struct unit_report *report)
 {
-    const struct surge *surge = unit->surge;
+    Fleet__UnitReport *message = &report->message;
+    struct surge *surge = unit->surge;
 
     if (surge == NULL)
         return;
     if (serves(surge)) {
-        report->surge_hash = surge->hash;
-        report->surge_ports = &surge->ports;
+        message->surge = unit_report_part(report, &fleet__surge_report__descriptor);
+        message->surge->hash = surge->hash;
+        message->surge->ports = unit_report_ports(report, &surge->ports);
+        message->surge->n_ports = surge->ports.count;
     }
-    if (unit->desired == AGENT_DESIRED_LOADED && report->generation >= unit->generation)
-        report->generation = unit->generation - 1;
+    if (unit->desired == AGENT_DESIRED_LOADED && message->generation >= unit->generation)
+        message->generation = unit->generation - 1;
 }
 
 /* ---- the step ---- */

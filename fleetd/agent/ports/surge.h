@@ -21,7 +21,7 @@ void surges_adopt(struct agent *agent);
 /* Does what is due. Returns when more is due at the latest; UINT64_MAX: never. */
 uint64_t surges_advance(struct agent *agent);
 
-void surge_fill_report(const struct local_unit *unit, struct agent_report *report);
+void surge_fill_report(const struct local_unit *unit, struct unit_report *report);
 
 /* Forgets all surge copies, which keep running. */
 void surges_close(struct agent *agent);

@@ -234,6 +234,9 @@ struct preparation *preparation_new(struct agent *agent, const struct agent_unit
     p->assignment = assignment_copy(wanted);
     p->revision = (struct revision){.file = file, .requirements = requirements_new(file, wanted->name)};
     revision_point_to(&p->revision, &p->assignment);
+    fleet__image_digest__init(&p->resolved);
+    p->resolved.hash = xstrdup(wanted->hash);
+    p->resolved.digest = p->digest;
     DL_APPEND(agent->prepare.all, p);
     rewind_steps(p);
     return p;
@@ -276,6 +279,7 @@ void preparation_free(struct preparation *p)
     strlist_done(&p->earlier_tokens);
     strlist_done(&p->dropins.paths);
     free(p->name);
+    free(p->resolved.hash);
     free(p->progress);
     free(p->failure);
     free(p->text);

@@ -103,17 +103,15 @@ void prepare_note_complete(struct agent *agent)
 
 static void report_ahead(struct preparation *p)
 {
-    const struct agent_preparation report = {
-        .name = p->name,
-        .request = p->request,
-        .resolved = {p->revision.hash, p->digest},
-        .done = p->result == PREPARE_DONE,
-        .failed = p->failure != NULL,
-        .text = p->failure != NULL    ? p->failure
-                : p->progress != NULL ? p->progress
-                                      : "",
-    };
+    Fleet__PreparationReport report = FLEET__PREPARATION_REPORT__INIT;
 
+    report.unit = p->name;
+    report.request = p->request;
+    report.state = p->result == PREPARE_DONE ? FLEET__PREPARATION_STATE__PREPARATION_DONE
+                   : p->failure != NULL      ? FLEET__PREPARATION_STATE__PREPARATION_FAILED
+                                             : FLEET__PREPARATION_STATE__PREPARATION_RUNNING;
+    report.text = p->failure != NULL ? p->failure : p->progress != NULL ? p->progress : "";
+    report.resolved = p->digest[0] != '\0' ? &p->resolved : NULL;
     if (p->unreported && p->request != 0 && p->agent->callbacks->on_preparation != NULL)
         p->agent->callbacks->on_preparation(&report, p->agent->data);
     p->unreported = false;

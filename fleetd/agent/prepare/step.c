@@ -104,17 +104,17 @@ bool prepare_is_attempt_of_job(const struct preparation *p)
 }
 
 /* The report keeps the hash and the states of the previous revision. */
-void prepare_fill_report(const struct local_unit *unit, struct agent_report *report)
+void prepare_fill_report(const struct local_unit *unit, Fleet__UnitReport *report)
 {
-    const struct preparation *p = unit->pending;
-    const char *failure;
+    struct preparation *p = unit->pending;
+    char *failure;
 
     if (p == NULL)
         return;
     if (report->gone) /* The unit's file is a placeholder. */
         report->hash = "";
     report->gone = false;
-    report->resolved = (struct agent_digest){p->revision.hash, p->digest};
+    report->resolved = p->digest[0] != '\0' ? &p->resolved : NULL;
     if (p->is_carried_out && report->hash[0] != '\0')
         return;
     /* It is to be stopped, and has never run. If the next attempt fails, too, it cannot be loaded. */

@@ -64,6 +64,7 @@ struct preparation {
     char *failure;                    /* Of the last attempt, until one succeeds; NULL: none. */
     char *text;                       /* The written unit, when all steps are done. */
     char digest[QUADLET_DIGEST_SIZE]; /* Of the image's tag, while the leader is to record it; or "". */
+    Fleet__ImageDigest resolved;      /* The revision's hash and 'digest', for the reports. */
     struct dropin_query dropins;
     bool woken;
     bool unlimited;       /* The deadline does not count at present. */
@@ -125,4 +126,4 @@ void prepare_mark_unreported(struct preparation *p);
 bool prepare_is_attempt_of_job(const struct preparation *p);
 
 /* Corrects the report of a unit whose assignment waits for its preparation. */
-void prepare_fill_report(const struct local_unit *unit, struct agent_report *report);
+void prepare_fill_report(const struct local_unit *unit, Fleet__UnitReport *report);

@@ -160,7 +160,7 @@ void usage_session_lost(struct usage *usage)
 
 /* ---- measuring ---- */
 
-static void add_placed(const struct agent_report *report, void *data)
+static void add_placed(const Fleet__UnitReport *report, void *data)
 {
     struct usage *usage = data;
 

@@ -37,7 +37,7 @@ static struct probe {
     struct strlist removed;
 } probe;
 
-static void print_report(const struct agent_report *r, void *data)
+static void print_report(const Fleet__UnitReport *r, void *data)
 {
     const char *word = data;
 
@@ -47,7 +47,7 @@ static void print_report(const struct agent_report *r, void *data)
            r->sub_state, r->hash, r->generation, r->result, r->launched, r->gone, r->error);
 }
 
-static void on_report(const struct agent_report *report, void *data)
+static void on_report(const Fleet__UnitReport *report, void *data)
 {
     print_report(report, NULL);
 }

@@ -179,11 +179,11 @@ static void test_the_end_of_a_preparation_does_not_name_it(void **state)
 
 static bool surge_copy_serves(struct world *w)
 {
-    struct agent_report report = {0};
+    _cleanup_(unit_report_done) struct unit_report report = {.message = FLEET__UNIT_REPORT__INIT};
 
     surges_advance(&w->agent);
     surge_fill_report(w->unit, &report);
-    return report.surge_hash != NULL;
+    return report.message.surge != NULL;
 }
 
 static void test_a_surge_copy_does_not_serve_for_a_unit_under_a_lease(void **state)
@@ -380,15 +380,15 @@ static void test_stopped_by_an_operator_while_fleetd_was_away(void **state)
     assert_false(w->unit->lease_ended || w->unit->record.kept);
 }
 
-static void keep_report(const struct agent_report *report, void *data)
+static void keep_report(const Fleet__UnitReport *report, void *data)
 {
-    *(struct agent_report *)data = *report;
+    *(Fleet__UnitReport *)data = *report;
 }
 
 static void test_what_is_not_known_is_not_said(void **state)
 {
     struct world *w = *state;
-    struct agent_report report;
+    Fleet__UnitReport report;
 
     runs_under_a_lease(w);
     agent_report_unit(&w->agent, w->unit, false, keep_report, &report);

@@ -28,6 +28,7 @@
 #include "fleetd/agent/jobs/run_files.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/state.h"
+#include "protocol/decode.h"
 #include "tests/unit/support/steps.h"
 
 #define HASH "86943ac9f3754cb90f8dd38bf6da7b0cad074592"
@@ -284,7 +285,7 @@ struct world {
     uv_loop_t loop;
     struct agent agent;
     char *directory;
-    struct agent_report report; /* The last one of a unit that has left. */
+    Fleet__UnitReport *report; /* A copy of the last one. */
     unsigned reports;
 };
 
@@ -323,6 +324,7 @@ static void end(struct world *w)
     assert_int_equal(w->agent.open_parts, 0);
     assert_int_equal(uv_loop_close(&w->loop), 0);
     agent_runs_done(&w->agent);
+    decode_free(TAKE_PTR(w->report));
     HASH_ITER (hh, w->agent.units, unit, tmp)
         agent_unit_free(&w->agent, unit);
 }
@@ -352,20 +354,28 @@ static struct local_unit *share_has(struct world *w, uint64_t launch)
     return unit;
 }
 
-/* The runs in the next report of the unit. */
-static size_t count_reported(const struct world *w)
+static void keep_report(struct world *w, const Fleet__UnitReport *report)
 {
-    struct agent_report report = {.name = "a.service"};
-
-    agent_runs_fill_report(&w->agent, &report);
-    return report.run_count;
+    decode_free(w->report);
+    w->report = decode_copy(report);
 }
 
-static void on_left(const struct agent_report *report, void *data)
+/* The runs in the next report of the unit. */
+static size_t count_reported(struct world *w)
+{
+    _cleanup_(unit_report_done) struct unit_report report = {.message = FLEET__UNIT_REPORT__INIT};
+
+    report.message.name = "a.service";
+    agent_runs_fill_report(&w->agent, &report);
+    keep_report(w, &report.message);
+    return report.message.n_ended_runs;
+}
+
+static void on_left(const Fleet__UnitReport *report, void *data)
 {
     struct world *w = data;
 
-    w->report = *report;
+    keep_report(w, report);
     w->reports++;
 }
 
@@ -451,10 +461,10 @@ static void test_runs_are_reported_until_they_are_noted(void **state)
     }
     agent_runs_report_left(&w.agent, false, on_left, &w);
     assert_int_equal(w.reports, 1);
-    assert_true(w.report.gone);
-    assert_int_equal(w.report.run_count, RUNS_MAX);
-    assert_int_equal(w.report.runs[0].result, RUN_SUCCEEDED); /* The oldest failures were dropped. */
-    assert_int_equal(w.report.runs[RUNS_MAX - 1].generation, RUNS_MAX + 5);
+    assert_true(w.report->gone);
+    assert_int_equal(w.report->n_ended_runs, RUNS_MAX);
+    assert_int_equal(w.report->ended_runs[0]->result, RUN_SUCCEEDED); /* The oldest failures were dropped. */
+    assert_int_equal(w.report->ended_runs[RUNS_MAX - 1]->generation, RUNS_MAX + 5);
     agent_runs_report_left(&w.agent, false, on_left, &w);
     assert_int_equal(w.reports, 1); /* Nothing is new. */
     agent_runs_report_left(&w.agent, true, on_left, &w);
@@ -525,13 +535,12 @@ static void signals(struct world *w, struct local_unit *unit, const char *active
 }
 
 /* The only run that is to be reported, or NULL. */
-static const struct agent_run *told(const struct world *w)
+static const Fleet__Run *told(struct world *w)
 {
-    struct agent_report report = {.name = "a.service"};
+    const size_t count = count_reported(w);
 
-    agent_runs_fill_report(&w->agent, &report);
-    assert_true(report.run_count <= 1);
-    return report.run_count == 1 ? report.runs : NULL;
+    assert_true(count <= 1);
+    return count == 1 ? w->report->ended_runs[0] : NULL;
 }
 
 static void test_a_success_is_seen(void **state)
@@ -636,7 +645,7 @@ static void test_a_success_after_a_retry_is_seen(void **state)
             systemd_runs_job_removed(&w.agent, unit, stages[i].job);
     }
     assert_int_equal(told(&w)->result, RUN_SUCCEEDED);
-    assert_string_equal(told(&w)->invocation, "2");
+    assert_string_equal(w.agent.runs.units->items[0].invocation, "2");
     end(&w);
 }
 
