@@ -319,7 +319,7 @@ static bool regains_unit(const struct scheduler *scheduler, const struct host *h
         const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
 
         if (unit == NULL || unit->target[0] != '\0' || unit->requirements->global ||
-            unit->desired == UNIT_STATE_INACTIVE || !report_is_up(host_report(host, entry->unit)))
+            unit->desired == UNIT_STATE_INACTIVE || !copy_is_up(host_report(host, entry->unit)))
             continue;
 
         change = plan_find_change(scheduler_plan(scheduler), entry->unit);

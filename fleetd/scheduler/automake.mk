@@ -4,45 +4,30 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/assignments.c fleetd/scheduler/assignments.h \
 	fleetd/scheduler/checked_report.c fleetd/scheduler/checked_report.h \
 	fleetd/scheduler/checked_report_fields.h \
+	fleetd/scheduler/containers.c fleetd/scheduler/containers.h \
+	fleetd/scheduler/copies.c fleetd/scheduler/copies.h \
+	fleetd/scheduler/copy_state.c fleetd/scheduler/copy_state.h \
+	fleetd/scheduler/credentials.c fleetd/scheduler/credentials.h \
+	fleetd/scheduler/discovery/addresses.c fleetd/scheduler/discovery/addresses.h \
+	fleetd/scheduler/discovery/index.c fleetd/scheduler/discovery/index.h \
+	fleetd/scheduler/discovery/machine_address.c fleetd/scheduler/discovery/machine_address.h \
+	fleetd/scheduler/discovery/needs.c fleetd/scheduler/discovery/needs.h \
+	fleetd/scheduler/discovery/records.c fleetd/scheduler/discovery/records.h \
+	fleetd/scheduler/discovery/services.c fleetd/scheduler/discovery/services.h \
+	fleetd/scheduler/discovery/starts.c fleetd/scheduler/discovery/starts.h \
+	fleetd/scheduler/discovery/withdrawal.c fleetd/scheduler/discovery/withdrawal.h \
 	fleetd/scheduler/effects.c fleetd/scheduler/effects.h \
 	fleetd/scheduler/events/charges.c fleetd/scheduler/events/charges.h \
 	fleetd/scheduler/events/crashes.c fleetd/scheduler/events/crashes.h \
 	fleetd/scheduler/events/notes.c fleetd/scheduler/events/notes.h \
 	fleetd/scheduler/gate.c fleetd/scheduler/gate.h \
-	fleetd/scheduler/host_index.c fleetd/scheduler/host_index.h \
 	fleetd/scheduler/homes/reasons.c fleetd/scheduler/homes/reasons.h \
 	fleetd/scheduler/homes/uses.c fleetd/scheduler/homes/uses.h \
-	fleetd/scheduler/machine_budget.c fleetd/scheduler/machine_budget.h \
-	fleetd/scheduler/machine_reasons.c fleetd/scheduler/machine_reasons.h \
-	fleetd/scheduler/machine_state.c fleetd/scheduler/machine_state.h \
-	fleetd/scheduler/machines.c fleetd/scheduler/machines.h \
-	fleetd/scheduler/need_cause.c fleetd/scheduler/need_cause.h \
-	fleetd/scheduler/proposals.c fleetd/scheduler/proposals.h \
-	fleetd/scheduler/reboots/instances.c fleetd/scheduler/reboots/instances.h \
-	fleetd/scheduler/reboots/obstacles.c fleetd/scheduler/reboots/obstacles.h \
-	fleetd/scheduler/reboots/progress.c fleetd/scheduler/reboots/progress.h \
-	fleetd/scheduler/reboots/queue.c fleetd/scheduler/reboots/queue.h \
-	fleetd/scheduler/reboots/stops.c fleetd/scheduler/reboots/stops.h \
-	fleetd/scheduler/reboots/watches.c fleetd/scheduler/reboots/watches.h \
-	fleetd/scheduler/reports.c fleetd/scheduler/reports.h \
-	fleetd/scheduler/scheduler.c fleetd/scheduler/scheduler.h \
-	fleetd/scheduler/separated_units.c fleetd/scheduler/separated_units.h \
-	fleetd/scheduler/state.c fleetd/scheduler/state.h \
-	fleetd/scheduler/status.c fleetd/scheduler/status.h \
-	fleetd/scheduler/own_files.c fleetd/scheduler/own_files.h \
-	fleetd/scheduler/templates.c fleetd/scheduler/templates.h \
-	fleetd/scheduler/turn.c fleetd/scheduler/turn.h \
-	fleetd/scheduler/containers.c fleetd/scheduler/containers.h \
-	fleetd/scheduler/copies.c fleetd/scheduler/copies.h \
-	fleetd/scheduler/credentials.c fleetd/scheduler/credentials.h \
-	fleetd/scheduler/discovery/addresses.c fleetd/scheduler/discovery/addresses.h \
-	fleetd/scheduler/discovery/index.c fleetd/scheduler/discovery/index.h \
-	fleetd/scheduler/discovery/needs.c fleetd/scheduler/discovery/needs.h \
-	fleetd/scheduler/discovery/machine_address.c fleetd/scheduler/discovery/machine_address.h \
-	fleetd/scheduler/discovery/records.c fleetd/scheduler/discovery/records.h \
-	fleetd/scheduler/discovery/services.c fleetd/scheduler/discovery/services.h \
-	fleetd/scheduler/discovery/starts.c fleetd/scheduler/discovery/starts.h \
-	fleetd/scheduler/discovery/withdrawal.c fleetd/scheduler/discovery/withdrawal.h \
+	fleetd/scheduler/host_index.c fleetd/scheduler/host_index.h \
+	fleetd/scheduler/images/disputes.c fleetd/scheduler/images/disputes.h \
+	fleetd/scheduler/images/inquiry.c fleetd/scheduler/images/inquiry.h \
+	fleetd/scheduler/images/query.c fleetd/scheduler/images/query.h \
+	fleetd/scheduler/images/registry_auth.c fleetd/scheduler/images/registry_auth.h \
 	fleetd/scheduler/jobs/dependents.c fleetd/scheduler/jobs/dependents.h \
 	fleetd/scheduler/jobs/expiry.c fleetd/scheduler/jobs/expiry.h \
 	fleetd/scheduler/jobs/jobs.c fleetd/scheduler/jobs/jobs.h \
@@ -58,6 +43,10 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/liveness/leases.c fleetd/scheduler/liveness/leases.h \
 	fleetd/scheduler/liveness/sessions.c \
 	fleetd/scheduler/liveness/unreachable.c fleetd/scheduler/liveness/unreachable.h \
+	fleetd/scheduler/machine_budget.c fleetd/scheduler/machine_budget.h \
+	fleetd/scheduler/machine_reasons.c fleetd/scheduler/machine_reasons.h \
+	fleetd/scheduler/machine_state.c fleetd/scheduler/machine_state.h \
+	fleetd/scheduler/machines.c fleetd/scheduler/machines.h \
 	fleetd/scheduler/moves/budget.c fleetd/scheduler/moves/budget.h \
 	fleetd/scheduler/moves/drain.c fleetd/scheduler/moves/drain.h \
 	fleetd/scheduler/moves/failure_limit.c fleetd/scheduler/moves/failure_limit.h \
@@ -68,6 +57,8 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/moves/rebalance.c fleetd/scheduler/moves/rebalance.h \
 	fleetd/scheduler/moves/shutdown.c fleetd/scheduler/moves/shutdown.h \
 	fleetd/scheduler/moves/start_result.c fleetd/scheduler/moves/start_result.h \
+	fleetd/scheduler/need_cause.c fleetd/scheduler/need_cause.h \
+	fleetd/scheduler/own_files.c fleetd/scheduler/own_files.h \
 	fleetd/scheduler/placement/capacity.c fleetd/scheduler/placement/capacity.h \
 	fleetd/scheduler/placement/decide.c fleetd/scheduler/placement/decide.h \
 	fleetd/scheduler/placement/external.c fleetd/scheduler/placement/external.h \
@@ -76,19 +67,10 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/placement/plan.c fleetd/scheduler/placement/plan.h \
 	fleetd/scheduler/placement/recheck.c fleetd/scheduler/placement/recheck.h \
 	fleetd/scheduler/placement/trial_plan.c \
-	fleetd/scheduler/images/disputes.c fleetd/scheduler/images/disputes.h \
-	fleetd/scheduler/images/inquiry.c fleetd/scheduler/images/inquiry.h \
-	fleetd/scheduler/images/query.c fleetd/scheduler/images/query.h \
-	fleetd/scheduler/images/registry_auth.c fleetd/scheduler/images/registry_auth.h \
 	fleetd/scheduler/prepare/digests.c fleetd/scheduler/prepare/digests.h \
 	fleetd/scheduler/prepare/old_copy.c fleetd/scheduler/prepare/old_copy.h \
 	fleetd/scheduler/prepare/requests.c fleetd/scheduler/prepare/requests.h \
 	fleetd/scheduler/prepare/successor.c fleetd/scheduler/prepare/successor.h \
-	fleetd/scheduler/scenarios/outages.c fleetd/scheduler/scenarios/outages.h \
-	fleetd/scheduler/scenarios/outcome.c fleetd/scheduler/scenarios/outcome.h \
-	fleetd/scheduler/scenarios/prospects.c fleetd/scheduler/scenarios/prospects.h \
-	fleetd/scheduler/scenarios/scenario.c fleetd/scheduler/scenarios/scenario.h \
-	fleetd/scheduler/scenarios/spare_room.c fleetd/scheduler/scenarios/spare_room.h \
 	fleetd/scheduler/problems/cluster_ports.c fleetd/scheduler/problems/cluster_ports.h \
 	fleetd/scheduler/problems/conditions.c fleetd/scheduler/problems/conditions.h \
 	fleetd/scheduler/problems/findings.c fleetd/scheduler/problems/findings.h \
@@ -99,6 +81,14 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/problems/subjects.c fleetd/scheduler/problems/subjects.h \
 	fleetd/scheduler/problems/tracker.c fleetd/scheduler/problems/tracker.h \
 	fleetd/scheduler/problems/units.c fleetd/scheduler/problems/units.h \
+	fleetd/scheduler/proposals.c fleetd/scheduler/proposals.h \
+	fleetd/scheduler/reboots/instances.c fleetd/scheduler/reboots/instances.h \
+	fleetd/scheduler/reboots/obstacles.c fleetd/scheduler/reboots/obstacles.h \
+	fleetd/scheduler/reboots/progress.c fleetd/scheduler/reboots/progress.h \
+	fleetd/scheduler/reboots/queue.c fleetd/scheduler/reboots/queue.h \
+	fleetd/scheduler/reboots/stops.c fleetd/scheduler/reboots/stops.h \
+	fleetd/scheduler/reboots/watches.c fleetd/scheduler/reboots/watches.h \
+	fleetd/scheduler/reports.c fleetd/scheduler/reports.h \
 	fleetd/scheduler/rollouts/agenda.c fleetd/scheduler/rollouts/agenda.h \
 	fleetd/scheduler/rollouts/deadline.c fleetd/scheduler/rollouts/deadline.h \
 	fleetd/scheduler/rollouts/instance_watch.c fleetd/scheduler/rollouts/instance_watch.h \
@@ -110,4 +100,15 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/rollouts/room.c fleetd/scheduler/rollouts/room.h \
 	fleetd/scheduler/rollouts/state.h \
 	fleetd/scheduler/rollouts/step.c fleetd/scheduler/rollouts/step.h \
-	fleetd/scheduler/rollouts/tied_updates.c fleetd/scheduler/rollouts/tied_updates.h
+	fleetd/scheduler/rollouts/tied_updates.c fleetd/scheduler/rollouts/tied_updates.h \
+	fleetd/scheduler/scenarios/outages.c fleetd/scheduler/scenarios/outages.h \
+	fleetd/scheduler/scenarios/outcome.c fleetd/scheduler/scenarios/outcome.h \
+	fleetd/scheduler/scenarios/prospects.c fleetd/scheduler/scenarios/prospects.h \
+	fleetd/scheduler/scenarios/scenario.c fleetd/scheduler/scenarios/scenario.h \
+	fleetd/scheduler/scenarios/spare_room.c fleetd/scheduler/scenarios/spare_room.h \
+	fleetd/scheduler/scheduler.c fleetd/scheduler/scheduler.h \
+	fleetd/scheduler/separated_units.c fleetd/scheduler/separated_units.h \
+	fleetd/scheduler/state.c fleetd/scheduler/state.h \
+	fleetd/scheduler/status.c fleetd/scheduler/status.h \
+	fleetd/scheduler/templates.c fleetd/scheduler/templates.h \
+	fleetd/scheduler/turn.c fleetd/scheduler/turn.h

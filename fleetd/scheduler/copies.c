@@ -49,8 +49,8 @@ static bool has_recorded_file(const struct registry_copy *copy, const struct sch
 uint64_t scheduler_reported_generation(const struct registry_copy *copy,
                                        const struct scheduler_report *report)
 {
-    return has_recorded_file(copy, report) && copy->generation > report->generation ? copy->generation
-                                                                                    : report->generation;
+    return has_recorded_file(copy, report) && copy_is_behind(report, copy->generation) ? copy->generation
+                                                                                       : report->generation;
 }
 
 /* ---- what a machine is told ---- */
@@ -108,16 +108,16 @@ static void describe_previous(const struct scheduler *scheduler, const struct ho
 {
     const struct registry_copy *copy = registry_previous_on(unit, host->id);
     const struct scheduler_report *report = host_report(host, unit->name);
-    const bool is_job_running = report != NULL && report->launched && report_has_run(report);
+    const bool is_job_running = copy_is_launched(report) && copy_has_run(report);
 
     /* Outside a handover, the machine may only finish what runs there. It must start nothing. */
     if (report != NULL && unit->desired == UNIT_STATE_LAUNCHED && !registry_in_handover(unit) &&
-        (!report->launched || report_is_down(report)))
+        (!copy_is_launched(report) || copy_is_down(report)))
         part->desired = UNIT_STATE_LOADED;
     if (report != NULL)
         part->generation = is_job_running ? report->asked : scheduler_reported_generation(copy, report);
     if (report != NULL && report->hash[0] != '\0' &&
-        (is_job_running || streq(report->result, "done") || has_recorded_file(copy, report))) {
+        (is_job_running || copy_result(report) == JOB_RESULT_DONE || has_recorded_file(copy, report))) {
         keep_reported(scheduler, host, unit, part);
         part->restart = 0;
     } else if (copy != NULL && copy->content != NULL) {

@@ -7,7 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/scheduler/reports.h"
+#include "fleetd/scheduler/copy_state.h"
 #include "fleetd/scheduler/scheduler.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/credentials.h"
@@ -92,7 +92,7 @@ void share_credentials_done(struct share_credentials *credentials)
 
 bool report_lacks_value(const struct scheduler_report *report, const struct registry_credential *credential)
 {
-    return registry_credential_is_set(credential) && report != NULL && report_is_up(report) &&
+    return registry_credential_is_set(credential) && copy_is_up(report) &&
            report->credentials_since < credential->since;
 }
 

@@ -141,19 +141,25 @@ void host_remove(struct host **hosts, struct host *host)
 
 /* ---- reports ---- */
 
-const struct scheduler_report *host_report(const struct host *host, const char *unit)
+static struct host_report *report_find(const struct host *host, const char *unit)
 {
     struct host_report *entry;
 
     NAME_HASH_FIND(host->reports, unit, entry);
+    return entry;
+}
+
+const struct scheduler_report *host_report(const struct host *host, const char *unit)
+{
+    const struct host_report *entry = host != NULL ? report_find(host, unit) : NULL;
+
     return entry != NULL ? &entry->report : NULL;
 }
 
 uint64_t host_report_since_ms(const struct host *host, const char *unit)
 {
-    struct host_report *entry;
+    struct host_report *entry = report_find(host, unit);
 
-    NAME_HASH_FIND(host->reports, unit, entry);
     return entry != NULL ? entry->since_ms : 0;
 }
 
@@ -181,7 +187,7 @@ static bool is_trigger(const struct host_report *entry)
 
     for (size_t i = 0; i < ARRAY_SIZE(types); i++)
         if (str_has_suffix(entry->unit, types[i]))
-            return !report_is_down(&entry->report);
+            return !copy_is_down(&entry->report);
     return false;
 }
 
@@ -248,7 +254,7 @@ bool host_set_report(struct host *host, const struct checked_report *report, boo
 
     if (message == NULL)
         return false;
-    NAME_HASH_FIND(host->reports, message->name, entry);
+    entry = report_find(host, message->name);
     if (message->gone)
         return set_gone(host, message, entry);
     if (entry != NULL && report_equals(&entry->report, message))
@@ -257,8 +263,7 @@ bool host_set_report(struct host *host, const struct checked_report *report, boo
         entry = report_add(host, message->name, exists, checked_report_is_stray(report));
     if (entry == NULL)
         return false;
-    if (entry->since_ms == 0 || entry->report.run != message->run ||
-        !streq(entry->report.active_state, message->active_state))
+    if (entry->since_ms == 0 || copy_changes_state(&entry->report, message))
         entry->since_ms = host->heard_ms;
     report_set(&entry->report, message);
     host_outdate_unit(host, entry->unit);
@@ -270,18 +275,15 @@ bool host_set_report(struct host *host, const struct checked_report *report, boo
 
 bool host_has_stray(const struct host *host, const char *unit)
 {
-    struct host_report *entry = NULL;
+    const struct host_report *entry = host->stray_count > 0 ? report_find(host, unit) : NULL;
 
-    if (host->stray_count > 0)
-        NAME_HASH_FIND(host->reports, unit, entry);
     return entry != NULL && entry->stray;
 }
 
 void host_adopt_stray(struct host *host, const char *unit)
 {
-    struct host_report *entry;
+    struct host_report *entry = report_find(host, unit);
 
-    NAME_HASH_FIND(host->reports, unit, entry);
     if (entry == NULL)
         return;
     host->stray_count -= entry->stray;
@@ -291,9 +293,8 @@ void host_adopt_stray(struct host *host, const char *unit)
 void host_forget_unit(struct host *host, const char *unit)
 {
     struct assignment *assignment = assignment_find(host, unit);
-    struct host_report *entry;
+    struct host_report *entry = report_find(host, unit);
 
-    NAME_HASH_FIND(host->reports, unit, entry);
     if (assignment != NULL)
         assignment_remove(host, assignment);
     if (entry != NULL)
@@ -466,8 +467,8 @@ static bool may_be_up(const struct host *host, const char *unit)
 
     if (report == NULL)
         return assignment_find(host, unit) != NULL;
-    return !report_is_down(report) || host->trigger_count > 0 ||
-           host_assigned_generation(host, unit) > report->generation;
+    return !copy_is_down(report) || host->trigger_count > 0 ||
+           copy_is_behind(report, host_assigned_generation(host, unit));
 }
 
 void host_forget_units(struct host *host)

@@ -7,12 +7,12 @@
 
 #include "base/budget.h"
 #include "base/str.h"
+#include "fleetd/scheduler/copy_state.h"
 #include "fleetd/scheduler/effects.h"
 #include "fleetd/scheduler/gate.h"
 #include "fleetd/scheduler/host_index.h"
 #include "fleetd/scheduler/machine_state.h"
 #include "fleetd/scheduler/placement/capacity.h"
-#include "fleetd/scheduler/reports.h"
 #include "raftstore/registry/registry.h"
 
 /* A machine may report that many units that the registry does not have: units that were destroyed while the
@@ -203,6 +203,7 @@ void host_remove(struct host **hosts, struct host *host);
  * the unit is gone counts only if the host had received every assignment of the unit; otherwise the host may
  * be about to start it. */
 bool host_set_report(struct host *host, const struct checked_report *report, bool exists);
+/* NULL: there is none, or 'host' is NULL. */
 const struct scheduler_report *host_report(const struct host *host, const char *unit);
 /* Since when the unit has been reported in its present state, without another start; 0: it is not reported.
  */

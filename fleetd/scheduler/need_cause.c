@@ -58,7 +58,7 @@ static bool has_failed(const struct scheduler *scheduler, const struct registry_
     if (status->outcome == OUTCOME_FAILED || status->outcome == OUTCOME_FINISHED)
         return true;
     return rollout != NULL && rollout->state == ROLLOUT_PAUSED && rollout->failed.count > 0 &&
-           str_has_prefix(status->sub_state, "auto-restart");
+           status->awaits_restart;
 }
 
 /* The cause has a text only if the trouble lies with this unit's own needs, or with its machine. */

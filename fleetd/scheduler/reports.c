@@ -10,73 +10,6 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 
-const char *unit_outcome_to_string(enum unit_outcome outcome)
-{
-    static const char *const names[] = {
-        [OUTCOME_WAITING] = "waiting",   [OUTCOME_ACTIVE] = "active",     [OUTCOME_FINISHED] = "finished",
-        [OUTCOME_LOADED] = "loaded",     [OUTCOME_INACTIVE] = "inactive", [OUTCOME_FAILED] = "failed",
-        [OUTCOME_UNPLACED] = "unplaced", [OUTCOME_GONE] = "gone",
-    };
-
-    return names[outcome];
-}
-
-bool report_is_down(const struct scheduler_report *report)
-{
-    return streq(report->active_state, "inactive") || streq(report->active_state, "failed");
-}
-
-bool report_has_run(const struct scheduler_report *report)
-{
-    static const uint8_t none[INVOCATION_SIZE];
-
-    return memcmp(report->present_run.invocation, none, sizeof none) != 0;
-}
-
-bool report_is_up(const struct scheduler_report *report)
-{
-    return streq(report->active_state, "active") || streq(report->active_state, "activating") ||
-           streq(report->active_state, "reloading");
-}
-
-bool report_has_failed(const struct scheduler_report *report)
-{
-    return report->launched && streq(report->active_state, "failed");
-}
-
-bool report_is_failing(const struct scheduler_report *report)
-{
-    return report_has_failed(report) || (report->launched && streq(report->sub_state, "auto-restart"));
-}
-
-static bool is_one_of(const char *word, const char *const *list)
-{
-    for (; *list != NULL; list++)
-        if (streq(word, *list))
-            return true;
-    return false;
-}
-
-enum unit_outcome report_outcome(enum unit_state desired, const struct scheduler_report *report)
-{
-    static const char *const up[] = {"active", "reloading", NULL};
-    bool done = streq(report->result, "done");
-
-    if (desired == UNIT_STATE_LOADED)
-        return done ? OUTCOME_LOADED : OUTCOME_FAILED;
-    if (streq(report->active_state, "failed"))
-        return OUTCOME_FAILED;
-    if (streq(report->result, "error")) /* systemd has refused the present content: an older one runs. */
-        return OUTCOME_FAILED;
-    if (is_one_of(report->active_state, up))
-        return OUTCOME_ACTIVE;
-    if (!done)
-        return OUTCOME_FAILED;
-    if (streq(report->active_state, "inactive"))
-        return OUTCOME_FINISHED;
-    return OUTCOME_WAITING;
-}
-
 void report_done(struct scheduler_report *report)
 {
     free(report->load_state);
@@ -216,6 +149,9 @@ void report_set(struct scheduler_report *report, const Fleet__UnitReport *messag
 {
     report_done(report);
     *report = (struct scheduler_report){
+        .parsed_active = active_state_from_string(message->active_state),
+        .parsed_sub = sub_state_from_string(message->sub_state),
+        .parsed_result = job_result_from_string(message->result),
         .generation = message->generation,
         .asked = message->asked,
         .deferred = message->deferred,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a machine reports of a unit, and what that means for the unit. */
+/* The leader's copy of a machine's report of a unit. Only copy_state.h interprets its states and generations;
+ * other code may print them or pass them on. */
 #pragma once
 
 #include <stdbool.h>
@@ -7,7 +8,7 @@
 
 #include "protocol/fleet.pb-c.h"
 #include "raftstore/registry/runs.h"
-#include "units/state.h"
+#include "units/active_state.h"
 
 /* Limits on what is kept of a report: a machine may be compromised. Longer texts are cut. */
 #define REPORT_WORD_MAX  64u   /* Bytes of a state, a hash or a result: systemd's words are shorter. */
@@ -38,6 +39,10 @@ struct scheduler_report {
     uint64_t asked; /* The newest generation for which the unit was started or found running; 0: that fleetd
                        is too old to report it. */
     bool launched;
+    /* The parsed 'active_state', 'sub_state' and 'result'. */
+    enum active_state parsed_active : 8;
+    enum sub_state parsed_sub : 8;
+    enum job_result parsed_result : 8;
     uint64_t run;  /* Another one for each start of the unit; 0: unknown. */
     char *skipped; /* The condition that kept systemd from starting the unit ("ConditionPathExists=/x"), or
                       "". */
@@ -57,32 +62,6 @@ struct scheduler_report {
     uint64_t timer_next_wall_ms; /* when it elapses next, */
     uint64_t timer_held_wall_ms; /* and before which time it is not started, because the clock is behind. */
 };
-
-/* The state of a unit, compared with what is wanted. */
-enum unit_outcome {
-    OUTCOME_WAITING,  /* Not there yet: the status' 'reason' says what the unit waits for. */
-    OUTCOME_ACTIVE,   /* Launched, and active. */
-    OUTCOME_FINISHED, /* Launched, and done: a oneshot. */
-    OUTCOME_LOADED,   /* Loaded on its machine, as wanted. */
-    OUTCOME_INACTIVE, /* On no machine, as wanted. */
-    OUTCOME_FAILED,   /* Its machine has tried, and the unit failed: 'reason' says how. */
-    OUTCOME_UNPLACED, /* No machine fits: the status' 'machines' says why each does not. */
-    OUTCOME_GONE,     /* The registry has no such unit, and no machine has anything of it. */
-};
-
-const char *unit_outcome_to_string(enum unit_outcome outcome); /* "waiting", "active", ... */
-
-/* What a report of the wanted generation means for a unit that is to be in state 'desired'. */
-enum unit_outcome report_outcome(enum unit_state desired, const struct scheduler_report *report);
-
-bool report_has_run(const struct scheduler_report *report); /* A command with Type=oneshot runs. */
-bool report_is_up(const struct scheduler_report *report);   /* Active, activating or reloading. */
-bool report_is_down(const struct scheduler_report *report); /* Inactive or failed. */
-
-/* report_has_failed(): the unit is in the state "failed". report_is_failing(): that, or systemd is about to
- * restart the unit after a failure. */
-bool report_has_failed(const struct scheduler_report *report);
-bool report_is_failing(const struct scheduler_report *report);
 
 /* Copies the message into 'report', which is zero or holds an older report. */
 void report_set(struct scheduler_report *report, const Fleet__UnitReport *message);

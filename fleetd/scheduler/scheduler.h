@@ -15,11 +15,11 @@
 
 #include "base/cleanup.h"
 #include "constraints/plan.h"
+#include "fleetd/scheduler/copy_state.h"
 #include "fleetd/scheduler/effects.h"
 #include "fleetd/scheduler/machine_reasons.h"
 #include "fleetd/scheduler/machine_state.h"
 #include "fleetd/scheduler/placement/capacity.h"
-#include "fleetd/scheduler/reports.h"
 #include "fleetd/scheduler/status.h"
 #include "protocol/fleet.pb-c.h"
 #include "raftstore/registry/registry.h"

@@ -316,9 +316,7 @@ enum machine_state scheduler_machine_state(const struct scheduler *scheduler, co
 const struct scheduler_report *scheduler_report(const struct scheduler *scheduler, const char *machine_id,
                                                 const char *unit)
 {
-    const struct host *host = host_find(scheduler->hosts, machine_id);
-
-    return host != NULL ? host_report(host, unit) : NULL;
+    return host_report(host_find(scheduler->hosts, machine_id), unit);
 }
 
 const char *scheduler_hostname(const struct scheduler *scheduler, const char *machine_id)
@@ -384,7 +382,7 @@ bool scheduler_is_being_changed(const struct scheduler *scheduler, const struct 
 {
     const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
 
-    return report != NULL && report->launched && report->generation < unit->generation;
+    return copy_is_launched(report) && copy_is_behind(report, unit->generation);
 }
 
 const struct registry_unit *scheduler_service_of(const struct scheduler *scheduler,

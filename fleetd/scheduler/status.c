@@ -49,6 +49,8 @@ static void set_report(struct scheduler_status *status, const struct scheduler_r
     free(status->sub_state);
     status->active_state = xstrdup(report != NULL ? report->active_state : "");
     status->sub_state = xstrdup(report != NULL ? report->sub_state : "");
+    status->serves = copy_serves_without_reload(report);
+    status->awaits_restart = copy_awaits_restart(report);
 }
 
 /* ---- unwanted units ---- */
@@ -112,12 +114,9 @@ static const struct host *find_runner(const struct scheduler *scheduler, const c
 {
     const struct host_list *holders = host_index_holders(&scheduler->index, unit);
 
-    HOST_FOREACH (host, holders) {
-        const struct scheduler_report *report = host_report(host, unit);
-
-        if (host->state == MACHINE_READY && report != NULL && !report_is_down(report))
+    HOST_FOREACH (host, holders)
+        if (host->state == MACHINE_READY && copy_may_run(host_report(host, unit)))
             return host;
-    }
     return NULL;
 }
 
@@ -155,33 +154,20 @@ static void status_finished(struct scheduler_status *status, const struct schedu
 
 /* ---- the reasons ---- */
 
-/* Whether the host reports the generation as done, but runs a copy that was started before the last requested
- * restart. */
-static bool lacks_restart(const struct registry_unit *unit, const struct scheduler_report *report)
-{
-    return report->generation >= unit->generation && streq(report->result, "done") &&
-           report->asked < unit->restart;
-}
-
-static bool is_carried_out(const struct registry_unit *unit, const struct scheduler_report *report)
-{
-    return report != NULL && report->generation >= unit->generation && !lacks_restart(unit, report);
-}
-
 char *scheduler_failure_text(const struct scheduler *scheduler, const char *machine_id,
                              const struct registry_unit *unit, const struct scheduler_report *report)
 {
     _cleanup_(freep) char *apart = scheduler_separated_text(scheduler, unit, machine_id, report->error);
     const size_t size = strlen(report->error);
 
-    if (scheduler_has_ended(unit, report))
+    if (copy_has_ended(report, unit))
         return report->skipped[0] != '\0' ? xasprintf("%s is not met", report->skipped)
                                           : xstrdup("it exited immediately");
     if (apart != NULL)
         return xasprintf("%.*s; %s", (int)(size - str_has_suffix(report->error, ".")), report->error, apart);
     if (size > 0)
         return xstrdup(report->error);
-    if (streq(report->result, "done"))
+    if (copy_result(report) == JOB_RESULT_DONE)
         return xstrdup("it failed after it had started");
     return xasprintf("%s/%s, start result \"%s\"", report->active_state, report->sub_state, report->result);
 }
@@ -282,7 +268,7 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
         return xasprintf("assigned to %s; waiting for its first report", name);
     if (report->preparing[0] != '\0')
         return xasprintf("preparing: %s", report->preparing);
-    if (lacks_restart(unit, report))
+    if (copy_lacks_restart(report, unit))
         return xasprintf(
             "fleetd on %s is too old to restart units: the unit restarts after fleetd is upgraded there",
             name);
@@ -419,9 +405,9 @@ static const char *old_copy_text(const struct host *keeper, const struct registr
 
     if (keeper->state != MACHINE_READY)
         return "was last seen";
-    if (report != NULL && report_is_up(report))
+    if (copy_is_up(report))
         return "still runs";
-    return report != NULL && report->generation > 0 ? "is down" : "is about to start again";
+    return copy_has_reached(report, 1) ? "is down" : "is about to start again";
 }
 
 static char *placed_failure_text(struct scheduler_status *status, const struct scheduler *scheduler,
@@ -432,7 +418,7 @@ static char *placed_failure_text(struct scheduler_status *status, const struct s
     const struct host *old = scheduler_keeper(scheduler, unit);
 
     status->names_machine = old != NULL;
-    status->includes_error = !scheduler_has_ended(unit, report);
+    status->includes_error = !copy_has_ended(report, unit);
     if (old != NULL)
         return xasprintf("failed on %s (%s); the old copy %s on %s", scheduler_hostname(scheduler, host->id),
                          text, old_copy_text(old, unit), scheduler_hostname(scheduler, old->id));
@@ -446,7 +432,7 @@ static char *placed_failure_text(struct scheduler_status *status, const struct s
 static bool has_not_taken_over(const struct scheduler *scheduler, const struct registry_unit *unit,
                                const struct scheduler_report *report)
 {
-    return scheduler_has_ended(unit, report) && scheduler_is_handed_over(scheduler, unit) &&
+    return copy_has_ended(report, unit) && scheduler_is_handed_over(scheduler, unit) &&
            (scheduler_home(scheduler, unit) == NULL ||
             scheduler_avoids(scheduler, unit, unit->target) != NULL);
 }
@@ -489,7 +475,7 @@ static void status_placed(struct scheduler_status *status, const struct schedule
                           const struct registry_unit *unit)
 {
     const struct host *host = host_find(scheduler->hosts, unit->target);
-    const struct scheduler_report *report = host != NULL ? host_report(host, unit->name) : NULL;
+    const struct scheduler_report *report = host_report(host, unit->name);
     enum unit_outcome outcome;
     char *job;
 
@@ -510,7 +496,8 @@ static void status_placed(struct scheduler_status *status, const struct schedule
     }
     if (host->state == MACHINE_READY && status_unprepared(status, scheduler, unit))
         return;
-    if (host->state == MACHINE_MISSING || host->state == MACHINE_HUNG || !is_carried_out(unit, report)) {
+    if (host->state == MACHINE_MISSING || host->state == MACHINE_HUNG ||
+        !copy_is_current(report, unit, unit->generation)) {
         set_outcome(status, OUTCOME_WAITING,
                     waiting_text(scheduler, unit, host, report, &status->includes_error));
         return;
@@ -520,7 +507,7 @@ static void status_placed(struct scheduler_status *status, const struct schedule
         set_outcome(status, OUTCOME_WAITING, job);
         return;
     }
-    outcome = report_outcome(unit->desired, report);
+    outcome = copy_outcome(report, unit);
     if (has_not_taken_over(scheduler, unit, report))
         outcome = OUTCOME_FAILED;
     if (outcome == OUTCOME_FAILED && scheduler_may_restart(scheduler, unit))
@@ -661,9 +648,8 @@ enum unit_outcome scheduler_outcome_on(const struct scheduler *scheduler, const 
     enum unit_outcome outcome = OUTCOME_WAITING;
     bool retries = false;
 
-    if (report != NULL && report->generation >= scheduler_generation_on(host, unit) &&
-        !lacks_restart(unit, report))
-        outcome = report_outcome(unit->desired, report);
+    if (copy_is_current(report, unit, scheduler_generation_on(host, unit)))
+        outcome = copy_outcome(report, unit);
     *ret_why = outcome == OUTCOME_WAITING  ? waiting_text(scheduler, unit, host, report, &retries)
                : outcome == OUTCOME_FAILED ? scheduler_failure_text(scheduler, host->id, unit, report)
                                            : xstrdup("");
@@ -768,7 +754,7 @@ static void note_missing_credential(struct scheduler_status *status, const struc
     for (size_t i = 0; i < needed.count && status->advice == NULL; i++) {
         const struct registry_credential *credential = needed.items[i];
         const struct host *host = host_find(scheduler->hosts, unit->target);
-        const struct scheduler_report *report = host != NULL ? host_report(host, unit->name) : NULL;
+        const struct scheduler_report *report = host_report(host, unit->name);
 
         if (registry_credential_is_set(credential) ||
             (!unit->requirements->global && (report == NULL || report->preparing[0] == '\0')))
@@ -785,7 +771,7 @@ static void note_lapsed_credential(struct scheduler_status *status, const struct
                                    const struct registry_unit *unit)
 {
     const struct host *host = unit != NULL ? host_find(scheduler->hosts, unit->target) : NULL;
-    const struct scheduler_report *report = host != NULL ? host_report(host, unit->name) : NULL;
+    const struct scheduler_report *report = unit != NULL ? host_report(host, unit->name) : NULL;
     const struct registry_credential *denied;
     const char *hostname;
 

@@ -3,13 +3,14 @@
 #pragma once
 
 #include "base/cleanup.h"
+#include "fleetd/scheduler/copy_state.h"
 #include "fleetd/scheduler/machine_reasons.h"
-#include "fleetd/scheduler/reports.h"
 
 struct scheduler_status {
     enum unit_outcome outcome;
     char machine_id[MACHINE_ID_SIZE]; /* Where the unit is; "": nowhere, or everywhere (global units). */
     char *active_state, *sub_state;   /* "" if nothing is reported. */
+    bool serves, awaits_restart;      /* Of the reported copy (copy_state.h). */
     char *reason;                     /* Never NULL. */
     bool names_machine;   /* The reason of a failure says on which machine it happened. Most do not. */
     bool includes_error;  /* The reason includes the error that 'machine_id' reports. */

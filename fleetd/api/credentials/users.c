@@ -6,8 +6,8 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/copy_state.h"
 #include "fleetd/scheduler/credentials.h"
-#include "fleetd/scheduler/reports.h"
 #include "raftstore/registry/replicas.h"
 #include "units/credentials/missing.h"
 
@@ -77,7 +77,7 @@ json_t *credential_warnings(const struct api_request *request, const char *unit,
                               "it (to add it: fleetctl set-credential)",
                               report->absent_credentials));
     registry_credentials_for(api_registry(request), &stored->requirements->credentials, &needed);
-    for (size_t i = 0; i < needed.count && report_is_up(report); i++) {
+    for (size_t i = 0; i < needed.count && copy_is_up(report); i++) {
         const struct registry_credential *credential = needed.items[i];
 
         if (!registry_credential_is_set(credential))

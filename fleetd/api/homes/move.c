@@ -81,7 +81,7 @@ static int choose_machine(struct home_request *work, const struct registry_unit 
         least = load;
         memcpy(work->to, machines[i]->id, sizeof work->to);
     }
-    if (work->to[0] == '\0' && report != NULL && streq(report->result, "error"))
+    if (work->to[0] == '\0' && copy_result(report) == JOB_RESULT_ERROR)
         memcpy(work->to, work->from, sizeof work->to);
     return work->to[0] != '\0'
                ? 0

@@ -219,10 +219,7 @@ void api_machines_confirm_lost(struct api_request *request, const Fleet__ApiRequ
 /* Whether a copy that is to stop has not ended yet. The last run of a job may take long. */
 static bool still_runs(const struct scheduler *scheduler, const struct registry_copy *copy)
 {
-    const struct scheduler_report *report = scheduler_report(scheduler, copy->machine_id, copy->unit->name);
-
-    return report != NULL && !streq(report->active_state, "inactive") &&
-           !streq(report->active_state, "failed");
+    return copy_may_run(scheduler_report(scheduler, copy->machine_id, copy->unit->name));
 }
 
 /* Whether the unit is placed on the machine, or still runs there. */

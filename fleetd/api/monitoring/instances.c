@@ -35,9 +35,8 @@ static bool is_active_on(const struct scheduler *scheduler, const struct registr
 
     if (report == NULL || scheduler_machine_state(scheduler, machine_id) == MACHINE_MISSING)
         return false;
-    return streq(report->active_state, "active") || streq(report->active_state, "reloading") ||
-           (unit->requirements->job.ends && streq(report->active_state, "inactive") &&
-            streq(report->result, "done"));
+    return copy_serves(report) || (unit->requirements->job.ends && copy_phase(report) == PHASE_STOPPED &&
+                                   copy_result(report) == JOB_RESULT_DONE);
 }
 
 bool instance_is_wanted(const struct scheduler *scheduler, const struct registry_unit *unit,

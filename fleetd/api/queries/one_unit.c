@@ -31,11 +31,11 @@ static json_t *report_json(const struct scheduler_report *report)
     http_json_set_text(json, "result", report->result);
     http_json_set_text(json, "error", report->error);
     http_json_set_text(json, "skipped", report->skipped);
-    if (report->restarts > 0 || str_has_prefix(report->sub_state, "auto-restart"))
+    if (report->restarts > 0 || copy_awaits_restart(report))
         http_json_set_text(json, "lastExit", report->last_exit);
     http_json_set_text(json, "hash", report->hash);
     http_json_set_count(json, "generation", report->generation);
-    json_object_set_new(json, "launched", json_boolean(report->launched));
+    json_object_set_new(json, "launched", json_boolean(copy_is_launched(report)));
     return json;
 }
 

@@ -85,9 +85,7 @@ static enum impact impact_on(const struct batch *batch, const struct plan *plan,
     if (now->desired == UNIT_STATE_LAUNCHED)
         return now->target[0] != '\0' || now->requirements->global ? IMPACT_RESTART : IMPACT_NONE;
     /* A socket has started it. A timer's run would go on. */
-    return streq(status->active_state, "active") && !scheduler_is_at_work(batch->scheduler, now)
-               ? IMPACT_RESTART
-               : IMPACT_NONE;
+    return status->serves && !scheduler_is_at_work(batch->scheduler, now) ? IMPACT_RESTART : IMPACT_NONE;
 }
 
 /* The item's instances are the units of the forecast from 'first' to 'end'. */

@@ -41,7 +41,7 @@ static bool old_copy_runs(const struct scheduler *scheduler, const struct regist
          copy = registry_next_copy(copy)) {
         const struct scheduler_report *report = scheduler_report(scheduler, copy->machine_id, replica->name);
 
-        if (copy->role == COPY_BEING_REPLACED && report != NULL && streq(report->active_state, "active"))
+        if (copy->role == COPY_BEING_REPLACED && copy_serves_without_reload(report))
             return true;
     }
     return false;
@@ -77,7 +77,7 @@ static void find_down(const struct batch *batch, const struct registry_unit *tem
                                (replica != NULL && old_copy_runs(batch->scheduler, replica));
 
         if (has_number(numbers, surplus, template->replicas.numbers[i]))
-            removes_active = removes_active || is_active || streq(status->active_state, "active") ||
+            removes_active = removes_active || is_active || status->serves ||
                              (replica != NULL && is_unheard(batch->scheduler, replica));
         else if (!is_active)
             strlist_add(&remaining, name);

@@ -61,10 +61,10 @@ static bool keeps_older(const struct api_request *request, const struct registry
             ? scheduler_report(api_scheduler(request), is_global ? machine_id : instance->target, name)
             : NULL;
 
-    if (report == NULL || !report_is_up(report) || streq(report->hash, revision->content->hash))
+    if (!copy_is_up(report) || streq(report->hash, revision->content->hash))
         return false;
-    return (is_global ? report->generation : instance->generation) < revision->since ||
-           (streq(report->result, "error") &&
+    return (is_global ? copy_is_behind(report, revision->since) : instance->generation < revision->since) ||
+           (copy_result(report) == JOB_RESULT_ERROR &&
             registry_requirements(owner, revision->content)->prepare.needed);
 }
 

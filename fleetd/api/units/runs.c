@@ -86,8 +86,7 @@ bool api_run_goes_on(const struct api_request *request, const struct registry_un
     const struct scheduler_run *run = report != NULL ? &report->present_run : NULL;
 
     if (run == NULL || scheduler_machine_state(api_scheduler(request), machine_id) == MACHINE_LOST ||
-        (memcmp(run->invocation, no_invocation, INVOCATION_SIZE) == 0 &&
-         !(unit->requirements->job.run_once && report_is_up(report))))
+        (!copy_has_run(report) && !(unit->requirements->job.run_once && copy_is_up(report))))
         return false;
     *ret = (struct registry_run){
         .number = unit->requirements->global ? 0 : unit->runs.all + 1,

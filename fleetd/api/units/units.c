@@ -47,7 +47,7 @@ static enum unit_state current_state(const struct scheduler *scheduler, const st
     report = scheduler_report(scheduler, unit->target, unit->name);
     if (report == NULL)
         return UNIT_STATE_INACTIVE;
-    return report->launched ? UNIT_STATE_LAUNCHED : UNIT_STATE_LOADED;
+    return copy_is_launched(report) ? UNIT_STATE_LAUNCHED : UNIT_STATE_LOADED;
 }
 
 /* Adds why the unit is on its machine or, on the leader, why it has none. */

@@ -86,9 +86,7 @@ static bool is_until(enum until until, const struct scheduler_status *status, bo
 
 static bool is_deferred(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
-
-    return report != NULL && report->deferred >= unit->generation;
+    return copy_defers(scheduler_report(scheduler, unit->target, unit->name), unit->generation);
 }
 
 static bool entry_settles(const struct entry *entry, const struct scheduler_status *status)

@@ -79,11 +79,11 @@ static bool has_run(const struct scheduler *scheduler, const struct registry_uni
 /* Whether the host has started the unit. Each launch of a job waits again. */
 static bool is_started_on(const struct host *host, const struct registry_unit *unit)
 {
-    const struct scheduler_report *report = host != NULL ? host_report(host, unit->name) : NULL;
+    const struct scheduler_report *report = host_report(host, unit->name);
 
-    return report != NULL && report->launched &&
+    return copy_is_launched(report) &&
            (!unit->requirements->job.run_once || unit->requirements->service.jobs.count == 0 ||
-            report->generation >= unit->runs.launch);
+            copy_has_reached(report, unit->runs.launch));
 }
 
 static bool is_started(const struct scheduler *scheduler, const struct registry_unit *unit)
@@ -193,9 +193,9 @@ static bool runs_on(const struct host *host, const char *unit)
 {
     const struct scheduler_report *report = host->state == MACHINE_READY ? host_report(host, unit) : NULL;
 
-    return report != NULL && !report_is_down(report) &&
-           (report->launched || streq(report->active_state, "deactivating") ||
-            host_is_letting_go(host, unit) || host_assigned_generation(host, unit) > report->generation);
+    return copy_may_run(report) &&
+           (copy_is_launched(report) || copy_phase(report) == PHASE_STOPPING ||
+            host_is_letting_go(host, unit) || copy_is_behind(report, host_assigned_generation(host, unit)));
 }
 
 static bool still_runs(const struct scheduler *scheduler, const char *unit)
@@ -214,8 +214,8 @@ const char *scheduler_awaited_client(const struct scheduler *scheduler, const st
     const struct service_unit *unit = service_unit_find(scheduler, name);
     const struct scheduler_report *report = host_report(host, name);
 
-    if (unit == NULL || unit->announce_count == 0 || report == NULL || !report->launched ||
-        report_is_down(report) || !is_to_stop(scheduler, name) || is_over(scheduler, unit, NEEDS_STOP_MS))
+    if (unit == NULL || unit->announce_count == 0 || !copy_is_launched(report) || copy_is_down(report) ||
+        !is_to_stop(scheduler, name) || is_over(scheduler, unit, NEEDS_STOP_MS))
         return NULL;
     for (size_t i = 0; i < unit->announce_count; i++)
         for (const struct service_link *need = unit->announces[i].service->needers; need != NULL;
@@ -279,7 +279,7 @@ static void note_unit(struct scheduler *scheduler, struct service_unit *unit)
                  other = other->next)
                 if (other->unit->waits_since_ms != 0)
                     scheduler_mark(scheduler, other->unit->name);
-    } else if (report != NULL && report->launched) {
+    } else if (copy_is_launched(report)) {
         unit->has_run = true;
     }
     if (known != NULL && known->requirements->global && !is_to_stop(scheduler, unit->name))

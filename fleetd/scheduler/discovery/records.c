@@ -43,7 +43,7 @@ static bool is_starting(const struct host *host, const struct registry_unit *uni
     const uint64_t assigned = host_assigned_generation(host, unit->name);
 
     return assigned != 0 && unit->desired == UNIT_STATE_LAUNCHED &&
-           (report == NULL || report->generation < assigned || streq(report->active_state, "activating"));
+           (!copy_has_reached(report, assigned) || copy_phase(report) == PHASE_STARTING);
 }
 
 /* What the revision of the surge copy announces; NULL: none serves the unit's clients on the host. */
@@ -66,9 +66,7 @@ static enum presence own_presence(const struct scheduler *scheduler, const struc
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
     const struct scheduler_report *report = host_report(host, unit->name);
-    const bool active =
-        report == NULL ? may_be_active(host, unit)
-                       : streq(report->active_state, "active") || streq(report->active_state, "reloading");
+    const bool active = report == NULL ? may_be_active(host, unit) : copy_serves(report);
     const bool surges = surge_rules(scheduler, unit, report) != NULL;
 
     if (machine == NULL || host->state == MACHINE_LOST || host->shutdown == SHUTDOWN_READY ||
@@ -78,7 +76,7 @@ static enum presence own_presence(const struct scheduler *scheduler, const struc
         return is_starting(host, unit, report) ? STARTING : ABSENT;
     if (host->state == MACHINE_MISSING || scheduler_drain_cause(scheduler, machine) != NULL ||
         host_withdrawn_ms(host, unit->name) != 0 ||
-        (report != NULL && !surges && host_assigned_generation(host, unit->name) > report->generation) ||
+        (!surges && copy_is_behind(report, host_assigned_generation(host, unit->name))) ||
         (!unit->requirements->global && !streq(unit->target, host->id)))
         return LEAVING;
     return PRESENT;

@@ -10,7 +10,7 @@
 
 static bool is_started(const struct registry_unit *unit, const struct scheduler_report *report)
 {
-    return report != NULL && report->launched && report->generation >= unit->runs.launch;
+    return copy_is_launched(report) && copy_has_reached(report, unit->runs.launch);
 }
 
 static bool must_record(const struct scheduler *scheduler, const struct registry_unit *unit)

@@ -33,7 +33,7 @@ bool scheduler_awaits_withdrawal(struct scheduler *scheduler, struct host *host,
     uint64_t since_ms = host_withdrawn_ms(host, unit);
 
     if (since_ms == 0) {
-        if (!host_is_assigned(host, unit, 0) || report == NULL || !report_is_up(report) ||
+        if (!host_is_assigned(host, unit, 0) || !copy_is_up(report) ||
             (!is_worth_it(scheduler, host, service_unit_find(scheduler, unit)) &&
              !is_worth_it(scheduler, host, service_pod_of(scheduler, unit))))
             return false;

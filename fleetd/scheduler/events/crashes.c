@@ -44,31 +44,6 @@ static bool count_crash(struct scheduler *scheduler, const char *unit, uint64_t 
     return true;
 }
 
-static bool is_failing(const char *active_state, const char *sub_state)
-{
-    return streq(active_state, "failed") || str_has_prefix(sub_state, "auto-restart");
-}
-
-/* systemd counts a restart while the unit is still failing, or when it is up again. The reports may skip
- * either state. */
-static bool has_crashed(const struct scheduler_report *before, const Fleet__UnitReport *now)
-{
-    const bool was_failing = is_failing(before->active_state, before->sub_state);
-
-    if (is_failing(now->active_state, now->sub_state))
-        return !was_failing || (now->run != before->run && now->run != 0 && before->run != 0);
-    return !was_failing && now->restarts > before->restarts && now->run != before->run && before->run != 0;
-}
-
-/* A program may exit with an error when it is told to stop, as a JVM does with 143. */
-static bool was_told_to_stop(const struct host *host, const struct scheduler_report *before,
-                             const Fleet__UnitReport *now)
-{
-    return now->run == before->run && now->restarts <= before->restarts && now->preparing[0] == '\0' &&
-           !str_has_prefix(now->sub_state, "auto-restart") &&
-           host_assigned_generation(host, now->name) > before->generation;
-}
-
 /* A loaded service runs because a socket or another unit has started it. The failure of a job, or of a
  * command that a timer starts, is an event of its run. */
 static bool should_run_on(const struct registry_unit *unit, const Fleet__UnitReport *now)
@@ -85,8 +60,8 @@ void scheduler_detect_crash(struct scheduler *scheduler, const struct host *host
     const struct registry_unit *unit;
     _cleanup_(freep) char *reason = NULL;
 
-    if (before == NULL || message->gone || !has_crashed(before, message) ||
-        was_told_to_stop(host, before, message))
+    if (before == NULL || message->gone || !copy_has_crashed(before, message) ||
+        copy_was_told_to_stop(before, message, host_assigned_generation(host, message->name)))
         return;
     unit = registry_unit(scheduler->registry, message->name);
     if (unit == NULL || !should_run_on(unit, message) || host_has_stray(host, unit->name) ||

@@ -21,11 +21,10 @@ static const struct host *find_user(const struct scheduler *scheduler, const str
     if (unit == NULL || !registry_home_lacks_use(scheduler->registry, unit))
         return NULL;
     host = host_find(scheduler->hosts, unit->target);
-    report = host != NULL ? host_report(host, unit->name) : NULL;
-    return report != NULL && report->generation >= unit->generation &&
-                   streq(report->hash, unit->content->hash) &&
-                   (streq(report->active_state, "active") || report_has_run(report)) &&
-                   !streq(report->result, "error")
+    report = host_report(host, unit->name);
+    return copy_has_reached(report, unit->generation) && streq(report->hash, unit->content->hash) &&
+                   (copy_serves_without_reload(report) || copy_has_run(report)) &&
+                   copy_result(report) != JOB_RESULT_ERROR
                ? host
                : NULL;
 }

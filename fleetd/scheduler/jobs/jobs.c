@@ -21,10 +21,7 @@ unsigned scheduler_tries(const struct scheduler *scheduler, const struct registr
 
 bool scheduler_is_job_running(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct scheduler_report *report =
-        scheduler_is_job(unit) ? scheduler_report(scheduler, unit->target, unit->name) : NULL;
-
-    return report != NULL && !report_is_down(report);
+    return scheduler_is_job(unit) && copy_may_run(scheduler_report(scheduler, unit->target, unit->name));
 }
 
 bool scheduler_is_at_work(const struct scheduler *scheduler, const struct registry_unit *unit)
@@ -32,8 +29,7 @@ bool scheduler_is_at_work(const struct scheduler *scheduler, const struct regist
     const struct scheduler_report *report =
         unit->requirements->global ? NULL : scheduler_report(scheduler, unit->target, unit->name);
 
-    return scheduler_is_job_running(scheduler, unit) ||
-           (report != NULL && !report_is_down(report) && report_has_run(report));
+    return copy_may_run(report) && (scheduler_is_job(unit) || copy_has_run(report));
 }
 
 bool scheduler_cannot_start(const struct scheduler *scheduler, const struct registry_unit *unit)
@@ -41,9 +37,9 @@ bool scheduler_cannot_start(const struct scheduler *scheduler, const struct regi
     const struct scheduler_report *report =
         scheduler_is_job(unit) ? scheduler_report(scheduler, unit->target, unit->name) : NULL;
 
-    return report != NULL && report->generation >= unit->generation && report_is_down(report) &&
-           streq(report->result, "error") &&
-           (!streq(report->hash, unit->content->hash) || streq(report->load_state, "masked"));
+    return copy_has_reached(report, unit->generation) && copy_is_down(report) &&
+           copy_result(report) == JOB_RESULT_ERROR &&
+           (!streq(report->hash, unit->content->hash) || copy_is_masked(report));
 }
 
 bool scheduler_runs_any_job(const struct scheduler *scheduler, const struct host *host)

@@ -85,9 +85,10 @@ static bool has_leaving_timer(const struct scheduler *scheduler, const struct ho
 /* Whether a user has stopped or restarted the unit since the host last acted on it. */
 static bool is_told_to_end(const struct registry_unit *unit, const struct scheduler_report *report)
 {
-    const uint64_t done = report->generation > report->asked ? report->generation : report->asked;
+    const uint64_t told = unit->runs.stop > unit->restart ? unit->runs.stop : unit->restart;
 
-    return unit->desired == UNIT_STATE_INACTIVE || unit->runs.stop > done || unit->restart > done;
+    return unit->desired == UNIT_STATE_INACTIVE ||
+           (copy_is_behind(report, told) && !copy_was_started_for(report, told));
 }
 
 bool scheduler_finishes_run(const struct scheduler *scheduler, const struct host *host,
@@ -104,9 +105,9 @@ bool scheduler_finishes_run(const struct scheduler *scheduler, const struct host
         is_past_deadline(scheduler, host) || is_told_to_end(unit, report) ||
         (target != NULL && host_may_have(target, unit->name)))
         return false;
-    if (report_is_down(report) || !report_has_run(report))
+    if (copy_is_down(report) || !copy_has_run(report))
         return has_leaving_timer(scheduler, host, unit->name);
-    return scheduler_is_job(unit) || !report->launched || report->present_run.planned_wall_ms != 0;
+    return scheduler_is_job(unit) || !copy_is_launched(report) || report->present_run.planned_wall_ms != 0;
 }
 
 /* ---- drains ---- */

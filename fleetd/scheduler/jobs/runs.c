@@ -256,7 +256,7 @@ struct running_job *scheduler_running_jobs(const struct scheduler *scheduler, co
         const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
 
         if (unit == NULL || !streq(unit->target, host->id) || !scheduler_is_job_running(scheduler, unit) ||
-            !report_has_run(&entry->report))
+            !copy_has_run(&entry->report))
             continue;
         GROW(jobs, capacity, count + 1);
         jobs[count++] = (struct running_job){unit, entry->report.present_run, entry->report.generation};
@@ -270,8 +270,7 @@ void scheduler_find_vanished(struct scheduler *scheduler, struct host *host, con
 {
     for (size_t i = 0; i < count; i++) {
         const struct scheduler_report *report = host_report(host, before[i].unit->name);
-        const uint8_t *present =
-            report != NULL && !report_is_down(report) ? report->present_run.invocation : NULL;
+        const uint8_t *present = copy_may_run(report) ? report->present_run.invocation : NULL;
         struct registry_run run = {
             .result = RUN_INTERRUPTED,
             .hash = (char *)before[i].unit->content->hash,
@@ -318,7 +317,7 @@ static void find_forgotten_of_timer(struct scheduler *scheduler, struct host *ho
     };
 
     if (job == NULL || job->desired != UNIT_STATE_LOADED ||
-        !scheduler_timer_is_interrupted(scheduler, timer) || (report != NULL && !report_is_down(report)) ||
+        !scheduler_timer_is_interrupted(scheduler, timer) || copy_may_run(report) ||
         scheduler_has_open_run(scheduler, job->name))
         return;
     run.hash = (char *)job->content->hash;

@@ -46,7 +46,7 @@ char *scheduler_job_text(const struct scheduler *scheduler, const struct registr
         scheduler_keeps_job(scheduler, unit))
         return last_run_text(scheduler, host);
     report = host_report(host, unit->name);
-    if (scheduler_is_at_work(scheduler, unit) && report->generation < unit->generation &&
+    if (scheduler_is_at_work(scheduler, unit) && copy_is_behind(report, unit->generation) &&
         !streq(report->hash, unit->content->hash))
         return xasprintf(
             "waiting for the run of the previous revision on %s to end (to interrupt it: fleetctl "
@@ -54,7 +54,7 @@ char *scheduler_job_text(const struct scheduler *scheduler, const struct registr
             scheduler_hostname(scheduler, host->id), unit->name);
     if (!scheduler_is_job(unit) || unit->desired != UNIT_STATE_LAUNCHED)
         return NULL;
-    if (report != NULL && report->generation >= unit->generation && !report_is_down(report))
+    if (copy_has_reached(report, unit->generation) && !copy_is_down(report))
         return xasprintf("failed on %s; systemd is restarting it there",
                          scheduler_hostname(scheduler, host->id)); /* Restart= */
     if (scheduler_cannot_start(scheduler, unit))

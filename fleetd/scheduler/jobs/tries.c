@@ -49,7 +49,7 @@ bool scheduler_job_is_down(const struct scheduler *scheduler, const struct regis
         scheduler_has_open_run(scheduler, unit->name))
         return false;
     report = scheduler_report(scheduler, unit->target, unit->name);
-    return report != NULL && report->generation >= unit->generation && report_is_down(report);
+    return copy_has_reached(report, unit->generation) && copy_is_down(report);
 }
 
 /* It doubles with each run of this launch that has ended. */
@@ -92,7 +92,7 @@ static void add_try(struct scheduler *scheduler, const struct registry_unit *uni
     if (run != NULL && run->result == RUN_FAILED)
         scheduler_avoid_after_run(scheduler, unit, out);
     /* Nobody has stopped it: its machine could not start it. */
-    else if (run != NULL && report_has_failed(scheduler_report(scheduler, unit->target, unit->name)))
+    else if (run != NULL && copy_has_failed(scheduler_report(scheduler, unit->target, unit->name)))
         scheduler_avoid_unable(scheduler, unit, "was interrupted", run->reason, out);
 }
 
@@ -100,9 +100,9 @@ static void add_try(struct scheduler *scheduler, const struct registry_unit *uni
 static void give_up_waiting(struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
-    const bool is_unknown = streq(report->result, "done") && report->skipped[0] == '\0';
+    const bool is_unknown = copy_result(report) == JOB_RESULT_DONE && report->skipped[0] == '\0';
     /* Its start job was replaced by a stop, and fleetd did not run when that ended. */
-    const bool is_stopped = streq(report->result, "canceled");
+    const bool is_stopped = copy_result(report) == JOB_RESULT_CANCELED;
     _cleanup_(freep) char *why =
         is_unknown                   ? xstrdup("its machine has no record of the result")
         : is_stopped                 ? xstrdup("it was stopped on its machine")

@@ -24,10 +24,10 @@ static bool runs_under_lease(const struct host *host, const struct registry_unit
     if (!host->called && host->unlisted)
         return false;
     /* The host has not reported yet that it has carried out anything. */
-    if (report == NULL || report->generation == 0)
+    if (!copy_has_reached(report, 1))
         return unit->leased && (assigned == 0 || assigned >= leased_since(unit));
-    return report->generation >= leased_since(unit) &&
-           (unit->leased || streq(report->result, "done") || report_is_down(report));
+    return copy_has_reached(report, leased_since(unit)) &&
+           (unit->leased || copy_result(report) == JOB_RESULT_DONE || copy_is_down(report));
 }
 
 bool scheduler_lease_runs_out(const struct host *host, const struct registry_unit *unit)
@@ -60,7 +60,7 @@ static bool is_unlisted(const struct registry *registry, const struct host *host
     const struct registry_unit *unit = registry_unit(registry, name);
     const bool needs_lease = unit != NULL && scheduler_needs_lease(unit);
 
-    if ((report_is_down(host_report(host, name)) && host->trigger_count == 0) ||
+    if ((copy_is_down(host_report(host, name)) && host->trigger_count == 0) ||
         (needs_lease && runs_under_lease(host, unit)))
         return false;
     return !registry_may_have_had(registry, name, host->id) || (needs_lease && unit->leased);
@@ -178,13 +178,12 @@ static bool others_have_let_go(const struct scheduler *scheduler, const struct r
 bool scheduler_becomes_leased(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct host *host = unit->target[0] != '\0' ? host_find(scheduler->hosts, unit->target) : NULL;
-    const struct scheduler_report *report = host != NULL ? host_report(host, unit->name) : NULL;
+    const struct scheduler_report *report = host_report(host, unit->name);
 
     if (!scheduler_needs_lease(unit) || unit->leased || unit->requirements->global || host == NULL ||
         host->state == MACHINE_LOST || !host->called)
         return false;
-    if (host_may_have(host, unit->name) &&
-        (report == NULL || report->generation == 0 || !runs_under_lease(host, unit)))
+    if (host_may_have(host, unit->name) && (!copy_has_reached(report, 1) || !runs_under_lease(host, unit)))
         return false;
     return others_have_let_go(scheduler, unit);
 }
@@ -219,9 +218,9 @@ const struct host *scheduler_holder(const struct scheduler *scheduler, const str
      * the assignment. Assigning the unit starts no second copy. If a lease has stopped the unit, assigning
      * does start it, and the machine reports no generation. A unit that has failed or finished keeps its
      * generation: it must not be taken away, because the next assignment would start it again. */
-    own = target != NULL ? host_report(target, unit->name) : NULL;
-    if (own != NULL && (report_is_up(own) || (own->launched && (!scheduler_needs_lease(unit) ||
-                                                                own->generation == unit->generation))))
+    own = host_report(target, unit->name);
+    if (copy_is_up(own) ||
+        (copy_is_launched(own) && (!scheduler_needs_lease(unit) || copy_is_at(own, unit->generation))))
         return NULL;
     holder = find_leased_holder(scheduler, unit, target);
     if (holder == NULL)

@@ -162,7 +162,7 @@ static void handle_report(struct scheduler *scheduler, struct host *host, const 
         scheduler_forget_plan(scheduler);
         scheduler->placing.wanted = true;
     }
-    if ((report == NULL || report_is_down(report)) && may_free_awaited_room(scheduler, host)) {
+    if (!copy_may_run(report) && may_free_awaited_room(scheduler, host)) {
         scheduler_forget_plan(scheduler); /* Perhaps for what the unit has used. */
         scheduler->placing.wanted = true;
     }
@@ -172,7 +172,7 @@ static void handle_report(struct scheduler *scheduler, struct host *host, const 
     }
     if (report == NULL)
         spare_room_note_change(scheduler);
-    if (unit != NULL && report != NULL && !was_failing && report_is_failing(report))
+    if (unit != NULL && report != NULL && !was_failing && copy_is_failing(report))
         scheduler_count_failure(scheduler, host, unit, out);
     if (unit == NULL || !scheduler_needs_update(scheduler, unit))
         return;
@@ -200,8 +200,7 @@ void scheduler_session_report(struct scheduler *scheduler, const char *machine_i
         const struct scheduler_report *before = host_report(host, reports[i]->name);
         /* A failed start is reported twice. The first report still has the old generation, and does not
          * count; the second one, when the host has carried out the new generation, is a new failure. */
-        bool was_failing =
-            before != NULL && report_is_failing(before) && before->generation == reports[i]->generation;
+        bool was_failing = copy_is_failing(before) && copy_is_at(before, reports[i]->generation);
         bool was_busy = waits_to_leave(scheduler, host, reports[i]->name);
         _cleanup_(checked_report_freep) struct checked_report *checked =
             gate_check(scheduler, host, reports[i]);

@@ -61,7 +61,7 @@ static enum unit_fate fate_of(struct move_budget *budget, const struct registry_
     const struct scheduler *scheduler = budget->scheduler;
     const struct host *host = host_find(scheduler->hosts, replica->target);
     const struct instance_watch *watch = scheduler_watch_of(scheduler, replica->name);
-    const struct scheduler_report *report = host != NULL ? host_report(host, replica->name) : NULL;
+    const struct scheduler_report *report = host_report(host, replica->name);
     enum unit_fate fate;
     uint64_t due_ms;
 
@@ -76,10 +76,8 @@ static enum unit_fate fate_of(struct move_budget *budget, const struct registry_
     if (host == NULL || host->state != MACHINE_READY || (watch != NULL && watch->state == INSTANCE_STARTING))
         return FATE_OPEN;
     if (!budget->settled)
-        return report != NULL && report->generation >= replica->generation &&
-                       report_outcome(replica->desired, report) == OUTCOME_ACTIVE
-                   ? FATE_GOOD
-                   : FATE_OPEN;
+        return copy_outcome_for(report, replica, replica->generation) == OUTCOME_ACTIVE ? FATE_GOOD
+                                                                                        : FATE_OPEN;
     fate = scheduler_unit_fate(scheduler, host, replica, replica->generation, &due_ms);
     budget->due_ms = earlier_ms(budget->due_ms, due_ms);
     return fate;
@@ -127,11 +125,11 @@ static struct account *account_of(struct move_budget *budget, const struct regis
 {
     const struct scheduler *scheduler = budget->scheduler;
     const struct host *host = host_find(scheduler->hosts, unit->target);
-    const struct scheduler_report *report = host != NULL ? host_report(host, unit->name) : NULL;
+    const struct scheduler_report *report = host_report(host, unit->name);
     const struct registry_unit *template;
     struct account *account;
 
-    if (report == NULL || !report_is_up(report) || !serves(unit) || scheduler->now_ms >= deadline_ms(host) ||
+    if (!copy_is_up(report) || !serves(unit) || scheduler->now_ms >= deadline_ms(host) ||
         scheduler_may_hand_over(scheduler, unit) || scheduler_is_handed_over(scheduler, unit))
         return NULL;
     template = registry_replica_template(scheduler->registry, unit->name);

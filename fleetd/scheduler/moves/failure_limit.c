@@ -170,7 +170,7 @@ static void count_failure(struct scheduler *scheduler, const struct registry_uni
         return;
     }
     failing->judge_ms = 0;
-    if (report_has_failed(report)) {
+    if (copy_has_failed(report)) {
         failing->judge_ms = scheduler->now_ms + FAILED_FOR_GOOD_MS;
         prolong(scheduler, failing, FAILED_FOR_GOOD_MS);
         if (failing->judge_ms < scheduler->failures.due_ms)
@@ -215,7 +215,7 @@ void scheduler_forget_unable(struct scheduler *scheduler, const char *name)
         failing != NULL ? scheduler_report(scheduler, unit->target, name) : NULL;
 
     if (report == NULL || failing->other == NULL || scheduler_is_job(unit) ||
-        report_outcome(unit->desired, report) != OUTCOME_ACTIVE)
+        copy_outcome(report, unit) != OUTCOME_ACTIVE)
         return;
     forget_record(scheduler, known, failing);
     scheduler_forget_plan(scheduler);
@@ -227,7 +227,7 @@ void scheduler_count_failure(struct scheduler *scheduler, const struct host *hos
     const struct scheduler_report *report = host_report(host, unit->name);
 
     if (unit->desired == UNIT_STATE_LAUNCHED && streq(unit->target, host->id) &&
-        report->generation >= unit->generation)
+        copy_has_reached(report, unit->generation))
         count_failure(scheduler, unit, report, out);
 }
 
@@ -302,7 +302,7 @@ void scheduler_find_failures(struct scheduler *scheduler, const struct host *hos
     for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
 
-        if (unit != NULL && report_has_failed(&entry->report) &&
+        if (unit != NULL && copy_has_failed(&entry->report) &&
             scheduler_avoids(scheduler, unit, host->id) == NULL)
             scheduler_count_failure(scheduler, host, unit, out);
     }
@@ -326,7 +326,7 @@ static bool lies_failed(const struct scheduler *scheduler, const struct registry
     const struct scheduler_report *report = scheduler_report(scheduler, failing->machine_id, unit->name);
 
     return streq(unit->target, failing->machine_id) && report != NULL &&
-           (report_has_failed(report) || scheduler_cannot_start(scheduler, unit));
+           (copy_has_failed(report) || scheduler_cannot_start(scheduler, unit));
 }
 
 /* The unit was reported as failed a while ago. If it still is, systemd does not restart it. */

@@ -18,8 +18,7 @@ static bool is_active_on(const struct host *host, const char *unit)
 {
     const struct scheduler_report *report = host_report(host, unit);
 
-    return host->state == MACHINE_READY && report != NULL && report->launched &&
-           (streq(report->active_state, "active") || streq(report->active_state, "reloading"));
+    return host->state == MACHINE_READY && copy_is_launched(report) && copy_serves(report);
 }
 
 bool scheduler_may_hand_over(const struct scheduler *scheduler, const struct registry_unit *unit)
@@ -36,7 +35,7 @@ static bool is_down(const struct host *host, const char *unit)
 {
     const struct scheduler_report *report = host_report(host, unit);
 
-    return report != NULL && !report_is_up(report);
+    return report != NULL && !copy_is_up(report);
 }
 
 /* Whether the copy runs on. A copy without a recorded revision cannot be started again, so it counts only
@@ -74,10 +73,10 @@ const struct host *scheduler_keeper(const struct scheduler *scheduler, const str
 const struct host *scheduler_home(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct host *keeper = scheduler_keeper(scheduler, unit);
-    const struct scheduler_report *report = keeper != NULL ? host_report(keeper, unit->name) : NULL;
+    const struct scheduler_report *report = host_report(keeper, unit->name);
 
     return report != NULL && is_active_on(keeper, unit->name) && streq(report->hash, unit->content->hash) &&
-                   report->asked >= unit->restart
+                   copy_was_started_for(report, unit->restart)
                ? keeper
                : NULL;
 }
@@ -245,15 +244,15 @@ const char *scheduler_kept_copy_threat(const struct scheduler *scheduler, const 
 static bool is_no_substitute(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct host *host = host_find(scheduler->hosts, unit->target);
-    const struct scheduler_report *report = host != NULL ? host_report(host, unit->name) : NULL;
+    const struct scheduler_report *report = host_report(host, unit->name);
 
     if (host == NULL || host->state != MACHINE_READY)
         return host == NULL || host->state == MACHINE_LOST;
     if (rollout_state_of(scheduler, unit) == ROLLOUT_PAUSED)
         return !is_active_on(host, unit->name);
-    return report != NULL && report->generation >= unit->generation &&
-           (report_is_failing(report) || report_outcome(unit->desired, report) == OUTCOME_FAILED ||
-            scheduler_has_ended(unit, report));
+    return copy_has_reached(report, unit->generation) &&
+           (copy_is_failing(report) || copy_outcome(report, unit) == OUTCOME_FAILED ||
+            copy_has_ended(report, unit));
 }
 
 bool scheduler_must_fall_back(const struct scheduler *scheduler, const struct registry_unit *unit)

@@ -34,7 +34,7 @@ static const struct registry_copy *choose(const struct scheduler *scheduler, con
 
     if (keeper != NULL && !is_done)
         return registry_previous_on(unit, keeper->id);
-    if (leaves && report != NULL && report_is_up(report))
+    if (leaves && copy_is_up(report))
         return registry_copy_on(unit, unit->target);
     return !is_done && scheduler_keeps_old_revision(unit) ? registry_kept_copy(unit) : NULL;
 }
@@ -46,7 +46,7 @@ static Fleet__KeptCopy describe(const struct scheduler *scheduler, const struct 
     Fleet__KeptCopy kept = FLEET__KEPT_COPY__INIT;
 
     kept.machine_id = (char *)copy->machine_id;
-    if (report != NULL && report->hash[0] != '\0' && report->generation > 0) {
+    if (report != NULL && report->hash[0] != '\0' && copy_has_reached(report, 1)) {
         kept.hash = report->hash;
         kept.generation = scheduler_reported_generation(copy, report);
     } else if (copy->content != NULL) {
@@ -98,8 +98,7 @@ static char *trouble_text(const struct scheduler *scheduler, const struct regist
 
     if (unit->target[0] == '\0')
         return xstrdup("has no machine");
-    if (report == NULL ||
-        (report_outcome(unit->desired, report) != OUTCOME_FAILED && !scheduler_has_ended(unit, report)))
+    if (copy_outcome(report, unit) != OUTCOME_FAILED && !copy_has_ended(report, unit))
         return xasprintf("has not become healthy on %s", host);
     why = scheduler_failure_text(scheduler, unit->target, unit, report);
     return xasprintf("failed on %s (%s)", host, why);

@@ -113,9 +113,9 @@ static bool may_move(const struct scheduler *scheduler, const struct registry_un
 {
     const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
 
-    return scheduler_machine_state(scheduler, unit->target) == MACHINE_READY && report != NULL &&
-           report->launched && streq(report->active_state, "active") && !streq(report->sub_state, "exited") &&
-           !scheduler_is_being_changed(scheduler, unit) && !scheduler_is_job(unit) &&
+    return scheduler_machine_state(scheduler, unit->target) == MACHINE_READY && copy_is_launched(report) &&
+           copy_is_steady(report) && !scheduler_is_being_changed(scheduler, unit) &&
+           !scheduler_is_job(unit) &&
            instance_watch_find(scheduler, unit->name, "") == NULL; /* It has a rollout. */
 }
 

@@ -103,8 +103,7 @@ static bool has_failed(const struct scheduler *scheduler, const struct registry_
 {
     const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
 
-    return report != NULL && report->generation >= unit->generation &&
-           report_outcome(unit->desired, report) == OUTCOME_FAILED;
+    return copy_outcome_for(report, unit, unit->generation) == OUTCOME_FAILED;
 }
 
 /* Whether the host must keep the unit until another machine has it. */

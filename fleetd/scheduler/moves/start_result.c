@@ -5,12 +5,6 @@
 
 #include "fleetd/scheduler/moves/failure_limit.h"
 
-bool scheduler_has_ended(const struct registry_unit *unit, const struct scheduler_report *report)
-{
-    return !unit->requirements->job.ends && report_outcome(unit->desired, report) == OUTCOME_FINISHED &&
-           (str_has_suffix(unit->name, ".service") || report->skipped[0] != '\0');
-}
-
 /* A state that began at 'since_ms' counts after 'ms'. */
 static enum unit_fate settle(const struct scheduler *scheduler, uint64_t since_ms, uint64_t ms,
                              enum unit_fate fate, uint64_t *ret_due_ms)
@@ -27,16 +21,12 @@ enum unit_fate scheduler_unit_fate(const struct scheduler *scheduler, const stru
 {
     const struct scheduler_report *report = host_report(host, unit->name);
     const uint64_t since_ms = host_report_since_ms(host, unit->name);
-    enum unit_outcome outcome;
+    const enum unit_outcome outcome = copy_outcome_for(report, unit, generation);
 
     *ret_due_ms = UINT64_MAX;
-    if (report == NULL || report->generation < generation ||
-        str_has_prefix(report->sub_state, "auto-restart"))
+    if (outcome == OUTCOME_WAITING || copy_awaits_restart(report))
         return FATE_OPEN;
-    outcome = report_outcome(unit->desired, report);
-    if (outcome == OUTCOME_WAITING)
-        return FATE_OPEN;
-    if (outcome == OUTCOME_FAILED || scheduler_has_ended(unit, report))
+    if (outcome == OUTCOME_FAILED || copy_has_ended(report, unit))
         return settle(scheduler, since_ms, FAILED_FOR_GOOD_MS, FATE_DOWN, ret_due_ms);
     return outcome == OUTCOME_ACTIVE ? settle(scheduler, since_ms, FATE_ACTIVE_MS, FATE_GOOD, ret_due_ms)
                                      : FATE_GOOD;

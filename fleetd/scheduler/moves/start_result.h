@@ -19,7 +19,3 @@ enum unit_fate {
 enum unit_fate scheduler_unit_fate(const struct scheduler *scheduler, const struct host *host,
                                    const struct registry_unit *unit, uint64_t generation,
                                    uint64_t *ret_due_ms);
-
-/* Whether the unit is inactive without a failure, although it was to run on (it has no Type=oneshot): its
- * command has ended, or systemd has skipped it. */
-bool scheduler_has_ended(const struct registry_unit *unit, const struct scheduler_report *report);

@@ -60,7 +60,7 @@ static bool is_excused(const struct scheduler *scheduler, const struct registry_
 
     return registry_level(scheduler->registry) >= FEATURE_LEVEL_COPIES &&
            (host == NULL || host->removed || host->state != MACHINE_READY ||
-            (report != NULL && report->generation >= unit->generation));
+            copy_has_reached(report, unit->generation));
 }
 
 /* Returns NULL if the command is full. The rest is decided when its outcome is known. */

@@ -65,7 +65,7 @@ static bool take_leaving(const struct scheduler *scheduler, const struct host *h
     uint64_t memory;
 
     NAME_HASH_FIND(host->assignments, name, old);
-    if (old == NULL || host_is_in_plan(host, unit) || (report != NULL && report_is_down(report)) ||
+    if (old == NULL || host_is_in_plan(host, unit) || copy_is_down(report) ||
         (unit != NULL && unit->runs.finished != RUN_NONE))
         return false;
     if (host->state != MACHINE_READY)

@@ -14,14 +14,15 @@ bool scheduler_has_old_copy(const struct scheduler *scheduler, const struct host
         return false;
     report = host_report(host, unit->name);
     target = host_find(scheduler->hosts, unit->target);
-    if (report == NULL || report->generation == 0 || host->state == MACHINE_LOST || host->removed ||
+    if (!copy_has_reached(report, 1) || host->state == MACHINE_LOST || host->removed ||
         host->shutdown != SHUTDOWN_NONE || host_is_letting_go(host, unit->name) || target == NULL ||
         target == host || host_is_assigned(target, unit->name, 0))
         return false;
     if (unit->desired == UNIT_STATE_LOADED)
-        return !report->launched && unit->runs.stop <= report->generation && streq(report->result, "done");
-    return unit->desired == UNIT_STATE_LAUNCHED && !unit->requirements->job.run_once && report->launched &&
-           report_is_up(report);
+        return !copy_is_launched(report) && copy_has_reached(report, unit->runs.stop) &&
+               copy_result(report) == JOB_RESULT_DONE;
+    return unit->desired == UNIT_STATE_LAUNCHED && !unit->requirements->job.run_once &&
+           copy_is_launched(report) && copy_is_up(report);
 }
 
 bool scheduler_old_copy_reserves(const struct scheduler *scheduler, const struct registry_copy *copy)

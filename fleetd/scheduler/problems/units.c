@@ -152,12 +152,12 @@ static bool find_flapping(const struct scheduler *scheduler, const struct regist
     const struct scheduler_report *report = host_report(host, unit->name);
 
     if (report == NULL || !restarts_are_flapping(scheduler, unit->name, host->id) ||
-        (report_is_down(report) &&
+        (copy_is_down(report) &&
          scheduler->now_ms >= host_report_since_ms(host, unit->name) + FAILED_FOR_GOOD_MS))
         return false;
-    if (report_is_down(report) && unit->desired == UNIT_STATE_LOADED && was_stopped(unit))
-        return false;             /* systemd keeps the count until the next start. */
-    if (report_is_down(report)) { /* systemd may have given up. */
+    if (copy_is_down(report) && unit->desired == UNIT_STATE_LOADED && was_stopped(unit))
+        return false;           /* systemd keeps the count until the next start. */
+    if (copy_is_down(report)) { /* systemd may have given up. */
         findings_add_unknown(out, PROBLEM_UNIT_FLAPPING, host->id);
         return false;
     }
@@ -172,7 +172,7 @@ static bool find_flapping(const struct scheduler *scheduler, const struct regist
 /* A loaded unit is started by a socket, a timer or another unit. */
 static bool has_failed_while_loaded(const struct registry_unit *unit, const struct scheduler_report *report)
 {
-    return streq(report->active_state, "failed") && !was_stopped(unit) && unit->runs.count == 0;
+    return copy_phase(report) == PHASE_FAILED && !was_stopped(unit) && unit->runs.count == 0;
 }
 
 static void find_in_loaded(const struct scheduler *scheduler, const struct registry_unit *unit,
@@ -184,7 +184,7 @@ static void find_in_loaded(const struct scheduler *scheduler, const struct regis
     if (has_failed_while_loaded(unit, report) && (kind == PROBLEM_UNIT_FAILED || unit->requirements->global))
         add_for_copy(out, kind, copy, scheduler_failure_text(scheduler, copy->host->id, unit, report))
             ->grace_ms = restart_grace_ms(unit, copy);
-    else if (kind == PROBLEM_RUN_FAILED && streq(report->active_state, "activating"))
+    else if (kind == PROBLEM_RUN_FAILED && copy_phase(report) == PHASE_STARTING)
         findings_add_unknown(out, kind, copy->host->id); /* The next run has no result yet. */
 }
 
@@ -220,7 +220,7 @@ static void find_in_finished(const struct registry_unit *unit, const struct copy
 {
     const struct scheduler_report *report = host_report(copy->host, unit->name);
 
-    if (!scheduler_has_ended(unit, report)) {
+    if (!copy_has_ended(report, unit)) {
         if (stays_active(unit, copy))
             add_for_copy(out, PROBLEM_UNIT_FAILED, copy, xstrdup("it was stopped on its host"));
         return;
@@ -235,8 +235,8 @@ static void find_in_finished(const struct registry_unit *unit, const struct copy
 
 static bool runs_newest(const struct registry_unit *unit, const struct scheduler_report *report)
 {
-    return report != NULL && report->generation >= unit->generation && report->asked >= unit->restart &&
-           report->error[0] == '\0' && report_outcome(unit->desired, report) == OUTCOME_ACTIVE;
+    return copy_has_reached(report, unit->generation) && copy_was_started_for(report, unit->restart) &&
+           report->error[0] == '\0' && copy_outcome(report, unit) == OUTCOME_ACTIVE;
 }
 
 /* Whether the unit is a job that gets a machine as soon as other jobs have ended. */
@@ -255,13 +255,13 @@ static bool is_retrying(const struct registry_unit *unit, const struct scheduler
 {
     if (report->preparing[0] != '\0')
         return streq(report->error, report->preparing);
-    return report->error[0] != '\0' && !report_is_up(report) && !scheduler_is_job(unit);
+    return report->error[0] != '\0' && !copy_is_up(report) && !scheduler_is_job(unit);
 }
 
 static void find_in_waiting(const struct scheduler *scheduler, const struct registry_unit *unit,
                             const struct copy_status *copy, struct findings *out)
 {
-    const struct scheduler_report *report = copy->host != NULL ? host_report(copy->host, unit->name) : NULL;
+    const struct scheduler_report *report = host_report(copy->host, unit->name);
     const bool is_restarting = report != NULL && report->restarts > 0;
     _cleanup_(need_cause_done) struct need_cause cause = {0};
     struct finding *finding;
@@ -269,9 +269,9 @@ static void find_in_waiting(const struct scheduler *scheduler, const struct regi
     /* A unit that only waits to move is as wanted, and a run may take any time. */
     if (!copy->blocked && report != NULL &&
         (runs_newest(unit, report) || scheduler_is_at_work(scheduler, unit) ||
-         (unit->requirements->job.ends && streq(report->active_state, "activating") && !is_restarting)))
+         (unit->requirements->job.ends && copy_phase(report) == PHASE_STARTING && !is_restarting)))
         return;
-    if (unit->desired == UNIT_STATE_LAUNCHED && (report == NULL || !report_is_up(report)))
+    if (unit->desired == UNIT_STATE_LAUNCHED && !copy_is_up(report))
         need_cause_add_unit(scheduler, unit, &cause);
     if (!copy->blocked && cause.state == NEED_MET && waits_for_its_turn(scheduler, unit))
         return;
@@ -290,7 +290,7 @@ static void find_in_waiting(const struct scheduler *scheduler, const struct regi
 static bool awaits_restart(const struct registry_unit *unit, const struct copy_status *copy)
 {
     return !copy->blocked && !scheduler_is_job(unit) &&
-           str_has_prefix(host_report(copy->host, unit->name)->sub_state, "auto-restart");
+           copy_awaits_restart(host_report(copy->host, unit->name));
 }
 
 static char *restarting_text(const struct scheduler_report *report)
@@ -306,12 +306,12 @@ static bool prepares_again(const struct scheduler *scheduler, const struct regis
                            const struct copy_status *copy)
 {
     const struct subject *subject = subject_find(scheduler->problems, SUBJECT_UNIT, unit->name);
-    const struct scheduler_report *report = copy->host != NULL ? host_report(copy->host, unit->name) : NULL;
+    const struct scheduler_report *report = host_report(copy->host, unit->name);
 
     return copy->host != NULL && copy->outcome == OUTCOME_WAITING &&
            scheduler_requirements_on(scheduler, copy->host, unit)->prepare.commands.count > 0 &&
            subject != NULL && subject->generation == unit->generation &&
-           (report == NULL || report->generation < scheduler_generation_on(copy->host, unit));
+           !copy_has_reached(report, scheduler_generation_on(copy->host, unit));
 }
 
 /* A planned move ends no problem before it is made: a new leader may find that it is held back. */
@@ -320,8 +320,9 @@ static bool has_failed_and_may_move(const struct scheduler *scheduler, const str
 {
     const struct scheduler_report *report = host_report(copy->host, unit->name);
 
-    return copy->outcome == OUTCOME_WAITING && report->generation >= unit->generation &&
-           report_outcome(unit->desired, report) == OUTCOME_FAILED && scheduler_may_leave(scheduler, unit);
+    return copy->outcome == OUTCOME_WAITING &&
+           copy_outcome_for(report, unit, unit->generation) == OUTCOME_FAILED &&
+           scheduler_may_leave(scheduler, unit);
 }
 
 /* The systemd of a machine that is shutting down stops all units while fleetd still reports them. */

@@ -31,11 +31,11 @@ const struct registry_machine *reboot_that_stops(const struct scheduler *schedul
 bool reboot_spares(const struct scheduler *scheduler, const struct host *host,
                    const struct registry_unit *unit, enum reboot_horizon horizon)
 {
-    const struct scheduler_report *report = host != NULL ? host_report(host, unit->name) : NULL;
+    const struct scheduler_report *report = host_report(host, unit->name);
     const struct registry_machine *machine;
 
     if (report == NULL || host->state != MACHINE_READY || host->shutdown != SHUTDOWN_NONE ||
-        unit->desired != UNIT_STATE_LAUNCHED || !streq(report->active_state, "active") ||
+        unit->desired != UNIT_STATE_LAUNCHED || !copy_serves_without_reload(report) ||
         host_is_letting_go(host, unit->name) || host_has_stray(host, unit->name))
         return false;
     machine = registry_machine(scheduler->registry, host->id);

@@ -80,9 +80,9 @@ static char *job_obstacle(const struct scheduler *scheduler, const struct host *
     for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
 
-        if (unit != NULL && !report_is_down(&entry->report) &&
-            (report_has_run(&entry->report) || scheduler_is_job(unit) ||
-             (unit->requirements->job.ends && streq(entry->report.active_state, "activating"))))
+        if (unit != NULL && !copy_is_down(&entry->report) &&
+            (copy_has_run(&entry->report) || scheduler_is_job(unit) ||
+             (unit->requirements->job.ends && copy_phase(&entry->report) == PHASE_STARTING)))
             return xasprintf("the job %s is running on %s", unit->name,
                              scheduler_hostname(scheduler, host->id));
     }

@@ -18,7 +18,7 @@ void reboot_add_active_units(const struct scheduler *scheduler, const struct hos
         const struct registry_unit *unit = registry_unit(scheduler->registry, entry->unit);
 
         if (unit != NULL && unit->desired == UNIT_STATE_LAUNCHED &&
-            report_outcome(unit->desired, &entry->report) == OUTCOME_ACTIVE &&
+            copy_outcome(&entry->report, unit) == OUTCOME_ACTIVE &&
             scheduler_machine_wants(scheduler, host->id, unit))
             strlist_add(to, unit->name);
     }

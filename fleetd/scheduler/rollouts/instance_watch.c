@@ -87,13 +87,9 @@ bool instance_runs(const struct scheduler *scheduler, const struct registry_unit
 {
     const struct host_list *holders = host_index_holders(&scheduler->index, unit->name);
 
-    HOST_FOREACH (host, holders) {
-        const struct scheduler_report *report =
-            host->state == MACHINE_READY ? host_report(host, unit->name) : NULL;
-
-        if (report != NULL && streq(report->active_state, "active"))
+    HOST_FOREACH (host, holders)
+        if (host->state == MACHINE_READY && copy_serves_without_reload(host_report(host, unit->name)))
             return true;
-    }
     return false;
 }
 
@@ -102,27 +98,25 @@ bool instance_runs(const struct scheduler *scheduler, const struct registry_unit
 static enum unit_outcome outcome_of(const struct instance *instance)
 {
     const struct registry_unit *unit = instance->unit;
-    const struct scheduler_report *report =
-        instance->host != NULL ? host_report(instance->host, unit->name) : NULL;
+    const struct scheduler_report *report = host_report(instance->host, unit->name);
     const bool held = unit->requirements->global && instance->outdated;
 
     if (unit->desired == UNIT_STATE_INACTIVE) /* A job is inactive after a failure, too. */
         return unit->runs.finished == RUN_NONE || unit->runs.finished == RUN_SUCCEEDED ? OUTCOME_INACTIVE
                                                                                        : OUTCOME_FAILED;
-    if (report == NULL || report->generation < (held ? 1 : instance->generation) ||
-        (!held && report->asked < unit->restart))
+    if (!copy_has_reached(report, held ? 1 : instance->generation) ||
+        (!held && !copy_was_started_for(report, unit->restart)))
         return OUTCOME_WAITING;
-    return report_outcome(unit->desired, report);
+    return copy_outcome(report, unit);
 }
 
 /* Whether the instance has ended by itself or was skipped, and so is not available. A global unit may have a
  * condition to choose its machines: that counts only where the unit was active before. */
 static bool has_ended(const struct instance *instance, const struct instance_watch *watch)
 {
-    const struct scheduler_report *report =
-        instance->host != NULL ? host_report(instance->host, instance->unit->name) : NULL;
+    const struct scheduler_report *report = host_report(instance->host, instance->unit->name);
 
-    return report != NULL && scheduler_has_ended(instance->unit, report) &&
+    return copy_has_ended(report, instance->unit) &&
            (report->skipped[0] == '\0' || !instance->unit->requirements->global || watch->was_active);
 }
 
@@ -200,10 +194,9 @@ static void fail_by_attempts(struct instance_watch *watch, const char *why)
 static bool has_earlier_error(const struct scheduler *scheduler, const struct instance *instance,
                               const struct instance_watch *watch)
 {
-    const struct scheduler_report *report =
-        instance->host != NULL ? host_report(instance->host, instance->unit->name) : NULL;
+    const struct scheduler_report *report = host_report(instance->host, instance->unit->name);
 
-    return report != NULL && !instance->outdated && report->generation < instance->generation &&
+    return report != NULL && !instance->outdated && copy_is_behind(report, instance->generation) &&
            scheduler->now_ms < watch->updated_ms + EARLIER_ERROR_MS && report->error[0] != '\0';
 }
 
@@ -250,10 +243,9 @@ static void observe_trouble(const struct scheduler *scheduler, const struct inst
 static void count_attempts(const struct instance *instance, struct instance_watch *watch)
 {
     const struct registry_unit *unit = instance->unit;
-    const struct scheduler_report *report =
-        instance->host != NULL ? host_report(instance->host, unit->name) : NULL;
+    const struct scheduler_report *report = host_report(instance->host, unit->name);
     /* The start before the update does not count. */
-    const bool is_new = report != NULL && report->run != 0 && report->generation >= instance->generation;
+    const bool is_new = report != NULL && report->run != 0 && copy_has_reached(report, instance->generation);
     const uint64_t run = is_new ? report->run : watch->run;
     const bool again = watch->generation != 0 &&
                        (watch->generation != instance->generation || (watch->run != 0 && watch->run != run));

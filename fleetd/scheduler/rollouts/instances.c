@@ -167,8 +167,8 @@ static void await_members(struct review *r, const struct strlist *members, struc
 
         if (member == NULL || member->desired != UNIT_STATE_LAUNCHED || member->requirements->job.ends ||
             report == NULL ||
-            (report->generation >= scheduler_generation_on(host, member) &&
-             !streq(report->active_state, "activating") && !streq(report->active_state, "deactivating")))
+            (copy_has_reached(report, scheduler_generation_on(host, member)) &&
+             copy_phase(report) != PHASE_STARTING && copy_phase(report) != PHASE_STOPPING))
             continue;
         why = xasprintf("its container %s is not active yet", member->name);
         strlist_take(&r->texts, why);

@@ -14,14 +14,6 @@ struct search {
     struct scenario_outcome *outcome;
 };
 
-static bool is_active(const struct scheduler *scheduler, const char *machine_id, const char *unit)
-{
-    const struct scheduler_report *report = scheduler_report(scheduler, machine_id, unit);
-
-    return report != NULL &&
-           (streq(report->active_state, "active") || streq(report->active_state, "reloading"));
-}
-
 /* Whether the unit is active on a machine that is left, other than 'except'. */
 static bool survives(const struct search *search, const char *unit, const char *except)
 {
@@ -29,7 +21,7 @@ static bool survives(const struct search *search, const char *unit, const char *
 
     HOST_FOREACH (host, holders)
         if (!streq(host->id, except) && !name_set_has(&search->scenario->lost, host->id) &&
-            is_active(search->scheduler, host->id, unit))
+            copy_serves(host_report(host, unit)))
             return true;
     return false;
 }
@@ -61,7 +53,8 @@ static bool add_if_last(struct search *search, const struct registry_unit *unit,
     struct scenario_outcome *outcome = search->outcome;
     struct outage *outage;
 
-    if (unit->requirements->job.run_once || !is_active(search->scheduler, machine_id, unit->name) ||
+    if (unit->requirements->job.run_once ||
+        !copy_serves(scheduler_report(search->scheduler, machine_id, unit->name)) ||
         survives(search, unit->name, machine_id) || twin_survives(search, unit->name))
         return false;
     GROW(outcome->outages, outcome->outage_capacity, outcome->outage_count + 1);

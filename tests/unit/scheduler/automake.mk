@@ -5,6 +5,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-change \
 	tests/unit/scheduler/test-combinations \
 	tests/unit/scheduler/test-copies \
+	tests/unit/scheduler/test-copy-state \
 	tests/unit/scheduler/test-costs \
 	tests/unit/scheduler/test-decisions \
 	tests/unit/scheduler/test-drain \

@@ -25,6 +25,8 @@ void fake_scheduler_report(struct scheduler *scheduler, const char *unit, const 
         .machine_id = machine_id,
         .report = {.load_state = (char *)"loaded",
                    .active_state = (char *)active,
+                   .parsed_active = active_state_from_string(active),
+                   .parsed_result = JOB_RESULT_DONE,
                    .sub_state = (char *)"running",
                    .hash = (char *)"abc",
                    .result = (char *)"done",
@@ -60,19 +62,6 @@ const char *machine_state_to_string(enum machine_state state)
     static const char *const words[] = {"expected", "ready", "suspected", "hung", "missing", "lost"};
 
     return words[state];
-}
-
-const char *unit_outcome_to_string(enum unit_outcome outcome)
-{
-    static const char *const words[] = {"waiting",  "active", "finished", "loaded",
-                                        "inactive", "failed", "unplaced", "gone"};
-
-    return words[outcome];
-}
-
-bool report_is_up(const struct scheduler_report *report)
-{
-    return !streq(report->active_state, "inactive") && !streq(report->active_state, "failed");
 }
 
 bool scheduler_leads(const struct scheduler *scheduler)
@@ -208,6 +197,7 @@ struct scheduler_status *scheduler_status_new(const struct scheduler *scheduler,
     }
     status->result = "";
     status->active_state = xstrdup(fake != NULL ? fake->active : "");
+    status->serves = streq(status->active_state, "active");
     status->sub_state = xstrdup(fake != NULL ? fake->sub : "");
     status->reason = xstrdup(fake != NULL ? fake->reason : "");
     if (fake != NULL && fake->machine != NULL) {

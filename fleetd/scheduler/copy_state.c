@@ -1,0 +1,196 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/copy_state.h"
+
+#include "base/str.h"
+
+static const enum copy_phase phases[ACTIVE_STATE_COUNT] = {
+    [ACTIVE_STATE_NONE] = PHASE_UNKNOWN,        [ACTIVE_STATE_INACTIVE] = PHASE_STOPPED,
+    [ACTIVE_STATE_ACTIVATING] = PHASE_STARTING, [ACTIVE_STATE_ACTIVE] = PHASE_SERVING,
+    [ACTIVE_STATE_RELOADING] = PHASE_SERVING,   [ACTIVE_STATE_DEACTIVATING] = PHASE_STOPPING,
+    [ACTIVE_STATE_FAILED] = PHASE_FAILED,       [ACTIVE_STATE_OTHER] = PHASE_UNKNOWN,
+};
+
+enum copy_phase copy_phase(const struct scheduler_report *report)
+{
+    return report != NULL ? phases[report->parsed_active] : PHASE_UNREPORTED;
+}
+
+bool copy_serves(const struct scheduler_report *report)
+{
+    return copy_phase(report) == PHASE_SERVING;
+}
+
+bool copy_is_up(const struct scheduler_report *report)
+{
+    return copy_phase(report) == PHASE_STARTING || copy_serves(report);
+}
+
+bool copy_may_run(const struct scheduler_report *report)
+{
+    return report != NULL && !copy_is_down(report);
+}
+
+bool copy_is_down(const struct scheduler_report *report)
+{
+    return copy_phase(report) == PHASE_STOPPED || copy_phase(report) == PHASE_FAILED;
+}
+
+bool copy_serves_without_reload(const struct scheduler_report *report)
+{
+    return report != NULL && report->parsed_active == ACTIVE_STATE_ACTIVE;
+}
+
+bool copy_is_launched(const struct scheduler_report *report)
+{
+    return report != NULL && report->launched;
+}
+
+bool copy_is_steady(const struct scheduler_report *report)
+{
+    return report != NULL && report->parsed_active == ACTIVE_STATE_ACTIVE &&
+           report->parsed_sub != SUB_STATE_EXITED;
+}
+
+bool copy_has_run(const struct scheduler_report *report)
+{
+    static const uint8_t none[INVOCATION_SIZE];
+
+    return report != NULL && memcmp(report->present_run.invocation, none, sizeof none) != 0;
+}
+
+bool copy_awaits_restart(const struct scheduler_report *report)
+{
+    return report != NULL && sub_state_is_auto_restart(report->parsed_sub);
+}
+
+bool copy_has_failed(const struct scheduler_report *report)
+{
+    return copy_is_launched(report) && copy_phase(report) == PHASE_FAILED;
+}
+
+bool copy_is_failing(const struct scheduler_report *report)
+{
+    return copy_has_failed(report) ||
+           (copy_is_launched(report) && report->parsed_sub == SUB_STATE_AUTO_RESTART);
+}
+
+bool copy_is_masked(const struct scheduler_report *report)
+{
+    return report != NULL && streq(report->load_state, "masked");
+}
+
+/* ---- generations ---- */
+
+bool copy_has_reached(const struct scheduler_report *report, uint64_t generation)
+{
+    return report != NULL && report->generation >= generation;
+}
+
+bool copy_is_at(const struct scheduler_report *report, uint64_t generation)
+{
+    return report != NULL && report->generation == generation;
+}
+
+bool copy_is_behind(const struct scheduler_report *report, uint64_t generation)
+{
+    return report != NULL && report->generation < generation;
+}
+
+bool copy_was_started_for(const struct scheduler_report *report, uint64_t generation)
+{
+    return report != NULL && report->asked >= generation;
+}
+
+bool copy_defers(const struct scheduler_report *report, uint64_t generation)
+{
+    return report != NULL && report->deferred >= generation;
+}
+
+bool copy_lacks_restart(const struct scheduler_report *report, const struct registry_unit *unit)
+{
+    return copy_has_reached(report, unit->generation) && copy_result(report) == JOB_RESULT_DONE &&
+           !copy_was_started_for(report, unit->restart);
+}
+
+bool copy_is_current(const struct scheduler_report *report, const struct registry_unit *unit,
+                     uint64_t generation)
+{
+    return copy_has_reached(report, generation) && !copy_lacks_restart(report, unit);
+}
+
+enum job_result copy_result(const struct scheduler_report *report)
+{
+    return report != NULL ? report->parsed_result : JOB_RESULT_NONE;
+}
+
+/* ---- outcomes ---- */
+
+const char *unit_outcome_to_string(enum unit_outcome outcome)
+{
+    static const char *const names[] = {
+        [OUTCOME_WAITING] = "waiting",   [OUTCOME_ACTIVE] = "active",     [OUTCOME_FINISHED] = "finished",
+        [OUTCOME_LOADED] = "loaded",     [OUTCOME_INACTIVE] = "inactive", [OUTCOME_FAILED] = "failed",
+        [OUTCOME_UNPLACED] = "unplaced", [OUTCOME_GONE] = "gone",
+    };
+
+    return names[outcome];
+}
+
+enum unit_outcome copy_outcome(const struct scheduler_report *report, const struct registry_unit *unit)
+{
+    const enum job_result result = copy_result(report);
+
+    if (report == NULL)
+        return OUTCOME_WAITING;
+    if (unit->desired == UNIT_STATE_LOADED)
+        return result == JOB_RESULT_DONE ? OUTCOME_LOADED : OUTCOME_FAILED;
+    /* After an error, systemd has refused the present revision: an older one runs. */
+    if (copy_phase(report) == PHASE_FAILED || result == JOB_RESULT_ERROR)
+        return OUTCOME_FAILED;
+    if (copy_serves(report))
+        return OUTCOME_ACTIVE;
+    if (result != JOB_RESULT_DONE)
+        return OUTCOME_FAILED;
+    return copy_phase(report) == PHASE_STOPPED ? OUTCOME_FINISHED : OUTCOME_WAITING;
+}
+
+enum unit_outcome copy_outcome_for(const struct scheduler_report *report, const struct registry_unit *unit,
+                                   uint64_t generation)
+{
+    return copy_has_reached(report, generation) ? copy_outcome(report, unit) : OUTCOME_WAITING;
+}
+
+bool copy_has_ended(const struct scheduler_report *report, const struct registry_unit *unit)
+{
+    return !unit->requirements->job.ends && copy_outcome(report, unit) == OUTCOME_FINISHED &&
+           (str_has_suffix(unit->name, ".service") || report->skipped[0] != '\0');
+}
+
+/* ---- from a stored report to the next one ---- */
+
+bool copy_changes_state(const struct scheduler_report *before, const Fleet__UnitReport *now)
+{
+    return before->run != now->run || !streq(before->active_state, now->active_state);
+}
+
+/* systemd counts a restart while the unit is still failing, or when it is up again. The reports may skip
+ * either state. */
+bool copy_has_crashed(const struct scheduler_report *before, const Fleet__UnitReport *now)
+{
+    const bool was_failing =
+        before->parsed_active == ACTIVE_STATE_FAILED || sub_state_is_auto_restart(before->parsed_sub);
+
+    if (active_state_from_string(now->active_state) == ACTIVE_STATE_FAILED ||
+        sub_state_is_auto_restart(sub_state_from_string(now->sub_state)))
+        return !was_failing || (now->run != before->run && now->run != 0 && before->run != 0);
+    return !was_failing && now->restarts > before->restarts && now->run != before->run && before->run != 0;
+}
+
+bool copy_was_told_to_stop(const struct scheduler_report *before, const Fleet__UnitReport *now,
+                           uint64_t assigned)
+{
+    return now->run == before->run && now->restarts <= before->restarts && now->preparing[0] == '\0' &&
+           !sub_state_is_auto_restart(sub_state_from_string(now->sub_state)) && assigned > before->generation;
+}

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The truth table of copy_state.h, for all combinations of systemd's words. */
+#include <config.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "tests/unit/support/effort.h"
+#include <cmocka.h>
+
+#include "base/cleanup.h"
+#include "base/str.h"
+#include "fleetd/scheduler/copy_state.h"
+
+static const struct row {
+    const char *active;
+    enum copy_phase phase;
+    bool serves, is_up, may_run;
+    enum unit_outcome after_done, after_failure; /* Of a launched unit, by the result of its start job. */
+} rows[] = {
+    {"inactive", PHASE_STOPPED, false, false, false, OUTCOME_FINISHED, OUTCOME_FAILED},
+    {"activating", PHASE_STARTING, false, true, true, OUTCOME_WAITING, OUTCOME_FAILED},
+    {"active", PHASE_SERVING, true, true, true, OUTCOME_ACTIVE, OUTCOME_ACTIVE},
+    {"reloading", PHASE_SERVING, true, true, true, OUTCOME_ACTIVE, OUTCOME_ACTIVE},
+    {"deactivating", PHASE_STOPPING, false, false, true, OUTCOME_WAITING, OUTCOME_FAILED},
+    {"failed", PHASE_FAILED, false, false, false, OUTCOME_FAILED, OUTCOME_FAILED},
+    {"maintenance", PHASE_UNKNOWN, false, false, true, OUTCOME_WAITING, OUTCOME_FAILED},
+    {"", PHASE_UNKNOWN, false, false, true, OUTCOME_WAITING, OUTCOME_FAILED},
+};
+
+static struct registry_unit service(enum unit_state desired)
+{
+    static struct requirements none;
+
+    return (struct registry_unit){
+        .name = (char *)"x.service", .requirements = &none, .desired = desired, .generation = 5};
+}
+
+static void check_case(const struct row *row, const char *sub, const char *result, bool is_launched)
+{
+    const struct registry_unit launched = service(UNIT_STATE_LAUNCHED), loaded = service(UNIT_STATE_LOADED);
+    const bool is_done = streq(result, "done"), has_failed = is_launched && streq(row->active, "failed");
+    _cleanup_(report_done) struct scheduler_report report = {0};
+    Fleet__UnitReport message = FLEET__UNIT_REPORT__INIT;
+
+    message.active_state = (char *)row->active;
+    message.sub_state = (char *)sub;
+    message.result = (char *)result;
+    message.launched = is_launched;
+    report_set(&report, &message);
+
+    assert_int_equal(copy_phase(&report), row->phase);
+    assert_int_equal(copy_serves(&report), row->serves);
+    assert_int_equal(copy_is_up(&report), row->is_up);
+    assert_int_equal(copy_may_run(&report), row->may_run);
+    assert_int_equal(copy_is_down(&report), !row->may_run);
+    assert_int_equal(copy_is_launched(&report), is_launched);
+    assert_int_equal(copy_is_steady(&report), streq(row->active, "active") && !streq(sub, "exited"));
+    assert_int_equal(copy_awaits_restart(&report), str_has_prefix(sub, "auto-restart"));
+    assert_int_equal(copy_has_failed(&report), has_failed);
+    assert_int_equal(copy_is_failing(&report), has_failed || (is_launched && streq(sub, "auto-restart")));
+    assert_int_equal(copy_outcome(&report, &loaded), is_done ? OUTCOME_LOADED : OUTCOME_FAILED);
+    assert_int_equal(copy_outcome(&report, &launched), is_done                  ? row->after_done
+                                                       : streq(result, "error") ? OUTCOME_FAILED
+                                                                                : row->after_failure);
+    assert_int_equal(copy_has_ended(&report, &launched), is_done && streq(row->active, "inactive"));
+    assert_false(copy_changes_state(&report, &message));
+    assert_false(copy_has_crashed(&report, &message));
+}
+
+static void test_all_states(void **state)
+{
+    static const char *const subs[] = {"",
+                                       "running",
+                                       "exited",
+                                       "failed",
+                                       "auto-restart",
+                                       "auto-restart-queued",
+                                       "failed-before-auto-restart"};
+    static const char *const results[] = {"", "done", "failed", "timeout", "canceled", "error", "dependency"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
+        for (size_t j = 0; j < ARRAY_SIZE(subs); j++)
+            for (size_t k = 0; k < ARRAY_SIZE(results); k++) {
+                check_case(&rows[i], subs[j], results[k], false);
+                check_case(&rows[i], subs[j], results[k], true);
+            }
+}
+
+static void test_no_report(void **state)
+{
+    const struct registry_unit unit = service(UNIT_STATE_LAUNCHED);
+
+    assert_int_equal(copy_phase(NULL), PHASE_UNREPORTED);
+    assert_int_equal(copy_result(NULL), JOB_RESULT_NONE);
+    assert_int_equal(copy_outcome(NULL, &unit), OUTCOME_WAITING);
+    assert_false(copy_serves(NULL) || copy_is_up(NULL) || copy_may_run(NULL) || copy_is_down(NULL));
+    assert_false(copy_is_launched(NULL) || copy_is_steady(NULL) || copy_has_run(NULL) ||
+                 copy_is_masked(NULL));
+    assert_false(copy_awaits_restart(NULL) || copy_has_failed(NULL) || copy_is_failing(NULL));
+    assert_false(copy_has_reached(NULL, 0) || copy_is_at(NULL, 0) || copy_is_behind(NULL, 1));
+    assert_false(copy_was_started_for(NULL, 0) || copy_defers(NULL, 0) || copy_has_ended(NULL, &unit));
+    assert_false(copy_lacks_restart(NULL, &unit) || copy_is_current(NULL, &unit, 0));
+}
+
+static void test_generations(void **state)
+{
+    struct scheduler_report report = {.parsed_active = ACTIVE_STATE_ACTIVE,
+                                      .parsed_result = JOB_RESULT_DONE,
+                                      .generation = 5,
+                                      .asked = 4,
+                                      .deferred = 6};
+    struct registry_unit unit = service(UNIT_STATE_LAUNCHED);
+
+    for (uint64_t generation = 3; generation <= 7; generation++) {
+        assert_int_equal(copy_has_reached(&report, generation), generation <= 5);
+        assert_int_equal(copy_is_at(&report, generation), generation == 5);
+        assert_int_equal(copy_is_behind(&report, generation), generation > 5);
+        assert_int_equal(copy_was_started_for(&report, generation), generation <= 4);
+        assert_int_equal(copy_defers(&report, generation), generation <= 6);
+        assert_int_equal(copy_is_current(&report, &unit, generation), generation <= 5);
+        assert_int_equal(copy_outcome_for(&report, &unit, generation),
+                         generation <= 5 ? OUTCOME_ACTIVE : OUTCOME_WAITING);
+    }
+    unit.restart = 5;
+    assert_false(copy_is_current(&report, &unit, 5));
+    report.parsed_result = JOB_RESULT_ERROR; /* The machine has tried the restart. */
+    assert_true(copy_is_current(&report, &unit, 5));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_all_states),
+        cmocka_unit_test(test_no_report),
+        cmocka_unit_test(test_generations),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
