@@ -146,6 +146,26 @@ const struct scheduler *api_scheduler(const struct api_request *request)
     return request->api->backend.scheduler(request->api->data);
 }
 
+int api_read_body(const Fleet__ApiRequest *message, const struct http_json_member *members, size_t count,
+                  json_t **body, struct err *err)
+{
+    int r = http_json_parse_object(message->body.data, message->body.len, body, err);
+
+    if (r >= 0)
+        r = http_json_read(*body, members, count, err);
+    return r < 0 ? err_prefix(err, r, "unable to decode body") : 0;
+}
+
+int api_check_list(const json_t *list, const char *what, size_t max, struct err *err)
+{
+    if (json_array_size(list) == 0)
+        return err_set(err, -EINVAL, "no %s are given", what);
+    if (json_array_size(list) > max)
+        return err_set(err, -E2BIG, "%zu %s are given, the limit for one request is %zu",
+                       json_array_size(list), what, max);
+    return 0;
+}
+
 const char *api_query(const struct api_request *request, const char *key)
 {
     for (size_t i = 0; i + 1 < request->query.count; i += 2)

@@ -29,6 +29,7 @@
 #include "fleetd/api/pages.h"
 #include "fleetd/api/read_queue.h"
 #include "fleetd/filestore/catalog/catalog.h"
+#include "fleetd/http/json.h"
 #include "fleetd/security/audit.h"
 #include "fleetd/security/quota.h"
 #include "pki/pki.h"
@@ -154,6 +155,13 @@ const struct registry *api_registry(const struct api_request *request);
 const struct scheduler *api_scheduler(const struct api_request *request);
 /* The result borrows 'servers'. */
 struct catalog_view api_catalog_view(const struct api *api, struct store_server servers[RAFT_SERVERS_MAX]);
+
+/* Parses the body, which must be an object, and reads its 'members'. Their values are borrowed from *body,
+ * which the caller frees, also after a failure. */
+int api_read_body(const Fleet__ApiRequest *message, const struct http_json_member *members, size_t count,
+                  json_t **body, struct err *err);
+/* Refuses a list of 'what' ("units") that is empty (-EINVAL), or longer than 'max' (-E2BIG). */
+int api_check_list(const json_t *list, const char *what, size_t max, struct err *err);
 
 /* The first value of a query parameter; "" if there is none. */
 const char *api_query(const struct api_request *request, const char *key);

@@ -143,6 +143,26 @@ int http_json_get_count(const json_t *object, const char *key, uint64_t otherwis
     return 0;
 }
 
+int http_json_read(const json_t *object, const struct http_json_member *members, size_t count,
+                   struct err *err)
+{
+    int r = 0;
+
+    for (size_t i = 0; i < count && r >= 0; i++) {
+        const struct http_json_member *member = &members[i];
+
+        if (member->text != NULL)
+            r = http_json_get_string(object, member->key, member->text, err);
+        else if (member->array != NULL)
+            r = http_json_get_array(object, member->key, member->array, err);
+        else if (member->flag != NULL)
+            r = http_json_get_bool(object, member->key, member->flag, err);
+        else
+            r = http_json_get_count(object, member->key, member->otherwise, member->count, err);
+    }
+    return r;
+}
+
 /* ---- writing ---- */
 
 /* Appends one UTF-8 character of 'text', or U+FFFD for a byte that belongs to none. Returns the number of

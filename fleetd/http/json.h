@@ -36,6 +36,20 @@ int http_json_get_bool(const json_t *object, const char *key, bool *ret, struct 
 int http_json_get_count(const json_t *object, const char *key, uint64_t otherwise, uint64_t *ret,
                         struct err *err);
 
+/* A member of an object, and the variable for its value. Exactly one of the four pointers is set. */
+struct http_json_member {
+    const char *key;
+    const char **text;
+    const json_t **array;
+    bool *flag;
+    uint64_t *count;
+    uint64_t otherwise; /* The count if the member is absent. */
+};
+
+/* Reads the members as the functions above do, in the order of the table, up to the first error. */
+int http_json_read(const json_t *object, const struct http_json_member *members, size_t count,
+                   struct err *err);
+
 /* Whether the parsed value is a whole number from 0 to 2^53, which is stored in *ret. */
 bool http_json_is_count(const json_t *value, uint64_t *ret);
 

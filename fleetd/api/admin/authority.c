@@ -184,13 +184,11 @@ void api_authority_post(struct api_request *request, const Fleet__ApiRequest *me
 {
     _cleanup_(http_json_decrefp) json_t *body = NULL;
     const char *action;
+    const struct http_json_member members[] = {{"action", .text = &action}};
     struct err err = {0};
-    int r = http_json_parse_object(message->body.data, message->body.len, &body, &err);
+    const int r = api_read_body(message, members, ARRAY_SIZE(members), &body, &err);
 
-    if (r >= 0)
-        r = http_json_get_string(body, "action", &action, &err);
     if (r < 0) {
-        err_prefix(&err, r, "unable to decode body");
         api_answer_failure(request, r, &err);
     } else if (!registry_is_secure(api_registry(request))) {
         api_answer_error(request, 400, "the cluster is insecure: it has no certificate authority");

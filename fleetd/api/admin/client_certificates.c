@@ -164,16 +164,15 @@ static int read_wanted(const struct api_request *request, const Fleet__ApiReques
     struct pki_name *name = &ret->subject.name;
     _cleanup_(http_json_decrefp) json_t *body = NULL;
     const char *text, *role, *pem;
-    int r = http_json_parse_object(message->body.data, message->body.len, &body, err);
+    const struct http_json_member members[] = {
+        {"name", .text = &text},
+        {"role", .text = &role},
+        {"request", .text = &pem},
+    };
+    int r = api_read_body(message, members, ARRAY_SIZE(members), &body, err);
 
-    if (r >= 0)
-        r = http_json_get_string(body, "name", &text, err);
-    if (r >= 0)
-        r = http_json_get_string(body, "role", &role, err);
-    if (r >= 0)
-        r = http_json_get_string(body, "request", &pem, err);
     if (r < 0)
-        return err_prefix(err, r, "unable to decode body");
+        return r;
     r = pki_client_name_check(text, err);
     if (r < 0)
         return r;

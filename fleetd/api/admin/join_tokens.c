@@ -86,14 +86,11 @@ static int read_wish(const struct api_request *request, const Fleet__ApiRequest 
     _cleanup_(http_json_decrefp) json_t *body = NULL;
     const char *ttl;
     uint64_t ttl_ms = TTL_MS_DEFAULT, uses;
-    int r = http_json_parse_object(message->body.data, message->body.len, &body, err);
+    const struct http_json_member members[] = {{"ttl", .text = &ttl}, {"uses", .count = &uses}};
+    int r = api_read_body(message, members, ARRAY_SIZE(members), &body, err);
 
-    if (r >= 0)
-        r = http_json_get_string(body, "ttl", &ttl, err);
-    if (r >= 0)
-        r = http_json_get_count(body, "uses", 0, &uses, err);
     if (r < 0)
-        return err_prefix(err, r, "unable to decode body");
+        return r;
     if (ttl[0] != '\0')
         r = duration_parse(ttl, &ttl_ms, err);
     if (r < 0)

@@ -19,12 +19,11 @@ static int read_strings(const Fleet__ApiRequest *message, const char *key, struc
 {
     _cleanup_(http_json_decrefp) json_t *body = NULL;
     const json_t *array = NULL;
-    int r = http_json_parse_object(message->body.data, message->body.len, &body, err);
+    const struct http_json_member members[] = {{key, .array = &array}};
+    int r = api_read_body(message, members, ARRAY_SIZE(members), &body, err);
 
-    if (r >= 0)
-        r = http_json_get_array(body, key, &array, err);
     if (r < 0)
-        return err_prefix(err, r, "unable to decode body");
+        return r;
     if (json_array_size(array) > API_FILES_MAX)
         return err_set(err, -E2BIG, "\"%s\" has %zu items, the limit is %u", key, json_array_size(array),
                        API_FILES_MAX);

@@ -111,14 +111,11 @@ static void pull_free(void *data)
 }
 
 /* The container's options say how to get its image, and which machines fit. */
-static int read_options(struct pull *pull, struct err *err)
+static int read_options(struct pull *pull, const json_t *options, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist arguments = {0};
-    const json_t *options;
-    int r = http_json_get_array(pull->body, "options", &options, err);
+    int r = api_change_read_options(options, &pull->file, err);
 
-    if (r >= 0)
-        r = api_change_read_options(options, &pull->file, err);
     if (r >= 0)
         r = unit_file_check(pull->file, err);
     if (r >= 0 && pull->unit[0] != '\0')
@@ -135,6 +132,13 @@ static int read_options(struct pull *pull, struct err *err)
 void api_pull_begin(struct api_request *request, const Fleet__ApiRequest *message)
 {
     struct pull *pull = NEW0(struct pull);
+    const json_t *options;
+    const struct http_json_member members[] = {
+        {"image", .text = &pull->image},
+        {"unit", .text = &pull->unit},
+        {"machineID", .text = &pull->machine_id},
+        {"options", .array = &options},
+    };
     struct err err = {0};
     int r = http_json_parse_object(message->body.data, message->body.len, &pull->body, &err);
 
@@ -142,13 +146,9 @@ void api_pull_begin(struct api_request *request, const Fleet__ApiRequest *messag
     request->work = pull;
     request->work_free = pull_free;
     if (r >= 0)
-        r = http_json_get_string(pull->body, "image", &pull->image, &err);
+        r = http_json_read(pull->body, members, ARRAY_SIZE(members), &err);
     if (r >= 0)
-        r = http_json_get_string(pull->body, "unit", &pull->unit, &err);
-    if (r >= 0)
-        r = http_json_get_string(pull->body, "machineID", &pull->machine_id, &err);
-    if (r >= 0)
-        r = read_options(pull, &err);
+        r = read_options(pull, options, &err);
     if (r >= 0)
         r = quadlet_check_reference(pull->image, &err);
     if (r < 0)

@@ -14,6 +14,18 @@
 #include "fleetd/scheduler/problems/problems.h"
 #include "raftstore/registry/reboots/reboots.h"
 
+int api_find_machine(const struct registry *registry, const char *id, const struct registry_machine **ret,
+                     struct err *err)
+{
+    const struct registry_machine *machine = registry_machine(registry, id);
+
+    if (machine == NULL || !machine->registered)
+        return err_set(err, -ENOENT, "machine %s does not exist", id);
+    if (ret != NULL)
+        *ret = machine;
+    return 0;
+}
+
 static size_t count_units_on(const struct api_request *request, const char *machine_id)
 {
     const struct registry_unit *unit;

@@ -5,6 +5,10 @@
 #include "fleetd/api/request.h"
 #include "fleetd/scheduler/placement/capacity.h"
 
+/* Finds a registered machine, or fails with -ENOENT. 'ret' may be NULL. */
+int api_find_machine(const struct registry *registry, const char *id, const struct registry_machine **ret,
+                     struct err *err);
+
 /* "ready", "suspected", "stopped", "hung", "missing", "lost", "joining" or "shutting-down"; "" on a host that
  * does not lead, because only the leader knows. */
 const char *api_machine_state(const struct scheduler *scheduler, const struct registry_machine *machine);

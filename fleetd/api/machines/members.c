@@ -189,23 +189,6 @@ void api_members_get(struct api_request *request)
 
 /* ---- leadership ---- */
 
-/* Reads the old leader and the new one; NULL: any machine. */
-static int read_transfer(const struct api_request *request, const json_t *body, const char **ret_from,
-                         const struct registry_machine **ret_to, struct err *err)
-{
-    const char *to;
-    int r = http_json_get_string(body, "from", ret_from, err);
-
-    if (r >= 0)
-        r = http_json_get_string(body, "to", &to, err);
-    if (r < 0)
-        return err_prefix(err, r, "unable to decode body");
-    *ret_to = to[0] != '\0' ? registry_machine(api_registry(request), to) : NULL;
-    if (to[0] != '\0' && (*ret_to == NULL || !(*ret_to)->registered))
-        return err_set(err, -ENOENT, "machine %s does not exist", to);
-    return 0;
-}
-
 int api_hand_over(const struct api_request *request, const struct registry_machine *to, struct err *err)
 {
     const struct api *api = request->api;
@@ -226,14 +209,16 @@ void api_leadership_post(struct api_request *request, const Fleet__ApiRequest *m
 {
     const struct registry_machine *to = NULL, *leader;
     _cleanup_(http_json_decrefp) json_t *body = NULL;
-    const char *from = "";
+    const char *from, *to_id; /* The old leader, and the new one; "": any machine. */
+    const struct http_json_member members[] = {{"from", .text = &from}, {"to", .text = &to_id}};
     struct err err = {0};
     json_t *answer;
-    int r = http_json_parse_object(message->body.data, message->body.len, &body, &err);
+    int r = api_read_body(message, members, ARRAY_SIZE(members), &body, &err);
 
     leader =
         peers_machine_of_server(api_registry(request), request->api->backend.leader_id(request->api->data));
-    r = r < 0 ? err_prefix(&err, r, "unable to decode body") : read_transfer(request, body, &from, &to, &err);
+    if (r >= 0 && to_id[0] != '\0')
+        r = api_find_machine(api_registry(request), to_id, &to, &err);
     if (r >= 0 && leader != NULL && streq(leader->id, from) && to != leader) {
         r = api_hand_over(request, to, &err);
         request->current = r >= 0; /* No barrier is possible during the transfer. */

@@ -57,17 +57,13 @@ static int read_wanted(const json_t *item, struct scheduler_wanted *wanted, stru
 static int read_list(struct placements *placements, const json_t *list, struct err *err)
 {
     const size_t count = json_array_size(list);
+    int r = api_check_list(list, "placements", CHANGES_PER_COMMAND_MAX, err);
 
-    if (count == 0)
-        return err_set(err, -EINVAL, "no placements are given");
-    if (count > CHANGES_PER_COMMAND_MAX)
-        return err_set(err, -E2BIG, "%zu placements are given, the limit for one request is %u", count,
-                       CHANGES_PER_COMMAND_MAX);
+    if (r < 0)
+        return r;
     placements->wanted = xcalloc(count, sizeof *placements->wanted);
     for (; placements->count < count; placements->count++) {
-        const int r =
-            read_wanted(json_array_get(list, placements->count), &placements->wanted[placements->count], err);
-
+        r = read_wanted(json_array_get(list, placements->count), &placements->wanted[placements->count], err);
         if (r < 0)
             return err_prefix(err, r, "placement %zu", placements->count + 1);
     }
@@ -78,16 +74,15 @@ static int placements_read(struct placements *placements, const struct registry 
                            const Fleet__ApiRequest *message, struct err *err)
 {
     const json_t *list;
-    int r = http_json_parse_object(message->body.data, message->body.len, &placements->body, err);
+    const struct http_json_member members[] = {
+        {"index", .count = &placements->index, .otherwise = UINT64_MAX},
+        {"scheduler", .text = &placements->scheduler},
+        {"placements", .array = &list},
+    };
+    int r = api_read_body(message, members, ARRAY_SIZE(members), &placements->body, err);
 
-    if (r >= 0)
-        r = http_json_get_count(placements->body, "index", UINT64_MAX, &placements->index, err);
-    if (r >= 0)
-        r = http_json_get_string(placements->body, "scheduler", &placements->scheduler, err);
-    if (r >= 0)
-        r = http_json_get_array(placements->body, "placements", &list, err);
     if (r < 0)
-        return err_prefix(err, r, "unable to decode body");
+        return r;
     if (placements->index == UINT64_MAX)
         return err_set(err, -EINVAL, "\"index\" is missing: take it from the response to GET /cluster");
     if (placements->index > registry_version(registry))

@@ -101,30 +101,21 @@ static void begin_move(struct api_request *request, const struct registry_unit *
     scheduler_moves_free(moves, count);
 }
 
-static int read_move(const json_t *body, const char **ret_unit, const char **ret_to, struct err *err)
-{
-    int r = http_json_get_string(body, "unit", ret_unit, err);
-
-    if (r >= 0)
-        r = http_json_get_string(body, "to", ret_to, err);
-    if (r >= 0 && ((*ret_unit)[0] == '\0' || (*ret_to)[0] == '\0'))
-        r = err_set(err, -EINVAL,
-                    "\"unit\" and \"to\" are required; take them from the response to GET /rebalance");
-    return r;
-}
-
 void api_rebalance_post(struct api_request *request, const Fleet__ApiRequest *message)
 {
     _cleanup_(http_json_decrefp) json_t *body = NULL;
     const struct registry_unit *unit;
     const char *name, *to;
+    const struct http_json_member members[] = {{"unit", .text = &name}, {"to", .text = &to}};
     struct err err = {0};
-    int r = http_json_parse_object(message->body.data, message->body.len, &body, &err);
+    int r = api_read_body(message, members, ARRAY_SIZE(members), &body, &err);
 
-    if (r >= 0)
-        r = read_move(body, &name, &to, &err);
+    if (r >= 0 && (name[0] == '\0' || to[0] == '\0'))
+        r = err_set(&err, -EINVAL,
+                    "unable to decode body: \"unit\" and \"to\" are required; take them from the response to "
+                    "GET /rebalance");
     if (r < 0) {
-        api_answer_failure(request, err_prefix(&err, r, "unable to decode body"), &err);
+        api_answer_failure(request, r, &err);
         return;
     }
     unit = registry_unit(api_registry(request), name);

@@ -4,6 +4,7 @@
 #include "fleetd/api/plan/question.h"
 
 #include "base/alloc.h"
+#include "fleetd/api/machines/machines.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 
@@ -57,12 +58,11 @@ static int add_by_label(const struct registry *registry, const char *wanted, str
 
 static int add_by_id(const struct registry *registry, const char *id, struct name_set *ids, struct err *err)
 {
-    const struct registry_machine *machine = registry_machine(registry, id);
+    const int r = api_find_machine(registry, id, NULL, err);
 
-    if (machine == NULL || !machine->registered)
-        return err_set(err, -ENOENT, "machine %s does not exist", id);
-    name_set_add(ids, id);
-    return 0;
+    if (r >= 0)
+        name_set_add(ids, id);
+    return r;
 }
 
 static int read_machines(const struct registry *registry, const json_t *body, const char *key,

@@ -121,14 +121,11 @@ static int read_common(struct api_hosts *hosts, const Fleet__ApiRequest *message
     r = http_json_get_count(hosts->body, "lines", LINES_DEFAULT, &lines, err);
     if (r >= 0)
         r = http_json_get_array(hosts->body, "units", &units, err);
+    if (r >= 0)
+        r = api_check_list(units, "units", max, err);
     if (r < 0)
         return r;
     hosts->question.lines = lines < API_JOURNAL_LINES_MAX ? (uint32_t)lines : API_JOURNAL_LINES_MAX;
-    if (json_array_size(units) == 0)
-        return err_set(err, -EINVAL, "no units are given");
-    if (json_array_size(units) > max)
-        return err_set(err, -E2BIG, "%zu units are given, the limit for one request is %zu",
-                       json_array_size(units), max);
     for (size_t i = 0; i < json_array_size(units) && r >= 0; i++)
         r = add_unit(hosts, json_array_get(units, i), err);
     return r;
@@ -227,20 +224,17 @@ static int read_search(struct api_hosts *hosts, struct err *err)
     const char *text, *cursor, *fields;
     uint64_t priorities, wait_ms;
     bool oldest_first;
-    int r = http_json_get_count(hosts->body, "sinceUsec", 0, &search->since_usec, err);
+    const struct http_json_member members[] = {
+        {"sinceUsec", .count = &search->since_usec},
+        {"untilUsec", .count = &search->until_usec},
+        {"priorities", .count = &priorities},
+        {"waitMs", .count = &wait_ms},
+        {"oldestFirst", .flag = &oldest_first},
+        {"fields", .text = &fields},
+        {"pattern", .text = &text},
+    };
+    int r = http_json_read(hosts->body, members, ARRAY_SIZE(members), err);
 
-    if (r >= 0)
-        r = http_json_get_count(hosts->body, "untilUsec", 0, &search->until_usec, err);
-    if (r >= 0)
-        r = http_json_get_count(hosts->body, "priorities", 0, &priorities, err);
-    if (r >= 0)
-        r = http_json_get_count(hosts->body, "waitMs", 0, &wait_ms, err);
-    if (r >= 0)
-        r = http_json_get_bool(hosts->body, "oldestFirst", &oldest_first, err);
-    if (r >= 0)
-        r = http_json_get_string(hosts->body, "fields", &fields, err);
-    if (r >= 0)
-        r = http_json_get_string(hosts->body, "pattern", &text, err);
     if (r >= 0 && text[0] != '\0')
         r = pattern_new(text, &pattern, err);
     if (r >= 0)

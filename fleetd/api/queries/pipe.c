@@ -265,12 +265,7 @@ static int read_members(struct api_pipe *pipe, struct err *err)
     const char *id = "", *key = "";
     uint64_t max_bytes = 0, wait_ms = 0;
     bool input_end = false, input_more = false, closes = false;
-    const struct {
-        const char *name;
-        const char **text;
-        uint64_t *count;
-        bool *flag;
-    } members[] = {
+    const struct http_json_member members[] = {
         {"unit", .text = &pipe->unit},
         {"hash", .text = &pipe->launch.hash},
         {"launchedBy", .count = &pipe->launch.version},
@@ -286,15 +281,8 @@ static int read_members(struct api_pipe *pipe, struct err *err)
         {"waitMs", .count = &wait_ms},
         {"close", .flag = &closes},
     };
-    int r = 0;
+    const int r = http_json_read(pipe->body, members, ARRAY_SIZE(members), err);
 
-    for (size_t i = 0; i < ARRAY_SIZE(members) && r >= 0; i++)
-        if (members[i].text != NULL)
-            r = http_json_get_string(pipe->body, members[i].name, members[i].text, err);
-        else if (members[i].count != NULL)
-            r = http_json_get_count(pipe->body, members[i].name, 0, members[i].count, err);
-        else
-            r = http_json_get_bool(pipe->body, members[i].name, members[i].flag, err);
     query->id = (char *)id;
     query->key = (char *)key;
     query->input_end = input_end;

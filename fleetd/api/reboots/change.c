@@ -68,18 +68,16 @@ static int read_options(const json_t *body, struct work *work, struct err *err)
 {
     uint64_t parallel;
     bool allow_downtime;
-    int r = http_json_get_bool(body, "all", &work->all, err);
+    const struct http_json_member members[] = {
+        {"all", .flag = &work->all},
+        {"required", .flag = &work->required},
+        {"dryRun", .flag = &work->dry_run},
+        {"allowDowntime", .flag = &allow_downtime},
+        {"windowMs", .count = &work->body.window_ms},
+        {"parallel", .count = &parallel, .otherwise = 1},
+    };
+    int r = http_json_read(body, members, ARRAY_SIZE(members), err);
 
-    if (r >= 0)
-        r = http_json_get_bool(body, "required", &work->required, err);
-    if (r >= 0)
-        r = http_json_get_bool(body, "dryRun", &work->dry_run, err);
-    if (r >= 0)
-        r = http_json_get_bool(body, "allowDowntime", &allow_downtime, err);
-    if (r >= 0)
-        r = http_json_get_count(body, "windowMs", 0, &work->body.window_ms, err);
-    if (r >= 0)
-        r = http_json_get_count(body, "parallel", 1, &parallel, err);
     if (r < 0)
         return r;
     if (parallel == 0 || parallel > MACHINES_MAX)

@@ -12,6 +12,7 @@
 #include "fleetd/api/files/check.h"
 #include "fleetd/api/homes/homes.h"
 #include "fleetd/api/images/digests.h"
+#include "fleetd/api/request.h"
 #include "fleetd/api/units/launch.h"
 #include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
@@ -46,52 +47,39 @@ void batch_free(void *data)
 
 static int read_item(const json_t *json, struct item *item, struct err *err)
 {
-    int r;
+    const struct http_json_member members[] = {
+        {"name", .text = &item->name},
+        {"desiredState", .text = &item->state},
+        {"ifHash", .text = &item->if_hash},
+        {"ifLaunchedBy", .count = &item->if_launched_by},
+        {"options", .array = &item->options},
+        {"destroy", .flag = &item->destroy},
+        {"ifAbsent", .flag = &item->if_absent},
+        {"restart", .flag = &item->restart},
+        {"again", .flag = &item->again},
+        {"stop", .flag = &item->stop},
+        {"apply", .flag = &item->apply},
+        {"folder", .count = &item->folder, .otherwise = UINT64_MAX},
+        {"replicas", .count = &item->replicas, .otherwise = UINT64_MAX},
+    };
 
     if (!json_is_object(json))
         return err_set(err, -EINVAL, "a unit must be an object");
-    r = http_json_get_string(json, "name", &item->name, err);
-    if (r >= 0)
-        r = http_json_get_string(json, "desiredState", &item->state, err);
-    if (r >= 0)
-        r = http_json_get_string(json, "ifHash", &item->if_hash, err);
-    if (r >= 0)
-        r = http_json_get_count(json, "ifLaunchedBy", 0, &item->if_launched_by, err);
-    if (r >= 0)
-        r = http_json_get_array(json, "options", &item->options, err);
-    if (r >= 0)
-        r = http_json_get_bool(json, "destroy", &item->destroy, err);
-    if (r >= 0)
-        r = http_json_get_bool(json, "ifAbsent", &item->if_absent, err);
-    if (r >= 0)
-        r = http_json_get_bool(json, "restart", &item->restart, err);
-    if (r >= 0)
-        r = http_json_get_bool(json, "again", &item->again, err);
-    if (r >= 0)
-        r = http_json_get_bool(json, "stop", &item->stop, err);
-    if (r >= 0)
-        r = http_json_get_bool(json, "apply", &item->apply, err);
-    if (r >= 0)
-        r = http_json_get_count(json, "folder", UINT64_MAX, &item->folder, err);
-    if (r >= 0)
-        r = http_json_get_count(json, "replicas", UINT64_MAX, &item->replicas, err);
-    return r;
+    return http_json_read(json, members, ARRAY_SIZE(members), err);
 }
 
 static int read_items(struct batch *batch, const json_t *units, struct err *err)
 {
-    size_t count = json_array_size(units);
+    const size_t count = json_array_size(units);
+    int r = api_check_list(units, "units", CHANGES_PER_COMMAND_MAX, err);
 
-    if (count == 0)
-        return err_set(err, -EINVAL, "no units are given");
-    if (count > CHANGES_PER_COMMAND_MAX)
-        return err_set(err, -E2BIG, "%zu units are given, the limit for one request is %u", count,
-                       CHANGES_PER_COMMAND_MAX);
+    if (r < 0)
+        return r;
     batch->items = xcalloc(count, sizeof *batch->items);
     for (; batch->count < count; batch->count++) {
         struct item *item = &batch->items[batch->count], *twin;
-        int r = read_item(json_array_get(units, batch->count), item, err);
 
+        r = read_item(json_array_get(units, batch->count), item, err);
         if (r < 0)
             return err_prefix(err, r, "unable to decode body: unit %zu", batch->count + 1);
         HASH_FIND_STR(batch->by_name, item->name, twin);
@@ -105,27 +93,20 @@ static int read_items(struct batch *batch, const json_t *units, struct err *err)
 int batch_read(struct batch *batch, const Fleet__ApiRequest *message, struct err *err)
 {
     const json_t *units;
-    int r = http_json_parse_object(message->body.data, message->body.len, &batch->body, err);
+    const struct http_json_member members[] = {
+        {"dryRun", .flag = &batch->dry_run},
+        {"allAtOnce", .flag = &batch->at_once},
+        {"prune", .flag = &batch->prune},
+        {"force", .flag = &batch->force},
+        {"message", .text = &batch->message},
+        {"ifVersion", .count = &batch->if_version, .otherwise = UINT64_MAX},
+        {"folders", .array = &batch->folders},
+        {"origins", .array = &batch->origins},
+        {"units", .array = &units},
+    };
+    int r = api_read_body(message, members, ARRAY_SIZE(members), &batch->body, err);
 
-    if (r >= 0)
-        r = http_json_get_bool(batch->body, "dryRun", &batch->dry_run, err);
-    if (r >= 0)
-        r = http_json_get_bool(batch->body, "allAtOnce", &batch->at_once, err);
-    if (r >= 0)
-        r = http_json_get_bool(batch->body, "prune", &batch->prune, err);
-    if (r >= 0)
-        r = http_json_get_bool(batch->body, "force", &batch->force, err);
-    if (r >= 0)
-        r = http_json_get_string(batch->body, "message", &batch->message, err);
-    if (r >= 0)
-        r = http_json_get_count(batch->body, "ifVersion", UINT64_MAX, &batch->if_version, err);
-    if (r >= 0)
-        r = http_json_get_array(batch->body, "folders", &batch->folders, err);
-    if (r >= 0)
-        r = http_json_get_array(batch->body, "origins", &batch->origins, err);
-    if (r >= 0)
-        r = http_json_get_array(batch->body, "units", &units, err);
-    return r < 0 ? err_prefix(err, r, "unable to decode body") : read_items(batch, units, err);
+    return r < 0 ? r : read_items(batch, units, err);
 }
 
 /* ---- checking ---- */

@@ -16,15 +16,16 @@
 static int read_option(const json_t *option, struct unit_file *file, struct err *err)
 {
     const char *section, *name, *value;
+    const struct http_json_member members[] = {
+        {"section", .text = &section},
+        {"name", .text = &name},
+        {"value", .text = &value},
+    };
     int r;
 
     if (!json_is_object(option))
         return err_set(err, -EINVAL, "an option must be an object");
-    r = http_json_get_string(option, "section", &section, err);
-    if (r >= 0)
-        r = http_json_get_string(option, "name", &name, err);
-    if (r >= 0)
-        r = http_json_get_string(option, "value", &value, err);
+    r = http_json_read(option, members, ARRAY_SIZE(members), err);
     if (r >= 0)
         unit_file_add(file, section, name, value);
     return r;
