@@ -58,6 +58,15 @@ static bool is_forgotten(const struct api_request *request, const Fleet__ApiRequ
            message->sent_version < registry_remembers_since(api_registry(request));
 }
 
+static void call_begin(struct api_request *request, const Fleet__ApiRequest *message)
+{
+    struct err err = {0};
+    const int r = request->method->begin(request, message, &err);
+
+    if (r < 0)
+        api_answer_failure(request, r, &err);
+}
+
 static void begin_change(struct api_request *request, const Fleet__ApiRequest *message)
 {
     if (is_forgotten(request, message)) {
@@ -68,7 +77,7 @@ static void begin_change(struct api_request *request, const Fleet__ApiRequest *m
                          REQUESTS_REMEMBERED_MAX);
         return;
     }
-    request->method->begin(request, message);
+    call_begin(request, message);
     if (!api_turn_waits(request->turn))
         api_turn_end(TAKE_PTR(request->turn));
 }
@@ -91,11 +100,11 @@ static bool request_begin(struct api_request *request, const Fleet__ApiRequest *
         return false;
     }
     if (method->begin != NULL)
-        method->begin(request, message);
+        call_begin(request, message);
     if (request->answered || request->deferred.status != 0 || method->kind == API_LOCAL)
         return false;
     if (request->stale)
-        method->answer(request);
+        api_request_call(request, method->answer);
     return !request->stale;
 }
 

@@ -179,7 +179,7 @@ static json_t *resources_json(void)
     return all;
 }
 
-void api_discovery_get(struct api_request *request, const Fleet__ApiRequest *message)
+int api_discovery_get(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     static const char *const texts[][2] = {
         {"kind", "discovery#restDescription"},
@@ -204,5 +204,5 @@ void api_discovery_get(struct api_request *request, const Fleet__ApiRequest *mes
         json_object_set_new(document, texts[i][0], json_string(texts[i][1]));
     json_object_set_new(document, "schemas", schemas_json());
     json_object_set_new(document, "resources", resources_json());
-    api_answer_json(request, document);
+    return api_answer_json(request, document);
 }

@@ -5,19 +5,14 @@
 
 #include "fleetd/http/json.h"
 
-int api_labels_read(struct api_request *request, struct selector *ret)
+int api_labels_read(const struct api_request *request, struct selector *ret, struct err *err)
 {
-    struct err err = {0};
-
     for (size_t i = 0; i + 1 < request->query.count; i += 2) {
-        int r = streq(request->query.items[i], "label") ? selector_add(ret, request->query.items[i + 1], &err)
-                                                        : 0;
+        int r =
+            streq(request->query.items[i], "label") ? selector_add(ret, request->query.items[i + 1], err) : 0;
 
-        if (r < 0) {
-            err_prefix(&err, r, "label");
-            api_answer_failure(request, r, &err);
-            return r;
-        }
+        if (r < 0)
+            return err_prefix(err, r, "label");
     }
     return 0;
 }

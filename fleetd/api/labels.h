@@ -9,9 +9,8 @@
 #include "raftstore/registry/registry.h"
 #include "units/selector.h"
 
-/* Reads all parameters label= of the request; *ret is empty before. Answers with 400 if one is wrong, and
- * returns -EINVAL. */
-int api_labels_read(struct api_request *request, struct selector *ret);
+/* Reads all parameters label= of the request; *ret is empty before. Fails with -EINVAL. */
+int api_labels_read(const struct api_request *request, struct selector *ret, struct err *err);
 
 /* Whether the labels of the unit are as the request wants them. 'unit' may be NULL: what a machine reports
  * may have been destroyed, and no request with labels means it. */

@@ -15,7 +15,7 @@ const char *api_openapi_text(void)
     return (const char *)text;
 }
 
-void api_openapi_get(struct api_request *request, const Fleet__ApiRequest *message)
+int api_openapi_get(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    api_answer(request, 200, CONTENT_TYPE_JSON, api_openapi_text(), sizeof text - 1);
+    return api_answer(request, 200, CONTENT_TYPE_JSON, api_openapi_text(), sizeof text - 1);
 }

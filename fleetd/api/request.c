@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 
 #include <utlist.h>
 
@@ -72,6 +73,13 @@ static void request_free(struct api_request *request)
     free(request);
 }
 
+void *api_work_new(struct api_request *request, size_t size, void (*work_free)(void *work))
+{
+    request->work = xcalloc(1, size);
+    request->work_free = work_free;
+    return request->work;
+}
+
 void api_request_end_work(struct api_request *request)
 {
     if (request->work_free != NULL)
@@ -102,6 +110,7 @@ struct api_request *api_request_new(struct api *api, const Fleet__ApiRequest *me
 
     request->api = api;
     request->handle = ++api->last_handle;
+    request->refused = api_answer_refused;
     request->done = done;
     request->done_data = data;
     access_from_wire(message->caller, &request->caller);
@@ -272,8 +281,8 @@ static void on_deferred(enum store_outcome outcome, const struct registry_result
         api_answer_no_leader(request, reason);
 }
 
-void api_answer(struct api_request *request, unsigned status, const char *content_type, const char *body,
-                size_t size)
+int api_answer(struct api_request *request, unsigned status, const char *content_type, const char *body,
+               size_t size)
 {
     struct api_answer answer = {.status = status,
                                 .content_type = content_type,
@@ -285,53 +294,54 @@ void api_answer(struct api_request *request, unsigned status, const char *conten
 
     if (!needs_barrier(request, status)) {
         answer_now(request, &answer);
-        return;
+        return 0;
     }
     assert(request->deferred.status == 0);
     answer.body = size > 0 ? xmemdup(body, size) : NULL;
     request->deferred = answer;
     request->api->backend.barrier(on_deferred, ticket_new(request), request->api->data);
+    return 0;
 }
 
-void api_answer_empty(struct api_request *request, unsigned status)
+int api_answer_empty(struct api_request *request, unsigned status)
 {
-    api_answer(request, status, NULL, NULL, 0);
+    return api_answer(request, status, NULL, NULL, 0);
 }
 
-static void answer_json(struct api_request *request, unsigned status, json_t *object)
+static int answer_json(struct api_request *request, unsigned status, json_t *object)
 {
     size_t size;
     _cleanup_(freep) char *text = http_json_print(object, &size);
 
     json_decref(object);
-    api_answer(request, status, CONTENT_TYPE_JSON, text, size);
+    return api_answer(request, status, CONTENT_TYPE_JSON, text, size);
 }
 
-void api_answer_json(struct api_request *request, json_t *object)
+int api_answer_json(struct api_request *request, json_t *object)
 {
     if (request->stale) {
         json_object_set_new(object, "stale", json_true());
         http_json_set_count(object, "applied", registry_version(api_registry(request)));
     }
-    answer_json(request, 200, object);
+    return answer_json(request, 200, object);
 }
 
-void api_answer_reason(struct api_request *request, unsigned status, const char *reason, const char *detail,
-                       const char *text)
+int api_answer_reason(struct api_request *request, unsigned status, const char *reason, const char *detail,
+                      const char *text)
 {
     free(request->outcome);
     request->outcome = xstrdup(text);
-    answer_json(request, status, json_error_with_reason(status, reason, detail, text));
+    return answer_json(request, status, json_error_with_reason(status, reason, detail, text));
 }
 
-void api_answer_no_leader(struct api_request *request, const char *why)
+int api_answer_no_leader(struct api_request *request, const char *why)
 {
     _cleanup_(freep) char *text = xasprintf(API_NO_LEADER_PREFIX "%s", why);
 
-    api_answer_reason(request, 503, API_REASON_NO_LEADER, "", text);
+    return api_answer_reason(request, 503, API_REASON_NO_LEADER, "", text);
 }
 
-void api_answer_error(struct api_request *request, unsigned status, const char *format, ...)
+int api_answer_error(struct api_request *request, unsigned status, const char *format, ...)
 {
     _cleanup_(freep) char *text = NULL;
     va_list ap;
@@ -339,8 +349,8 @@ void api_answer_error(struct api_request *request, unsigned status, const char *
     va_start(ap, format);
     text = xvasprintf(format, ap);
     va_end(ap);
-    api_answer_reason(request, status, status == 404 && request->method != NULL ? API_REASON_NOT_FOUND : "",
-                      "", text);
+    return api_answer_reason(request, status,
+                             status == 404 && request->method != NULL ? API_REASON_NOT_FOUND : "", "", text);
 }
 
 /* The only place that translates errnos into HTTP statuses. */
@@ -367,34 +377,37 @@ void api_answer_failure(struct api_request *request, int code, const struct err 
     api_answer_error(request, status_of(code), "%s", err_text(err, code));
 }
 
-void api_answer_refused(struct api_request *request, const struct registry_result *result)
+int api_answer_refused(struct api_request *request, const struct registry_result *result)
 {
-    api_answer_error(request, status_of(result->status), "%s", result->text);
+    return api_answer_error(request, status_of(result->status), "%s", result->text);
 }
 
-void api_answer_done(struct api_request *request, const struct registry_result *result)
+int api_answer_done(struct api_request *request, struct err *err)
 {
-    if (result->status == 0)
-        api_answer_empty(request, 204);
-    else
-        api_answer_refused(request, result);
+    return api_answer_empty(request, 204);
 }
 
-int api_request_page(struct api_request *request, struct api_page *page)
+void api_request_call(struct api_request *request, api_step *step)
 {
-    size_t tokens = api_query_count(request, "nextPageToken");
     struct err err = {0};
-    uint64_t size;
-    int r = api_query_number(request, "pageSize", 0, &size, &err);
+    const int r = step(request, &err);
 
-    if (tokens > 1)
-        r = err_set(&err, -EINVAL, "too many values for page token");
-    else if (r == 0)
-        r = api_page_begin(page, tokens > 0 ? api_query(request, "nextPageToken") : NULL,
-                           request->api->token_limit, &err);
     if (r < 0)
         api_answer_failure(request, r, &err);
-    else if (size > 0)
+}
+
+int api_request_page(const struct api_request *request, struct api_page *page, struct err *err)
+{
+    size_t tokens = api_query_count(request, "nextPageToken");
+    uint64_t size;
+    int r = api_query_number(request, "pageSize", 0, &size, err);
+
+    if (tokens > 1)
+        r = err_set(err, -EINVAL, "too many values for page token");
+    else if (r == 0)
+        r = api_page_begin(page, tokens > 0 ? api_query(request, "nextPageToken") : NULL,
+                           request->api->token_limit, err);
+    if (r >= 0 && size > 0)
         page->capacity = size;
     return r;
 }
@@ -409,6 +422,30 @@ struct ordered_cursor api_page_units(const struct api_request *request, struct a
 const struct registry_result *api_earlier(const struct api_request *request)
 {
     return request->has_request_id ? registry_request(api_registry(request), request->request_id) : NULL;
+}
+
+void api_request_ensure_id(struct api_request *request)
+{
+    if (!request->has_request_id &&
+        getrandom(request->request_id, REQUEST_ID_SIZE, 0) != (ssize_t)REQUEST_ID_SIZE)
+        abort();
+    request->has_request_id = true;
+}
+
+static void answer_result(struct api_request *request, const struct registry_result *result,
+                          api_step *applied)
+{
+    request->version = result->version;
+    if (result->status == 0)
+        api_request_call(request, applied);
+    else
+        request->refused(request, result);
+}
+
+int api_answer_earlier(struct api_request *request, api_step *applied)
+{
+    answer_result(request, api_earlier(request), applied);
+    return 0;
 }
 
 static void on_proposed(enum store_outcome outcome, const struct registry_result *result, const char *reason,
@@ -427,7 +464,7 @@ static void on_proposed(enum store_outcome outcome, const struct registry_result
         bool was_held = request->held;
 
         request->held = true;
-        request->applied(request, result);
+        answer_result(request, result, request->applied);
         assert(request->answered);
         if (!was_held)
             api_request_release(request);
@@ -478,40 +515,58 @@ static bool has_its_files(struct api_request *request, const Fleet__Command *com
     return r >= 0;
 }
 
-void api_propose(struct api_request *request, Fleet__Command *command,
-                 void (*applied)(struct api_request *request, const struct registry_result *result))
+/* Each case of Command.body has a message type of its own. */
+static Fleet__Command command_with(ProtobufCMessage *body)
 {
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    unsigned found = 0;
+
+    for (unsigned i = 0; i < fleet__command__descriptor.n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &fleet__command__descriptor.fields[i];
+
+        if (field->descriptor != body->descriptor)
+            continue;
+        command.body_case = (Fleet__Command__BodyCase)field->id;
+        memcpy((char *)&command + field->offset, &body, sizeof body);
+        found++;
+    }
+    assert(found == 1);
+    return command;
+}
+
+int api_propose(struct api_request *request, ProtobufCMessage *body, api_step *applied)
+{
+    Fleet__Command command = command_with(body);
     _cleanup_(freep) char *user = NULL;
     struct api_ticket *ticket;
     size_t size;
 
     if (registry_level(api_registry(request)) >= FEATURE_LEVEL_ROLLOUTS) {
         user = api_describe_user(request);
-        if (command->body_case == FLEET__COMMAND__BODY_CHANGE_UNITS)
-            command->change_units->user = user;
-        if (command->body_case == FLEET__COMMAND__BODY_CHANGE_ROLLOUTS)
-            command->change_rollouts->user = user;
+        if (command.body_case == FLEET__COMMAND__BODY_CHANGE_UNITS)
+            command.change_units->user = user;
+        if (command.body_case == FLEET__COMMAND__BODY_CHANGE_ROLLOUTS)
+            command.change_rollouts->user = user;
     }
     if (registry_level(api_registry(request)) >= FEATURE_LEVEL_EVENTS)
-        command->user = user;
-    command->format = COMMAND_FORMAT;
+        command.user = user;
+    command.format = COMMAND_FORMAT;
     if (request->has_request_id)
-        command->request_id = (ProtobufCBinaryData){.len = REQUEST_ID_SIZE, .data = request->request_id};
-    size = (4 + fleet__command__get_packed_size(command) + 7) / 8 * 8 + COMMAND_STAMP_MAX;
-    if (size > COMMAND_MAX) {
-        api_answer_error(
+        command.request_id = (ProtobufCBinaryData){.len = REQUEST_ID_SIZE, .data = request->request_id};
+    size = (4 + fleet__command__get_packed_size(&command) + 7) / 8 * 8 + COMMAND_STAMP_MAX;
+    if (size > COMMAND_MAX)
+        return api_answer_error(
             request, 413,
             "the change is %zu bytes, the limit for one request is %u: split it into smaller requests", size,
             COMMAND_MAX);
-        return;
-    }
-    if (!has_its_files(request, command))
-        return;
+    if (!has_its_files(request, &command))
+        return 0;
     request->applied = applied;
     request->proposed = true;
     ticket = ticket_new(request);
     ticket->turn = TAKE_PTR(request->turn);
-    request->api->backend.propose(command, on_proposed, ticket, request->api->data);
+    request->api->backend.propose(&command, on_proposed, ticket, request->api->data);
+    return 0;
 }
 
 void api_note_event(const struct api_request *request, enum registry_event_kind kind, const char *unit,
@@ -535,13 +590,13 @@ static void serve_read(struct api_request *request)
 
     read_queue_remove(&api->reads, &request->read);
     request->held = true;
-    request->compute(request);
+    api_request_call(request, request->compute);
     read_queue_charge(&api->reads, &request->client, begin_ms, api->backend.now_ms(api->data));
     if (!was_held)
         api_request_release(request);
 }
 
-void api_request_queue(struct api_request *request, void (*compute)(struct api_request *request))
+void api_request_queue(struct api_request *request, api_step *compute)
 {
     struct api *api = request->api;
     const uint64_t now_ms = api->backend.now_ms(api->data);

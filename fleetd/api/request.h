@@ -64,12 +64,17 @@ enum api_kind {
     API_ORDER,  /* Like API_WAIT, but hosts act on it once: the request is never repeated. */
 };
 
+/* The functions of a handler. As in sd-bus, one that returns a negative errno has not answered: the client
+ * gets the text in 'err' (api_answer_failure()). Otherwise it has answered, or a later step will. */
+typedef int api_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err);
+typedef int api_step(struct api_request *request, struct err *err);
+
 struct api_method {
     const char *name;
     enum pki_role needs; /* The role that a caller needs. */
     enum api_kind kind;
-    void (*begin)(struct api_request *request, const Fleet__ApiRequest *message);
-    void (*answer)(struct api_request *request);
+    api_begin *begin;
+    api_step *answer;
 };
 
 struct api_request {
@@ -102,8 +107,11 @@ struct api_request {
     bool forgotten;             /* It was sent before, and the registry has forgotten the outcome. */
     struct api_answer deferred; /* The answer that waits for its barrier; status 0: none. Owns its body. */
     struct read_entry read;
-    void (*compute)(struct api_request *request); /* The work for which 'read' is queued. */
-    void (*applied)(struct api_request *request, const struct registry_result *result);
+    api_step *compute; /* The work for which 'read' is queued. */
+    api_step *applied;
+    /* Answers if the registry refuses the change: api_answer_refused(), or the handler's own function. */
+    int (*refused)(struct api_request *request, const struct registry_result *result);
+    uint64_t version;              /* Of the registry after the change, for applied(). */
     void *work;                    /* The handler's data. */
     void (*work_free)(void *work); /* Frees it. */
     UT_hash_handle hh;
@@ -153,6 +161,8 @@ struct api {
 
 const struct registry *api_registry(const struct api_request *request);
 const struct scheduler *api_scheduler(const struct api_request *request);
+/* Allocates the handler's data, all zero. 'work_free' is called when the request is answered or cancelled. */
+void *api_work_new(struct api_request *request, size_t size, void (*work_free)(void *work));
 /* The result borrows 'servers'. */
 struct catalog_view api_catalog_view(const struct api *api, struct store_server servers[RAFT_SERVERS_MAX]);
 
@@ -173,30 +183,31 @@ int api_query_number(const struct api_request *request, const char *key, uint64_
 /* What is left of the time that the client wants to wait. */
 uint64_t api_time_left_ms(const struct api_request *request, uint64_t asked_ms);
 
-/* Begins the page that the request asks for. On failure answers, and returns a negative errno. */
-int api_request_page(struct api_request *request, struct api_page *page);
+/* Begins the page that the request asks for. Fails with -EINVAL. */
+int api_request_page(const struct api_request *request, struct api_page *page, struct err *err);
 /* The registry's units from where a page of them begins (api_page_skip()). */
 struct ordered_cursor api_page_units(const struct api_request *request, struct api_page *page);
 
 /* ---- for handlers: answering ---- */
 
-void api_answer(struct api_request *request, unsigned status, const char *content_type, const char *body,
-                size_t size);
-void api_answer_empty(struct api_request *request, unsigned status);
-void api_answer_json(struct api_request *request, json_t *object); /* Status 200; takes over 'object'. */
-void api_answer_error(struct api_request *request, unsigned status, const char *format, ...)
+/* These return 0, so that a handler can end with them. */
+int api_answer(struct api_request *request, unsigned status, const char *content_type, const char *body,
+               size_t size);
+int api_answer_empty(struct api_request *request, unsigned status);
+int api_answer_json(struct api_request *request, json_t *object); /* Status 200; takes over 'object'. */
+int api_answer_error(struct api_request *request, unsigned status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* An error with a reason for programs (protocol/api_reasons.h). 'detail' may be "". */
-void api_answer_reason(struct api_request *request, unsigned status, const char *reason, const char *detail,
-                       const char *text);
-void api_answer_no_leader(struct api_request *request, const char *why); /* Status 503. */
+int api_answer_reason(struct api_request *request, unsigned status, const char *reason, const char *detail,
+                      const char *text);
+int api_answer_no_leader(struct api_request *request, const char *why); /* Status 503. */
 /* Answers a check that has failed with a negative errno: with status 400, 403, 404, 409, 413, 429, 507 or
  * 500. */
 void api_answer_failure(struct api_request *request, int code, const struct err *err);
 
 /* Calls 'compute' when the queue of reads allows it, perhaps at once. It is for a costly answer after a wait.
  * If the request expires in the queue, it is answered with 429 instead. */
-void api_request_queue(struct api_request *request, void (*compute)(struct api_request *request));
+void api_request_queue(struct api_request *request, api_step *compute);
 
 /* ---- for handlers: changing the registry ---- */
 
@@ -212,20 +223,25 @@ bool api_request_take_turn(struct api_request *request, const Fleet__ApiRequest 
 /* Who sent the request, for the history of units: "uid 0 on node1", "client laptop". The caller owns it. */
 char *api_describe_user(const struct api_request *request);
 
-/* Proposes 'command' as the request's change. 'applied' is called with the registry's result, and answers. If
- * the store refuses the command, or its outcome is unknown, that is answered here. */
-void api_propose(struct api_request *request, Fleet__Command *command,
-                 void (*applied)(struct api_request *request, const struct registry_result *result));
+/* Gives the request a random id if it has none. */
+void api_request_ensure_id(struct api_request *request);
+
+/* Proposes a command with this body as the request's change, and returns 0. 'applied' is called only if the
+ * registry has made the change, and answers. A refusal or an unknown outcome is answered here. */
+int api_propose(struct api_request *request, ProtobufCMessage *body, api_step *applied);
+
+/* Answers in the same way with the result in api_earlier(). */
+int api_answer_earlier(struct api_request *request, api_step *applied);
 
 /* Records an event for a request that changes nothing in the registry. 'unit' may be "". */
 void api_note_event(const struct api_request *request, enum registry_event_kind kind, const char *unit,
                     const char *reason);
 
 /* Answers with the registry's refusal. */
-void api_answer_refused(struct api_request *request, const struct registry_result *result);
+int api_answer_refused(struct api_request *request, const struct registry_result *result);
 
-/* An 'applied' for api_propose(): answers 204, or with the registry's refusal. */
-void api_answer_done(struct api_request *request, const struct registry_result *result);
+/* An 'applied' for api_propose(): answers 204. */
+api_step api_answer_done;
 
 /* ---- for api.c: the life of a request ---- */
 
@@ -235,6 +251,9 @@ struct api_request *api_request_new(struct api *api, const Fleet__ApiRequest *me
 /* Functions of the handler run between these two. The second one frees the request if it was answered. */
 void api_request_hold(struct api_request *request);
 void api_request_release(struct api_request *request);
+
+/* Calls 'step', and answers if it fails. */
+void api_request_call(struct api_request *request, api_step *step);
 
 /* Calls the method's answer() after a barrier. */
 void api_request_read(struct api_request *request);

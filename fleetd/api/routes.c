@@ -24,6 +24,13 @@ struct route {
     } refusal;
 };
 
+/* Reads no body. With a begin(), stale=yes does not apply: a backup needs a barrier, and only the leader
+ * knows the catalog, the problems, and which units are active. */
+static int leader_only(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
+{
+    return 0;
+}
+
 /* All resources (tests/COMPATIBILITY.md §4.3, docs/api), under both prefixes, and the role that each
  * method needs. A viewer reads. An operator decides about units and where they run. An administrator also
  * decides about members, permissions and settings. A scheduler has only the routes that are marked for it. */
@@ -79,7 +86,7 @@ static const struct route routes[] = {
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_machines_availability, NULL}}},
     {"confirm-lost", COLLECTION,
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_machines_confirm_lost, NULL}}},
-    {"backup", COLLECTION, .methods = {{"GET", PKI_ROLE_ADMIN, API_READ, api_backup_begin, api_backup_get}}},
+    {"backup", COLLECTION, .methods = {{"GET", PKI_ROLE_ADMIN, API_READ, leader_only, api_backup_get}}},
     {"backup", ITEM, .methods = {{"GET", PKI_ROLE_ADMIN, API_READ, api_backup_piece, NULL}}},
     {"members", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_members_get},
@@ -91,21 +98,18 @@ static const struct route routes[] = {
     {"client-certificates", ITEM,
      .methods = {{"DELETE", PKI_ROLE_ADMIN, API_CHANGE, api_client_delete, NULL}}},
     {"file-store", COLLECTION,
-     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, api_file_store_begin, api_file_store_get},
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, leader_only, api_file_store_get},
                  {"POST", PKI_ROLE_OPERATOR, API_READ, api_file_store_reserve_begin,
                   api_file_store_reserve}}},
     {"credentials", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_credentials_get}}},
     {"credentials", ITEM,
      .methods = {{"PUT", PKI_ROLE_OPERATOR, API_CHANGE, api_credential_put, NULL},
                  {"DELETE", PKI_ROLE_OPERATOR, API_CHANGE, api_credential_delete, NULL}}},
-    {"problems", COLLECTION,
-     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, api_monitoring_begin, api_problems_get}}},
-    {"overview", COLLECTION,
-     .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, api_monitoring_begin, api_overview_get}}},
-    {"targets", COLLECTION,
-     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, api_monitoring_begin, api_targets_get}}},
+    {"problems", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, leader_only, api_problems_get}}},
+    {"overview", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, leader_only, api_overview_get}}},
+    {"targets", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, leader_only, api_targets_get}}},
     {"cluster-metrics", COLLECTION,
-     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, api_monitoring_begin, api_cluster_metrics_get}}},
+     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, leader_only, api_cluster_metrics_get}}},
     {"level", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_level_get}}},
     {"rollouts", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_rollouts_get},
@@ -133,8 +137,7 @@ static const struct route routes[] = {
      .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, api_cluster_begin, api_cluster_get}}, .schedulers = true},
     {"placements", COLLECTION,
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_placements_post, NULL}}, .schedulers = true},
-    {"services", COLLECTION,
-     .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, api_services_begin, api_services_get}}},
+    {"services", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, leader_only, api_services_get}}},
     {"settings", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_settings_get},
                  {"PATCH", PKI_ROLE_ADMIN, API_CHANGE, api_settings_patch, NULL}}},

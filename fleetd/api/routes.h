@@ -25,173 +25,169 @@ bool api_asks_stale(const struct api_method *method, const Fleet__ApiRequest *re
 /* ---- handlers, by file ---- */
 
 /* authority.c */
-void api_authority_get(struct api_request *request);
-void api_authority_post(struct api_request *request, const Fleet__ApiRequest *message);
+api_step api_authority_get;
+api_begin api_authority_post;
 
 /* backup.c */
-void api_backup_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_backup_get(struct api_request *request);
-void api_backup_piece(struct api_request *request, const Fleet__ApiRequest *message);
+api_step api_backup_get;
+api_begin api_backup_piece;
 
 /* client_certificates.c */
-void api_clients_get(struct api_request *request);
-void api_clients_post(struct api_request *request, const Fleet__ApiRequest *message);
-void api_client_delete(struct api_request *request, const Fleet__ApiRequest *message);
+api_step api_clients_get;
+api_begin api_clients_post;
+api_begin api_client_delete;
 
 /* machines/port_checks.c */
-void api_port_checks_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_port_checks_get(struct api_request *request);
+api_begin api_port_checks_begin;
+api_step api_port_checks_get;
 
 /* homes/ */
-void api_homes_get(struct api_request *request);
-void api_homes_post(struct api_request *request, const Fleet__ApiRequest *message);
-void api_clean_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_clean_ask(struct api_request *request);
+api_step api_homes_get;
+api_begin api_homes_post;
+api_begin api_clean_begin;
+api_step api_clean_ask;
 
 /* images/pull.c */
-void api_pull_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_pull_ask(struct api_request *request);
+api_begin api_pull_begin;
+api_step api_pull_ask;
 
 /* events/events.c */
-void api_events_get(struct api_request *request);
+api_step api_events_get;
 
 /* cluster.c */
-void api_cluster_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_cluster_get(struct api_request *request);
+api_begin api_cluster_begin;
+api_step api_cluster_get;
 
 /* discovery_document.c */
-void api_discovery_get(struct api_request *request, const Fleet__ApiRequest *message);
+api_begin api_discovery_get;
 
 /* openapi.c */
-void api_openapi_get(struct api_request *request, const Fleet__ApiRequest *message);
+api_begin api_openapi_get;
 
 /* feature_level.c */
-void api_level_get(struct api_request *request);
+api_step api_level_get;
 
 /* file_store.c */
-void api_file_store_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_file_store_get(struct api_request *request);
-void api_file_store_reserve_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_file_store_reserve(struct api_request *request);
+api_step api_file_store_get;
+api_begin api_file_store_reserve_begin;
+api_step api_file_store_reserve;
 
 /* output.c */
-void api_output_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_output_ask(struct api_request *request);
+api_begin api_output_begin;
+api_step api_output_ask;
 
 /* pipe.c */
-void api_pipe_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_pipe_ask(struct api_request *request);
+api_begin api_pipe_begin;
+api_step api_pipe_ask;
 
 /* queries/many_units.c */
-void api_journals_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_statuses_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_properties_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_orders_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_units_ask(struct api_request *request); /* The answer() of these four. */
+api_begin api_journals_begin;
+api_begin api_statuses_begin;
+api_begin api_properties_begin;
+api_begin api_orders_begin;
+api_step api_units_ask; /* The answer() of these four. */
 
 /* join_tokens.c */
-void api_join_tokens_get(struct api_request *request);
-void api_join_tokens_post(struct api_request *request, const Fleet__ApiRequest *message);
-void api_join_token_delete(struct api_request *request, const Fleet__ApiRequest *message);
+api_step api_join_tokens_get;
+api_begin api_join_tokens_post;
+api_begin api_join_token_delete;
 
 /* machines/changes.c */
-void api_members_post(struct api_request *request, const Fleet__ApiRequest *message);
-void api_machines_availability(struct api_request *request, const Fleet__ApiRequest *message);
-void api_machines_confirm_lost(struct api_request *request, const Fleet__ApiRequest *message);
+api_begin api_members_post;
+api_begin api_machines_availability;
+api_begin api_machines_confirm_lost;
 
 /* machines/metadata.c */
-void api_machines_patch(struct api_request *request, const Fleet__ApiRequest *message);
+api_begin api_machines_patch;
 
 /* machines/removal.c */
-void api_machine_delete(struct api_request *request, const Fleet__ApiRequest *message);
+api_begin api_machine_delete;
 
 /* machines.c */
-void api_machines_get(struct api_request *request);
-void api_explain_get(struct api_request *request);
+api_step api_machines_get;
+api_step api_explain_get;
 
 /* members.c */
-void api_members_get(struct api_request *request);
-void api_leadership_post(struct api_request *request, const Fleet__ApiRequest *message);
+api_step api_members_get;
+api_begin api_leadership_post;
 
 /* placements.c */
-void api_placements_post(struct api_request *request, const Fleet__ApiRequest *message);
+api_begin api_placements_post;
 
 /* plan/plan.c */
-void api_plan_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_plan_start(struct api_request *request);
+api_begin api_plan_begin;
+api_step api_plan_start;
 
 /* rebalance.c */
-void api_rebalance_get(struct api_request *request);
-void api_rebalance_post(struct api_request *request, const Fleet__ApiRequest *message);
+api_step api_rebalance_get;
+api_begin api_rebalance_post;
 
 /* reboots/list.c, reboots/change.c */
-void api_reboots_get(struct api_request *request);
-void api_reboots_post(struct api_request *request, const Fleet__ApiRequest *message);
+api_step api_reboots_get;
+api_begin api_reboots_post;
 
 /* rollouts.c */
-void api_rollouts_get(struct api_request *request);
-void api_rollout_get(struct api_request *request);
-void api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *message);
-void api_history_get(struct api_request *request);
+api_step api_rollouts_get;
+api_step api_rollout_get;
+api_begin api_rollouts_post;
+api_step api_history_get;
 /* During a rollout: which content the unit has, and what the rollout waits for. NULL: there is none. The
  * caller owns it. */
 char *api_rollout_text(const struct registry *registry, const struct scheduler *scheduler,
                        const struct registry_unit *unit);
 
 /* runs.c */
-void api_runs_get(struct api_request *request);
+api_step api_runs_get;
 
 /* timers.c */
-void api_timers_get(struct api_request *request);
+api_step api_timers_get;
 
 /* services.c */
-void api_services_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_services_get(struct api_request *request);
+api_step api_services_get;
 
 /* settings.c */
-void api_settings_get(struct api_request *request);
-void api_settings_patch(struct api_request *request, const Fleet__ApiRequest *message);
+api_step api_settings_get;
+api_begin api_settings_patch;
 
 /* queries/one_unit.c */
-void api_status_get(struct api_request *request);
-void api_journal_get(struct api_request *request);
+api_step api_status_get;
+api_step api_journal_get;
 
 /* units/states.c */
-void api_state_list(struct api_request *request);
-void api_state_get(struct api_request *request);
+api_step api_state_list;
+api_step api_state_get;
 
 /* units.c */
-void api_units_list(struct api_request *request);
-void api_unit_get(struct api_request *request);
-void api_unit_put(struct api_request *request, const Fleet__ApiRequest *message);
-void api_unit_delete(struct api_request *request, const Fleet__ApiRequest *message);
+api_step api_units_list;
+api_step api_unit_get;
+api_begin api_unit_put;
+api_begin api_unit_delete;
 
 /* units/batch.c */
-void api_units_post(struct api_request *request, const Fleet__ApiRequest *message);
+api_begin api_units_post;
 
 /* usage.c */
-void api_usage_get(struct api_request *request);
+api_step api_usage_get;
 
 /* wait.c */
-void api_wait_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_wait_start(struct api_request *request);
+api_begin api_wait_begin;
+api_step api_wait_start;
 
 /* files/small_files.c */
-void api_files_post(struct api_request *request, const Fleet__ApiRequest *message);
-void api_file_get(struct api_request *request);
-void api_missing_files_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_missing_files_get(struct api_request *request);
+api_begin api_files_post;
+api_step api_file_get;
+api_begin api_missing_files_begin;
+api_step api_missing_files_get;
 
 /* credentials/list.c, credentials/change.c */
-void api_credentials_get(struct api_request *request);
-void api_credential_put(struct api_request *request, const Fleet__ApiRequest *message);
-void api_credential_delete(struct api_request *request, const Fleet__ApiRequest *message);
+api_step api_credentials_get;
+api_begin api_credential_put;
+api_begin api_credential_delete;
 
 /* monitoring/ */
-void api_monitoring_begin(struct api_request *request, const Fleet__ApiRequest *message);
-void api_problems_get(struct api_request *request);
-void api_cluster_metrics_get(struct api_request *request);
-void api_targets_get(struct api_request *request);
+api_step api_problems_get;
+api_step api_cluster_metrics_get;
+api_step api_targets_get;
 
 /* overview/ */
-void api_overview_get(struct api_request *request);
+api_step api_overview_get;

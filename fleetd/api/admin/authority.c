@@ -46,25 +46,20 @@ static json_t *awaited_json(const struct api_request *request, const uint8_t iss
     return list;
 }
 
-static void describe(struct api_request *request)
+int api_authority_get(struct api_request *request, struct err *err)
 {
     const struct registry_authorities *authorities = registry_authorities(api_registry(request));
     const struct registry_authority *issuing = &authorities->issuing;
     char fingerprint[2 * FINGERPRINT_SIZE + 1];
     struct pki_info info;
-    struct err err = {0};
     json_t *json;
     int r;
 
-    if (issuing->certificate == NULL) {
-        api_answer_error(request, 404, "the cluster is insecure: it has no certificate authority");
-        return;
-    }
-    r = pki_read(issuing->certificate, issuing->certificate_size, &info, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
+    if (issuing->certificate == NULL)
+        return api_answer_error(request, 404, "the cluster is insecure: it has no certificate authority");
+    r = pki_read(issuing->certificate, issuing->certificate_size, &info, err);
+    if (r < 0)
+        return r;
     id_to_hex(issuing->fingerprint, FINGERPRINT_SIZE, fingerprint);
     json = json_object();
     http_json_set_text(json, "fingerprint", fingerprint);
@@ -75,34 +70,18 @@ static void describe(struct api_request *request)
     if (authorities->since_wall_ms != 0)
         http_json_set_count(json, "since", authorities->since_wall_ms);
     http_json_set_array(json, "waiting", awaited_json(request, info.key_id));
-    api_answer_json(request, json);
-}
-
-void api_authority_get(struct api_request *request)
-{
-    describe(request);
+    return api_answer_json(request, json);
 }
 
 /* ---- changing ---- */
 
-static void changed(struct api_request *request, const struct registry_result *result)
-{
-    if (result->status == 0)
-        describe(request);
-    else
-        api_answer_refused(request, result);
-}
-
-static void propose(struct api_request *request, Fleet__RotationStep step, Fleet__Authority *authority)
+static int propose(struct api_request *request, Fleet__RotationStep step, Fleet__Authority *authority)
 {
     Fleet__RotateAuthority body = FLEET__ROTATE_AUTHORITY__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
 
     body.step = step;
     body.authority = authority;
-    command.body_case = FLEET__COMMAND__BODY_ROTATE_AUTHORITY;
-    command.rotate_authority = &body;
-    api_propose(request, &command, changed);
+    return api_propose(request, &body.base, api_authority_get);
 }
 
 /* Refuses a rotation while the server of a removed machine takes part in consensus. That machine may be
@@ -125,21 +104,19 @@ static int check_removed_are_out(const struct api_request *request, struct err *
     return 0;
 }
 
-static void begin(struct api_request *request)
+static int begin(struct api_request *request, struct err *err)
 {
     Fleet__Authority next;
-    struct err err = {0};
-    int r = check_removed_are_out(request, &err);
+    int r = check_removed_are_out(request, err);
 
     if (r >= 0)
         r = authority_next(api_registry(request), request->api->backend.wall_ms(request->api->data), &next,
-                           &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
-    propose(request, FLEET__ROTATION_STEP__ROTATION_STEP_BEGIN, &next);
+                           err);
+    if (r < 0)
+        return r;
+    r = propose(request, FLEET__ROTATION_STEP__ROTATION_STEP_BEGIN, &next);
     authority_next_done(&next);
+    return r;
 }
 
 /* Finds a machine that the rotation waits for, and that is connected: it will be ready in a moment. */
@@ -161,46 +138,42 @@ static const struct registry_machine *find_ready(const struct api_request *reque
 }
 
 /* Continues without the machines that are away. Only they need a new join token to return. */
-static void force(struct api_request *request)
+static int force(struct api_request *request)
 {
     enum registry_rotation now = registry_rotation(registry_authorities(api_registry(request)));
     const struct registry_machine *ready = find_ready(request);
 
     if (now == ROTATION_STEADY)
-        api_answer_error(request, 409, "the certificate authority is not being rotated");
-    else if (ready != NULL)
-        api_answer_error(
+        return api_answer_error(request, 409, "the certificate authority is not being rotated");
+    if (ready != NULL)
+        return api_answer_error(
             request, 409,
             "machine %s (%s) is reachable and is completing its step of the rotation; retry shortly",
             ready->id, ready->hostname);
-    else
-        propose(request,
-                now == ROTATION_SPREADING ? FLEET__ROTATION_STEP__ROTATION_STEP_ISSUE
-                                          : FLEET__ROTATION_STEP__ROTATION_STEP_FINISH,
-                NULL);
+    return propose(request,
+                   now == ROTATION_SPREADING ? FLEET__ROTATION_STEP__ROTATION_STEP_ISSUE
+                                             : FLEET__ROTATION_STEP__ROTATION_STEP_FINISH,
+                   NULL);
 }
 
-void api_authority_post(struct api_request *request, const Fleet__ApiRequest *message)
+int api_authority_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(http_json_decrefp) json_t *body = NULL;
     const char *action;
     const struct http_json_member members[] = {{"action", .text = &action}};
-    struct err err = {0};
-    const int r = api_read_body(message, members, ARRAY_SIZE(members), &body, &err);
+    const int r = api_read_body(message, members, ARRAY_SIZE(members), &body, err);
 
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-    } else if (!registry_is_secure(api_registry(request))) {
-        api_answer_error(request, 400, "the cluster is insecure: it has no certificate authority");
-    } else if (api_earlier(request) != NULL) {
-        changed(request, api_earlier(request));
-    } else if (streq(action, "rotate")) {
-        begin(request);
-    } else if (streq(action, "force")) {
-        force(request);
-    } else if (streq(action, "cancel")) {
-        propose(request, FLEET__ROTATION_STEP__ROTATION_STEP_CANCEL, NULL);
-    } else {
-        api_answer_error(request, 400, "action must be rotate, force or cancel, not \"%s\"", action);
-    }
+    if (r < 0)
+        return r;
+    if (!registry_is_secure(api_registry(request)))
+        return api_answer_error(request, 400, "the cluster is insecure: it has no certificate authority");
+    if (api_earlier(request) != NULL)
+        return api_answer_earlier(request, api_authority_get);
+    if (streq(action, "rotate"))
+        return begin(request, err);
+    if (streq(action, "force"))
+        return force(request);
+    if (streq(action, "cancel"))
+        return propose(request, FLEET__ROTATION_STEP__ROTATION_STEP_CANCEL, NULL);
+    return api_answer_error(request, 400, "action must be rotate, force or cancel, not \"%s\"", action);
 }

@@ -12,8 +12,6 @@
 #include <sys/random.h>
 #include <time.h>
 
-#include <nettle/base64.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
@@ -22,11 +20,15 @@
 #include "fleetd/api/files/file_store.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
+#include "protocol/base64.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/credentials.h"
 
 #define ID_SIZE       8
 #define LAST_GRACE_MS 3000u /* The time in which the last piece may be requested again. */
+
+/* Others could read the response. */
+#define PLAIN_HTTP "credentials are refused over plain HTTP: use the local socket or HTTPS"
 
 struct api_backup {
     char id[2 * ID_SIZE + 1]; /* "": the place is free. */
@@ -109,15 +111,6 @@ static bool wants_credentials(const struct api_request *request)
     return streq(api_query(request, "credentials"), "yes");
 }
 
-/* Answers, and returns true, if others could read the response. */
-static bool refuse_plain_http(struct api_request *request)
-{
-    if (request->caller.kind != ACCESS_OPEN)
-        return false;
-    api_answer_error(request, 400, "credentials are refused over plain HTTP: use the local socket or HTTPS");
-    return true;
-}
-
 static void set_credentials(json_t *json, const struct registry *registry, const struct api_backup *backup)
 {
     _cleanup_(credential_list_done) struct credential_list all = {0};
@@ -130,7 +123,7 @@ static void set_credentials(json_t *json, const struct registry *registry, const
         http_json_set_count(json, backup->has_credentials ? "credentials" : "credentialsLeftOut", count);
 }
 
-void api_backup_get(struct api_request *request)
+int api_backup_get(struct api_request *request, struct err *err)
 {
     struct api *api = request->api;
     struct registry *registry =
@@ -139,17 +132,15 @@ void api_backup_get(struct api_request *request)
     char cluster[2 * CLUSTER_ID_SIZE + 1];
     json_t *json;
 
-    if (wants_credentials(request) && refuse_plain_http(request))
-        return;
+    if (wants_credentials(request) && request->caller.kind == ACCESS_OPEN)
+        return err_set(err, -EINVAL, PLAIN_HTTP);
     if (api->backups == NULL)
         api->backups = xcalloc(API_BACKUPS_MAX, sizeof *api->backups);
     backup = find_room(api);
-    if (backup == NULL) {
-        api_answer_error(request, 429,
-                         "%u backups are already being downloaded, which is the limit; retry later",
-                         API_BACKUPS_MAX);
-        return;
-    }
+    if (backup == NULL)
+        return api_answer_error(request, 429,
+                                "%u backups are already being downloaded, which is the limit; retry later",
+                                API_BACKUPS_MAX);
     draw_id(backup->id);
     backup->has_credentials = wants_credentials(request);
     backup->snapshot = backup->has_credentials ? registry_snapshot_for_backup_with_credentials(registry)
@@ -174,12 +165,7 @@ void api_backup_get(struct api_request *request)
     http_json_set_count(json, "size", backup->size);
     api_file_store_add_left_out(registry, json);
     set_credentials(json, registry, backup);
-    api_answer_json(request, json);
-}
-
-/* Reads no body. The method has a begin() so that stale=yes does not apply: a backup needs a barrier. */
-void api_backup_begin(struct api_request *request, const Fleet__ApiRequest *message)
-{
+    return api_answer_json(request, json);
 }
 
 /* ---- pieces ---- */
@@ -217,7 +203,7 @@ static bool read_offset(const struct api_request *request, const struct api_back
     return text[0] >= '0' && text[0] <= '9' && *end == '\0' && errno == 0 && *ret < backup->size;
 }
 
-void api_backup_piece(struct api_request *request, const Fleet__ApiRequest *message)
+int api_backup_piece(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     struct api *api = request->api;
     struct api_backup *backup = find(api, request->name);
@@ -227,31 +213,26 @@ void api_backup_piece(struct api_request *request, const Fleet__ApiRequest *mess
     size_t size;
     json_t *json;
 
-    if (backup == NULL) {
-        api_answer_error(request, 404,
-                         "there is no such backup: it is dropped when the leader changes, or %u s after the "
-                         "last chunk was requested",
-                         API_BACKUP_IDLE_MS / 1000);
-        return;
-    }
-    if (backup->has_credentials && refuse_plain_http(request))
-        return;
-    if (!read_offset(request, backup, &offset)) {
-        api_answer_error(request, 400, "offset must be the start of the chunk, and less than %llu",
-                         (unsigned long long)backup->size);
-        return;
-    }
+    if (backup == NULL)
+        return api_answer_error(
+            request, 404,
+            "there is no such backup: it is dropped when the leader changes, or %u s after the "
+            "last chunk was requested",
+            API_BACKUP_IDLE_MS / 1000);
+    if (backup->has_credentials && request->caller.kind == ACCESS_OPEN)
+        return err_set(err, -EINVAL, PLAIN_HTTP);
+    if (!read_offset(request, backup, &offset))
+        return api_answer_error(request, 400, "offset must be the start of the chunk, and less than %llu",
+                                (unsigned long long)backup->size);
     bytes = xmalloc(API_BACKUP_PIECE_MAX);
     size = copy_piece(backup->snapshot, offset, bytes);
-    text = xmalloc(BASE64_ENCODE_RAW_LENGTH(size) + 1);
-    base64_encode_raw(text, size, bytes);
-    text[BASE64_ENCODE_RAW_LENGTH(size)] = '\0';
+    text = base64_from_bytes(bytes, size);
     json = json_object();
     http_json_set_count(json, "offset", offset);
     http_json_set_text(json, "data", text);
     backup->fetched = offset + size == backup->size;
     backup_keep(api, backup, backup->fetched ? LAST_GRACE_MS : API_BACKUP_IDLE_MS);
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 /* ---- deadlines ---- */

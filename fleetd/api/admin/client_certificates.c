@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -59,7 +58,7 @@ static json_t *client_json(const struct registry_client *client, uint64_t wall_m
     return json;
 }
 
-void api_clients_get(struct api_request *request)
+int api_clients_get(struct api_request *request, struct err *err)
 {
     uint64_t now = wall(request);
     json_t *json = json_object(), *list = json_array();
@@ -68,7 +67,7 @@ void api_clients_get(struct api_request *request)
          client = client->hh.next)
         json_array_append_new(list, client_json(client, now));
     http_json_set_array(json, "certificates", list);
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 /* ---- issuing ---- */
@@ -94,52 +93,39 @@ static int authorities_pem(const struct registry *registry, struct pki_blob *ret
     return pki_to_pem(list, count, ret, err);
 }
 
-static void answer_issued(struct api_request *request, const struct registry_client *client)
+static int answer_issued(struct api_request *request, struct err *err)
 {
-    struct pki_blob certificate = {.data = client->certificate, .size = client->certificate_size}, pem = {0},
-                    authorities = {0};
-    struct err err = {0};
-    int r = pki_to_pem(&certificate, 1, &pem, &err);
+    const struct registry_client *client =
+        registry_client_of_request(api_registry(request), request->request_id);
+    _cleanup_(pki_blob_done) struct pki_blob pem = {0}, authorities = {0};
     json_t *json;
+    int r;
 
+    if (client == NULL) /* For a repeated request. */
+        return api_answer_error(
+            request, 409, "the certificate was issued, but is no longer in the registry; request a new one");
+    r = pki_to_pem(&(struct pki_blob){.data = client->certificate, .size = client->certificate_size}, 1, &pem,
+                   err);
     if (r >= 0)
-        r = authorities_pem(api_registry(request), &authorities, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-    } else {
-        json = client_json(client, wall(request));
-        http_json_set_text(json, "certificate", (const char *)pem.data);
-        http_json_set_text(json, "authorities", (const char *)authorities.data);
-        api_answer_json(request, json);
-    }
-    pki_blob_done(&pem);
-    pki_blob_done(&authorities);
+        r = authorities_pem(api_registry(request), &authorities, err);
+    if (r < 0)
+        return r;
+    json = client_json(client, wall(request));
+    http_json_set_text(json, "certificate", (const char *)pem.data);
+    http_json_set_text(json, "authorities", (const char *)authorities.data);
+    return api_answer_json(request, json);
 }
 
-static void answer_added(struct api_request *request, const struct registry_result *result)
+static int added(struct api_request *request, struct err *err)
 {
     const struct registry_client *client =
         registry_client_of_request(api_registry(request), request->request_id);
 
-    if (result->status < 0)
-        api_answer_refused(request, result);
-    else if (client == NULL) /* For a repeated request. */
-        api_answer_error(request, 409,
-                         "the certificate was issued, but is no longer in the registry; request a new one");
-    else
-        answer_issued(request, client);
-}
-
-static void added(struct api_request *request, const struct registry_result *result)
-{
-    const struct registry_client *client =
-        registry_client_of_request(api_registry(request), request->request_id);
-
-    if (result->status == 0 && client != NULL)
+    if (client != NULL)
         log_message(LOG_NOTICE, log_fields(MESSAGE_CLIENT_CERTIFIED),
                     "Issued a certificate to client %s with the role %s (serial %s)", client->name,
                     pki_role_name((enum pki_role)client->role), client->serial);
-    answer_added(request, result);
+    return answer_issued(request, err);
 }
 
 static int read_ttl(const json_t *body, uint64_t now, uint64_t *ret_until_ms, struct err *err)
@@ -203,72 +189,52 @@ static int sign(const struct registry *registry, const struct wanted *wanted, st
     return r == -EBADMSG ? -EINVAL : r;
 }
 
-static void propose(struct api_request *request, const struct wanted *wanted,
-                    const struct pki_blob *certificate, const struct pki_info *info)
+static int propose(struct api_request *request, const struct wanted *wanted,
+                   const struct pki_blob *certificate, const struct pki_info *info)
 {
     Fleet__ClientCertificate body = FLEET__CLIENT_CERTIFICATE__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
 
     body.serial = (char *)info->serial;
     body.name = (char *)wanted->subject.name.id;
     body.role = wanted->subject.name.role;
     body.expires_wall_ms = info->not_after_ms;
     body.certificate = (ProtobufCBinaryData){.len = certificate->size, .data = certificate->data};
-    command.body_case = FLEET__COMMAND__BODY_ADD_CLIENT;
-    command.add_client = &body;
-    api_propose(request, &command, added);
+    return api_propose(request, &body.base, added);
 }
 
-void api_clients_post(struct api_request *request, const Fleet__ApiRequest *message)
+int api_clients_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(wanted_done) struct wanted wanted = {0};
-    struct pki_blob certificate = {0};
+    _cleanup_(pki_blob_done) struct pki_blob certificate = {0};
     struct pki_info info;
-    struct err err = {0};
-    int r = 0;
+    int r;
 
-    if (!request->has_request_id) {
-        if (getrandom(request->request_id, REQUEST_ID_SIZE, 0) != (ssize_t)REQUEST_ID_SIZE)
-            abort();
-        request->has_request_id = true;
-    }
-    if (api_earlier(request) != NULL) {
-        answer_added(request, api_earlier(request));
-        return;
-    }
+    api_request_ensure_id(request);
+    if (api_earlier(request) != NULL)
+        return api_answer_earlier(request, answer_issued);
     if (!registry_is_secure(api_registry(request)))
-        r = err_set(&err, -EINVAL, "the cluster is insecure: clients need no certificate");
+        return err_set(err, -EINVAL, "the cluster is insecure: clients need no certificate");
+    r = read_wanted(request, message, &wanted, err);
     if (r >= 0)
-        r = read_wanted(request, message, &wanted, &err);
-    if (r >= 0)
-        r = sign(api_registry(request), &wanted, &certificate, &info, &err);
+        r = sign(api_registry(request), &wanted, &certificate, &info, err);
     if (r < 0)
-        api_answer_failure(request, r, &err);
-    else
-        propose(request, &wanted, &certificate, &info);
-    pki_blob_done(&certificate);
+        return r;
+    return propose(request, &wanted, &certificate, &info);
 }
 
 /* ---- revoking ---- */
 
-static void revoked(struct api_request *request, const struct registry_result *result)
+static int revoked(struct api_request *request, struct err *err)
 {
-    if (result->status < 0) {
-        api_answer_refused(request, result);
-        return;
-    }
     log_message(LOG_NOTICE, log_fields(MESSAGE_CLIENT_REVOKED), "Revoked client certificate %s",
                 request->name);
-    api_answer_empty(request, 204);
+    return api_answer_empty(request, 204);
 }
 
-void api_client_delete(struct api_request *request, const Fleet__ApiRequest *message)
+int api_client_delete(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     Fleet__RevokeClient body = FLEET__REVOKE_CLIENT__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
 
     body.which = request->name;
-    command.body_case = FLEET__COMMAND__BODY_REVOKE_CLIENT;
-    command.revoke_client = &body;
-    api_propose(request, &command, revoked);
+    return api_propose(request, &body.base, revoked);
 }

@@ -5,7 +5,7 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 
-void api_level_get(struct api_request *request)
+int api_level_get(struct api_request *request, struct err *err)
 {
     unsigned now = registry_level(api_registry(request));
     json_t *json = json_object(), *waits = json_array();
@@ -21,5 +21,5 @@ void api_level_get(struct api_request *request)
     json_object_set_new(json, "level", json_integer(now));
     json_object_set_new(json, "newest", json_integer(FEATURE_LEVEL));
     http_json_set_array(json, "waits", waits);
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }

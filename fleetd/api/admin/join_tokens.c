@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 
 #include "base/alloc.h"
 #include "base/times.h"
@@ -52,7 +51,7 @@ static void token_free(void *data)
     free(data);
 }
 
-static void added(struct api_request *request, const struct registry_result *result)
+static int added(struct api_request *request, struct err *err)
 {
     const struct join_token *token = request->work;
     const struct registry_join_token *known;
@@ -60,24 +59,19 @@ static void added(struct api_request *request, const struct registry_result *res
     char id[JOIN_TOKEN_ID_SIZE], text[JOIN_TOKEN_TEXT_SIZE];
     json_t *json;
 
-    if (result->status < 0) {
-        api_answer_refused(request, result);
-        return;
-    }
     join_token_id(token->secret, id);
     join_token_digest(token->secret, digest);
     known = registry_join_token(api_registry(request), id);
     if (known == NULL || memcmp(known->digest, digest, sizeof digest) != 0) {
         /* Only if the request is repeated after a rotation of the authority. */
-        api_answer_error(request, 409,
-                         "the token was created, but can no longer be retrieved; create another one");
-        return;
+        return api_answer_error(request, 409,
+                                "the token was created, but can no longer be retrieved; create another one");
     }
     join_token_format(token, text);
     json = token_json(known, request->api->backend.wall_ms(request->api->data));
     http_json_set_text(json, "token", text);
     explicit_bzero(text, sizeof text);
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 static int read_wish(const struct api_request *request, const Fleet__ApiRequest *message,
@@ -104,47 +98,33 @@ static int read_wish(const struct api_request *request, const Fleet__ApiRequest 
     return 0;
 }
 
-void api_join_tokens_post(struct api_request *request, const Fleet__ApiRequest *message)
+int api_join_tokens_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     Fleet__AddJoinToken body = FLEET__ADD_JOIN_TOKEN__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
     struct join_token *token;
     uint8_t digest[JOIN_TOKEN_DIGEST_SIZE];
     char id[JOIN_TOKEN_ID_SIZE];
-    struct err err = {0};
-    int r = read_wish(request, message, &body, &err);
+    int r = read_wish(request, message, &body, err);
 
     if (r >= 0 && !registry_is_secure(api_registry(request)))
-        r = err_set(&err, -EINVAL, "the cluster is insecure: hosts join it without a token");
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
-    if (!request->has_request_id) {
-        if (getrandom(request->request_id, sizeof request->request_id, 0) !=
-            (ssize_t)sizeof request->request_id)
-            abort();
-        request->has_request_id = true;
-    }
-    request->work = token = NEW0(struct join_token);
-    request->work_free = token_free;
+        r = err_set(err, -EINVAL, "the cluster is insecure: hosts join it without a token");
+    if (r < 0)
+        return r;
+    api_request_ensure_id(request);
+    token = api_work_new(request, sizeof *token, token_free);
     authority_make_token(api_registry(request), request->request_id, token);
-    if (api_earlier(request) != NULL) {
-        added(request, api_earlier(request));
-        return;
-    }
+    if (api_earlier(request) != NULL)
+        return api_answer_earlier(request, added);
     join_token_id(token->secret, id);
     join_token_digest(token->secret, digest);
     body.id = id;
     body.digest = (ProtobufCBinaryData){.len = sizeof digest, .data = digest};
-    command.body_case = FLEET__COMMAND__BODY_ADD_JOIN_TOKEN;
-    command.add_join_token = &body;
-    api_propose(request, &command, added);
+    return api_propose(request, &body.base, added);
 }
 
 /* ---- listing, revoking ---- */
 
-void api_join_tokens_get(struct api_request *request)
+int api_join_tokens_get(struct api_request *request, struct err *err)
 {
     uint64_t now = request->api->backend.wall_ms(request->api->data);
     json_t *json = json_object(), *tokens = json_array();
@@ -153,16 +133,13 @@ void api_join_tokens_get(struct api_request *request)
          token = token->hh.next)
         json_array_append_new(tokens, token_json(token, now));
     http_json_set_array(json, "tokens", tokens);
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
-void api_join_token_delete(struct api_request *request, const Fleet__ApiRequest *message)
+int api_join_token_delete(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     Fleet__RevokeJoinToken body = FLEET__REVOKE_JOIN_TOKEN__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
 
     body.id = request->name;
-    command.body_case = FLEET__COMMAND__BODY_REVOKE_JOIN_TOKEN;
-    command.revoke_join_token = &body;
-    api_propose(request, &command, api_answer_done);
+    return api_propose(request, &body.base, api_answer_done);
 }

@@ -75,7 +75,7 @@ static void add_pending(const struct api_request *request, json_t *setting)
     http_json_set_array(setting, "pending", list);
 }
 
-void api_settings_get(struct api_request *request)
+int api_settings_get(struct api_request *request, struct err *err)
 {
     const struct registry *registry = api_registry(request);
     json_t *json = json_object(), *list = json_array();
@@ -86,7 +86,7 @@ void api_settings_get(struct api_request *request)
         add_pending(request, json_array_get(list, SETTING_PRIVATE_PORTS));
     add_unknown(registry, list);
     http_json_set_array(json, "settings", list);
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 /* ---- changing ---- */
@@ -203,33 +203,20 @@ static int check_network(const struct registry *registry, const char *value, str
     return 0;
 }
 
-static void log_change(const struct change *change)
+static int change_applied(struct api_request *request, struct err *err)
 {
+    const struct change *change = request->work;
+
     for (size_t i = 0; i < SETTING_COUNT; i++)
         if (change->given[i])
             log_message(LOG_NOTICE, log_fields(MESSAGE_SETTING), "Cluster setting %s changed to \"%s\"",
                         settings_row((enum setting_id)i)->name, change->values[i]);
+    return api_settings_get(request, err);
 }
 
-static void answer_changed(struct api_request *request, const struct registry_result *result)
-{
-    if (result->status == 0)
-        api_settings_get(request);
-    else
-        api_answer_refused(request, result);
-}
-
-static void change_applied(struct api_request *request, const struct registry_result *result)
-{
-    if (result->status == 0)
-        log_change(request->work);
-    answer_changed(request, result);
-}
-
-static void change_propose(struct api_request *request, const struct change *change)
+static int change_propose(struct api_request *request, const struct change *change)
 {
     Fleet__ChangeSettings body = FLEET__CHANGE_SETTINGS__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
     Fleet__Setting settings[SETTING_COUNT], *list[SETTING_COUNT];
 
     for (size_t i = 0; i < SETTING_COUNT; i++) {
@@ -248,27 +235,19 @@ static void change_propose(struct api_request *request, const struct change *cha
         list[body.n_changes++] = setting;
     }
     body.changes = list;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_SETTINGS;
-    command.change_settings = &body;
-    api_propose(request, &command, change_applied);
+    return api_propose(request, &body.base, change_applied);
 }
 
-void api_settings_patch(struct api_request *request, const Fleet__ApiRequest *message)
+int api_settings_patch(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    const struct registry_result *earlier = api_earlier(request);
-    struct change *change = NEW0(struct change);
-    struct err err = {0};
-    int r;
+    struct change *change = api_work_new(request, sizeof *change, change_free);
+    int r = change_read(message, change, err);
 
-    request->work = change;
-    request->work_free = change_free;
-    r = change_read(message, change, &err);
     if (r >= 0)
-        r = check_network(api_registry(request), change->values[SETTING_SERVICE_NETWORK], &err);
+        r = check_network(api_registry(request), change->values[SETTING_SERVICE_NETWORK], err);
     if (r < 0)
-        api_answer_failure(request, r, &err);
-    else if (earlier != NULL)
-        answer_changed(request, earlier);
-    else
-        change_propose(request, change);
+        return r;
+    if (api_earlier(request) != NULL)
+        return api_answer_earlier(request, api_settings_get);
+    return change_propose(request, change);
 }

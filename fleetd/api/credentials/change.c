@@ -110,7 +110,7 @@ static void add_scope_warnings(const struct registry *registry, const struct cre
     }
 }
 
-static void answer_set(struct api_request *request, const struct credential_change *change)
+static int answer_set(struct api_request *request, const struct credential_change *change)
 {
     const struct registry *registry = api_registry(request);
     const struct registry_credential *credential = registry_credential(registry, change->name);
@@ -132,35 +132,32 @@ static void answer_set(struct api_request *request, const struct credential_chan
         add_first_warnings(registry, warnings);
     add_scope_warnings(registry, change, credential, warnings);
     http_json_set_array(json, "warnings", warnings);
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
-static void on_set(struct api_request *request, const struct registry_result *result)
+static int on_set(struct api_request *request, struct err *err)
 {
     const struct credential_change *change = request->work;
 
     /* The request's id does not depend on the body, so the command may have counted as a repetition. */
-    if (result->status != 0)
-        api_answer_refused(request, result);
-    else if (change->value != NULL &&
-             !registry_credential_has_value(registry_credential(api_registry(request), change->name),
-                                            change->value, change->size))
-        api_answer_error(request, 409,
-                         "credential %s has another value now: it was changed again, or the request's "
-                         "idempotency key was used before",
-                         change->name);
-    else
-        answer_set(request, change);
+    if (change->value != NULL &&
+        !registry_credential_has_value(registry_credential(api_registry(request), change->name),
+                                       change->value, change->size))
+        return api_answer_error(request, 409,
+                                "credential %s has another value now: it was changed again, or the request's "
+                                "idempotency key was used before",
+                                change->name);
+    return answer_set(request, change);
 }
 
-static void answer_repeated(struct api_request *request, struct credential_change *change,
-                            const struct registry_result *earlier)
+static int answer_repeated(struct api_request *request, struct credential_change *change,
+                           const struct registry_result *earlier)
 {
     const struct registry_credential *credential = registry_credential(api_registry(request), change->name);
 
     change->is_new_value = credential != NULL && credential->since == earlier->version;
     change->is_new_scope = !change->is_new_value;
-    on_set(request, earlier);
+    return api_answer_earlier(request, on_set);
 }
 
 /* ---- PUT ---- */
@@ -177,7 +174,7 @@ static void fill_restart(const struct api_request *request, const char *name, Fl
     ret->was_healthy = apply_is_healthy(api_registry(request), api_scheduler(request), unit);
 }
 
-static void propose_set(struct api_request *request, const struct credential_change *change)
+static int propose_set(struct api_request *request, const struct credential_change *change)
 {
     const struct registry_credential *old = registry_credential(api_registry(request), change->name);
     const size_t count = change->restarts.count;
@@ -189,7 +186,6 @@ static void propose_set(struct api_request *request, const struct credential_cha
                                                change->message[0] != '\0' ? ": " : "", change->message);
     Fleet__ChangeUnits restarts = FLEET__CHANGE_UNITS__INIT;
     Fleet__SetCredential body = FLEET__SET_CREDENTIAL__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
 
     for (size_t i = 0; i < count; i++) {
         list[i] = &changes[i];
@@ -210,42 +206,32 @@ static void propose_set(struct api_request *request, const struct credential_cha
         body.effect_case = FLEET__SET_CREDENTIAL__EFFECT_RESTARTS;
         body.restarts = &restarts;
     }
-    command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
-    command.set_credential = &body;
-    api_propose(request, &command, on_set);
+    return api_propose(request, &body.base, on_set);
 }
 
-void api_credential_put(struct api_request *request, const Fleet__ApiRequest *message)
+int api_credential_put(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    struct credential_change *change = NEW0(struct credential_change);
-    struct err err = {0};
-    int r = credential_change_check_access(request, &err);
+    struct credential_change *change = api_work_new(request, sizeof *change, credential_change_free);
+    int r = credential_change_check_access(request, err);
 
-    request->work = change;
-    request->work_free = credential_change_free;
     change->name = request->name;
     if (r >= 0)
-        r = credential_name_check(change->name, &err);
+        r = credential_name_check(change->name, err);
     if (r >= 0)
-        r = credential_change_read(change, message, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
-    credential_add_users(api_registry(request), change->name, &change->users);
-    if (api_earlier(request) != NULL) {
-        answer_repeated(request, change, api_earlier(request));
-        return;
-    }
-    if (!take_turn(request, message, &change->users))
-        return;
-    r = credential_change_check(request, change, &err);
+        r = credential_change_read(change, message, err);
     if (r < 0)
-        api_answer_failure(request, r, &err);
-    else if (change->is_new_value || change->is_new_scope)
-        propose_set(request, change);
-    else
-        answer_set(request, change);
+        return r;
+    credential_add_users(api_registry(request), change->name, &change->users);
+    if (api_earlier(request) != NULL)
+        return answer_repeated(request, change, api_earlier(request));
+    if (!take_turn(request, message, &change->users))
+        return 0;
+    r = credential_change_check(request, change, err);
+    if (r < 0)
+        return r;
+    if (change->is_new_value || change->is_new_scope)
+        return propose_set(request, change);
+    return answer_set(request, change);
 }
 
 /* ---- DELETE ---- */
@@ -289,30 +275,22 @@ static int check_removal(const struct api_request *request, const struct strlist
     return streq(api_query(request, "force"), "yes") ? 0 : check_unused(request, users, err);
 }
 
-void api_credential_delete(struct api_request *request, const Fleet__ApiRequest *message)
+int api_credential_delete(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist users = {0};
     _cleanup_(freep) char *user = api_describe_user(request);
     Fleet__RemoveCredential body = FLEET__REMOVE_CREDENTIAL__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
-    struct err err = {0};
     int r;
 
-    if (api_earlier(request) != NULL) {
-        api_answer_done(request, api_earlier(request));
-        return;
-    }
+    if (api_earlier(request) != NULL)
+        return api_answer_earlier(request, api_answer_done);
     credential_add_users(api_registry(request), request->name, &users);
     if (!take_turn(request, message, &users))
-        return;
-    r = check_removal(request, &users, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
+        return 0;
+    r = check_removal(request, &users, err);
+    if (r < 0)
+        return r;
     body.name = request->name;
     body.user = user;
-    command.body_case = FLEET__COMMAND__BODY_REMOVE_CREDENTIAL;
-    command.remove_credential = &body;
-    api_propose(request, &command, api_answer_done);
+    return api_propose(request, &body.base, api_answer_done);
 }

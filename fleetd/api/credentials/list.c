@@ -99,14 +99,14 @@ static json_t *credential_json(const struct registry_credential *credential, con
     return json;
 }
 
-void api_credentials_get(struct api_request *request)
+int api_credentials_get(struct api_request *request, struct err *err)
 {
     _cleanup_(credential_list_done) struct credential_list all = {0};
     _cleanup_(http_json_decrefp) json_t *users = NULL;
     struct api_page page;
 
-    if (api_request_page(request, &page) < 0)
-        return;
+    if (api_request_page(request, &page, err) < 0)
+        return -EINVAL;
     registry_list_credentials(api_registry(request), &all);
     users = all.count > 0 ? find_users(request) : NULL;
     for (size_t i = 0; i < all.count; i++) {
@@ -118,5 +118,5 @@ void api_credentials_get(struct api_request *request)
             api_page_wants(&page, credential->name))
             api_page_add(&page, credential_json(credential, own));
     }
-    api_answer_json(request, api_page_end(&page, "credentials"));
+    return api_answer_json(request, api_page_end(&page, "credentials"));
 }

@@ -81,18 +81,19 @@ static bool read_page(struct api_events_read *read, json_t *events)
     return false;
 }
 
-static void answer_gone(struct api_events_read *read, enum cursor_state state)
+static int answer_gone(struct api_events_read *read, enum cursor_state state)
 {
     const struct event_cursor resumed = event_cursor_resume(api_registry(read->request), &read->cursor);
     _cleanup_(freep) char *detail = event_cursor_format(&resumed);
 
-    api_answer_reason(read->request, 410, API_REASON_EVENTS_MISSED, detail,
-                      state == CURSOR_OVERTAKEN
-                          ? "events after the cursor were dropped to make space for newer ones"
-                          : "the cursor is from another cluster, or from before a restore or a recovery");
+    return api_answer_reason(
+        read->request, 410, API_REASON_EVENTS_MISSED, detail,
+        state == CURSOR_OVERTAKEN
+            ? "events after the cursor were dropped to make space for newer ones"
+            : "the cursor is from another cluster, or from before a restore or a recovery");
 }
 
-static void answer_or_wait(struct api_request *request)
+static int answer_or_wait(struct api_request *request, struct err *err)
 {
     struct api_events_read *read = request->work;
     struct api *api = request->api;
@@ -101,21 +102,19 @@ static void answer_or_wait(struct api_request *request)
     bool more = false;
     json_t *json;
 
-    if (state == CURSOR_VALID) {
+    if (state == CURSOR_VALID)
         more = read_page(read, events);
-    } else if (state != CURSOR_AHEAD || !request->stale) {
-        answer_gone(read, state);
-        return;
-    }
+    else if (state != CURSOR_AHEAD || !request->stale)
+        return answer_gone(read, state);
     if (json_array_size(events) == 0 && api->backend.now_ms(api->data) < read->deadline_ms) {
         read->waits = true;
         DL_APPEND(api->event_reads, read);
-        return;
+        return 0;
     }
     json = json_pack("{s:O, s:b}", "events", events, "more", more);
     set_cursor(json, &read->cursor);
     http_json_set_count(json, "keptSince", registry_events_kept_since_ms(api_registry(request)));
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 /* ---- waiting ---- */
@@ -201,24 +200,18 @@ static int read_position(struct api_events_read *read, struct err *err)
     return 0;
 }
 
-void api_events_get(struct api_request *request)
+int api_events_get(struct api_request *request, struct err *err)
 {
-    struct api_events_read *read = NEW0(struct api_events_read);
-    struct err err = {0};
+    struct api_events_read *read = api_work_new(request, sizeof *read, read_free);
 
     read->request = request;
-    request->work = read;
-    request->work_free = read_free;
     if (registry_level(api_registry(request)) < FEATURE_LEVEL_EVENTS)
-        api_answer_error(
+        return api_answer_error(
             request, 409,
             "the list of events begins when all hosts of the cluster run fleet %s or newer (fleetctl "
             "list-machines says which do not); fleetctl history shows the events of a unit",
             level_row(FEATURE_LEVEL_EVENTS)->version);
-    else if (event_filter_read(request, &read->filter) < 0)
-        return;
-    else if (read_position(read, &err) < 0)
-        api_answer_failure(request, -EINVAL, &err);
-    else
-        answer_or_wait(request);
+    if (event_filter_read(request, &read->filter, err) < 0 || read_position(read, err) < 0)
+        return -EINVAL;
+    return answer_or_wait(request, err);
 }

@@ -72,28 +72,23 @@ static int read_severities(const char *text, struct event_filter *filter, struct
                    "\"severity\" must be info, warning, error or a range such as info..warning");
 }
 
-int event_filter_read(struct api_request *request, struct event_filter *filter)
+int event_filter_read(const struct api_request *request, struct event_filter *filter, struct err *err)
 {
-    struct err err = {0};
-    int r = read_values(request, "unit", &filter->units, &err);
+    int r = read_values(request, "unit", &filter->units, err);
 
     if (r >= 0)
-        r = read_values(request, "machineID", &filter->machine_ids, &err);
+        r = read_values(request, "machineID", &filter->machine_ids, err);
     if (r >= 0)
-        r = read_values(request, "user", &filter->users, &err);
+        r = read_values(request, "user", &filter->users, err);
     if (r >= 0)
-        r = read_kinds(request, filter, &err);
+        r = read_kinds(request, filter, err);
     if (r >= 0)
-        r = read_severities(api_query(request, "severity"), filter, &err);
+        r = read_severities(api_query(request, "severity"), filter, err);
     if (r >= 0)
-        r = api_query_number(request, "since", 0, &filter->since_wall_ms, &err);
+        r = api_query_number(request, "since", 0, &filter->since_wall_ms, err);
     if (r >= 0)
-        r = api_query_number(request, "until", UINT64_MAX, &filter->until_wall_ms, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return r;
-    }
-    return api_labels_read(request, &filter->labels);
+        r = api_query_number(request, "until", UINT64_MAX, &filter->until_wall_ms, err);
+    return r < 0 ? r : api_labels_read(request, &filter->labels, err);
 }
 
 void event_filter_done(struct event_filter *filter)

@@ -16,8 +16,8 @@ struct event_filter {
     struct selector labels;
 };
 
-/* On failure answers the request, and returns a negative errno. Call event_filter_done() in any case. */
-int event_filter_read(struct api_request *request, struct event_filter *filter);
+/* Fails with -EINVAL. Call event_filter_done() in any case. */
+int event_filter_read(const struct api_request *request, struct event_filter *filter, struct err *err);
 void event_filter_done(struct event_filter *filter);
 
 bool event_filter_matches(const struct event_filter *filter, const struct registry *registry,

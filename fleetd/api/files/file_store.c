@@ -63,12 +63,7 @@ static void add_to_overview(const struct file_id *id, bool needed, void *data)
     json_array_append_new(overview->files, json);
 }
 
-/* Reads no body. The method has a begin() so that stale=yes does not apply: only the leader has a catalog. */
-void api_file_store_begin(struct api_request *request, const Fleet__ApiRequest *message)
-{
-}
-
-void api_file_store_get(struct api_request *request)
+int api_file_store_get(struct api_request *request, struct err *err)
 {
     struct store_server servers[RAFT_SERVERS_MAX];
     const struct catalog_view view = api_catalog_view(request->api, servers);
@@ -76,7 +71,7 @@ void api_file_store_get(struct api_request *request)
     json_t *json;
 
     if (!is_ready(request, &view))
-        return;
+        return 0;
     overview.files = json_array();
     catalog_visit(request->api->catalog, &view, add_to_overview, &overview);
     json = json_pack("{s:o}", "files", overview.files);
@@ -85,7 +80,7 @@ void api_file_store_get(struct api_request *request)
     http_json_set_count(json, "neededSize", overview.needed_bytes);
     http_json_set_count(json, "limit", registry_setting_number(view.registry, SETTING_FILE_STORE_SIZE));
     http_json_set_count(json, "voters", catalog_voters(&view));
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 /* ---- POST ---- */
@@ -107,44 +102,39 @@ static int read_reservation(struct api_request *request, const json_t *body, str
     if (json_array_size(files) > RESERVED_MAX)
         return err_set(err, -E2BIG, "%zu large files are given, the limit for one request is %u",
                        json_array_size(files), RESERVED_MAX);
-    reservation = xcalloc(1, sizeof *reservation + json_array_size(files) * sizeof(struct file_id));
+    reservation =
+        api_work_new(request, sizeof *reservation + json_array_size(files) * sizeof(struct file_id), free);
     reservation->count = json_array_size(files);
-    request->work = reservation;
-    request->work_free = free;
     for (size_t i = 0; i < reservation->count && r >= 0; i++)
         r = file_id_from_json(json_array_get(files, i), &reservation->ids[i], err);
     return r < 0 ? r : http_json_get_bool(body, "dryRun", &reservation->dry_run, err);
 }
 
-void api_file_store_reserve_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_file_store_reserve_begin(struct api_request *request, const Fleet__ApiRequest *message,
+                                 struct err *err)
 {
     _cleanup_(http_json_decrefp) json_t *body = NULL;
-    struct err err = {0};
-    int r = http_json_parse_object(message->body.data, message->body.len, &body, &err);
+    int r = http_json_parse_object(message->body.data, message->body.len, &body, err);
 
     if (r >= 0)
-        r = read_reservation(request, body, &err);
-    if (r < 0)
-        api_answer_failure(request, err_prefix(&err, r, "unable to decode body"), &err);
+        r = read_reservation(request, body, err);
+    return r < 0 ? err_prefix(err, r, "unable to decode body") : 0;
 }
 
-void api_file_store_reserve(struct api_request *request)
+int api_file_store_reserve(struct api_request *request, struct err *err)
 {
     const struct announced_files *reservation = request->work;
     struct catalog *catalog = request->api->catalog;
     struct store_server servers[RAFT_SERVERS_MAX];
     const struct catalog_view view = api_catalog_view(request->api, servers);
     json_t *json, *pending;
-    struct err err = {0};
     int r;
 
     if (!is_ready(request, &view))
-        return;
-    r = catalog_reserve(catalog, &view, reservation->ids, reservation->count, reservation->dry_run, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
+        return 0;
+    r = catalog_reserve(catalog, &view, reservation->ids, reservation->count, reservation->dry_run, err);
+    if (r < 0)
+        return r;
     pending = json_array();
     json = json_pack("{s:o}", "pending", pending);
     for (size_t i = 0; i < reservation->count; i++) {
@@ -157,7 +147,7 @@ void api_file_store_reserve(struct api_request *request)
             http_json_set_text(json, "copyError", status.error);
     }
     http_json_set_count(json, "voters", catalog_voters(&view));
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 /* ---- backups ---- */

@@ -8,7 +8,6 @@
 #include "base/cleanup.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
-#include "protocol/api_reasons.h"
 #include "protocol/base64.h"
 #include "protocol/file_limits.h"
 #include "raftstore/registry/files.h"
@@ -35,18 +34,15 @@ static int read_strings(const Fleet__ApiRequest *message, const char *key, struc
     return 0;
 }
 
-void api_file_get(struct api_request *request)
+int api_file_get(struct api_request *request, struct err *err)
 {
     const struct registry_file *file = registry_file(api_registry(request), request->name);
     _cleanup_(freep) char *data = NULL;
 
-    if (file == NULL) {
-        api_answer_reason(request, 404, API_REASON_NOT_FOUND, "",
-                          "the cluster has no small file with this hash");
-        return;
-    }
+    if (file == NULL)
+        return err_set(err, -ENOENT, "the cluster has no small file with this hash");
     data = base64_from_bytes(file->bytes, file->size);
-    api_answer_json(request, json_pack("{s:s}", "data", data));
+    return api_answer_json(request, json_pack("{s:s}", "data", data));
 }
 
 /* ---- POST /missing-files ---- */
@@ -57,32 +53,26 @@ static void hashes_free(void *hashes)
     free(hashes);
 }
 
-void api_missing_files_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_missing_files_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    struct strlist *hashes = NEW0(struct strlist);
-    struct err err = {0};
-    int r = read_strings(message, "hashes", hashes, &err);
+    struct strlist *hashes = api_work_new(request, sizeof *hashes, hashes_free);
+    int r = read_strings(message, "hashes", hashes, err);
 
-    request->work = hashes;
-    request->work_free = hashes_free;
     for (size_t i = 0; i < hashes->count && r == 0; i++)
         if (!file_hash_is_valid(hashes->items[i]))
-            r = err_set(&err, -EINVAL, "item %zu of \"hashes\" is not a SHA-256 in lower-case hex", i + 1);
-    if (r < 0)
-        api_answer_failure(request, r, &err);
+            r = err_set(err, -EINVAL, "item %zu of \"hashes\" is not a SHA-256 in lower-case hex", i + 1);
+    return r;
 }
 
 /* An upload that no unit uses counts as missing, because it may be about to expire. */
-void api_missing_files_get(struct api_request *request)
+int api_missing_files_get(struct api_request *request, struct err *err)
 {
     const struct strlist *hashes = request->work;
     json_t *missing;
 
-    if (registry_level(api_registry(request)) < FEATURE_LEVEL_APPLICATIONS) {
-        api_answer_error(request, 409, "files require fleet %s or newer on all machines",
-                         level_row(FEATURE_LEVEL_APPLICATIONS)->version);
-        return;
-    }
+    if (registry_level(api_registry(request)) < FEATURE_LEVEL_APPLICATIONS)
+        return api_answer_error(request, 409, "files require fleet %s or newer on all machines",
+                                level_row(FEATURE_LEVEL_APPLICATIONS)->version);
     missing = json_array();
     for (size_t i = 0; i < hashes->count; i++) {
         const struct registry_file *file = registry_file(api_registry(request), hashes->items[i]);
@@ -90,7 +80,7 @@ void api_missing_files_get(struct api_request *request)
         if (file == NULL || file->uses == 0)
             json_array_append_new(missing, json_string(hashes->items[i]));
     }
-    api_answer_json(request, json_pack("{s:o}", "missing", missing));
+    return api_answer_json(request, json_pack("{s:o}", "missing", missing));
 }
 
 /* ---- POST /files ---- */
@@ -114,26 +104,20 @@ static int decode_files(const struct strlist *texts, struct strbuf *bytes, Proto
     return 0;
 }
 
-void api_files_post(struct api_request *request, const Fleet__ApiRequest *message)
+int api_files_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist texts = {0};
     _cleanup_(strbuf_done) struct strbuf bytes = {0};
     _cleanup_(freep) ProtobufCBinaryData *files = NULL;
     Fleet__StoreFiles body = FLEET__STORE_FILES__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
-    struct err err = {0};
-    int r = read_strings(message, "files", &texts, &err);
+    int r = read_strings(message, "files", &texts, err);
 
     files = xcalloc(texts.count, sizeof *files);
     if (r == 0)
-        r = decode_files(&texts, &bytes, files, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
+        r = decode_files(&texts, &bytes, files, err);
+    if (r < 0)
+        return r;
     body.files = files;
     body.n_files = texts.count;
-    command.body_case = FLEET__COMMAND__BODY_STORE_FILES;
-    command.store_files = &body;
-    api_propose(request, &command, api_answer_done);
+    return api_propose(request, &body.base, api_answer_done);
 }

@@ -12,14 +12,14 @@
 
 #define REPLY_MS 5000u /* Beyond the time for which the machine waits. */
 
-void api_clean_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_clean_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(http_json_decrefp) json_t *body = NULL;
 
-    home_request_begin(request, message, &body);
+    return home_request_begin(request, message, &body, err);
 }
 
-static void answer_cleaned(struct api_request *request, const struct registry_result *result)
+static int answer_cleaned(struct api_request *request, struct err *err)
 {
     const struct home_request *work = request->work;
     json_t *json = json_object(), *directories = json_array();
@@ -28,7 +28,13 @@ static void answer_cleaned(struct api_request *request, const struct registry_re
         json_array_append_new(directories, http_json_text(work->directories.items[i]));
     http_json_set_text(json, "machineID", work->from);
     http_json_set_array(json, "directories", directories);
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
+}
+
+/* The state is deleted even if the home has changed meanwhile. */
+static int on_refused(struct api_request *request, const struct registry_result *result)
+{
+    return answer_cleaned(request, NULL);
 }
 
 static bool is_within(const char *inner, const char *outer)
@@ -164,15 +170,15 @@ static int delete_state(struct home_request *work, struct err *err)
     return 0;
 }
 
-void api_clean_ask(struct api_request *request)
+int api_clean_ask(struct api_request *request, struct err *err)
 {
     struct home_request *work = request->work;
-    struct err err = {0};
-    int r = check_unit(work, &err);
+    int r = check_unit(work, err);
 
+    if (r < 0)
+        return r;
     work->step = FLEET__HOME_STEP__HOME_STEP_CLEANED;
-    if (r >= 0 && work->directories.count == 0)
-        home_request_propose(work, answer_cleaned);
-    else if (r < 0 || (r = delete_state(work, &err)) < 0)
-        api_answer_failure(request, r, &err);
+    request->refused = on_refused;
+    return work->directories.count == 0 ? home_request_propose(work, answer_cleaned)
+                                        : delete_state(work, err);
 }

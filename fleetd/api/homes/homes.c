@@ -30,7 +30,7 @@ static json_t *home_json(const struct registry *registry, const struct registry_
     return json;
 }
 
-void api_homes_get(struct api_request *request)
+int api_homes_get(struct api_request *request, struct err *err)
 {
     const struct registry *registry = api_registry(request);
     const char *machine_id = api_query(request, "machineID"), *name = api_query(request, "unit");
@@ -53,7 +53,7 @@ void api_homes_get(struct api_request *request)
             left_out++;
     }
     http_json_set_count(json, "leftOut", left_out);
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 /* ---- requests that change a home ---- */
@@ -68,35 +68,30 @@ static void work_free(void *data)
     free(work);
 }
 
-struct home_request *home_request_begin(struct api_request *request, const Fleet__ApiRequest *message,
-                                        json_t **ret_body)
+int home_request_begin(struct api_request *request, const Fleet__ApiRequest *message, json_t **ret_body,
+                       struct err *err)
 {
     struct home_request *work;
-    struct err err = {0};
     const char *name = "";
-    int r = http_json_parse_object(message->body.data, message->body.len, ret_body, &err);
+    int r = http_json_parse_object(message->body.data, message->body.len, ret_body, err);
 
     if (r >= 0)
-        r = http_json_get_string(*ret_body, "unit", &name, &err);
+        r = http_json_get_string(*ret_body, "unit", &name, err);
     if (r >= 0)
-        r = unit_name_check_stored(name, &err);
+        r = unit_name_check_stored(name, err);
     if (r >= 0 && unit_name_is_template(name))
-        r = err_set(&err, -EINVAL, "%s is a template: name one of its instances", name);
+        r = err_set(err, -EINVAL, "%s is a template: name one of its instances", name);
     if (r >= 0 && registry_level(api_registry(request)) < FEATURE_LEVEL_APPLICATIONS)
-        r = err_set(&err, -EPROTO,
+        r = err_set(err, -EPROTO,
                     "units have homes when all hosts of the cluster run fleet %s or newer (fleetctl "
                     "list-machines says which do not)",
                     level_row(FEATURE_LEVEL_APPLICATIONS)->version);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return NULL;
-    }
-    work = NEW0(struct home_request);
+    if (r < 0)
+        return r;
+    work = api_work_new(request, sizeof *work, work_free);
     work->request = request;
     work->unit = xstrdup(name);
-    request->work = work;
-    request->work_free = work_free;
-    return work;
+    return 0;
 }
 
 void home_request_find_directories(struct home_request *work)
@@ -109,12 +104,10 @@ void home_request_find_directories(struct home_request *work)
                                          : &registry_recorded_home(registry, work->unit)->directories);
 }
 
-void home_request_propose(struct home_request *work,
-                          void (*applied)(struct api_request *request, const struct registry_result *result))
+int home_request_propose(struct home_request *work, api_step *applied)
 {
     Fleet__HomeChange change = FLEET__HOME_CHANGE__INIT, *list[] = {&change};
     Fleet__ChangeHomes body = FLEET__CHANGE_HOMES__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
 
     change.unit = work->unit;
     change.step = work->step;
@@ -122,9 +115,7 @@ void home_request_propose(struct home_request *work,
     change.to = work->to;
     body.changes = list;
     body.n_changes = 1;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_HOMES;
-    command.change_homes = &body;
-    api_propose(work->request, &command, applied);
+    return api_propose(work->request, &body.base, applied);
 }
 
 /* ---- requests that store units ---- */

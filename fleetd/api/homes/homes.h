@@ -15,16 +15,15 @@ struct home_request {
     struct api_ask *ask;
 };
 
-/* Reads "unit" of the body, and becomes the request's work. *ret_body is the caller's. Answers the request
- * and returns NULL if the body is invalid, or the cluster's feature level is too low. */
-struct home_request *home_request_begin(struct api_request *request, const Fleet__ApiRequest *message,
-                                        json_t **ret_body);
+/* Reads "unit" of the body, and makes the request's work. *ret_body is the caller's. Fails if the body is
+ * invalid, or the cluster's feature level is too low. */
+int home_request_begin(struct api_request *request, const Fleet__ApiRequest *message, json_t **ret_body,
+                       struct err *err);
 
 /* Sets 'directories' to those of the unit's revision, or, if the unit is destroyed, to those of its home. */
 void home_request_find_directories(struct home_request *work);
 
-void home_request_propose(struct home_request *work,
-                          void (*applied)(struct api_request *request, const struct registry_result *result));
+int home_request_propose(struct home_request *work, api_step *applied);
 
 /* Refuses a revision that would be sticky by the cluster's setting, but cannot be: -EINVAL. */
 int api_home_check_revision(const struct registry *registry, const struct requirements *requirements,

@@ -32,20 +32,15 @@ static json_t *stranded_json(const struct registry *registry, const struct regis
     return names;
 }
 
-static void answer_moved(struct api_request *request, const struct registry_result *result)
+static int answer_moved(struct api_request *request, struct err *err)
 {
     const struct home_request *work = request->work;
     const struct registry *registry = api_registry(request);
     const struct registry_home *home = registry_recorded_home(registry, work->unit);
     const struct registry_unit *unit = registry_unit(registry, work->unit);
-    json_t *json;
+    json_t *json = json_object();
 
-    if (result->status < 0) {
-        api_answer_refused(request, result);
-        return;
-    }
-    json = json_object();
-    http_json_set_count(json, "version", result->version);
+    http_json_set_count(json, "version", request->version);
     if (home != NULL) {
         http_json_set_text(json, "machineID", home->machine_id);
         http_json_set_array(json, "stranded", stranded_json(registry, home));
@@ -54,7 +49,7 @@ static void answer_moved(struct api_request *request, const struct registry_resu
         http_json_set_text(json, "desiredState", unit_state_to_string(unit->desired));
         http_json_set_count(json, "generation", unit->generation);
     }
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 /* ---- the new home ---- */
@@ -220,22 +215,20 @@ static int look(struct home_request *work, struct err *err)
     return r == -EIO ? err_prefix(err, -EBUSY, "cannot check the new home") : r;
 }
 
-void api_homes_post(struct api_request *request, const Fleet__ApiRequest *message)
+int api_homes_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(http_json_decrefp) json_t *body = NULL;
-    struct home_request *work = home_request_begin(request, message, &body);
-    struct err err = {0};
-    int r;
+    int r = home_request_begin(request, message, &body, err);
+    struct home_request *work = request->work;
 
-    if (work == NULL)
-        return;
-    if (api_earlier(request) != NULL) {
-        answer_moved(request, api_earlier(request));
-        return;
-    }
-    r = read_move(work, body, &err);
-    if (r >= 0 && (work->to[0] == '\0' || work->directories.count == 0))
-        home_request_propose(work, answer_moved);
-    else if (r < 0 || (r = look(work, &err)) < 0)
-        api_answer_failure(request, r, &err);
+    if (r < 0)
+        return r;
+    if (api_earlier(request) != NULL)
+        return api_answer_earlier(request, answer_moved);
+    r = read_move(work, body, err);
+    if (r < 0)
+        return r;
+    if (work->to[0] == '\0' || work->directories.count == 0)
+        return home_request_propose(work, answer_moved);
+    return look(work, err);
 }

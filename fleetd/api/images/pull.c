@@ -129,9 +129,9 @@ static int read_options(struct pull *pull, const json_t *options, struct err *er
     return 0;
 }
 
-void api_pull_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_pull_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    struct pull *pull = NEW0(struct pull);
+    struct pull *pull = api_work_new(request, sizeof *pull, pull_free);
     const json_t *options;
     const struct http_json_member members[] = {
         {"image", .text = &pull->image},
@@ -139,20 +139,16 @@ void api_pull_begin(struct api_request *request, const Fleet__ApiRequest *messag
         {"machineID", .text = &pull->machine_id},
         {"options", .array = &options},
     };
-    struct err err = {0};
-    int r = http_json_parse_object(message->body.data, message->body.len, &pull->body, &err);
+    int r = http_json_parse_object(message->body.data, message->body.len, &pull->body, err);
 
     pull->request = request;
-    request->work = pull;
-    request->work_free = pull_free;
     if (r >= 0)
-        r = http_json_read(pull->body, members, ARRAY_SIZE(members), &err);
+        r = http_json_read(pull->body, members, ARRAY_SIZE(members), err);
     if (r >= 0)
-        r = read_options(pull, options, &err);
+        r = read_options(pull, options, err);
     if (r >= 0)
-        r = quadlet_check_reference(pull->image, &err);
-    if (r < 0)
-        api_answer_failure(request, r, &err);
+        r = quadlet_check_reference(pull->image, err);
+    return r;
 }
 
 /* A replica stands for its template, whose rules may depend on the instance. NULL: there is no such unit. */
@@ -350,16 +346,17 @@ static void advance(struct pull *pull)
     }
 }
 
-void api_pull_ask(struct api_request *request)
+int api_pull_ask(struct api_request *request, struct err *err)
 {
     struct pull *pull = request->work;
     const struct registry_unit *unit = find_unit(pull);
 
     if (pull->has_begun)
-        return;
+        return 0;
     pull->has_begun = true;
     if (pull->file->count > 0)
         pull->requirements = requirements_new(pull->file, unit != NULL ? unit->name : pull->unit);
     pull->state = state_take(pull);
     advance(pull);
+    return 0;
 }

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/machines/machines.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
@@ -26,29 +27,10 @@ static void changes_free(void *data)
     fleet__change_machines__free_unpacked(changes, NULL);
 }
 
-/* Returns the id of a machine, borrowed from 'json', or NULL with *r and 'err' set. The machine must be
- * registered, unless the request was carried out before. */
-static const char *read_id(const struct api_request *request, const json_t *json, int *r, struct err *err)
+/* The machines must be registered, unless the request was carried out before. */
+static int read_machines(const struct api_request *request, const json_t *ids, Fleet__ChangeMachines *changes,
+                         struct err *err)
 {
-    const char *id = json_string_value(json);
-    const struct registry_machine *machine = id != NULL ? registry_machine(api_registry(request), id) : NULL;
-
-    *r = 0;
-    if (id == NULL)
-        *r = err_set(err, -EINVAL, "unable to decode body: each machine must be a string");
-    else if (api_earlier(request) == NULL && (machine == NULL || !machine->registered))
-        *r = err_set(err, -ENOENT, "machine %s does not exist", id);
-    return *r < 0 ? NULL : id;
-}
-
-static int read_machines(const struct api_request *request, const json_t *body,
-                         Fleet__ChangeMachines *changes, struct err *err)
-{
-    const json_t *ids;
-    int r = http_json_get_array(body, "machines", &ids, err);
-
-    if (r < 0)
-        return err_prefix(err, r, "unable to decode body");
     if (json_array_size(ids) == 0)
         return err_set(err, -EINVAL, "no machines are given");
     if (json_array_size(ids) > MACHINES_MAX)
@@ -56,11 +38,13 @@ static int read_machines(const struct api_request *request, const json_t *body,
                        MACHINES_MAX);
     changes->changes = xcalloc(json_array_size(ids), sizeof *changes->changes);
     for (size_t i = 0; i < json_array_size(ids); i++) {
-        const char *id = read_id(request, json_array_get(ids, i), &r, err);
+        const char *id = json_string_value(json_array_get(ids, i));
         Fleet__MachineChange *change;
 
         if (id == NULL)
-            return r;
+            return err_set(err, -EINVAL, "unable to decode body: each machine must be a string");
+        if (api_earlier(request) == NULL && api_find_machine(api_registry(request), id, NULL, err) < 0)
+            return -ENOENT;
         change = changes->changes[changes->n_changes++] = NEW0(Fleet__MachineChange);
         fleet__machine_change__init(change);
         change->machine_id = xstrdup(id);
@@ -173,47 +157,39 @@ static int check_votes(const struct api_request *request, const Fleet__ChangeMac
     }
 }
 
-static void decide(struct api_request *request, const Fleet__ApiRequest *message,
-                   int (*set)(const struct api_request *request, const json_t *body,
-                              Fleet__MachineChange *change, struct err *err),
-                   int (*check)(const struct api_request *request, const Fleet__ChangeMachines *changes,
-                                struct err *err),
-                   void (*applied)(struct api_request *request, const struct registry_result *result))
+static int decide(struct api_request *request, const Fleet__ApiRequest *message,
+                  int (*set)(const struct api_request *request, const json_t *body,
+                             Fleet__MachineChange *change, struct err *err),
+                  int (*check)(const struct api_request *request, const Fleet__ChangeMachines *changes,
+                               struct err *err),
+                  api_step *applied, struct err *err)
 {
     _cleanup_(http_json_decrefp) json_t *body = NULL;
-    const struct registry_result *earlier = api_earlier(request);
-    Fleet__Command command = FLEET__COMMAND__INIT;
-    Fleet__ChangeMachines *changes = NEW0(Fleet__ChangeMachines);
-    struct err err = {0};
-    int r = http_json_parse_object(message->body.data, message->body.len, &body, &err);
+    Fleet__ChangeMachines *changes = api_work_new(request, sizeof *changes, changes_free);
+    const json_t *ids;
+    const struct http_json_member members[] = {{"machines", .array = &ids}};
+    int r = api_read_body(message, members, ARRAY_SIZE(members), &body, err);
 
     fleet__change_machines__init(changes);
-    request->work = changes;
-    request->work_free = changes_free;
-    r = r < 0 ? err_prefix(&err, r, "unable to decode body") : read_machines(request, body, changes, &err);
+    if (r >= 0)
+        r = read_machines(request, ids, changes, err);
     /* A repeated request is not checked again: its own change may have altered the facts. */
-    for (size_t i = 0; r >= 0 && earlier == NULL && i < changes->n_changes; i++)
-        r = set(request, body, changes->changes[i], &err);
-    if (r >= 0 && earlier == NULL && check != NULL)
-        r = check(request, changes, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
-    if (earlier != NULL) {
-        applied(request, earlier);
-        return;
-    }
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_MACHINES;
-    command.change_machines = changes;
-    api_propose(request, &command, applied);
+    if (r >= 0 && api_earlier(request) != NULL)
+        return api_answer_earlier(request, applied);
+    for (size_t i = 0; r >= 0 && i < changes->n_changes; i++)
+        r = set(request, body, changes->changes[i], err);
+    if (r >= 0 && check != NULL)
+        r = check(request, changes, err);
+    if (r < 0)
+        return r;
+    return api_propose(request, &changes->base, applied);
 }
 
 /* ---- requests ---- */
 
-void api_machines_confirm_lost(struct api_request *request, const Fleet__ApiRequest *message)
+int api_machines_confirm_lost(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    decide(request, message, set_lost, NULL, api_answer_done);
+    return decide(request, message, set_lost, NULL, api_answer_done, err);
 }
 
 /* Whether a copy that is to stop has not ended yet. The last run of a job may take long. */
@@ -247,17 +223,11 @@ static void find_units(const struct api_request *request, struct strlist *ret)
 }
 
 /* Answers with the units on the machines, for clients that wait until a machine is empty. */
-static void made_available(struct api_request *request, const struct registry_result *result)
+static int made_available(struct api_request *request, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist units = {0};
-    json_t *answer, *names, *jobs;
+    json_t *answer, *names = json_array(), *jobs = json_array();
 
-    if (result->status < 0) {
-        api_answer_refused(request, result);
-        return;
-    }
-    names = json_array();
-    jobs = json_array();
     find_units(request, &units);
     for (size_t i = 0; i < units.count; i++) {
         if (i > 0 && streq(units.items[i], units.items[i - 1]))
@@ -270,15 +240,15 @@ static void made_available(struct api_request *request, const struct registry_re
     answer = json_object();
     http_json_set_array(answer, "units", names);
     http_json_set_array(answer, "runningJobs", jobs);
-    api_answer_json(request, answer);
+    return api_answer_json(request, answer);
 }
 
-void api_machines_availability(struct api_request *request, const Fleet__ApiRequest *message)
+int api_machines_availability(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    decide(request, message, set_availability, NULL, made_available);
+    return decide(request, message, set_availability, NULL, made_available, err);
 }
 
-void api_members_post(struct api_request *request, const Fleet__ApiRequest *message)
+int api_members_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    decide(request, message, set_vote, check_votes, api_answer_done);
+    return decide(request, message, set_vote, check_votes, api_answer_done, err);
 }

@@ -157,19 +157,19 @@ static const struct registry_machine **listed_machines(const struct api_request 
     return machines;
 }
 
-void api_machines_get(struct api_request *request)
+int api_machines_get(struct api_request *request, struct err *err)
 {
     _cleanup_(freep) const struct registry_machine **machines = NULL;
     struct api_page page;
     size_t count;
 
-    if (api_request_page(request, &page) < 0)
-        return;
+    if (api_request_page(request, &page, err) < 0)
+        return -EINVAL;
     machines = listed_machines(request, &count);
     for (size_t i = 0; i < count && !page.full; i++)
         if (api_page_wants(&page, machines[i]->id))
             api_page_add(&page, machine_json(request, machines[i]));
-    api_answer_json(request, api_page_end(&page, "machines"));
+    return api_answer_json(request, api_page_end(&page, "machines"));
 }
 
 /* ---- explaining ---- */
@@ -207,23 +207,18 @@ static json_t *explanation_json(const struct api_request *request, const struct 
     return list;
 }
 
-void api_explain_get(struct api_request *request)
+int api_explain_get(struct api_request *request, struct err *err)
 {
     const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
     _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
     _cleanup_(freep) char *rollout = NULL;
     const struct scheduler *scheduler = api_scheduler(request);
-    struct err err = {0};
     json_t *json;
 
-    if (unit == NULL) {
-        api_answer_error(request, 404, "unit does not exist");
-        return;
-    }
-    if (api_admit_scheduler(request, unit->requirements->placement.scheduler, &err) < 0) {
-        api_answer_failure(request, -EACCES, &err);
-        return;
-    }
+    if (unit == NULL)
+        return api_answer_error(request, 404, "unit does not exist");
+    if (api_admit_scheduler(request, unit->requirements->placement.scheduler, err) < 0)
+        return -EACCES;
     if (scheduler_leads(scheduler))
         status = scheduler_status_brief(scheduler, unit->name);
     json = json_object();
@@ -234,5 +229,5 @@ void api_explain_get(struct api_request *request)
     rollout = api_rollout_text(api_registry(request), scheduler, unit);
     http_json_set_text(json, "rollout", rollout != NULL ? rollout : "");
     http_json_set_array(json, "machines", explanation_json(request, unit));
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }

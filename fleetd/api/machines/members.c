@@ -156,7 +156,7 @@ static void hide_uncommitted_votes(struct members *members)
 }
 
 /* Lists the machines by id, then servers without a registered machine, which are joining or leaving. */
-void api_members_get(struct api_request *request)
+int api_members_get(struct api_request *request, struct err *err)
 {
     struct api *api = request->api;
     struct members members = {.request = request, .leader = api->backend.leader_id(api->data)};
@@ -184,7 +184,7 @@ void api_members_get(struct api_request *request)
         http_json_set_text(json, "trusted", "promoted");
     add_progress(&members, json);
     free(members.spread_by);
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 /* ---- leadership ---- */
@@ -205,29 +205,26 @@ int api_hand_over(const struct api_request *request, const struct registry_machi
 
 /* Answers when the transfer begins; GET /members tells which machine leads afterwards. Leadership is
  * handed over only if the client knows the present leader. So a repeated request does no harm. */
-void api_leadership_post(struct api_request *request, const Fleet__ApiRequest *message)
+int api_leadership_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     const struct registry_machine *to = NULL, *leader;
     _cleanup_(http_json_decrefp) json_t *body = NULL;
     const char *from, *to_id; /* The old leader, and the new one; "": any machine. */
     const struct http_json_member members[] = {{"from", .text = &from}, {"to", .text = &to_id}};
-    struct err err = {0};
     json_t *answer;
-    int r = api_read_body(message, members, ARRAY_SIZE(members), &body, &err);
+    int r = api_read_body(message, members, ARRAY_SIZE(members), &body, err);
 
     leader =
         peers_machine_of_server(api_registry(request), request->api->backend.leader_id(request->api->data));
     if (r >= 0 && to_id[0] != '\0')
-        r = api_find_machine(api_registry(request), to_id, &to, &err);
+        r = api_find_machine(api_registry(request), to_id, &to, err);
     if (r >= 0 && leader != NULL && streq(leader->id, from) && to != leader) {
-        r = api_hand_over(request, to, &err);
+        r = api_hand_over(request, to, err);
         request->current = r >= 0; /* No barrier is possible during the transfer. */
     }
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
+    if (r < 0)
+        return r;
     answer = json_object();
     http_json_set_text(answer, "leader", leader != NULL ? leader->id : "");
-    api_answer_json(request, answer);
+    return api_answer_json(request, answer);
 }

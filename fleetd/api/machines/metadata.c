@@ -186,53 +186,37 @@ static int patch_check_room(const struct patch *patch, const struct registry *re
     return r;
 }
 
-static void answer_done(struct api_request *request)
+static int answer_done(struct api_request *request, struct err *err)
 {
-    api_answer(request, 204, CONTENT_TYPE_JSON, "", 0);
+    return api_answer(request, 204, CONTENT_TYPE_JSON, "", 0);
 }
 
-static void patch_applied(struct api_request *request, const struct registry_result *result)
-{
-    if (result->status == 0)
-        answer_done(request);
-    else
-        api_answer_refused(request, result);
-}
-
-static void patch_propose(struct patch *patch, struct api_request *request)
+static int patch_propose(struct patch *patch, struct api_request *request)
 {
     _cleanup_(freep) Fleet__MetadataChange **list = xcalloc(patch->count, sizeof *list);
     Fleet__ChangeMetadata body = FLEET__CHANGE_METADATA__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
 
     for (size_t i = 0; i < patch->count; i++)
         list[i] = &patch->changes[i];
     body.n_changes = patch->count;
     body.changes = list;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_METADATA;
-    command.change_metadata = &body;
-    api_propose(request, &command, patch_applied);
+    return api_propose(request, &body.base, answer_done);
 }
 
-void api_machines_patch(struct api_request *request, const Fleet__ApiRequest *message)
+int api_machines_patch(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(patch_done) struct patch patch = {0};
-    const struct registry_result *earlier = api_earlier(request);
-    struct err err = {0};
-    int r = patch_decode(&patch, message, &err);
+    int r = patch_decode(&patch, message, err);
 
     if (r >= 0)
-        r = patch_check(&patch, &err);
-    if (r >= 0 && earlier != NULL) {
-        patch_applied(request, earlier);
-        return;
-    }
+        r = patch_check(&patch, err);
+    if (r >= 0 && api_earlier(request) != NULL)
+        return api_answer_earlier(request, answer_done);
     if (r >= 0)
-        r = patch_check_room(&patch, api_registry(request), &err);
+        r = patch_check_room(&patch, api_registry(request), err);
     if (r < 0)
-        api_answer_failure(request, r, &err);
-    else if (patch.count == 0)
-        answer_done(request);
-    else
-        patch_propose(&patch, request);
+        return r;
+    if (patch.count == 0)
+        return answer_done(request, err);
+    return patch_propose(&patch, request);
 }

@@ -89,36 +89,29 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
     api_answer_json(checks->request, json_incref(checks->answer));
 }
 
-void api_port_checks_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_port_checks_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    struct port_checks *checks = NEW0(struct port_checks);
+    struct port_checks *checks = api_work_new(request, sizeof *checks, port_checks_free);
 
     checks->request = request;
-    request->work = checks;
-    request->work_free = port_checks_free;
+    return 0;
 }
 
-void api_port_checks_get(struct api_request *request)
+int api_port_checks_get(struct api_request *request, struct err *err)
 {
     const struct api *api = request->api;
     const struct registry_machine *machine = registry_machine(api_registry(request), request->name), *source;
     struct port_checks *checks = request->work;
     Fleet__HostRequest query;
-    struct err err = {0};
-    int r;
 
     if (checks->answer != NULL)
-        return;
-    if (machine == NULL || !machine->registered) {
-        api_answer_error(request, 404, "machine does not exist");
-        return;
-    }
+        return 0;
+    if (machine == NULL || !machine->registered)
+        return api_answer_error(request, 404, "machine does not exist");
     source = port_query_source(api_registry(request), api_scheduler(request),
                                api->backend.leader_id(api->data), machine, request->handle);
-    if (source == NULL) {
-        api_answer_error(request, 409, "no other machine is ready and has fleet 2.11 or later");
-        return;
-    }
+    if (source == NULL)
+        return api_answer_error(request, 409, "no other machine is ready and has fleet 2.11 or later");
     checks->ports = json_array();
     checks->answer = json_pack("{s:o, s:o, s:o, s:b}", "from", http_json_text(source->hostname), "fromIP",
                                http_json_text(source->public_ip), "ports", checks->ports, "more", false);
@@ -126,7 +119,5 @@ void api_port_checks_get(struct api_request *request)
     add_port(checks, "dynamic", "", machine->public_ip, PORT_CHECK_DYNAMIC);
     add_announced(checks, machine);
     query = port_query(&checks->addresses);
-    r = api_ask(request, source->id, &query, PORT_CHECK_REPLY_MS, on_reply, checks, &checks->ask, &err);
-    if (r < 0)
-        api_answer_failure(request, r, &err);
+    return api_ask(request, source->id, &query, PORT_CHECK_REPLY_MS, on_reply, checks, &checks->ask, err);
 }

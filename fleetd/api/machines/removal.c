@@ -52,57 +52,43 @@ static int check_units(struct api_request *request, const struct registry_machin
                    machine->id, machine->hostname, count, count == 1 ? "" : "s");
 }
 
-void api_machine_delete(struct api_request *request, const Fleet__ApiRequest *message)
+int api_machine_delete(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     struct api *api = request->api;
     const struct registry_machine *machine = registry_machine(api_registry(request), request->name);
     Fleet__RemoveMachine body = FLEET__REMOVE_MACHINE__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
     const struct voters_facts *facts;
-    struct err err = {0};
     size_t voters;
     bool votes;
     int r;
 
-    if (api_earlier(request) != NULL) {
-        api_answer_done(request, api_earlier(request));
-        return;
-    }
-    if (machine == NULL || !machine->registered) {
-        api_answer_error(request, 404, "machine %s does not exist", request->name);
-        return;
-    }
+    if (api_earlier(request) != NULL)
+        return api_answer_earlier(request, api_answer_done);
+    if (machine == NULL || !machine->registered)
+        return api_answer_error(request, 404, "machine %s does not exist", request->name);
     voters = count_voters(request, machine->server_id, &votes);
-    r = check_units(request, machine, &err);
+    r = check_units(request, machine, err);
     if (r >= 0 && votes && voters == 1)
-        r = err_set(&err, -EEXIST,
+        r = err_set(err, -EEXIST,
                     "machine %s (%s) is the only one that keeps the cluster's data: add another machine, and "
                     "wait until it votes (fleetctl list-members)",
                     machine->id, machine->hostname);
     facts = api->backend.voters(api->data);
     if (r >= 0 && facts != NULL)
-        r = voters_may_remove(facts, machine->server_id, &err);
-    if (r == -EAGAIN) { /* The client's host repeats the request for some seconds. */
-        api_answer_error(request, 503, "%s", err.text);
-        return;
-    }
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
+        r = voters_may_remove(facts, machine->server_id, err);
+    if (r == -EAGAIN) /* The client's host repeats the request for some seconds. */
+        return api_answer_error(request, 503, "%s", err->text);
+    if (r < 0)
+        return r;
     if (machine->server_id == api->backend.leader_id(api->data)) {
         /* The client's host passes the request to the next leader, which removes this machine. */
 
-        r = api_hand_over(request, NULL, &err);
+        r = api_hand_over(request, NULL, err);
         if (r < 0)
-            api_answer_failure(request, r, &err);
-        else
-            api_answer_error(request, 503,
-                             "the machine is the leader: leadership is being transferred first");
-        return;
+            return r;
+        return api_answer_error(request, 503,
+                                "the machine is the leader: leadership is being transferred first");
     }
     body.machine_id = request->name;
-    command.body_case = FLEET__COMMAND__BODY_REMOVE_MACHINE;
-    command.remove_machine = &body;
-    api_propose(request, &command, api_answer_done);
+    return api_propose(request, &body.base, api_answer_done);
 }

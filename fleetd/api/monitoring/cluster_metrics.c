@@ -294,20 +294,18 @@ char *cluster_metrics_text(const struct registry *registry, const struct schedul
     return strbuf_take(&out);
 }
 
-void api_cluster_metrics_get(struct api_request *request)
+int api_cluster_metrics_get(struct api_request *request, struct err *err)
 {
     struct api *api = request->api;
     const uint64_t now_ms = api->backend.now_ms(api->data);
 
     /* All units would seem to be down. The asked host retries. */
-    if (scheduler_is_gathering(api_scheduler(request), now_ms)) {
-        api_answer_no_leader(request, "the new leader has not heard from all machines yet");
-        return;
-    }
+    if (scheduler_is_gathering(api_scheduler(request), now_ms))
+        return api_answer_no_leader(request, "the new leader has not heard from all machines yet");
     if (api->cluster_metrics == NULL || now_ms >= api->cluster_metrics_ms + CLUSTER_METRICS_CACHE_MS) {
         free(api->cluster_metrics);
         api->cluster_metrics = cluster_metrics_text(api_registry(request), api_scheduler(request));
         api->cluster_metrics_ms = now_ms;
     }
-    api_answer(request, 200, METRICS_CONTENT_TYPE, api->cluster_metrics, strlen(api->cluster_metrics));
+    return api_answer(request, 200, METRICS_CONTENT_TYPE, api->cluster_metrics, strlen(api->cluster_metrics));
 }

@@ -106,21 +106,14 @@ json_t *api_problems_json(const struct api_request *request, size_t max, size_t 
     return list_json(&list);
 }
 
-/* Reads no body. With a begin(), stale=yes does not apply: only the leader knows the problems. */
-void api_monitoring_begin(struct api_request *request, const Fleet__ApiRequest *message)
-{
-}
-
-void api_problems_get(struct api_request *request)
+int api_problems_get(struct api_request *request, struct err *err)
 {
     const struct scheduler *scheduler = api_scheduler(request);
     const struct api *api = request->api;
 
     /* Below this level, a new leader knows only what the machines have told it. The asked host retries. */
     if (registry_level(api_registry(request)) < FEATURE_LEVEL_EVENTS &&
-        scheduler_is_gathering(scheduler, api->backend.now_ms(api->data))) {
-        api_answer_no_leader(request, "the new leader has not heard from all machines yet");
-        return;
-    }
-    api_answer_json(request, api_problems_json(request, API_PROBLEMS_MAX, LIST_BYTES_MAX));
+        scheduler_is_gathering(scheduler, api->backend.now_ms(api->data)))
+        return api_answer_no_leader(request, "the new leader has not heard from all machines yet");
+    return api_answer_json(request, api_problems_json(request, API_PROBLEMS_MAX, LIST_BYTES_MAX));
 }

@@ -123,7 +123,7 @@ static unsigned parse_port(const char *text)
                : 0;
 }
 
-void api_targets_get(struct api_request *request)
+int api_targets_get(struct api_request *request, struct err *err)
 {
     const char *service = api_query(request, "service");
     const unsigned port = parse_port(api_query(request, "port"));
@@ -131,23 +131,18 @@ void api_targets_get(struct api_request *request)
     _cleanup_(freep) char *text = NULL;
     size_t size;
 
-    if (port == 0 || (service[0] != '\0' && api_query_count(request, "port") > 0)) {
-        api_answer_error(request, 400,
-                         "port must be a number from 1 to 65535, and cannot be combined with service");
-        return;
-    }
-    if (service[0] != '\0' && scheduler_expects_machines(api_scheduler(request))) {
-        api_answer_no_leader(request, "the new leader has not heard from all machines yet");
-        return;
-    }
+    if (port == 0 || (service[0] != '\0' && api_query_count(request, "port") > 0))
+        return api_answer_error(request, 400,
+                                "port must be a number from 1 to 65535, and cannot be combined with service");
+    if (service[0] != '\0' && scheduler_expects_machines(api_scheduler(request)))
+        return api_answer_no_leader(request, "the new leader has not heard from all machines yet");
     if (service[0] != '\0')
         add_service(request, service, list);
     else
         add_machines(request, port, list);
     text = http_json_print(list, &size);
     if (size > API_BODY_MAX)
-        api_answer_error(request, 500, "the list of targets is %zu bytes, the limit is %u", size,
-                         API_BODY_MAX);
-    else
-        api_answer(request, 200, CONTENT_TYPE_JSON, text, size);
+        return api_answer_error(request, 500, "the list of targets is %zu bytes, the limit is %u", size,
+                                API_BODY_MAX);
+    return api_answer(request, 200, CONTENT_TYPE_JSON, text, size);
 }

@@ -77,18 +77,18 @@ static json_t *content_json(const struct overview_view *view, const struct unit_
     return json;
 }
 
-static void answer(struct reader *reader, json_t *json, const char *version)
+static int answer(struct reader *reader, json_t *json, const char *version)
 {
     const struct api *api = reader->request->api;
 
     http_json_set_text(json, "version", version);
     http_json_set_count(json, "now", api->backend.wall_ms(api->data));
-    api_answer_json(reader->request, json);
+    return api_answer_json(reader->request, json);
 }
 
-static void answer_unchanged(struct reader *reader)
+static int answer_unchanged(struct reader *reader)
 {
-    answer(reader, json_pack("{s:b}", "unchanged", true), reader->after);
+    return answer(reader, json_pack("{s:b}", "unchanged", true), reader->after);
 }
 
 static void begin_wait(struct reader *reader)
@@ -106,7 +106,7 @@ static void end_wait(struct reader *reader)
 
 /* A version is "SURVEY-HASH". A reader gets one response from each survey at most, and none with the content
  * that it has. */
-static void answer_or_wait(struct api_request *request)
+static int answer_or_wait(struct api_request *request, struct err *err)
 {
     struct reader *reader = request->work;
     const struct api_overview *overview = request->api->overview;
@@ -120,16 +120,14 @@ static void answer_or_wait(struct api_request *request)
 
         HASH_VALUE(text, size, hash);
         version = xasprintf("%s%08x", prefix, hash);
-        if (!str_has_suffix(reader->after, strchr(version, '-'))) {
-            answer(reader, TAKE_PTR(json), version);
-            return;
-        }
+        if (!str_has_suffix(reader->after, strchr(version, '-')))
+            return answer(reader, TAKE_PTR(json), version);
     }
     reader->deadline_ms = reader->wait_until_ms;
     if (now_of(request->api) >= reader->deadline_ms)
-        answer_unchanged(reader);
-    else
-        begin_wait(reader);
+        return answer_unchanged(reader);
+    begin_wait(reader);
+    return 0;
 }
 
 /* ---- surveys ---- */
@@ -257,7 +255,7 @@ static void reader_free(void *data)
 
 static struct reader *reader_new(struct api_request *request)
 {
-    struct reader *reader = NEW0(struct reader);
+    struct reader *reader = api_work_new(request, sizeof *reader, reader_free);
 
     if (request->api->overview == NULL)
         request->api->overview = NEW0(struct api_overview);
@@ -265,33 +263,25 @@ static struct reader *reader_new(struct api_request *request)
     reader->request = request;
     reader->after = api_query(request, "after");
     reader->deadline_ms = UINT64_MAX;
-    request->work = reader;
-    request->work_free = reader_free;
     return reader;
 }
 
-void api_overview_get(struct api_request *request)
+int api_overview_get(struct api_request *request, struct err *err)
 {
     struct reader *reader = reader_new(request);
     const uint64_t now_ms = now_of(request->api);
-    struct err err = {0};
     uint64_t wait_ms;
 
-    if (overview_view_read(request, &reader->view) < 0)
-        return;
-    if (api_query_number(request, "waitMs", WAIT_DEFAULT_MS, &wait_ms, &err) < 0) {
-        api_answer_failure(request, -EINVAL, &err);
-        return;
-    }
+    if (overview_view_read(request, &reader->view, err) < 0 ||
+        api_query_number(request, "waitMs", WAIT_DEFAULT_MS, &wait_ms, err) < 0)
+        return -EINVAL;
     /* All units would seem to be down. The asked host retries. */
-    if (scheduler_is_gathering(api_scheduler(request), now_ms)) {
-        api_answer_no_leader(request, "the new leader has not heard from all machines yet");
-        return;
-    }
+    if (scheduler_is_gathering(api_scheduler(request), now_ms))
+        return api_answer_no_leader(request, "the new leader has not heard from all machines yet");
     reader->wait_until_ms =
         now_ms + api_time_left_ms(request, wait_ms < API_WAIT_MS_MAX ? wait_ms : API_WAIT_MS_MAX);
     if (outdated_ms(request->api) > now_ms)
-        answer_or_wait(request);
-    else
-        begin_wait(reader);
+        return answer_or_wait(request, err);
+    begin_wait(reader);
+    return 0;
 }

@@ -56,16 +56,12 @@ static int read_filter(const struct api_request *request, struct overview_view *
     return api_query_number(request, "offset", 0, &view->offset, err);
 }
 
-int overview_view_read(struct api_request *request, struct overview_view *view)
+int overview_view_read(const struct api_request *request, struct overview_view *view, struct err *err)
 {
-    struct err err = {0};
-
     view->request = request;
-    if (read_filter(request, view, &err) < 0 || read_lists(request, view, &err) < 0) {
-        api_answer_failure(request, -EINVAL, &err);
+    if (read_filter(request, view, err) < 0 || read_lists(request, view, err) < 0)
         return -EINVAL;
-    }
-    return api_labels_read(request, &view->labels);
+    return api_labels_read(request, &view->labels, err);
 }
 
 void overview_view_done(struct overview_view *view)

@@ -27,8 +27,8 @@ struct overview_view {
     bool lists_problems, lists_machines, lists_units;
 };
 
-/* Reads the request's query. On failure answers, and returns a negative errno. */
-int overview_view_read(struct api_request *request, struct overview_view *view);
+/* Reads the request's query. Fails with -EINVAL. */
+int overview_view_read(const struct api_request *request, struct overview_view *view, struct err *err);
 void overview_view_done(struct overview_view *view);
 
 /* A pattern without wildcards matches any part of a name, in any case. */

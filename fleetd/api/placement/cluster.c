@@ -60,9 +60,9 @@ void api_cluster_forget(struct api *api)
         pages_free(api, api->cluster_pages);
 }
 
-static void answer_page(struct api_request *request, const char *page)
+static int answer_page(struct api_request *request, const char *page)
 {
-    api_answer(request, 200, CONTENT_TYPE_JSON, page, strlen(page));
+    return api_answer(request, 200, CONTENT_TYPE_JSON, page, strlen(page));
 }
 
 /* Chooses the pages to drop in favour of 'newest', the last of the list: the oldest of the same client, or of
@@ -81,7 +81,7 @@ static struct api_cluster_pages *least_needed(const struct api *api, const struc
 }
 
 /* Answers with the first page, and keeps the others. */
-static void answer_state(struct api_request *request)
+static int answer_state(struct api_request *request, struct err *err)
 {
     struct api *api = request->api;
     struct api_cluster_pages *pages = NEW0(struct api_cluster_pages), *other;
@@ -106,9 +106,10 @@ static void answer_state(struct api_request *request)
         pages_free(api, pages);
     else if (count > API_CLUSTER_PAGES_MAX)
         pages_free(api, least_needed(api, pages));
+    return 0;
 }
 
-static void answer_next_page(struct api_request *request, const char *token)
+static int answer_next_page(struct api_request *request, const char *token)
 {
     struct api *api = request->api;
     struct api_cluster_pages *pages;
@@ -120,10 +121,9 @@ static void answer_next_page(struct api_request *request, const char *token)
             if (!streq(name, token))
                 continue;
             pages->until_ms = api->backend.now_ms(api->data) + PAGES_IDLE_MS;
-            answer_page(request, pages->pages.items[i]);
-            return;
+            return answer_page(request, pages->pages.items[i]);
         }
-    api_answer_error(request, 404, "the page token has expired: start again from the first page");
+    return api_answer_error(request, 404, "the page token has expired: start again from the first page");
 }
 
 /* ---- waiting ---- */
@@ -180,44 +180,39 @@ uint64_t api_cluster_deadline_ms(const struct api *api)
 
 /* ---- requests ---- */
 
-void api_cluster_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_cluster_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    struct api_cluster_wait *wait = NEW0(struct api_cluster_wait);
+    struct api_cluster_wait *wait = api_work_new(request, sizeof *wait, wait_free);
     const uint64_t now_ms = request->api->backend.now_ms(request->api->data);
     uint64_t wait_ms = 0;
-    struct err err = {0};
     int r;
 
     wait->request = request;
-    request->work = wait;
-    request->work_free = wait_free;
-    r = api_query_number(request, "after", UINT64_MAX, &wait->after, &err);
+    r = api_query_number(request, "after", UINT64_MAX, &wait->after, err);
     if (r >= 0)
-        r = api_query_number(request, "waitMs", WAIT_DEFAULT_MS, &wait_ms, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
+        r = api_query_number(request, "waitMs", WAIT_DEFAULT_MS, &wait_ms, err);
+    if (r < 0)
+        return r;
     if (wait->after == UINT64_MAX) /* Not given. */
         wait_ms = 0;
     wait_ms = api_time_left_ms(request, wait_ms < API_WAIT_MS_MAX ? wait_ms : API_WAIT_MS_MAX);
     wait->deadline_ms = now_ms + wait_ms;
     wait->earliest_ms = now_ms + (wait_ms < PAUSE_MS ? wait_ms : PAUSE_MS);
+    return 0;
 }
 
 /* After the barrier. */
-void api_cluster_get(struct api_request *request)
+int api_cluster_get(struct api_request *request, struct err *err)
 {
     struct api *api = request->api;
     struct api_cluster_wait *wait = request->work;
     const char *token = api_query(request, "nextPageToken");
 
-    if (token[0] != '\0') {
-        answer_next_page(request, token);
-    } else if (due_ms(wait) <= api->backend.now_ms(api->data)) {
-        answer_state(request);
-    } else {
-        wait->waits = true;
-        DL_APPEND(api->cluster_waits, wait);
-    }
+    if (token[0] != '\0')
+        return answer_next_page(request, token);
+    if (due_ms(wait) <= api->backend.now_ms(api->data))
+        return answer_state(request, err);
+    wait->waits = true;
+    DL_APPEND(api->cluster_waits, wait);
+    return 0;
 }

@@ -93,33 +93,26 @@ static int placements_read(struct placements *placements, const struct registry 
     return read_list(placements, list, err);
 }
 
-void api_placements_post(struct api_request *request, const Fleet__ApiRequest *message)
+int api_placements_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    struct placements *placements = NEW0(struct placements);
+    struct placements *placements = api_work_new(request, sizeof *placements, placements_free);
     _cleanup_(freep) char *user = api_describe_user(request);
     struct scheduler_request wanted = {.id = request->handle, .user = user};
-    struct err err = {0};
-    int r;
+    int r = placements_read(placements, api_registry(request), message, err);
 
-    request->work = placements;
-    request->work_free = placements_free;
-    r = placements_read(placements, api_registry(request), message, &err);
     if (r >= 0)
-        r = api_admit_scheduler(request, placements->scheduler, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
-    if (!scheduler_leads(api_scheduler(request))) {
-        api_answer_no_leader(request, "this machine has not finished taking over leadership");
-        return;
-    }
+        r = api_admit_scheduler(request, placements->scheduler, err);
+    if (r < 0)
+        return r;
+    if (!scheduler_leads(api_scheduler(request)))
+        return api_answer_no_leader(request, "this machine has not finished taking over leadership");
     wanted.index = placements->index;
     wanted.scheduler = placements->scheduler;
     wanted.wanted = placements->wanted;
     wanted.count = placements->count;
     request->proposed = true;
     request->api->backend.place(&wanted, request->api->data);
+    return 0;
 }
 
 /* ---- answering ---- */

@@ -27,7 +27,7 @@ static json_t *move_json(const struct scheduler_move *move)
     return json;
 }
 
-static void answer_plan(struct api_request *request, size_t max)
+static int answer_plan(struct api_request *request, size_t max)
 {
     _cleanup_(freep) char *obstacle = scheduler_move_obstacle(api_scheduler(request));
     json_t *json = json_object(), *list = json_array();
@@ -41,18 +41,17 @@ static void answer_plan(struct api_request *request, size_t max)
     json_object_set_new(json, "moves", list);
     json_object_set_new(json, "more", json_boolean(more));
     json_object_set_new(json, "obstacle", http_json_text(obstacle != NULL ? obstacle : ""));
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
-void api_rebalance_get(struct api_request *request)
+int api_rebalance_get(struct api_request *request, struct err *err)
 {
     const char *text = api_query(request, "max");
     const unsigned long max = text[0] != '\0' ? strtoul(text, NULL, 10) : MOVES_MAX;
 
     if (text[strspn(text, "0123456789")] != '\0' || max == 0)
-        api_answer_error(request, 400, "max must be a positive whole number");
-    else
-        answer_plan(request, max < MOVES_MAX ? max : MOVES_MAX);
+        return api_answer_error(request, 400, "max must be a positive whole number");
+    return answer_plan(request, max < MOVES_MAX ? max : MOVES_MAX);
 }
 
 /* ---- moving ---- */
@@ -64,7 +63,6 @@ static void propose(struct api_request *request, const struct registry_unit *uni
                           *reason = xasprintf("%s (%s)", why, user);
     Fleet__Placement placement = FLEET__PLACEMENT__INIT, *list[] = {&placement};
     Fleet__Schedule schedule = FLEET__SCHEDULE__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
 
     placement.unit = unit->name;
     placement.from = (char *)move->from;
@@ -74,9 +72,7 @@ static void propose(struct api_request *request, const struct registry_unit *uni
     placement.handover = move->handover;
     schedule.placements = list;
     schedule.n_placements = 1;
-    command.body_case = FLEET__COMMAND__BODY_SCHEDULE;
-    command.schedule = &schedule;
-    api_propose(request, &command, api_answer_done);
+    api_propose(request, &schedule.base, api_answer_done);
 }
 
 /* Makes the move if it is still the next one of the plan. */
@@ -101,30 +97,28 @@ static void begin_move(struct api_request *request, const struct registry_unit *
     scheduler_moves_free(moves, count);
 }
 
-void api_rebalance_post(struct api_request *request, const Fleet__ApiRequest *message)
+int api_rebalance_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(http_json_decrefp) json_t *body = NULL;
     const struct registry_unit *unit;
     const char *name, *to;
     const struct http_json_member members[] = {{"unit", .text = &name}, {"to", .text = &to}};
-    struct err err = {0};
-    int r = api_read_body(message, members, ARRAY_SIZE(members), &body, &err);
+    int r = api_read_body(message, members, ARRAY_SIZE(members), &body, err);
 
-    if (r >= 0 && (name[0] == '\0' || to[0] == '\0'))
-        r = err_set(&err, -EINVAL,
-                    "unable to decode body: \"unit\" and \"to\" are required; take them from the response to "
-                    "GET /rebalance");
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
+    if (r < 0)
+        return r;
+    if (name[0] == '\0' || to[0] == '\0')
+        return err_set(
+            err, -EINVAL,
+            "unable to decode body: \"unit\" and \"to\" are required; take them from the response to "
+            "GET /rebalance");
     unit = registry_unit(api_registry(request), name);
     if (api_earlier(request) != NULL)
-        api_answer_done(request, api_earlier(request));
-    else if (unit == NULL)
-        api_answer_error(request, 404, "unit %s does not exist", name);
-    else if (streq(unit->target, to)) /* The client has asked again, because it got no answer. */
-        api_answer_empty(request, 204);
-    else
-        begin_move(request, unit, to);
+        return api_answer_earlier(request, api_answer_done);
+    if (unit == NULL)
+        return api_answer_error(request, 404, "unit %s does not exist", name);
+    if (streq(unit->target, to)) /* The client has asked again, because it got no answer. */
+        return api_answer_empty(request, 204);
+    begin_move(request, unit, to);
+    return 0;
 }

@@ -10,7 +10,6 @@
 #include "fleetd/api/plan/report.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
-#include "protocol/api_reasons.h"
 #include "protocol/limits.h"
 
 #define RETRY_MS   100u            /* While the scheduler cannot tell. */
@@ -116,7 +115,7 @@ static bool try_next_loss(struct api_plan *plan)
     return true;
 }
 
-static void finish(struct api_plan *plan)
+static int finish(struct api_plan *plan)
 {
     json_t *response = TAKE_PTR(plan->response), *untried = json_array(), *entry;
     bool is_ok = json_is_true(json_object_get(response, "ok"));
@@ -130,21 +129,22 @@ static void finish(struct api_plan *plan)
     json_object_set(response, "units", plan->units);
     json_object_set(response, "losses", plan->losses);
     json_object_set_new(response, "untried", untried);
-    api_answer_json(plan->request, response);
+    return api_answer_json(plan->request, response);
 }
 
-static void step(struct api_request *request)
+static int step(struct api_request *request, struct err *err)
 {
     struct api_plan *plan = request->work;
     const bool has_planned = plan->response == NULL ? try_question(plan) : try_next_loss(plan);
     const bool is_over = time_of(request) >= plan->end_ms || plan->losses_size >= LOSSES_MAX;
 
     if (plan->response != NULL && (is_over || json_array_size(plan->losses) == plan->question.loss_count))
-        finish(plan);
-    else if (is_over)
-        api_answer_error(request, 503, "the leader is still placing units, and cannot plan yet; retry later");
-    else
-        continue_after(plan, has_planned ? 0 : RETRY_MS);
+        return finish(plan);
+    if (is_over)
+        return api_answer_error(request, 503,
+                                "the leader is still placing units, and cannot plan yet; retry later");
+    continue_after(plan, has_planned ? 0 : RETRY_MS);
+    return 0;
 }
 
 void api_plan_tick(struct api *api, uint64_t now_ms)
@@ -171,18 +171,12 @@ uint64_t api_plan_deadline_ms(const struct api *api)
 
 /* ---- the request ---- */
 
-void api_plan_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_plan_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    struct api_plan *plan = NEW0(struct api_plan);
-    struct err err = {0};
-    int r;
+    struct api_plan *plan = api_work_new(request, sizeof *plan, api_plan_free);
 
     plan->request = request;
-    request->work = plan;
-    request->work_free = api_plan_free;
-    r = plan_question_read(&plan->question, message, &err);
-    if (r < 0)
-        api_answer_failure(request, r, &err);
+    return plan_question_read(&plan->question, message, err);
 }
 
 static void on_measured(struct api_request *request)
@@ -197,20 +191,13 @@ static bool names_machines(const struct plan_question *question)
            0;
 }
 
-void api_plan_start(struct api_request *request)
+int api_plan_start(struct api_request *request, struct err *err)
 {
     struct api_plan *plan = request->work;
-    struct err err = {0};
-    const int r = plan_question_resolve(&plan->question, request, &err);
+    const int r = plan_question_resolve(&plan->question, request, err);
 
-    if (r == -ENOENT) {
-        api_answer_reason(request, 404, API_REASON_NOT_FOUND, "", err.text);
-        return;
-    }
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
+    if (r < 0)
+        return r;
     plan->units = plan->question.batch != NULL ? batch_describe_dry_run(plan->question.batch) : json_array();
     plan->losses = json_array();
     plan->end_ms = time_of(request) + api_time_left_ms(request, API_PLAN_MS_MAX);
@@ -218,4 +205,5 @@ void api_plan_start(struct api_request *request)
         plan->measurement = measurement_begin(request, &plan->question.scenario, on_measured);
     if (plan->measurement == NULL || !measurement_is_pending(plan->measurement))
         continue_after(plan, 0);
+    return 0;
 }

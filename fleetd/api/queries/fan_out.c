@@ -558,7 +558,7 @@ uint64_t api_hosts_deadline_ms(const struct api *api)
 struct api_hosts *api_hosts_new(struct api_request *request, Fleet__HostQuestion question,
                                 json_t *(*answer_json)(const struct api_hosts *hosts))
 {
-    struct api_hosts *hosts = NEW0(struct api_hosts);
+    struct api_hosts *hosts = api_work_new(request, sizeof *hosts, hosts_free);
 
     hosts->request = request;
     hosts->asked_wall_ms = request->api->backend.wall_ms(request->api->data);
@@ -567,8 +567,6 @@ struct api_hosts *api_hosts_new(struct api_request *request, Fleet__HostQuestion
     hosts->question.question = question;
     hosts->answer_json = answer_json;
     hosts->due_ms = UINT64_MAX;
-    request->work = hosts;
-    request->work_free = hosts_free;
     return hosts;
 }
 

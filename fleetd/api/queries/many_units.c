@@ -131,26 +131,24 @@ static int read_common(struct api_hosts *hosts, const Fleet__ApiRequest *message
     return r;
 }
 
-void api_hosts_begin(struct api_request *request, const Fleet__ApiRequest *message, size_t max,
-                     Fleet__HostQuestion question, json_t *(*answer_json)(const struct api_hosts *hosts),
-                     int (*read_more)(struct api_hosts *hosts, struct err *err))
+int api_hosts_begin(struct api_request *request, const Fleet__ApiRequest *message, size_t max,
+                    Fleet__HostQuestion question, json_t *(*answer_json)(const struct api_hosts *hosts),
+                    int (*read_more)(struct api_hosts *hosts, struct err *err), struct err *err)
 {
     struct api_hosts *hosts = api_hosts_new(request, question, answer_json);
-    struct err err = {0};
     int r;
 
     hosts->several = true;
-    r = read_common(hosts, message, max, &err);
+    r = read_common(hosts, message, max, err);
     if (r >= 0 && read_more != NULL)
-        r = read_more(hosts, &err);
-    if (r < 0)
-        api_answer_failure(request, r, &err);
+        r = read_more(hosts, err);
+    return r;
 }
 
-void api_statuses_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_statuses_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    api_hosts_begin(request, message, API_UNITS_ASKED_MAX, FLEET__HOST_QUESTION__HOST_QUESTION_STATUSES,
-                    api_hosts_units_json, NULL);
+    return api_hosts_begin(request, message, API_UNITS_ASKED_MAX,
+                           FLEET__HOST_QUESTION__HOST_QUESTION_STATUSES, api_hosts_units_json, NULL, err);
 }
 
 static int read_properties(struct api_hosts *hosts, struct err *err)
@@ -174,10 +172,11 @@ static int read_properties(struct api_hosts *hosts, struct err *err)
     return 0;
 }
 
-void api_properties_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_properties_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    api_hosts_begin(request, message, API_UNITS_ASKED_MAX, FLEET__HOST_QUESTION__HOST_QUESTION_PROPERTIES,
-                    api_hosts_units_json, read_properties);
+    return api_hosts_begin(request, message, API_UNITS_ASKED_MAX,
+                           FLEET__HOST_QUESTION__HOST_QUESTION_PROPERTIES, api_hosts_units_json,
+                           read_properties, err);
 }
 
 /* Reads which run of the unit is wanted: its number, or -1 for the last one, -2 for the one before, ... */
@@ -258,10 +257,10 @@ static int read_search(struct api_hosts *hosts, struct err *err)
     return 0;
 }
 
-void api_journals_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_journals_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    api_hosts_begin(request, message, API_UNITS_ASKED_MAX, FLEET__HOST_QUESTION__HOST_QUESTION_SEARCH,
-                    api_hosts_journal_json, read_search);
+    return api_hosts_begin(request, message, API_UNITS_ASKED_MAX, FLEET__HOST_QUESTION__HOST_QUESTION_SEARCH,
+                           api_hosts_journal_json, read_search, err);
 }
 
 /* The journal of a unit outlives the unit. */
@@ -273,18 +272,16 @@ static bool is_known(const struct api_hosts *hosts, const char *unit)
            (api_hosts_wants_past(hosts) && past_machines_knows(registry, unit));
 }
 
-/* Whether all units are known, or one of those that come and go. Otherwise answers. */
-static bool check_units(struct api_hosts *hosts)
+/* All units must be known, or one of those that come and go. */
+static int check_units(const struct api_hosts *hosts, struct err *err)
 {
     if (hosts->followed.patterns.count > 0 &&
         followed_units_exist(&hosts->followed, api_registry(hosts->request), &hosts->units))
-        return true;
+        return 0;
     for (size_t i = 0; i < hosts->units.count; i++)
-        if (!is_known(hosts, hosts->units.items[i])) {
-            api_answer_error(hosts->request, 404, "unit %s does not exist", hosts->units.items[i]);
-            return false;
-        }
-    return true;
+        if (!is_known(hosts, hosts->units.items[i]))
+            return err_set(err, -ENOENT, "unit %s does not exist", hosts->units.items[i]);
+    return 0;
 }
 
 /* An order for many units is one event, which names the first ones. */
@@ -294,35 +291,33 @@ static void note_order(const struct api_hosts *hosts)
                    hosts->request->outcome);
 }
 
-void api_units_ask(struct api_request *request)
+int api_units_ask(struct api_request *request, struct err *err)
 {
     struct api_hosts *hosts = request->work;
-    struct err err = {0};
     int r;
 
     switch (hosts->question.question) {
     case FLEET__HOST_QUESTION__HOST_QUESTION_SEARCH:
-        if (api_labels_read(request, &hosts->followed.selector) < 0)
-            return;
+        if (api_labels_read(request, &hosts->followed.selector, err) < 0)
+            return -EINVAL;
         followed_units_add(&hosts->followed, api_registry(request), &hosts->units);
-        if (!check_units(hosts))
-            return;
+        if (check_units(hosts, err) < 0)
+            return -ENOENT;
         if (api_hosts_wants_past(hosts))
             past_machines_add_removed_replicas(api_registry(request), &hosts->units);
-        r = run_journals_choose(hosts, &err);
-        if (r < 0) {
-            api_answer_failure(request, r, &err);
-            return;
-        }
+        r = run_journals_choose(hosts, err);
+        if (r < 0)
+            return r;
         api_hosts_follow(hosts, hosts->question.wait_ms);
         break;
     case FLEET__HOST_QUESTION__HOST_QUESTION_ORDER:
-        if (!check_units(hosts))
-            return;
+        if (check_units(hosts, err) < 0)
+            return -ENOENT;
         request->proposed = true; /* From now on hosts may carry out the order. */
         note_order(hosts);
         break;
     default: break;
     }
     api_hosts_ask(hosts);
+    return 0;
 }

@@ -355,72 +355,59 @@ int api_hosts_read_cursor(struct api_hosts *hosts, const char *cursor, struct er
     return r;
 }
 
-/* Begins a request about one unit. Returns NULL if it was answered with an error. */
-static struct api_hosts *hosts_begin(struct api_request *request, Fleet__HostQuestion question,
-                                     json_t *(*answer_json)(const struct api_hosts *hosts))
+/* Begins a request about one unit. */
+static int begin_one_unit(struct api_hosts *hosts, struct err *err)
 {
+    const struct api_request *request = hosts->request;
     const char *only = api_query(request, "machineID");
-    struct api_hosts *hosts;
 
-    if (registry_unit(api_registry(request), request->name) == NULL) {
-        api_answer_error(request, 404, "unit does not exist");
-        return NULL;
-    }
-    if (only[0] != '\0' && registry_machine(api_registry(request), only) == NULL) {
-        api_answer_error(request, 404, "machine does not exist");
-        return NULL;
-    }
-    hosts = api_hosts_new(request, question, answer_json);
+    if (registry_unit(api_registry(request), request->name) == NULL)
+        return err_set(err, -ENOENT, "unit does not exist");
+    if (only[0] != '\0' && registry_machine(api_registry(request), only) == NULL)
+        return err_set(err, -ENOENT, "machine does not exist");
     strlist_add(&hosts->units, request->name);
-    return hosts;
+    return 0;
 }
 
-void api_status_get(struct api_request *request)
-{
-    struct api_hosts *hosts = hosts_begin(request, FLEET__HOST_QUESTION__HOST_QUESTION_STATUS, status_answer);
-    struct err err = {0};
-    uint64_t lines;
-    int r;
-
-    if (hosts == NULL)
-        return;
-    r = read_number(request, "lines", STATUS_LINES, API_JOURNAL_LINES_MAX, &lines, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
-    hosts->question.lines = (uint32_t)lines;
-    api_hosts_ask(hosts);
-}
-
-void api_journal_get(struct api_request *request)
+int api_status_get(struct api_request *request, struct err *err)
 {
     struct api_hosts *hosts =
-        hosts_begin(request, FLEET__HOST_QUESTION__HOST_QUESTION_JOURNAL, api_hosts_journal_json);
-    struct err err = {0};
-    uint64_t wait_ms, lines;
-    int r;
+        api_hosts_new(request, FLEET__HOST_QUESTION__HOST_QUESTION_STATUS, status_answer);
+    uint64_t lines;
+    int r = begin_one_unit(hosts, err);
 
-    if (hosts == NULL)
-        return;
-    r = read_number(request, "lines", JOURNAL_LINES, API_JOURNAL_LINES_MAX, &lines, &err);
     if (r >= 0)
-        r = read_number(request, "waitMs", 0, API_JOURNAL_WAIT_MS_MAX, &wait_ms, &err);
+        r = read_number(request, "lines", STATUS_LINES, API_JOURNAL_LINES_MAX, &lines, err);
+    if (r < 0)
+        return r;
+    hosts->question.lines = (uint32_t)lines;
+    api_hosts_ask(hosts);
+    return 0;
+}
+
+int api_journal_get(struct api_request *request, struct err *err)
+{
+    struct api_hosts *hosts =
+        api_hosts_new(request, FLEET__HOST_QUESTION__HOST_QUESTION_JOURNAL, api_hosts_journal_json);
+    uint64_t wait_ms, lines;
+    int r = begin_one_unit(hosts, err);
+
     if (r >= 0)
-        r = api_hosts_read_cursor(hosts, api_query(request, "cursor"), &err);
+        r = read_number(request, "lines", JOURNAL_LINES, API_JOURNAL_LINES_MAX, &lines, err);
     if (r >= 0)
-        r = api_hosts_read_follow_since(hosts, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
-    if (request->stale) {
-        api_answer_no_leader(request, "journals are read through the leader");
-        return;
-    }
+        r = read_number(request, "waitMs", 0, API_JOURNAL_WAIT_MS_MAX, &wait_ms, err);
+    if (r >= 0)
+        r = api_hosts_read_cursor(hosts, api_query(request, "cursor"), err);
+    if (r >= 0)
+        r = api_hosts_read_follow_since(hosts, err);
+    if (r < 0)
+        return r;
+    if (request->stale)
+        return api_answer_no_leader(request, "journals are read through the leader");
     hosts->question.lines = (uint32_t)lines;
     hosts->question.all_fields = streq(api_query(request, "fields"), "all");
     run_journals_choose(hosts, NULL);
     api_hosts_follow(hosts, wait_ms);
     api_hosts_ask(hosts);
+    return 0;
 }

@@ -10,9 +10,9 @@
 
 /* Begins a request whose body names up to 'max' units. 'read_more' reads the other members; NULL: there are
  * none. */
-void api_hosts_begin(struct api_request *request, const Fleet__ApiRequest *message, size_t max,
-                     Fleet__HostQuestion question, json_t *(*answer_json)(const struct api_hosts *hosts),
-                     int (*read_more)(struct api_hosts *hosts, struct err *err));
+int api_hosts_begin(struct api_request *request, const Fleet__ApiRequest *message, size_t max,
+                    Fleet__HostQuestion question, json_t *(*answer_json)(const struct api_hosts *hosts),
+                    int (*read_more)(struct api_hosts *hosts, struct err *err), struct err *err);
 
 /* What each host has answered about each unit. */
 json_t *api_hosts_units_json(const struct api_hosts *hosts);

@@ -81,8 +81,8 @@ static int read_order(struct api_hosts *hosts, struct err *err)
     return 0;
 }
 
-void api_orders_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_orders_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    api_hosts_begin(request, message, API_UNITS_ASKED_MAX, FLEET__HOST_QUESTION__HOST_QUESTION_ORDER,
-                    api_hosts_units_json, read_order);
+    return api_hosts_begin(request, message, API_UNITS_ASKED_MAX, FLEET__HOST_QUESTION__HOST_QUESTION_ORDER,
+                           api_hosts_units_json, read_order, err);
 }

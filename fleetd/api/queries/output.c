@@ -148,10 +148,10 @@ static int read_request(struct api_hosts *hosts, struct err *err)
     return 0;
 }
 
-void api_output_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_output_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    api_hosts_begin(request, message, API_OUTPUT_UNITS_MAX, FLEET__HOST_QUESTION__HOST_QUESTION_SEARCH,
-                    output_json, read_request);
+    return api_hosts_begin(request, message, API_OUTPUT_UNITS_MAX, FLEET__HOST_QUESTION__HOST_QUESTION_SEARCH,
+                           output_json, read_request, err);
 }
 
 /* The jobs that have ended come first. So there is an answer with all output of some of them, even if they
@@ -175,19 +175,20 @@ static void ask_finally(struct api_hosts *hosts)
     api_hosts_ask_finally(hosts);
 }
 
-void api_output_ask(struct api_request *request)
+int api_output_ask(struct api_request *request, struct err *err)
 {
     struct api_hosts *hosts = request->work;
 
     if (one_has_ended(hosts)) {
         ask_finally(hosts);
-        return;
+        return 0;
     }
     api_hosts_follow(hosts, hosts->question.wait_ms);
     if (hosts->follows && hosts->cursors.count == 0)
         api_hosts_ask_later(hosts, FIRST_LINES_MS);
     else
         api_hosts_ask(hosts);
+    return 0;
 }
 
 void api_output_check(struct api *api, const char *unit)

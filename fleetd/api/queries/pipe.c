@@ -211,7 +211,7 @@ static void begin_exchange(struct api_pipe *pipe, bool may_wait)
         respond(pipe, NULL, "");
 }
 
-void api_pipe_ask(struct api_request *request)
+int api_pipe_ask(struct api_request *request, struct err *err)
 {
     struct api_pipe *pipe = request->work;
     struct api *api = request->api;
@@ -219,6 +219,7 @@ void api_pipe_ask(struct api_request *request)
     pipe->until_ms = api->backend.now_ms(api->data) + api_time_left_ms(request, pipe->query.wait_ms);
     DL_APPEND(api->pipes, pipe);
     begin_exchange(pipe, true);
+    return 0;
 }
 
 void api_pipe_check(struct api *api, const char *unit)
@@ -320,18 +321,12 @@ static int read_request(struct api_pipe *pipe, const ProtobufCBinaryData *body, 
     return 0;
 }
 
-void api_pipe_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_pipe_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    struct api_pipe *pipe = NEW0(struct api_pipe);
-    struct err err = {0};
-    int r;
+    struct api_pipe *pipe = api_work_new(request, sizeof *pipe, pipe_free);
 
     heap_keep_blocks();
     pipe->request = request;
     fleet__pipe_request__init(&pipe->query);
-    request->work = pipe;
-    request->work_free = pipe_free;
-    r = read_request(pipe, &message->body, &err);
-    if (r < 0)
-        api_answer_failure(request, r, &err);
+    return read_request(pipe, &message->body, err);
 }

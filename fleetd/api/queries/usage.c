@@ -289,15 +289,14 @@ static void choose(struct usage *usage)
     usage->more = page.full;
 }
 
-void api_usage_get(struct api_request *request)
+int api_usage_get(struct api_request *request, struct err *err)
 {
-    struct usage *usage = NEW0(struct usage);
+    struct usage *usage = api_work_new(request, sizeof *usage, usage_free);
 
     usage->request = request;
-    request->work = usage;
-    request->work_free = usage_free;
-    if (api_labels_read(request, &usage->selector) < 0 || api_request_page(request, &usage->page) < 0)
-        return;
+    if (api_labels_read(request, &usage->selector, err) < 0 ||
+        api_request_page(request, &usage->page, err) < 0)
+        return -EINVAL;
     choose(usage);
     usage->page.first = 0; /* The list to come has only these machines. */
     usage->asking = true;
@@ -306,4 +305,5 @@ void api_usage_get(struct api_request *request)
     usage->asking = false;
     if (usage->pending == 0)
         usage_answer(usage);
+    return 0;
 }

@@ -190,7 +190,7 @@ static void choose(struct api_request *request)
 
 /* ---- answering ---- */
 
-static void answer(struct api_request *request)
+static int answer(struct api_request *request)
 {
     const struct work *work = request->work;
     json_t *json = api_reboots_json(request), *ids = json_array();
@@ -199,44 +199,37 @@ static void answer(struct api_request *request)
         json_array_append_new(ids, http_json_text(work->ids.items[i]));
     json_object_set_new(json, "machines", ids);
     json_object_update(json, work->answer);
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 /* The machines of a request that an earlier leader has carried out are found in the queue. */
-static void on_applied(struct api_request *request, const struct registry_result *result)
+static int on_applied(struct api_request *request, struct err *err)
 {
     struct work *work = request->work;
     const bool is_named = work->ids.count > 0;
 
-    if (result->status < 0) {
-        api_answer_refused(request, result);
-        return;
-    }
     REBOOT_FOREACH (reboot, api_registry(request)) {
-        const bool has_changed = reboot->version == result->version;
+        const bool has_changed = reboot->version == request->version;
 
         /* A resume ends only the entries of machines that are gone. */
         if (work->body.action == FLEET__REBOOT_ACTION__REBOOT_ACTION_RESUME && has_changed &&
             !reboot_is_open(reboot))
             leave_out(work, reboot->machine_id, reboot->hostname, "it was removed from the cluster", false);
-        else if (!is_named && (has_changed || reboot->queued_version == result->version ||
+        else if (!is_named && (has_changed || reboot->queued_version == request->version ||
                                (reboot_is_open(reboot) && !work->required)))
             strlist_add(&work->ids, reboot->machine_id);
     }
-    answer(request);
+    return answer(request);
 }
 
-static void propose(struct api_request *request)
+static int propose(struct api_request *request)
 {
     struct work *work = request->work;
-    Fleet__Command command = FLEET__COMMAND__INIT;
     Fleet__ChangeReboots body = work->body;
 
     body.machine_ids = work->ids.items;
     body.n_machine_ids = work->ids.count;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_REBOOTS;
-    command.change_reboots = &body;
-    api_propose(request, &command, on_applied);
+    return api_propose(request, &body.base, on_applied);
 }
 
 /* ---- the request ---- */
@@ -269,36 +262,34 @@ static bool may_queue(struct api_request *request)
     return true;
 }
 
-static void end_preview(struct api_request *request)
+static int end_preview(struct api_request *request)
 {
     struct work *work = request->work;
     _cleanup_(freep) char *downtime = reboot_preview_describe(work->preview, work->answer), *text = NULL;
 
     if (downtime != NULL && !work->body.allow_downtime) {
         text = xasprintf("%s; --allow-downtime accepts that", downtime);
-        api_answer_reason(request, 409, API_REASON_DOWNTIME, "", text);
-    } else if (work->dry_run || work->ids.count == 0) {
-        answer(request);
-    } else {
-        propose(request);
+        return api_answer_reason(request, 409, API_REASON_DOWNTIME, "", text);
     }
+    if (work->dry_run || work->ids.count == 0)
+        return answer(request);
+    return propose(request);
 }
 
 /* The queue of reads spreads the steps over turns of the loop, so the registry may change between them.
  * api_request_queue() would take the next step at once. */
-static void continue_preview(struct api_request *request)
+static int continue_preview(struct api_request *request, struct err *err)
 {
     const struct work *work = request->work;
     struct api *api = request->api;
 
     if (!may_queue(request))
-        return;
-    if (reboot_preview_step(work->preview)) {
-        end_preview(request);
-        return;
-    }
+        return 0;
+    if (reboot_preview_step(work->preview))
+        return end_preview(request);
     request->compute = continue_preview;
     read_queue_add(&api->reads, &request->read, &request->client, api->backend.now_ms(api->data));
+    return 0;
 }
 
 static void queue(struct api_request *request)
@@ -308,7 +299,7 @@ static void queue(struct api_request *request)
     if (work->all || work->required)
         choose(request);
     work->preview = reboot_preview_new(request, &work->ids, work->body.allow_downtime);
-    continue_preview(request);
+    api_request_call(request, continue_preview);
 }
 
 static int check_cancelled(const struct api_request *request, const struct strlist *ids, struct err *err)
@@ -336,35 +327,30 @@ static int check_level(const struct api_request *request, struct err *err)
     return err_set(err, -EBUSY, "%s", text);
 }
 
-void api_reboots_post(struct api_request *request, const Fleet__ApiRequest *message)
+int api_reboots_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(http_json_decrefp) json_t *body = NULL;
-    struct work *work = NEW0(struct work);
-    struct err err = {0};
-    int r = http_json_parse_object(message->body.data, message->body.len, &body, &err);
+    struct work *work = api_work_new(request, sizeof *work, work_free);
+    int r = http_json_parse_object(message->body.data, message->body.len, &body, err);
 
     fleet__change_reboots__init(&work->body);
     work->answer = json_pack("{s:[], s:[], s:i}", "stops", "leftOut", "unchecked", 0);
-    request->work = work;
-    request->work_free = work_free;
     if (r >= 0)
-        r = read_request(body, work, &err);
-    r = r < 0 ? err_prefix(&err, r, "unable to decode body") : check_level(request, &err);
+        r = read_request(body, work, err);
+    r = r < 0 ? err_prefix(err, r, "unable to decode body") : check_level(request, err);
     if (r >= 0 && api_earlier(request) == NULL &&
         work->body.action == FLEET__REBOOT_ACTION__REBOOT_ACTION_CANCEL)
-        r = check_cancelled(request, &work->ids, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-    } else if (api_earlier(request) != NULL) {
-        on_applied(request, api_earlier(request));
-    } else if (work->body.action != FLEET__REBOOT_ACTION__REBOOT_ACTION_QUEUE) {
-        propose(request);
-    } else if (scheduler_is_gathering(api_scheduler(request),
-                                      request->api->backend.now_ms(request->api->data))) {
-        api_answer_no_leader(request, "the new leader has not heard from all machines yet");
-    } else {
-        work->survey = work->required ? reboot_survey_new(request, queue) : NULL;
-        if (work->survey == NULL || !reboot_survey_is_open(work->survey))
-            queue(request);
-    }
+        r = check_cancelled(request, &work->ids, err);
+    if (r < 0)
+        return r;
+    if (api_earlier(request) != NULL)
+        return api_answer_earlier(request, on_applied);
+    if (work->body.action != FLEET__REBOOT_ACTION__REBOOT_ACTION_QUEUE)
+        return propose(request);
+    if (scheduler_is_gathering(api_scheduler(request), request->api->backend.now_ms(request->api->data)))
+        return api_answer_no_leader(request, "the new leader has not heard from all machines yet");
+    work->survey = work->required ? reboot_survey_new(request, queue) : NULL;
+    if (work->survey == NULL || !reboot_survey_is_open(work->survey))
+        queue(request);
+    return 0;
 }

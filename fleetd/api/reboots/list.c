@@ -38,7 +38,7 @@ json_t *api_reboots_json(const struct api_request *request)
     return json_pack("{s:s, s:o}", "state", state, "reboots", list);
 }
 
-void api_reboots_get(struct api_request *request)
+int api_reboots_get(struct api_request *request, struct err *err)
 {
-    api_answer_json(request, api_reboots_json(request));
+    return api_answer_json(request, api_reboots_json(request));
 }

@@ -135,22 +135,19 @@ json_t *batch_describe_dry_run(const struct batch *batch)
     return units_json(batch, registry_version(batch->registry), false);
 }
 
-static void answer_units(struct api_request *request, const struct batch *batch, uint64_t version,
-                         bool repeated)
+static int answer_units(struct api_request *request, const struct batch *batch, uint64_t version,
+                        bool repeated)
 {
     json_t *json = json_object();
 
     http_json_set_count(json, "version", version);
     http_json_set_array(json, "units", units_json(batch, version, repeated));
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
-static void batch_applied(struct api_request *request, const struct registry_result *result)
+static int batch_applied(struct api_request *request, struct err *err)
 {
-    if (result->status == 0)
-        answer_units(request, request->work, result->version, false);
-    else
-        api_answer_refused(request, result);
+    return answer_units(request, request->work, request->version, false);
 }
 
 /* ---- proposing ---- */
@@ -233,13 +230,12 @@ static bool fill_set(const struct item *item, Fleet__UnitChange *change)
     return true;
 }
 
-static void batch_propose(struct batch *batch, struct api_request *request)
+static int batch_propose(struct batch *batch, struct api_request *request)
 {
     const size_t most = 2 * batch->count + batch->pruned.count;
     _cleanup_(freep) Fleet__UnitChange *changes = xcalloc(most, sizeof *changes);
     _cleanup_(freep) Fleet__UnitChange **list = xcalloc(most, sizeof *list);
     Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
     size_t count = 0;
 
     for (size_t i = 0; i < batch->count; i++) {
@@ -264,48 +260,37 @@ static void batch_propose(struct batch *batch, struct api_request *request)
         changes[count].name = batch->pruned.items[i];
         changes[count++].destroy = true;
     }
-    if (count == 0) {
-        answer_units(request, batch, registry_version(batch->registry), false);
-        return;
-    }
+    if (count == 0)
+        return answer_units(request, batch, registry_version(batch->registry), false);
     for (size_t i = 0; i < count; i++)
         list[i] = &changes[i];
     body.n_changes = count;
     body.changes = list;
     if (registry_level(batch->registry) >= FEATURE_LEVEL_ROLLOUTS)
         body.message = (char *)batch->message;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
-    command.change_units = &body;
-    api_propose(request, &command, batch_applied);
+    return api_propose(request, &body.base, batch_applied);
 }
 
-static void answer_repeated(struct batch *batch, struct api_request *request,
-                            const struct registry_result *earlier)
+static int answer_repeated(struct api_request *request, struct err *err)
 {
-    if (earlier->status == 0)
-        answer_units(request, batch, earlier->version, true);
-    else
-        api_answer_refused(request, earlier);
+    return answer_units(request, request->work, request->version, true);
 }
 
-static void answer_down(struct api_request *request, const struct batch *batch, const struct err *err)
+static int answer_down(struct api_request *request, const struct batch *batch, const struct err *err)
 {
     _cleanup_(freep) char *names = strlist_join(&batch->down, " ");
 
-    api_answer_reason(request, 409, API_REASON_REPLICAS_DOWN, names, err->text);
+    return api_answer_reason(request, 409, API_REASON_REPLICAS_DOWN, names, err->text);
 }
 
 static bool take_turn(const struct batch *batch, struct api_request *request,
                       const Fleet__ApiRequest *message)
 {
-    struct strlist units = {0};
-    bool ret;
+    _cleanup_(strlist_done) struct strlist units = {0};
 
     for (size_t i = 0; i < batch->count; i++)
         strlist_add(&units, batch->items[i].name);
-    ret = api_request_take_turn(request, message, &units);
-    strlist_done(&units);
-    return ret;
+    return api_request_take_turn(request, message, &units);
 }
 
 static survey_done on_surveyed;
@@ -331,40 +316,34 @@ static int check_credentials(struct batch *batch, struct api_request *request,
 }
 
 /* Takes over 'survey', which may be NULL. */
-static void decide(struct api_request *request, const Fleet__ApiRequest *message, struct survey *survey)
+static int decide(struct api_request *request, const Fleet__ApiRequest *message, struct survey *survey,
+                  struct err *err)
 {
-    const struct registry_result *earlier = api_earlier(request);
-    struct batch *batch = NEW0(struct batch);
-    struct err err = {0};
+    struct batch *batch = api_work_new(request, sizeof *batch, batch_free);
     int r;
 
-    request->work = batch;
-    request->work_free = batch_free;
     batch->survey = survey;
     batch->registry = api_registry(request);
     batch->scheduler = api_scheduler(request);
     batch->wall_ms = request->api->backend.wall_ms(request->api->data);
-    r = batch_read(batch, message, &err);
-    if (r >= 0 && earlier != NULL) {
-        answer_repeated(batch, request, earlier);
-        return;
-    }
+    r = batch_read(batch, message, err);
+    if (r >= 0 && api_earlier(request) != NULL)
+        return api_answer_earlier(request, answer_repeated);
     if (r >= 0 && !batch->dry_run && !take_turn(batch, request, message))
-        return;
+        return 0;
     if (r >= 0)
-        r = batch_check(batch, &err);
+        r = batch_check(batch, err);
     if (r >= 0)
-        r = check_credentials(batch, request, message, &err);
+        r = check_credentials(batch, request, message, err);
     if (r > 0)
-        return;
+        return 0;
     if (batch->down.count > 0)
-        answer_down(request, batch, &err);
-    else if (r < 0)
-        api_answer_failure(request, r, &err);
-    else if (batch->dry_run)
-        answer_units(request, batch, registry_version(batch->registry), false);
-    else
-        batch_propose(batch, request);
+        return answer_down(request, batch, err);
+    if (r < 0)
+        return r;
+    if (batch->dry_run)
+        return answer_units(request, batch, registry_version(batch->registry), false);
+    return batch_propose(batch, request);
 }
 
 /* The registry may have changed meanwhile, so the request is decided again, in a new turn. */
@@ -372,16 +351,20 @@ static void on_surveyed(struct api_request *request, const Fleet__ApiRequest *me
 {
     struct batch *batch = request->work;
     struct survey *survey = TAKE_PTR(batch->survey);
+    struct err err = {0};
+    int r;
 
     api_request_end_work(request);
     api_request_hold(request);
-    decide(request, message, survey);
+    r = decide(request, message, survey, &err);
+    if (r < 0)
+        api_answer_failure(request, r, &err);
     if (!api_turn_waits(request->turn))
         api_turn_end(TAKE_PTR(request->turn));
     api_request_release(request);
 }
 
-void api_units_post(struct api_request *request, const Fleet__ApiRequest *message)
+int api_units_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    decide(request, message, NULL);
+    return decide(request, message, NULL, err);
 }

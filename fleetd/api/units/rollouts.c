@@ -143,14 +143,14 @@ json_t *api_rollout_json(const struct api_request *request, const struct registr
 }
 
 /* The units whose newest content came by a rollout. */
-void api_rollouts_get(struct api_request *request)
+int api_rollouts_get(struct api_request *request, struct err *err)
 {
     _cleanup_(selector_done) struct selector selector = {0};
     const struct registry_unit *unit;
     struct api_page page;
 
-    if (api_labels_read(request, &selector) < 0 || api_request_page(request, &page) < 0)
-        return;
+    if (api_labels_read(request, &selector, err) < 0 || api_request_page(request, &page, err) < 0)
+        return -EINVAL;
     for (struct ordered_cursor at = api_page_units(request, &page);
          !page.full && (unit = ordered_next_pointer(&at)) != NULL;) {
         const struct registry_revision *newest = registry_newest_revision(unit);
@@ -159,7 +159,7 @@ void api_rollouts_get(struct api_request *request)
             api_page_wants(&page, unit->name))
             api_page_add(&page, api_rollout_json(request, unit));
     }
-    api_answer_json(request, api_page_end(&page, "rollouts"));
+    return api_answer_json(request, api_page_end(&page, "rollouts"));
 }
 
 static json_t *instance_json(const struct api_request *request, const struct registry_unit *owner,
@@ -255,19 +255,18 @@ static char *no_history_text(const struct registry *registry, const struct regis
                : xasprintf("unit %s has no history yet", unit->name);
 }
 
-void api_rollout_get(struct api_request *request)
+int api_rollout_get(struct api_request *request, struct err *err)
 {
     const struct registry_unit *unit = find_unit(request);
     const struct registry_revision *newest = unit != NULL ? registry_newest_revision(unit) : NULL;
     json_t *json, *instances;
 
     if (unit == NULL)
-        return;
+        return 0;
     if (newest == NULL) {
         _cleanup_(freep) char *why = no_history_text(api_registry(request), unit);
 
-        api_answer_error(request, 404, "%s", why);
-        return;
+        return api_answer_error(request, 404, "%s", why);
     }
     json = api_rollout_json(request, unit);
     api_need_set_of_rollout(json, api_scheduler(request), unit);
@@ -277,7 +276,7 @@ void api_rollout_get(struct api_request *request)
     else
         add_instances(request, unit, instances);
     json_object_set_new(json, "units", instances);
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 /* Events of the unit, and of a template's instances. */
@@ -319,7 +318,7 @@ static json_t *events_json(const struct registry *registry, const struct registr
 }
 
 /* Answers with one revision and its unit file. Number 0 is the newest. */
-static void answer_revision(struct api_request *request, const struct registry_unit *unit, const char *number)
+static int answer_revision(struct api_request *request, const struct registry_unit *unit, const char *number)
 {
     const struct registry_unit *owner = registry_history_owner(api_registry(request), unit);
     const bool is_number =
@@ -329,32 +328,26 @@ static void answer_revision(struct api_request *request, const struct registry_u
         wanted > 0 ? registry_revision(owner, wanted) : registry_newest_revision(owner);
     json_t *json;
 
-    if (!is_number) {
-        api_answer_error(request, 400, "\"revision\" must be a whole number, not \"%.40s\"", number);
-        return;
-    }
-    if (revision == NULL) {
-        api_answer_error(request, 404, "revision %u is not in its history (see: fleetctl history %s)", wanted,
-                         owner->name);
-        return;
-    }
+    if (!is_number)
+        return api_answer_error(request, 400, "\"revision\" must be a whole number, not \"%.40s\"", number);
+    if (revision == NULL)
+        return api_answer_error(request, 404, "revision %u is not in its history (see: fleetctl history %s)",
+                                wanted, owner->name);
     json = revision_json(request, owner, revision);
     set_text(json, "name", owner->name);
     set_text(json, "unitFile", revision->content->text);
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
-void api_history_get(struct api_request *request)
+int api_history_get(struct api_request *request, struct err *err)
 {
     const struct registry_unit *unit = find_unit(request);
     json_t *json, *revisions;
 
     if (unit == NULL)
-        return;
-    if (api_query_count(request, "revision") > 0) {
-        answer_revision(request, unit, api_query(request, "revision"));
-        return;
-    }
+        return 0;
+    if (api_query_count(request, "revision") > 0)
+        return answer_revision(request, unit, api_query(request, "revision"));
     json = json_object();
     revisions = json_array();
     for (size_t i = 0; i < unit->revision_count; i++)
@@ -362,7 +355,7 @@ void api_history_get(struct api_request *request)
     http_json_set_text(json, "name", unit->name);
     http_json_set_array(json, "revisions", revisions);
     http_json_set_array(json, "events", events_json(api_registry(request), unit));
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 /* ---- explaining ---- */
@@ -411,6 +404,12 @@ struct wish {
     bool warns; /* The client takes a response with warnings. */
 };
 
+static void wish_done(struct wish *wish)
+{
+    free(wish->reason);
+    json_decref(wish->body);
+}
+
 static int read_wish(const Fleet__ApiRequest *message, struct wish *wish, const json_t **ret_units,
                      struct err *err)
 {
@@ -420,30 +419,22 @@ static int read_wish(const Fleet__ApiRequest *message, struct wish *wish, const 
         [FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK] = "rollback",
     };
     const char *action;
-    int i, r = http_json_parse_object(message->body.data, message->body.len, &wish->body, err);
+    const struct http_json_member members[] = {
+        {"action", .text = &action},
+        {"message", .text = &wish->message},
+        {"toRevision", .count = &wish->back_to},
+        {"warnings", .flag = &wish->warns},
+        {"units", .array = ret_units},
+    };
+    int i, r = api_read_body(message, members, ARRAY_SIZE(members), &wish->body, err);
 
-    if (r >= 0)
-        r = http_json_get_string(wish->body, "action", &action, err);
-    if (r >= 0)
-        r = http_json_get_string(wish->body, "message", &wish->message, err);
-    if (r >= 0)
-        r = http_json_get_count(wish->body, "toRevision", 0, &wish->back_to, err);
-    if (r >= 0)
-        r = http_json_get_bool(wish->body, "warnings", &wish->warns, err);
-    if (r >= 0)
-        r = http_json_get_array(wish->body, "units", ret_units, err);
     if (r < 0)
-        return err_prefix(err, r, "unable to decode body");
+        return r;
     i = STR_INDEX(words, action);
     if (i < 0)
         return err_set(err, -EINVAL, "\"action\" must be one of pause, resume, rollback");
-    if (json_array_size(*ret_units) == 0)
-        return err_set(err, -EINVAL, "no units are given");
-    if (json_array_size(*ret_units) > CHANGES_PER_COMMAND_MAX)
-        return err_set(err, -E2BIG, "%zu units are given, the limit for one request is %u",
-                       json_array_size(*ret_units), CHANGES_PER_COMMAND_MAX);
     wish->step = (Fleet__RolloutStep)i;
-    return 0;
+    return api_check_list(*ret_units, "units", CHANGES_PER_COMMAND_MAX, err);
 }
 
 /* The registry checks whether the step makes sense for the revision that is the newest now. */
@@ -491,66 +482,53 @@ static void free_warnings(void *warnings)
     json_decref(warnings);
 }
 
-static void on_applied(struct api_request *request, const struct registry_result *result)
+static int on_applied(struct api_request *request, struct err *err)
 {
-    if (result->status == 0 && json_array_size(request->work) > 0)
-        api_answer_json(request, json_pack("{s:O}", "warnings", request->work));
-    else
-        api_answer_done(request, result);
+    if (json_array_size(request->work) > 0)
+        return api_answer_json(request, json_pack("{s:O}", "warnings", request->work));
+    return api_answer_empty(request, 204);
 }
 
-static void propose(struct api_request *request, const struct wish *wish, const json_t *units)
+static int propose(struct api_request *request, const struct wish *wish, const json_t *units, struct err *err)
 {
     const size_t count = json_array_size(units);
     _cleanup_(freep) Fleet__RolloutChange *changes = xcalloc(count, sizeof *changes);
     _cleanup_(freep) Fleet__RolloutChange **list = xcalloc(count, sizeof *list);
     Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
     _cleanup_(http_json_decrefp) json_t *warnings = json_array();
-    struct err err = {0};
 
     for (size_t i = 0; i < count; i++) {
         int r;
 
         fleet__rollout_change__init(&changes[i]);
         list[i] = &changes[i];
-        r = fill_change(request, wish, json_array_get(units, i), &changes[i], &err);
+        r = fill_change(request, wish, json_array_get(units, i), &changes[i], err);
         if (r >= 0 && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK)
-            r = api_home_check_rollback(api_registry(request), &changes[i], warnings, &err);
-        if (r < 0) {
-            api_answer_failure(request, r, &err);
-            return;
-        }
+            r = api_home_check_rollback(api_registry(request), &changes[i], warnings, err);
+        if (r < 0)
+            return r;
     }
     body.changes = list;
     body.n_changes = count;
     body.message = (char *)wish->message;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
-    command.change_rollouts = &body;
     if (wish->warns && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK) {
         request->work = overfill_find(api_registry(request), api_scheduler(request), &body);
         request->work_free = free_warnings;
         json_array_extend(request->work, warnings);
     }
-    api_propose(request, &command, on_applied);
+    return api_propose(request, &body.base, on_applied);
 }
 
-void api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *message)
+int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    const struct registry_result *earlier = api_earlier(request);
-    struct wish wish = {0};
+    _cleanup_(wish_done) struct wish wish = {0};
     const json_t *units;
-    struct err err = {0};
-    int r = read_wish(message, &wish, &units, &err);
+    int r = read_wish(message, &wish, &units, err);
 
     if (r < 0)
-        api_answer_failure(request, r, &err);
-    else if (earlier != NULL)
-        api_answer_done(request, earlier);
-    else {
-        wish.reason = make_reason(request, &wish);
-        propose(request, &wish, units);
-    }
-    free(wish.reason);
-    json_decref(wish.body);
+        return r;
+    if (api_earlier(request) != NULL)
+        return api_answer_earlier(request, api_answer_done);
+    wish.reason = make_reason(request, &wish);
+    return propose(request, &wish, units, err);
 }

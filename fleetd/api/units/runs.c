@@ -106,7 +106,6 @@ bool api_run_goes_on(const struct api_request *request, const struct registry_un
 struct listing {
     struct api_request *request;
     struct api_page page;
-    struct selector selector;
 };
 
 /* 'order' is the run's place among those of the unit. */
@@ -192,24 +191,23 @@ static void add_global(struct listing *listing, const struct registry_unit *unit
     }
 }
 
-void api_runs_get(struct api_request *request)
+int api_runs_get(struct api_request *request, struct err *err)
 {
+    _cleanup_(selector_done) struct selector selector = {0};
     struct listing listing = {.request = request};
     const char *only = api_query(request, "unitName");
     const struct registry_unit *const *units;
     size_t count;
 
-    if (api_labels_read(request, &listing.selector) >= 0 && api_request_page(request, &listing.page) >= 0) {
-        units = registry_units(api_registry(request), &count);
-        for (size_t i = 0; i < count && !listing.page.full; i++)
-            if ((only[0] == '\0' || streq(only, units[i]->name)) &&
-                api_labels_fit(&listing.selector, units[i])) {
-                if (units[i]->requirements->global)
-                    add_global(&listing, units[i]);
-                else
-                    add_unit(&listing, units[i]);
-            }
-        api_answer_json(request, api_page_end(&listing.page, "runs"));
-    }
-    selector_done(&listing.selector);
+    if (api_labels_read(request, &selector, err) < 0 || api_request_page(request, &listing.page, err) < 0)
+        return -EINVAL;
+    units = registry_units(api_registry(request), &count);
+    for (size_t i = 0; i < count && !listing.page.full; i++)
+        if ((only[0] == '\0' || streq(only, units[i]->name)) && api_labels_fit(&selector, units[i])) {
+            if (units[i]->requirements->global)
+                add_global(&listing, units[i]);
+            else
+                add_unit(&listing, units[i]);
+        }
+    return api_answer_json(request, api_page_end(&listing.page, "runs"));
 }

@@ -204,20 +204,15 @@ static json_t *service_json(const struct api_request *request, const struct sele
 
 /* ---- the request ---- */
 
-/* Only the leader knows which units are active, so there is no answer from another host's registry. */
-void api_services_begin(struct api_request *request, const Fleet__ApiRequest *message)
-{
-}
-
-void api_services_get(struct api_request *request)
+int api_services_get(struct api_request *request, struct err *err)
 {
     _cleanup_(selector_done) struct selector selector = {0};
     struct announcer *announcers;
     struct api_page page;
     size_t count, same;
 
-    if (api_labels_read(request, &selector) < 0 || api_request_page(request, &page) < 0)
-        return;
+    if (api_labels_read(request, &selector, err) < 0 || api_request_page(request, &page, err) < 0)
+        return -EINVAL;
     announcers = find_announcers(request, &selector, &count);
     for (size_t i = 0; i < count && !page.full; i += same) {
         for (same = 1; i + same < count && streq(announcers[i + same].service, announcers[i].service); same++)
@@ -228,5 +223,5 @@ void api_services_get(struct api_request *request)
     for (size_t i = 0; i < count; i++)
         free(announcers[i].service);
     free(announcers);
-    api_answer_json(request, api_page_end(&page, "services"));
+    return api_answer_json(request, api_page_end(&page, "services"));
 }

@@ -206,7 +206,7 @@ static void list_with_unreported(const struct api_request *request, const char *
     list_unreported(&known, NULL, NULL);
 }
 
-void api_state_list(struct api_request *request)
+int api_state_list(struct api_request *request, struct err *err)
 {
     _cleanup_(selector_done) struct selector selector = {0};
     _cleanup_(strlist_done) struct strlist fields = {0};
@@ -223,18 +223,17 @@ void api_state_list(struct api_request *request)
 
     if (api_query(request, "fields")[0] != '\0')
         strlist_add_split(&fields, api_query(request, "fields"), ',');
-    if (fields.count > FIELDS_MAX) {
-        api_answer_error(request, 400, "\"fields\" has %zu names, the limit is %u", fields.count, FIELDS_MAX);
-        return;
-    }
-    if (api_labels_read(request, &selector) < 0 || api_request_page(request, &listing.page) < 0)
-        return;
+    if (fields.count > FIELDS_MAX)
+        return api_answer_error(request, 400, "\"fields\" has %zu names, the limit is %u", fields.count,
+                                FIELDS_MAX);
+    if (api_labels_read(request, &selector, err) < 0 || api_request_page(request, &listing.page, err) < 0)
+        return -EINVAL;
     from = listing.unit[0] != '\0' ? xstrdup(listing.unit) : api_page_skip(&listing.page);
     if (is_incomplete(request) || listing.with_lost)
         list_with_unreported(request, from, &listing);
     else
         scheduler_reports_each(api_scheduler(request), from, list_report, &listing);
-    api_answer_json(request, api_page_end(&listing.page, "states"));
+    return api_answer_json(request, api_page_end(&listing.page, "states"));
 }
 
 static const struct scheduler_report *report_of(const struct scheduler *scheduler, const char *machine_id,
@@ -246,7 +245,7 @@ static const struct scheduler_report *report_of(const struct scheduler *schedule
 }
 
 /* Answers with the report of the unit's machine or, without one, with the first other report. */
-void api_state_get(struct api_request *request)
+int api_state_get(struct api_request *request, struct err *err)
 {
     const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
     const char *machine_id = unit != NULL ? unit->target : "";
@@ -264,5 +263,6 @@ void api_state_get(struct api_request *request)
     if (report != NULL)
         write_state(&text, api_registry(request), &(struct strlist){0}, request->name, machine_id, report);
     /* Without a report the answer is not 404: the first fleet's client crashes on it (§0.7). */
-    api_answer_json(request, report != NULL ? json_loadb(text.text, text.size, 0, NULL) : json_object());
+    return api_answer_json(request,
+                           report != NULL ? json_loadb(text.text, text.size, 0, NULL) : json_object());
 }

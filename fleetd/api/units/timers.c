@@ -89,14 +89,14 @@ static void add_global(struct listing *listing, const struct registry_unit *unit
             add_timer(listing, unit, machines[i]->id);
 }
 
-void api_timers_get(struct api_request *request)
+int api_timers_get(struct api_request *request, struct err *err)
 {
     _cleanup_(selector_done) struct selector selector = {0};
     struct listing listing = {.request = request};
     const struct registry_unit *unit;
 
-    if (api_labels_read(request, &selector) < 0 || api_request_page(request, &listing.page) < 0)
-        return;
+    if (api_labels_read(request, &selector, err) < 0 || api_request_page(request, &listing.page, err) < 0)
+        return -EINVAL;
     for (struct ordered_cursor at = api_page_units(request, &listing.page);
          !listing.page.full && (unit = ordered_next_pointer(&at)) != NULL;) {
         if (unit->requirements->timer_starts == NULL || unit->desired != UNIT_STATE_LAUNCHED ||
@@ -107,5 +107,5 @@ void api_timers_get(struct api_request *request)
         else
             add_timer(&listing, unit, unit->target);
     }
-    api_answer_json(request, api_page_end(&listing.page, "timers"));
+    return api_answer_json(request, api_page_end(&listing.page, "timers"));
 }

@@ -113,42 +113,40 @@ static json_t *unit_json(const struct api_request *request, const struct registr
     return json;
 }
 
-void api_units_list(struct api_request *request)
+int api_units_list(struct api_request *request, struct err *err)
 {
     _cleanup_(selector_done) struct selector selector = {0};
     const struct registry_unit *unit;
     struct api_page page;
 
-    if (api_labels_read(request, &selector) < 0 || api_request_page(request, &page) < 0)
-        return;
+    if (api_labels_read(request, &selector, err) < 0 || api_request_page(request, &page, err) < 0)
+        return -EINVAL;
     for (struct ordered_cursor at = api_page_units(request, &page);
          !page.full && (unit = ordered_next_pointer(&at)) != NULL;)
         if (api_labels_fit(&selector, unit) && api_page_wants(&page, unit->name))
             api_page_add(&page, unit_json(request, unit));
-    api_answer_json(request, api_page_end(&page, "units"));
+    return api_answer_json(request, api_page_end(&page, "units"));
 }
 
 /* The first fleet's response, to the byte: it has no "reason". */
-static void answer_missing(struct api_request *request)
+static int answer_missing(struct api_request *request)
 {
-    api_answer_reason(request, 404, "", "", "unit does not exist");
+    return api_answer_reason(request, 404, "", "", "unit does not exist");
 }
 
-void api_unit_get(struct api_request *request)
+int api_unit_get(struct api_request *request, struct err *err)
 {
     const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
     json_t *json;
 
-    if (unit == NULL) {
-        answer_missing(request);
-        return;
-    }
+    if (unit == NULL)
+        return answer_missing(request);
     json = unit_json(request, unit);
     if (unit->requirements->global) /* The first fleet has no currentState here (§4.4). */
         json_object_del(json, "currentState");
     else if (request->first_fleet && api_restart_shows_launched(request->api, unit))
         http_json_set_text(json, "currentState", unit_state_to_string(UNIT_STATE_LAUNCHED));
-    api_answer_json(request, json);
+    return api_answer_json(request, json);
 }
 
 static bool take_turn(struct api_request *request, const Fleet__ApiRequest *message)
@@ -160,52 +158,41 @@ static bool take_turn(struct api_request *request, const Fleet__ApiRequest *mess
 
 /* ---- destroying ---- */
 
-static void destroyed(struct api_request *request, const struct registry_result *result)
+static int delete_refused(struct api_request *request, const struct registry_result *result)
 {
-    if (result->status == 0)
-        api_answer_empty(request, 204);
-    else if (result->status == -ENOENT)
-        answer_missing(request);
-    else
-        api_answer_refused(request, result);
+    return result->status == -ENOENT ? answer_missing(request) : api_answer_refused(request, result);
 }
 
 /* 'release': takes the unit's machine away first. */
-static void propose_change(struct api_request *request, Fleet__UnitChange *change, bool release,
-                           void (*applied)(struct api_request *request, const struct registry_result *result))
+static int propose_change(struct api_request *request, Fleet__UnitChange *change, bool release,
+                          api_step *applied)
 {
     Fleet__UnitChange released = FLEET__UNIT_CHANGE__INIT;
     Fleet__UnitChange *changes[] = {&released, change};
     Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
 
     change->name = released.name = request->name;
     released.desired = FLEET__DESIRED_STATE__DESIRED_INACTIVE;
     body.n_changes = release ? 2 : 1;
     body.changes = release ? changes : changes + 1;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
-    command.change_units = &body;
-    api_propose(request, &command, applied);
+    return api_propose(request, &body.base, applied);
 }
 
-void api_unit_delete(struct api_request *request, const Fleet__ApiRequest *message)
+int api_unit_delete(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    const struct registry_result *earlier = api_earlier(request);
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
-    struct err err = {0};
     int r;
 
     if (!take_turn(request, message))
-        return;
+        return 0;
     change.destroy = true;
-    if (earlier != NULL)
-        destroyed(request, earlier);
-    else if (registry_unit(api_registry(request), request->name) == NULL)
-        answer_missing(request);
-    else if ((r = api_change_check_replica(api_registry(request), request->name, &err)) < 0)
-        api_answer_failure(request, r, &err);
-    else
-        propose_change(request, &change, false, destroyed);
+    request->refused = delete_refused;
+    if (api_earlier(request) != NULL)
+        return api_answer_earlier(request, api_answer_done);
+    if (registry_unit(api_registry(request), request->name) == NULL)
+        return answer_missing(request);
+    r = api_change_check_replica(api_registry(request), request->name, err);
+    return r < 0 ? r : propose_change(request, &change, false, api_answer_done);
 }
 
 /* ---- creating and changing ---- */
@@ -227,26 +214,24 @@ static void put_done(struct put *put)
     api_text_done(&put->text);
 }
 
-static void put_created(struct api_request *request, const struct registry_result *result)
+static int put_created(struct api_request *request, struct err *err)
 {
-    if (result->status == 0)
-        api_answer_empty(request, 201);
-    else
-        api_answer_refused(request, result);
+    return api_answer_empty(request, 201);
 }
 
-static void put_updated(struct api_request *request, const struct registry_result *result)
+static int put_updated(struct api_request *request, struct err *err)
 {
     const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
 
-    if (result->status == 0 && request->first_fleet_stop && unit != NULL)
+    if (request->first_fleet_stop && unit != NULL)
         api_restart_note_stop(request->api, unit);
-    if (result->status == 0)
-        api_answer_empty(request, 204);
-    else if (result->status == -ENOENT)
-        api_answer_error(request, 409, TEXT_ABSENT);
-    else
-        api_answer_refused(request, result);
+    return api_answer_empty(request, 204);
+}
+
+static int update_refused(struct api_request *request, const struct registry_result *result)
+{
+    return result->status == -ENOENT ? api_answer_error(request, 409, TEXT_ABSENT)
+                                     : api_answer_refused(request, result);
 }
 
 /* Step 1 of §4.5. */
@@ -270,41 +255,36 @@ static bool content_type_fits(struct api_request *request, const Fleet__ApiReque
 static int put_decode(struct put *put, const Fleet__ApiRequest *message, const char **ret_name,
                       struct err *err)
 {
-    static const char *const ignored[] = {"currentState", "machineID"}; /* Their types are checked. */
     const json_t *options;
-    const char *unused;
-    int r = http_json_parse_object(message->body.data, message->body.len, &put->body, err);
+    const char *unused; /* Only the type of such a member is checked. */
+    const struct http_json_member members[] = {
+        {"name", .text = ret_name},        {"desiredState", .text = &put->state},
+        {"currentState", .text = &unused}, {"machineID", .text = &unused},
+        {"options", .array = &options},
+    };
+    int r = api_read_body(message, members, ARRAY_SIZE(members), &put->body, err);
 
-    if (r >= 0)
-        r = http_json_get_string(put->body, "name", ret_name, err);
-    if (r >= 0)
-        r = http_json_get_string(put->body, "desiredState", &put->state, err);
-    for (size_t i = 0; r >= 0 && i < ARRAY_SIZE(ignored); i++)
-        r = http_json_get_string(put->body, ignored[i], &unused, err);
-    if (r >= 0)
-        r = http_json_get_array(put->body, "options", &options, err);
-    if (r >= 0)
-        r = api_change_read_options(options, &put->file, err);
+    if (r < 0)
+        return r;
+    r = api_change_read_options(options, &put->file, err);
     return r < 0 ? err_prefix(err, r, "unable to decode body") : 0;
 }
 
-/* Steps 2 to 4. Answers if it returns false. */
-static bool put_read(struct put *put, struct api_request *request, const Fleet__ApiRequest *message)
+/* Steps 2 to 4. */
+static int put_read(struct put *put, struct api_request *request, const Fleet__ApiRequest *message,
+                    struct err *err)
 {
     const char *name = "";
-    struct err err = {0};
-    int r = put_decode(put, message, &name, &err);
+    int r = put_decode(put, message, &name, err);
 
     if (r >= 0 && name[0] != '\0' && !streq(name, request->name))
-        r = err_set(&err, -EINVAL, "name in URL \"%s\" differs from unit name in request body \"%s\"",
+        r = err_set(err, -EINVAL, "name in URL \"%s\" differs from unit name in request body \"%s\"",
                     request->name, name);
     if (r >= 0)
-        r = api_change_check_name(api_registry(request), request->name, &err);
-    if (r < 0)
-        api_answer_failure(request, r, &err);
-    else
+        r = api_change_check_name(api_registry(request), request->name, err);
+    if (r >= 0)
         api_image_set_text(api_registry(request), request->name, put->file, &put->text);
-    return r >= 0;
+    return r;
 }
 
 /* For the search for circles: the registry with the changed unit. */
@@ -350,40 +330,38 @@ static void set_text(Fleet__UnitChange *change, const struct put *put)
 }
 
 /* Creates or replaces the unit. The default state is inactive. */
-static void put_create(struct put *put, struct api_request *request, const struct registry_unit *before)
+static int put_create(struct put *put, struct api_request *request, const struct registry_unit *before,
+                      struct err *err)
 {
     _cleanup_(known_manifests_done) struct known_manifests manifests = {0};
     _cleanup_(requirements_freep) struct requirements *requirements =
         requirements_new(put->file, request->name);
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
-    struct err err = {0};
-    int r = api_change_check_text(request->name, put->file, &put->text, &err);
+    int r = api_change_check_text(request->name, put->file, &put->text, err);
 
     if (r >= 0)
-        r = api_files_check(api_registry(request), request->name, put->file, false, &manifests, &err);
+        r = api_files_check(api_registry(request), request->name, put->file, false, &manifests, err);
     if (r >= 0)
-        r = api_change_check_template(before, requirements, &err);
+        r = api_change_check_template(before, requirements, err);
     if (r >= 0)
-        r = api_home_check_revision(api_registry(request), requirements, &err);
+        r = api_home_check_revision(api_registry(request), requirements, err);
     if (r >= 0)
         r = put_check_peers(request, requirements,
-                            before != NULL && !streq(before->content->hash, put->text.hash), &err);
+                            before != NULL && !streq(before->content->hash, put->text.hash), err);
     if (r >= 0)
         r = api_change_check_state(request->name, requirements->has_replicas, put->state, &change.desired,
-                                   &err);
+                                   err);
     if (r >= 0)
-        r = api_change_check_room(api_registry(request), before == NULL, 0, &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
+        r = api_change_check_room(api_registry(request), before == NULL, 0, err);
+    if (r < 0)
+        return r;
     if (change.desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED &&
         (before == NULL || before->replicas.desired == UNIT_STATE_INACTIVE)) /* New text stops no replica. */
         change.desired = FLEET__DESIRED_STATE__DESIRED_INACTIVE;
     set_text(&change, put);
     change.name = request->name;
     api_change_describe(api_registry(request), requirements, &change);
-    propose_change(request, &change, api_change_becomes_global(before, requirements), put_created);
+    return propose_change(request, &change, api_change_becomes_global(before, requirements), put_created);
 }
 
 static bool is_first_fleet_stop(const struct api_request *request, const struct registry_unit *unit,
@@ -395,53 +373,52 @@ static bool is_first_fleet_stop(const struct api_request *request, const struct 
 }
 
 /* Steps 8 to 10. */
-static void put_update(struct put *put, struct api_request *request, const struct registry_unit *unit)
+static int put_update(struct put *put, struct api_request *request, const struct registry_unit *unit,
+                      struct err *err)
 {
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
-    struct err err = {0};
     int r;
 
-    if (put->state[0] == '\0') {
-        api_answer_error(request, 409, "must provide DesiredState to update existing unit");
-        return;
-    }
+    if (put->state[0] == '\0')
+        return api_answer_error(request, 409, "must provide DesiredState to update existing unit");
     r = api_change_check_state(request->name, unit->requirements->has_replicas, put->state, &change.desired,
-                               &err);
-    if (r < 0) {
-        api_answer_failure(request, r, &err);
-        return;
-    }
+                               err);
+    if (r < 0)
+        return r;
     set_text(&change, put);
     change.name = request->name;
     api_change_describe(api_registry(request), unit->requirements, &change);
     request->first_fleet_stop = is_first_fleet_stop(request, unit, change.desired);
-    propose_change(request, &change, false, put_updated);
+    return propose_change(request, &change, false, put_updated);
 }
 
 /* Steps 5 to 7. */
-static void put_decide(struct put *put, struct api_request *request)
+static int put_decide(struct put *put, struct api_request *request, struct err *err)
 {
     const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
-    const struct registry_result *earlier = api_earlier(request);
     bool has_options = put->file->count > 0;
 
-    if (earlier != NULL && has_options)
-        put_created(request, earlier);
-    else if (earlier != NULL)
-        put_updated(request, earlier);
-    else if (unit == NULL && !has_options)
-        api_answer_error(request, 409, TEXT_ABSENT);
-    else if (unit == NULL || (has_options && !streq(unit->content->hash, put->text.hash)))
-        put_create(put, request, unit);
-    else
-        put_update(put, request, unit);
+    if (has_options && api_earlier(request) != NULL)
+        return api_answer_earlier(request, put_created);
+    if (has_options && (unit == NULL || !streq(unit->content->hash, put->text.hash)))
+        return put_create(put, request, unit, err);
+    request->refused = update_refused;
+    if (api_earlier(request) != NULL)
+        return api_answer_earlier(request, put_updated);
+    if (unit == NULL)
+        return api_answer_error(request, 409, TEXT_ABSENT);
+    return put_update(put, request, unit, err);
 }
 
-void api_unit_put(struct api_request *request, const Fleet__ApiRequest *message)
+int api_unit_put(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(put_done) struct put put = {0};
+    int r;
 
-    if (content_type_fits(request, message) && put_read(&put, request, message) &&
-        take_turn(request, message))
-        put_decide(&put, request);
+    if (!content_type_fits(request, message))
+        return 0;
+    r = put_read(&put, request, message, err);
+    if (r < 0)
+        return r;
+    return take_turn(request, message) ? put_decide(&put, request, err) : 0;
 }

@@ -265,7 +265,7 @@ static json_t *entry_json(const struct entry *entry, size_t *room)
     return json;
 }
 
-static void wait_answer(struct api_wait *wait, bool all)
+static int wait_answer(struct api_wait *wait, bool all)
 {
     size_t room = API_WAIT_MACHINES_MAX;
     json_t *json = json_object(), *units = json_array();
@@ -274,7 +274,7 @@ static void wait_answer(struct api_wait *wait, bool all)
         if (all || wait->entries[i].settled)
             json_array_append_new(units, entry_json(&wait->entries[i], &room));
     http_json_set_array(json, "units", units);
-    api_answer_json(wait->request, json);
+    return api_answer_json(wait->request, json);
 }
 
 void api_wait_tick(struct api *api, uint64_t now_ms)
@@ -342,7 +342,7 @@ static int compare_deadlines(const struct api_wait *a, const struct api_wait *b)
 }
 
 /* After the barrier: checks the units, and answers or waits. */
-void api_wait_start(struct api_request *request)
+int api_wait_start(struct api_request *request, struct err *err)
 {
     struct api *api = request->api;
     struct api_wait *wait = request->work;
@@ -350,13 +350,12 @@ void api_wait_start(struct api_request *request)
     for (size_t i = 0; i < wait->count; i++)
         if (!wait->entries[i].settled)
             check_unit(api, wait->entries[i].name);
-    if (wait->settled_count > 0 || wait->timeout_ms == 0) {
-        wait_answer(wait, wait->timeout_ms == 0);
-        return;
-    }
+    if (wait->settled_count > 0 || wait->timeout_ms == 0)
+        return wait_answer(wait, wait->timeout_ms == 0);
     wait->deadline_ms = api->backend.now_ms(api->data) + wait->timeout_ms;
     wait->started = true;
     DL_INSERT_INORDER(api->waits, wait, compare_deadlines);
+    return 0;
 }
 
 /* ---- reading ---- */
@@ -405,14 +404,11 @@ static int read_units(struct api_wait *wait, const json_t *body, struct err *err
     int r = http_json_get_array(body, "units", &units, err);
     size_t count;
 
+    if (r >= 0)
+        r = api_check_list(units, "units", CHANGES_PER_COMMAND_MAX, err);
     if (r < 0)
         return r;
     count = json_array_size(units);
-    if (count == 0)
-        return err_set(err, -EINVAL, "no units are given");
-    if (count > CHANGES_PER_COMMAND_MAX)
-        return err_set(err, -E2BIG, "%zu units are given, the limit for one request is %u", count,
-                       CHANGES_PER_COMMAND_MAX);
     r = quota_take(&api->quota, QUOTA_WAITED_UNITS, "", &wait->request->client, count, &wait->claim, err);
     if (r < 0)
         return r;
@@ -454,16 +450,10 @@ static int wait_read(struct api_wait *wait, const Fleet__ApiRequest *message, st
     return r;
 }
 
-void api_wait_begin(struct api_request *request, const Fleet__ApiRequest *message)
+int api_wait_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    struct api_wait *wait = NEW0(struct api_wait);
-    struct err err = {0};
-    int r;
+    struct api_wait *wait = api_work_new(request, sizeof *wait, wait_free);
 
     wait->request = request;
-    request->work = wait;
-    request->work_free = wait_free;
-    r = wait_read(wait, message, &err);
-    if (r < 0)
-        api_answer_failure(request, r, &err);
+    return wait_read(wait, message, err);
 }
