@@ -14,7 +14,6 @@ include fleetd/journal/automake.mk
 
 sbin_PROGRAMS += fleetd/fleetd
 fleetd_fleetd_SOURCES = \
-	fleetd/address_wait.c fleetd/address_wait.h \
 	fleetd/api_service.c fleetd/api_service.h \
 	fleetd/cluster.c fleetd/cluster.h \
 	fleetd/daemon.c fleetd/daemon.h \

@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 
+#include <systemd/sd-daemon.h>
 #include <uv.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/heap.h"
 #include "base/log.h"
-#include "fleetd/address_wait.h"
 #include "fleetd/config/command_line.h"
 #include "fleetd/config/config.h"
 #include "fleetd/daemon.h"
@@ -56,11 +57,21 @@ static int repair(const struct options *options)
     return r < 0 || fflush(stdout) != 0 ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
+/* Not by identity_read(): reading the boot id would take the port from the stand-in. */
+static char *find_public_ip(const struct config *config)
+{
+    struct identity identity = {0};
+
+    identity.public_ip =
+        config->public_ip[0] != '\0' ? xstrdup(config->public_ip) : identity_detect_ip("/proc/net/route");
+    last_ip_restore(config, &identity);
+    return identity.public_ip;
+}
+
 /* For fleetctl check-host while fleetd does not run. A mistake in a file is an error here. */
 static int show_host(const char *config_file)
 {
-    _cleanup_(freep) char *text = NULL;
-    struct identity identity = {0};
+    _cleanup_(freep) char *text = NULL, *ip = NULL;
     struct config config;
     struct err err = {0};
     json_t *json;
@@ -70,15 +81,53 @@ static int show_host(const char *config_file)
         fprintf(stderr, "%s\n", err_text(&err, r));
         return EXIT_FAILURE;
     }
-    identity.public_ip =
-        config.public_ip[0] != '\0' ? xstrdup(config.public_ip) : identity_detect_ip("/proc/net/route");
-    last_ip_restore(&config, &identity);
-    json = status_config_json(&config, identity.public_ip);
+    ip = find_public_ip(&config);
+    json = status_config_json(&config, ip);
     text = json_dumps(json, JSON_INDENT(2));
     json_decref(json);
-    identity_done(&identity);
     config_done(&config);
     return puts(text) < 0 || fflush(stdout) != 0 ? EXIT_FAILURE : EXIT_SUCCESS;
+}
+
+static bool has_address(const struct config *config)
+{
+    _cleanup_(freep) char *ip = find_public_ip(config);
+
+    return ip[0] != '\0' || config->cluster_address[0] != '\0';
+}
+
+static void reload(const char *config_file, struct config *config)
+{
+    struct config fresh;
+    struct err err = {0};
+    const int r = config_load_strict(config_file, &fresh, &err);
+
+    if (r < 0) {
+        log_error("The configuration stays as it was: %s", err_text(&err, r));
+        return;
+    }
+    config_done(config);
+    *config = fresh;
+}
+
+/* Blocks until this host has an address for the other hosts: DHCP may respond after network.target. fleetd
+ * tells systemd meanwhile that it is ready, so that the boot does not wait with it. SIGHUP, which the caller
+ * has blocked, replaces 'config' by the present content of the file. */
+static void wait_for_address(const char *config_file, struct config *config)
+{
+    const struct timespec second = {.tv_sec = 1};
+    sigset_t hangup;
+
+    if (has_address(config))
+        return;
+    log_warn("Waiting for an address: " NO_ADDRESS_TEXT);
+    sigemptyset(&hangup);
+    sigaddset(&hangup, SIGHUP);
+    do {
+        sd_notify(0, "READY=1\nWATCHDOG=1\nSTATUS=waiting for an address: " NO_ADDRESS_TEXT);
+        if (sigtimedwait(&hangup, NULL, &second) == SIGHUP)
+            reload(config_file, config);
+    } while (!has_address(config));
 }
 
 static int run(const char *config_file)
@@ -97,7 +146,7 @@ static int run(const char *config_file)
         log_error("%s", err_text(&err, r));
         return EXIT_FAILURE;
     }
-    address_wait(config_file, &config);
+    wait_for_address(config_file, &config);
     log_set_debug(config.verbosity > 0);
     r = data_lock(config.data_dir, &err);
     if (r < 0) {

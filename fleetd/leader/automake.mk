@@ -8,8 +8,6 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/downlink.c fleetd/leader/downlink.h \
 	fleetd/leader/early_lapse.c fleetd/leader/early_lapse.h \
 	fleetd/leader/effects.c fleetd/leader/effects.h \
-	fleetd/leader/feature_level.c fleetd/leader/feature_level.h \
-	fleetd/leader/files/small_files.c fleetd/leader/files/small_files.h \
 	fleetd/leader/host_clocks.c fleetd/leader/host_clocks.h \
 	fleetd/leader/host_names.c fleetd/leader/host_names.h \
 	fleetd/leader/host_queries.c fleetd/leader/host_queries.h \
@@ -21,16 +19,16 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/lease_grants.c fleetd/leader/lease_grants.h \
 	fleetd/leader/machine_list.c fleetd/leader/machine_list.h \
 	fleetd/leader/members.c fleetd/leader/members.h \
+	fleetd/leader/outbox.c fleetd/leader/outbox.h \
 	fleetd/leader/port_checks.c fleetd/leader/port_checks.h \
 	fleetd/leader/prober.c fleetd/leader/prober.h \
-	fleetd/leader/images/resolve.c fleetd/leader/images/resolve.h \
-	fleetd/leader/reboots/orders.c fleetd/leader/reboots/orders.h \
+	fleetd/leader/reboots.c fleetd/leader/reboots.h \
+	fleetd/leader/reconnects.c fleetd/leader/reconnects.h \
 	fleetd/leader/registrations.c fleetd/leader/registrations.h \
 	fleetd/leader/relocation.c fleetd/leader/relocation.h \
 	fleetd/leader/removals.c fleetd/leader/removals.h \
+	fleetd/leader/resolve_image.c fleetd/leader/resolve_image.h \
 	fleetd/leader/sessions.c fleetd/leader/sessions.h \
 	fleetd/leader/state.h \
 	fleetd/leader/throttle.c fleetd/leader/throttle.h \
-	fleetd/leader/traffic/outbox.c fleetd/leader/traffic/outbox.h \
-	fleetd/leader/traffic/reconnects.c fleetd/leader/traffic/reconnects.h \
 	fleetd/leader/voting.c fleetd/leader/voting.h

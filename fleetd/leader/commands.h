@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Commands to the registry that several parts of the leader propose. */
+/* The leader's own commands to the registry: registrations, the founding, and the feature level. */
 #pragma once
 
 #include "fleetd/leader/leader.h"
@@ -21,3 +21,6 @@ bool leader_cluster_exists(const struct leader *leader);
 /* Proposes that command. Ends fleetd if the authority's key
  * cannot be read. */
 void leader_found_cluster(struct leader *leader);
+
+/* Raises the cluster's feature level once every machine has a higher one. Called once a second. */
+void leader_raise_level(struct leader *leader);

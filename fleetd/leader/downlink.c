@@ -19,7 +19,7 @@
 #include "base/times.h"
 #include "fleetd/http/json.h"
 #include "fleetd/leader/inbox.h"
-#include "fleetd/leader/traffic/outbox.h"
+#include "fleetd/leader/outbox.h"
 #include "fleetd/scheduler/machine_budget.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"

@@ -77,7 +77,7 @@ const struct conn_callbacks *downlink_accept_removed(void);
 void downlink_accepted(struct downlink *downlink, const char *machine_id,
                        const Fleet__SessionAccepted *accepted);
 
-/* Sends a message, or queues it behind earlier ones (traffic/outbox.h). False: the host has no session. */
+/* Sends a message, or queues it behind earlier ones (outbox.h). False: the host has no session. */
 bool downlink_send(struct downlink *downlink, const char *machine_id, const Fleet__SessionDown *message);
 
 /* Sends an encoded ServiceRecords message, which need not be encoded again for each machine. */

@@ -2,7 +2,7 @@
 #include <config.h>
 
 #include "fleetd/leader/effects.h"
-#include "fleetd/leader/images/resolve.h"
+#include "fleetd/leader/resolve_image.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -16,11 +16,10 @@
 #include "fleetd/leader/api_backend.h"
 #include "fleetd/leader/commands.h"
 #include "fleetd/leader/effects.h"
-#include "fleetd/leader/feature_level.h"
 #include "fleetd/leader/join_requests.h"
 #include "fleetd/leader/members.h"
 #include "fleetd/leader/port_checks.h"
-#include "fleetd/leader/reboots/orders.h"
+#include "fleetd/leader/reboots.h"
 #include "fleetd/leader/sessions.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/events/notes.h"
@@ -171,7 +170,7 @@ static void do_chores(struct leader *leader)
     if (!store_leads(leader->store))
         return;
     pace_reconnects(leader);
-    feature_level_step(leader);
+    leader_raise_level(leader);
     leader_announce_members(leader);
     machine_list_flush(leader->machine_list, now_ms());
     self = registry_machine(store_registry(leader->store), local_machine_member(leader->machine)->machine_id);

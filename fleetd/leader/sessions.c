@@ -14,9 +14,9 @@
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
 #include "fleetd/leader/effects.h"
-#include "fleetd/leader/files/small_files.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/machine_budget.h"
+#include "fleetd/scheduler/own_files.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/credentials.h"
@@ -334,9 +334,39 @@ static void on_api_cancel(uint64_t handle, void *data)
         api_cancel(leader->api, handle);
 }
 
+static ProtobufCBinaryData bytes_of(const struct registry_file *file)
+{
+    return (ProtobufCBinaryData){.len = file->size, .data = (uint8_t *)file->bytes};
+}
+
+/* Sends a manifest and its small files (docs/design/files.md). */
 static bool on_files_request(const char *machine_id, const char *hash, void *data)
 {
-    return small_files_send(data, machine_id, hash);
+    struct leader *leader = data;
+    const struct registry *registry = store_registry(leader->store);
+    const struct registry_file *file = registry_file(registry, hash);
+    ProtobufCBinaryData files[MANIFEST_SMALL_COUNT_MAX];
+    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
+    Fleet__FilesReply reply = FLEET__FILES_REPLY__INIT;
+
+    reply.manifest_hash = (char *)hash;
+    reply.files = files;
+    if (file != NULL && file->units > 0)
+        switch (scheduler_grant_files(leader->scheduler, machine_id, file, now_ms())) {
+        case FILES_UNDECIDED: return false;
+        case FILES_REFUSED: reply.refused = true; break;
+        case FILES_GRANTED:
+            reply.manifest = bytes_of(file);
+            for (size_t i = 0; i < file->manifest.count; i++)
+                if (manifest_entry_is_small(&file->manifest.entries[i]))
+                    files[reply.n_files++] =
+                        bytes_of(registry_file(registry, file->manifest.entries[i].hash));
+            break;
+        }
+    message.message_case = FLEET__SESSION_DOWN__MESSAGE_FILES_REPLY;
+    message.files_reply = &reply;
+    downlink_send(leader->downlink, machine_id, &message);
+    return true;
 }
 
 static uint64_t on_version(void *data)

@@ -1,7 +1,6 @@
 # What every host does: session, share, reports, questions, shutdown.
 noinst_LIBRARIES += fleetd/worker/libworker.a
 fleetd_worker_libworker_a_SOURCES = \
-	fleetd/worker/files.c fleetd/worker/files.h \
 	fleetd/worker/followed_leader.c fleetd/worker/followed_leader.h \
 	fleetd/worker/members.c fleetd/worker/members.h \
 	fleetd/worker/redial.c fleetd/worker/redial.h \
@@ -19,7 +18,6 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/queries/connect.c fleetd/worker/queries/connect.h \
 	fleetd/worker/queries/journal_entry.c fleetd/worker/queries/journal_entry.h \
 	fleetd/worker/queries/journal_streams.c fleetd/worker/queries/journal_streams.h \
-	fleetd/worker/queries/journal_sync.c fleetd/worker/queries/journal_sync.h \
 	fleetd/worker/queries/output_origin.c fleetd/worker/queries/output_origin.h \
 	fleetd/worker/queries/podman_state.c fleetd/worker/queries/podman_state.h \
 	fleetd/worker/queries/run_streams.c fleetd/worker/queries/run_streams.h \

@@ -16,9 +16,10 @@
 #include "fleetd/agent/files/dropin.h"
 #include "fleetd/agent/lease/page.h"
 #include "fleetd/agent/ports/private_ports.h"
+#include "fleetd/agent/trees/trees.h"
+#include "fleetd/filestore/file_store.h"
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/worker/discovery/names_note.h"
-#include "fleetd/worker/files.h"
 #include "fleetd/worker/members.h"
 #include "fleetd/worker/reports.h"
 #include "fleetd/worker/share.h"
@@ -99,6 +100,36 @@ static void on_bus(bool connected, const char *why, void *data)
                     "it is back",
                     why);
 }
+
+static bool request_files(const char *manifest_hash, void *data)
+{
+    struct worker *worker = data;
+    Fleet__FilesRequest request = FLEET__FILES_REQUEST__INIT;
+    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
+
+    request.manifest_hash = (char *)manifest_hash;
+    message.message_case = FLEET__SESSION_UP__MESSAGE_FILES_REQUEST;
+    message.files_request = &request;
+    return worker->uplink != NULL && uplink_send(worker->uplink, &message);
+}
+
+static void *fetch_file(const char *hash, uint64_t size, int fd,
+                        void (*progress)(const char *text, void *data),
+                        void (*done)(int r, const char *why, void *data), void *done_data, void *data)
+{
+    const struct worker *worker = data;
+
+    return file_store_fetch(worker->file_store, hash, size, fd, progress, done, done_data);
+}
+
+static void cancel_fetch(void *handle, void *data)
+{
+    file_store_cancel(handle);
+}
+
+/* Where this host gets the files of its units from. */
+static const struct trees_source trees_source = {
+    .ask = request_files, .fetch = fetch_file, .cancel = cancel_fetch};
 
 /* ---- the session ---- */
 
@@ -491,7 +522,7 @@ int worker_start(struct worker *worker, struct err *err)
 
     if (r < 0)
         return r;
-    worker->trees = trees_new(worker->loop, config->files_directory, &worker_trees_source, worker);
+    worker->trees = trees_new(worker->loop, config->files_directory, &trees_source, worker);
     agent_set_trees(worker->agent, worker->trees);
     agent_set_ports(worker->agent, config->first_dynamic_port, config->last_dynamic_port);
     worker->shutdown_delay = shutdown_delay_new(worker);

@@ -12,3 +12,7 @@
  * 'directory' has journald's socket. Returns 0, -EAGAIN if journald has not by 'until_ms' (now_ms()), or
  * another negative errno if the kernel does not tell. */
 int journal_streams_wait(const char *directory, const char *identifier, uint64_t until_ms);
+
+/* The same for this host's journald, which is asked itself if the kernel does not tell. Blocks. Returns 0, or
+ * a negative errno: with -EAGAIN journald has too much to do, and may be asked again. */
+int journal_sync(const char *identifier);

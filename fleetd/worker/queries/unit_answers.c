@@ -15,7 +15,7 @@
 #include "fleetd/agent/credentials/credstore.h"
 #include "fleetd/http/json.h"
 #include "fleetd/worker/queries/connect.h"
-#include "fleetd/worker/queries/journal_sync.h"
+#include "fleetd/worker/queries/journal_streams.h"
 #include "fleetd/worker/queries/podman_state.h"
 #include "fleetd/worker/queries/run_streams.h"
 #include "fleetd/worker/queries/unit_actions.h"

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "fleetd/leader/traffic/reconnects.h"
+#include "fleetd/leader/reconnects.h"
 
 #define BEGIN_MS 100000u
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include "fleetd/leader/traffic/outbox.h"
+#include "fleetd/leader/outbox.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include "fleetd/leader/images/resolve.h"
+#include "fleetd/leader/resolve_image.h"
 
 #include "base/alloc.h"
 #include "fleetd/leader/state.h"

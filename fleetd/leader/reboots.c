@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include "fleetd/leader/reboots/orders.h"
+#include "fleetd/leader/reboots.h"
 
 #include "base/alloc.h"
 #include "base/cleanup.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include "fleetd/leader/traffic/reconnects.h"
+#include "fleetd/leader/reconnects.h"
 
 #define MS_PER_MACHINE 1u /* About the leader's time for one TLS handshake. */
 #define GROWTH_MS      2000u
