@@ -120,7 +120,6 @@ static bool is_due(const struct certifier *certifier, const struct holder *holde
 static void send_credentials(struct certifier *certifier, struct holder *holder, bool renew)
 {
     Fleet__Credentials credentials = FLEET__CREDENTIALS__INIT;
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
     struct authority_bundle bundle;
 
     authority_bundle(registry_of(certifier), &bundle);
@@ -131,9 +130,8 @@ static void send_credentials(struct certifier *certifier, struct holder *holder,
         holder->renew_sent_ms = now_ms();
         holder->may_request = true;
     }
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_CREDENTIALS;
-    message.credentials = &credentials;
-    downlink_send(certifier->leader->downlink, holder->machine_id, &message);
+    downlink_send(certifier->leader->downlink, holder->machine_id,
+                  SESSION_DOWN(CREDENTIALS, .credentials = &credentials));
 }
 
 void certifier_opened(struct certifier *certifier, const char *machine_id, const struct pki_info *shown)
@@ -175,11 +173,8 @@ void certifier_closed(struct certifier *certifier, const char *machine_id)
 
 static void answer(struct certifier *certifier, const char *machine_id, Fleet__Certificate *certificate)
 {
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
-
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_CERTIFICATE;
-    message.certificate = certificate;
-    downlink_send(certifier->leader->downlink, machine_id, &message);
+    downlink_send(certifier->leader->downlink, machine_id,
+                  SESSION_DOWN(CERTIFICATE, .certificate = certificate));
 }
 
 /* Signs for the machine as the registry has it. What the host claims in its request does not count. */

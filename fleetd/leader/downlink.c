@@ -19,7 +19,6 @@
 #include "base/times.h"
 #include "fleetd/http/json.h"
 #include "fleetd/leader/inbox.h"
-#include "fleetd/leader/outbox.h"
 #include "fleetd/scheduler/machine_budget.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
@@ -168,16 +167,14 @@ static void on_files_request(struct link *link, const Fleet__FilesRequest *reque
 static void send_reply(struct link *link, uint64_t id, const struct api_answer *answer)
 {
     Fleet__ApiReply reply = FLEET__API_REPLY__INIT;
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
 
     reply.id = id;
     reply.status = answer->status;
     reply.content_type = (char *)(answer->content_type != NULL ? answer->content_type : "");
     reply.body = (ProtobufCBinaryData){.len = answer->size, .data = (uint8_t *)answer->body};
     reply.final = answer->final;
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_API_REPLY;
-    message.api_reply = &reply;
-    send_with(link, &message, answer->size <= SMALL_REPLY_MAX ? OUTBOX_AT_ONCE : OUTBOX_LAST);
+    send_with(link, SESSION_DOWN(API_REPLY, .api_reply = &reply),
+              answer->size <= SMALL_REPLY_MAX ? OUTBOX_AT_ONCE : OUTBOX_LAST);
 }
 
 static void send_congested(struct link *link, uint64_t id)
@@ -298,13 +295,9 @@ static struct link *link_find(const struct downlink *downlink, const char *machi
 
 static void refuse(struct link *link, const char *why)
 {
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
-
     if (link->closing)
         return;
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_REFUSED;
-    message.refused = (char *)why;
-    send_down(link, &message);
+    send_down(link, SESSION_DOWN(REFUSED, .refused = (char *)why));
     link_close(link, why);
 }
 
@@ -363,13 +356,10 @@ static void on_opening_reports(struct link *link, const Fleet__Reports *piece)
 
 static void on_heartbeat(struct link *link, const Fleet__Heartbeat *heartbeat)
 {
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
     Fleet__Heartbeat answer = *heartbeat;
 
     if (!budget_take(&link->heartbeat_budget, heartbeat_rate, 1, now_ms()))
         return;
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_HEARTBEAT;
-    message.heartbeat = &answer;
     answer.base.n_unknown_fields = 0;
     answer.version = link->downlink->callbacks.version(link->downlink->data);
     answer.wall_ms = 0;
@@ -377,7 +367,7 @@ static void on_heartbeat(struct link *link, const Fleet__Heartbeat *heartbeat)
     answer.discard_log = link->downlink->callbacks.must_discard_log != NULL &&
                          link->downlink->callbacks.must_discard_log(link->machine_id, link->downlink->data);
     answer.reconnect_ms = link->downlink->reconnect_ms;
-    send_down(link, &message);
+    send_down(link, SESSION_DOWN(HEARTBEAT, .heartbeat = &answer));
     flush(link); /* A busy connection may never drain. */
     send_wanted_files(link);
     if (heartbeat->wall_ms != 0)
@@ -625,16 +615,6 @@ const struct conn_callbacks *downlink_accept(struct downlink *downlink, struct c
     return &conn_callbacks;
 }
 
-void downlink_accepted(struct downlink *downlink, const char *machine_id,
-                       const Fleet__SessionAccepted *accepted)
-{
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
-
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_ACCEPTED;
-    message.accepted = (Fleet__SessionAccepted *)accepted;
-    downlink_send(downlink, machine_id, &message);
-}
-
 bool downlink_send(struct downlink *downlink, const char *machine_id, const Fleet__SessionDown *message)
 {
     struct link *link = link_find(downlink, machine_id);
@@ -678,12 +658,9 @@ void downlink_ask_cancel(struct downlink *downlink, uint64_t id)
 
 bool downlink_test(struct downlink *downlink, const char *machine_id)
 {
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
     Fleet__Heartbeat nothing = FLEET__HEARTBEAT__INIT;
 
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_HEARTBEAT;
-    message.heartbeat = &nothing;
-    return downlink_send(downlink, machine_id, &message);
+    return downlink_send(downlink, machine_id, SESSION_DOWN(HEARTBEAT, .heartbeat = &nothing));
 }
 
 const struct pki_info *downlink_peer_info(const struct downlink *downlink, const char *machine_id)

@@ -10,6 +10,7 @@
 
 #include "fleetd/api/api.h"
 #include "fleetd/leader/host_queries.h"
+#include "fleetd/leader/outbox.h"
 #include "fleetd/leader/throttle.h"
 #include "fleetd/scheduler/scheduler.h"
 #include "net/cluster_port.h"
@@ -72,10 +73,6 @@ const struct conn_callbacks *downlink_accept(struct downlink *downlink, struct c
 
 /* Does the same for a machine that is no member any more. The machine is told so, and the connection ends. */
 const struct conn_callbacks *downlink_accept_removed(void);
-
-/* Sends the answer to SessionOpen. */
-void downlink_accepted(struct downlink *downlink, const char *machine_id,
-                       const Fleet__SessionAccepted *accepted);
 
 /* Sends a message, or queues it behind earlier ones (outbox.h). False: the host has no session. */
 bool downlink_send(struct downlink *downlink, const char *machine_id, const Fleet__SessionDown *message);

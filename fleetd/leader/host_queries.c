@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/leader/outbox.h"
 #include "protocol/limits.h"
 
 struct query {
@@ -58,7 +59,6 @@ uint64_t host_queries_begin(struct host_queries *host_queries, void *session, Fl
                             uint64_t now_ms, uint64_t timeout_ms, host_queries_done *done, void *data,
                             struct err *err)
 {
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
     struct query *query;
 
     if (count_of(host_queries, session) >= HOST_QUESTIONS_MAX) {
@@ -66,9 +66,7 @@ uint64_t host_queries_begin(struct host_queries *host_queries, void *session, Fl
         return 0;
     }
     request->id = host_queries->last_id + 1;
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_HOST_REQUEST;
-    message.host_request = request;
-    if (!host_queries->send(session, &message)) {
+    if (!host_queries->send(session, SESSION_DOWN(HOST_REQUEST, .host_request = request))) {
         err_set(err, -ENOTCONN, "its session has just ended");
         return 0;
     }
@@ -106,13 +104,10 @@ static void end(struct host_queries *host_queries, struct query *borrowed, const
 
 static void send_cancel(struct host_queries *host_queries, const struct query *query)
 {
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
     Fleet__ApiCancel cancel = FLEET__API_CANCEL__INIT;
 
     cancel.id = query->id;
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_HOST_CANCEL;
-    message.host_cancel = &cancel;
-    host_queries->send(query->session, &message);
+    host_queries->send(query->session, SESSION_DOWN(HOST_CANCEL, .host_cancel = &cancel));
 }
 
 void host_queries_cancel(struct host_queries *host_queries, uint64_t id)

@@ -117,11 +117,9 @@ static void pace_reconnects(struct leader *leader)
 static void send_private_ports(const char *machine_id, const Fleet__PrivatePorts *ports, void *data)
 {
     const struct leader *leader = data;
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
 
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_PRIVATE_PORTS;
-    message.private_ports = (Fleet__PrivatePorts *)ports;
-    downlink_send(leader->downlink, machine_id, &message);
+    downlink_send(leader->downlink, machine_id,
+                  SESSION_DOWN(PRIVATE_PORTS, .private_ports = (Fleet__PrivatePorts *)ports));
 }
 
 /* ---- once a second ---- */

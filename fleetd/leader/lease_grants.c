@@ -49,7 +49,6 @@ void lease_grants_free(struct lease_grants *lease_grants)
 
 static void grant(struct leader *leader, const struct lease_request *request)
 {
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
     Fleet__Heartbeat answer = FLEET__HEARTBEAT__INIT;
 
     answer.sequence = request->sequence;
@@ -57,9 +56,7 @@ static void grant(struct leader *leader, const struct lease_request *request)
         scheduler_lease_grant(leader->scheduler, request->machine_id, request->session_id, request->heard_ms);
     if (answer.lease_ms == 0)
         return;
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_HEARTBEAT;
-    message.heartbeat = &answer;
-    downlink_send(leader->downlink, request->machine_id, &message);
+    downlink_send(leader->downlink, request->machine_id, SESSION_DOWN(HEARTBEAT, .heartbeat = &answer));
 }
 
 static void on_barrier(enum store_outcome outcome, const struct registry_result *result, const char *reason,

@@ -17,7 +17,6 @@ void leader_announce_members(struct leader *leader)
 {
     const struct strlist *peers = &local_machine_member(leader->machine)->peers;
     Fleet__Members members = FLEET__MEMBERS__INIT;
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
     size_t count;
     const struct registry_machine *const *machines = registry_machines(store_registry(leader->store), &count);
 
@@ -26,8 +25,6 @@ void leader_announce_members(struct leader *leader)
     strlist_copy(&leader->announced, peers);
     members.addresses = peers->items;
     members.n_addresses = peers->count;
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_MEMBERS;
-    message.members = &members;
     for (size_t i = 0; i < count; i++)
-        downlink_send(leader->downlink, machines[i]->id, &message);
+        downlink_send(leader->downlink, machines[i]->id, SESSION_DOWN(MEMBERS, .members = &members));
 }

@@ -14,6 +14,12 @@
 /* More than a host accepts in one share, together with the API's backlog. */
 #define OUTBOX_BYTES_MAX ((size_t)768 * 1024 * 1024)
 
+/* A pointer to a message that lasts until the end of the block: SESSION_DOWN(SHARE, .share = &share). */
+#define SESSION_DOWN(kind, body)                                                                    \
+    (&(const Fleet__SessionDown){.base = PROTOBUF_C_MESSAGE_INIT(&fleet__session_down__descriptor), \
+                                 .message_case = FLEET__SESSION_DOWN__MESSAGE_##kind,               \
+                                 body})
+
 enum outbox_priority {
     OUTBOX_AT_ONCE, /* Small messages that never wait: heartbeats, short API replies, a refusal. */
     OUTBOX_NORMAL,

@@ -200,12 +200,10 @@ static void propose_next(struct registration *registration)
 
 static void answer_goodbye(const struct registration *registration)
 {
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
     Fleet__GoodbyeNoted stop_notice = FLEET__GOODBYE_NOTED__INIT;
 
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_GOODBYE_NOTED;
-    message.goodbye_noted = &stop_notice;
-    downlink_send(registration->leader->downlink, registration->machine_id, &message);
+    downlink_send(registration->leader->downlink, registration->machine_id,
+                  SESSION_DOWN(GOODBYE_NOTED, .goodbye_noted = &stop_notice));
 }
 
 static void on_applied(enum store_outcome outcome, const struct registry_result *result, const char *reason,

@@ -168,7 +168,7 @@ static void on_session(const char *machine_id, uint64_t session_id, const Fleet_
     accepted.n_members = count;
     accepted.recoveries = local_machine_member(leader->machine)->history.recoveries;
     accepted.history = history_id(&local_machine_member(leader->machine)->history);
-    downlink_accepted(leader->downlink, machine_id, &accepted);
+    downlink_send(leader->downlink, machine_id, SESSION_DOWN(ACCEPTED, .accepted = &accepted));
     on_machine(open->machine, leader);
     certifier_opened(leader->certifier, machine_id, downlink_peer_info(leader->downlink, machine_id));
     scheduler_set_wall_clock(leader->scheduler, wall_ms(), now_ms());
@@ -346,7 +346,6 @@ static bool on_files_request(const char *machine_id, const char *hash, void *dat
     const struct registry *registry = store_registry(leader->store);
     const struct registry_file *file = registry_file(registry, hash);
     ProtobufCBinaryData files[MANIFEST_SMALL_COUNT_MAX];
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
     Fleet__FilesReply reply = FLEET__FILES_REPLY__INIT;
 
     reply.manifest_hash = (char *)hash;
@@ -363,9 +362,7 @@ static bool on_files_request(const char *machine_id, const char *hash, void *dat
                         bytes_of(registry_file(registry, file->manifest.entries[i].hash));
             break;
         }
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_FILES_REPLY;
-    message.files_reply = &reply;
-    downlink_send(leader->downlink, machine_id, &message);
+    downlink_send(leader->downlink, machine_id, SESSION_DOWN(FILES_REPLY, .files_reply = &reply));
     return true;
 }
 

@@ -46,7 +46,6 @@ void renewal_announce(struct membership *membership)
 static void request_certificate(struct membership *membership)
 {
     Fleet__CertificateRequest body = FLEET__CERTIFICATE_REQUEST__INIT;
-    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
     struct pki_blob request = {0};
     struct err err = {0};
     int r = credentials_request(local_machine_credentials(membership->machine), &request, &err);
@@ -56,9 +55,8 @@ static void request_certificate(struct membership *membership)
         return;
     }
     body.request = (ProtobufCBinaryData){.len = request.size, .data = request.data};
-    message.message_case = FLEET__SESSION_UP__MESSAGE_CERTIFICATE_REQUEST;
-    message.certificate_request = &body;
-    uplink_send(worker_uplink(membership->worker), &message);
+    uplink_send(worker_uplink(membership->worker),
+                SESSION_UP(CERTIFICATE_REQUEST, .certificate_request = &body));
     pki_blob_done(&request);
 }
 

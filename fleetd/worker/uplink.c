@@ -168,7 +168,6 @@ static void send_heartbeat(struct uplink *uplink, bool urgent)
 {
     Fleet__Heartbeat heartbeat = FLEET__HEARTBEAT__INIT;
     Fleet__HostHealth health = FLEET__HOST_HEALTH__INIT;
-    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
 
     heartbeat.sequence = ++uplink->sequence;
     heartbeat.share_version = uplink->share_version;
@@ -178,9 +177,7 @@ static void send_heartbeat(struct uplink *uplink, bool urgent)
     if (uplink->callbacks.fill_health != NULL)
         uplink->callbacks.fill_health(&health, uplink->data);
     heartbeat.lease = uplink->leased = uplink->callbacks.on_heartbeat(heartbeat.sequence, uplink->data);
-    message.message_case = FLEET__SESSION_UP__MESSAGE_HEARTBEAT;
-    message.heartbeat = &heartbeat;
-    if (!send_up(uplink, &message))
+    if (!send_up(uplink, SESSION_UP(HEARTBEAT, .heartbeat = &heartbeat)))
         give_up(uplink, "the leader does not read");
 }
 
@@ -328,18 +325,15 @@ static void on_undecoded(struct uplink *uplink, const uint8_t *bytes, size_t siz
 {
     const uint64_t now = uv_now(uplink->loop);
     Fleet__Undecoded undecoded = FLEET__UNDECODED__INIT;
-    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
     bool skip;
 
     undecoded.kind = (char *)decode_kind(&fleet__session_down__descriptor, bytes, size);
     undecoded.size = size;
     skip = streq(undecoded.kind, "service_records");
-    message.message_case = FLEET__SESSION_UP__MESSAGE_UNDECODED;
-    message.undecoded = &undecoded;
     if (budget_take(&uplink->undecoded_logged, undecoded_log_rate, 1, now)) {
         log_error("Cannot decode a message from the leader (%s, %zu bytes): %s. This is a bug in fleet",
                   undecoded.kind, size, skip ? "DNS names may be outdated" : "reconnecting");
-        send_up(uplink, &message);
+        send_up(uplink, SESSION_UP(UNDECODED, .undecoded = &undecoded));
     }
     if (skip)
         return;

@@ -19,6 +19,12 @@
 #include "fleetd/worker/followed_leader.h"
 #include "net/cluster_port.h"
 
+/* A pointer to a message that lasts until the end of the block: SESSION_UP(OPEN, .open = &open). */
+#define SESSION_UP(kind, body)                                                                  \
+    (&(const Fleet__SessionUp){.base = PROTOBUF_C_MESSAGE_INIT(&fleet__session_up__descriptor), \
+                               .message_case = FLEET__SESSION_UP__MESSAGE_##kind,               \
+                               body})
+
 struct uplink;
 
 struct uplink_callbacks {

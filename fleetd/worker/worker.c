@@ -38,24 +38,19 @@
 static void send_settings(struct worker *worker)
 {
     Fleet__ChangeSettings settings = FLEET__CHANGE_SETTINGS__INIT;
-    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
 
     settings.voters = worker->voters_to_set;
-    message.message_case = FLEET__SESSION_UP__MESSAGE_CHANGE_SETTINGS;
-    message.change_settings = &settings;
-    if (uplink_send(worker->uplink, &message))
+    if (uplink_send(worker->uplink, SESSION_UP(CHANGE_SETTINGS, .change_settings = &settings)))
         worker->voters_to_set = 0;
 }
 
 void worker_announce(struct worker *worker)
 {
-    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
-
     if (worker->uplink == NULL)
         return;
-    message.message_case = FLEET__SESSION_UP__MESSAGE_MACHINE;
-    message.machine = (Fleet__RegisterMachine *)local_machine_registration(worker->machine);
-    uplink_send(worker->uplink, &message);
+    uplink_send(worker->uplink,
+                SESSION_UP(MACHINE,
+                           .machine = (Fleet__RegisterMachine *)local_machine_registration(worker->machine)));
     if (worker->voters_to_set != 0)
         send_settings(worker);
 }
@@ -105,12 +100,10 @@ static bool request_files(const char *manifest_hash, void *data)
 {
     struct worker *worker = data;
     Fleet__FilesRequest request = FLEET__FILES_REQUEST__INIT;
-    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
 
     request.manifest_hash = (char *)manifest_hash;
-    message.message_case = FLEET__SESSION_UP__MESSAGE_FILES_REQUEST;
-    message.files_request = &request;
-    return worker->uplink != NULL && uplink_send(worker->uplink, &message);
+    return worker->uplink != NULL &&
+           uplink_send(worker->uplink, SESSION_UP(FILES_REQUEST, .files_request = &request));
 }
 
 static void *fetch_file(const char *hash, uint64_t size, int fd,
@@ -261,12 +254,9 @@ static void on_host_cancel(uint64_t id, void *data)
 static void on_host_reply(const Fleet__HostReply *reply, void *data)
 {
     struct worker *worker = data;
-    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
 
-    message.message_case = FLEET__SESSION_UP__MESSAGE_HOST_REPLY;
-    message.host_reply = (Fleet__HostReply *)reply;
     if (worker->uplink != NULL)
-        uplink_send(worker->uplink, &message);
+        uplink_send(worker->uplink, SESSION_UP(HOST_REPLY, .host_reply = (Fleet__HostReply *)reply));
 }
 
 static void on_tag(uint64_t id, const char *digest, const char *error, void *data)

@@ -71,11 +71,8 @@ struct names {
 
 static void send_piece(Fleet__WatchServices *piece, void *data)
 {
-    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
-
-    message.message_case = FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES;
-    message.watch_services = piece;
-    uplink_send(data, &message); /* Without a session, names_session_opened() will tell. */
+    /* Without a session, names_session_opened() will tell. */
+    uplink_send(data, SESSION_UP(WATCH_SERVICES, .watch_services = piece));
 }
 
 static void tell_leader(struct names *names, const struct strlist *added, const struct strlist *removed)

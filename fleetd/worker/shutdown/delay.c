@@ -55,16 +55,13 @@ static uint32_t left_ms(const struct shutdown_delay *down)
 static void announce(struct shutdown_delay *down)
 {
     bool begins = down->state != STATE_UP;
-    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
     Fleet__HostShutdown shutdown = FLEET__HOST_SHUTDOWN__INIT;
 
     if (down->announced == begins || !has_session(down))
         return;
     shutdown.begins = begins;
     shutdown.wait_ms = left_ms(down);
-    message.message_case = FLEET__SESSION_UP__MESSAGE_SHUTDOWN;
-    message.shutdown = &shutdown;
-    if (uplink_send(down->worker->uplink, &message))
+    if (uplink_send(down->worker->uplink, SESSION_UP(SHUTDOWN, .shutdown = &shutdown)))
         down->announced = begins;
 }
 

@@ -47,14 +47,12 @@ static void on_timer(uv_timer_t *timer)
 static void on_system_state(bool stopping, void *data)
 {
     struct worker *worker = data;
-    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
     Fleet__Goodbye goodbye = FLEET__GOODBYE__INIT;
 
     if (worker->stop_notice == NULL)
         return; /* The notice has ended already. */
-    message.message_case = FLEET__SESSION_UP__MESSAGE_GOODBYE;
-    message.goodbye = &goodbye;
-    if (stopping || worker->uplink == NULL || !uplink_send(worker->uplink, &message))
+    if (stopping || worker->uplink == NULL ||
+        !uplink_send(worker->uplink, SESSION_UP(GOODBYE, .goodbye = &goodbye)))
         stop_notice_answered(worker);
 }
 

@@ -60,7 +60,6 @@ static bool is_fresh(const struct usage *usage)
 
 static void tell(struct usage *usage)
 {
-    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
     Fleet__HostCapacity capacity;
 
     if (!is_measured(usage) || usage->worker->uplink == NULL || !uplink_is_open(usage->worker->uplink))
@@ -68,9 +67,7 @@ static void tell(struct usage *usage)
     capacity = capacity_get(&usage->samples, &usage->now, usage->worker->config);
     if (!capacity_matters(&usage->told, &capacity))
         return;
-    message.message_case = FLEET__SESSION_UP__MESSAGE_CAPACITY;
-    message.capacity = &capacity;
-    if (uplink_send(usage->worker->uplink, &message))
+    if (uplink_send(usage->worker->uplink, SESSION_UP(CAPACITY, .capacity = &capacity)))
         usage->told = capacity;
 }
 
@@ -130,7 +127,6 @@ static json_t *usage_json(const struct usage *usage)
 static void answer(struct usage *usage)
 {
     _cleanup_(http_json_decrefp) json_t *json = is_measured(usage) ? usage_json(usage) : NULL;
-    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
     Fleet__HostReply reply = FLEET__HOST_REPLY__INIT;
     _cleanup_(freep) char *text = NULL;
     size_t size = 0;
@@ -143,12 +139,10 @@ static void answer(struct usage *usage)
         reply.error = "it has too many units for one response";
     else
         reply.json = (ProtobufCBinaryData){.len = size, .data = (uint8_t *)text};
-    message.message_case = FLEET__SESSION_UP__MESSAGE_HOST_REPLY;
-    message.host_reply = &reply;
     for (size_t i = 0; i < usage->question_count; i++) {
         reply.id = usage->questions[i];
         if (usage->worker->uplink != NULL)
-            uplink_send(usage->worker->uplink, &message);
+            uplink_send(usage->worker->uplink, SESSION_UP(HOST_REPLY, .host_reply = &reply));
     }
     usage->question_count = 0;
 }
