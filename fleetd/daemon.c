@@ -205,34 +205,25 @@ static void on_disconnected(void *data)
         router_disconnected(router);
 }
 
-static void on_api_reply(const Fleet__ApiReply *reply, void *data)
+static void on_message(const Fleet__SessionDown *message, void *data)
 {
     struct daemon *daemon = data;
     struct router *router = api_service_router(daemon->parts.api_service);
 
-    if (router != NULL)
-        router_reply(router, reply);
-}
-
-static void on_credentials(const Fleet__Credentials *message, void *data)
-{
-    struct daemon *daemon = data;
-
-    renewal_on_credentials(daemon->parts.membership, message);
-}
-
-static void on_certificate(const Fleet__Certificate *message, void *data)
-{
-    struct daemon *daemon = data;
-
-    renewal_on_certificate(daemon->parts.membership, message);
-}
-
-static void on_removed(void *data)
-{
-    struct daemon *daemon = data;
-
-    removal_begin(daemon->parts.membership);
+    switch (message->message_case) {
+    case FLEET__SESSION_DOWN__MESSAGE_API_REPLY:
+        if (router != NULL)
+            router_reply(router, message->api_reply);
+        break;
+    case FLEET__SESSION_DOWN__MESSAGE_CREDENTIALS:
+        renewal_on_credentials(daemon->parts.membership, message->credentials);
+        break;
+    case FLEET__SESSION_DOWN__MESSAGE_CERTIFICATE:
+        renewal_on_certificate(daemon->parts.membership, message->certificate);
+        break;
+    case FLEET__SESSION_DOWN__MESSAGE_REMOVED: removal_begin(daemon->parts.membership); break;
+    default: break; /* A message of a newer version. */
+    }
 }
 
 static void on_reports(Fleet__UnitReport *const *reports, size_t count, void *data)
@@ -387,10 +378,7 @@ static int make_parts(struct daemon *daemon, struct err *err)
         .on_accepted = on_accepted,
         .on_connected = on_connected,
         .on_disconnected = on_disconnected,
-        .on_api_reply = on_api_reply,
-        .on_credentials = on_credentials,
-        .on_certificate = on_certificate,
-        .on_removed = on_removed,
+        .on_message = on_message,
         .on_reports = on_reports,
         .on_status = on_status,
     };

@@ -110,6 +110,11 @@ static void link_close(struct link *link, const char *why)
     conn_close(link->conn, why);
 }
 
+static void pass_to_owner(const struct link *link, const Fleet__SessionUp *message)
+{
+    link->downlink->callbacks.on_message(link->machine_id, link->session_id, message, link->downlink->data);
+}
+
 /* Follows each use of the outbox, and returns 'succeeded'. */
 static bool check_outbox(struct link *link, bool succeeded)
 {
@@ -253,8 +258,7 @@ static void apply_watch(const Fleet__SessionUp *up, void *data)
     for (size_t i = 0; i < message->n_removed; i++)
         record_queue_forget(&link->outbox.records, message->removed[i]);
     link->is_watching = true;
-    link->downlink->callbacks.on_watch_services(link->machine_id, link->session_id, message,
-                                                link->downlink->data);
+    pass_to_owner(link, up);
     link->is_watching = false;
 }
 
@@ -354,8 +358,9 @@ static void on_opening_reports(struct link *link, const Fleet__Reports *piece)
         refuse(link, "the machine reports too many units and runs");
 }
 
-static void on_heartbeat(struct link *link, const Fleet__Heartbeat *heartbeat)
+static void on_heartbeat(struct link *link, const Fleet__SessionUp *message)
 {
+    const Fleet__Heartbeat *heartbeat = message->heartbeat;
     Fleet__Heartbeat answer = *heartbeat;
 
     if (!budget_take(&link->heartbeat_budget, heartbeat_rate, 1, now_ms()))
@@ -370,10 +375,7 @@ static void on_heartbeat(struct link *link, const Fleet__Heartbeat *heartbeat)
     send_down(link, SESSION_DOWN(HEARTBEAT, .heartbeat = &answer));
     flush(link); /* A busy connection may never drain. */
     send_wanted_files(link);
-    if (heartbeat->wall_ms != 0)
-        link->downlink->callbacks.on_clock(link->machine_id, heartbeat->wall_ms, link->downlink->data);
-    if (link->downlink->callbacks.on_health != NULL)
-        link->downlink->callbacks.on_health(link->machine_id, heartbeat->health, link->downlink->data);
+    pass_to_owner(link, message);
     if (heartbeat->lease && !link->closing)
         link->downlink->callbacks.on_lease(link->machine_id, link->session_id, heartbeat->sequence,
                                            heartbeat->urgent, link->downlink->data);
@@ -436,45 +438,16 @@ static void dispatch(const Fleet__SessionUp *message, void *data)
     downlink->callbacks.on_heard(link->machine_id, link->session_id, downlink->data);
     apply_waiting_watches(link);
     switch (message->message_case) {
-    case FLEET__SESSION_UP__MESSAGE_HEARTBEAT: on_heartbeat(link, message->heartbeat); break;
-    case FLEET__SESSION_UP__MESSAGE_REPORTS:
-        downlink->callbacks.on_reports(link->machine_id, link->session_id, message->reports, downlink->data);
-        break;
+    case FLEET__SESSION_UP__MESSAGE_HEARTBEAT: on_heartbeat(link, message); break;
     case FLEET__SESSION_UP__MESSAGE_API_REQUEST: on_api_request(link, message->api_request); break;
     case FLEET__SESSION_UP__MESSAGE_API_CANCEL: on_api_cancel(link, message->api_cancel->id); break;
     case FLEET__SESSION_UP__MESSAGE_HOST_REPLY:
         host_queries_reply(downlink->host_queries, link, message->host_reply);
         break;
-    case FLEET__SESSION_UP__MESSAGE_CERTIFICATE_REQUEST:
-        downlink->callbacks.on_certificate_request(link->machine_id, message->certificate_request,
-                                                   downlink->data);
-        break;
-    case FLEET__SESSION_UP__MESSAGE_MACHINE:
-        /* A host may only describe itself. */
-        if (streq(message->machine->machine_id, link->machine_id))
-            downlink->callbacks.on_machine(message->machine, downlink->data);
-        break;
-    case FLEET__SESSION_UP__MESSAGE_CHANGE_SETTINGS:
-        downlink->callbacks.on_settings(link->machine_id, message->change_settings, downlink->data);
-        break;
-    case FLEET__SESSION_UP__MESSAGE_GOODBYE:
-        downlink->callbacks.on_goodbye(link->machine_id, link->session_id, downlink->data);
-        break;
-    case FLEET__SESSION_UP__MESSAGE_SHUTDOWN:
-        downlink->callbacks.on_shutdown(link->machine_id, link->session_id, message->shutdown,
-                                        downlink->data);
-        break;
-    case FLEET__SESSION_UP__MESSAGE_CAPACITY:
-        downlink->callbacks.on_capacity(link->machine_id, message->capacity, downlink->data);
-        break;
-    case FLEET__SESSION_UP__MESSAGE_PREPARATION:
-        downlink->callbacks.on_preparation(link->machine_id, link->session_id, message->preparation,
-                                           downlink->data);
-        break;
     case FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES: on_watch_services(link, message); break;
     case FLEET__SESSION_UP__MESSAGE_FILES_REQUEST: on_files_request(link, message->files_request); break;
     case FLEET__SESSION_UP__MESSAGE_UNDECODED: on_host_undecoded(link, message->undecoded); break;
-    default: break; /* A message of a newer version. */
+    default: pass_to_owner(link, message); break;
     }
 }
 

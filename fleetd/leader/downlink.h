@@ -25,34 +25,15 @@ struct downlink_callbacks {
     /* A host's session has opened. Its registration may be newer than the registry's. */
     void (*on_session)(const char *machine_id, uint64_t session_id, const Fleet__SessionOpen *open,
                        void *data);
-    void (*on_reports)(const char *machine_id, uint64_t session_id, const Fleet__Reports *reports,
-                       void *data);
     void (*on_heard)(const char *machine_id, uint64_t session_id, void *data);
-    /* A heartbeat says what the host's clock shows. */
-    void (*on_clock)(const char *machine_id, uint64_t host_wall_ms, void *data);
-    /* With each heartbeat. 'health' NULL: the host's version does not tell. */
-    void (*on_health)(const char *machine_id, const Fleet__HostHealth *health, void *data);
-    /* fleetd stops there, and the host runs on. The session stays until the host ends it. */
-    void (*on_goodbye)(const char *machine_id, uint64_t session_id, void *data);
-    /* The host is being shut down, and waits until its units have moved. 'begins' false: the shutdown was
-     * cancelled. */
-    void (*on_shutdown)(const char *machine_id, uint64_t session_id, const Fleet__HostShutdown *shutdown,
-                        void *data);
-    void (*on_preparation)(const char *machine_id, uint64_t session_id,
-                           const Fleet__PreparationReport *report, void *data);
-    /* The host has more or less room for units. */
-    void (*on_capacity)(const char *machine_id, const Fleet__HostCapacity *capacity, void *data);
-    void (*on_watch_services)(const char *machine_id, uint64_t session_id,
-                              const Fleet__WatchServices *message, void *data);
+    /* Any message of an open session that has no callback of its own. A heartbeat comes after its reply. */
+    void (*on_message)(const char *machine_id, uint64_t session_id, const Fleet__SessionUp *message,
+                       void *data);
     /* The heartbeat asks for a lease. Called after on_heard(). */
     void (*on_lease)(const char *machine_id, uint64_t session_id, uint64_t sequence, bool urgent, void *data);
     void (*on_closed)(const char *machine_id, uint64_t session_id, void *data);
-    void (*on_certificate_request)(const char *machine_id, const Fleet__CertificateRequest *request,
-                                   void *data);
     /* Sends the reply for this manifest. False: not yet, so the call is repeated later. */
     bool (*on_files_request)(const char *machine_id, const char *hash, void *data);
-    void (*on_machine)(const Fleet__RegisterMachine *machine, void *data);
-    void (*on_settings)(const char *machine_id, const Fleet__ChangeSettings *settings, void *data);
     /* An API request that this machine passes on; like api_handle(). */
     uint64_t (*on_api_request)(const Fleet__ApiRequest *request, const char *machine_id, api_done *done,
                                void *done_data, void *data);

@@ -66,9 +66,8 @@ static bool may_set(const struct leader *leader, const char *machine_id)
            api_host_role(store_registry(leader->store), servers, count, machine_id) >= PKI_ROLE_ADMIN;
 }
 
-static void on_settings(const char *machine_id, const Fleet__ChangeSettings *settings, void *data)
+static void on_settings(struct leader *leader, const char *machine_id, const Fleet__ChangeSettings *settings)
 {
-    struct leader *leader = data;
     Fleet__ChangeSettings change = FLEET__CHANGE_SETTINGS__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
 
@@ -92,11 +91,6 @@ static void on_settings(const char *machine_id, const Fleet__ChangeSettings *set
 }
 
 /* ---- sessions ---- */
-
-static void on_machine(const Fleet__RegisterMachine *machine, void *data)
-{
-    registrations_update(data, machine);
-}
 
 static int on_opening(const Fleet__RegisterMachine *machine, struct err *err, void *data)
 {
@@ -169,24 +163,13 @@ static void on_session(const char *machine_id, uint64_t session_id, const Fleet_
     accepted.recoveries = local_machine_member(leader->machine)->history.recoveries;
     accepted.history = history_id(&local_machine_member(leader->machine)->history);
     downlink_send(leader->downlink, machine_id, SESSION_DOWN(ACCEPTED, .accepted = &accepted));
-    on_machine(open->machine, leader);
+    registrations_update(leader, open->machine);
     certifier_opened(leader->certifier, machine_id, downlink_peer_info(leader->downlink, machine_id));
     scheduler_set_wall_clock(leader->scheduler, wall_ms(), now_ms());
     scheduler_set_capacity(leader->scheduler, machine_id, open->capacity, now_ms(), &effects);
     scheduler_session_open(leader->scheduler, machine_id, session_id, open->reports, open->n_reports,
                            was_booted, open->shutting_down, now_ms(), &effects);
     on_charge(machine_id, MACHINE_COST_RARE, leader);
-    leader_carry_out(leader, &effects);
-}
-
-static void on_reports(const char *machine_id, uint64_t session_id, const Fleet__Reports *reports, void *data)
-{
-    struct leader *leader = data;
-    struct effects effects = {0};
-
-    scheduler_set_wall_clock(leader->scheduler, wall_ms(), now_ms());
-    scheduler_session_report(leader->scheduler, machine_id, session_id, reports->reports, reports->n_reports,
-                             now_ms(), &effects);
     leader_carry_out(leader, &effects);
 }
 
@@ -197,76 +180,74 @@ static void on_heard(const char *machine_id, uint64_t session_id, void *data)
     scheduler_session_heard(leader->scheduler, machine_id, session_id, now_ms());
 }
 
-static void on_shutdown(const char *machine_id, uint64_t session_id, const Fleet__HostShutdown *shutdown,
-                        void *data)
+static void on_heartbeat(struct leader *leader, const char *machine_id, const Fleet__Heartbeat *heartbeat)
 {
-    struct leader *leader = data;
-    struct effects effects = {0};
+    const struct registry *registry = store_registry(leader->store);
+    const struct registry_machine *machine = registry_machine(registry, machine_id);
+    const Fleet__HostHealth *health = heartbeat->health; /* NULL: the host's version does not tell. */
 
-    scheduler_session_shutdown(leader->scheduler, machine_id, session_id, shutdown->begins, shutdown->wait_ms,
-                               now_ms(), &effects);
-    leader_carry_out(leader, &effects);
-}
-
-static void on_preparation(const char *machine_id, uint64_t session_id,
-                           const Fleet__PreparationReport *report, void *data)
-{
-    struct leader *leader = data;
-    struct effects effects = {0};
-
-    scheduler_session_preparation(leader->scheduler, machine_id, session_id, report, now_ms(), &effects);
-    leader_carry_out(leader, &effects);
-}
-
-static void on_capacity(const char *machine_id, const Fleet__HostCapacity *capacity, void *data)
-{
-    struct leader *leader = data;
-    struct effects effects = {0};
-
-    scheduler_set_capacity(leader->scheduler, machine_id, capacity, now_ms(), &effects);
-    leader_carry_out(leader, &effects);
-}
-
-static void on_clock(const char *machine_id, uint64_t host_wall_ms, void *data)
-{
-    struct leader *leader = data;
-    const struct registry_machine *machine = registry_machine(store_registry(leader->store), machine_id);
-
-    if (machine != NULL && heartbeat_has_budget(leader, machine_id) &&
-        host_clocks_compare(leader->host_clocks, machine, (int64_t)(host_wall_ms - wall_ms())))
+    if (heartbeat->wall_ms != 0 && machine != NULL && heartbeat_has_budget(leader, machine_id) &&
+        host_clocks_compare(leader->host_clocks, machine, (int64_t)(heartbeat->wall_ms - wall_ms())))
         on_charge(machine_id, MACHINE_COST_RARE, leader);
-}
-
-static void on_health(const char *machine_id, const Fleet__HostHealth *health, void *data)
-{
-    struct leader *leader = data;
-
     scheduler_set_health(leader->scheduler, machine_id, health);
     if (health != NULL && health->machines_digest != 0)
-        machine_list_ask(leader->machine_list, store_registry(leader->store), machine_id,
-                         health->machines_digest);
+        machine_list_ask(leader->machine_list, registry, machine_id, health->machines_digest);
 }
 
-static void on_watch_services(const char *machine_id, uint64_t session_id,
-                              const Fleet__WatchServices *message, void *data)
+/* fleetd stops there, and the host runs on. Closes the session in the scheduler first: when the host reads
+ * our answer, that must not count as a heartbeat. */
+static void on_goodbye(struct leader *leader, const char *machine_id, uint64_t session_id)
 {
-    struct leader *leader = data;
-    struct effects effects = {0};
-
-    scheduler_watch_services(leader->scheduler, machine_id, session_id, message, now_ms(), &effects);
-    leader_carry_out(leader, &effects);
-}
-
-/* Closes the session in the scheduler first: when the host reads our answer, that must not count as a
- * heartbeat. */
-static void on_goodbye(const char *machine_id, uint64_t session_id, void *data)
-{
-    struct leader *leader = data;
     struct effects effects = {0};
 
     scheduler_session_closed(leader->scheduler, machine_id, session_id, now_ms(), &effects);
     leader_carry_out(leader, &effects);
     registrations_stopped(leader, machine_id);
+}
+
+static void on_message(const char *machine_id, uint64_t session_id, const Fleet__SessionUp *message,
+                       void *data)
+{
+    struct leader *leader = data;
+    struct scheduler *scheduler = leader->scheduler;
+    struct effects effects = {0};
+
+    switch (message->message_case) {
+    case FLEET__SESSION_UP__MESSAGE_HEARTBEAT: on_heartbeat(leader, machine_id, message->heartbeat); break;
+    case FLEET__SESSION_UP__MESSAGE_REPORTS:
+        scheduler_set_wall_clock(scheduler, wall_ms(), now_ms());
+        scheduler_session_report(scheduler, machine_id, session_id, message->reports->reports,
+                                 message->reports->n_reports, now_ms(), &effects);
+        break;
+    case FLEET__SESSION_UP__MESSAGE_PREPARATION:
+        scheduler_session_preparation(scheduler, machine_id, session_id, message->preparation, now_ms(),
+                                      &effects);
+        break;
+    case FLEET__SESSION_UP__MESSAGE_CAPACITY:
+        scheduler_set_capacity(scheduler, machine_id, message->capacity, now_ms(), &effects);
+        break;
+    case FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES:
+        scheduler_watch_services(scheduler, machine_id, session_id, message->watch_services, now_ms(),
+                                 &effects);
+        break;
+    case FLEET__SESSION_UP__MESSAGE_SHUTDOWN:
+        scheduler_session_shutdown(scheduler, machine_id, session_id, message->shutdown->begins,
+                                   message->shutdown->wait_ms, now_ms(), &effects);
+        break;
+    case FLEET__SESSION_UP__MESSAGE_GOODBYE: on_goodbye(leader, machine_id, session_id); break;
+    case FLEET__SESSION_UP__MESSAGE_MACHINE:
+        if (streq(message->machine->machine_id, machine_id)) /* A host may only describe itself. */
+            registrations_update(leader, message->machine);
+        break;
+    case FLEET__SESSION_UP__MESSAGE_CHANGE_SETTINGS:
+        on_settings(leader, machine_id, message->change_settings);
+        break;
+    case FLEET__SESSION_UP__MESSAGE_CERTIFICATE_REQUEST:
+        certifier_requested(leader->certifier, machine_id, message->certificate_request);
+        break;
+    default: break; /* A message of a newer version. */
+    }
+    leader_carry_out(leader, &effects);
 }
 
 static void on_lease(const char *machine_id, uint64_t session_id, uint64_t sequence, bool urgent, void *data)
@@ -277,14 +258,6 @@ static void on_lease(const char *machine_id, uint64_t session_id, uint64_t seque
     if (urgent)
         on_charge(machine_id, MACHINE_COST_ROUTINE, leader);
     lease_grants_request(leader->lease_grants, machine_id, session_id, sequence, urgent);
-}
-
-static void on_certificate_request(const char *machine_id, const Fleet__CertificateRequest *request,
-                                   void *data)
-{
-    struct leader *leader = data;
-
-    certifier_requested(leader->certifier, machine_id, request);
 }
 
 struct closed_session {
@@ -434,21 +407,11 @@ struct downlink *leader_downlink_new(struct leader *leader)
     static const struct downlink_callbacks callbacks = {
         .on_opening = on_opening,
         .on_session = on_session,
-        .on_reports = on_reports,
         .on_heard = on_heard,
-        .on_clock = on_clock,
-        .on_health = on_health,
         .on_lease = on_lease,
         .on_closed = on_closed,
-        .on_goodbye = on_goodbye,
-        .on_shutdown = on_shutdown,
-        .on_preparation = on_preparation,
-        .on_capacity = on_capacity,
-        .on_watch_services = on_watch_services,
-        .on_certificate_request = on_certificate_request,
         .on_files_request = on_files_request,
-        .on_machine = on_machine,
-        .on_settings = on_settings,
+        .on_message = on_message,
         .on_api_request = on_api_request,
         .on_api_cancel = on_api_cancel,
         .version = on_version,

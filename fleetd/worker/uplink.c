@@ -376,60 +376,22 @@ static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, voi
     uplink->heard_ms = uv_now(uplink->loop);
     switch (message->message_case) {
     case FLEET__SESSION_DOWN__MESSAGE_ACCEPTED: on_accepted(uplink, message->accepted); break;
-    case FLEET__SESSION_DOWN__MESSAGE_PRIVATE_PORTS:
-        if (uplink->state == UPLINK_OPEN && uplink->callbacks.on_private_ports != NULL)
-            uplink->callbacks.on_private_ports(message->private_ports, uplink->data);
-        break;
-    case FLEET__SESSION_DOWN__MESSAGE_MEMBERS:
-        if (uplink->state == UPLINK_OPEN)
-            uplink->callbacks.on_members(message->members, uplink->data);
-        break;
     case FLEET__SESSION_DOWN__MESSAGE_SHARE: on_share(uplink, message->share); break;
-    case FLEET__SESSION_DOWN__MESSAGE_API_REPLY:
-        uplink->callbacks.on_api_reply(message->api_reply, uplink->data);
-        break;
-    case FLEET__SESSION_DOWN__MESSAGE_GOODBYE_NOTED: uplink->callbacks.on_goodbye_noted(uplink->data); break;
-    case FLEET__SESSION_DOWN__MESSAGE_SHUTDOWN_READY:
-        uplink->callbacks.on_shutdown_ready(uplink->data);
-        break;
+    case FLEET__SESSION_DOWN__MESSAGE_HEARTBEAT: on_heartbeat_answer(uplink, message->heartbeat); break;
+    case FLEET__SESSION_DOWN__MESSAGE_PRIVATE_PORTS:
+    case FLEET__SESSION_DOWN__MESSAGE_MEMBERS:
     case FLEET__SESSION_DOWN__MESSAGE_HOST_REQUEST:
         if (uplink->state == UPLINK_OPEN)
-            uplink->callbacks.on_host_request(message->host_request, uplink->data);
+            uplink->callbacks.on_message(message, uplink->data);
         break;
-    case FLEET__SESSION_DOWN__MESSAGE_HOST_CANCEL:
-        uplink->callbacks.on_host_cancel(message->host_cancel->id, uplink->data);
-        break;
-    case FLEET__SESSION_DOWN__MESSAGE_SERVICE_RECORDS:
-        uplink->callbacks.on_service_records(message->service_records, uplink->data);
-        break;
-    case FLEET__SESSION_DOWN__MESSAGE_HEARTBEAT: on_heartbeat_answer(uplink, message->heartbeat); break;
-    case FLEET__SESSION_DOWN__MESSAGE_FILES_REPLY:
-        uplink->callbacks.on_files(message->files_reply, uplink->data);
-        break;
-    case FLEET__SESSION_DOWN__MESSAGE_CREDENTIALS:
-        uplink->callbacks.on_credentials(message->credentials, uplink->data);
-        break;
-    case FLEET__SESSION_DOWN__MESSAGE_CERTIFICATE:
-        uplink->callbacks.on_certificate(message->certificate, uplink->data);
-        break;
-    case FLEET__SESSION_DOWN__MESSAGE_RUNS_NOTED:
-        uplink->callbacks.on_runs_noted(message->runs_noted, uplink->data);
-        break;
-    case FLEET__SESSION_DOWN__MESSAGE_REMOVED: uplink->callbacks.on_removed(uplink->data); break;
     case FLEET__SESSION_DOWN__MESSAGE_REFUSED:
         uplink->refused = true;
         give_up(uplink, message->refused);
         uplink->callbacks.on_refused(message->refused, uplink->data);
         break;
-    default: break; /* A message of a newer version. */
+    default: uplink->callbacks.on_message(message, uplink->data); break;
     }
     decode_free(message);
-}
-
-static void uplink_free(struct uplink *uplink)
-{
-    strlist_done(&uplink->members);
-    free(uplink);
 }
 
 static void on_timer_closed(uv_handle_t *handle)
@@ -438,7 +400,8 @@ static void on_timer_closed(uv_handle_t *handle)
     void (*closed)(void *) = uplink->closed;
     void *closed_data = uplink->closed_data;
 
-    uplink_free(uplink);
+    strlist_done(&uplink->members);
+    free(uplink);
     closed(closed_data);
 }
 

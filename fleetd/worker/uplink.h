@@ -36,8 +36,6 @@ struct uplink_callbacks {
     Fleet__SessionOpen *(*on_open)(void *data);
     /* A negative errno ends the session: this host must not follow that leader. */
     int (*on_accepted)(const Fleet__SessionAccepted *accepted, void *data);
-    void (*on_members)(const Fleet__Members *members, void *data); /* The cluster's members have changed. */
-    void (*on_private_ports)(const Fleet__PrivatePorts *message, void *data); /* May be NULL. */
     /* The units for this host. A negative errno ends the session; the next one begins with all reports. */
     int (*on_share)(const Fleet__Share *share, void *data);
     /* Called before a heartbeat is sent. Returns whether it must ask for a lease; on_lease() gets the
@@ -45,19 +43,8 @@ struct uplink_callbacks {
     bool (*on_heartbeat)(uint64_t sequence, void *data);
     void (*fill_health)(Fleet__HostHealth *health, void *data); /* For each heartbeat. May be NULL. */
     void (*on_lease)(uint64_t sequence, uint64_t lease_ms, void *data);
-    void (*on_api_reply)(const Fleet__ApiReply *reply, void *data);
-    void (*on_goodbye_noted)(void *data);  /* The leader has noted that fleetd stops (stop_notice.h). */
-    void (*on_shutdown_ready)(void *data); /* No unit is left here that can move: the shutdown may go on. */
-    /* The leader asks about units here, or does not need the answer any more. */
-    void (*on_host_request)(const Fleet__HostRequest *request, void *data);
-    void (*on_host_cancel)(uint64_t id, void *data);
-    void (*on_service_records)(const Fleet__ServiceRecords *message, void *data);
-    void (*on_files)(const Fleet__FilesReply *message, void *data);
-    void (*on_credentials)(const Fleet__Credentials *message, void *data);
-    void (*on_certificate)(const Fleet__Certificate *message, void *data);
-    /* This host was removed from the cluster. The callback may close the uplink. */
-    void (*on_runs_noted)(const Fleet__RunsNoted *message, void *data);
-    void (*on_removed)(void *data);
+    /* Any message that has no callback of its own. The callback may close the uplink. */
+    void (*on_message)(const Fleet__SessionDown *message, void *data);
     void (*on_lost)(const char *why, void *data); /* The session was OPEN, and has ended. */
     /* The leader refuses the session. The uplink tries again, at most twice a second. */
     void (*on_refused)(const char *why, void *data);

@@ -155,18 +155,6 @@ static Fleet__SessionOpen *on_open(void *data)
     return open;
 }
 
-static void on_members(const Fleet__Members *members, void *data)
-{
-    worker_set_members(data, members->addresses, members->n_addresses);
-}
-
-static void on_private_ports(const Fleet__PrivatePorts *message, void *data)
-{
-    const struct worker *worker = data;
-
-    private_ports_receive(worker->agent, message);
-}
-
 static int on_accepted(const Fleet__SessionAccepted *accepted, void *data)
 {
     const struct followed_leader leader = {.term = accepted->term, .recoveries = accepted->recoveries};
@@ -195,13 +183,6 @@ static int on_share(const Fleet__Share *share, void *data)
     return share_add(data, share);
 }
 
-static void on_api_reply(const Fleet__ApiReply *reply, void *data)
-{
-    struct worker *worker = data;
-
-    worker->callbacks->on_api_reply(reply, worker->data);
-}
-
 /* The order names the boot that is to end, so a late or repeated one cannot reboot the host again. */
 static void on_reboot_order(struct worker *worker, const Fleet__HostRequest *request)
 {
@@ -211,9 +192,8 @@ static void on_reboot_order(struct worker *worker, const Fleet__HostRequest *req
     unit_queries_begin(worker->queries, request);
 }
 
-static void on_host_request(const Fleet__HostRequest *request, void *data)
+static void on_host_request(struct worker *worker, const Fleet__HostRequest *request)
 {
-    struct worker *worker = data;
     _cleanup_(freep) char **ours = NULL;
     Fleet__HostRequest order = *request;
 
@@ -242,13 +222,6 @@ static void on_host_request(const Fleet__HostRequest *request, void *data)
                 ours[order.n_units++] = request->units[i];
     }
     unit_queries_begin(worker->queries, &order);
-}
-
-static void on_host_cancel(uint64_t id, void *data)
-{
-    struct worker *worker = data;
-
-    unit_queries_cancel(worker->queries, id);
 }
 
 static void on_host_reply(const Fleet__HostReply *reply, void *data)
@@ -325,38 +298,8 @@ static void on_lost(const char *why, void *data)
     worker->callbacks->on_status(worker->data);
 }
 
-static void on_service_records(const Fleet__ServiceRecords *message, void *data)
+static void on_runs_noted(struct worker *worker, const Fleet__RunsNoted *message)
 {
-    struct worker *worker = data;
-
-    names_received(worker->names, message);
-}
-
-static void on_files(const Fleet__FilesReply *message, void *data)
-{
-    struct worker *worker = data;
-
-    if (worker->trees != NULL)
-        trees_receive(worker->trees, message);
-}
-
-static void on_credentials(const Fleet__Credentials *message, void *data)
-{
-    struct worker *worker = data;
-
-    worker->callbacks->on_credentials(message, worker->data);
-}
-
-static void on_certificate(const Fleet__Certificate *message, void *data)
-{
-    struct worker *worker = data;
-
-    worker->callbacks->on_certificate(message, worker->data);
-}
-
-static void on_runs_noted(const Fleet__RunsNoted *message, void *data)
-{
-    struct worker *worker = data;
     char invocation[2 * INVOCATION_SIZE + 1];
 
     for (size_t i = 0; i < message->n_invocations; i++) {
@@ -367,23 +310,33 @@ static void on_runs_noted(const Fleet__RunsNoted *message, void *data)
     }
 }
 
-static void on_removed(void *data)
+static void on_message(const Fleet__SessionDown *message, void *data)
 {
     struct worker *worker = data;
 
-    worker->callbacks->on_removed(worker->data);
-}
-
-static void on_goodbye_noted(void *data)
-{
-    stop_notice_answered(data);
-}
-
-static void on_shutdown_ready(void *data)
-{
-    struct worker *worker = data;
-
-    shutdown_delay_ready(worker->shutdown_delay);
+    switch (message->message_case) {
+    case FLEET__SESSION_DOWN__MESSAGE_MEMBERS:
+        worker_set_members(worker, message->members->addresses, message->members->n_addresses);
+        break;
+    case FLEET__SESSION_DOWN__MESSAGE_PRIVATE_PORTS:
+        private_ports_receive(worker->agent, message->private_ports);
+        break;
+    case FLEET__SESSION_DOWN__MESSAGE_HOST_REQUEST: on_host_request(worker, message->host_request); break;
+    case FLEET__SESSION_DOWN__MESSAGE_HOST_CANCEL:
+        unit_queries_cancel(worker->queries, message->host_cancel->id);
+        break;
+    case FLEET__SESSION_DOWN__MESSAGE_SERVICE_RECORDS:
+        names_received(worker->names, message->service_records);
+        break;
+    case FLEET__SESSION_DOWN__MESSAGE_FILES_REPLY:
+        if (worker->trees != NULL)
+            trees_receive(worker->trees, message->files_reply);
+        break;
+    case FLEET__SESSION_DOWN__MESSAGE_RUNS_NOTED: on_runs_noted(worker, message->runs_noted); break;
+    case FLEET__SESSION_DOWN__MESSAGE_GOODBYE_NOTED: stop_notice_answered(worker); break;
+    case FLEET__SESSION_DOWN__MESSAGE_SHUTDOWN_READY: shutdown_delay_ready(worker->shutdown_delay); break;
+    default: worker->callbacks->on_message(message, worker->data); break;
+    }
 }
 
 static void on_refused(const char *why, void *data)
@@ -404,23 +357,11 @@ void worker_connect(struct worker *worker, struct port *port)
         .is_informed = is_informed,
         .on_open = on_open,
         .on_accepted = on_accepted,
-        .on_members = on_members,
-        .on_private_ports = on_private_ports,
         .on_share = on_share,
         .on_heartbeat = on_heartbeat,
         .fill_health = fill_health,
         .on_lease = on_lease,
-        .on_api_reply = on_api_reply,
-        .on_goodbye_noted = on_goodbye_noted,
-        .on_shutdown_ready = on_shutdown_ready,
-        .on_host_request = on_host_request,
-        .on_host_cancel = on_host_cancel,
-        .on_service_records = on_service_records,
-        .on_files = on_files,
-        .on_credentials = on_credentials,
-        .on_certificate = on_certificate,
-        .on_runs_noted = on_runs_noted,
-        .on_removed = on_removed,
+        .on_message = on_message,
         .on_lost = on_lost,
         .on_refused = on_refused,
     };

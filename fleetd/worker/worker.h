@@ -25,10 +25,8 @@ struct worker_callbacks {
     bool (*on_accepted)(const Fleet__SessionAccepted *accepted, void *data);
     void (*on_connected)(void *data);    /* The session is open. */
     void (*on_disconnected)(void *data); /* The session was open, and has ended. */
-    void (*on_api_reply)(const Fleet__ApiReply *reply, void *data);
-    void (*on_credentials)(const Fleet__Credentials *message, void *data);
-    void (*on_certificate)(const Fleet__Certificate *message, void *data);
-    void (*on_removed)(void *data); /* This host was removed from its cluster. */
+    /* A message for another part of fleetd: an API reply, certificates, or this host's removal. */
+    void (*on_message)(const Fleet__SessionDown *message, void *data);
     /* Units here have changed. Called with or without a session. */
     void (*on_reports)(Fleet__UnitReport *const *reports, size_t count, void *data);
     void (*on_status)(void *data); /* The status line may have changed. */

@@ -288,9 +288,10 @@ static int on_accepted(const Fleet__SessionAccepted *accepted, void *data)
     return 0;
 }
 
-static void on_members(const Fleet__Members *members, void *data)
+static void on_message(const Fleet__SessionDown *message, void *data)
 {
-    set_members(data, members->addresses, members->n_addresses);
+    if (message->message_case == FLEET__SESSION_DOWN__MESSAGE_MEMBERS)
+        set_members(data, message->members->addresses, message->members->n_addresses);
 }
 
 static bool on_heartbeat(uint64_t sequence, void *data)
@@ -313,14 +314,6 @@ static void on_lease(uint64_t sequence, uint64_t lease_ms, void *data)
     host->lease_until_ms = host->asked_ms + lease_ms;
 }
 
-static void on_credentials(const Fleet__Credentials *message, void *data)
-{
-}
-
-static void on_runs_noted(const Fleet__RunsNoted *message, void *data)
-{
-}
-
 static void on_lost(const char *why, void *data)
 {
     crowd.sessions--;
@@ -334,17 +327,14 @@ static void on_refused(const char *why, void *data)
         fprintf(stderr, "bench-hosts: a session was refused: %s\n", why);
 }
 
-/* The benchmark causes no other messages. */
 static const struct uplink_callbacks uplink_callbacks = {
     .is_informed = is_informed,
     .on_open = on_open,
     .on_accepted = on_accepted,
-    .on_members = on_members,
+    .on_message = on_message,
     .on_share = on_share,
     .on_heartbeat = on_heartbeat,
     .on_lease = on_lease,
-    .on_credentials = on_credentials,
-    .on_runs_noted = on_runs_noted,
     .on_lost = on_lost,
     .on_refused = on_refused,
 };

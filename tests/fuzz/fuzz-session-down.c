@@ -142,20 +142,6 @@ static void on_event(void *data)
     (void)uplink_trouble(worker_uplink(worker));
 }
 
-static void on_api_reply(const Fleet__ApiReply *reply, void *data)
-{
-}
-
-static void on_credentials(const Fleet__Credentials *message, void *data)
-{
-    renewal_on_credentials(&membership, message);
-}
-
-static void on_certificate(const Fleet__Certificate *message, void *data)
-{
-    renewal_on_certificate(&membership, message);
-}
-
 static void on_reports(Fleet__UnitReport *const *reports, size_t count, void *data)
 {
 }
@@ -235,16 +221,27 @@ static void on_wanted(const char *name, enum unit_state desired, void *data)
     assert(desired == UNIT_STATE_LAUNCHED || desired == UNIT_STATE_LOADED);
 }
 
+static void on_message(const Fleet__SessionDown *message, void *data)
+{
+    switch (message->message_case) {
+    case FLEET__SESSION_DOWN__MESSAGE_REMOVED: on_event(data); break;
+    case FLEET__SESSION_DOWN__MESSAGE_CREDENTIALS:
+        renewal_on_credentials(&membership, message->credentials);
+        break;
+    case FLEET__SESSION_DOWN__MESSAGE_CERTIFICATE:
+        renewal_on_certificate(&membership, message->certificate);
+        break;
+    default: break;
+    }
+}
+
 static void begin(void)
 {
     static const struct worker_callbacks callbacks = {
         .on_accepted = on_accepted,
         .on_connected = on_event,
         .on_disconnected = on_event,
-        .on_api_reply = on_api_reply,
-        .on_credentials = on_credentials,
-        .on_certificate = on_certificate,
-        .on_removed = on_event,
+        .on_message = on_message,
         .on_reports = on_reports,
         .on_status = on_event,
     };

@@ -171,6 +171,15 @@ static void on_watch_services(const char *machine_id, uint64_t session_id,
                                fleet__service_records__pack(&records, bytes));
 }
 
+static void on_session_message(const char *machine_id, uint64_t session_id, const Fleet__SessionUp *message,
+                               void *data)
+{
+    if (message->message_case == FLEET__SESSION_UP__MESSAGE_REPORTS)
+        on_reports(machine_id, session_id, message->reports, data);
+    else if (message->message_case == FLEET__SESSION_UP__MESSAGE_WATCH_SERVICES)
+        on_watch_services(machine_id, session_id, message->watch_services, data);
+}
+
 static void leader_init(struct leader *leader, struct fixture *f)
 {
     static const struct downlink_callbacks callbacks = {.on_opening = on_opening,
@@ -179,9 +188,8 @@ static void leader_init(struct leader *leader, struct fixture *f)
                                                         .on_closed = on_closed,
                                                         .on_api_request = on_api_request,
                                                         .on_api_cancel = on_api_cancel,
-                                                        .on_reports = on_reports,
+                                                        .on_message = on_session_message,
                                                         .on_files_request = on_files_request,
-                                                        .on_watch_services = on_watch_services,
                                                         .version = version};
     static const struct port_callbacks port_callbacks = {.on_accept = on_accept};
     struct port_identity identity = identity_of(1);

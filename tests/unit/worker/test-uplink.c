@@ -77,6 +77,10 @@ static bool on_heartbeat(uint64_t sequence, void *data)
     return false;
 }
 
+static void on_other_message(const Fleet__SessionDown *message, void *data)
+{
+}
+
 static void on_lost(const char *why, void *data)
 {
 }
@@ -93,6 +97,7 @@ static void host_init(struct host *host, struct fixture *f)
                                                       .on_accepted = on_accepted,
                                                       .on_share = on_share,
                                                       .on_heartbeat = on_heartbeat,
+                                                      .on_message = on_other_message,
                                                       .on_lost = on_lost};
     struct strlist members = {0};
 
