@@ -25,20 +25,6 @@
 
 /* ---- values ---- */
 
-static int parse_bool(const char *text, bool *ret, struct err *err)
-{
-    static const char *const yes[] = {"1", "t", "true", "y", "yes", "on"};
-    static const char *const no[] = {"0", "f", "false", "n", "no", "off"};
-
-    for (size_t i = 0; i < ARRAY_SIZE(yes); i++) {
-        if (strcasecmp(text, yes[i]) == 0 || strcasecmp(text, no[i]) == 0) {
-            *ret = strcasecmp(text, yes[i]) == 0;
-            return 0;
-        }
-    }
-    return err_set(err, -EINVAL, "\"%s\" is neither true nor false", text);
-}
-
 static int parse_number(const char *text, long min, long max, long *ret, struct err *err)
 {
     char *end;
@@ -188,7 +174,16 @@ static int set_metadata(struct config *config, void *slot, const char *text, str
 
 static int set_bool(struct config *config, void *slot, const char *text, struct err *err)
 {
-    return parse_bool(text, slot, err);
+    static const char *const yes[] = {"1", "t", "true", "y", "yes", "on"};
+    static const char *const no[] = {"0", "f", "false", "n", "no", "off"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(yes); i++) {
+        if (strcasecmp(text, yes[i]) == 0 || strcasecmp(text, no[i]) == 0) {
+            *(bool *)slot = strcasecmp(text, yes[i]) == 0;
+            return 0;
+        }
+    }
+    return err_set(err, -EINVAL, "\"%s\" is neither true nor false", text);
 }
 
 static int set_string(struct config *config, void *slot, const char *text, struct err *err)
@@ -404,21 +399,18 @@ static int set_metrics_listen(struct config *config, void *slot, const char *tex
 /* IP addresses with their ports. */
 static int set_dns_listen(struct config *config, void *slot, const char *text, struct err *err)
 {
-    struct strlist addresses = {0};
-    struct strbuf whole = {0};
+    _cleanup_(strlist_done) struct strlist addresses = {0};
+    _cleanup_(freep) char *whole = NULL;
     int r = 0;
 
     strlist_add_split(&addresses, text, ',');
     if (addresses.count > CONFIG_DNS_LISTEN_MAX)
         r = err_set(err, -E2BIG, "more than CONFIG_DNS_LISTEN_MAX (%u) addresses", CONFIG_DNS_LISTEN_MAX);
-    for (size_t i = 0; i < addresses.count && r >= 0; i++) {
+    for (size_t i = 0; i < addresses.count && r >= 0; i++)
         r = check_ip_address(addresses.items[i], err);
-        strbuf_addf(&whole, "%s%s", i > 0 ? "," : "", addresses.items[i]);
-    }
-    strlist_done(&addresses);
+    whole = strlist_join(&addresses, ",");
     if (r >= 0)
-        replace(slot, whole.text != NULL ? whole.text : "");
-    strbuf_done(&whole);
+        replace(slot, whole);
     return r;
 }
 
@@ -459,7 +451,7 @@ static int set_allowed_hosts(struct config *config, void *slot, const char *text
 
 static int set_join(struct config *config, void *slot, const char *text, struct err *err)
 {
-    struct strlist fresh = {0};
+    _cleanup_(strlist_done) struct strlist fresh = {0};
     int r = 0;
 
     strlist_add_split(&fresh, text, ',');
@@ -467,13 +459,9 @@ static int set_join(struct config *config, void *slot, const char *text, struct 
         r = err_set(err, -E2BIG, "more than CONFIG_JOIN_MAX (%u) addresses", CONFIG_JOIN_MAX);
     for (size_t i = 0; i < fresh.count && r >= 0; i++)
         r = config_check_address(fresh.items[i], err);
-    if (r < 0) {
-        strlist_done(&fresh);
-        return r;
-    }
-    strlist_done(&config->join);
-    config->join = fresh;
-    return 0;
+    if (r >= 0)
+        strlist_copy(slot, &fresh);
+    return r;
 }
 
 static int add_moved(struct config *config, const char *pair, struct err *err)
@@ -633,7 +621,10 @@ static char *get_moved(const struct config *config, const void *slot)
 
 /* ---- all keys ---- */
 
-/* 'offset' is the field in struct config that the setter and getter use. */
+#define FIELD(name) offsetof(struct config, name)
+
+/* 'offset' is the field in struct config that the setter and getter use. config_done() frees the fields of
+ * get_string() and get_list(). */
 static const struct key {
     struct config_key info;
     int (*set)(struct config *config, void *slot, const char *text, struct err *err);
@@ -641,17 +632,11 @@ static const struct key {
     size_t offset;
 } keys[] = {
     {{"verbosity", "0", .live = true}, set_verbosity, get_verbosity, 0},
-    {{"public_ip", "", .live = true}, set_public_ip, get_string, offsetof(struct config, public_ip)},
+    {{"public_ip", "", .live = true}, set_public_ip, get_string, FIELD(public_ip)},
     {{"metadata", "", .live = true}, set_metadata, get_metadata, 0},
-    {{"token_limit", "100", .live = true},
-     set_token_limit,
-     get_unsigned,
-     offsetof(struct config, token_limit)},
-    {{"disable_engine", "false", .live = true}, set_bool, get_bool, offsetof(struct config, disable_engine)},
-    {{"drain_on_shutdown", "true", .live = true},
-     set_bool,
-     get_bool,
-     offsetof(struct config, drain_on_shutdown)},
+    {{"token_limit", "100", .live = true}, set_token_limit, get_unsigned, FIELD(token_limit)},
+    {{"disable_engine", "false", .live = true}, set_bool, get_bool, FIELD(disable_engine)},
+    {{"drain_on_shutdown", "true", .live = true}, set_bool, get_bool, FIELD(drain_on_shutdown)},
     {{"memory", "", .live = true}, set_memory, get_memory, 0},
     {{"reserved_memory", "", .live = true}, set_reserved_memory, get_reserved_memory, 0},
     {{"cpus", "", .live = true}, set_cpus, get_cpus, 0},
@@ -659,65 +644,32 @@ static const struct key {
     {{"units_directory", "/run/fleet/units", .live = false},
      set_directory,
      get_string,
-     offsetof(struct config, units_directory)},
-    {{"systemd_user", "false", .live = false}, set_bool, get_bool, offsetof(struct config, systemd_user)},
+     FIELD(units_directory)},
+    {{"systemd_user", "false", .live = false}, set_bool, get_bool, FIELD(systemd_user)},
     {{"agent_ttl", "10s", .live = true}, set_agent_ttl, get_agent_ttl, 0},
-    {{"data_dir", "/var/lib/fleet", .live = false},
-     set_directory,
-     get_string,
-     offsetof(struct config, data_dir)},
+    {{"data_dir", "/var/lib/fleet", .live = false}, set_directory, get_string, FIELD(data_dir)},
     {{"files_directory", "/var/lib/fleet-files", .live = false},
      set_directory,
      get_string,
-     offsetof(struct config, files_directory)},
-    {{"cluster_listen", "[::]:7390", .live = false},
-     set_listen,
-     get_string,
-     offsetof(struct config, cluster_listen)},
-    {{"cluster_address", "", .live = false},
-     set_address,
-     get_string,
-     offsetof(struct config, cluster_address)},
+     FIELD(files_directory)},
+    {{"cluster_listen", "[::]:7390", .live = false}, set_listen, get_string, FIELD(cluster_listen)},
+    {{"cluster_address", "", .live = false}, set_address, get_string, FIELD(cluster_address)},
     {{"cluster_moved", "", .live = false}, set_moved, get_moved, 0},
-    {{"bootstrap", "false", .live = true}, set_bool, get_bool, offsetof(struct config, bootstrap)},
-    {{"join", "", .live = true}, set_join, get_list, offsetof(struct config, join)},
-    {{"join_token", "", .live = true, .secret = true},
-     set_string,
-     get_string,
-     offsetof(struct config, join_token)},
-    {{"join_token_file", "", .live = true}, set_path, get_string, offsetof(struct config, join_token_file)},
-    {{"voters", "5", .live = true}, set_voters, get_unsigned, offsetof(struct config, voters)},
-    {{"api_listen", "", .live = true}, set_api_listen, get_string, offsetof(struct config, api_listen)},
-    {{"api_http_listen", "", .live = true},
-     set_api_listen,
-     get_string,
-     offsetof(struct config, api_http_listen)},
-    {{"api_http_role", "viewer", .live = true}, set_role, get_role, offsetof(struct config, api_http_role)},
-    {{"api_allowed_hosts", "", .live = true},
-     set_allowed_hosts,
-     get_list,
-     offsetof(struct config, api_allowed_hosts)},
-    {{"metrics_listen", "", .live = true},
-     set_metrics_listen,
-     get_string,
-     offsetof(struct config, metrics_listen)},
-    {{"dns_listen", "127.0.0.1:7353", .live = true},
-     set_dns_listen,
-     get_string,
-     offsetof(struct config, dns_listen)},
-    {{"api_socket", "/run/fleet.sock", .live = true},
-     set_path,
-     get_string,
-     offsetof(struct config, api_socket)},
-    {{"api_socket_group", "fleet", .live = true},
-     set_string,
-     get_string,
-     offsetof(struct config, api_socket_group)},
-    {{"api_socket_others", "none", .live = true},
-     set_others,
-     get_others,
-     offsetof(struct config, api_socket_others)},
-    {{"insecure", "false", .live = false}, set_bool, get_bool, offsetof(struct config, insecure)},
+    {{"bootstrap", "false", .live = true}, set_bool, get_bool, FIELD(bootstrap)},
+    {{"join", "", .live = true}, set_join, get_list, FIELD(join)},
+    {{"join_token", "", .live = true, .secret = true}, set_string, get_string, FIELD(join_token)},
+    {{"join_token_file", "", .live = true}, set_path, get_string, FIELD(join_token_file)},
+    {{"voters", "5", .live = true}, set_voters, get_unsigned, FIELD(voters)},
+    {{"api_listen", "", .live = true}, set_api_listen, get_string, FIELD(api_listen)},
+    {{"api_http_listen", "", .live = true}, set_api_listen, get_string, FIELD(api_http_listen)},
+    {{"api_http_role", "viewer", .live = true}, set_role, get_role, FIELD(api_http_role)},
+    {{"api_allowed_hosts", "", .live = true}, set_allowed_hosts, get_list, FIELD(api_allowed_hosts)},
+    {{"metrics_listen", "", .live = true}, set_metrics_listen, get_string, FIELD(metrics_listen)},
+    {{"dns_listen", "127.0.0.1:7353", .live = true}, set_dns_listen, get_string, FIELD(dns_listen)},
+    {{"api_socket", "/run/fleet.sock", .live = true}, set_path, get_string, FIELD(api_socket)},
+    {{"api_socket_group", "fleet", .live = true}, set_string, get_string, FIELD(api_socket_group)},
+    {{"api_socket_others", "none", .live = true}, set_others, get_others, FIELD(api_socket_others)},
+    {{"insecure", "false", .live = false}, set_bool, get_bool, FIELD(insecure)},
     {{"feature_level", "", .live = true}, set_feature_level, get_feature_level, 0},
 };
 
@@ -786,20 +738,16 @@ void config_init(struct config *config)
 
 void config_done(struct config *config)
 {
-    char **const strings[] = {
-        &config->public_ip,        &config->units_directory, &config->data_dir,
-        &config->cluster_listen,   &config->join_token,      &config->cluster_address,
-        &config->join_token_file,  &config->api_listen,      &config->api_socket,
-        &config->api_socket_group, &config->api_http_listen, &config->dns_listen,
-        &config->files_directory,  &config->metrics_listen,
-    };
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        void *slot = (char *)config + keys[i].offset;
 
-    for (size_t i = 0; i < ARRAY_SIZE(strings); i++)
-        free(*strings[i]);
+        if (keys[i].get == get_string)
+            free(*(char **)slot);
+        else if (keys[i].get == get_list)
+            strlist_done(slot);
+    }
     metadata_done(config);
     moved_done(config);
-    strlist_done(&config->join);
-    strlist_done(&config->api_allowed_hosts);
     *config = (struct config){0};
 }
 
