@@ -29,6 +29,19 @@
 #define TURN_MS        100u /* More than a turn of the loop takes. */
 #define READS_MAX      3u
 
+/* The order in which fleetd ends. No unit is stopped. */
+enum close_step {
+    CLOSE_API,
+    CLOSE_NOTICE, /* The leader is told that the units run on. */
+    CLOSE_MEMBERSHIP,
+    CLOSE_SESSION,
+    CLOSE_STORE, /* The store gives leadership away. */
+    CLOSE_LEADER,
+    CLOSE_PORT, /* The session and the store have used it. */
+    CLOSE_WORKER,
+    CLOSE_HANDLES,
+};
+
 struct daemon {
     struct parts parts;
     struct config config;
@@ -36,6 +49,7 @@ struct daemon {
     struct debug_dump *dump;
     int interfaces; /* From interfaces_watch(). */
     bool stopping;
+    enum close_step close_step; /* The next one. */
 
     uv_prepare_t prepare; /* Once in each turn of the loop, before it sleeps. */
     uv_timer_t timer;     /* For leader_timeout(). */
@@ -235,10 +249,8 @@ static void on_reports(Fleet__UnitReport *const *reports, size_t count, void *da
 
 /* ---- the end ---- */
 
-static void on_worker_closed(void *data)
+static void close_handles(struct daemon *daemon)
 {
-    struct daemon *daemon = data;
-
     uv_close((uv_handle_t *)&daemon->prepare, NULL);
     uv_close((uv_handle_t *)&daemon->timer, NULL);
     uv_close((uv_handle_t *)&daemon->chores, NULL);
@@ -246,59 +258,29 @@ static void on_worker_closed(void *data)
         uv_close((uv_handle_t *)&daemon->signals[i], NULL);
 }
 
-static void on_port_closed(void *data)
+/* Each part calls this again when it has closed. */
+static void close_next(void *data)
 {
     struct daemon *daemon = data;
+    const struct parts *parts = &daemon->parts;
 
-    worker_close(daemon->parts.worker, on_worker_closed, daemon);
+    switch (daemon->close_step++) {
+    case CLOSE_API: api_service_close(parts->api_service, close_next, daemon); break;
+    case CLOSE_NOTICE: stop_notice_begin(parts->worker, close_next, daemon); break;
+    case CLOSE_MEMBERSHIP: membership_close(parts->membership, close_next, daemon); break;
+    case CLOSE_SESSION: worker_disconnect(parts->worker, close_next, daemon); break;
+    case CLOSE_STORE:
+        file_store_stop(parts->file_store);
+        leader_forget_registry(parts->leader);
+        cluster_close_store(parts->cluster, close_next, daemon);
+        break;
+    case CLOSE_LEADER: leader_close(parts->leader, close_next, daemon); break;
+    case CLOSE_PORT: cluster_close_port(parts->cluster, close_next, daemon); break;
+    case CLOSE_WORKER: worker_close(parts->worker, close_next, daemon); break;
+    case CLOSE_HANDLES: close_handles(daemon); break;
+    }
 }
 
-static void on_leader_closed(void *data)
-{
-    struct daemon *daemon = data;
-
-    cluster_close_port(daemon->parts.cluster, on_port_closed, daemon);
-}
-
-static void on_store_closed(void *data)
-{
-    struct daemon *daemon = data;
-
-    leader_close(daemon->parts.leader, on_leader_closed, daemon);
-}
-
-static void on_session_closed(void *data)
-{
-    struct daemon *daemon = data;
-
-    file_store_stop(daemon->parts.file_store);
-    leader_forget_registry(daemon->parts.leader);
-    cluster_close_store(daemon->parts.cluster, on_store_closed, daemon);
-}
-
-static void on_membership_closed(void *data)
-{
-    struct daemon *daemon = data;
-
-    worker_disconnect(daemon->parts.worker, on_session_closed, daemon);
-}
-
-static void on_stop_noticed(void *data)
-{
-    struct daemon *daemon = data;
-
-    membership_close(daemon->parts.membership, on_membership_closed, daemon);
-}
-
-static void on_api_closed(void *data)
-{
-    struct daemon *daemon = data;
-
-    stop_notice_begin(daemon->parts.worker, on_stop_noticed, daemon);
-}
-
-/* The order: clients, the session (the leader is told that the units run on), the store (which gives
- * leadership away), the port that both use, the agent. No unit is stopped. */
 static void stop(struct daemon *daemon)
 {
     const struct parts *parts = &daemon->parts;
@@ -312,7 +294,7 @@ static void stop(struct daemon *daemon)
     cluster_set_stopping(parts->cluster);
     uv_timer_stop(&daemon->timer);
     reload_stop(daemon->reload);
-    api_service_close(parts->api_service, on_api_closed, daemon);
+    close_next(daemon);
 }
 
 /* ---- signals ---- */
