@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/times.h"
 #include "fleetd/api/metrics.h"
 #include "fleetd/parts.h"
@@ -51,10 +52,9 @@ static void read_start(struct metrics_process *process)
 static void count_fds(struct metrics_process *process)
 {
     _cleanup_(closedirp) DIR *dir = opendir("/proc/self/fd");
-    struct dirent *entry;
 
-    while (dir != NULL && (entry = readdir(dir)) != NULL)
-        process->open_fds += entry->d_name[0] != '.';
+    DIRECTORY_FOREACH (entry, dir)
+        process->open_fds++;
     if (process->open_fds > 0)
         process->open_fds--; /* Do not count 'dir' itself. */
 }

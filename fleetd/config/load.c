@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "fleetd/config/config.h"
 #include "fleetd/config/syntax.h"
@@ -107,43 +108,21 @@ static void on_mistake(unsigned line, const char *what, void *data)
 }
 
 /* The caller tells -ENOENT and -EISDIR apart. */
-static int read_text(const char *path, char **ret, size_t *ret_size, struct stat *ret_stat, struct err *err)
-{
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    _cleanup_(freep) char *text = NULL;
-    size_t size = 0;
-    struct stat st;
-    ssize_t n;
-
-    if (fd < 0 || fstat(fd, &st) < 0)
-        return err_set(err, -errno, "cannot read %s: %m", path);
-    if (S_ISDIR(st.st_mode))
-        return err_set(err, -EISDIR, "%s is a directory, not a file", path);
-    text = xmalloc(CONFIG_FILE_MAX + 2);
-    while (size <= CONFIG_FILE_MAX && (n = read(fd, text + size, CONFIG_FILE_MAX + 1 - size)) != 0) {
-        if (n < 0)
-            return err_set(err, -errno, "cannot read %s: %m", path);
-        size += (size_t)n;
-    }
-    if (size > CONFIG_FILE_MAX)
-        return err_set(err, -EFBIG, "%s is larger than %u bytes", path, CONFIG_FILE_MAX);
-    text[size] = '\0';
-    *ret = TAKE_PTR(text);
-    *ret_size = size;
-    *ret_stat = st;
-    return 0;
-}
-
 static int load_file(struct loader *l, const char *path, struct err *err)
 {
     static const struct config_text_callbacks callbacks = {.on_pair = on_pair, .on_mistake = on_mistake};
     _cleanup_(freep) char *text = NULL;
     size_t size = 0;
     struct stat st = {0};
-    int r = read_text(path, &text, &size, &st, err);
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    const int r = fd < 0 || fstat(fd, &st) < 0 ? -errno : file_read_fd(fd, CONFIG_FILE_MAX, &text, &size);
 
+    if (r == -EISDIR)
+        return err_set(err, r, "%s is a directory, not a file", path);
+    if (r == -EFBIG)
+        return err_set(err, r, "%s is larger than %u bytes", path, CONFIG_FILE_MAX);
     if (r < 0)
-        return r;
+        return err_set(err, r, "cannot read %s: %s", path, strerror(-r));
     l->file = path;
     l->has_token = false;
     config_text_parse(text, size, &callbacks, l);

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/str.h"
 #include "fleetd/filestore/disk.h"
 
@@ -34,20 +35,14 @@ static void list_entry(int directory_fd, const char *name, const struct stat *st
 int directory_list(const char *directory, bool is_first, struct listing *ret, struct err *err)
 {
     _cleanup_(closedirp) DIR *dir = opendir(directory);
+    struct stat st;
 
     if (dir == NULL)
         return errno == ENOENT ? 0 : err_set(err, -errno, "cannot read %s: %m", directory);
-    for (;;) {
-        const struct dirent *entry;
-        struct stat st;
-
-        errno = 0;
-        entry = readdir(dir);
-        if (entry == NULL)
-            return errno == 0 ? 0 : err_set(err, -errno, "cannot read %s: %m", directory);
+    DIRECTORY_FOREACH (entry, dir)
         if (fstatat(dirfd(dir), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) >= 0 && S_ISREG(st.st_mode))
             list_entry(dirfd(dir), entry->d_name, &st, is_first, ret);
-    }
+    return errno == 0 ? 0 : err_set(err, -errno, "cannot read %s: %m", directory);
 }
 
 static int sync_directory(const char *path, struct err *err)

@@ -6,11 +6,10 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include <uthash.h>
-
 #include "base/alloc.h"
 #include "base/budget.h"
 #include "base/log.h"
+#include "base/name_map.h"
 #include "base/times.h"
 #include "fleetd/filestore/message.h"
 #include "protocol/decode.h"
@@ -26,7 +25,6 @@ struct fetch {
     struct strlist sources;
     int fd;
     struct download *download;
-    UT_hash_handle hh;
 };
 
 struct keeper {
@@ -37,8 +35,8 @@ struct keeper {
     struct conn *conn;
     char *address; /* Of 'conn'. */
     bool open, stopped;
-    uint64_t dial_ms; /* The earliest time for the next attempt. */
-    struct fetch *fetches;
+    uint64_t dial_ms;        /* The earliest time for the next attempt. */
+    struct name_map fetches; /* By the name of the file. */
     struct budget failure_logs;
 };
 
@@ -79,9 +77,8 @@ static void fetch_end(struct fetch *fetch, int r, const char *why)
     }
     if (fetch->fd >= 0)
         local_store_abort(keeper->store, &fetch->id, PARTIAL_FETCH, fetch->fd);
-    HASH_DEL(keeper->fetches, fetch);
     strlist_done(&fetch->sources);
-    free(fetch);
+    name_map_remove(&keeper->fetches, fetch);
 }
 
 static void on_committed(int r, const struct err *err, void *data)
@@ -126,19 +123,17 @@ static void on_begun(int fd, uint64_t size, const struct err *err, void *data)
 
 static void begin_fetch(struct keeper *keeper, const struct file_id *id, const Fleet__StoreOrder *order)
 {
-    struct fetch *fetch;
+    struct fetch *fetch = name_map_get(&keeper->fetches, id->name);
 
-    HASH_FIND_STR(keeper->fetches, id->name, fetch);
     if (local_store_has(keeper->store, id)) {
         report_copy(id, keeper);
-    } else if (fetch == NULL && HASH_COUNT(keeper->fetches) >= FETCHES_MAX) {
+    } else if (fetch == NULL && name_map_count(&keeper->fetches) >= FETCHES_MAX) {
         report(keeper, FLEET__STORE_REPORT_KIND__STORE_REPORT_FAILED, id, "it is fetching too many files");
     } else if (fetch == NULL) {
-        fetch = NEW0(struct fetch);
+        fetch = NAME_MAP_ENSURE(&keeper->fetches, id->name, struct fetch);
         *fetch = (struct fetch){.keeper = keeper, .id = *id, .fd = -1};
         for (size_t i = 0; i < order->n_sources; i++)
             strlist_add(&fetch->sources, order->sources[i]);
-        HASH_ADD_STR(keeper->fetches, id.name, fetch);
         local_store_begin(keeper->store, id, PARTIAL_FETCH, on_begun, fetch);
     }
 }
@@ -233,11 +228,9 @@ struct keeper *keeper_new(struct local_store *store, struct downloads *downloads
 
 void keeper_stop(struct keeper *keeper)
 {
-    struct fetch *fetch, *next;
-
     keeper->stopped = true;
     keeper_follow(keeper, NULL, "");
-    HASH_ITER (hh, keeper->fetches, fetch, next)
+    NAME_MAP_FOREACH (struct fetch, fetch, &keeper->fetches)
         if (fetch->download != NULL) { /* The others end with their jobs. */
             download_cancel(fetch->download);
             fetch_end(fetch, -ECANCELED, "");

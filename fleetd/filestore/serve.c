@@ -7,11 +7,11 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include <uthash.h>
 #include <utlist.h>
 
 #include "base/alloc.h"
 #include "base/heap.h"
+#include "base/name_map.h"
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetd/filestore/disk.h"
@@ -38,12 +38,10 @@ struct wanted_piece {
 
 /* A machine with at least one reader. */
 struct client {
-    char *name;
     struct reader *waiting;
     unsigned reader_count, sending;
     bool is_due; /* A reader waits, and the machine may have another piece. */
     struct client *prev, *next;
-    UT_hash_handle hh;
 };
 
 struct reader {
@@ -62,8 +60,8 @@ struct file_server {
     struct disk_queue *queue;
     struct local_store *store;
     struct reader *readers;
-    struct client *clients; /* By name. */
-    struct client *due;     /* In the order of their turns. */
+    struct name_map clients;
+    struct client *due; /* In the order of their turns. */
     unsigned reader_count, sending;
 };
 
@@ -112,11 +110,8 @@ static void reader_free(struct reader *reader)
     DL_DELETE(server->readers, reader);
     server->reader_count--;
     free(reader);
-    if (--client->reader_count > 0)
-        return;
-    HASH_DEL(server->clients, client);
-    free(client->name);
-    free(client);
+    if (--client->reader_count == 0)
+        name_map_remove(&server->clients, client);
 }
 
 static void take_turns(struct file_server *server);
@@ -256,15 +251,8 @@ static struct client *get_client(struct file_server *server, const struct conn *
     const struct pki_name *certified = conn_peer_name(conn);
     _cleanup_(freep) char *name =
         certified != NULL ? xstrdup(certified->id) : xasprintf("%" PRIx64, conn_peer_server_id(conn));
-    struct client *client;
 
-    HASH_FIND_STR(server->clients, name, client);
-    if (client == NULL) {
-        client = NEW0(struct client);
-        client->name = TAKE_PTR(name);
-        HASH_ADD_KEYPTR(hh, server->clients, client->name, strlen(client->name), client);
-    }
-    return client;
+    return NAME_MAP_ENSURE(&server->clients, name, struct client);
 }
 
 int file_server_accept(struct file_server *server, struct conn *conn, const struct conn_callbacks **ret,

@@ -8,12 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <uthash.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hostname.h"
 #include "base/log.h"
+#include "base/name_map.h"
 #include "base/times.h"
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/admission.h"
@@ -26,19 +25,17 @@
 
 /* The certificate of a host with a session. */
 struct holder {
-    char machine_id[MACHINE_ID_SIZE];
     uint64_t not_after_ms;
     uint8_t certified_by[FINGERPRINT_SIZE];
     struct pki_ips ips;
     /* When the host was asked to renew; 0: not since it got this certificate, or not in this session. */
     uint64_t renew_sent_ms;
     bool may_request; /* The host was asked to renew, and has not sent its request yet. */
-    UT_hash_handle hh;
 };
 
 struct certifier {
     struct leader *leader;
-    struct holder *holders;
+    struct name_map holders; /* By machine id. */
     /* The fingerprint of the authority that 'issuing_key' and 'issuing_ends_ms' belong to. */
     uint8_t issuing[FINGERPRINT_SIZE];
     uint8_t issuing_key[FINGERPRINT_SIZE];
@@ -48,14 +45,6 @@ struct certifier {
     enum registry_rotation sent_rotation;
     bool stepping; /* A command for the next step of a rotation is under way. */
 };
-
-static struct holder *find(const struct certifier *certifier, const char *machine_id)
-{
-    struct holder *holder;
-
-    HASH_FIND_STR(certifier->holders, machine_id, holder);
-    return holder;
-}
 
 static const struct registry *registry_of(const struct certifier *certifier)
 {
@@ -100,7 +89,7 @@ static uint64_t lifetime_ms(const struct certifier *certifier, uint64_t now_wall
 /* Clients of the API check the address at which they reach a host against its certificate. */
 static bool lacks_address(const struct certifier *certifier, const struct holder *holder)
 {
-    const struct registry_machine *machine = registry_machine(registry_of(certifier), holder->machine_id);
+    const struct registry_machine *machine = registry_machine(registry_of(certifier), name_map_name(holder));
     _cleanup_(freep) char *host = machine != NULL ? hostname_of_address(machine->cluster_address) : NULL;
 
     return machine != NULL &&
@@ -130,7 +119,7 @@ static void send_credentials(struct certifier *certifier, struct holder *holder,
         holder->renew_sent_ms = now_ms();
         holder->may_request = true;
     }
-    downlink_send(certifier->leader->downlink, holder->machine_id,
+    downlink_send(certifier->leader->downlink, name_map_name(holder),
                   SESSION_DOWN(CREDENTIALS, .credentials = &credentials));
 }
 
@@ -140,12 +129,7 @@ void certifier_opened(struct certifier *certifier, const char *machine_id, const
 
     if (shown == NULL || !read_issuing_key(certifier))
         return;
-    holder = find(certifier, machine_id);
-    if (holder == NULL) {
-        holder = NEW0(struct holder);
-        snprintf(holder->machine_id, sizeof holder->machine_id, "%s", machine_id);
-        HASH_ADD_STR(certifier->holders, machine_id, holder);
-    }
+    holder = NAME_MAP_ENSURE(&certifier->holders, machine_id, struct holder);
     holder->not_after_ms = shown->not_after_ms;
     holder->ips = shown->ips;
     memcpy(holder->certified_by, shown->issuer, FINGERPRINT_SIZE);
@@ -155,18 +139,9 @@ void certifier_opened(struct certifier *certifier, const char *machine_id, const
     send_credentials(certifier, holder, false);
 }
 
-static void forget(struct certifier *certifier, struct holder *holder)
-{
-    HASH_DEL(certifier->holders, holder);
-    free(holder);
-}
-
 void certifier_closed(struct certifier *certifier, const char *machine_id)
 {
-    struct holder *holder = find(certifier, machine_id);
-
-    if (holder != NULL)
-        forget(certifier, holder);
+    name_map_remove(&certifier->holders, name_map_get(&certifier->holders, machine_id));
 }
 
 /* ---- signing ---- */
@@ -194,7 +169,7 @@ void certifier_requested(struct certifier *certifier, const char *machine_id,
                          const Fleet__CertificateRequest *request)
 {
     const struct registry_machine *machine = registry_machine(registry_of(certifier), machine_id);
-    struct holder *holder = find(certifier, machine_id);
+    struct holder *holder = name_map_get(&certifier->holders, machine_id);
     Fleet__Certificate certificate = FLEET__CERTIFICATE__INIT;
     struct authority_bundle bundle;
     _cleanup_(pki_blob_done) struct pki_blob signature = {0};
@@ -277,7 +252,7 @@ void certifier_update(struct certifier *certifier)
         registry_rotation(authorities) != certifier->sent_rotation) {
         certifier->sent_since_ms = authorities->since_wall_ms;
         certifier->sent_rotation = registry_rotation(authorities);
-        for (struct holder *holder = certifier->holders; holder != NULL; holder = holder->hh.next)
+        NAME_MAP_FOREACH (struct holder, holder, &certifier->holders)
             send_credentials(certifier, holder, true);
     }
     next = rotation_next(registry_of(certifier), certifier->issuing_key);
@@ -308,7 +283,7 @@ void certifier_tick(struct certifier *certifier)
     if (!read_issuing_key(certifier))
         return;
     warn_of_expiry(certifier, now);
-    for (struct holder *holder = certifier->holders; holder != NULL; holder = holder->hh.next)
+    NAME_MAP_FOREACH (struct holder, holder, &certifier->holders)
         if (is_due(certifier, holder) &&
             (holder->renew_sent_ms == 0 || now - holder->renew_sent_ms >= AGAIN_MS))
             send_credentials(certifier, holder, true);
@@ -328,7 +303,6 @@ void certifier_free(struct certifier *certifier)
 {
     if (certifier == NULL)
         return;
-    while (certifier->holders != NULL)
-        forget(certifier, certifier->holders);
+    name_map_done(&certifier->holders, NULL);
     free(certifier);
 }

@@ -8,11 +8,8 @@
 #include <stdlib.h>
 #include <syslog.h>
 
-#include <uthash.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/hash_free.h"
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/scheduler/problems/problems.h"
@@ -24,34 +21,14 @@
 #define AHEAD_MS_MAX (INT64_MAX / 4)
 
 struct host_clock {
-    char machine_id[MACHINE_ID_SIZE];
     int64_t last_ms; /* By the latest heartbeat. */
     int64_t told_ms; /* What the journal says; 0: the clock is right. */
     bool is_known;   /* Two heartbeats have agreed. */
-    UT_hash_handle hh;
 };
-
-struct host_clocks {
-    struct host_clock *items;
-    bool is_reported; /* The scheduler knows that all of these clocks are right. */
-};
-
-struct host_clocks *host_clocks_new(void)
-{
-    return NEW0(struct host_clocks);
-}
 
 void host_clocks_clear(struct host_clocks *clocks)
 {
-    HASH_FREE_ALL(clocks->items, free);
-}
-
-void host_clocks_free(struct host_clocks *clocks)
-{
-    if (clocks == NULL)
-        return;
-    host_clocks_clear(clocks);
-    free(clocks);
+    name_map_done(&clocks->items, NULL);
 }
 
 static void tell(const struct registry_machine *machine, int64_t ahead_ms)
@@ -71,17 +48,14 @@ static void tell(const struct registry_machine *machine, int64_t ahead_ms)
 
 bool host_clocks_compare(struct host_clocks *clocks, const struct registry_machine *machine, int64_t ahead_ms)
 {
-    struct host_clock *clock;
+    struct host_clock *clock = name_map_get(&clocks->items, machine->id);
     bool agrees;
 
     if (ahead_ms < -AHEAD_MS_MAX || ahead_ms > AHEAD_MS_MAX)
         ahead_ms = ahead_ms < 0 ? -AHEAD_MS_MAX : AHEAD_MS_MAX;
-    HASH_FIND_STR(clocks->items, machine->id, clock);
     if (clock == NULL) {
-        clock = NEW0(struct host_clock);
-        snprintf(clock->machine_id, sizeof clock->machine_id, "%s", machine->id);
+        clock = NAME_MAP_ENSURE(&clocks->items, machine->id, struct host_clock);
         clock->last_ms = INT64_MIN / 2;
-        HASH_ADD_STR(clocks->items, machine_id, clock);
     }
     agrees = llabs(ahead_ms - clock->last_ms) < AGREE_MS;
     clock->last_ms = ahead_ms;
@@ -101,7 +75,7 @@ bool host_clocks_compare(struct host_clocks *clocks, const struct registry_machi
 
 static bool counts(const struct host_clock *clock, const struct scheduler *scheduler)
 {
-    return clock->is_known && scheduler_machine_state(scheduler, clock->machine_id) != MACHINE_LOST;
+    return clock->is_known && scheduler_machine_state(scheduler, name_map_name(clock)) != MACHINE_LOST;
 }
 
 static bool is_near(const struct host_clock *clock, int64_t ahead_ms)
@@ -113,11 +87,10 @@ static bool is_near(const struct host_clock *clock, int64_t ahead_ms)
  * This is Boyer and Moore's majority vote. */
 static int64_t majority_ahead_ms(const struct host_clocks *clocks, const struct scheduler *scheduler)
 {
-    const struct host_clock *clock;
     int64_t ahead_ms = 0;
     int lead = 0;
 
-    for (clock = clocks->items; clock != NULL; clock = clock->hh.next) {
+    NAME_MAP_FOREACH (const struct host_clock, clock, &clocks->items) {
         if (!counts(clock, scheduler))
             continue;
         if (lead == 0)
@@ -125,7 +98,7 @@ static int64_t majority_ahead_ms(const struct host_clocks *clocks, const struct 
         lead += is_near(clock, ahead_ms) ? 1 : -1;
     }
     lead = 0;
-    for (clock = clocks->items; clock != NULL; clock = clock->hh.next)
+    NAME_MAP_FOREACH (const struct host_clock, clock, &clocks->items)
         if (counts(clock, scheduler))
             lead += is_near(clock, ahead_ms) ? 1 : -1;
     return lead > 0 ? ahead_ms : 0;
@@ -139,12 +112,12 @@ void host_clocks_report(struct host_clocks *clocks, struct scheduler *scheduler)
         return;
     clocks->is_reported = true;
     right_ms = majority_ahead_ms(clocks, scheduler);
-    for (const struct host_clock *clock = clocks->items; clock != NULL; clock = clock->hh.next) {
+    NAME_MAP_FOREACH (const struct host_clock, clock, &clocks->items) {
         if (!clock->is_known)
             continue;
         clocks->is_reported = clocks->is_reported && clock->told_ms == 0;
         scheduler_set_clock(
-            scheduler, clock->machine_id,
+            scheduler, name_map_name(clock),
             &(struct clock_error){.ahead_ms = is_near(clock, right_ms) ? 0 : clock->told_ms - right_ms,
                                   .of_majority = right_ms != 0});
     }

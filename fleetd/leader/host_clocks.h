@@ -7,16 +7,19 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/name_map.h"
 #include "fleetd/scheduler/scheduler.h"
 #include "raftstore/registry/registry.h"
 
 #define HOST_CLOCK_MS 1000
 
-struct host_clocks;
+/* {0} is an empty one. */
+struct host_clocks {
+    struct name_map items; /* By machine id. */
+    bool is_reported;      /* The scheduler knows that all of these clocks are right. */
+};
 
-struct host_clocks *host_clocks_new(void);
-void host_clocks_free(struct host_clocks *clocks);
-void host_clocks_clear(struct host_clocks *clocks); /* For a new term. */
+void host_clocks_clear(struct host_clocks *clocks); /* For a new term, and at the end. */
 
 /* The machine has told its time. 'ahead_ms': its clock, less the leader's. Returns whether that was
  * logged. */

@@ -55,7 +55,7 @@ static void on_details(const char *machine_id, const struct identify_details *de
         return;
     machine = registry_machine(store_registry(leader->store), machine_id);
     if (machine != NULL && details->wall_ms != 0)
-        host_clocks_compare(leader->host_clocks, machine, (int64_t)(details->wall_ms - wall_ms()));
+        host_clocks_compare(&leader->host_clocks, machine, (int64_t)(details->wall_ms - wall_ms()));
     scheduler_set_trouble(leader->scheduler, machine_id, details->trouble);
 }
 
@@ -179,7 +179,7 @@ static void do_chores(struct leader *leader)
     removals_tick(leader->removals);
     report_cluster_health(leader);
     leader_check_ports(leader);
-    host_clocks_report(leader->host_clocks, leader->scheduler);
+    host_clocks_report(&leader->host_clocks, leader->scheduler);
     leader_drive_reboots(leader);
 }
 
@@ -213,7 +213,7 @@ void leader_start(struct leader *leader, uint64_t term)
     log_message(LOG_NOTICE, log_fields(MESSAGE_LEADS, field), "This host leads now (term %" PRIu64 ")", term);
     leader->engine.leader_since_ms = wall_ms();
     voting_begin(leader->voting);
-    host_clocks_clear(leader->host_clocks);
+    host_clocks_clear(&leader->host_clocks);
     reconnects_begin(&leader->reconnects, reconnect_spread_ms(leader), now_ms());
     strlist_done(&leader->announced);
     if (!leader_cluster_exists(leader))
@@ -330,7 +330,6 @@ void leader_prepare(struct leader *leader, struct port *port)
     leader->port = port;
     leader->downlink = leader_downlink_new(leader);
     leader->lease_grants = lease_grants_new(leader);
-    leader->host_clocks = host_clocks_new();
     leader->machine_list = machine_list_new(send_private_ports, leader);
     leader->certifier = certifier_new(leader);
     leader->join_server = leader_join_server_new(leader);
@@ -385,7 +384,7 @@ void leader_free(struct leader *leader)
         downlink_free(leader->downlink);
     throttle_drop_deferred(&leader->throttle);
     lease_grants_free(leader->lease_grants);
-    host_clocks_free(leader->host_clocks);
+    host_clocks_clear(&leader->host_clocks);
     machine_list_free(leader->machine_list);
     voting_free(leader->voting);
     if (leader->join_server != NULL)

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hostname.h"
+#include "base/name_map.h"
 #include "base/name_set.h"
 #include "base/network.h"
 #include "protocol/private_ports.h"
@@ -17,39 +18,27 @@
 
 /* Machines behind one router may have the same address. */
 struct address {
-    char text[INET6_ADDRSTRLEN];
     size_t users;
-    UT_hash_handle hh;
 };
 
 struct listed_machine {
-    char id[MACHINE_ID_SIZE];
     struct address *addresses[2]; /* Of public_ip and of the cluster port. Each may be NULL. */
-    UT_hash_handle hh;
 };
 
 struct machine_list {
     machine_list_send *send;
     void *data;
-    bool enabled;             /* The setting, as the hosts know it. */
-    struct name_set watchers; /* The machines that have asked. */
-    bool is_loaded;           /* The fields below are kept from the first request on. */
-    struct listed_machine *machines;
-    struct address *addresses;
+    bool enabled;              /* The setting, as the hosts know it. */
+    struct name_set watchers;  /* The machines that have asked. */
+    bool is_loaded;            /* The fields below are kept from the first request on. */
+    struct name_map machines;  /* struct listed_machine, by id. */
+    struct name_map addresses; /* struct address, by its canonical text. */
     uint64_t digest;
     struct name_set changed; /* Addresses that have come or gone since the last message. */
     uint64_t next_ms;
 };
 
 /* ---- addresses ---- */
-
-static struct address *address_find(const struct machine_list *list, const char *text)
-{
-    struct address *address;
-
-    HASH_FIND_STR(list->addresses, text, address);
-    return address;
-}
 
 /* NULL: the text is a host name, or no address of a host. */
 static struct address *address_use(struct machine_list *list, const char *text)
@@ -62,15 +51,11 @@ static struct address *address_use(struct machine_list *list, const char *text)
     if (network_address_scope(text) != ADDRESS_HOST || inet_pton(family, text, &bytes) != 1)
         return NULL;
     inet_ntop(family, &bytes, canonical, sizeof canonical);
-    address = address_find(list, canonical);
-    if (address == NULL) {
-        address = NEW0(struct address);
-        memcpy(address->text, canonical, strlen(canonical));
-        HASH_ADD_STR(list->addresses, text, address);
+    address = NAME_MAP_ENSURE(&list->addresses, canonical, struct address);
+    if (address->users++ == 0) {
         list->digest += ports_address_digest(canonical);
         name_set_add(&list->changed, canonical);
     }
-    address->users++;
     return address;
 }
 
@@ -81,47 +66,42 @@ static void machine_free(struct machine_list *list, struct listed_machine *machi
 
         if (address == NULL || --address->users > 0)
             continue;
-        list->digest -= ports_address_digest(address->text);
-        name_set_add(&list->changed, address->text);
-        HASH_DEL(list->addresses, address);
-        free(address);
+        list->digest -= ports_address_digest(name_map_name(address));
+        name_set_add(&list->changed, name_map_name(address));
+        name_map_remove(&list->addresses, address);
     }
-    HASH_DEL(list->machines, machine);
-    free(machine);
+    name_map_remove(&list->machines, machine);
 }
 
 static void read_machine(struct machine_list *list, const struct registry *registry, const char *id)
 {
     const struct registry_machine *machine = registry_machine(registry, id);
-    struct listed_machine *old, *new = NULL;
+    const bool is_member = machine != NULL && machine->registered;
+    struct listed_machine *old = name_map_get(&list->machines, id), new = {0};
 
-    HASH_FIND_STR(list->machines, id, old);
-    if (machine != NULL && machine->registered) {
+    if (is_member) {
         _cleanup_(freep) char *host = hostname_of_address(machine->cluster_address);
 
-        new = NEW0(struct listed_machine);
-        memcpy(new->id, machine->id, strnlen(machine->id, sizeof new->id - 1));
-        new->addresses[0] = address_use(list, machine->public_ip);
-        new->addresses[1] = address_use(list, host);
+        new.addresses[0] = address_use(list, machine->public_ip);
+        new.addresses[1] = address_use(list, host);
     } else {
         name_set_remove(&list->watchers, id);
     }
     if (old != NULL) /* Last, so that an address that stays is no change. */
         machine_free(list, old);
-    if (new != NULL)
-        HASH_ADD_STR(list->machines, id, new);
+    if (is_member)
+        *NAME_MAP_ENSURE(&list->machines, id, struct listed_machine) = new;
 }
 
 static void read_all(struct machine_list *list, const struct registry *registry)
 {
     size_t count;
     const struct registry_machine *const *machines = registry_machines(registry, &count);
-    struct listed_machine *listed, *next;
 
     for (size_t i = 0; i < count; i++)
         read_machine(list, registry, machines[i]->id);
-    HASH_ITER (hh, list->machines, listed, next)
-        if (registry_machine(registry, listed->id) == NULL)
+    NAME_MAP_FOREACH (struct listed_machine, listed, &list->machines)
+        if (registry_machine(registry, name_map_name(listed)) == NULL)
             machine_free(list, listed);
 }
 
@@ -148,7 +128,7 @@ void machine_list_flush(struct machine_list *list, uint64_t now_ms)
     if (name_set_count(&list->changed) == 0 || now_ms < list->next_ms)
         return;
     NAME_SET_FOREACH (entry, &list->changed)
-        strlist_add(address_find(list, entry->name) != NULL ? &added : &removed, entry->name);
+        strlist_add(name_map_get(&list->addresses, entry->name) != NULL ? &added : &removed, entry->name);
     name_set_done(&list->changed);
     message = message_of(list, &added, &removed);
     NAME_SET_FOREACH (entry, &list->watchers)
@@ -169,8 +149,8 @@ void machine_list_ask(struct machine_list *list, const struct registry *registry
     }
     if (!name_set_add(&list->watchers, machine_id) || digest == list->digest)
         return;
-    for (const struct address *address = list->addresses; address != NULL; address = address->hh.next)
-        strlist_add(&all, address->text);
+    NAME_MAP_FOREACH (struct address, address, &list->addresses)
+        strlist_add(&all, name_map_name(address));
     message = message_of(list, &all, &(struct strlist){0});
     message.complete = true;
     list->send(machine_id, &message, list->data);
@@ -213,8 +193,8 @@ void machine_list_note(struct machine_list *list, const struct registry *registr
 
 void machine_list_reset(struct machine_list *list)
 {
-    while (list->machines != NULL)
-        machine_free(list, list->machines);
+    NAME_MAP_FOREACH (struct listed_machine, listed, &list->machines)
+        machine_free(list, listed);
     name_set_done(&list->watchers);
     name_set_done(&list->changed);
     list->is_loaded = false;

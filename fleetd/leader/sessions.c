@@ -187,7 +187,7 @@ static void on_heartbeat(struct leader *leader, const char *machine_id, const Fl
     const Fleet__HostHealth *health = heartbeat->health; /* NULL: the host's version does not tell. */
 
     if (heartbeat->wall_ms != 0 && machine != NULL && heartbeat_has_budget(leader, machine_id) &&
-        host_clocks_compare(leader->host_clocks, machine, (int64_t)(heartbeat->wall_ms - wall_ms())))
+        host_clocks_compare(&leader->host_clocks, machine, (int64_t)(heartbeat->wall_ms - wall_ms())))
         on_charge(machine_id, MACHINE_COST_RARE, leader);
     scheduler_set_health(leader->scheduler, machine_id, health);
     if (health != NULL && health->machines_digest != 0)

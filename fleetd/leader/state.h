@@ -52,7 +52,6 @@ struct leader {
     struct certifier *certifier;
     struct voting *voting;
     struct prober *prober;
-    struct host_clocks *host_clocks;
     struct machine_list *machine_list;
 
     /* Made by leader_open(); NULL: this host keeps no copy of the cluster's data. */
@@ -66,6 +65,7 @@ struct leader {
     bool level_busy;          /* A command that raises the feature level is under way. */
     uint64_t port_check_turn; /* Chooses the machine that tries this host's cluster port next. */
     struct reconnects reconnects;
+    struct host_clocks host_clocks;
     struct registration *registrations;
     struct strlist announced; /* Members' addresses that all hosts with a session know from this leader. */
     struct metrics_engine engine;

@@ -35,25 +35,14 @@ static int read_file(const struct credentials *credentials, const char *name, st
                      struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", credentials->directory, name);
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    struct stat st;
-    ssize_t size;
+    char *text;
+    const int r = file_read(path, PKI_PEM_MAX, &text, &ret->size);
 
-    if (fd < 0 && errno == ENOENT)
-        return -ENOENT;
-    if (fd < 0 || fstat(fd, &st) < 0)
-        return fail(credentials, "read", name, -errno, err);
-    if (st.st_size > PKI_PEM_MAX)
+    if (r == -EFBIG)
         return err_set(err, -E2BIG, "%s is larger than %u bytes", path, PKI_PEM_MAX);
-    ret->data = xmalloc((size_t)st.st_size + 1);
-    size = read(fd, ret->data, (size_t)st.st_size);
-    if (size < 0) {
-        int r = -errno;
-
-        pki_blob_done(ret);
-        return fail(credentials, "read", name, r, err);
-    }
-    ret->size = (size_t)size;
+    if (r < 0)
+        return r == -ENOENT ? r : fail(credentials, "read", name, r, err);
+    ret->data = (uint8_t *)text;
     return 0;
 }
 
@@ -86,51 +75,43 @@ static int write_file(const struct credentials *credentials, const char *name, c
 static int read_key(const struct credentials *credentials, const char *name, struct pki_key **ret,
                     struct err *err)
 {
-    struct pki_blob pem = {0};
+    _cleanup_(pki_blob_done) struct pki_blob pem = {0};
     int r = read_file(credentials, name, &pem, err);
 
     if (r < 0)
         return r;
     r = pki_key_from_pem(pem.data, pem.size, ret, err);
-    pki_blob_done(&pem);
     return r < 0 ? err_prefix(err, r, "%s/%s", credentials->directory, name) : 0;
 }
 
 static int write_key(const struct credentials *credentials, const char *name, const struct pki_key *key,
                      struct err *err)
 {
-    struct pki_blob pem = {0};
+    _cleanup_(pki_blob_done) struct pki_blob pem = {0};
     int r = pki_key_to_pem(key, &pem, err);
 
-    if (r >= 0)
-        r = write_file(credentials, name, &pem, err);
-    pki_blob_done(&pem);
-    return r;
+    return r < 0 ? r : write_file(credentials, name, &pem, err);
 }
 
 static int read_certificates(const struct credentials *credentials, const char *name, struct pki_blob *ret,
                              size_t max, size_t *ret_count, struct err *err)
 {
-    struct pki_blob pem = {0};
+    _cleanup_(pki_blob_done) struct pki_blob pem = {0};
     int r = read_file(credentials, name, &pem, err);
 
     if (r < 0)
         return r;
     r = pki_from_pem(pem.data, pem.size, ret, max, ret_count, err);
-    pki_blob_done(&pem);
     return r < 0 ? err_prefix(err, r, "%s/%s", credentials->directory, name) : 0;
 }
 
 static int write_certificates(const struct credentials *credentials, const char *name,
                               const struct pki_blob *certificates, size_t count, struct err *err)
 {
-    struct pki_blob pem = {0};
+    _cleanup_(pki_blob_done) struct pki_blob pem = {0};
     int r = pki_to_pem(certificates, count, &pem, err);
 
-    if (r >= 0)
-        r = write_file(credentials, name, &pem, err);
-    pki_blob_done(&pem);
-    return r;
+    return r < 0 ? r : write_file(credentials, name, &pem, err);
 }
 
 /* A certificate that cannot be read gets zeroes, which match no authority. */

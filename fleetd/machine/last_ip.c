@@ -25,12 +25,10 @@
 static char *load(const char *data_dir, const char *name)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", data_dir, name);
-    _cleanup_(fclosep) FILE *file = fopen(path, "re");
     char line[4 * INET6_ADDRSTRLEN];
 
-    if (file == NULL || fgets(line, sizeof line, file) == NULL)
-        return xstrdup("");
-    return xasprintf("%.*s", (int)strcspn(line, "\r\n"), line);
+    file_read_head(path, line, sizeof line);
+    return xstrndup(line, strcspn(line, "\r\n"));
 }
 
 static void save(const char *data_dir, const char *name, const char *text)

@@ -106,19 +106,14 @@ static int on_line(void *data, const char *section, const char *key, const char 
 /* Reads the file, and ends it with a NUL. -EBADMSG: it has other bytes than text, or is too long. */
 static int read_text(const char *path, char **ret)
 {
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
     _cleanup_(freep) char *text = NULL;
-    ssize_t n;
+    size_t size;
+    const int r = file_read(path, MEMBER_SIZE_MAX, &text, &size);
 
-    if (fd < 0)
-        return -errno;
-    text = xmalloc(MEMBER_SIZE_MAX + 1);
-    n = read(fd, text, MEMBER_SIZE_MAX + 1);
-    if (n < 0)
-        return -errno;
-    if (n > (ssize_t)MEMBER_SIZE_MAX || memchr(text, '\0', (size_t)n) != NULL)
+    if (r < 0)
+        return r == -EFBIG ? -EBADMSG : r;
+    if (strlen(text) != size)
         return -EBADMSG;
-    text[n] = '\0';
     *ret = TAKE_PTR(text);
     return 0;
 }

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/str.h"
 
 #define LINKS_MAX 40u
@@ -165,11 +166,10 @@ static int empty(int parent, const char *name, uint64_t mount, const char *spare
         return fail(errno, "open", parent, name, err);
     if (mount_of(fd) != mount || depth > DEPTH_MAX)
         return fail(depth > DEPTH_MAX ? ENAMETOOLONG : EXDEV, "enter", parent, name, err);
-    while (r >= 0 && (errno = 0, entry = readdir(dir)) != NULL) {
+    while (r >= 0 && (entry = directory_next(dir)) != NULL) {
         const char *child = entry->d_name;
 
-        if (streq(child, ".") || streq(child, "..") || (spared != NULL && streq(child, spared)) ||
-            unlinkat(fd, child, 0) == 0 || errno == ENOENT)
+        if ((spared != NULL && streq(child, spared)) || unlinkat(fd, child, 0) == 0 || errno == ENOENT)
             continue;
         r = errno == EISDIR ? empty(fd, child, mount, NULL, depth + 1, err)
                             : fail(errno, "delete", fd, child, err);

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "protocol/decode.h"
 #include "protocol/pipe.h"
 
@@ -37,26 +38,14 @@ int pipe_message_send(int fd, const ProtobufCMessage *message)
     return 0;
 }
 
-static int receive_all(int fd, void *bytes, size_t size)
-{
-    for (size_t received = 0; received < size;) {
-        const ssize_t n = recv(fd, (char *)bytes + received, size - received, 0);
-
-        if (n == 0 || (n < 0 && errno != EINTR))
-            return -EIO;
-        received += n > 0 ? (size_t)n : 0;
-    }
-    return 0;
-}
-
 void *pipe_message_receive(int fd, const ProtobufCMessageDescriptor *type)
 {
     _cleanup_(freep) uint8_t *bytes = NULL;
     uint32_t size = 0;
 
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
-    if (receive_all(fd, &size, sizeof size) < 0 || size > MESSAGE_MAX)
+    if (file_read_all(fd, &size, sizeof size) != (ssize_t)sizeof size || size > MESSAGE_MAX)
         return NULL;
     bytes = xmalloc(size + 1);
-    return receive_all(fd, bytes, size) < 0 ? NULL : decode(type, bytes, size);
+    return file_read_all(fd, bytes, size) != (ssize_t)size ? NULL : decode(type, bytes, size);
 }

@@ -3,7 +3,6 @@
 
 #include "fleetd/worker/queries/output_origin.h"
 
-#include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "fleetd/worker/queries/journal_entry.h"
 #include "fleetd/worker/queries/journal_streams.h"
 
@@ -86,15 +86,12 @@ static bool is_file_of_stream(const struct output_origin *origin, const char *na
 
 static bool is_open_for_job(const struct output_origin *origin, const char *stream)
 {
-    DIR *dir = opendir(JOURNAL_DIRECTORY "/streams");
-    const struct dirent *entry;
-    bool found = false;
+    _cleanup_(closedirp) DIR *dir = opendir(JOURNAL_DIRECTORY "/streams");
 
-    while (dir != NULL && !found && (entry = readdir(dir)) != NULL)
-        found = entry->d_name[0] != '.' && is_file_of_stream(origin, entry->d_name, stream);
-    if (dir != NULL)
-        closedir(dir);
-    return found;
+    DIRECTORY_FOREACH (entry, dir)
+        if (entry->d_name[0] != '.' && is_file_of_stream(origin, entry->d_name, stream))
+            return true;
+    return false;
 }
 
 /* ---- scopes that a job has made ---- */

@@ -3,7 +3,6 @@
 
 #include "fleetd/worker/queries/unit_state.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -11,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/times.h"
 #include "fleetd/http/json.h"
 #include "fleetd/worker/queries/podman_state.h"
@@ -34,17 +34,14 @@ static bool is_hidden_and_absent(struct podman_asker *asker, const char *path)
 /* A directory that fleetd may not read may have data. A new file system has only lost+found. */
 static enum presence look_at(struct podman_asker *asker, const char *path)
 {
-    DIR *directory = opendir(path);
-    const struct dirent *entry;
-    bool any = false;
+    _cleanup_(closedirp) DIR *directory = opendir(path);
 
     if (directory == NULL)
         return errno == ENOENT || is_hidden_and_absent(asker, path) ? PRESENCE_NONE : PRESENCE_DATA;
-    while (!any && (entry = readdir(directory)) != NULL)
-        any =
-            !streq(entry->d_name, ".") && !streq(entry->d_name, "..") && !streq(entry->d_name, "lost+found");
-    closedir(directory);
-    return any ? PRESENCE_DATA : PRESENCE_EMPTY;
+    DIRECTORY_FOREACH (entry, directory)
+        if (!streq(entry->d_name, "lost+found"))
+            return PRESENCE_DATA;
+    return PRESENCE_EMPTY;
 }
 
 /* NULL: the state directory is no volume. */

@@ -13,6 +13,8 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/file.h"
 #include "base/times.h"
 
 #define STAT_BYTES 8192u /* The kernel's longest file with keys has 2 KB. */
@@ -36,13 +38,7 @@ struct walk {
 
 static bool read_file(int directory, const char *name, char text[static STAT_BYTES])
 {
-    _cleanup_(closep) int fd = openat(directory, name, O_RDONLY | O_CLOEXEC);
-    ssize_t size = fd >= 0 ? read(fd, text, STAT_BYTES - 1) : -1;
-
-    if (size < 0)
-        return false;
-    text[size] = '\0';
-    return true;
+    return file_read_head_at(directory, name, 0, text, STAT_BYTES) >= 0;
 }
 
 /* The number after 'key' and a blank at the beginning of a line; 0: there is none. */
@@ -145,9 +141,7 @@ static uint64_t sum_memory(const struct walk *walk, int directory)
 /* Opens the next cgroup below. *ret_name is valid until the next call. Returns -1 after the last one. */
 static int next_group(DIR *directory, const char **ret_name)
 {
-    struct dirent *entry;
-
-    while ((entry = readdir(directory)) != NULL) {
+    DIRECTORY_FOREACH (entry, directory) {
         int fd;
 
         if (entry->d_name[0] == '.' || (entry->d_type != DT_DIR && entry->d_type != DT_UNKNOWN))
@@ -161,20 +155,10 @@ static int next_group(DIR *directory, const char **ret_name)
     return -1;
 }
 
-static DIR *open_groups(int fd)
-{
-    int copy = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *directory = copy >= 0 ? fdopendir(copy) : NULL;
-
-    if (directory == NULL)
-        closep(&copy);
-    return directory;
-}
-
 /* Adds the processes of a cgroup and of all below it. */
 static void add_processes(const struct walk *walk, int fd, unsigned what, uint64_t *tasks, uint64_t *memory)
 {
-    _cleanup_(closedirp) DIR *directory = open_groups(fd);
+    _cleanup_(closedirp) DIR *directory = directory_open_at(fd, ".", 0);
     const char *name;
     int below;
 
@@ -182,7 +166,7 @@ static void add_processes(const struct walk *walk, int fd, unsigned what, uint64
         *tasks += count_lines(fd, "cgroup.threads");
     if (what & COUNT_MEMORY)
         *memory += sum_memory(walk, fd);
-    while (directory != NULL && (below = next_group(directory, &name)) >= 0) {
+    while ((below = next_group(directory, &name)) >= 0) {
         add_processes(walk, below, what, tasks, memory);
         close(below);
     }
@@ -224,11 +208,11 @@ static bool has_units(const struct walk *walk, const char *unit)
 
 static void visit(struct walk *walk, int fd)
 {
-    _cleanup_(closedirp) DIR *directory = open_groups(fd);
+    _cleanup_(closedirp) DIR *directory = directory_open_at(fd, ".", 0);
     const char *name;
     int below;
 
-    while (directory != NULL && (below = next_group(directory, &name)) >= 0) {
+    while ((below = next_group(directory, &name)) >= 0) {
         /* systemd puts "_" before a unit's name that looks like a file of the kernel: "_memory.service". */
         const char *unit = name + (name[0] == '_');
 
