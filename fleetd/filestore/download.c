@@ -47,7 +47,7 @@ struct download {
 struct downloads {
     struct disk_queue *queue;
     struct local_store *store;
-    struct links *links;
+    struct links links;
     struct port *port;
     struct download *waiting, *running;
     unsigned running_count;
@@ -294,7 +294,7 @@ static bool take_source(struct download *d)
             drop_source(d, "this host is not connected to its cluster");
         } else {
             if (!reads_own_copy(d))
-                d->link = link_take(d->all->links, d->all->port, d->sources.items[d->source], &callbacks, d);
+                d->link = link_take(&d->all->links, d->all->port, d->sources.items[d->source], &callbacks, d);
             d->has_source = true;
             d->answered = false;
             d->resumed = d->written > 0;
@@ -424,7 +424,6 @@ struct downloads *downloads_new(struct disk_queue *queue, struct local_store *st
 
     all->queue = queue;
     all->store = store;
-    all->links = links_new();
     return all;
 }
 
@@ -435,7 +434,7 @@ void downloads_set_port(struct downloads *all, struct port *port)
 
 void downloads_tick(struct downloads *all)
 {
-    links_tick(all->links);
+    links_tick(&all->links);
     for (struct download *d = all->running; d != NULL; d = d->next)
         if (d->written != d->reported && d->callbacks->on_progress != NULL) {
             d->reported = d->written;
@@ -445,6 +444,5 @@ void downloads_tick(struct downloads *all)
 
 void downloads_free(struct downloads *all)
 {
-    links_free(all->links);
     free(all);
 }

@@ -26,10 +26,6 @@ struct link {
     struct link *prev, *next;
 };
 
-struct links {
-    struct link *all;
-};
-
 static void link_close(struct link *link, const char *why)
 {
     link->closing = true;
@@ -139,14 +135,4 @@ void links_tick(struct links *links)
         else if (link->callbacks == NULL && now - link->since_ms > IDLE_MS)
             link_close(link, "the connection is idle");
     }
-}
-
-struct links *links_new(void)
-{
-    return NEW0(struct links);
-}
-
-void links_free(struct links *links)
-{
-    free(links);
 }

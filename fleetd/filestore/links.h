@@ -6,8 +6,10 @@
 #include "fleetd/filestore/catalog/file_id.h"
 #include "net/cluster_port.h"
 
-struct links;
-struct link;
+/* {0} is an empty one. It is empty again when the port has closed. */
+struct links {
+    struct link *all;
+};
 
 /* No callback comes inside a call of this module. */
 struct link_callbacks {
@@ -16,8 +18,6 @@ struct link_callbacks {
     void (*on_failed)(const char *why, void *data); /* The link is gone. */
 };
 
-struct links *links_new(void);
-void links_free(struct links *links); /* When the port has closed. */
 void links_tick(struct links *links); /* Once a second. */
 
 struct link *link_take(struct links *links, struct port *port, const char *address,

@@ -79,7 +79,6 @@ struct link {
 };
 
 struct downlink {
-    uv_loop_t *loop;
     struct throttle *throttle;
     struct downlink_callbacks callbacks;
     void *data;
@@ -545,12 +544,11 @@ const struct conn_callbacks *downlink_accept_removed(void)
 
 /* ---- interface ---- */
 
-struct downlink *downlink_new(uv_loop_t *loop, struct throttle *throttle,
-                              const struct downlink_callbacks *callbacks, void *data)
+struct downlink *downlink_new(struct throttle *throttle, const struct downlink_callbacks *callbacks,
+                              void *data)
 {
     struct downlink *downlink = NEW0(struct downlink);
 
-    downlink->loop = loop;
     downlink->throttle = throttle;
     downlink->callbacks = *callbacks;
     downlink->data = data;

@@ -6,8 +6,6 @@
 
 #include <stdbool.h>
 
-#include <uv.h>
-
 #include "fleetd/api/api.h"
 #include "fleetd/leader/host_queries.h"
 #include "fleetd/leader/outbox.h"
@@ -43,8 +41,8 @@ struct downlink_callbacks {
 };
 
 /* All messages of all sessions pass 'throttle', which must outlive the downlink. */
-struct downlink *downlink_new(uv_loop_t *loop, struct throttle *throttle,
-                              const struct downlink_callbacks *callbacks, void *data);
+struct downlink *downlink_new(struct throttle *throttle, const struct downlink_callbacks *callbacks,
+                              void *data);
 
 /* Takes over a connection; returns the callbacks for the port. The caller has checked that this host leads
  * and that 'machine_id' is a member. An older connection of this machine that has not opened its session

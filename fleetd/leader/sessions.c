@@ -421,5 +421,5 @@ struct downlink *leader_downlink_new(struct leader *leader)
         .ready_ms = on_ready_ms, .charge = on_charge, .on_flood = on_flood};
 
     leader->throttle = (struct throttle){.callbacks = &budget, .data = leader, .slice_ms = THROTTLE_SLICE_MS};
-    return downlink_new(leader->loop, &leader->throttle, &callbacks, leader);
+    return downlink_new(&leader->throttle, &callbacks, leader);
 }

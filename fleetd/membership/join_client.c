@@ -23,7 +23,6 @@
 #define REDIRECTS_MAX  3u /* In one attempt. Two hosts may name each other as the leader. */
 
 struct join_client {
-    uv_loop_t *loop;
     struct port *port;
     struct join_client_callbacks callbacks;
     void *data;
@@ -209,7 +208,6 @@ struct join_client *join_client_new(uv_loop_t *loop, struct port *port, const st
     struct join_client *join_client = NEW0(struct join_client);
 
     assert(addresses->count > 0);
-    join_client->loop = loop;
     join_client->port = port;
     join_client->callbacks = *callbacks;
     join_client->data = data;

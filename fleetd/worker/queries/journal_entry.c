@@ -155,3 +155,13 @@ int journal_entry_match(sd_journal *journal, const char *field, const char *valu
 
     return sd_journal_add_match(journal, text, 0);
 }
+
+int journal_entry_match_or(sd_journal *journal, const char *field, const char *value, const char *other_field,
+                           const char *other_value)
+{
+    int r = sd_journal_add_disjunction(journal); /* Does nothing if there is no match yet. */
+
+    if (r >= 0)
+        r = journal_entry_match(journal, field, value);
+    return r < 0 ? r : journal_entry_match(journal, other_field, other_value);
+}

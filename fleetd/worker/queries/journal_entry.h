@@ -38,3 +38,7 @@ char *journal_entry_field(sd_journal *journal, const char *name);
 
 /* Only entries with this value are wanted, as with sd_journal_add_match(). */
 int journal_entry_match(sd_journal *journal, const char *field, const char *value);
+
+/* Adds an alternative to the matches so far: entries that have both of these values. */
+int journal_entry_match_or(sd_journal *journal, const char *field, const char *value, const char *other_field,
+                           const char *other_value);

@@ -112,13 +112,6 @@ static bool is_in_scope_of_root(sd_journal *journal)
            has_field(journal, "_UID", "0");
 }
 
-static int match_pam(sd_journal *journal, const char *boot)
-{
-    const int r = journal_entry_match(journal, "_BOOT_ID", boot);
-
-    return r < 0 ? r : journal_entry_match(journal, "SYSLOG_FACILITY", AUTHPRIV);
-}
-
 /* Matches what PAM has logged from the jobs. If journald reads that late, the process is in the new session
  * already: then it must be root's su or runuser. */
 static int match_logins(const struct output_origin *origin, sd_journal *journal, const char *boot,
@@ -128,15 +121,13 @@ static int match_logins(const struct output_origin *origin, sd_journal *journal,
                                    {"_UID", "0"},
                                    {"SYSLOG_IDENTIFIER", "su"},
                                    {"SYSLOG_IDENTIFIER", "runuser"}};
-    int r = match_pam(journal, boot);
+    int r = journal_entry_match_or(journal, "_BOOT_ID", boot, "SYSLOG_FACILITY", AUTHPRIV);
 
     for (size_t i = 0; i < ARRAY_SIZE(late) && r >= 0; i++)
         r = journal_entry_match(journal, late[i][0], late[i][1]);
     if (r < 0 || origin->unit_count == 0)
         return r;
-    r = sd_journal_add_disjunction(journal);
-    if (r >= 0)
-        r = match_pam(journal, boot);
+    r = journal_entry_match_or(journal, "_BOOT_ID", boot, "SYSLOG_FACILITY", AUTHPRIV);
     for (size_t i = 0; i < origin->unit_count && r >= 0; i++)
         r = journal_entry_match(journal, "_SYSTEMD_UNIT", origin->units[i]);
     return r;

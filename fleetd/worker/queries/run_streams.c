@@ -42,9 +42,7 @@ static int find_begin(sd_journal *journal, const char *invocation, struct begin 
     int r;
 
     sd_journal_flush_matches(journal);
-    r = journal_entry_match(journal, "_PID", "1");
-    if (r >= 0)
-        r = journal_entry_match(journal, "INVOCATION_ID", invocation);
+    r = journal_entry_match_or(journal, "_PID", "1", "INVOCATION_ID", invocation);
     if (r >= 0)
         r = sd_journal_seek_head(journal);
     if (r >= 0)
@@ -62,15 +60,9 @@ static int seek(sd_journal *journal, const struct begin *begin)
     int r;
 
     sd_journal_flush_matches(journal);
-    r = journal_entry_match(journal, "_TRANSPORT", "stdout");
+    r = journal_entry_match_or(journal, "_TRANSPORT", "stdout", "_SYSTEMD_UNIT", begin->unit);
     if (r >= 0)
-        r = journal_entry_match(journal, "_SYSTEMD_UNIT", begin->unit);
-    if (r >= 0)
-        r = sd_journal_add_disjunction(journal);
-    if (r >= 0)
-        r = journal_entry_match(journal, "_PID", "1");
-    if (r >= 0)
-        r = journal_entry_match(journal, "UNIT", begin->unit);
+        r = journal_entry_match_or(journal, "_PID", "1", "UNIT", begin->unit);
     if (r >= 0)
         r = sd_journal_seek_monotonic_usec(journal, begin->boot, begin->usec);
     return r < 0 ? r : sd_journal_next(journal);

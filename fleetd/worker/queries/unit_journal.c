@@ -77,17 +77,9 @@ static int match_unit(sd_journal *journal, const char *unit, bool user)
     }
     r = match_services(journal, "_SYSTEMD_UNIT", unit);
     if (r >= 0)
-        r = sd_journal_add_disjunction(journal);
+        r = journal_entry_match_or(journal, "_PID", "1", "UNIT", unit);
     if (r >= 0)
-        r = journal_entry_match(journal, "_PID", "1");
-    if (r >= 0)
-        r = journal_entry_match(journal, "UNIT", unit);
-    if (r >= 0)
-        r = sd_journal_add_disjunction(journal);
-    if (r >= 0)
-        r = journal_entry_match(journal, "_UID", "0");
-    if (r >= 0)
-        r = journal_entry_match(journal, "OBJECT_SYSTEMD_UNIT", unit);
+        r = journal_entry_match_or(journal, "_UID", "0", "OBJECT_SYSTEMD_UNIT", unit);
     return r;
 }
 
@@ -118,20 +110,13 @@ static int match_runs(sd_journal *journal, const struct unit_journal_query *quer
     return r;
 }
 
-static int match_output(sd_journal *journal, const struct unit_journal_query *query)
-{
-    int r = journal_entry_match(journal, "_TRANSPORT", "stdout");
-
-    return r < 0 ? r : journal_entry_match(journal, "SYSLOG_IDENTIFIER", query->output);
-}
-
 static int match_all(sd_journal *journal, const struct unit_journal_query *query)
 {
     int r = 0;
 
     sd_journal_flush_matches(journal);
     if (query->output != NULL)
-        return match_output(journal, query);
+        return journal_entry_match_or(journal, "_TRANSPORT", "stdout", "SYSLOG_IDENTIFIER", query->output);
     if (query->invocation_count > 0)
         r = match_runs(journal, query);
     for (size_t i = 0; i < query->unit_count && r >= 0; i++) {

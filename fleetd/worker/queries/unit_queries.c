@@ -42,7 +42,6 @@ struct unit_query {
 };
 
 struct unit_queries {
-    uv_loop_t *loop;
     bool user;
     unit_queries_reply *reply;
     void *data;
@@ -74,10 +73,20 @@ static int answer(struct unit_query *query)
     return 0;
 }
 
+/* The loop owns the query from now on. */
+static void hand_back(struct unit_query *query)
+{
+    struct unit_queries *queries = query->queries;
+
+    pthread_mutex_lock(&queries->lock);
+    LL_PREPEND2(queries->done, query, done_next);
+    pthread_mutex_unlock(&queries->lock);
+    uv_async_send(&queries->async);
+}
+
 static void *run(void *data)
 {
     struct unit_query *query = data;
-    struct unit_queries *queries = query->queries;
     const int r =
         query->request->question == FLEET__HOST_QUESTION__HOST_QUESTION_PIPE
             ? pipe_query(PIPE_DIRECTORY, query->request->pipe, query->cancel_fd, &query->pipe, &query->err)
@@ -87,10 +96,7 @@ static void *run(void *data)
         r == -EAGAIN && query->request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT;
     if (r < 0 && query->err.text[0] == '\0')
         err_set(&query->err, r, "%s", err_text(&query->err, r));
-    pthread_mutex_lock(&queries->lock);
-    LL_PREPEND2(queries->done, query, done_next);
-    pthread_mutex_unlock(&queries->lock);
-    uv_async_send(&queries->async);
+    hand_back(query);
     return NULL;
 }
 
@@ -180,14 +186,9 @@ static int start(struct unit_query *query)
 /* Refuses the question later, from the loop, because the reply must not come inside unit_queries_begin(). */
 static void refuse(struct unit_query *query, int r, const char *why)
 {
-    struct unit_queries *queries = query->queries;
-
     query->cancel_fd = -1;
     err_set(&query->err, r, "%s", why);
-    pthread_mutex_lock(&queries->lock);
-    LL_PREPEND2(queries->done, query, done_next);
-    pthread_mutex_unlock(&queries->lock);
-    uv_async_send(&queries->async);
+    hand_back(query);
 }
 
 void unit_queries_begin(struct unit_queries *queries, const Fleet__HostRequest *request)
@@ -245,7 +246,6 @@ struct unit_queries *unit_queries_new(uv_loop_t *loop, bool user, unit_queries_r
 {
     struct unit_queries *queries = NEW0(struct unit_queries);
 
-    queries->loop = loop;
     queries->user = user;
     queries->reply = reply;
     queries->data = data;

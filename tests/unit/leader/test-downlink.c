@@ -197,7 +197,7 @@ static void leader_init(struct leader *leader, struct fixture *f)
     static const struct throttle_callbacks budget = {ready_ms, charge, on_flood};
 
     *leader = (struct leader){.f = f, .throttle = {.callbacks = &budget, .data = leader}};
-    leader->downlink = downlink_new(&f->loop, &leader->throttle, &callbacks, leader);
+    leader->downlink = downlink_new(&leader->throttle, &callbacks, leader);
     leader->port = port_new(&f->loop, &identity, &port_callbacks, leader);
     f->ports++;
     assert_int_equal(port_listen(leader->port, "127.0.0.1:0", NULL), 0);
