@@ -10,6 +10,15 @@
 #include "fleetd/leader/state.h"
 #include "raftstore/registry/credentials.h"
 
+static void on_stored(enum store_outcome outcome, const struct registry_result *result, const char *reason,
+                      void *data)
+{
+    struct leader *leader = data;
+
+    leader->lapses_in_flight--;
+    leader_log_outcome(outcome, result, reason, leader);
+}
+
 static void propose_scope(struct leader *leader, const struct registry_credential *credential,
                           const struct strlist *scope)
 {
@@ -24,12 +33,13 @@ static void propose_scope(struct leader *leader, const struct registry_credentia
     command.if_term = store_term(leader->store);
     command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
     command.set_credential = &body;
-    store_propose(leader->store, &command, leader_log_outcome, leader);
+    leader->lapses_in_flight++;
+    store_propose(leader->store, &command, on_stored, leader);
 }
 
 /* Returns whether the join must wait for this credential. */
 static bool lapse(struct leader *leader, const struct registry_credential *credential, const char *machine_id,
-                  enum scope_state state)
+                  enum scope_state state, bool may_propose)
 {
     _cleanup_(strlist_done) struct strlist scope = {0};
 
@@ -43,7 +53,8 @@ static bool lapse(struct leader *leader, const struct registry_credential *crede
     if (!registry_credential_is_set(credential) || !scope_lapse(&scope, machine_id, state))
         return false;
     scope_add_twins(&scope);
-    propose_scope(leader, credential, &scope);
+    if (may_propose)
+        propose_scope(leader, credential, &scope);
     return true;
 }
 
@@ -52,13 +63,15 @@ int early_lapse_check(struct leader *leader, const Fleet__RegisterMachine *joini
     const struct registry *registry = store_registry(leader->store);
     const enum scope_state state = scope_state_after(registry, joining);
     _cleanup_(credential_list_done) struct credential_list all = {0};
+    /* A command has the whole scope, so it would undo the lapse of an earlier one that is not applied yet. */
+    const bool may_propose = leader->lapses_in_flight == 0;
     bool waits = false;
 
     if (registry_level(registry) >= FEATURE_LEVEL_IDENTITY || !scope_is_lapsed(state))
         return 0;
     registry_list_credentials(registry, &all);
     for (size_t i = 0; i < all.count; i++)
-        waits |= lapse(leader, all.items[i], joining->machine_id, state);
+        waits |= lapse(leader, all.items[i], joining->machine_id, state, may_propose);
     return waits ? err_set(
                        err, -EAGAIN,
                        "the leader first withdraws the credentials of this machine id's earlier installation")

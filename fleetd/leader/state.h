@@ -60,10 +60,11 @@ struct leader {
     struct api *api;
     struct removals *removals;
 
-    unsigned founding_voters; /* For the cluster that this host founds; 0: as the configuration says. */
-    bool registry_changed;    /* The registry has changed since leader_apply_changes() was called last. */
-    bool level_busy;          /* A command that raises the feature level is under way. */
-    uint64_t port_check_turn; /* Chooses the machine that tries this host's cluster port next. */
+    unsigned founding_voters;  /* For the cluster that this host founds; 0: as the configuration says. */
+    bool registry_changed;     /* The registry has changed since leader_apply_changes() was called last. */
+    bool level_busy;           /* A command that raises the feature level is under way. */
+    unsigned lapses_in_flight; /* Commands of early_lapse_check() without an outcome. */
+    uint64_t port_check_turn;  /* Chooses the machine that tries this host's cluster port next. */
     struct reconnects reconnects;
     struct host_clocks host_clocks;
     struct registration *registrations;

@@ -2,6 +2,7 @@ UNIT_TESTS += \
 	tests/unit/leader/test-admission \
 	tests/unit/leader/test-certificates \
 	tests/unit/leader/test-downlink \
+	tests/unit/leader/test-early-lapse \
 	tests/unit/leader/test-effects \
 	tests/unit/leader/test-host-queries \
 	tests/unit/leader/test-join-server \
