@@ -110,7 +110,9 @@ static bool keeps_address(const struct local_machine *machine)
     _cleanup_(freep) char *ip = hostname_of_address(machine->address),
                           *source = interfaces_source(&machine->member.peers);
 
-    return machine->config->public_ip[0] != '\0' ? interfaces_have(ip) : streq(source, ip);
+    /* There is no source if the members have host names, or if this host is the only one. */
+    return machine->config->public_ip[0] != '\0' || source[0] == '\0' ? interfaces_have(ip)
+                                                                      : streq(source, ip);
 }
 
 static bool refresh_address(struct local_machine *machine)
