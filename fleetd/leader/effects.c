@@ -2,7 +2,6 @@
 #include <config.h>
 
 #include "fleetd/leader/effects.h"
-#include "fleetd/leader/resolve_image.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -15,6 +14,7 @@
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
+#include "fleetd/leader/resolve_image.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/credentials.h"
@@ -110,7 +110,6 @@ static void do_propose(struct leader *leader, const struct effect *effect)
 
 static void do_runs_noted(struct leader *leader, const struct effect *effect)
 {
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
     Fleet__RunsNoted noted = FLEET__RUNS_NOTED__INIT;
     const size_t count = effect->invocation_count;
     _cleanup_(freep) ProtobufCBinaryData *list = xcalloc(count, sizeof *list);
@@ -119,9 +118,7 @@ static void do_runs_noted(struct leader *leader, const struct effect *effect)
         list[i] = (ProtobufCBinaryData){.len = INVOCATION_SIZE, .data = effect->invocations[i]};
     noted.invocations = list;
     noted.n_invocations = count;
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_RUNS_NOTED;
-    message.runs_noted = &noted;
-    downlink_send(leader->downlink, effect->machine_id, &message);
+    downlink_send(leader->downlink, effect->machine_id, SESSION_DOWN(RUNS_NOTED, .runs_noted = &noted));
 }
 
 static Fleet__DesiredState wire_state(enum unit_state state)
@@ -249,11 +246,7 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
 
 static bool send_share(struct leader *leader, const char *machine_id, Fleet__Share *share)
 {
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
-
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_SHARE;
-    message.share = share;
-    return downlink_send(leader->downlink, machine_id, &message);
+    return downlink_send(leader->downlink, machine_id, SESSION_DOWN(SHARE, .share = share));
 }
 
 /* Sends each template in a piece of its own. */
@@ -372,12 +365,10 @@ static void do_prepare(struct leader *leader, const struct effect *effect)
 
 static void do_shutdown_ready(struct leader *leader, const struct effect *effect)
 {
-    Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
     Fleet__ShutdownReady ready = FLEET__SHUTDOWN_READY__INIT;
 
-    message.message_case = FLEET__SESSION_DOWN__MESSAGE_SHUTDOWN_READY;
-    message.shutdown_ready = &ready;
-    downlink_send(leader->downlink, effect->machine_id, &message);
+    downlink_send(leader->downlink, effect->machine_id,
+                  SESSION_DOWN(SHUTDOWN_READY, .shutdown_ready = &ready));
 }
 
 static void do_log(const struct leader *leader, const struct effect *effect)
