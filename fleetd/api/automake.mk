@@ -20,7 +20,6 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/reboots/change.c \
 	fleetd/api/reboots/list.c fleetd/api/reboots/list.h \
 	fleetd/api/reboots/preview.c fleetd/api/reboots/preview.h \
-	fleetd/api/reboots/survey.c fleetd/api/reboots/survey.h \
 	fleetd/api/homes/clean.c \
 	fleetd/api/homes/homes.c fleetd/api/homes/homes.h \
 	fleetd/api/homes/move.c \

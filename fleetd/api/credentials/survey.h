@@ -3,12 +3,16 @@
  * credential that the cluster does not know. */
 #pragma once
 
-#include "fleetd/api/request.h"
+#include "fleetd/api/queries/ask.h"
 
 #define SURVEY_MACHINES_MAX 256u  /* Further machines are not asked. */
 #define SURVEY_NAMES_MAX    1024u /* Further names are not asked for. */
 
-struct survey;
+struct survey {
+    struct ask_group queries;   /* Each result maps a name to whether the host has it. */
+    size_t machine_count;       /* All that are not lost, also those that are not asked. */
+    Fleet__ApiRequest *message; /* A copy of the request, which is decided again after the survey. */
+};
 
 /* What the machines have said about one name. */
 struct survey_result {
@@ -17,13 +21,9 @@ struct survey_result {
     const char *first_lacking; /* The id of a machine; NULL: none. Borrowed from the survey. */
 };
 
-/* 'message' is a copy of the one that survey_begin() got, and lives as long as the survey. */
-typedef void survey_done(struct api_request *request, const Fleet__ApiRequest *message);
-
-/* Unless survey_is_pending() is false at once, 'done' is called later, and may free the survey. */
+/* If any query is pending, 'done' is called later, and may free the survey. */
 struct survey *survey_begin(struct api_request *request, const Fleet__ApiRequest *message,
-                            const struct strlist *names, survey_done *done);
-bool survey_is_pending(const struct survey *survey);
+                            const struct strlist *names, void (*done)(struct api_request *request));
 /* Cancels open queries. 'survey' may be NULL. */
 void survey_free(struct survey *survey);
 

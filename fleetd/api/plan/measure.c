@@ -3,143 +3,75 @@
 
 #include "fleetd/api/plan/measure.h"
 
-#include "base/alloc.h"
-#include "fleetd/api/queries/ask.h"
+#include "base/cleanup.h"
 #include "fleetd/http/json.h"
-#include "protocol/limits.h"
 
 #define ASKED_MAX 256u
 #define ASK_MS    1000u
 #define USED_MAX  (INT64_C(1) << 44) /* For one unit, so that no sum overflows. */
 
-struct asked {
-    struct measurement *measurement;
-    char machine_id[MACHINE_ID_SIZE];
-    struct api_ask *ask; /* The open query, or NULL. */
-    json_t *used;        /* Name -> bytes, of the units that reserve no memory; NULL: there is no response. */
-    uint64_t used_sum;
-    UT_hash_handle hh;
-};
-
-struct measurement {
-    struct api_request *request;
-    void (*done)(struct api_request *request);
-    struct asked items[ASKED_MAX], *by_id;
-    size_t count, pending;
-};
-
 /* ---- asking ---- */
 
-static void take_units(struct asked *asked, json_t *units)
+/* Returns {"units": name -> bytes, "sum": bytes}, for the units that reserve no memory. */
+static json_t *parse_usage(const struct api_request *request, const Fleet__HostReply *reply)
 {
-    const struct registry *registry = api_registry(asked->measurement->request);
+    _cleanup_(http_json_decrefp) json_t *answer = ask_parse_object(request, reply), *used = json_object();
+    json_t *units = json_object_get(answer, "units"), *measured;
+    json_int_t sum = 0;
     const char *name;
-    json_t *measured;
 
-    asked->used = json_object();
     json_object_foreach (units, name, measured) {
-        const struct registry_unit *unit = registry_unit(registry, name);
+        const struct registry_unit *unit = registry_unit(api_registry(request), name);
         const json_int_t bytes = json_integer_value(json_object_get(measured, "usedMemory"));
 
         if (unit == NULL || unit->requirements->reservation.memory_option != NULL || bytes < 0 ||
             bytes > USED_MAX)
             continue;
-        http_json_set_count(asked->used, name, (uint64_t)bytes);
-        asked->used_sum += (uint64_t)bytes;
+        http_json_set_count(used, name, (uint64_t)bytes);
+        sum += bytes;
     }
+    return answer != NULL ? json_pack("{s:O, s:I}", "units", used, "sum", sum) : NULL;
 }
 
-static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
+static void ask(struct ask_group *measurement, const char *machine_id)
 {
-    struct asked *asked = data;
-    struct measurement *measurement = asked->measurement;
-    _cleanup_(http_json_decrefp) json_t *answer =
-        reply != NULL && reply->json.len <= UNIT_ANSWER_MAX
-            ? json_loadb((const char *)reply->json.data, reply->json.len, 0, NULL)
-            : NULL;
+    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
 
-    asked->ask = NULL;
-    if (json_is_object(answer))
-        take_units(asked, json_object_get(answer, "units"));
-    if (--measurement->pending == 0)
-        measurement->done(measurement->request);
+    query.question = FLEET__HOST_QUESTION__HOST_QUESTION_USAGE;
+    if (name_map_count(&measurement->results) < ASKED_MAX &&
+        scheduler_machine_state(api_scheduler(measurement->request), machine_id) == MACHINE_READY)
+        ask_group_add(measurement, machine_id, query, ASK_MS);
 }
 
-static struct asked *find_asked(const struct measurement *measurement, const char *machine_id)
+void measurement_begin(struct ask_group *measurement, struct api_request *request,
+                       const struct scenario *scenario, void (*done)(struct api_request *request))
 {
-    struct asked *asked = NULL;
-
-    if (measurement != NULL)
-        HASH_FIND_STR(measurement->by_id, machine_id, asked);
-    return asked;
-}
-
-static void ask(struct measurement *measurement, const char *machine_id)
-{
-    Fleet__HostRequest question = FLEET__HOST_REQUEST__INIT;
-    struct asked *asked;
-
-    if (measurement->count == ASKED_MAX || find_asked(measurement, machine_id) != NULL ||
-        scheduler_machine_state(api_scheduler(measurement->request), machine_id) != MACHINE_READY)
-        return;
-    asked = &measurement->items[measurement->count++];
-    asked->measurement = measurement;
-    snprintf(asked->machine_id, sizeof asked->machine_id, "%s", machine_id);
-    HASH_ADD_STR(measurement->by_id, machine_id, asked);
-    question.question = FLEET__HOST_QUESTION__HOST_QUESTION_USAGE;
-    if (api_ask(measurement->request, machine_id, &question, ASK_MS, on_reply, asked, &asked->ask, NULL) >= 0)
-        measurement->pending++;
-}
-
-struct measurement *measurement_begin(struct api_request *request, const struct scenario *scenario,
-                                      void (*done)(struct api_request *request))
-{
-    struct measurement *measurement = NEW0(struct measurement);
     size_t count;
     const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
 
-    measurement->request = request;
-    measurement->done = done;
+    *measurement = (struct ask_group){.request = request, .parse = parse_usage, .done = done};
     NAME_SET_FOREACH (machine, &scenario->lost)
         ask(measurement, machine->name);
     NAME_SET_FOREACH (machine, &scenario->drained)
         ask(measurement, machine->name);
     for (size_t i = 0; i < count && count <= ASKED_MAX; i++)
         ask(measurement, machines[i]->id);
-    return measurement;
-}
-
-bool measurement_is_pending(const struct measurement *measurement)
-{
-    return measurement->pending > 0;
-}
-
-void measurement_free(struct measurement *measurement)
-{
-    if (measurement == NULL)
-        return;
-    HASH_CLEAR(hh, measurement->by_id);
-    for (size_t i = 0; i < measurement->count; i++) {
-        api_ask_cancel(measurement->items[i].ask);
-        json_decref(measurement->items[i].used);
-    }
-    free(measurement);
 }
 
 /* ---- judging ---- */
 
 /* Returns the entry for the machine that the unit moves to. At first, that machine needs what is reserved
  * there, and what its own units without a reservation use. */
-static json_t *entry_for(json_t *entries, const struct measurement *measurement, const struct prospect *move)
+static json_t *entry_for(json_t *entries, const struct ask_group *measurement, const struct prospect *move)
 {
-    const struct asked *asked = find_asked(measurement, move->to);
+    const json_t *sum = json_object_get(ask_group_result(measurement, move->to)->json, "sum");
     json_t *entry = json_object_get(entries, move->to);
 
     if (entry != NULL)
         return entry;
     entry = json_pack("{s:s}", "machineID", move->to);
     http_json_set_count(entry, "memory", move->room.capacity.memory);
-    http_json_set_count(entry, "neededMemory", move->room.memory + (asked != NULL ? asked->used_sum : 0));
+    http_json_set_count(entry, "neededMemory", move->room.memory + (uint64_t)json_integer_value(sum));
     json_object_set_new(entries, move->to, entry);
     return entry;
 }
@@ -156,15 +88,15 @@ static json_t *overfilled_among(json_t *entries)
     return overfilled;
 }
 
-json_t *measurement_judge(const struct measurement *measurement, const struct scenario_outcome *outcome)
+json_t *measurement_judge(const struct ask_group *measurement, const struct scenario_outcome *outcome)
 {
     _cleanup_(http_json_decrefp) json_t *entries = json_object();
     json_int_t count = 0, unmeasured = 0;
 
     for (const struct prospect *move = outcome->prospects;
          move < outcome->prospects + outcome->prospect_count; move++) {
-        const struct asked *from = find_asked(measurement, move->from);
-        const bool is_measured = from != NULL && from->used != NULL;
+        const json_t *used = json_object_get(ask_group_result(measurement, move->from)->json, "units");
+        const bool is_measured = used != NULL;
         json_t *needed;
 
         if (move->kind != PROSPECT_MOVES)
@@ -176,7 +108,7 @@ json_t *measurement_judge(const struct measurement *measurement, const struct sc
         needed = json_object_get(entry_for(entries, measurement, move), "neededMemory");
         if (!move->reserves_memory && is_measured)
             json_integer_set(needed, json_integer_value(needed) +
-                                         json_integer_value(json_object_get(from->used, move->unit)));
+                                         json_integer_value(json_object_get(used, move->unit)));
     }
     return json_pack("{s:I, s:I, s:o}", "count", count, "unmeasured", unmeasured, "overfilled",
                      overfilled_among(entries));

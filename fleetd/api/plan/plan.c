@@ -19,8 +19,8 @@ struct api_plan {
     struct api_request *request;
     struct plan_question question;
     struct plan_voters voters;
-    struct measurement *measurement; /* NULL: the question names no machine. */
-    json_t *units;                   /* The dry run of the changed units. */
+    struct ask_group measurement; /* Empty if the question names no machine. */
+    json_t *units;                /* The dry run of the changed units. */
 
     json_t *response; /* NULL: the scenario itself is yet to be planned. */
     json_t *losses;   /* The entries of the losses that were tried. */
@@ -56,7 +56,7 @@ static void api_plan_free(void *data)
     struct api_plan *plan = data;
 
     unlist(plan);
-    measurement_free(plan->measurement);
+    ask_group_done(&plan->measurement);
     plan_question_done(&plan->question);
     json_decref(plan->units);
     json_decref(plan->response);
@@ -75,8 +75,9 @@ static json_t *try_scenario(const struct api_plan *plan, const struct scenario *
 
     tried.loses_leader = name_set_has(&scenario->lost, plan->voters.leader);
     outcome = scheduler_try_scenario(api_scheduler(plan->request), &tried);
-    return outcome != NULL ? write(&(struct plan_report){scenario, outcome, &plan->voters, plan->measurement})
-                           : NULL;
+    return outcome != NULL
+               ? write(&(struct plan_report){scenario, outcome, &plan->voters, &plan->measurement})
+               : NULL;
 }
 
 static bool try_question(struct api_plan *plan)
@@ -202,8 +203,8 @@ int api_plan_start(struct api_request *request, struct err *err)
     plan->losses = json_array();
     plan->end_ms = time_of(request) + api_time_left_ms(request, API_PLAN_MS_MAX);
     if (names_machines(&plan->question))
-        plan->measurement = measurement_begin(request, &plan->question.scenario, on_measured);
-    if (plan->measurement == NULL || !measurement_is_pending(plan->measurement))
+        measurement_begin(&plan->measurement, request, &plan->question.scenario, on_measured);
+    if (plan->measurement.pending == 0)
         continue_after(plan, 0);
     return 0;
 }

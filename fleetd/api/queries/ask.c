@@ -7,6 +7,8 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
+#include "protocol/limits.h"
 
 struct api_ask {
     const struct api *api;
@@ -55,4 +57,65 @@ void api_ask_cancel(struct api_ask *ask)
         return;
     ask->api->backend.ask_cancel(ask->id, ask->api->data);
     ask_free(ask);
+}
+
+/* ---- groups ---- */
+
+json_t *ask_parse_object(const struct api_request *request, const Fleet__HostReply *reply)
+{
+    _cleanup_(http_json_decrefp) json_t *json = NULL;
+
+    if (reply->json.len <= UNIT_ANSWER_MAX)
+        json = json_loadb((const char *)reply->json.data, reply->json.len, 0, NULL);
+    return json_is_object(json) ? TAKE_PTR(json) : NULL;
+}
+
+static void on_group_reply(const Fleet__HostReply *reply, const char *why, void *data)
+{
+    struct ask_result *result = data;
+    struct ask_group *group = result->group;
+
+    result->ask = NULL;
+    result->json = reply != NULL ? group->parse(group->request, reply) : NULL;
+    if (result->json == NULL)
+        result->error = xstrdup(reply == NULL ? why : "its response is invalid");
+    if (--group->pending == 0)
+        group->done(group->request);
+}
+
+void ask_group_add(struct ask_group *group, const char *machine_id, Fleet__HostRequest query,
+                   uint64_t timeout_ms)
+{
+    struct ask_result *result = NAME_MAP_ENSURE(&group->results, machine_id, struct ask_result);
+    struct err err = {0};
+
+    if (result->group != NULL)
+        return;
+    result->group = group;
+    if (api_ask(group->request, machine_id, &query, timeout_ms, on_group_reply, result, &result->ask, &err) >=
+        0)
+        group->pending++;
+    else
+        result->error = xstrdup(err_text(&err, -EIO));
+}
+
+const struct ask_result *ask_group_result(const struct ask_group *group, const char *machine_id)
+{
+    static const struct ask_result none;
+
+    return name_map_get(&group->results, machine_id) ?: &none;
+}
+
+static void result_done(void *data)
+{
+    struct ask_result *result = data;
+
+    api_ask_cancel(result->ask);
+    json_decref(result->json);
+    free(result->error);
+}
+
+void ask_group_done(struct ask_group *group)
+{
+    name_map_done(&group->results, result_done);
 }

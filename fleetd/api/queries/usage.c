@@ -26,11 +26,10 @@
 struct asked {
     struct usage *usage;
     char machine_id[MACHINE_ID_SIZE];
-    struct api_ask *ask; /* The open query, or NULL. */
-    json_t *answer;      /* NULL: none. */
-    char *error;         /* Why there is no answer; NULL: none is missing. */
+    char *silence; /* Why the machine is not asked; NULL: it is. */
 
     /* While the answer is made. */
+    json_t *answer; /* Borrowed from the queries; NULL: none. */
     uint64_t installed, reserved_memory, used_memory, reserved_cpu, used_cpu, tasks;
     json_t *units;
 };
@@ -41,8 +40,8 @@ struct usage {
     struct api_page page;
     bool more;           /* Other machines follow on the next page. */
     struct asked *asked; /* Sorted by machine id. */
-    size_t count, pending;
-    bool asking; /* Questions are being sent: answers wait for the last one. */
+    size_t count;
+    struct ask_group queries;
 };
 
 static void usage_free(void *data)
@@ -50,11 +49,10 @@ static void usage_free(void *data)
     struct usage *usage = data;
 
     for (size_t i = 0; i < usage->count; i++) {
-        api_ask_cancel(usage->asked[i].ask);
-        json_decref(usage->asked[i].answer);
         json_decref(usage->asked[i].units);
-        free(usage->asked[i].error);
+        free(usage->asked[i].silence);
     }
+    ask_group_done(&usage->queries);
     free(usage->asked);
     strbuf_done(&usage->page.items);
     selector_done(&usage->selector);
@@ -188,12 +186,13 @@ static json_t *machine_json(const struct usage *usage, struct asked *asked)
         registry_machine(api_registry(usage->request), asked->machine_id);
     const struct machine_capacity capacity =
         scheduler_capacity(api_scheduler(usage->request), asked->machine_id);
+    const char *error = asked->silence ?: ask_group_result(&usage->queries, asked->machine_id)->error;
     uint64_t memory = 0, tasks = 0, cpu = 0; /* Of everything else there. */
     json_t *json = json_object();
 
     http_json_set_text(json, "machineID", asked->machine_id);
     http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : "");
-    http_json_set_text(json, "error", asked->error != NULL ? asked->error : "");
+    http_json_set_text(json, "error", error != NULL ? error : "");
     api_machine_add_capacity(json, &capacity);
     http_json_set_count(json, "reservedMemory", asked->reserved_memory);
     http_json_set_count(json, "reservedCpuPercent", asked->reserved_cpu);
@@ -209,14 +208,15 @@ static json_t *machine_json(const struct usage *usage, struct asked *asked)
     return json;
 }
 
-static void usage_answer(struct usage *usage)
+static void usage_answer(struct api_request *request)
 {
-    struct api_request *request = usage->request;
+    struct usage *usage = request->work;
     json_t *json;
 
     for (size_t i = 0; i < usage->count; i++) {
         usage->asked[i].installed =
             scheduler_capacity(api_scheduler(request), usage->asked[i].machine_id).installed;
+        usage->asked[i].answer = ask_group_result(&usage->queries, usage->asked[i].machine_id)->json;
         usage->asked[i].units = json_array();
     }
     add_units(usage);
@@ -235,39 +235,16 @@ static void usage_answer(struct usage *usage)
     api_answer_json(request, json);
 }
 
-/* ---- questions ---- */
-
-static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
-{
-    struct asked *asked = data;
-    struct usage *usage = asked->usage;
-
-    asked->ask = NULL;
-    usage->pending--;
-    if (reply != NULL && reply->json.len <= UNIT_ANSWER_MAX)
-        asked->answer = json_loadb((const char *)reply->json.data, reply->json.len, 0, NULL);
-    if (reply == NULL || !json_is_object(asked->answer)) {
-        json_decref(TAKE_PTR(asked->answer));
-        asked->error = xstrdup(reply == NULL ? why : "its response is invalid");
-    }
-    if (!usage->asking && usage->pending == 0)
-        usage_answer(usage);
-}
+/* ---- queries ---- */
 
 static void ask(struct asked *asked)
 {
-    struct api_request *request = asked->usage->request;
-    Fleet__HostRequest question = FLEET__HOST_REQUEST__INIT;
-    struct err err = {0};
+    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
 
-    asked->error = api_machine_silence(request, asked->machine_id);
-    if (asked->error != NULL)
-        return;
-    question.question = FLEET__HOST_QUESTION__HOST_QUESTION_USAGE;
-    if (api_ask(request, asked->machine_id, &question, ASK_MS, on_reply, asked, &asked->ask, &err) >= 0)
-        asked->usage->pending++;
-    else
-        asked->error = xstrdup(err_text(&err, -EIO));
+    query.question = FLEET__HOST_QUESTION__HOST_QUESTION_USAGE;
+    asked->silence = api_machine_silence(asked->usage->request, asked->machine_id);
+    if (asked->silence == NULL)
+        ask_group_add(&asked->usage->queries, asked->machine_id, query, ASK_MS);
 }
 
 /* Chooses the machines of the page. */
@@ -299,11 +276,10 @@ int api_usage_get(struct api_request *request, struct err *err)
         return -EINVAL;
     choose(usage);
     usage->page.first = 0; /* The list to come has only these machines. */
-    usage->asking = true;
+    usage->queries = (struct ask_group){.request = request, .parse = ask_parse_object, .done = usage_answer};
     for (size_t i = 0; i < usage->count; i++)
         ask(&usage->asked[i]);
-    usage->asking = false;
-    if (usage->pending == 0)
-        usage_answer(usage);
+    if (usage->queries.pending == 0)
+        usage_answer(request);
     return 0;
 }

@@ -8,9 +8,9 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/name_set.h"
+#include "fleetd/api/queries/ask.h"
 #include "fleetd/api/reboots/list.h"
 #include "fleetd/api/reboots/preview.h"
-#include "fleetd/api/reboots/survey.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/problems/problems.h"
@@ -20,12 +20,19 @@
 #include "raftstore/registry/reboots/reboots.h"
 
 #define WINDOW_MAX_MS (UINT64_C(365) * 24 * 3600000)
+#define ASK_MS        2000u
+
+enum reboot_need {
+    REBOOT_NEED_UNKNOWN, /* The machine does not answer. */
+    REBOOT_NEED_NO,
+    REBOOT_NEED_YES,
+};
 
 struct work {
     Fleet__ChangeReboots body; /* Without its machines. */
     struct strlist ids;        /* The machines that the request is about. */
     bool all, required, dry_run;
-    struct reboot_survey *survey;
+    struct ask_group queries; /* With 'required'. Each result is a boolean. */
     struct reboot_preview *preview;
     json_t *answer; /* What the answer has besides the queue. */
 };
@@ -34,7 +41,7 @@ static void work_free(void *data)
 {
     struct work *work = data;
 
-    reboot_survey_free(work->survey);
+    ask_group_done(&work->queries);
     reboot_preview_free(work->preview);
     strlist_done(&work->ids);
     json_decref(work->answer);
@@ -121,6 +128,43 @@ static int read_request(const json_t *body, struct work *work, struct err *err)
 
 /* ---- choosing machines ---- */
 
+static json_t *parse_required(const struct api_request *request, const Fleet__HostReply *reply)
+{
+    _cleanup_(http_json_decrefp) json_t *json = NULL;
+    json_t *required = NULL;
+
+    if (http_json_parse_object(reply->json.data, reply->json.len, &json, NULL) >= 0)
+        required = json_object_get(json, "required");
+    return json_is_boolean(required) ? json_incref(required) : NULL;
+}
+
+/* Asks all machines whether they have /run/reboot-required. Their heartbeats tell that some seconds late,
+ * which is too late for a script that has just installed a kernel. */
+static void ask_machines(struct ask_group *queries)
+{
+    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
+    size_t count;
+    const struct registry_machine *const *machines =
+        registry_machines(api_registry(queries->request), &count);
+
+    query.question = FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT_REQUIRED;
+    for (size_t i = 0; i < count; i++)
+        ask_group_add(queries, machines[i]->id, query, ASK_MS);
+}
+
+/* For a machine that is ready but has not answered, its latest heartbeat counts. */
+static enum reboot_need need_of(const struct ask_group *queries, const char *machine_id)
+{
+    const struct scheduler *scheduler = api_scheduler(queries->request);
+    const json_t *required = ask_group_result(queries, machine_id)->json;
+
+    if (required != NULL)
+        return json_is_true(required) ? REBOOT_NEED_YES : REBOOT_NEED_NO;
+    if (!scheduler_knows_health(scheduler, machine_id))
+        return REBOOT_NEED_UNKNOWN;
+    return scheduler_reboot_required(scheduler, machine_id) ? REBOOT_NEED_YES : REBOOT_NEED_NO;
+}
+
 /* By host name. The client's host comes last, so that the client can watch for as long as possible. */
 static int compare_machines(const void *a, const void *b, void *via)
 {
@@ -181,7 +225,7 @@ static void choose(struct api_request *request)
     qsort_r(machines, count, sizeof(void *), compare_machines, request->via);
     for (size_t i = 0; i < count; i++) {
         const enum reboot_need need =
-            work->required ? reboot_survey_result(work->survey, machines[i]->id) : REBOOT_NEED_YES;
+            work->required ? need_of(&work->queries, machines[i]->id) : REBOOT_NEED_YES;
 
         if (need != REBOOT_NEED_NO)
             consider(request, machines[i], need);
@@ -349,8 +393,10 @@ int api_reboots_post(struct api_request *request, const Fleet__ApiRequest *messa
         return propose(request);
     if (scheduler_is_gathering(api_scheduler(request), request->api->backend.now_ms(request->api->data)))
         return api_answer_no_leader(request, "the new leader has not heard from all machines yet");
-    work->survey = work->required ? reboot_survey_new(request, queue) : NULL;
-    if (work->survey == NULL || !reboot_survey_is_open(work->survey))
+    work->queries = (struct ask_group){.request = request, .parse = parse_required, .done = queue};
+    if (work->required)
+        ask_machines(&work->queries);
+    if (work->queries.pending == 0)
         queue(request);
     return 0;
 }

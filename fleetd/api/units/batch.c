@@ -293,7 +293,7 @@ static bool take_turn(const struct batch *batch, struct api_request *request,
     return api_request_take_turn(request, message, &units);
 }
 
-static survey_done on_surveyed;
+static void on_surveyed(struct api_request *request);
 
 static bool supplies_credentials(const struct api_request *request)
 {
@@ -312,7 +312,7 @@ static int check_credentials(struct batch *batch, struct api_request *request,
     if (r < 0 || unknown.count == 0)
         return r;
     batch->survey = survey_begin(request, message, &unknown, on_surveyed);
-    return survey_is_pending(batch->survey) ? 1 : batch_check_credentials(batch, &none, err);
+    return batch->survey->queries.pending > 0 ? 1 : batch_check_credentials(batch, &none, err);
 }
 
 /* Takes over 'survey', which may be NULL. */
@@ -347,7 +347,7 @@ static int decide(struct api_request *request, const Fleet__ApiRequest *message,
 }
 
 /* The registry may have changed meanwhile, so the request is decided again, in a new turn. */
-static void on_surveyed(struct api_request *request, const Fleet__ApiRequest *message)
+static void on_surveyed(struct api_request *request)
 {
     struct batch *batch = request->work;
     struct survey *survey = TAKE_PTR(batch->survey);
@@ -356,7 +356,7 @@ static void on_surveyed(struct api_request *request, const Fleet__ApiRequest *me
 
     api_request_end_work(request);
     api_request_hold(request);
-    r = decide(request, message, survey, &err);
+    r = decide(request, survey->message, survey, &err);
     if (r < 0)
         api_answer_failure(request, r, &err);
     if (!api_turn_waits(request->turn))
