@@ -12,11 +12,9 @@
 #include "base/str.h"
 #include "fleetd/api/admin/backup.h"
 #include "fleetd/api/authorize.h"
-#include "fleetd/api/events/events.h"
 #include "fleetd/api/images/pull.h"
 #include "fleetd/api/overview/overview.h"
 #include "fleetd/api/placement/cluster.h"
-#include "fleetd/api/plan/plan.h"
 #include "fleetd/api/queries/fan_out.h"
 #include "fleetd/api/queries/output.h"
 #include "fleetd/api/queries/pipe.h"
@@ -246,18 +244,20 @@ void api_tick(struct api *api, uint64_t now_ms)
     api_pipe_tick(api, now_ms);
     api_backup_tick(api, now_ms);
     api_cluster_tick(api, now_ms);
-    api_events_tick(api, now_ms);
+    api_sleepers_tick(api->event_reads, SIZE_MAX, now_ms);
     api_overview_tick(api, now_ms);
     api_reads_tick(api);
-    api_plan_tick(api, now_ms);
+    api_sleepers_tick(api->plans, 1, now_ms); /* One plan in each turn of the loop. */
 }
 
 uint64_t api_deadline_ms(const struct api *api)
 {
     const uint64_t deadlines[] = {
-        api_wait_deadline_ms(api),     api_hosts_deadline_ms(api),   api_pipe_deadline_ms(api),
-        api_backup_deadline_ms(api),   api_cluster_deadline_ms(api), api_events_deadline_ms(api),
-        api_overview_deadline_ms(api), api_plan_deadline_ms(api),    read_queue_deadline_ms(&api->reads)};
+        api_wait_deadline_ms(api),          api_hosts_deadline_ms(api),
+        api_pipe_deadline_ms(api),          api_backup_deadline_ms(api),
+        api_cluster_deadline_ms(api),       api_sleepers_deadline_ms(api->event_reads),
+        api_overview_deadline_ms(api),      api_sleepers_deadline_ms(api->plans),
+        read_queue_deadline_ms(&api->reads)};
     uint64_t first = UINT64_MAX;
 
     if (api_turn_is_due(api))

@@ -12,7 +12,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/credentials/users.c fleetd/api/credentials/users.h \
 	fleetd/api/discovery_document.c \
 	fleetd/api/events/cursor.c fleetd/api/events/cursor.h \
-	fleetd/api/events/events.c fleetd/api/events/events.h \
+	fleetd/api/events/events.c \
 	fleetd/api/events/filter.c fleetd/api/events/filter.h \
 	fleetd/api/files/check.c fleetd/api/files/check.h \
 	fleetd/api/files/file_store.c fleetd/api/files/file_store.h \
@@ -63,7 +63,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/placement/placements.c \
 	fleetd/api/placement/rebalance.c \
 	fleetd/api/plan/measure.c fleetd/api/plan/measure.h \
-	fleetd/api/plan/plan.c fleetd/api/plan/plan.h \
+	fleetd/api/plan/plan.c \
 	fleetd/api/plan/question.c fleetd/api/plan/question.h \
 	fleetd/api/plan/report.c fleetd/api/plan/report.h \
 	fleetd/api/queries/ask.c fleetd/api/queries/ask.h \

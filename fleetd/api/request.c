@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/random.h>
 
 #include <utlist.h>
@@ -87,10 +88,18 @@ void api_request_end_work(struct api_request *request)
     request->work_free = NULL;
 }
 
+static void end_sleep(struct api_request *request)
+{
+    if (request->sleepers != NULL)
+        DL_DELETE(*request->sleepers, request);
+    request->sleepers = NULL;
+}
+
 /* Removes the request from the API's lists. */
 static void request_unlink(struct api_request *request)
 {
     HASH_DEL(request->api->requests, request);
+    end_sleep(request);
     read_queue_remove(&request->api->reads, &request->read);
     if (request->ticket != NULL) {
         request->ticket->request = NULL;
@@ -209,6 +218,14 @@ int api_query_number(const struct api_request *request, const char *key, uint64_
 uint64_t api_time_left_ms(const struct api_request *request, uint64_t asked_ms)
 {
     return asked_ms > request->waited_ms ? asked_ms - request->waited_ms : 0;
+}
+
+int api_query_wait_ms(const struct api_request *request, uint64_t otherwise, uint64_t *ret, struct err *err)
+{
+    const int r = api_query_number(request, "waitMs", otherwise, ret, err);
+
+    *ret = api_time_left_ms(request, MIN(*ret, API_WAIT_MS_MAX));
+    return r;
 }
 
 /* Whether another leader will handle the request. The client's host sends it again if this host did not
@@ -605,6 +622,38 @@ void api_request_queue(struct api_request *request, api_step *compute)
     read_queue_add(&api->reads, &request->read, &request->client, now_ms);
     if (request->client.class == QUOTA_ACTION || read_queue_next(&api->reads, now_ms) == &request->read)
         serve_read(request);
+}
+
+int api_request_sleep(struct api_request *request, struct api_request **sleepers,
+                      uint64_t (*due_ms)(const struct api_request *request), api_step *compute)
+{
+    request->sleepers = sleepers;
+    request->due_ms = due_ms;
+    request->compute = compute;
+    DL_APPEND(*sleepers, request);
+    return 0;
+}
+
+/* A request that goes on waiting is appended to the list again, and is not due then. */
+void api_sleepers_tick(struct api_request *sleepers, size_t max, uint64_t now_ms)
+{
+    for (struct api_request *request = sleepers, *next; request != NULL && max > 0; request = next) {
+        next = request->next;
+        if (request->due_ms(request) > now_ms)
+            continue;
+        max--;
+        end_sleep(request);
+        api_request_queue(request, request->compute);
+    }
+}
+
+uint64_t api_sleepers_deadline_ms(const struct api_request *sleepers)
+{
+    uint64_t deadline_ms = UINT64_MAX;
+
+    for (const struct api_request *request = sleepers; request != NULL; request = request->next)
+        deadline_ms = MIN(request->due_ms(request), deadline_ms);
+    return deadline_ms;
 }
 
 void api_reads_tick(struct api *api)

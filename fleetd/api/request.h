@@ -46,12 +46,9 @@ struct api_turn;
 struct api_turn_queue;
 struct api_backup;
 struct api_cluster_pages;
-struct api_cluster_wait;
-struct api_events_read;
 struct api_hosts;
 struct api_overview;
 struct api_pipe;
-struct api_plan;
 struct api_pull;
 struct api_wait;
 struct api_wait_name;
@@ -107,7 +104,9 @@ struct api_request {
     bool forgotten;             /* It was sent before, and the registry has forgotten the outcome. */
     struct api_answer deferred; /* The answer that waits for its barrier; status 0: none. Owns its body. */
     struct read_entry read;
-    api_step *compute; /* The work for which 'read' is queued. */
+    struct api_request **sleepers, *prev, *next; /* The list in which the request sleeps; NULL: none. */
+    uint64_t (*due_ms)(const struct api_request *request); /* When that sleep ends. */
+    api_step *compute; /* The work for which 'read' is queued, or the request sleeps. */
     api_step *applied;
     /* Answers if the registry refuses the change: api_answer_refused(), or the handler's own function. */
     int (*refused)(struct api_request *request, const struct registry_result *result);
@@ -143,13 +142,11 @@ struct api {
     struct api_restart restarts[API_RESTARTS_MAX];
     unsigned next_restart;
     struct catalog *catalog;
-    struct api_backup *backups;  /* API_BACKUPS_MAX of them, or NULL. */
-    struct api_hosts *following; /* Requests that follow a journal. */
-    struct api_pipe *pipes;      /* Open exchanges with the pipes of jobs. */
-    struct api_plan *plans;      /* Those that have a next step. */
-    struct api_pull *pulls;      /* Those whose clients are to ask again. */
-    struct api_cluster_wait *cluster_waits;
-    struct api_events_read *event_reads; /* Those that wait. */
+    struct api_backup *backups;                              /* API_BACKUPS_MAX of them, or NULL. */
+    struct api_hosts *following;                             /* Requests that follow a journal. */
+    struct api_pipe *pipes;                                  /* Open exchanges with the pipes of jobs. */
+    struct api_pull *pulls;                                  /* Those whose clients are to ask again. */
+    struct api_request *cluster_waits, *event_reads, *plans; /* Lists for api_request_sleep(). */
     struct api_cluster_pages *cluster_pages;
     struct api_overview *overview; /* NULL: it has had no reader lately. */
     char *cluster_metrics;         /* The latest text of /metrics/cluster; NULL: none. */
@@ -183,6 +180,10 @@ int api_query_number(const struct api_request *request, const char *key, uint64_
 /* What is left of the time that the client wants to wait. */
 uint64_t api_time_left_ms(const struct api_request *request, uint64_t asked_ms);
 
+/* Reads "waitMs" from the query, and returns what is left of it, up to API_WAIT_MS_MAX. Fails with -EINVAL.
+ */
+int api_query_wait_ms(const struct api_request *request, uint64_t otherwise, uint64_t *ret, struct err *err);
+
 /* Begins the page that the request asks for. Fails with -EINVAL. */
 int api_request_page(const struct api_request *request, struct api_page *page, struct err *err);
 /* The registry's units from where a page of them begins (api_page_skip()). */
@@ -208,6 +209,11 @@ void api_answer_failure(struct api_request *request, int code, const struct err 
 /* Calls 'compute' when the queue of reads allows it, perhaps at once. It is for a costly answer after a wait.
  * If the request expires in the queue, it is answered with 429 instead. */
 void api_request_queue(struct api_request *request, api_step *compute);
+
+/* Keeps the request in one of the API's lists until the time that 'due_ms' returns, which may change
+ * meanwhile. Then queues 'compute'. Returns 0. */
+int api_request_sleep(struct api_request *request, struct api_request **sleepers,
+                      uint64_t (*due_ms)(const struct api_request *request), api_step *compute);
 
 /* ---- for handlers: changing the registry ---- */
 
@@ -260,6 +266,10 @@ void api_request_read(struct api_request *request);
 
 /* Serves the queue of reads for one turn of the loop. */
 void api_reads_tick(struct api *api);
+
+/* Queues up to 'max' requests of the list that are due. */
+void api_sleepers_tick(struct api_request *sleepers, size_t max, uint64_t now_ms);
+uint64_t api_sleepers_deadline_ms(const struct api_request *sleepers); /* UINT64_MAX: none. */
 
 /* Frees the handler's data. */
 void api_request_end_work(struct api_request *request);

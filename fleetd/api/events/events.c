@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* GET /events: a page of the cluster's events, perhaps after a wait for the next one. The leader keeps only
+ * the position of a waiting reader. */
 #include <config.h>
 
-#include "fleetd/api/events/events.h"
-
 #include <errno.h>
-
-#include <utlist.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -17,6 +15,7 @@
 #include "protocol/api_reasons.h"
 #include "raftstore/registry/security.h"
 
+#define API_EVENTS_MAX 1000u /* In one response. */
 /* Of the texts in one response. Escapes make them at most six times as long. */
 #define PAGE_TEXT_MAX ((size_t)256 * 1024)
 
@@ -25,8 +24,6 @@ struct api_events_read {
     struct event_filter filter;
     struct event_cursor cursor;
     uint64_t deadline_ms;
-    bool waits; /* It is in api->event_reads, and has passed all events. */
-    struct api_events_read *prev, *next;
 };
 
 /* ---- responses ---- */
@@ -93,6 +90,14 @@ static int answer_gone(struct api_events_read *read, enum cursor_state state)
             : "the cursor is from another cluster, or from before a restore or a recovery");
 }
 
+/* A reader that waits has passed all events. */
+static uint64_t due_ms(const struct api_request *request)
+{
+    const struct api_events_read *read = request->work;
+
+    return registry_last_event_number(api_registry(request)) > read->cursor.number ? 0 : read->deadline_ms;
+}
+
 static int answer_or_wait(struct api_request *request, struct err *err)
 {
     struct api_events_read *read = request->work;
@@ -106,52 +111,12 @@ static int answer_or_wait(struct api_request *request, struct err *err)
         more = read_page(read, events);
     else if (state != CURSOR_AHEAD || !request->stale)
         return answer_gone(read, state);
-    if (json_array_size(events) == 0 && api->backend.now_ms(api->data) < read->deadline_ms) {
-        read->waits = true;
-        DL_APPEND(api->event_reads, read);
-        return 0;
-    }
+    if (json_array_size(events) == 0 && api->backend.now_ms(api->data) < read->deadline_ms)
+        return api_request_sleep(request, &api->event_reads, due_ms, answer_or_wait);
     json = json_pack("{s:O, s:b}", "events", events, "more", more);
     set_cursor(json, &read->cursor);
     http_json_set_count(json, "keptSince", registry_events_kept_since_ms(api_registry(request)));
     return api_answer_json(request, json);
-}
-
-/* ---- waiting ---- */
-
-static uint64_t due_ms(const struct api_events_read *read)
-{
-    return registry_last_event_number(api_registry(read->request)) > read->cursor.number ? 0
-                                                                                         : read->deadline_ms;
-}
-
-static void end_wait(struct api_events_read *read)
-{
-    if (read->waits)
-        DL_DELETE(read->request->api->event_reads, read);
-    read->waits = false;
-}
-
-/* A reader that goes on waiting is appended to the list again, and is not due then. */
-void api_events_tick(struct api *api, uint64_t now_ms)
-{
-    struct api_events_read *read, *next;
-
-    DL_FOREACH_SAFE (api->event_reads, read, next)
-        if (due_ms(read) <= now_ms) {
-            end_wait(read);
-            api_request_queue(read->request, answer_or_wait);
-        }
-}
-
-uint64_t api_events_deadline_ms(const struct api *api)
-{
-    uint64_t deadline_ms = UINT64_MAX;
-
-    for (const struct api_events_read *read = api->event_reads; read != NULL; read = read->next)
-        if (due_ms(read) < deadline_ms)
-            deadline_ms = due_ms(read);
-    return deadline_ms;
 }
 
 /* ---- requests ---- */
@@ -160,7 +125,6 @@ static void read_free(void *data)
 {
     struct api_events_read *read = data;
 
-    end_wait(read);
     event_filter_done(&read->filter);
     free(read);
 }
@@ -183,7 +147,7 @@ static int read_position(struct api_events_read *read, struct err *err)
     const struct api_request *request = read->request;
     const char *cursor = api_query(request, "cursor");
     uint64_t wait_ms = 0, last = UINT64_MAX;
-    int r = api_query_number(request, "waitMs", 0, &wait_ms, err);
+    int r = api_query_wait_ms(request, 0, &wait_ms, err);
 
     if (r >= 0)
         r = api_query_number(request, "last", UINT64_MAX, &last, err);
@@ -195,8 +159,7 @@ static int read_position(struct api_events_read *read, struct err *err)
         read->cursor =
             last < UINT64_MAX ? find_last(read, last) : event_cursor_at(api_registry(request), NULL);
     if (!request->stale)
-        read->deadline_ms = request->api->backend.now_ms(request->api->data) +
-                            api_time_left_ms(request, wait_ms < API_WAIT_MS_MAX ? wait_ms : API_WAIT_MS_MAX);
+        read->deadline_ms = request->api->backend.now_ms(request->api->data) + wait_ms;
     return 0;
 }
 

@@ -273,13 +273,12 @@ int api_overview_get(struct api_request *request, struct err *err)
     uint64_t wait_ms;
 
     if (overview_view_read(request, &reader->view, err) < 0 ||
-        api_query_number(request, "waitMs", WAIT_DEFAULT_MS, &wait_ms, err) < 0)
+        api_query_wait_ms(request, WAIT_DEFAULT_MS, &wait_ms, err) < 0)
         return -EINVAL;
     /* All units would seem to be down. The asked host retries. */
     if (scheduler_is_gathering(api_scheduler(request), now_ms))
         return api_answer_no_leader(request, "the new leader has not heard from all machines yet");
-    reader->wait_until_ms =
-        now_ms + api_time_left_ms(request, wait_ms < API_WAIT_MS_MAX ? wait_ms : API_WAIT_MS_MAX);
+    reader->wait_until_ms = now_ms + wait_ms;
     if (outdated_ms(request->api) > now_ms)
         return answer_or_wait(request, err);
     begin_wait(reader);

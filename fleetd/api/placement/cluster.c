@@ -29,10 +29,7 @@
 
 /* A request that waits for a newer state. */
 struct api_cluster_wait {
-    struct api_request *request;
     uint64_t after, earliest_ms, deadline_ms;
-    bool waits; /* It is in api->cluster_waits. */
-    struct api_cluster_wait *prev, *next;
 };
 
 /* The pages of an answer, all of the same moment. */
@@ -128,38 +125,21 @@ static int answer_next_page(struct api_request *request, const char *token)
 
 /* ---- waiting ---- */
 
-static uint64_t due_ms(const struct api_cluster_wait *wait)
+static uint64_t due_ms(const struct api_request *request)
 {
-    const uint64_t pause_ms = wait->request->api->cluster_pause_ms;
+    const struct api_cluster_wait *wait = request->work;
+    const uint64_t pause_ms = request->api->cluster_pause_ms;
     const uint64_t next_ms = wait->earliest_ms > pause_ms ? wait->earliest_ms : pause_ms;
-    const bool is_newer = registry_version(api_registry(wait->request)) > wait->after;
+    const bool is_newer = registry_version(api_registry(request)) > wait->after;
 
     return is_newer && next_ms < wait->deadline_ms ? next_ms : wait->deadline_ms;
 }
 
-static void wait_end(struct api_cluster_wait *wait)
-{
-    if (wait->waits)
-        DL_DELETE(wait->request->api->cluster_waits, wait);
-    wait->waits = false;
-}
-
-static void wait_free(void *data)
-{
-    wait_end(data);
-    free(data);
-}
-
 void api_cluster_tick(struct api *api, uint64_t now_ms)
 {
-    struct api_cluster_wait *wait, *next_wait;
     struct api_cluster_pages *pages, *next;
 
-    DL_FOREACH_SAFE (api->cluster_waits, wait, next_wait)
-        if (due_ms(wait) <= now_ms) {
-            wait_end(wait);
-            api_request_queue(wait->request, answer_state);
-        }
+    api_sleepers_tick(api->cluster_waits, SIZE_MAX, now_ms);
     DL_FOREACH_SAFE (api->cluster_pages, pages, next)
         if (pages->until_ms <= now_ms)
             pages_free(api, pages);
@@ -167,11 +147,8 @@ void api_cluster_tick(struct api *api, uint64_t now_ms)
 
 uint64_t api_cluster_deadline_ms(const struct api *api)
 {
-    uint64_t deadline_ms = UINT64_MAX;
+    uint64_t deadline_ms = api_sleepers_deadline_ms(api->cluster_waits);
 
-    for (const struct api_cluster_wait *wait = api->cluster_waits; wait != NULL; wait = wait->next)
-        if (due_ms(wait) < deadline_ms)
-            deadline_ms = due_ms(wait);
     for (const struct api_cluster_pages *pages = api->cluster_pages; pages != NULL; pages = pages->next)
         if (pages->until_ms < deadline_ms)
             deadline_ms = pages->until_ms;
@@ -182,20 +159,17 @@ uint64_t api_cluster_deadline_ms(const struct api *api)
 
 int api_cluster_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
-    struct api_cluster_wait *wait = api_work_new(request, sizeof *wait, wait_free);
+    struct api_cluster_wait *wait = api_work_new(request, sizeof *wait, free);
     const uint64_t now_ms = request->api->backend.now_ms(request->api->data);
     uint64_t wait_ms = 0;
-    int r;
+    int r = api_query_number(request, "after", UINT64_MAX, &wait->after, err);
 
-    wait->request = request;
-    r = api_query_number(request, "after", UINT64_MAX, &wait->after, err);
     if (r >= 0)
-        r = api_query_number(request, "waitMs", WAIT_DEFAULT_MS, &wait_ms, err);
+        r = api_query_wait_ms(request, WAIT_DEFAULT_MS, &wait_ms, err);
     if (r < 0)
         return r;
     if (wait->after == UINT64_MAX) /* Not given. */
         wait_ms = 0;
-    wait_ms = api_time_left_ms(request, wait_ms < API_WAIT_MS_MAX ? wait_ms : API_WAIT_MS_MAX);
     wait->deadline_ms = now_ms + wait_ms;
     wait->earliest_ms = now_ms + (wait_ms < PAUSE_MS ? wait_ms : PAUSE_MS);
     return 0;
@@ -205,14 +179,11 @@ int api_cluster_begin(struct api_request *request, const Fleet__ApiRequest *mess
 int api_cluster_get(struct api_request *request, struct err *err)
 {
     struct api *api = request->api;
-    struct api_cluster_wait *wait = request->work;
     const char *token = api_query(request, "nextPageToken");
 
     if (token[0] != '\0')
         return answer_next_page(request, token);
-    if (due_ms(wait) <= api->backend.now_ms(api->data))
+    if (due_ms(request) <= api->backend.now_ms(api->data))
         return answer_state(request, err);
-    wait->waits = true;
-    DL_APPEND(api->cluster_waits, wait);
-    return 0;
+    return api_request_sleep(request, &api->cluster_waits, due_ms, answer_state);
 }

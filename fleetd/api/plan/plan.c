@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* POST /plan: what would happen if machines were lost or drained, or if units changed.
+ *
+ *      barrier --> measure the units' memory --> the scenario --> each loss of "loseAny" --> response
+ *
+ * A request makes one plan in each turn of the loop, in the queue of reads, until its time is over. */
 #include <config.h>
-
-#include "fleetd/api/plan/plan.h"
-
-#include <utlist.h>
 
 #include "base/alloc.h"
 #include "fleetd/api/plan/question.h"
@@ -26,10 +27,7 @@ struct api_plan {
     json_t *losses;   /* The entries of the losses that were tried. */
     size_t losses_size;
     uint64_t end_ms;
-
-    bool is_listed; /* It is in the API's list, and takes its next step at 'due_ms'. */
-    uint64_t due_ms;
-    struct api_plan *prev, *next;
+    uint64_t due_ms; /* Of the next step. */
 };
 
 static uint64_t time_of(const struct api_request *request)
@@ -37,25 +35,25 @@ static uint64_t time_of(const struct api_request *request)
     return request->api->backend.now_ms(request->api->data);
 }
 
-static void unlist(struct api_plan *plan)
+static api_step step;
+
+static uint64_t due_ms(const struct api_request *request)
 {
-    if (plan->is_listed)
-        DL_DELETE(plan->request->api->plans, plan);
-    plan->is_listed = false;
+    const struct api_plan *plan = request->work;
+
+    return plan->due_ms;
 }
 
-static void continue_after(struct api_plan *plan, uint64_t ms)
+static int continue_after(struct api_plan *plan, uint64_t ms)
 {
-    plan->is_listed = true;
     plan->due_ms = time_of(plan->request) + ms;
-    DL_APPEND(plan->request->api->plans, plan);
+    return api_request_sleep(plan->request, &plan->request->api->plans, due_ms, step);
 }
 
 static void api_plan_free(void *data)
 {
     struct api_plan *plan = data;
 
-    unlist(plan);
     ask_group_done(&plan->measurement);
     plan_question_done(&plan->question);
     json_decref(plan->units);
@@ -144,30 +142,7 @@ static int step(struct api_request *request, struct err *err)
     if (is_over)
         return api_answer_error(request, 503,
                                 "the leader is still placing units, and cannot plan yet; retry later");
-    continue_after(plan, has_planned ? 0 : RETRY_MS);
-    return 0;
-}
-
-void api_plan_tick(struct api *api, uint64_t now_ms)
-{
-    struct api_plan *plan;
-
-    DL_FOREACH (api->plans, plan)
-        if (plan->due_ms <= now_ms) {
-            unlist(plan);
-            api_request_queue(plan->request, step);
-            return;
-        }
-}
-
-uint64_t api_plan_deadline_ms(const struct api *api)
-{
-    uint64_t first_ms = UINT64_MAX;
-    const struct api_plan *plan;
-
-    DL_FOREACH (api->plans, plan)
-        first_ms = plan->due_ms < first_ms ? plan->due_ms : first_ms;
-    return first_ms;
+    return continue_after(plan, has_planned ? 0 : RETRY_MS);
 }
 
 /* ---- the request ---- */
