@@ -109,7 +109,7 @@ static bool request_begin(struct api_request *request, const Fleet__ApiRequest *
 static void request_start(struct api_request *request, const Fleet__ApiRequest *message)
 {
     struct api *api = request->api;
-    const uint64_t begin_ms = api->backend.now_ms(api->data);
+    const uint64_t begin_ms = api_now_ms(api);
     const char *why;
     bool reads;
 
@@ -122,7 +122,7 @@ static void request_start(struct api_request *request, const Fleet__ApiRequest *
         return;
     }
     reads = request_begin(request, message);
-    read_queue_charge(&api->reads, &request->client, begin_ms, api->backend.now_ms(api->data));
+    read_queue_charge(&api->reads, &request->client, begin_ms, api_now_ms(api));
     if (reads)
         api_request_read(request);
 }
@@ -133,7 +133,7 @@ static int request_charge(struct api_request *request, const Fleet__ApiRequest *
                           struct err *err)
 {
     struct api *api = request->api;
-    const uint64_t now_ms = api->backend.now_ms(api->data);
+    const uint64_t now_ms = api_now_ms(api);
     const enum api_kind kind = permitted && request->method != NULL ? request->method->kind : API_LOCAL;
     struct quota_client *client = &request->client;
     int r;

@@ -88,7 +88,7 @@ int api_admit(const struct api_request *request, enum pki_role needed, struct er
     const struct registry *registry = api_registry(request);
     struct access_facts facts = {
         .secure = api->backend.secure(api->data), .via = "", .via_role = PKI_ROLE_ADMIN};
-    uint64_t now = api->backend.wall_ms(api->data);
+    uint64_t now = api_wall_ms(api);
 
     if (request->via != NULL) {
         if (is_removed(api, registry, request->via))

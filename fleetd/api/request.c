@@ -164,6 +164,16 @@ const struct scheduler *api_scheduler(const struct api_request *request)
     return request->api->backend.scheduler(request->api->data);
 }
 
+uint64_t api_now_ms(const struct api *api)
+{
+    return api->backend.now_ms(api->data);
+}
+
+uint64_t api_wall_ms(const struct api *api)
+{
+    return api->backend.wall_ms(api->data);
+}
+
 int api_read_body(const Fleet__ApiRequest *message, const struct http_json_member *members, size_t count,
                   json_t **body, struct err *err)
 {
@@ -262,7 +272,7 @@ static void audit_request(struct api_request *request, unsigned status)
         event.outcome = left;
     }
     if (status == 403 || status == 429)
-        audit_refusal(&api->refusals, &request->client, &event, api->backend.now_ms(api->data));
+        audit_refusal(&api->refusals, &request->client, &event, api_now_ms(api));
     else if (changes(request) && !goes_on_elsewhere(request, status))
         audit_change(&event);
 }
@@ -516,7 +526,7 @@ struct catalog_view api_catalog_view(const struct api *api, struct store_server 
     return (struct catalog_view){.registry = api->backend.registry(api->data),
                                  .servers = servers,
                                  .server_count = api->backend.servers(servers, RAFT_SERVERS_MAX, api->data),
-                                 .now_ms = api->backend.now_ms(api->data)};
+                                 .now_ms = api_now_ms(api)};
 }
 
 /* Answers the request if its command names a large file that is not on a majority of the voters. */
@@ -602,13 +612,13 @@ void api_note_event(const struct api_request *request, enum registry_event_kind 
 static void serve_read(struct api_request *request)
 {
     struct api *api = request->api;
-    const uint64_t begin_ms = api->backend.now_ms(api->data);
+    const uint64_t begin_ms = api_now_ms(api);
     const bool was_held = request->held;
 
     read_queue_remove(&api->reads, &request->read);
     request->held = true;
     api_request_call(request, request->compute);
-    read_queue_charge(&api->reads, &request->client, begin_ms, api->backend.now_ms(api->data));
+    read_queue_charge(&api->reads, &request->client, begin_ms, api_now_ms(api));
     if (!was_held)
         api_request_release(request);
 }
@@ -616,7 +626,7 @@ static void serve_read(struct api_request *request)
 void api_request_queue(struct api_request *request, api_step *compute)
 {
     struct api *api = request->api;
-    const uint64_t now_ms = api->backend.now_ms(api->data);
+    const uint64_t now_ms = api_now_ms(api);
 
     request->compute = compute;
     read_queue_add(&api->reads, &request->read, &request->client, now_ms);
@@ -661,9 +671,9 @@ void api_reads_tick(struct api *api)
     struct read_entry *entry;
 
     read_queue_begin_turn(&api->reads);
-    while ((entry = read_queue_expired(&api->reads, api->backend.now_ms(api->data))) != NULL)
+    while ((entry = read_queue_expired(&api->reads, api_now_ms(api))) != NULL)
         api_answer_error(CONTAINER_OF(entry, struct api_request, read), 429, API_TOO_MANY_READS);
-    while ((entry = read_queue_next(&api->reads, api->backend.now_ms(api->data))) != NULL)
+    while ((entry = read_queue_next(&api->reads, api_now_ms(api))) != NULL)
         serve_read(CONTAINER_OF(entry, struct api_request, read));
 }
 

@@ -158,6 +158,8 @@ struct api {
 
 const struct registry *api_registry(const struct api_request *request);
 const struct scheduler *api_scheduler(const struct api_request *request);
+uint64_t api_now_ms(const struct api *api);
+uint64_t api_wall_ms(const struct api *api);
 /* Allocates the handler's data, all zero. 'work_free' is called when the request is answered or cancelled. */
 void *api_work_new(struct api_request *request, size_t size, void (*work_free)(void *work));
 /* The result borrows 'servers'. */

@@ -198,9 +198,18 @@ json_t *http_json_text(const char *text)
     return json;
 }
 
+json_t *http_json_texts(const struct strlist *texts)
+{
+    json_t *array = json_array();
+
+    for (size_t i = 0; i < texts->count; i++)
+        json_array_append_new(array, http_json_text(texts->items[i]));
+    return array;
+}
+
 void http_json_set_text(json_t *object, const char *key, const char *text)
 {
-    if (text[0] != '\0')
+    if (text != NULL && text[0] != '\0')
         json_object_set_new(object, key, http_json_text(text));
 }
 
@@ -212,9 +221,38 @@ void http_json_set_array(json_t *object, const char *key, json_t *array)
         json_decref(array);
 }
 
+void http_json_set_nonzero(json_t *object, const char *key, uint64_t count)
+{
+    if (count > 0)
+        http_json_set_count(object, key, count);
+}
+
+void http_json_set_if_true(json_t *object, const char *key, bool value)
+{
+    if (value)
+        json_object_set_new(object, key, json_true());
+}
+
+void http_json_set_text_or_empty(json_t *object, const char *key, const char *text)
+{
+    json_object_set_new(object, key, http_json_text(text));
+}
+
 void http_json_set_count(json_t *object, const char *key, uint64_t count)
 {
     json_object_set_new(object, key, json_integer((json_int_t)count));
+}
+
+void http_json_set_nonzero_or_null(json_t *object, const char *key, uint64_t count)
+{
+    json_object_set_new(object, key, count > 0 ? json_integer((json_int_t)count) : json_null());
+}
+
+void http_json_add_text(json_t *object, const char *key, const char *text)
+{
+    if (json_object_get(object, key) == NULL)
+        json_object_set_new(object, key, json_array());
+    json_array_append_new(json_object_get(object, key), http_json_text(text));
 }
 
 /* ---- printing ---- */

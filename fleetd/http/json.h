@@ -55,11 +55,21 @@ bool http_json_is_count(const json_t *value, uint64_t *ret);
 
 /* Returns a string. Bytes that are not UTF-8, which a host may report, become U+FFFD. */
 json_t *http_json_text(const char *text);
+json_t *http_json_texts(const struct strlist *texts); /* An array of such strings. */
 
-/* Set a member, unless the value is empty. 'array' is taken over. */
+/* Set a member, unless the value is NULL, empty, 0 or false. 'array' is taken over. */
 void http_json_set_text(json_t *object, const char *key, const char *text);
 void http_json_set_array(json_t *object, const char *key, json_t *array);
-void http_json_set_count(json_t *object, const char *key, uint64_t count); /* Even if it is 0. */
+void http_json_set_nonzero(json_t *object, const char *key, uint64_t count);
+void http_json_set_if_true(json_t *object, const char *key, bool value);
+
+/* Set a member, whatever the value is. */
+void http_json_set_text_or_empty(json_t *object, const char *key, const char *text);
+void http_json_set_count(json_t *object, const char *key, uint64_t count);
+void http_json_set_nonzero_or_null(json_t *object, const char *key, uint64_t count);
+
+/* Appends a string to the array 'key', which is created if it is absent. */
+void http_json_add_text(json_t *object, const char *key, const char *text);
 
 /* Appends the value's text, as http_json_print() makes it. */
 void http_json_append(struct strbuf *to, const json_t *json);

@@ -64,11 +64,10 @@ int api_authority_get(struct api_request *request, struct err *err)
     json = json_object();
     http_json_set_text(json, "fingerprint", fingerprint);
     http_json_set_count(json, "expires", info.not_after_ms);
-    if (authority_expires_soon(info.not_after_ms, request->api->backend.wall_ms(request->api->data)))
+    if (authority_expires_soon(info.not_after_ms, api_wall_ms(request->api)))
         json_object_set_new(json, "expiresSoon", json_true());
     http_json_set_text(json, "stage", stage_of(authorities));
-    if (authorities->since_wall_ms != 0)
-        http_json_set_count(json, "since", authorities->since_wall_ms);
+    http_json_set_nonzero(json, "since", authorities->since_wall_ms);
     http_json_set_array(json, "waiting", awaited_json(request, info.key_id));
     return api_answer_json(request, json);
 }
@@ -110,8 +109,7 @@ static int begin(struct api_request *request, struct err *err)
     int r = check_removed_are_out(request, err);
 
     if (r >= 0)
-        r = authority_next(api_registry(request), request->api->backend.wall_ms(request->api->data), &next,
-                           err);
+        r = authority_next(api_registry(request), api_wall_ms(request->api), &next, err);
     if (r < 0)
         return r;
     r = propose(request, FLEET__ROTATION_STEP__ROTATION_STEP_BEGIN, &next);

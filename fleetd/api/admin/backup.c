@@ -47,7 +47,7 @@ static void backup_end(struct api *api, struct api_backup *backup)
 
 static void backup_keep(struct api *api, struct api_backup *backup, uint64_t ms)
 {
-    backup->until_ms = api->backend.now_ms(api->data) + ms;
+    backup->until_ms = api_now_ms(api) + ms;
 }
 
 static struct api_backup *find(struct api *api, const char *id)
@@ -119,8 +119,7 @@ static void set_credentials(json_t *json, const struct registry *registry, const
     registry_list_credentials(registry, &all);
     for (size_t i = 0; i < all.count; i++)
         count += registry_credential_is_set(all.items[i]);
-    if (count > 0)
-        http_json_set_count(json, backup->has_credentials ? "credentials" : "credentialsLeftOut", count);
+    http_json_set_nonzero(json, backup->has_credentials ? "credentials" : "credentialsLeftOut", count);
 }
 
 int api_backup_get(struct api_request *request, struct err *err)

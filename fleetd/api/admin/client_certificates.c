@@ -35,11 +35,6 @@ static void wanted_done(struct wanted *wanted)
     pki_blob_done(&wanted->request);
 }
 
-static uint64_t wall(const struct api_request *request)
-{
-    return request->api->backend.wall_ms(request->api->data);
-}
-
 /* ---- reading ---- */
 
 static json_t *client_json(const struct registry_client *client, uint64_t wall_ms)
@@ -60,7 +55,7 @@ static json_t *client_json(const struct registry_client *client, uint64_t wall_m
 
 int api_clients_get(struct api_request *request, struct err *err)
 {
-    uint64_t now = wall(request);
+    uint64_t now = api_wall_ms(request->api);
     json_t *json = json_object(), *list = json_array();
 
     for (const struct registry_client *client = registry_clients(api_registry(request)); client != NULL;
@@ -110,7 +105,7 @@ static int answer_issued(struct api_request *request, struct err *err)
         r = authorities_pem(api_registry(request), &authorities, err);
     if (r < 0)
         return r;
-    json = client_json(client, wall(request));
+    json = client_json(client, api_wall_ms(request->api));
     http_json_set_text(json, "certificate", (const char *)pem.data);
     http_json_set_text(json, "authorities", (const char *)authorities.data);
     return api_answer_json(request, json);
@@ -170,7 +165,7 @@ static int read_wanted(const struct api_request *request, const Fleet__ApiReques
                        role);
     if (name->role == PKI_ROLE_SCHEDULER && strchr(text, '@') != NULL)
         return err_set(err, -EINVAL, "a scheduler's name must be valid in Scheduler=, which allows no \"@\"");
-    r = read_ttl(body, wall(request), &ret->subject.not_after_ms, err);
+    r = read_ttl(body, api_wall_ms(request->api), &ret->subject.not_after_ms, err);
     if (r >= 0)
         r = pki_request_from_pem(pem, strlen(pem), &ret->request, err);
     return r < 0 && r != -EINVAL ? err_prefix(err, -EINVAL, "request") : r;

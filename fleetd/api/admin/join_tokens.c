@@ -37,8 +37,7 @@ static json_t *token_json(const struct registry_join_token *token, uint64_t wall
     http_json_set_text(json, "state", state_of(token, wall_ms));
     http_json_set_count(json, "created", token->made_wall_ms);
     http_json_set_count(json, "expires", token->expires_wall_ms);
-    if (token->uses != 0)
-        http_json_set_count(json, "uses", token->uses);
+    http_json_set_nonzero(json, "uses", token->uses);
     http_json_set_count(json, "used", token->used);
     return json;
 }
@@ -68,7 +67,7 @@ static int added(struct api_request *request, struct err *err)
                                 "the token was created, but can no longer be retrieved; create another one");
     }
     join_token_format(token, text);
-    json = token_json(known, request->api->backend.wall_ms(request->api->data));
+    json = token_json(known, api_wall_ms(request->api));
     http_json_set_text(json, "token", text);
     explicit_bzero(text, sizeof text);
     return api_answer_json(request, json);
@@ -93,7 +92,7 @@ static int read_wish(const struct api_request *request, const Fleet__ApiRequest 
         return err_set(err, -EINVAL, "ttl must be from 1ms to 366d");
     if (uses > USES_MAX)
         return err_set(err, -EINVAL, "uses must be at most %u", USES_MAX);
-    ret->expires_wall_ms = request->api->backend.wall_ms(request->api->data) + ttl_ms;
+    ret->expires_wall_ms = api_wall_ms(request->api) + ttl_ms;
     ret->uses = (uint32_t)uses;
     return 0;
 }
@@ -126,7 +125,7 @@ int api_join_tokens_post(struct api_request *request, const Fleet__ApiRequest *m
 
 int api_join_tokens_get(struct api_request *request, struct err *err)
 {
-    uint64_t now = request->api->backend.wall_ms(request->api->data);
+    uint64_t now = api_wall_ms(request->api);
     json_t *json = json_object(), *tokens = json_array();
 
     for (const struct registry_join_token *token = registry_join_tokens(api_registry(request)); token != NULL;

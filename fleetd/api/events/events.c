@@ -111,7 +111,7 @@ static int answer_or_wait(struct api_request *request, struct err *err)
         more = read_page(read, events);
     else if (state != CURSOR_AHEAD || !request->stale)
         return answer_gone(read, state);
-    if (json_array_size(events) == 0 && api->backend.now_ms(api->data) < read->deadline_ms)
+    if (json_array_size(events) == 0 && api_now_ms(api) < read->deadline_ms)
         return api_request_sleep(request, &api->event_reads, due_ms, answer_or_wait);
     json = json_pack("{s:O, s:b}", "events", events, "more", more);
     set_cursor(json, &read->cursor);
@@ -159,7 +159,7 @@ static int read_position(struct api_events_read *read, struct err *err)
         read->cursor =
             last < UINT64_MAX ? find_last(read, last) : event_cursor_at(api_registry(request), NULL);
     if (!request->stale)
-        read->deadline_ms = request->api->backend.now_ms(request->api->data) + wait_ms;
+        read->deadline_ms = api_now_ms(request->api) + wait_ms;
     return 0;
 }
 

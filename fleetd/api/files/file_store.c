@@ -177,6 +177,5 @@ void api_file_store_add_left_out(const struct registry *registry, json_t *backup
 
     file_uses_visit(registry, add_left_out, &left_out);
     http_json_set_array(backup, "filesLeftOut", left_out.files);
-    if (left_out.count > 0)
-        http_json_set_count(backup, "filesLeftOutCount", left_out.count);
+    http_json_set_nonzero(backup, "filesLeftOutCount", left_out.count);
 }

@@ -22,12 +22,10 @@ int api_clean_begin(struct api_request *request, const Fleet__ApiRequest *messag
 static int answer_cleaned(struct api_request *request, struct err *err)
 {
     const struct home_request *work = request->work;
-    json_t *json = json_object(), *directories = json_array();
+    json_t *json = json_object();
 
-    for (size_t i = 0; i < work->directories.count; i++)
-        json_array_append_new(directories, http_json_text(work->directories.items[i]));
     http_json_set_text(json, "machineID", work->from);
-    http_json_set_array(json, "directories", directories);
+    http_json_set_array(json, "directories", http_json_texts(&work->directories));
     return api_answer_json(request, json);
 }
 

@@ -18,15 +18,13 @@
 
 static json_t *home_json(const struct registry *registry, const struct registry_home *home)
 {
-    json_t *json = json_object(), *directories = json_array();
+    json_t *json = json_object();
 
     http_json_set_text(json, "unit", home->unit);
     http_json_set_text(json, "machineID", home->machine_id);
     http_json_set_text(json, "hostname", registry_home_name(registry, home));
     json_object_set_new(json, "destroyed", json_boolean(registry_unit(registry, home->unit) == NULL));
-    for (size_t i = 0; i < home->directories.count; i++)
-        json_array_append_new(directories, http_json_text(home->directories.items[i]));
-    http_json_set_array(json, "directories", directories);
+    http_json_set_array(json, "directories", http_json_texts(&home->directories));
     return json;
 }
 
@@ -174,13 +172,6 @@ int api_home_check_rollback(const struct registry *registry, const Fleet__Rollou
     return 0;
 }
 
-static void warn(json_t *json, const char *text)
-{
-    if (json_object_get(json, "warnings") == NULL)
-        json_object_set_new(json, "warnings", json_array());
-    json_array_append_new(json_object_get(json, "warnings"), json_string(text));
-}
-
 static bool keeps_instances_apart(const char *template, const struct requirements *requirements)
 {
     _cleanup_(freep) char *replica = registry_replica_name(template, 1);
@@ -195,15 +186,18 @@ void api_home_warn(json_t *json, const struct registry *registry, const char *na
     if (requirements == NULL || registry_level(registry) < FEATURE_LEVEL_APPLICATIONS)
         return;
     if (requirements->state.follows_setting && !registry_is_sticky(registry, requirements))
-        warn(json, "its StateDirectory= stays behind if the unit moves to another machine: add Sticky=yes or "
-                   "Sticky=no "
-                   "to [X-Fleet], or run: fleetctl set sticky_state=yes");
+        http_json_add_text(
+            json, "warnings",
+            "its StateDirectory= stays behind if the unit moves to another machine: add Sticky=yes or "
+            "Sticky=no "
+            "to [X-Fleet], or run: fleetctl set sticky_state=yes");
     if (unit_name_is_template(name) && requirements->state.is_shared &&
         requirements->state.sticky != STICKY_NO && !requirements->job.ends &&
         !keeps_instances_apart(name, requirements))
-        warn(json, requirements->state.has_volume
-                       ? "instances on one machine share a writable volume: add %i to its name, or "
-                         "MaxPer=machine=1 to [X-Fleet]"
-                       : "instances on one machine share its StateDirectory=: add %i to the name, or "
-                         "MaxPer=machine=1 to [X-Fleet]");
+        http_json_add_text(json, "warnings",
+                           requirements->state.has_volume
+                               ? "instances on one machine share a writable volume: add %i to its name, or "
+                                 "MaxPer=machine=1 to [X-Fleet]"
+                               : "instances on one machine share its StateDirectory=: add %i to the name, or "
+                                 "MaxPer=machine=1 to [X-Fleet]");
 }

@@ -213,7 +213,7 @@ static void respond_digest(struct pull *pull, const struct inquiry_answer *first
     if (!is_trusted && second == NULL && pull->state->inquiry.count > 1)
         warning = xasprintf("only %s has named a digest; %s", name_of(pull, first),
                             pull->state->failure ?: "no other machine has ended its pull in time");
-    http_json_set_text(json, "warning", warning ?: "");
+    http_json_set_text(json, "warning", warning);
     api_answer_json(pull->request, json);
 }
 

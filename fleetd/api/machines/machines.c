@@ -61,7 +61,6 @@ const char *api_machine_state(const struct scheduler *scheduler, const struct re
 
 char *api_machine_silence(const struct api_request *request, const char *machine_id)
 {
-    const struct api *api = request->api;
     const struct scheduler *scheduler = api_scheduler(request);
     const struct registry_machine *machine = registry_machine(api_registry(request), machine_id);
     enum machine_state state = scheduler_machine_state(scheduler, machine_id);
@@ -73,7 +72,7 @@ char *api_machine_silence(const struct api_request *request, const char *machine
         return NULL;
     if (state == MACHINE_EXPECTED)
         return xstrdup("it has not connected to the leader yet");
-    silent_ms = scheduler_machine_silent_ms(scheduler, machine_id, api->backend.now_ms(api->data));
+    silent_ms = scheduler_machine_silent_ms(scheduler, machine_id, api_now_ms(request->api));
     return xasprintf("it does not respond: %s, no heartbeat for %llu s",
                      machine != NULL ? api_machine_state(scheduler, machine) : machine_state_to_string(state),
                      (unsigned long long)silent_ms / 1000);
@@ -126,15 +125,13 @@ static json_t *machine_json(const struct api_request *request, const struct regi
     http_json_set_text(json, "hostname", machine->hostname);
     http_json_set_text(json, "address", machine->cluster_address);
     http_json_set_text(json, "version", machine->version);
-    if (machine->level > 0)
-        http_json_set_count(json, "featureLevel", machine->level);
+    http_json_set_nonzero(json, "featureLevel", machine->level);
     http_json_set_text(json, "state", api_machine_state(scheduler, machine));
     if (machine->availability != MACHINE_ACTIVE)
         http_json_set_text(json, "availability", api_machine_availability(machine));
     if (machine->reboot != NULL)
         http_json_set_text(json, "reboot", reboot_state_to_string(machine->reboot->state));
-    if (scheduler_reboot_required(scheduler, machine->id))
-        json_object_set_new(json, "rebootRequired", json_true());
+    http_json_set_if_true(json, "rebootRequired", scheduler_reboot_required(scheduler, machine->id));
     http_json_set_count(json, "units", count_units_on(request, machine->id));
     api_machine_add_capacity(json, &capacity);
     return json;
@@ -199,8 +196,7 @@ static json_t *explanation_json(const struct api_request *request, const struct 
                             http_json_text(avoided != NULL ? avoided : reason)); /* "": the unit fits. */
         if (!machines[i].allowed)
             json_object_set_new(json, "allowed", json_false());
-        if (wanted)
-            json_object_set_new(json, "wanted", json_true());
+        http_json_set_if_true(json, "wanted", wanted);
         json_array_append_new(list, json);
     }
     machine_reasons_free(machines, count);
@@ -227,7 +223,7 @@ int api_explain_get(struct api_request *request, struct err *err)
     http_json_set_text(json, "reason",
                        status != NULL && status->reason[0] != '\0' ? status->reason : unit->reason);
     rollout = api_rollout_text(api_registry(request), scheduler, unit);
-    http_json_set_text(json, "rollout", rollout != NULL ? rollout : "");
+    http_json_set_text(json, "rollout", rollout);
     http_json_set_array(json, "machines", explanation_json(request, unit));
     return api_answer_json(request, json);
 }

@@ -66,8 +66,7 @@ static json_t *server_json(const struct members *members, uint64_t server_id, co
     http_json_set_text(json, "address", address);
     http_json_set_text(json, "role", role_word(role));
     json_object_set_new(json, "leader", json_boolean(members->leader != 0 && server_id == members->leader));
-    if (is_unheard(members, server_id))
-        json_object_set_new(json, "unreachable", json_true());
+    http_json_set_if_true(json, "unreachable", is_unheard(members, server_id));
     return json;
 }
 
@@ -102,8 +101,7 @@ static json_t *machine_json(struct members *members, const struct registry_machi
         json_object_set_new(json, "untrusted", json_true());
     if (members->spread_by[0] != '\0')
         http_json_set_text(json, "value", value_of(machine, members->spread_by));
-    if (machine->leaving)
-        json_object_set_new(json, "leaving", json_true());
+    http_json_set_if_true(json, "leaving", machine->leaving);
     return json;
 }
 

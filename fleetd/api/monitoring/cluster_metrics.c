@@ -297,7 +297,7 @@ char *cluster_metrics_text(const struct registry *registry, const struct schedul
 int api_cluster_metrics_get(struct api_request *request, struct err *err)
 {
     struct api *api = request->api;
-    const uint64_t now_ms = api->backend.now_ms(api->data);
+    const uint64_t now_ms = api_now_ms(api);
 
     /* All units would seem to be down. The asked host retries. */
     if (scheduler_is_gathering(api_scheduler(request), now_ms))

@@ -18,11 +18,6 @@ struct problem_list {
     bool settled;
 };
 
-static void set_text(json_t *json, const char *key, const char *text)
-{
-    json_object_set_new(json, key, http_json_text(text));
-}
-
 /* All members are always there. */
 static json_t *problem_json(const struct problem *problem, const char *hostname)
 {
@@ -31,15 +26,15 @@ static json_t *problem_json(const struct problem *problem, const char *hostname)
         problem_kind_summary(problem->kind, problem->unit[0] != '\0' ? problem->unit : hostname);
     json_t *json = json_object();
 
-    set_text(json, "kind", row->name);
-    set_text(json, "severity", severity_to_string(row->severity));
-    set_text(json, "unit", problem->unit);
-    set_text(json, "machineID", problem->machine_id);
-    set_text(json, "hostname", hostname);
+    http_json_set_text_or_empty(json, "kind", row->name);
+    http_json_set_text_or_empty(json, "severity", severity_to_string(row->severity));
+    http_json_set_text_or_empty(json, "unit", problem->unit);
+    http_json_set_text_or_empty(json, "machineID", problem->machine_id);
+    http_json_set_text_or_empty(json, "hostname", hostname);
     http_json_set_count(json, "since", problem->since_wall_ms);
-    set_text(json, "summary", summary);
-    set_text(json, "reason", problem->reason);
-    set_text(json, "advice", problem->advice);
+    http_json_set_text_or_empty(json, "summary", summary);
+    http_json_set_text_or_empty(json, "reason", problem->reason);
+    http_json_set_text_or_empty(json, "advice", problem->advice);
     http_json_set_count(json, "affectedCount", 0);
     json_object_set_new(json, "affectedUnits", json_array());
     return json;
@@ -56,8 +51,7 @@ static void add_problem(const struct api_request *request, const struct problem 
         json, "affectedCount",
         scheduler_affected_units(api_scheduler(request), problem, AFFECTED_NAMED_MAX, &names));
     strlist_sort(&names);
-    for (size_t i = 0; i < names.count; i++)
-        json_array_append_new(json_object_get(json, "affectedUnits"), http_json_text(names.items[i]));
+    json_object_set_new(json, "affectedUnits", http_json_texts(&names));
     list->bytes += http_json_size(json);
     json_array_append_new(list->items, json);
 }
@@ -66,7 +60,7 @@ static json_t *list_json(const struct problem_list *list)
 {
     json_t *json = json_object();
 
-    set_text(json, "state", list->errors > 0 ? "degraded" : "running");
+    http_json_set_text_or_empty(json, "state", list->errors > 0 ? "degraded" : "running");
     json_object_set_new(json, "settled", json_boolean(list->settled));
     http_json_set_count(json, "errors", list->errors);
     http_json_set_count(json, "warnings", list->warnings);
@@ -109,11 +103,10 @@ json_t *api_problems_json(const struct api_request *request, size_t max, size_t 
 int api_problems_get(struct api_request *request, struct err *err)
 {
     const struct scheduler *scheduler = api_scheduler(request);
-    const struct api *api = request->api;
 
     /* Below this level, a new leader knows only what the machines have told it. The asked host retries. */
     if (registry_level(api_registry(request)) < FEATURE_LEVEL_EVENTS &&
-        scheduler_is_gathering(scheduler, api->backend.now_ms(api->data)))
+        scheduler_is_gathering(scheduler, api_now_ms(request->api)))
         return api_answer_no_leader(request, "the new leader has not heard from all machines yet");
     return api_answer_json(request, api_problems_json(request, API_PROBLEMS_MAX, LIST_BYTES_MAX));
 }

@@ -45,11 +45,6 @@ struct api_overview {
     bool has_changed;
 };
 
-static uint64_t now_of(const struct api *api)
-{
-    return api->backend.now_ms(api->data);
-}
-
 /* ---- responses ---- */
 
 static json_t *rollouts_json(const struct api_request *request)
@@ -79,10 +74,8 @@ static json_t *content_json(const struct overview_view *view, const struct unit_
 
 static int answer(struct reader *reader, json_t *json, const char *version)
 {
-    const struct api *api = reader->request->api;
-
     http_json_set_text(json, "version", version);
-    http_json_set_count(json, "now", api->backend.wall_ms(api->data));
+    http_json_set_count(json, "now", api_wall_ms(reader->request->api));
     return api_answer_json(reader->request, json);
 }
 
@@ -124,7 +117,7 @@ static int answer_or_wait(struct api_request *request, struct err *err)
             return answer(reader, TAKE_PTR(json), version);
     }
     reader->deadline_ms = reader->wait_until_ms;
-    if (now_of(request->api) >= reader->deadline_ms)
+    if (api_now_ms(request->api) >= reader->deadline_ms)
         return answer_unchanged(reader);
     begin_wait(reader);
     return 0;
@@ -160,7 +153,7 @@ static void begin_survey(struct api *api, uint64_t now_ms)
 static void end_survey(struct api *api)
 {
     struct api_overview *overview = api->overview;
-    const uint64_t wall_ms = api->backend.wall_ms(api->data), pause_ms = PAUSE_FACTOR * overview->spent_ms;
+    const uint64_t wall_ms = api_wall_ms(api), pause_ms = PAUSE_FACTOR * overview->spent_ms;
     struct reader *reader;
     size_t count;
 
@@ -168,7 +161,7 @@ static void end_survey(struct api *api)
     overview->survey = TAKE_PTR(overview->unfinished);
     overview->survey_id = wall_ms > overview->survey_id ? wall_ms : overview->survey_id + 1;
     overview->fresh_until_ms =
-        pause_ms < OVERVIEW_PAUSE_MS ? overview->begin_ms + OVERVIEW_PAUSE_MS : now_of(api) + pause_ms;
+        pause_ms < OVERVIEW_PAUSE_MS ? overview->begin_ms + OVERVIEW_PAUSE_MS : api_now_ms(api) + pause_ms;
     overview->keep_until_ms = overview->fresh_until_ms + OVERVIEW_REFRESH_MS;
     /* A reader that goes on waiting is appended again. */
     DL_COUNT(overview->readers, reader, count);
@@ -181,11 +174,11 @@ static void end_survey(struct api *api)
 static void continue_survey(struct api *api)
 {
     struct api_overview *overview = api->overview;
-    const uint64_t begin_ms = now_of(api);
+    const uint64_t begin_ms = api_now_ms(api);
     const bool is_complete = unit_survey_step(overview->unfinished, api->backend.registry(api->data),
                                               api->backend.scheduler(api->data));
 
-    overview->spent_ms += now_of(api) - begin_ms;
+    overview->spent_ms += api_now_ms(api) - begin_ms;
     if (is_complete)
         end_survey(api);
 }
@@ -269,7 +262,7 @@ static struct reader *reader_new(struct api_request *request)
 int api_overview_get(struct api_request *request, struct err *err)
 {
     struct reader *reader = reader_new(request);
-    const uint64_t now_ms = now_of(request->api);
+    const uint64_t now_ms = api_now_ms(request->api);
     uint64_t wait_ms;
 
     if (overview_view_read(request, &reader->view, err) < 0 ||

@@ -124,7 +124,7 @@ static json_t *row_json(const struct overview_view *view, const struct survey_ro
     if (!streq(name, row->name))
         http_json_set_text(json, "template", row->name);
     http_json_set_text(json, "state", condition_to_string(tally.condition));
-    http_json_set_text(json, "reason", reason != NULL ? reason : "");
+    http_json_set_text(json, "reason", reason);
     json_object_set_new(json, "instances", overview_counts_json(tally.counts));
     http_json_set_count(json, "instanceCount", tally.count);
     http_json_set_count(json, "wanted", tally.wanted);
@@ -182,7 +182,7 @@ static json_t *instance_json(const struct overview_view *view, const struct surv
 
     http_json_set_text(json, "name", instance->name);
     http_json_set_text(json, "state", condition_to_string(instance->condition));
-    http_json_set_text(json, "reason", instance->reason != NULL ? instance->reason : "");
+    http_json_set_text(json, "reason", instance->reason);
     set_machine(view, json, instance->machine_id);
     json_object_set_new(json, "copies", copies);
     if (unit == NULL)

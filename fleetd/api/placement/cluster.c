@@ -82,7 +82,7 @@ static int answer_state(struct api_request *request, struct err *err)
 {
     struct api *api = request->api;
     struct api_cluster_pages *pages = NEW0(struct api_cluster_pages), *other;
-    const uint64_t begin_ms = api->backend.now_ms(api->data);
+    const uint64_t begin_ms = api_now_ms(api);
     uint8_t id[ID_SIZE];
     uint64_t end_ms;
     size_t count;
@@ -91,7 +91,7 @@ static int answer_state(struct api_request *request, struct err *err)
         abort();
     id_to_hex(id, sizeof id, pages->id);
     api_cluster_print(request, api_query(request, "scheduler"), pages->id, &pages->pages);
-    end_ms = api->backend.now_ms(api->data);
+    end_ms = api_now_ms(api);
     api->cluster_pause_ms = end_ms + PAUSE_FACTOR * (end_ms - begin_ms);
     pages->until_ms = end_ms + PAGES_IDLE_MS;
     pages->client = request->client;
@@ -117,7 +117,7 @@ static int answer_next_page(struct api_request *request, const char *token)
 
             if (!streq(name, token))
                 continue;
-            pages->until_ms = api->backend.now_ms(api->data) + PAGES_IDLE_MS;
+            pages->until_ms = api_now_ms(api) + PAGES_IDLE_MS;
             return answer_page(request, pages->pages.items[i]);
         }
     return api_answer_error(request, 404, "the page token has expired: start again from the first page");
@@ -160,7 +160,7 @@ uint64_t api_cluster_deadline_ms(const struct api *api)
 int api_cluster_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     struct api_cluster_wait *wait = api_work_new(request, sizeof *wait, free);
-    const uint64_t now_ms = request->api->backend.now_ms(request->api->data);
+    const uint64_t now_ms = api_now_ms(request->api);
     uint64_t wait_ms = 0;
     int r = api_query_number(request, "after", UINT64_MAX, &wait->after, err);
 
@@ -183,7 +183,7 @@ int api_cluster_get(struct api_request *request, struct err *err)
 
     if (token[0] != '\0')
         return answer_next_page(request, token);
-    if (due_ms(request) <= api->backend.now_ms(api->data))
+    if (due_ms(request) <= api_now_ms(api))
         return answer_state(request, err);
     return api_request_sleep(request, &api->cluster_waits, due_ms, answer_state);
 }

@@ -104,12 +104,10 @@ static void set_reservation(json_t *json, const struct reservation *reservation)
     const unsigned a = reservation->memory[0].permyriad, b = reservation->memory[1].permyriad;
     const uint64_t bytes = reservation_memory(reservation, 0);
 
-    if (bytes > 0)
-        http_json_set_count(json, "reservedMemory", bytes);
+    http_json_set_nonzero(json, "reservedMemory", bytes);
     if (a + b > 0)
         json_object_set_new(json, "reservedMemoryPercent", json_real((a > b ? a : b) / 100.0));
-    if (reservation->cpu > 0)
-        http_json_set_count(json, "reservedCpuPercent", reservation->cpu);
+    http_json_set_nonzero(json, "reservedCpuPercent", reservation->cpu);
 }
 
 static json_t *unit_json(struct view *view, const struct registry_unit *unit)
@@ -123,8 +121,7 @@ static json_t *unit_json(struct view *view, const struct registry_unit *unit)
     http_json_set_count(json, "generation", unit->generation);
     http_json_set_text(json, "hash", unit->content->hash);
     http_json_set_array(json, "options", options_of(view, unit->content));
-    if (requirements->placement.scheduler != NULL)
-        http_json_set_text(json, "scheduler", requirements->placement.scheduler);
+    http_json_set_text(json, "scheduler", requirements->placement.scheduler);
     set_reservation(json, &requirements->reservation);
     if (unit->desired != UNIT_STATE_INACTIVE && unit->target[0] == '\0' && !requirements->global)
         json_object_set_new(json, "waits", json_true());

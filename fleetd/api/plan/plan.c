@@ -30,11 +30,6 @@ struct api_plan {
     uint64_t due_ms; /* Of the next step. */
 };
 
-static uint64_t time_of(const struct api_request *request)
-{
-    return request->api->backend.now_ms(request->api->data);
-}
-
 static api_step step;
 
 static uint64_t due_ms(const struct api_request *request)
@@ -46,7 +41,7 @@ static uint64_t due_ms(const struct api_request *request)
 
 static int continue_after(struct api_plan *plan, uint64_t ms)
 {
-    plan->due_ms = time_of(plan->request) + ms;
+    plan->due_ms = api_now_ms(plan->request->api) + ms;
     return api_request_sleep(plan->request, &plan->request->api->plans, due_ms, step);
 }
 
@@ -135,7 +130,7 @@ static int step(struct api_request *request, struct err *err)
 {
     struct api_plan *plan = request->work;
     const bool has_planned = plan->response == NULL ? try_question(plan) : try_next_loss(plan);
-    const bool is_over = time_of(request) >= plan->end_ms || plan->losses_size >= LOSSES_MAX;
+    const bool is_over = api_now_ms(request->api) >= plan->end_ms || plan->losses_size >= LOSSES_MAX;
 
     if (plan->response != NULL && (is_over || json_array_size(plan->losses) == plan->question.loss_count))
         return finish(plan);
@@ -176,7 +171,7 @@ int api_plan_start(struct api_request *request, struct err *err)
         return r;
     plan->units = plan->question.batch != NULL ? batch_describe_dry_run(plan->question.batch) : json_array();
     plan->losses = json_array();
-    plan->end_ms = time_of(request) + api_time_left_ms(request, API_PLAN_MS_MAX);
+    plan->end_ms = api_now_ms(request->api) + api_time_left_ms(request, API_PLAN_MS_MAX);
     if (names_machines(&plan->question))
         measurement_begin(&plan->measurement, request, &plan->question.scenario, on_measured);
     if (plan->measurement.pending == 0)

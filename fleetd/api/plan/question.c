@@ -167,7 +167,7 @@ static int check_units(struct plan_question *question, const struct api_request 
 
     batch->registry = api_registry(request);
     batch->scheduler = api_scheduler(request);
-    batch->wall_ms = request->api->backend.wall_ms(request->api->data);
+    batch->wall_ms = api_wall_ms(request->api);
     batch->dry_run = true;
     batch->force = true; /* "fleetctl apply" starts the replicas that are down, and then scales down. */
     r = batch_check(batch, err);

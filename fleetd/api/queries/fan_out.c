@@ -385,12 +385,11 @@ static void set_due(struct api_hosts *hosts, bool silent)
     const uint64_t wait_ms = hosts->question.wait_ms;
 
     if (hosts->output && hosts->follows && hosts->count == 0) /* Until a host has the unit. */
-        hosts->due_ms =
-            hosts->due_ms == UINT64_MAX ? api->backend.now_ms(api->data) + wait_ms : hosts->due_ms;
+        hosts->due_ms = hosts->due_ms == UINT64_MAX ? api_now_ms(api) + wait_ms : hosts->due_ms;
     else if (!silent || !hosts->follows || hosts->cursors.count == 0)
         hosts->due_ms = UINT64_MAX;
     else if (hosts->due_ms == UINT64_MAX)
-        hosts->due_ms = api->backend.now_ms(api->data) + (wait_ms < SILENT_MS ? wait_ms : SILENT_MS);
+        hosts->due_ms = api_now_ms(api) + (wait_ms < SILENT_MS ? wait_ms : SILENT_MS);
 }
 
 /* Asks each host that was not asked yet, or could not be. Answers the request if it is complete. */
@@ -519,9 +518,7 @@ void api_hosts_check(struct api *api, const char *unit)
 
 void api_hosts_ask_later(struct api_hosts *hosts, uint64_t delay_ms)
 {
-    const struct api *api = hosts->request->api;
-
-    hosts->begin_ms = hosts->due_ms = api->backend.now_ms(api->data) + delay_ms;
+    hosts->begin_ms = hosts->due_ms = api_now_ms(hosts->request->api) + delay_ms;
 }
 
 static void begin_late(struct api_hosts *hosts)
@@ -561,7 +558,7 @@ struct api_hosts *api_hosts_new(struct api_request *request, Fleet__HostQuestion
     struct api_hosts *hosts = api_work_new(request, sizeof *hosts, hosts_free);
 
     hosts->request = request;
-    hosts->asked_wall_ms = request->api->backend.wall_ms(request->api->data);
+    hosts->asked_wall_ms = api_wall_ms(request->api);
     fleet__host_request__init(&hosts->question);
     fleet__journal_search__init(&hosts->search);
     hosts->question.question = question;

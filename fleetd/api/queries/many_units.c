@@ -44,8 +44,7 @@ static json_t *machine_json(const struct api_hosts *hosts, const struct asked_ho
         json_object_set(json, "properties", answer);
     if (question == FLEET__HOST_QUESTION__HOST_QUESTION_ORDER && answer == NULL && asked->error == NULL)
         error = "it does not have the cluster's unit (see: fleetctl status)";
-    if (error != NULL)
-        http_json_set_text(json, "error", error);
+    http_json_set_text(json, "error", error);
     return json;
 }
 

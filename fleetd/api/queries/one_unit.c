@@ -74,7 +74,7 @@ json_t *api_hosts_machine_json(const struct api_hosts *hosts, const struct asked
     http_json_set_text(json, "machineIP", machine != NULL ? machine->public_ip : "");
     if (machine != NULL)
         http_json_set_text(json, "machineState", api_machine_state(api_scheduler(hosts->request), machine));
-    http_json_set_text(json, "error", asked->error != NULL ? asked->error : "");
+    http_json_set_text(json, "error", asked->error);
     return json;
 }
 
@@ -139,8 +139,7 @@ static json_t *status_answer(const struct api_hosts *hosts)
         json_array_append_new(
             machines, api_hosts_status_json(hosts, &hosts->asked[i], unit->name, hosts->asked[i].answer));
     http_json_set_array(json, "machines", machines);
-    if (hosts->left_out > 0)
-        http_json_set_count(json, "machinesLeftOut", hosts->left_out);
+    http_json_set_nonzero(json, "machinesLeftOut", hosts->left_out);
     return json;
 }
 
@@ -256,13 +255,9 @@ static json_t *not_asked_json(const struct api_hosts *hosts)
 /* What a client needs to follow the units without a gap. */
 static void set_followed(json_t *json, const struct api_hosts *hosts)
 {
-    json_t *units = json_array();
-
-    for (size_t i = 0; i < hosts->units.count && hosts->followed.patterns.count > 0; i++)
-        json_array_append_new(units, http_json_text(hosts->units.items[i]));
-    http_json_set_array(json, "followed", units);
-    if (hosts->followed.is_cut)
-        json_object_set_new(json, "unitsLeftOut", json_true());
+    if (hosts->followed.patterns.count > 0)
+        http_json_set_array(json, "followed", http_json_texts(&hosts->units));
+    http_json_set_if_true(json, "unitsLeftOut", hosts->followed.is_cut);
     if (streq(api_query(hosts->request, "past"), "yes"))
         http_json_set_count(json, "askedUsec", hosts->asked_wall_ms * 1000);
 }
@@ -278,8 +273,7 @@ json_t *api_hosts_journal_json(const struct api_hosts *hosts)
         json_t *machine = api_hosts_machine_json(hosts, &hosts->asked[i]);
 
         more = more || json_is_true(json_object_get(answer, "more"));
-        if (json_is_true(json_object_get(answer, "more")))
-            json_object_set_new(machine, "more", json_true());
+        http_json_set_if_true(machine, "more", json_is_true(json_object_get(answer, "more")));
         copy_member(machine, answer, "searchedFrom");
         copy_member(machine, answer, "foreignLines");
         copy_member(machine, answer, "unattributedLines");
@@ -291,8 +285,7 @@ json_t *api_hosts_journal_json(const struct api_hosts *hosts)
         http_json_set_text(json, "name", hosts->request->name);
     http_json_set_array(json, "entries", merge_entries(hosts));
     http_json_set_array(json, "machines", machines);
-    if (hosts->left_out > 0)
-        http_json_set_count(json, "machinesLeftOut", hosts->left_out);
+    http_json_set_nonzero(json, "machinesLeftOut", hosts->left_out);
     if (hosts->run > 0)
         http_json_set_count(json, "run", (uint64_t)hosts->run);
     http_json_set_array(json, "notAsked", not_asked_json(hosts));

@@ -197,8 +197,7 @@ static void ask_relay(struct api_pipe *pipe, uint64_t wait_ms)
 /* Asks the relay, or waits until the job has a machine. An open query is dropped, which loses no bytes. */
 static void begin_exchange(struct api_pipe *pipe, bool may_wait)
 {
-    const struct api *api = pipe->request->api;
-    const uint64_t now_ms = api->backend.now_ms(api->data);
+    const uint64_t now_ms = api_now_ms(pipe->request->api);
     uint64_t wait_ms;
 
     api_ask_cancel(TAKE_PTR(pipe->ask));
@@ -216,7 +215,7 @@ int api_pipe_ask(struct api_request *request, struct err *err)
     struct api_pipe *pipe = request->work;
     struct api *api = request->api;
 
-    pipe->until_ms = api->backend.now_ms(api->data) + api_time_left_ms(request, pipe->query.wait_ms);
+    pipe->until_ms = api_now_ms(api) + api_time_left_ms(request, pipe->query.wait_ms);
     DL_APPEND(api->pipes, pipe);
     begin_exchange(pipe, true);
     return 0;

@@ -192,7 +192,7 @@ static json_t *machine_json(const struct usage *usage, struct asked *asked)
 
     http_json_set_text(json, "machineID", asked->machine_id);
     http_json_set_text(json, "hostname", machine != NULL ? machine->hostname : "");
-    http_json_set_text(json, "error", error != NULL ? error : "");
+    http_json_set_text(json, "error", error);
     api_machine_add_capacity(json, &capacity);
     http_json_set_count(json, "reservedMemory", asked->reserved_memory);
     http_json_set_count(json, "reservedCpuPercent", asked->reserved_cpu);

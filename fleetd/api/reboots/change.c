@@ -189,9 +189,9 @@ static void leave_out(struct work *work, const char *machine_id, const char *hos
 /* Whether a machine that has /run/reboot-required had it as soon as it was back from its last reboot. */
 static bool is_still_required(const struct api_request *request, const struct registry_reboot *last)
 {
-    return last != NULL && (last->state == REBOOT_SETTLING ||
-                            (last->still_required && request->api->backend.wall_ms(request->api->data) <
-                                                         last->since_wall_ms + REBOOT_KEPT_MS));
+    return last != NULL &&
+           (last->state == REBOOT_SETTLING ||
+            (last->still_required && api_wall_ms(request->api) < last->since_wall_ms + REBOOT_KEPT_MS));
 }
 
 /* For "all" and "required": takes a machine that may need a reboot, or says why not. */
@@ -237,11 +237,9 @@ static void choose(struct api_request *request)
 static int answer(struct api_request *request)
 {
     const struct work *work = request->work;
-    json_t *json = api_reboots_json(request), *ids = json_array();
+    json_t *json = api_reboots_json(request);
 
-    for (size_t i = 0; i < work->ids.count; i++)
-        json_array_append_new(ids, http_json_text(work->ids.items[i]));
-    json_object_set_new(json, "machines", ids);
+    json_object_set_new(json, "machines", http_json_texts(&work->ids));
     json_object_update(json, work->answer);
     return api_answer_json(request, json);
 }
@@ -332,7 +330,7 @@ static int continue_preview(struct api_request *request, struct err *err)
     if (reboot_preview_step(work->preview))
         return end_preview(request);
     request->compute = continue_preview;
-    read_queue_add(&api->reads, &request->read, &request->client, api->backend.now_ms(api->data));
+    read_queue_add(&api->reads, &request->read, &request->client, api_now_ms(api));
     return 0;
 }
 
@@ -391,7 +389,7 @@ int api_reboots_post(struct api_request *request, const Fleet__ApiRequest *messa
         return api_answer_earlier(request, on_applied);
     if (work->body.action != FLEET__REBOOT_ACTION__REBOOT_ACTION_QUEUE)
         return propose(request);
-    if (scheduler_is_gathering(api_scheduler(request), request->api->backend.now_ms(request->api->data)))
+    if (scheduler_is_gathering(api_scheduler(request), api_now_ms(request->api)))
         return api_answer_no_leader(request, "the new leader has not heard from all machines yet");
     work->queries = (struct ask_group){.request = request, .parse = parse_required, .done = queue};
     if (work->required)

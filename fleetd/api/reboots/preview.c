@@ -28,11 +28,6 @@ struct reboot_preview {
     char *first;      /* The first downtime, for people. */
 };
 
-static uint64_t time_of(const struct api_request *request)
-{
-    return request->api->backend.now_ms(request->api->data);
-}
-
 struct reboot_preview *reboot_preview_new(const struct api_request *request,
                                           const struct strlist *machine_ids, bool allows_downtime)
 {
@@ -41,7 +36,7 @@ struct reboot_preview *reboot_preview_new(const struct api_request *request,
     *preview = (struct reboot_preview){.request = request,
                                        .machine_ids = machine_ids,
                                        .allows_downtime = allows_downtime,
-                                       .end_ms = time_of(request) + TRIALS_MS,
+                                       .end_ms = api_now_ms(request->api) + TRIALS_MS,
                                        .stops = json_array()};
     return preview;
 }
@@ -119,7 +114,7 @@ bool reboot_preview_step(struct reboot_preview *preview)
     const size_t trials = preview->trials;
     /* While other machines are down, a plan says little about the time of this machine's turn. */
     const bool may_try = registry_reboots_active(api_registry(request)) == 0 && trials < TRIALS_MAX &&
-                         time_of(request) < preview->end_ms;
+                         api_now_ms(request->api) < preview->end_ms;
 
     while (preview->next < preview->machine_ids->count && preview->trials == trials) {
         const struct registry_machine *machine =

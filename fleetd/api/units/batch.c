@@ -37,8 +37,7 @@ static void set_replicas(json_t *json, const struct item *item, const struct reg
         return;
     http_json_set_count(json, "fileReplicas", requirements->replicas);
     http_json_set_count(json, "replicas", apply_replicas(unit, requirements));
-    if (item->replicas_before > 0)
-        http_json_set_count(json, "replicasBefore", item->replicas_before);
+    http_json_set_nonzero(json, "replicasBefore", item->replicas_before);
 }
 
 /* The rollout that the client is to follow. That of a repeated request may have ended since 'version'. */
@@ -53,10 +52,8 @@ static const struct registry_revision *find_rollout(const struct registry_unit *
 
 static void add_warnings(json_t *json, const struct strlist *warnings)
 {
-    if (warnings->count > 0 && json_object_get(json, "warnings") == NULL)
-        json_object_set_new(json, "warnings", json_array());
     for (size_t i = 0; i < warnings->count; i++)
-        json_array_append_new(json_object_get(json, "warnings"), http_json_text(warnings->items[i]));
+        http_json_add_text(json, "warnings", warnings->items[i]);
 }
 
 /* Whether a unit file of the request names an SRV record of the item's service, and so will find its ports.
@@ -97,12 +94,9 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
         json_object_set_new(json, "created", json_boolean(item->created));
     if (item->apply && !repeated)
         http_json_set_text(json, "action", apply_action_word(item->action));
-    if (item->failure != NULL)
-        http_json_set_text(json, "failure", item->failure);
-    if (item->waiting != NULL)
-        http_json_set_text(json, "waiting", item->waiting);
-    if (item->waits_for_needs)
-        json_object_set_new(json, "waitsForNeeds", json_true());
+    http_json_set_text(json, "failure", item->failure);
+    http_json_set_text(json, "waiting", item->waiting);
+    http_json_set_if_true(json, "waitsForNeeds", item->waits_for_needs);
     set_replicas(json, item, unit);
     /* A restart at once has no part in the rollout that the unit may have. */
     if (rollout != NULL && (item->apply || (item->restart && rollout->restart > 0 && !batch->at_once)))
@@ -325,7 +319,7 @@ static int decide(struct api_request *request, const Fleet__ApiRequest *message,
     batch->survey = survey;
     batch->registry = api_registry(request);
     batch->scheduler = api_scheduler(request);
-    batch->wall_ms = request->api->backend.wall_ms(request->api->data);
+    batch->wall_ms = api_wall_ms(request->api);
     r = batch_read(batch, message, err);
     if (r >= 0 && api_earlier(request) != NULL)
         return api_answer_earlier(request, answer_repeated);

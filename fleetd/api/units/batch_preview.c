@@ -108,8 +108,7 @@ static void describe(const struct batch *batch, const struct forecast *forecast,
     }
     http_json_set_count(json, "restarts", restarts);
     json_object_set_new(json, "runsAgain", json_boolean(runs));
-    if (unplaced != NULL)
-        http_json_set_text(json, "unplaced", unplaced);
+    http_json_set_text(json, "unplaced", unplaced);
 }
 
 /* Returns where the instances of each item begin in the forecast, and where the last ones end. The caller

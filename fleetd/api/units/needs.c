@@ -111,7 +111,6 @@ static bool stays_announced(const struct registry *registry, const struct api_un
 void api_needs_add_missing(const struct registry *registry, const struct api_unit_after *changed,
                            size_t count, const struct strlist *pruned, struct strlist *missing)
 {
-
     for (size_t i = 0; i < count; i++) {
         const struct service_rules *rules = changed[i].has_text ? &changed[i].requirements->service : NULL;
 
@@ -148,21 +147,17 @@ bool api_waits_for_needs(const struct registry *registry, const struct scheduler
     return cause.state != NEED_MET;
 }
 
-static void add_warning(json_t *json, char *text)
-{
-    if (json_object_get(json, "warnings") == NULL)
-        json_object_set_new(json, "warnings", json_array());
-    json_array_append_new(json_object_get(json, "warnings"), http_json_text(text));
-    free(text);
-}
-
 void api_needs_warn(json_t *json, const struct requirements *requirements, const struct strlist *missing)
 {
     for (size_t i = 0; i < missing->count && requirements != NULL; i++) {
         const char *need = missing->items[i];
 
-        if (strlist_has(&requirements->service.needs, need) || strlist_has(&requirements->service.jobs, need))
-            add_warning(json, service_missing_need_text(need, "stored unit and no unit file"));
+        if (strlist_has(&requirements->service.needs, need) ||
+            strlist_has(&requirements->service.jobs, need)) {
+            _cleanup_(freep) char *text = service_missing_need_text(need, "stored unit and no unit file");
+
+            http_json_add_text(json, "warnings", text);
+        }
     }
 }
 
@@ -173,15 +168,16 @@ void api_ports_warn(json_t *json, const struct registry *registry, const struct 
 
     if (requirements != NULL && requirements->service.dynamic && !has_srv_client &&
         (network == NULL || network[0] == '\0'))
-        add_warning(json, xstrdup("DynamicPort=yes: the cluster has no service network, so clients find the "
-                                  "ports only in SRV records (to get an address with the announced ports: "
-                                  "fleetctl set service_network=10.96.0.0/16)"));
+        http_json_add_text(json, "warnings",
+                           "DynamicPort=yes: the cluster has no service network, so clients find the "
+                           "ports only in SRV records (to get an address with the announced ports: "
+                           "fleetctl set service_network=10.96.0.0/16)");
     if (requirements != NULL && requirements->quadlet != NULL && requirements->service.needs.count > 0 &&
         !strlist_has(&requirements->quadlet->networks, "host") && (network == NULL || network[0] == '\0'))
-        add_warning(
-            json,
-            xstrdup("Needs=: the cluster has no service network, so the names of services may not resolve "
-                    "in the container (to get one: fleetctl set service_network=10.96.0.0/16)"));
+        http_json_add_text(
+            json, "warnings",
+            "Needs=: the cluster has no service network, so the names of services may not resolve "
+            "in the container (to get one: fleetctl set service_network=10.96.0.0/16)");
 }
 
 static json_t *cause_json(const struct need_cause *cause)
@@ -191,8 +187,8 @@ static json_t *cause_json(const struct need_cause *cause)
     json_t *json = json_object();
 
     http_json_set_text(json, "state", words[cause->state]);
-    http_json_set_text(json, "unit", cause->unit != NULL ? cause->unit : "");
-    http_json_set_text(json, "reason", cause->text != NULL ? cause->text : "");
+    http_json_set_text(json, "unit", cause->unit);
+    http_json_set_text(json, "reason", cause->text);
     return json;
 }
 
@@ -220,7 +216,6 @@ void api_need_set_of_rollout(json_t *json, const struct scheduler *scheduler,
     if (cause.state == NEED_MET && rollout->paused_for_needs == 0)
         return;
     need = cause_json(&cause);
-    if (rollout_may_continue(scheduler, unit, &cause))
-        json_object_set_new(need, "continues", json_true());
+    http_json_set_if_true(need, "continues", rollout_may_continue(scheduler, unit, &cause));
     json_object_set_new(json, "need", need);
 }

@@ -19,12 +19,12 @@ void api_restart_note_stop(struct api *api, const struct registry_unit *unit)
     free(restart->unit);
     restart->unit = xstrdup(unit->name);
     restart->generation = unit->generation;
-    restart->since_ms = api->backend.now_ms(api->data);
+    restart->since_ms = api_now_ms(api);
 }
 
 bool api_restart_shows_launched(struct api *api, const struct registry_unit *unit)
 {
-    const uint64_t now = api->backend.now_ms(api->data);
+    const uint64_t now = api_now_ms(api);
 
     for (size_t i = 0; i < API_RESTARTS_MAX; i++) {
         struct api_restart *restart = &api->restarts[i];

@@ -38,12 +38,7 @@ static const char *state_word(const struct registry_revision *revision)
     return words[revision->state];
 }
 
-/* Rollouts have the same members, whatever their state is: these two leave none out. */
-static void set_text(json_t *json, const char *key, const char *text)
-{
-    json_object_set_new(json, key, http_json_text(text));
-}
-
+/* Rollouts have the same members, whatever their state is. */
 static void set_count(json_t *json, const char *key, bool known, uint64_t count)
 {
     json_object_set_new(json, key, known ? json_integer((json_int_t)count) : json_null());
@@ -81,10 +76,9 @@ static json_t *failed_json(const struct api_request *request, const struct regis
                    *machine_id = is_unit ? "" : failed->items[i];
         json_t *instance = json_object();
 
-        set_text(instance, "name", name);
-        set_text(instance, "machineID", machine_id);
-        if (keeps_older(request, unit, revision, name, machine_id))
-            json_object_set_new(instance, "keepsOlder", json_true());
+        http_json_set_text_or_empty(instance, "name", name);
+        http_json_set_text_or_empty(instance, "machineID", machine_id);
+        http_json_set_if_true(instance, "keepsOlder", keeps_older(request, unit, revision, name, machine_id));
         json_array_append_new(list, instance);
     }
     return list;
@@ -96,15 +90,16 @@ static json_t *revision_json(const struct api_request *request, const struct reg
     json_t *json = json_object();
 
     http_json_set_count(json, "revision", revision->number);
-    set_text(json, "hash", revision->content->hash);
+    http_json_set_text_or_empty(json, "hash", revision->content->hash);
     api_image_describe(json, unit, revision->content);
-    set_text(json, "state", state_word(revision));
-    set_text(json, "reason", revision->reason);
+    http_json_set_text_or_empty(json, "state", state_word(revision));
+    http_json_set_text_or_empty(json, "reason", revision->reason);
     json_object_set_new(json, "failed", failed_json(request, unit, revision));
     json_object_set_new(json, "healthy", json_boolean(revision->healthy));
-    set_text(json, "user", revision->user);
-    set_text(json, "message",
-             revision->message[0] == '\0' && revision->restart > 0 ? "restart" : revision->message);
+    http_json_set_text_or_empty(json, "user", revision->user);
+    http_json_set_text_or_empty(json, "message",
+                                revision->message[0] == '\0' && revision->restart > 0 ? "restart"
+                                                                                      : revision->message);
     set_count(json, "created", revision->wall_ms > 0, revision->wall_ms);
     set_count(json, "changed", revision->changed_wall_ms > 0, revision->changed_wall_ms);
     return json;
@@ -125,18 +120,18 @@ json_t *api_rollout_json(const struct api_request *request, const struct registr
     struct scheduler_progress progress = {.waits_for = ""};
     const bool known = scheduler_rollout_progress(api_scheduler(request), unit->name, &progress);
 
-    set_text(json, "name", unit->name);
+    http_json_set_text_or_empty(json, "name", unit->name);
     json_object_set_new(json, "canRollBack", json_boolean(registry_revision_before(unit) != NULL));
     set_count(json, "instances", known, progress.count);
     set_count(json, "updated", known, progress.updated);
     set_count(json, "healthyInstances", known, progress.healthy);
-    set_text(json, "waitsFor", known && runs ? progress.waits_for : "");
+    http_json_set_text_or_empty(json, "waitsFor", known && runs ? progress.waits_for : "");
     if (registry_newest_revision(unit)->state == ROLLOUT_PAUSED) {
         _cleanup_(freep) char *text =
             scheduler_pause_text(api_scheduler(request), unit->name, registry_newest_revision(unit)->reason);
 
         if (!streq(text, registry_newest_revision(unit)->reason))
-            set_text(json, "currentReason", text);
+            http_json_set_text_or_empty(json, "currentReason", text);
     }
     api_labels_set(json, unit);
     return json;
@@ -168,11 +163,11 @@ static json_t *instance_json(const struct api_request *request, const struct reg
 {
     json_t *json = json_object();
 
-    set_text(json, "name", name);
-    set_text(json, "machineID", machine_id);
+    http_json_set_text_or_empty(json, "name", name);
+    http_json_set_text_or_empty(json, "machineID", machine_id);
     json_object_set_new(json, "updated", json_boolean(updated));
-    set_text(json, "state", instance->state);
-    set_text(json, "reason", instance->why);
+    http_json_set_text_or_empty(json, "state", instance->state);
+    http_json_set_text_or_empty(json, "reason", instance->why);
     if (streq(instance->state, "failed") && keeps_older(request, owner, registry_newest_revision(owner), name,
                                                         owner->requirements->global ? machine_id : ""))
         json_object_set_new(json, "keepsOlder", json_true());
@@ -297,8 +292,7 @@ static json_t *event_json(const struct registry_event *event)
     http_json_set_text(json, "machineID", event->machine_id);
     http_json_set_text(json, "user", event->user);
     http_json_set_text(json, "reason", event->reason);
-    if (event->wall_ms > 0)
-        http_json_set_count(json, "at", event->wall_ms);
+    http_json_set_nonzero(json, "at", event->wall_ms);
     return json;
 }
 
@@ -334,8 +328,8 @@ static int answer_revision(struct api_request *request, const struct registry_un
         return api_answer_error(request, 404, "revision %u is not in its history (see: fleetctl history %s)",
                                 wanted, owner->name);
     json = revision_json(request, owner, revision);
-    set_text(json, "name", owner->name);
-    set_text(json, "unitFile", revision->content->text);
+    http_json_set_text_or_empty(json, "name", owner->name);
+    http_json_set_text_or_empty(json, "unitFile", revision->content->text);
     return api_answer_json(request, json);
 }
 

@@ -25,17 +25,6 @@ static const uint8_t no_invocation[INVOCATION_SIZE];
 
 /* ---- one run ---- */
 
-/* All runs have the same members: what is unknown is null or "". */
-static void set_text(json_t *json, const char *key, const char *text)
-{
-    json_object_set_new(json, key, http_json_text(text));
-}
-
-static void set_count(json_t *json, const char *key, uint64_t count)
-{
-    json_object_set_new(json, key, count > 0 ? json_integer((json_int_t)count) : json_null());
-}
-
 /* 'run' has what is known of the run, 'result' a word for its result or for what it does now. */
 static json_t *run_json(const struct registry_unit *unit, const struct registry_run *run, const char *result,
                         size_t place)
@@ -47,20 +36,20 @@ static json_t *run_json(const struct registry_unit *unit, const struct registry_
 
     if (known)
         id_to_hex(run->invocation, INVOCATION_SIZE, invocation);
-    set_text(json, "name", unit->name);
-    set_count(json, "run", run->number);
-    set_text(json, "result", result);
-    set_text(json, "reason", run->reason);
+    http_json_set_text_or_empty(json, "name", unit->name);
+    http_json_set_nonzero_or_null(json, "run", run->number);
+    http_json_set_text_or_empty(json, "result", result);
+    http_json_set_text_or_empty(json, "reason", run->reason);
     json_object_set_new(json, "exitStatus", ended ? json_integer(run->exit_status) : json_null());
-    set_text(json, "machineID", run->machine_id);
-    set_count(json, "planned", run->planned_wall_ms);
-    set_count(json, "begin", run->begin_wall_ms);
-    set_count(json, "end", run->end_wall_ms);
+    http_json_set_text_or_empty(json, "machineID", run->machine_id);
+    http_json_set_nonzero_or_null(json, "planned", run->planned_wall_ms);
+    http_json_set_nonzero_or_null(json, "begin", run->begin_wall_ms);
+    http_json_set_nonzero_or_null(json, "end", run->end_wall_ms);
     json_object_set_new(json, "cpuUsec", ended ? json_integer((json_int_t)run->cpu_usec) : json_null());
-    set_count(json, "peakMemory", run->memory_peak);
-    set_text(json, "invocationID", invocation);
-    set_text(json, "hash", run->hash);
-    set_count(json, "place", place);
+    http_json_set_nonzero_or_null(json, "peakMemory", run->memory_peak);
+    http_json_set_text_or_empty(json, "invocationID", invocation);
+    http_json_set_text_or_empty(json, "hash", run->hash);
+    http_json_set_nonzero_or_null(json, "place", place);
     api_labels_set(json, unit);
     return json;
 }

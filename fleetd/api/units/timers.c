@@ -17,11 +17,6 @@ struct listing {
     struct api_page page;
 };
 
-static void set_time(json_t *json, const char *key, uint64_t ms)
-{
-    json_object_set_new(json, key, ms > 0 ? json_integer((json_int_t)ms) : json_null());
-}
-
 /* "running", how the last run has ended, or "". */
 static const char *result_of(const struct api_request *request, const char *name, const char *machine_id)
 {
@@ -67,9 +62,9 @@ static void add_timer(struct listing *listing, const struct registry_unit *unit,
     json_object_set_new(json, "name", http_json_text(unit->name));
     json_object_set_new(json, "activates", http_json_text(unit->requirements->timer_starts));
     json_object_set_new(json, "machineID", http_json_text(machine_id));
-    set_time(json, "next", report != NULL ? report->timer_next_wall_ms : 0);
-    set_time(json, "last", last != NULL ? last->triggered_wall_ms : 0);
-    set_time(json, "planned", last != NULL ? last->planned_wall_ms : 0);
+    http_json_set_nonzero_or_null(json, "next", report != NULL ? report->timer_next_wall_ms : 0);
+    http_json_set_nonzero_or_null(json, "last", last != NULL ? last->triggered_wall_ms : 0);
+    http_json_set_nonzero_or_null(json, "planned", last != NULL ? last->planned_wall_ms : 0);
     json_object_set_new(
         json, "result",
         http_json_text(result_of(listing->request, unit->requirements->timer_starts, machine_id)));

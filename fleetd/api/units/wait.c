@@ -251,13 +251,12 @@ static json_t *entry_json(const struct entry *entry, size_t *room)
         api_need_set(json, scheduler, unit);
     if (status->outcome == OUTCOME_WAITING && unit != NULL && unit->requirements->prepare.needed)
         http_json_set_count(json, "prepareTimeoutMs", prepare_timeout_ms(&unit->requirements->prepare));
-    http_json_set_text(json, "scheduler", status->awaited != NULL ? status->awaited : "");
+    http_json_set_text(json, "scheduler", status->awaited);
     set_machines(json, "machines", scheduler, &status->machines, room, &left_out);
     set_machines(json, "unheard", scheduler, &status->unheard, room, &left_out);
     set_machines(json, "skipped", scheduler, &status->skipped, room, &left_out);
     set_machines(json, "unfit", scheduler, &status->unfit, room, &left_out);
-    if (left_out > 0)
-        http_json_set_count(json, "machinesLeftOut", left_out);
+    http_json_set_nonzero(json, "machinesLeftOut", left_out);
     if (unit != NULL && unit->requirements->global) {
         http_json_set_count(json, "done", status->done_count);
         http_json_set_count(json, "wanted", status->wanted_count);
@@ -352,7 +351,7 @@ int api_wait_start(struct api_request *request, struct err *err)
             check_unit(api, wait->entries[i].name);
     if (wait->settled_count > 0 || wait->timeout_ms == 0)
         return wait_answer(wait, wait->timeout_ms == 0);
-    wait->deadline_ms = api->backend.now_ms(api->data) + wait->timeout_ms;
+    wait->deadline_ms = api_now_ms(api) + wait->timeout_ms;
     wait->started = true;
     DL_INSERT_INORDER(api->waits, wait, compare_deadlines);
     return 0;
