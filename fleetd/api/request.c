@@ -14,6 +14,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "base/utf8.h"
 #include "fleetd/api/unit_turns.h"
 #include "fleetd/filestore/catalog/commands.h"
@@ -219,9 +220,8 @@ int api_query_number(const struct api_request *request, const char *key, uint64_
     *ret = otherwise;
     if (text[0] == '\0')
         return 0;
-    if (strlen(text) > 18 || strspn(text, "0123456789") != strlen(text))
+    if (strlen(text) > 18 || parse_uint64(text, 0, UINT64_MAX, ret) < 0)
         return err_set(err, -EINVAL, "\"%s\" must be a whole number, not \"%.40s\"", key, text);
-    *ret = strtoull(text, NULL, 10);
     return 0;
 }
 

@@ -24,6 +24,7 @@
 #include <uthash.h>
 
 #include "base/err.h"
+#include "base/name_map.h"
 #include "base/str.h"
 #include "fleetd/api/api.h"
 #include "fleetd/api/pages.h"
@@ -43,7 +44,6 @@
 struct api_request;
 struct api_ticket;
 struct api_turn;
-struct api_turn_queue;
 struct api_backup;
 struct api_cluster_pages;
 struct api_hosts;
@@ -51,7 +51,6 @@ struct api_overview;
 struct api_pipe;
 struct api_pull;
 struct api_wait;
-struct api_wait_name;
 
 enum api_kind {
     API_LOCAL,  /* Needs neither leader nor registry. begin() answers. */
@@ -129,12 +128,12 @@ struct api {
     uint64_t last_handle;
     struct api_request *requests; /* Open requests, a hash by handle; the oldest first. */
     struct api_ticket *tickets;
-    struct api_wait *waits; /* Ordered by deadline. */
-    struct api_wait *ready; /* Answered with the next tick. */
-    struct api_wait_name *wait_names;
-    struct api_turn_queue *turn_queues;
-    struct api_turn *turns_due; /* Begin with the next tick. */
-    size_t turn_bytes;          /* The size of all requests that wait for their turn. */
+    struct api_wait *waits;      /* Ordered by deadline. */
+    struct api_wait *ready;      /* Answered with the next tick. */
+    struct name_map wait_names;  /* Unit -> struct api_wait_name. */
+    struct name_map turn_queues; /* Unit -> struct api_turn_queue. */
+    struct api_turn *turns_due;  /* Begin with the next tick. */
+    size_t turn_bytes;           /* The size of all requests that wait for their turn. */
     struct quota quota;
     struct quota_meter changes; /* Of unprivileged clients. */
     struct read_queue reads;

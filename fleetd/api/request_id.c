@@ -10,6 +10,7 @@
 
 #include <nettle/sha2.h>
 
+#include "base/parse.h"
 #include "protocol/api_headers.h"
 
 #define VERSION_DIGITS_MAX 18u /* Such a number cannot overflow. */
@@ -59,14 +60,12 @@ static void derive(const struct http_request *request, uint8_t ret[REQUEST_ID_SI
 static int read_retry(const struct http_request *request, uint64_t *ret_version, struct err *err)
 {
     const char *text = request->retry_since;
-    const size_t digits = strspn(text, "0123456789");
 
     if (request->idempotency_key == NULL)
         return err_set(err, -EINVAL, "the header " API_HEADER_RETRY " needs the header " API_HEADER_KEY);
-    if (digits == 0 || digits > VERSION_DIGITS_MAX || text[digits] != '\0')
+    if (strlen(text) > VERSION_DIGITS_MAX || parse_uint64(text, 0, UINT64_MAX, ret_version) < 0)
         return err_set(err, -EINVAL,
                        "the header " API_HEADER_RETRY " must be a number: \"retrySince\" of GET /status");
-    *ret_version = strtoull(text, NULL, 10);
     if (*ret_version == 0) /* The host knew no version: any forgotten request may be this one. */
         *ret_version = 1;
     return 0;

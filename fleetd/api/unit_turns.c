@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include <utlist.h>
 
@@ -22,9 +21,7 @@ struct place {
 };
 
 struct api_turn_queue {
-    char *unit;
     struct place *places; /* The first one's request is being decided or applied. */
-    UT_hash_handle hh;
 };
 
 struct api_turn {
@@ -40,15 +37,8 @@ struct api_turn {
 
 static void place_join(struct place *place, struct api_turn *turn, const char *unit)
 {
-    struct api *api = turn->api;
-
     place->turn = turn;
-    HASH_FIND_STR(api->turn_queues, unit, place->queue);
-    if (place->queue == NULL) {
-        place->queue = NEW0(struct api_turn_queue);
-        place->queue->unit = xstrdup(unit);
-        HASH_ADD_KEYPTR(hh, api->turn_queues, place->queue->unit, strlen(unit), place->queue);
-    }
+    place->queue = NAME_MAP_ENSURE(&turn->api->turn_queues, unit, struct api_turn_queue);
     turn->ahead += place->queue->places != NULL;
     DL_APPEND(place->queue->places, place);
 }
@@ -60,13 +50,10 @@ static void place_leave(struct place *place)
     bool was_first = queue->places == place;
 
     DL_DELETE(queue->places, place);
-    if (queue->places == NULL) {
-        HASH_DEL(api->turn_queues, queue);
-        free(queue->unit);
-        free(queue);
-    } else if (was_first && --queue->places->turn->ahead == 0) {
+    if (queue->places == NULL)
+        name_map_remove(&api->turn_queues, queue);
+    else if (was_first && --queue->places->turn->ahead == 0)
         DL_APPEND(api->turns_due, queue->places->turn);
-    }
 }
 
 /* The request does not wait any more. */
@@ -108,10 +95,7 @@ int api_turn_take(struct api_request *request, const Fleet__ApiRequest *message,
 
 bool api_turn_is_taken(const struct api *api, const char *name)
 {
-    const struct api_turn_queue *queue;
-
-    HASH_FIND_STR(api->turn_queues, name, queue);
-    return queue != NULL;
+    return name_map_get(&api->turn_queues, name) != NULL;
 }
 
 bool api_turn_waits(const struct api_turn *turn)

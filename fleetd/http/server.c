@@ -36,7 +36,7 @@ static void close_now(struct http_server *server)
             http_abandon(p);
     DL_FOREACH_SAFE (server->listeners, l, next)
         http_listener_close(l);
-    assert(server->exchanges == NULL && server->quota.accounts == NULL);
+    assert(server->exchanges == NULL && name_map_count(&server->quota.accounts) == 0);
 }
 
 struct http_server *http_server_new(uv_loop_t *loop, const char *server_header,

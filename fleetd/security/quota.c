@@ -81,10 +81,8 @@ bool quota_same_client(const struct quota_client *a, const struct quota_client *
 /* ---- resources ---- */
 
 struct quota_account {
-    char *key;
     uint64_t used;
     unsigned claims;
-    UT_hash_handle hh;
 };
 
 /* A group of clients that have one account together. */
@@ -121,14 +119,8 @@ static struct quota_account *account_open(struct quota *quota, enum quota_resour
                                           const char *scope, const struct holder *holder)
 {
     _cleanup_(freep) char *key = xasprintf("%u/%s/%s/%s", resource, scope, holder->machine, holder->who);
-    struct quota_account *account;
+    struct quota_account *account = NAME_MAP_ENSURE(&quota->accounts, key, struct quota_account);
 
-    HASH_FIND_STR(quota->accounts, key, account);
-    if (account == NULL) {
-        account = NEW0(struct quota_account);
-        account->key = TAKE_PTR(key);
-        HASH_ADD_KEYPTR(hh, quota->accounts, account->key, strlen(account->key), account);
-    }
     account->claims++;
     return account;
 }
@@ -163,12 +155,8 @@ void quota_release(struct quota_claim *claim)
         struct quota_account *account = claim->accounts[i];
 
         account->used -= claim->amount;
-        if (--account->claims > 0)
-            continue;
-        assert(claim->quota->accounts != NULL);
-        HASH_DEL(claim->quota->accounts, account);
-        free(account->key);
-        free(account);
+        if (--account->claims == 0)
+            name_map_remove(&claim->quota->accounts, account);
     }
     *claim = (struct quota_claim){0};
 }

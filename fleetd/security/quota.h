@@ -12,6 +12,7 @@
 
 #include "base/budget.h"
 #include "base/err.h"
+#include "base/name_map.h"
 #include "fleetd/security/access.h"
 
 enum quota_class {
@@ -64,7 +65,7 @@ struct quota_account;
 
 /* Who holds how much. {0} is a new one. It has no memory of its own once all claims are released. */
 struct quota {
-    struct quota_account *accounts;
+    struct name_map accounts; /* Of struct quota_account. */
 };
 
 /* An amount of one resource that one client holds. {0} holds nothing. It may be moved by assignment. */

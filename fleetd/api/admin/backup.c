@@ -16,6 +16,7 @@
 #include "base/cleanup.h"
 #include "base/hex.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/times.h"
 #include "fleetd/api/files/file_store.h"
 #include "fleetd/api/routes.h"
@@ -192,16 +193,6 @@ static size_t copy_piece(const struct registry_snapshot *snapshot, uint64_t offs
     return done;
 }
 
-static bool read_offset(const struct api_request *request, const struct api_backup *backup, uint64_t *ret)
-{
-    const char *text = api_query(request, "offset");
-    char *end;
-
-    errno = 0;
-    *ret = strtoull(text, &end, 10);
-    return text[0] >= '0' && text[0] <= '9' && *end == '\0' && errno == 0 && *ret < backup->size;
-}
-
 int api_backup_piece(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     struct api *api = request->api;
@@ -220,7 +211,7 @@ int api_backup_piece(struct api_request *request, const Fleet__ApiRequest *messa
             API_BACKUP_IDLE_MS / 1000);
     if (backup->has_credentials && request->caller.kind == ACCESS_OPEN)
         return err_set(err, -EINVAL, PLAIN_HTTP);
-    if (!read_offset(request, backup, &offset))
+    if (parse_uint64(api_query(request, "offset"), 0, UINT64_MAX, &offset) < 0 || offset >= backup->size)
         return api_answer_error(request, 400, "offset must be the start of the chunk, and less than %llu",
                                 (unsigned long long)backup->size);
     bytes = xmalloc(API_BACKUP_PIECE_MAX);

@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hostname.h"
+#include "base/parse.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/discovery/machine_address.h"
@@ -112,26 +113,16 @@ static void add_service(const struct api_request *request, const char *name, jso
     fleet__service_record__free_unpacked(record, NULL);
 }
 
-/* Returns 0 if the text is no port. */
-static unsigned parse_port(const char *text)
-{
-    char *end;
-    const unsigned long port = text[0] != '\0' ? strtoul(text, &end, 10) : METRICS_PORT_DEFAULT;
-
-    return text[0] == '\0' || (isdigit((unsigned char)text[0]) && *end == '\0' && port <= UINT16_MAX)
-               ? (unsigned)port
-               : 0;
-}
-
 int api_targets_get(struct api_request *request, struct err *err)
 {
-    const char *service = api_query(request, "service");
-    const unsigned port = parse_port(api_query(request, "port"));
+    const char *service = api_query(request, "service"), *port_text = api_query(request, "port");
+    unsigned port = METRICS_PORT_DEFAULT;
     _cleanup_(http_json_decrefp) json_t *list = json_array();
     _cleanup_(freep) char *text = NULL;
     size_t size;
 
-    if (port == 0 || (service[0] != '\0' && api_query_count(request, "port") > 0))
+    if ((port_text[0] != '\0' && parse_unsigned(port_text, 1, UINT16_MAX, &port) < 0) ||
+        (service[0] != '\0' && api_query_count(request, "port") > 0))
         return api_answer_error(request, 400,
                                 "port must be a number from 1 to 65535, and cannot be combined with service");
     if (service[0] != '\0' && scheduler_expects_machines(api_scheduler(request)))

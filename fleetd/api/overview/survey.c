@@ -45,32 +45,19 @@ static struct survey_row *row_of(struct unit_survey *survey, const char *unit)
     return row;
 }
 
-static struct survey_machine *find_machine(const struct unit_survey *survey, const char *machine_id)
-{
-    struct survey_machine *machine;
-
-    HASH_FIND_STR(survey->machines, machine_id, machine);
-    return machine;
-}
-
 const size_t *unit_survey_counts_on(const struct unit_survey *survey, const char *machine_id)
 {
     static const size_t none[CONDITION_COUNT];
-    const struct survey_machine *machine = find_machine(survey, machine_id);
 
-    return machine != NULL ? machine->counts : none;
+    return name_map_get(&survey->machines, machine_id) ?: none;
 }
 
 static void count_on_machine(struct unit_survey *survey, const struct survey_instance *instance)
 {
-    struct survey_machine *machine = find_machine(survey, instance->machine_id);
+    size_t *counts =
+        name_map_ensure(&survey->machines, instance->machine_id, CONDITION_COUNT * sizeof *counts);
 
-    if (machine == NULL) {
-        machine = NEW0(struct survey_machine);
-        memcpy(machine->id, instance->machine_id, sizeof machine->id);
-        HASH_ADD_STR(survey->machines, id, machine);
-    }
-    machine->counts[instance->condition]++;
+    counts[instance->condition]++;
 }
 
 /* 'machine_id': as for scheduler_condition(). */
@@ -156,7 +143,7 @@ void unit_survey_free(struct unit_survey *survey)
     if (survey == NULL)
         return;
     HASH_FREE_ALL(survey->rows, row_free);
-    HASH_FREE_ALL(survey->machines, free);
+    name_map_done(&survey->machines, NULL);
     free(survey->next);
     free(survey);
 }

@@ -8,6 +8,7 @@
 
 #include <uthash.h>
 
+#include "base/name_map.h"
 #include "fleetd/scheduler/problems/conditions.h"
 #include "fleetd/scheduler/scheduler.h"
 
@@ -33,16 +34,10 @@ struct survey_row {
     UT_hash_handle hh;
 };
 
-struct survey_machine {
-    char id[MACHINE_ID_SIZE];
-    size_t counts[CONDITION_COUNT]; /* Of its instances. */
-    UT_hash_handle hh;
-};
-
 struct unit_survey {
-    struct survey_machine *machines; /* A hash by id. */
-    struct survey_row *rows;         /* A hash by name, in the order of the units' names. */
-    char *next; /* The unit with which the next slice begins; NULL: the survey is complete. */
+    struct name_map machines; /* Machine id -> the number of its instances, for each condition. */
+    struct survey_row *rows;  /* A hash by name, in the order of the units' names. */
+    char *next;               /* The unit with which the next slice begins; NULL: the survey is complete. */
 };
 
 struct unit_survey *unit_survey_new(void);

@@ -212,7 +212,7 @@ static int read_followed(struct api_hosts *hosts, struct err *err)
         if (hosts->run == 0)
             strlist_add(&hosts->followed.patterns, pattern);
     }
-    return api_hosts_read_follow_since(hosts, err);
+    return api_query_number(hosts->request, "followSinceUsec", 0, &hosts->follow_since_usec, err);
 }
 
 static int read_search(struct api_hosts *hosts, struct err *err)

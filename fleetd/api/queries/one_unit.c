@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "fleetd/api/credentials/users.h"
 #include "fleetd/api/images/digests.h"
 #include "fleetd/api/machines/machines.h"
@@ -18,9 +19,8 @@
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 
-#define STATUS_LINES    10
-#define JOURNAL_LINES   10
-#define USEC_DIGITS_MAX 18u
+#define STATUS_LINES  10
+#define JOURNAL_LINES 10
 
 /* ---- the answer about states ---- */
 
@@ -306,21 +306,10 @@ static int read_number(const struct api_request *request, const char *key, uint6
     *ret = otherwise;
     if (text[0] == '\0')
         return 0;
-    if (strlen(text) > 9 || strspn(text, "0123456789") != strlen(text))
+    if (strlen(text) > 9 || parse_uint64(text, 0, UINT64_MAX, ret) < 0)
         return err_set(err, -EINVAL, "\"%s\" must be a whole number, not \"%.40s\"", key, text);
-    *ret = strtoull(text, NULL, 10);
     if (*ret > max)
         *ret = max;
-    return 0;
-}
-
-int api_hosts_read_follow_since(struct api_hosts *hosts, struct err *err)
-{
-    const char *text = api_query(hosts->request, "followSinceUsec");
-
-    if (strlen(text) > USEC_DIGITS_MAX || strspn(text, "0123456789") != strlen(text))
-        return err_set(err, -EINVAL, "\"followSinceUsec\" must be a whole number, not \"%.40s\"", text);
-    hosts->follow_since_usec = strtoull(text, NULL, 10);
     return 0;
 }
 
@@ -392,7 +381,7 @@ int api_journal_get(struct api_request *request, struct err *err)
     if (r >= 0)
         r = api_hosts_read_cursor(hosts, api_query(request, "cursor"), err);
     if (r >= 0)
-        r = api_hosts_read_follow_since(hosts, err);
+        r = api_query_number(request, "followSinceUsec", 0, &hosts->follow_since_usec, err);
     if (r < 0)
         return r;
     if (request->stale)

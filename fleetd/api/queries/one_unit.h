@@ -32,6 +32,3 @@ json_t *api_hosts_machine_json(const struct api_hosts *hosts, const struct asked
 /* The unit's state on one machine. 'answer' is the machine's answer about this unit, or NULL. */
 json_t *api_hosts_status_json(const struct api_hosts *hosts, const struct asked_host *asked, const char *unit,
                               const json_t *answer);
-
-/* Reads the query parameter "followSinceUsec". Fails with -EINVAL. */
-int api_hosts_read_follow_since(struct api_hosts *hosts, struct err *err);

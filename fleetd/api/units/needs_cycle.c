@@ -4,34 +4,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <uthash.h>
-
-#include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/hash_free.h"
+#include "base/name_map.h"
 #include "fleetd/api/units/rules.h"
 #include "raftstore/registry/contents.h"
 
-/* The needs of a job, or of all units that announce a service. Other units are in no cycle. */
-struct node {
-    char *service;
-    struct strlist needs;
-    UT_hash_handle hh;
-};
-
-static void add_needs(struct node **nodes, const char *service, const struct strlist *needs)
+/* 'nodes' has a struct strlist with the needs of each job, and one for all units that announce a service.
+ * Other units are in no cycle. */
+static void add_needs(struct name_map *nodes, const char *service, const struct strlist *needs)
 {
-    struct node *node;
+    struct strlist *node = NAME_MAP_ENSURE(nodes, service, struct strlist);
 
-    HASH_FIND_STR(*nodes, service, node);
-    if (node == NULL) {
-        node = NEW0(struct node);
-        node->service = xstrdup(service);
-        HASH_ADD_KEYPTR(hh, *nodes, node->service, strlen(node->service), node);
-    }
     for (size_t i = 0; i < needs->count; i++)
-        if (!strlist_has(&node->needs, needs->items[i]))
-            strlist_add(&node->needs, needs->items[i]);
+        if (!strlist_has(node, needs->items[i]))
+            strlist_add(node, needs->items[i]);
 }
 
 static bool may_close_cycle(const struct requirements *r)
@@ -48,7 +34,7 @@ static void add_names(const char *unit, const struct requirements *r, struct str
         strlist_add(names, unit);
 }
 
-static void add_unit(struct node **nodes, const char *unit, const struct requirements *r)
+static void add_unit(struct name_map *nodes, const char *unit, const struct requirements *r)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
 
@@ -68,7 +54,7 @@ int api_unit_after_compare(const void *a, const void *b)
 }
 
 /* A revision that waits for its rollout counts instead of the unit's present one. */
-static void add_stored(struct node **nodes, const struct registry_unit *unit,
+static void add_stored(struct name_map *nodes, const struct registry_unit *unit,
                        const struct api_unit_after *changed, size_t changed_count)
 {
     const struct api_unit_after key = {.name = unit->name};
@@ -80,16 +66,13 @@ static void add_stored(struct node **nodes, const struct registry_unit *unit,
         add_unit(nodes, unit->name, next != NULL ? next : unit->requirements);
 }
 
-static const struct strlist *needs_of(const char *service, void *data)
+static const struct strlist *needs_of(const char *service, void *nodes)
 {
-    struct node *const *nodes = data, *node;
-
-    HASH_FIND_STR(*nodes, service, node);
-    return node != NULL ? &node->needs : NULL;
+    return name_map_get(nodes, service);
 }
 
 /* Only a unit that needs others is in a cycle, or one that is about to get another revision. */
-static void add_units(struct node **nodes, const struct registry *registry,
+static void add_units(struct name_map *nodes, const struct registry *registry,
                       const struct api_unit_after *changed, size_t changed_count)
 {
     const struct registry_unit *unit;
@@ -102,17 +85,15 @@ static void add_units(struct node **nodes, const struct registry *registry,
         add_unit(nodes, changed[i].name, changed[i].requirements);
 }
 
-static void node_free(struct node *node)
+static void node_done(void *node)
 {
-    strlist_done(&node->needs);
-    free(node->service);
-    free(node);
+    strlist_done(node);
 }
 
 int api_needs_check_cycles(const struct registry *registry, const struct api_unit_after *changed,
                            size_t count, struct err *err)
 {
-    struct node *nodes = NULL;
+    struct name_map nodes = {0};
     bool any = false;
     int r = 0;
 
@@ -132,6 +113,6 @@ int api_needs_check_cycles(const struct registry *registry, const struct api_uni
         if (r < 0)
             err_prefix(err, r, "unit %s", changed[i].name);
     }
-    HASH_FREE_ALL(nodes, node_free);
+    name_map_done(&nodes, node_done);
     return r;
 }

@@ -5,11 +5,13 @@
 #include "fleetd/api/units/rollouts.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "base/times.h"
 #include "fleetd/api/homes/homes.h"
 #include "fleetd/api/images/digests.h"
@@ -315,15 +317,13 @@ static json_t *events_json(const struct registry *registry, const struct registr
 static int answer_revision(struct api_request *request, const struct registry_unit *unit, const char *number)
 {
     const struct registry_unit *owner = registry_history_owner(api_registry(request), unit);
-    const bool is_number =
-        number[0] != '\0' && strlen(number) <= 9 && strspn(number, "0123456789") == strlen(number);
-    const unsigned wanted = (unsigned)strtoul(number, NULL, 10);
-    const struct registry_revision *revision =
-        wanted > 0 ? registry_revision(owner, wanted) : registry_newest_revision(owner);
+    const struct registry_revision *revision;
+    unsigned wanted;
     json_t *json;
 
-    if (!is_number)
+    if (strlen(number) > 9 || parse_unsigned(number, 0, UINT_MAX, &wanted) < 0)
         return api_answer_error(request, 400, "\"revision\" must be a whole number, not \"%.40s\"", number);
+    revision = wanted > 0 ? registry_revision(owner, wanted) : registry_newest_revision(owner);
     if (revision == NULL)
         return api_answer_error(request, 404, "revision %u is not in its history (see: fleetctl history %s)",
                                 wanted, owner->name);

@@ -46,10 +46,8 @@ struct entry {
 
 /* All requests that wait for one unit. */
 struct api_wait_name {
-    char *name;
     struct entry *entries;
     char awaited[MACHINE_ID_SIZE]; /* For scheduler_global_waits(). */
-    UT_hash_handle hh;
 };
 
 struct api_wait {
@@ -92,7 +90,7 @@ static bool is_deferred(const struct scheduler *scheduler, const struct registry
 static bool entry_settles(const struct entry *entry, const struct scheduler_status *status)
 {
     const struct api_request *request = entry->wait->request;
-    const struct registry_unit *unit = registry_unit(api_registry(request), entry->name->name);
+    const struct registry_unit *unit = registry_unit(api_registry(request), name_map_name(entry->name));
 
     if (entry->wait->until == UNTIL_ROLLED_OUT)
         return unit == NULL || registry_rollout(unit) == NULL ||
@@ -124,14 +122,15 @@ static void wait_set_ready(struct api_wait *wait)
 static struct scheduler_status *status_if_needed(const struct api *api, struct api_wait_name *name)
 {
     const struct scheduler *scheduler = api->backend.scheduler(api->data);
-    const struct registry_unit *unit = registry_unit(api_registry(name->entries->wait->request), name->name);
+    const struct registry_unit *unit =
+        registry_unit(api_registry(name->entries->wait->request), name_map_name(name));
     const struct entry *entry = name->entries;
 
     while (entry != NULL && entry->wait->until == UNTIL_ROLLED_OUT)
         entry = entry->next;
     if (entry == NULL || (unit != NULL && scheduler_global_waits(scheduler, unit, name->awaited)))
         return NULL;
-    return scheduler_status_brief(scheduler, name->name);
+    return scheduler_status_brief(scheduler, name_map_name(name));
 }
 
 /* Checks a unit for all requests that wait for it. They are answered with the next tick, so that all
@@ -154,15 +153,14 @@ static void check_unit(struct api *api, struct api_wait_name *name)
 
 void api_wait_check(struct api *api, const char *unit)
 {
-    struct api_wait_name *name, *next;
-
     if (unit[0] != '\0') {
-        HASH_FIND_STR(api->wait_names, unit, name);
+        struct api_wait_name *name = name_map_get(&api->wait_names, unit);
+
         if (name != NULL)
             check_unit(api, name);
         return;
     }
-    HASH_ITER (hh, api->wait_names, name, next)
+    NAME_MAP_FOREACH (struct api_wait_name, name, &api->wait_names)
         check_unit(api, name);
 }
 
@@ -226,15 +224,15 @@ static json_t *entry_json(const struct entry *entry, size_t *room)
     const struct registry *registry = api_registry(request);
     const struct scheduler *scheduler = api_scheduler(request);
     _cleanup_(scheduler_status_freep) struct scheduler_status *status =
-        scheduler_status_with(scheduler, entry->name->name, *room > 0 ? *room : 1);
+        scheduler_status_with(scheduler, name_map_name(entry->name), *room > 0 ? *room : 1);
     const struct registry_machine *machine;
-    const struct registry_unit *unit = registry_unit(registry, entry->name->name);
+    const struct registry_unit *unit = registry_unit(registry, name_map_name(entry->name));
     json_t *json = json_object();
     size_t left_out = status->machines_left_out;
 
     show_ended_launch(entry, unit, status);
     machine = registry_machine(registry, status->machine_id);
-    http_json_set_text(json, "name", entry->name->name);
+    http_json_set_text(json, "name", name_map_name(entry->name));
     json_object_set_new(json, "settled", json_boolean(entry_settles(entry, status)));
     http_json_set_text(json, "state", unit_outcome_to_string(status->outcome));
     http_json_set_text(json, "activeState", status->active_state);
@@ -295,16 +293,8 @@ uint64_t api_wait_deadline_ms(const struct api *api)
 
 static void entry_link(struct entry *entry, struct api *api, const char *unit)
 {
-    struct api_wait_name *name;
-
-    HASH_FIND_STR(api->wait_names, unit, name);
-    if (name == NULL) {
-        name = NEW0(struct api_wait_name);
-        name->name = xstrdup(unit);
-        HASH_ADD_KEYPTR(hh, api->wait_names, name->name, strlen(name->name), name);
-    }
-    entry->name = name;
-    DL_APPEND(name->entries, entry);
+    entry->name = NAME_MAP_ENSURE(&api->wait_names, unit, struct api_wait_name);
+    DL_APPEND(entry->name->entries, entry);
 }
 
 static void entry_unlink(struct entry *entry, struct api *api)
@@ -312,11 +302,8 @@ static void entry_unlink(struct entry *entry, struct api *api)
     struct api_wait_name *name = entry->name;
 
     DL_DELETE(name->entries, entry);
-    if (name->entries != NULL)
-        return;
-    HASH_DEL(api->wait_names, name);
-    free(name->name);
-    free(name);
+    if (name->entries == NULL)
+        name_map_remove(&api->wait_names, name);
 }
 
 static void wait_free(void *data)

@@ -69,7 +69,7 @@ static void test_a_part_of_each_resource_is_reserved(void **state)
         quota_release(&claim);
         for (size_t i = 0; i < count; i++)
             quota_release(&claims[i]);
-        assert_null(quota.accounts);
+        assert_int_equal(name_map_count(&quota.accounts), 0);
     }
 }
 
