@@ -253,11 +253,12 @@ void api_tick(struct api *api, uint64_t now_ms)
 uint64_t api_deadline_ms(const struct api *api)
 {
     const uint64_t deadlines[] = {
-        api_wait_deadline_ms(api),          api_hosts_deadline_ms(api),
-        api_pipe_deadline_ms(api),          api_backup_deadline_ms(api),
-        api_cluster_deadline_ms(api),       api_sleepers_deadline_ms(api->event_reads),
-        api_overview_deadline_ms(api),      api_sleepers_deadline_ms(api->plans),
-        read_queue_deadline_ms(&api->reads)};
+        api_wait_deadline_ms(api),           api_hosts_deadline_ms(api),
+        api_pipe_deadline_ms(api),           api_backup_deadline_ms(api),
+        api_cluster_deadline_ms(api),        api_sleepers_deadline_ms(api->event_reads),
+        api_overview_deadline_ms(api),       api_sleepers_deadline_ms(api->plans),
+        read_queue_deadline_ms(&api->reads),
+    };
     uint64_t first = UINT64_MAX;
 
     if (api_turn_is_due(api))

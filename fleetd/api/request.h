@@ -141,11 +141,12 @@ struct api {
     struct api_restart restarts[API_RESTARTS_MAX];
     unsigned next_restart;
     struct catalog *catalog;
-    struct api_backup *backups;                              /* API_BACKUPS_MAX of them, or NULL. */
-    struct api_hosts *following;                             /* Requests that follow a journal. */
-    struct api_pipe *pipes;                                  /* Open exchanges with the pipes of jobs. */
-    struct api_pull *pulls;                                  /* Those whose clients are to ask again. */
-    struct api_request *cluster_waits, *event_reads, *plans; /* Lists for api_request_sleep(). */
+    struct api_backup *backups;  /* API_BACKUPS_MAX of them, or NULL. */
+    struct api_hosts *following; /* Requests that follow a journal. */
+    struct api_pipe *pipes;      /* Open exchanges with the pipes of jobs. */
+    struct api_pull *pulls;      /* Those whose clients are to ask again. */
+    /* Lists for api_request_sleep(). */
+    struct api_request *cluster_waits, *event_reads, *plans;
     struct api_cluster_pages *cluster_pages;
     struct api_overview *overview; /* NULL: it has had no reader lately. */
     char *cluster_metrics;         /* The latest text of /metrics/cluster; NULL: none. */
@@ -181,8 +182,7 @@ int api_query_number(const struct api_request *request, const char *key, uint64_
 /* What is left of the time that the client wants to wait. */
 uint64_t api_time_left_ms(const struct api_request *request, uint64_t asked_ms);
 
-/* Reads "waitMs" from the query, and returns what is left of it, up to API_WAIT_MS_MAX. Fails with -EINVAL.
- */
+/* Reads "waitMs" from the query, and returns what is left of it, up to API_WAIT_MS_MAX. -EINVAL. */
 int api_query_wait_ms(const struct api_request *request, uint64_t otherwise, uint64_t *ret, struct err *err);
 
 /* Begins the page that the request asks for. Fails with -EINVAL. */

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/alloc.h"
 #include "base/times.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"

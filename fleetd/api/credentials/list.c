@@ -2,7 +2,6 @@
 /* GET /credentials: names, versions and users. Nothing here depends on a value, not even on its size. */
 #include <config.h>
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/credentials/users.h"
 #include "fleetd/api/routes.h"

@@ -5,7 +5,6 @@
 
 #include <errno.h>
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/utf8.h"
 #include "fleetd/api/events/cursor.h"

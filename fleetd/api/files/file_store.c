@@ -5,7 +5,6 @@
 
 #include <errno.h>
 
-#include "base/alloc.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/filestore/catalog/uses.h"
 #include "fleetd/filestore/piece_body.h"

@@ -189,8 +189,7 @@ void api_home_warn(json_t *json, const struct registry *registry, const char *na
         http_json_add_text(
             json, "warnings",
             "its StateDirectory= stays behind if the unit moves to another machine: add Sticky=yes or "
-            "Sticky=no "
-            "to [X-Fleet], or run: fleetctl set sticky_state=yes");
+            "Sticky=no to [X-Fleet], or run: fleetctl set sticky_state=yes");
     if (unit_name_is_template(name) && requirements->state.is_shared &&
         requirements->state.sticky != STICKY_NO && !requirements->job.ends &&
         !keeps_instances_apart(name, requirements))

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/homes/homes.h"
 #include "fleetd/api/routes.h"

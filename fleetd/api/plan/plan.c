@@ -6,7 +6,6 @@
  * A request makes one plan in each turn of the loop, in the queue of reads, until its time is over. */
 #include <config.h>
 
-#include "base/alloc.h"
 #include "fleetd/api/plan/question.h"
 #include "fleetd/api/plan/report.h"
 #include "fleetd/api/routes.h"

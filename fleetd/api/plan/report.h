@@ -19,7 +19,7 @@ struct plan_report {
     const struct scenario *scenario;
     const struct scenario_outcome *outcome;
     const struct plan_voters *voters;
-    const struct ask_group *measurement; /* May be NULL. */
+    const struct ask_group *measurement; /* May be empty. */
 };
 
 /* The response with all lists, and an entry of its "losses" with only their sizes. The caller owns both. */

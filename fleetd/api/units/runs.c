@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
 #include "fleetd/api/labels.h"
@@ -25,7 +24,8 @@ static const uint8_t no_invocation[INVOCATION_SIZE];
 
 /* ---- one run ---- */
 
-/* 'run' has what is known of the run, 'result' a word for its result or for what it does now. */
+/* 'run' has what is known of the run, 'result' a word for its result or for what it does now. All runs
+ * have the same members: what is unknown is null or "". */
 static json_t *run_json(const struct registry_unit *unit, const struct registry_run *run, const char *result,
                         size_t place)
 {
