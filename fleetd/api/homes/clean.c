@@ -29,7 +29,7 @@ static int answer_cleaned(struct api_request *request, struct err *err)
     return api_answer_json(request, json);
 }
 
-/* The state is deleted even if the home has changed meanwhile. */
+/* The machine has deleted the state already, so a refusal of the registry does not fail the request. */
 static int on_refused(struct api_request *request, const struct registry_result *result)
 {
     return answer_cleaned(request, NULL);
