@@ -32,16 +32,12 @@
 
 /* ---- the desired state ---- */
 
-static bool has_content(const struct local_unit *unit, const char *hash)
-{
-    return streq(unit->file_hash, hash) || (unit->text != NULL && streq(unit->hash, hash));
-}
-
 bool agent_has(const struct agent *agent, const char *name, const char *hash)
 {
     const struct local_unit *unit = agent_find(agent, name);
 
-    return unit != NULL && has_content(unit, hash);
+    return unit != NULL &&
+           (revision_has_hash(unit->written, hash) || (unit->wanted != NULL && streq(unit->hash, hash)));
 }
 
 /* Checks a unit from the leader. Its name becomes a file name and an argument for systemd. */
@@ -72,10 +68,10 @@ static int check_wanted(const struct agent *agent, const struct agent_unit *want
     return 0;
 }
 
-static void drop_text(struct agent *agent, struct local_unit *unit)
+static void drop_wanted(struct agent *agent, struct local_unit *unit)
 {
-    agent->prepare.collect_due = agent->prepare.collect_due || unit->text != NULL;
-    free(TAKE_PTR(unit->text));
+    agent->prepare.collect_due = agent->prepare.collect_due || unit->wanted != NULL;
+    revision_replace(&unit->wanted, NULL);
 }
 
 static void want_absent(struct agent *agent, struct local_unit *unit)
@@ -85,7 +81,7 @@ static void want_absent(struct agent *agent, struct local_unit *unit)
     unit->desired = AGENT_DESIRED_ABSENT;
     agent_unit_leave_stopped(agent, unit);
     unit->batch = agent->batch;
-    drop_text(agent, unit);
+    drop_wanted(agent, unit);
     agent_unit_reset_retry(unit); /* A new desired state is tried at once. */
     agent_runs_update_unit(agent, unit);
     agent_unit_mark_dirty(agent, unit);
@@ -105,36 +101,14 @@ static enum agent_desired desired_of(enum unit_state desired)
                                           : AGENT_DESIRED_ABSENT;
 }
 
-static bool has_text(const struct agent_unit *wanted, const char *text, size_t size)
+/* An equal hash is not enough: the steps of the prepare phase can add different lines to a stored text. */
+static bool is_wanted_already(const struct local_unit *unit, const struct agent_unit *wanted,
+                              const struct revision *revision)
 {
-    return text != NULL && size == wanted->text_size && memcmp(text, wanted->text, size) == 0;
-}
-
-/* The same revision can be written differently: the steps of the prepare phase add to it. */
-static bool is_written(const struct local_unit *unit, const struct agent_unit *wanted)
-{
-    return streq(unit->file_hash, wanted->hash) && has_text(wanted, unit->file_text, unit->file_text_size);
-}
-
-static bool is_wanted_already(const struct local_unit *unit, const struct agent_unit *wanted)
-{
-    if (wanted->text != NULL &&
-        !(unit->text != NULL ? has_text(wanted, unit->text, unit->text_size) : is_written(unit, wanted)))
+    if (revision != NULL && revision != (unit->wanted != NULL ? unit->wanted : unit->written))
         return false;
     return unit->desired == desired_of(wanted->desired) && unit->generation == wanted->generation &&
            unit->is_job == wanted->job && unit->launch == wanted->launch && streq(unit->hash, wanted->hash);
-}
-
-static void want_content(struct agent *agent, struct local_unit *unit, const struct agent_unit *wanted)
-{
-    if (wanted->text != NULL || !streq(unit->hash, wanted->hash))
-        drop_text(agent, unit);
-    if (wanted->text != NULL && !is_written(unit, wanted)) {
-        unit->text = xmemdup(wanted->text, wanted->text_size);
-        unit->text_size = wanted->text_size;
-    }
-    memcpy(unit->hash, wanted->hash, sizeof unit->hash);
-    agent_templates_update_needs(agent, unit, false);
 }
 
 static void want_environment(struct agent *agent, struct local_unit *unit, const char *text)
@@ -143,7 +117,7 @@ static void want_environment(struct agent *agent, struct local_unit *unit, const
 
     free(unit->environment);
     unit->environment = none ? NULL : xstrdup(text);
-    if (unit->file_hash[0] == '\0' || unit->is_host_unit)
+    if (unit->written == NULL || unit->is_host_unit)
         return; /* They are written with the unit's file. */
     agent_unit_write_environment(agent, unit);
     agent_unit_mark_dirty(agent, unit);
@@ -151,6 +125,8 @@ static void want_environment(struct agent *agent, struct local_unit *unit, const
 
 static void want_one(struct agent *agent, const struct agent_unit *wanted)
 {
+    _cleanup_(revision_releasep) struct revision *revision =
+        revision_get(&agent->revisions, wanted->hash, wanted->text, wanted->text_size);
     struct local_unit *unit = agent_find(agent, wanted->name);
 
     if (unit == NULL)
@@ -173,9 +149,14 @@ static void want_one(struct agent *agent, const struct agent_unit *wanted)
     }
     if (unit->environment != NULL || unit->has_environment || wanted->environment != NULL)
         want_environment(agent, unit, wanted->environment);
-    if (is_wanted_already(unit, wanted))
+    if (is_wanted_already(unit, wanted, revision))
         return;
-    want_content(agent, unit, wanted);
+    if (revision != NULL || !streq(unit->hash, wanted->hash))
+        drop_wanted(agent, unit);
+    if (revision != NULL && revision != unit->written)
+        unit->wanted = TAKE_PTR(revision);
+    memcpy(unit->hash, wanted->hash, sizeof unit->hash);
+    agent_templates_update_needs(agent, unit, false);
     unit->desired = desired_of(wanted->desired);
     if (unit->desired != AGENT_DESIRED_LAUNCHED)
         agent_unit_leave_stopped(agent, unit);
@@ -209,6 +190,13 @@ static void want_placeholders(struct agent *agent)
             want_absent(agent, unit);
 }
 
+/* Whether no parsed unit file is in use, or is about to be. Preparations keep pointers to theirs. */
+static bool is_idle(const struct agent *agent)
+{
+    return agent->prepare.has_all_assignments && agent->prepare.all == NULL && agent->surges == NULL &&
+           agent->dirty == NULL && agent->calls == NULL;
+}
+
 /* A service that was running when it was unassigned gets its placeholder only when it has ended. */
 static void on_reconcile(uv_idle_t *idle)
 {
@@ -225,6 +213,8 @@ static void on_reconcile(uv_idle_t *idle)
         }
     agent_reconcile(idle);
     prepare_collect(agent);
+    if (is_idle(agent))
+        revisions_trim(&agent->revisions);
     if (agent->prepare.changed)
         agent_wake(agent);
 }
@@ -339,8 +329,7 @@ bool agent_owns(const struct agent *agent, const char *name)
 {
     const struct local_unit *unit = agent_find(agent, name);
 
-    return unit != NULL && !unit->is_host_unit &&
-           (unit->file_hash[0] != '\0' || unit->record.hash[0] != '\0');
+    return unit != NULL && !unit->is_host_unit && (unit->written != NULL || unit->record.hash[0] != '\0');
 }
 
 bool agent_is_job(const struct agent *agent, const char *name)
@@ -421,11 +410,9 @@ static void on_file(const char *name, const char *text, size_t size, void *data)
         return;
     }
     unit = find_on_host(agent, name);
-    unit->file_text = xmemdup(text, size);
-    unit->file_text_size = size;
-    unit->install = agent_files_install(text, size);
+    unit->written = revision_get(&agent->revisions, NULL, text, size);
+    unit->install = agent_files_install(revision_file(unit->written));
     agent_unit_complete_dropin(agent, unit, &unit->dropin);
-    written_unit_hash(text, size, unit->file_hash);
     agent_timer_new_content(agent, unit);
     systemd_runs_new_content(agent, unit);
     agent_templates_update_needs(agent, unit, true);
@@ -443,7 +430,7 @@ static void adopt_files(struct agent *agent)
     if (agent->links != NULL)
         agent_files_links(agent->links, agent->directory, on_leftover, agent);
     HASH_ITER (hh, agent->units, unit, tmp) {
-        unit->linked = !unit->file_missing && streq(unit->record.hash, unit->file_hash);
+        unit->linked = !unit->file_missing && revision_has_hash(unit->written, unit->record.hash);
         unit->stale = unit->linked && !unit->record.halfway ? AGENT_STALE_NO : AGENT_STALE_UNKNOWN;
         if (agent_dropin_notes(&unit->dropin)) /* systemd may still have the command of an older form. */
             unit->stale = AGENT_STALE_UNKNOWN;

@@ -79,6 +79,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/prepare/helper_unit.c fleetd/agent/prepare/helper_unit.h \
 	fleetd/agent/prepare/settings.c fleetd/agent/prepare/settings.h \
 	fleetd/agent/report.c fleetd/agent/report.h \
+	fleetd/agent/revision.c fleetd/agent/revision.h \
 	fleetd/agent/sandbox.c fleetd/agent/sandbox.h \
 	fleetd/agent/prepare/phase.c fleetd/agent/prepare/phase.h \
 	fleetd/agent/prepare/state_check.c fleetd/agent/prepare/state_check.h \

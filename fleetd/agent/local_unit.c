@@ -28,7 +28,7 @@ void agent_unit_set_skipped(struct agent *agent, struct local_unit *unit, bool s
 {
     unit->record.skipped = skipped;
     free(unit->skipped);
-    unit->skipped = skipped ? agent_files_conditions(unit->file_text, unit->file_text_size) : NULL;
+    unit->skipped = skipped ? agent_files_conditions(revision_file(unit->written)) : NULL;
     agent_unit_mark_unreported(agent, unit);
 }
 
@@ -114,13 +114,14 @@ struct agent_dropin agent_unit_dropin(const struct agent *agent, const struct lo
 void agent_unit_complete_dropin(const struct agent *agent, const struct local_unit *unit,
                                 struct agent_dropin *dropin)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    const struct unit_file *file;
 
     if (!agent_dropin_exists(dropin))
         return;
     dropin->notes = agent->runs.directory != NULL ? agent->runs.directory : "";
     dropin->mixed = dropin->unlimited_log = false;
-    if (unit->file_text == NULL || unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+    file = revision_file(unit->written);
+    if (file == NULL)
         return;
     dropin->unlimited_log = dropin->job > 0 && log_limit_is_off(file);
     for (size_t i = 0; i < file->count; i++)
@@ -144,11 +145,9 @@ void agent_unit_renew_dropin(struct agent *agent, struct local_unit *unit)
 /* The leader's variables, except those that the unit's file sets. The caller owns the text. */
 static char *default_variables(const struct local_unit *unit)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    const struct unit_file *file = revision_file(unit->written);
 
-    if (unit->file_text == NULL || unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
-        return xstrdup(unit->environment);
-    return environment_defaults(file, unit->environment);
+    return file != NULL ? environment_defaults(file, unit->environment) : xstrdup(unit->environment);
 }
 
 void agent_unit_write_environment(struct agent *agent, struct local_unit *unit)
@@ -178,10 +177,10 @@ bool agent_unit_repair(struct agent *agent, struct local_unit *unit)
     struct err err = {0};
     int r;
 
-    if (agent_files_is(agent->directory_fd, unit->name, path))
+    if (unit->written == NULL || agent_files_is(agent->directory_fd, unit->name, path))
         return false;
     agent_renew_directory(agent);
-    r = agent_files_write(agent->directory_fd, unit->name, unit->file_text, unit->file_text_size, false,
+    r = agent_files_write(agent->directory_fd, unit->name, unit->written->text, unit->written->size, false,
                           &err);
     agent_unit_log(unit, LOG_WARNING, "%s was removed%s%s", path,
                    r < 0 ? ", and cannot be written again: " : "",
@@ -194,7 +193,7 @@ void agent_unit_prepared(struct agent *agent, struct local_unit *unit)
     unit->edit_loaded = false;
     unit->retired_run = unit->run;
     unit->record.earlier_run |= unit->retired_tokens.count > 0;
-    memcpy(unit->record.hash, unit->file_hash, sizeof unit->record.hash);
+    snprintf(unit->record.hash, sizeof unit->record.hash, "%s", revision_hash(unit->written));
     agent_unit_save_record(agent, unit);
 }
 
@@ -218,7 +217,7 @@ void agent_unit_removed(struct agent *agent, struct local_unit *unit)
         return;
     }
     prepare_retire_tokens(unit);
-    unit->file_hash[0] = '\0';
+    revision_replace(&unit->written, NULL);
     unit->file_missing = false;
     unit->install = AGENT_INSTALL_NONE;
     agent_unit_set_error(agent, unit, NULL);
@@ -278,17 +277,14 @@ static bool is_done(const struct local_unit *unit)
 
 bool agent_unit_has_new_revision(const struct local_unit *unit)
 {
-    return unit->text != NULL && unit->file_hash[0] != '\0';
+    return unit->wanted != NULL && unit->written != NULL;
 }
 
 bool agent_unit_runs_alike(const struct local_unit *unit)
 {
-    _cleanup_(unit_file_freep) struct unit_file *before = NULL, *after = NULL;
+    const struct unit_file *before = revision_file(unit->written), *after = revision_file(unit->wanted);
 
-    return unit->file_text != NULL && unit->text != NULL &&
-           unit_file_parse(unit->file_text, unit->file_text_size, &before, NULL) >= 0 &&
-           unit_file_parse(unit->text, unit->text_size, &after, NULL) >= 0 &&
-           unit_difference(before, after) != UNIT_DIFFERS_INSIDE;
+    return before != NULL && after != NULL && unit_difference(before, after) != UNIT_DIFFERS_INSIDE;
 }
 
 /* Without a record nothing is known but that the unit is running: it is adopted, not restarted. */
@@ -309,10 +305,11 @@ static bool is_host_unit_again(const struct local_unit *unit)
 /* A unit without a file that systemd may still run counts as one with another content. */
 static enum agent_file file_of(const struct local_unit *unit)
 {
-    if (unit->file_hash[0] == '\0')
+    if (unit->written == NULL)
         return unit->file_missing || (unit->host_unit_checked && !unit->known) ? AGENT_FILE_OTHER
                                                                                : AGENT_FILE_NONE;
-    return streq(unit->file_hash, unit->hash) && unit->text == NULL ? AGENT_FILE_SAME : AGENT_FILE_OTHER;
+    return revision_has_hash(unit->written, unit->hash) && unit->wanted == NULL ? AGENT_FILE_SAME
+                                                                                : AGENT_FILE_OTHER;
 }
 
 static bool needs_other_dropin(const struct local_unit *unit)
@@ -335,7 +332,7 @@ void agent_facts(const struct local_unit *unit, struct agent_facts *ret)
         .busy = unit->busy || unit->on_recorded != NULL || (unit->retry_at_ms != 0 && !unit->states_outdated),
         .check_in_pause = unit->retry_at_ms != 0 && unit->states_outdated,
         .known = unit->known && (unit->desired != AGENT_DESIRED_LOADED || unit->load_state[0] != '\0' ||
-                                 unit->file_hash[0] == '\0'),
+                                 unit->written == NULL),
         .linked = unit->linked,
         .restart = agent_unit_needs_restart(unit) && !unit->has_succeeded,
         .start_suffices = !unit_name_restarts(unit->name),

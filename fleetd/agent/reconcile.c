@@ -4,6 +4,7 @@
 #include "fleetd/agent/reconcile.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -25,6 +26,7 @@
 #include "fleetd/agent/ports/surge.h"
 #include "fleetd/agent/prepare/step.h"
 #include "fleetd/agent/prepare/tokens.h"
+#include "fleetd/agent/prepare/written_unit.h"
 #include "fleetd/agent/systemd/call.h"
 #include "fleetd/agent/systemd/exit_cause.h"
 #include "fleetd/agent/systemd/jobs.h"
@@ -41,10 +43,10 @@ static void note_restart(struct agent *agent, struct local_unit *unit)
     struct agent_facts facts;
 
     /* A running unit without a lease must be restarted when it needs one from now on. */
-    unit->runs_on = (unit->stop_ms == 0 || unit->dropin.stop_ms > 0) && unit->file_hash[0] != '\0' &&
+    unit->runs_on = (unit->stop_ms == 0 || unit->dropin.stop_ms > 0) && unit->written != NULL &&
                     agent_unit_runs_alike(unit);
     unit->only_fleet_changed = unit->runs_on && agent_files_mean_the_same(agent->directory_fd, unit->name,
-                                                                          unit->text, unit->text_size);
+                                                                          revision_file(unit->wanted));
     agent_facts(unit, &facts);
     if (unit->runs_on || !agent_facts_up(&facts) || streq(unit->record.hash, unit->hash))
         return;
@@ -59,7 +61,7 @@ static void note_restart(struct agent *agent, struct local_unit *unit)
 /* The file gets a new content: link, enable and load it again. */
 static void note_content(struct local_unit *unit)
 {
-    enum agent_install install = agent_files_install(unit->text, unit->text_size);
+    enum agent_install install = agent_files_install(revision_file(unit->wanted));
     bool loaded = unit->load_state[0] != '\0' && !streq(unit->load_state, "not-found");
 
     if (install != AGENT_INSTALL_NONE || unit->install != AGENT_INSTALL_NONE)
@@ -70,7 +72,7 @@ static void note_content(struct local_unit *unit)
     unit->untried = unit->untried || !streq(unit->record.hash, unit->hash);
     if (unit->file_missing && !streq(unit->active_state, "inactive"))
         unit->stale = AGENT_STALE_YES; /* systemd searches for it only after a reload. */
-    else if (loaded || unit->file_hash[0] != '\0' || !streq(unit->active_state, "inactive"))
+    else if (loaded || unit->written != NULL || !streq(unit->active_state, "inactive"))
         unit->stale = AGENT_STALE_UNKNOWN;
     unit->load_state[0] = '\0';
 }
@@ -93,14 +95,14 @@ static void carry_over(struct agent *agent, struct local_unit *unit)
 
 static bool has_file(const struct local_unit *unit)
 {
-    return streq(unit->file_hash, unit->hash) && unit->text == NULL;
+    return revision_has_hash(unit->written, unit->hash) && unit->wanted == NULL;
 }
 
 /* Whether somebody has changed the file while fleetd was not running: it differs from the content that was
  * carried out. */
 static bool was_edited(const struct local_unit *unit)
 {
-    return unit->file_hash[0] != '\0' && !streq(unit->file_hash, unit->hash) &&
+    return unit->written != NULL && !revision_has_hash(unit->written, unit->hash) &&
            unit->record.generation == unit->generation && streq(unit->record.hash, unit->hash);
 }
 
@@ -152,11 +154,11 @@ static void write_one(struct agent *agent, struct local_unit *unit)
         write_dropin(agent, unit);
         return;
     }
-    if (unit->text == NULL) {
+    if (unit->wanted == NULL) {
         agent_unit_fail(agent, unit, "write", "its unit file is missing");
         return;
     }
-    if (agent_files_write(agent->directory_fd, unit->name, unit->text, unit->text_size,
+    if (agent_files_write(agent->directory_fd, unit->name, unit->wanted->text, unit->wanted->size,
                           unit->only_fleet_changed, &err) < 0) {
         agent_unit_set_result(agent, unit, unit->generation, "error");
         agent_unit_fail(agent, unit, "write", err.text);
@@ -175,10 +177,7 @@ static void write_one(struct agent *agent, struct local_unit *unit)
         agent_unit_save_record(agent, unit);
     }
     prepare_retire_tokens(unit);
-    memcpy(unit->file_hash, unit->hash, sizeof unit->file_hash);
-    free(unit->file_text);
-    unit->file_text = TAKE_PTR(unit->text);
-    unit->file_text_size = unit->text_size;
+    revision_replace(&unit->written, TAKE_PTR(unit->wanted));
     unit->file_missing = false;
     agent_timer_new_content(agent, unit);
     systemd_runs_new_content(agent, unit);
@@ -218,7 +217,7 @@ static void do_settle(struct agent *agent, struct local_unit *unit)
     unit->record.launched = unit->desired == AGENT_DESIRED_LAUNCHED;
     if (unit->desired == AGENT_DESIRED_LAUNCHED)
         unit->record.asked = unit->generation;
-    memcpy(unit->record.hash, unit->file_hash, sizeof unit->record.hash);
+    snprintf(unit->record.hash, sizeof unit->record.hash, "%s", revision_hash(unit->written));
     agent_unit_save_record(agent, unit);
     if (unit->desired == AGENT_DESIRED_LOADED)
         result = agent_unit_has_load_error(unit) ? "error" : "done";
@@ -233,7 +232,7 @@ static void do_settle(struct agent *agent, struct local_unit *unit)
  * file. Without DynamicPort=yes, those were the announced ports. */
 static struct agent_ports running_ports(const struct local_unit *unit)
 {
-    struct agent_ports ports = port_map_of_file(unit->file_text, unit->file_text_size), retired;
+    struct agent_ports ports = port_map_of_tokens(revision_tokens(unit->written), PORTS_STEP), retired;
 
     if (!streq(unit->active_state, "active") || unit->run == 0 || unit->run != unit->retired_run ||
         !(unit->record.restart || unit->busy || unit->job != AGENT_JOB_NONE))
@@ -253,13 +252,12 @@ static void report_tokens(const struct local_unit *unit, struct unit_report *rep
     const struct agent_ports ports = running_ports(unit);
     _cleanup_(strlist_done) struct strlist granted = {0};
 
-    grant_read(unit->file_text, unit->file_text_size, &granted);
+    written_unit_select(&unit->written->tokens, GRANT_STEP ":", &granted);
     report->message.ports = unit_report_ports(report, &ports);
     report->message.n_ports = ports.count;
     report->message.credentials_since = grant_newest(&granted);
     report->message.absent_credentials = unit_report_keep(report, grant_absent_names(&granted));
-    report->message.warning =
-        unit_report_keep(report, container_warning(unit->file_text, unit->file_text_size));
+    report->message.warning = unit_report_keep(report, container_warning(unit->written));
 }
 
 void agent_report_unit(const struct agent *agent, struct local_unit *unit, bool gone,
@@ -274,7 +272,7 @@ void agent_report_unit(const struct agent *agent, struct local_unit *unit, bool 
      * reported as running only if systemd has confirmed it. */
     message->active_state = !unit->known && agent_lease_applies(unit) ? "" : unit->active_state;
     message->sub_state = unit->sub_state;
-    message->hash = (char *)unit->file_hash;
+    message->hash = (char *)revision_hash(unit->written);
     message->generation = unit->lease_ended || unit->timer.held_ms != 0 ? 0 : unit->record.generation;
     message->result = unit->record.result;
     message->error = (char *)exit_cause_error(unit);
@@ -290,7 +288,7 @@ void agent_report_unit(const struct agent *agent, struct local_unit *unit, bool 
     if (unit->exit.cause != NULL)
         message->last_exit =
             unit_report_keep(&report, xasprintf("%s: %s", message->last_exit, unit->exit.cause));
-    if (unit->file_hash[0] != '\0')
+    if (unit->written != NULL)
         report_tokens(unit, &report);
     agent_timer_fill_report(&unit->timer, &report);
     agent_runs_fill_report(agent, &report);
@@ -422,7 +420,7 @@ static bool step_once(struct agent *agent)
         agent_edit_check(agent, unit);
         prepare_review_tokens(agent, unit);
         items[count] = (struct agent_plan_item){
-            .name = unit->name, .data = unit, .batch = unit->batch, .content = unit->file_hash};
+            .name = unit->name, .data = unit, .batch = unit->batch, .content = revision_hash(unit->written)};
         agent_facts(unit, &items[count++].facts);
     }
     DL_FOREACH2 (agent->preparing, unit, preparing_next)
@@ -453,7 +451,7 @@ static void records_flush(struct agent *agent)
 
 static bool is_gone(const struct local_unit *unit)
 {
-    return unit->desired == AGENT_DESIRED_ABSENT && unit->file_hash[0] == '\0' && !unit->file_missing &&
+    return unit->desired == AGENT_DESIRED_ABSENT && unit->written == NULL && !unit->file_missing &&
            !unit->busy && unit->retry_at_ms == 0 && unit->pending == NULL && unit->surge == NULL;
 }
 

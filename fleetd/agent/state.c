@@ -58,10 +58,10 @@ void agent_unit_free(struct agent *agent, struct local_unit *unit)
         agent->prepare.collect_due = true;
     strlist_done(&unit->retired_tokens);
     free(unit->name);
-    free(unit->text);
+    revision_release(unit->wanted);
+    revision_release(unit->written);
     free(unit->environment);
     strlist_done(&unit->jobs);
-    free(unit->file_text);
     free(unit->error);
     free(unit->bare_error);
     free(unit->exit.cause);
@@ -252,7 +252,7 @@ void agent_check_all(struct agent *agent)
 
     agent->templates.check_edits = true;
     HASH_ITER (hh, agent->units, unit, tmp) {
-        if (unit->file_hash[0] == '\0' && !unit->file_missing)
+        if (unit->written == NULL && !unit->file_missing)
             continue; /* systemd has never seen it. */
         unit->known = false;
         unit->states_outdated = true;

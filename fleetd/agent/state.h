@@ -30,6 +30,7 @@
 #include "fleetd/agent/ports/port_pool.h"
 #include "fleetd/agent/ports/private_state.h"
 #include "fleetd/agent/prepare/helper.h"
+#include "fleetd/agent/revision.h"
 #include "fleetd/agent/state_file.h"
 #include "fleetd/agent/systemd/bus.h"
 
@@ -102,8 +103,7 @@ struct local_unit {
     /* The desired state, as the leader sent it. */
     enum agent_desired desired;
     char hash[UNIT_HASH_SIZE];
-    char *text; /* The new written unit (prepare/written_unit.h), until it is in the file; then NULL. */
-    size_t text_size;
+    struct revision *wanted; /* The revision of 'hash', until it is written; then NULL. */
     uint64_t generation, token, stop_ms, restart, stop;
     uint64_t batch;       /* The batch that changed the desired state last. */
     uint64_t named_batch; /* The batch that named the unit last. */
@@ -121,9 +121,7 @@ struct local_unit {
     bool has_unknown_tokens;       /* An earlier fleetd may have replaced the file of a running process. */
 
     /* The files on this host. */
-    char file_hash[UNIT_HASH_SIZE]; /* "": there is no file. */
-    char *file_text;                /* The file's content, to write the file again if it was removed. */
-    size_t file_text_size;
+    struct revision *written;       /* In the unit's file; NULL: there is no file. */
     struct agent_file_id file_id;   /* The file's identity when it was last found to have this content. */
     bool check_edits;               /* systemd has reloaded since the file was last compared. */
     bool edit_loaded;               /* systemd may have loaded a content that somebody wrote on this host. */
@@ -229,6 +227,7 @@ struct agent {
     char *dropin_directory;
     struct agent_lease lease;
     struct agent_records records;
+    struct revisions revisions;
     struct agent_templates templates;
     struct trees *trees; /* NULL: this host takes no units with files. */
     struct agent_runs runs;

@@ -29,7 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (commands.count > 0)
         free(helper_unit_for_commands("a-b@1.service", file, &commands, NULL, true));
     free(helper_unit_for_surge("a-b@1.service", file, "A=1\n", NULL));
-    port_map_of_file(text, size);
+    port_map_of_tokens(&tokens, PORTS_STEP);
     written_unit_set_directory(&unit, "/files");
     written_unit_add(&unit, "Service", "Environment", "A=1");
     if (written_unit_render(&unit, text, size, &tokens, &written, NULL) < 0)

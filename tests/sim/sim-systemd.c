@@ -172,10 +172,18 @@ bool sim_unit_is_found(const struct sim_unit *unit)
     return (unit->text != NULL && unit->linked) || unit->loaded_hash[0] != '\0';
 }
 
+static struct agent_ports ports_of(const char *text)
+{
+    _cleanup_(strlist_done) struct strlist tokens = {0};
+
+    written_unit_tokens(text, text != NULL ? strlen(text) : 0, &tokens);
+    return port_map_of_tokens(&tokens, PORTS_STEP);
+}
+
 void sim_unit_load(struct sim_unit *unit)
 {
     memcpy(unit->loaded_hash, unit->hash, sizeof unit->loaded_hash);
-    unit->loaded_ports = port_map_of_file(unit->text, unit->text != NULL ? strlen(unit->text) : 0);
+    unit->loaded_ports = ports_of(unit->text);
     unit->loaded_stamp = unit->stamp;
     unit->loaded_dropin = unit->dropin;
     /* The process runs on as it was started. */

@@ -88,22 +88,23 @@ int agent_files_open(const char *directory, int *ret, struct err *err)
     return 0;
 }
 
-enum agent_install agent_files_install(const char *text, size_t size)
+enum agent_install agent_files_install(const struct unit_file *file)
 {
-    return memmem(text, size, "[Install]", strlen("[Install]")) != NULL ? AGENT_INSTALL_SOME
-                                                                        : AGENT_INSTALL_NONE;
+    for (size_t i = 0; file != NULL && i < file->count; i++)
+        if (streq(file->options[i].section, "Install"))
+            return AGENT_INSTALL_SOME;
+    return AGENT_INSTALL_NONE;
 }
 
-bool agent_files_mean_the_same(int fd, const char *name, const char *text, size_t size)
+bool agent_files_mean_the_same(int fd, const char *name, const struct unit_file *file)
 {
     const struct sim_unit *unit = sim_systemd_unit(sim.current, name);
-    struct unit_file *before = NULL, *now = NULL;
+    struct unit_file *before = NULL;
     bool same = unit != NULL && unit->text != NULL &&
-                unit_file_parse(unit->text, strlen(unit->text), &before, NULL) >= 0 &&
-                unit_file_parse(text, size, &now, NULL) >= 0 && requirements_only_differ(before, now);
+                unit_file_parse(unit->text, strlen(unit->text), &before, NULL) >= 0 && file != NULL &&
+                requirements_only_differ(before, file);
 
     unit_file_free(before);
-    unit_file_free(now);
     return same;
 }
 
@@ -112,7 +113,7 @@ bool agent_files_is(int fd, const char *name, const char *path)
     return true;
 }
 
-char *agent_files_conditions(const char *text, size_t size)
+char *agent_files_conditions(const struct unit_file *file)
 {
     return xstrdup("a condition");
 }
@@ -127,7 +128,7 @@ bool agent_files_link(const char *links, const char *directory, const char *name
     return false; /* The simulated systemd learns of a unit by LinkUnitFiles. */
 }
 
-void agent_aliases_link(const char *links, const char *name, const char *text, size_t size)
+void agent_aliases_link(const char *links, const char *name, const struct unit_file *file)
 {
 }
 
@@ -224,7 +225,7 @@ void host_unit_done(struct host_unit *host_unit)
 {
 }
 
-bool host_unit_is_same(const char *path, const char *text, size_t size)
+bool host_unit_is_same(const char *path, const struct unit_file *file)
 {
     return false;
 }

@@ -19,31 +19,12 @@ char *container_note(const char *kind, const char *value)
     return token;
 }
 
-static void find_all(const char *text, size_t size, const char *kind, struct strlist *ret)
-{
-    _cleanup_(freep) char *prefix = xasprintf(CONTAINER_STEP ":%s", kind);
-    _cleanup_(strlist_done) struct strlist tokens = {0};
-
-    written_unit_tokens(text, size, &tokens);
-    for (size_t i = 0; i < tokens.count; i++)
-        if (str_has_prefix(tokens.items[i], prefix))
-            strlist_add(ret, tokens.items[i] + strlen(prefix));
-}
-
-char *container_find_note(const char *text, size_t size, const char *kind)
-{
-    _cleanup_(strlist_done) struct strlist values = {0};
-
-    find_all(text, size, kind, &values);
-    return values.count > 0 ? xstrdup(values.items[0]) : NULL;
-}
-
-char *container_warning(const char *text, size_t size)
+char *container_warning(const struct revision *written)
 {
     _cleanup_(strlist_done) struct strlist paths = {0}, files = {0}, parts = {0};
 
-    find_all(text, size, NOTE_UNCOVERED, &paths);
-    find_all(text, size, NOTE_DIFFERS, &files);
+    written_unit_select(revision_tokens(written), CONTAINER_STEP ":" NOTE_UNCOVERED, &paths);
+    written_unit_select(revision_tokens(written), CONTAINER_STEP ":" NOTE_DIFFERS, &files);
     for (size_t i = 0; i < paths.count; i++)
         strlist_take(&parts, xasprintf("its image keeps data in %s, which Podman deletes at each stop: add "
                                        "Volume=NAME:%s, or Tmpfs=%s",
@@ -58,9 +39,10 @@ char *container_warning(const char *text, size_t size)
     return strlist_join(&parts, "; ");
 }
 
-bool container_is_unit(const char *text, size_t size)
+bool container_is_unit(const struct revision *written)
 {
-    _cleanup_(freep) char *generated = container_find_note(text, size, NOTE_GENERATED);
+    _cleanup_(strlist_done) struct strlist generated = {0};
 
-    return generated != NULL;
+    written_unit_select(revision_tokens(written), CONTAINER_STEP ":" NOTE_GENERATED, &generated);
+    return generated.count > 0;
 }

@@ -2,8 +2,7 @@
 /* What the tokens in a container's written unit tell the rest of the agent. Pure. */
 #pragma once
 
-#include <stdbool.h>
-#include <stddef.h>
+#include "fleetd/agent/revision.h"
 
 #define CONTAINER_STEP "container" /* The name of the step, and of its tokens. */
 
@@ -18,11 +17,8 @@ char *container_note(const char *kind, const char *value);
 
 /* The functions below take a written unit, which may be NULL. The caller owns the texts. */
 
-/* The value of the first token of this kind; NULL: there is none. */
-char *container_find_note(const char *text, size_t size, const char *kind);
-
 /* For people; "": there is nothing to say. */
-char *container_warning(const char *text, size_t size);
+char *container_warning(const struct revision *written);
 
 /* Whether it was made of a Quadlet file. */
-bool container_is_unit(const char *text, size_t size);
+bool container_is_unit(const struct revision *written);

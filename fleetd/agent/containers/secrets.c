@@ -16,7 +16,7 @@ static char *key_of(const struct preparation *p, const char *name)
 {
     _cleanup_(strlist_done) struct strlist keys = {0};
 
-    prepare_select_tokens(&p->tokens, GRANT_STEP, &keys);
+    written_unit_select(&p->tokens, GRANT_STEP ":", &keys);
     for (size_t i = 0; i < keys.count; i++)
         if (grant_name(keys.items[i]) != NULL && streq(grant_name(keys.items[i]), name))
             return xstrdup(keys.items[i]);

@@ -16,7 +16,7 @@
 #include "fleetd/agent/prepare/settings.h"
 #include "fleetd/agent/sandbox.h"
 
-static bool applies(const struct revision *revision)
+static bool applies(const struct assigned_revision *revision)
 {
     return revision->requirements->quadlet != NULL;
 }

@@ -13,10 +13,11 @@
 static char *present_image(const struct preparation *p)
 {
     const struct local_unit *unit = agent_find(p->agent, p->name);
+    _cleanup_(strlist_done) struct strlist ids = {0};
 
-    if (unit == NULL || !streq(unit->file_hash, p->revision.hash))
-        return NULL;
-    return container_find_note(unit->file_text, unit->file_text_size, OWNED_IMAGE);
+    if (unit != NULL && revision_has_hash(unit->written, p->revision.hash))
+        written_unit_select(&unit->written->tokens, CONTAINER_STEP ":" OWNED_IMAGE, &ids);
+    return ids.count > 0 ? xstrdup(ids.items[0]) : NULL;
 }
 
 /* A start that may have failed for a missing image does not trust what was seen. Nor does an update, which
@@ -25,11 +26,11 @@ static const struct image *find_seen(const struct preparation *p, const struct p
                                      const char *local)
 {
     const struct local_unit *unit = agent_find(p->agent, p->name);
-    const bool is_on_host = unit != NULL && unit->file_hash[0] != '\0';
+    const bool is_on_host = unit != NULL && unit->written != NULL;
 
     if (local == NULL ||
-        (is_on_host && (!streq(unit->file_hash, p->revision.hash) || streq(unit->active_state, "failed") ||
-                        streq(unit->active_state, "activating"))))
+        (is_on_host && (!revision_has_hash(unit->written, p->revision.hash) ||
+                        streq(unit->active_state, "failed") || streq(unit->active_state, "activating"))))
         return NULL;
     return image_seen(p->agent, options, local);
 }

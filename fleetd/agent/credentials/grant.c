@@ -46,16 +46,6 @@ const char *grant_find(const struct strlist *tokens, const char *name)
     return NULL;
 }
 
-void grant_read(const char *text, size_t size, struct strlist *tokens)
-{
-    _cleanup_(strlist_done) struct strlist all = {0};
-
-    written_unit_tokens(text, size, &all);
-    for (size_t i = 0; i < all.count; i++)
-        if (str_has_prefix(all.items[i], GRANT_STEP ":"))
-            strlist_add(tokens, all.items[i] + strlen(GRANT_STEP ":"));
-}
-
 void grant_write(const struct strlist *tokens, const struct credential_uses *uses, const char *directory,
                  struct written_unit *unit)
 {

@@ -27,9 +27,6 @@ uint64_t grant_since(const char *token);
 /* The token of a value of this credential, or NULL. */
 const char *grant_find(const struct strlist *tokens, const char *name);
 
-/* Appends the tokens of a written unit. 'text' may be NULL. */
-void grant_read(const char *text, size_t size, struct strlist *tokens);
-
 /* Adds a line LoadCredential=ID:PATH for each use of each key. It replaces the unit's own line for that ID.
  */
 void grant_write(const struct strlist *tokens, const struct credential_uses *uses, const char *directory,

@@ -98,14 +98,14 @@ static int accept_offer(const struct offer *offer, struct strlist *tokens, struc
 
 /* ---- the step ---- */
 
-static bool applies(const struct revision *revision)
+static bool applies(const struct assigned_revision *revision)
 {
     return revision->share != NULL && revision->requirements->credentials.count > 0;
 }
 
 static bool has_revision(const struct preparation *p)
 {
-    return p->unit != NULL && streq(p->unit->file_hash, p->revision.hash);
+    return p->unit != NULL && revision_has_hash(p->unit->written, p->revision.hash);
 }
 
 /* Whether the assignment leaves a started unit alone, so that it keeps the values that it has. */
@@ -182,7 +182,7 @@ static enum prepare_result prepare(struct preparation *p, void **state)
         release(p, *state);
     *state = tokens;
     if (has_revision(p))
-        grant_read(p->unit->file_text, p->unit->file_text_size, &offer.present);
+        written_unit_select(&p->unit->written->tokens, GRANT_STEP ":", &offer.present);
     if (goes_on(p) && has_all_files(&offer))
         strlist_copy(tokens, &offer.present);
     else
@@ -197,15 +197,17 @@ static void write_lines(const struct preparation *p, const void *state, struct w
     grant_write(state, &p->revision.requirements->credentials, p->agent->credentials_directory, unit);
 }
 
-/* 'text' may be NULL. */
-static void read_template_grants(const char *text, size_t size, struct strlist *tokens)
+/* 'template' may be NULL. Its own header comes before that of the written unit. */
+static void read_template_grants(const struct revision *template, struct strlist *tokens)
 {
+    _cleanup_(strlist_done) struct strlist all = {0};
     size_t start;
 
-    if (text == NULL)
+    if (template == NULL)
         return;
-    start = template_trees_header_size(text, size);
-    grant_read(text + start, size - start, tokens);
+    start = template_trees_header_size(template->text, template->size);
+    written_unit_tokens(template->text + start, template->size - start, &all);
+    written_unit_select(&all, GRANT_STEP ":", tokens);
 }
 
 static void collect(struct agent *agent, const struct strlist *used)
@@ -216,8 +218,8 @@ static void collect(struct agent *agent, const struct strlist *used)
         return;
     strlist_copy(&keys, used);
     for (const struct agent_template *t = agent->templates.items; t != NULL; t = t->hh.next) {
-        read_template_grants(t->text, t->text_size, &keys);
-        read_template_grants(t->file_text, t->file_text_size, &keys);
+        read_template_grants(t->wanted, &keys);
+        read_template_grants(t->written, &keys);
     }
     strlist_sort(&keys);
     credential_files_collect(agent->credentials_directory, &keys);
@@ -247,7 +249,8 @@ static int render_template(const struct offer *offer, const struct strlist *toke
 }
 
 /* Writes the template's credentials, and returns its written unit; NULL: it is written as it is stored. */
-static char *write_template(struct agent *agent, const Fleet__ShareTemplate *template)
+static char *write_template(struct agent *agent, const Fleet__ShareTemplate *template,
+                            const struct unit_file *file)
 {
     _cleanup_(credential_uses_done) struct credential_uses uses = {0};
     _cleanup_(offer_done) struct offer offer = {.directory = agent->credentials_directory,
@@ -255,18 +258,15 @@ static char *write_template(struct agent *agent, const Fleet__ShareTemplate *tem
                                                 .uses = &uses,
                                                 .credentials = template->credentials,
                                                 .count = template->n_credentials};
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     _cleanup_(strlist_done) struct strlist tokens = {0};
     const struct agent_template *installed;
     struct err err = {0};
     char *text = NULL;
 
-    if (unit_file_parse((const char *)template->text.data, template->text.len, &file, NULL) < 0)
-        return NULL;
     credential_uses_read(&uses, file, template->name);
     HASH_FIND_STR(agent->templates.items, template->name, installed);
     if (installed != NULL)
-        read_template_grants(installed->file_text, installed->file_text_size, &offer.present);
+        read_template_grants(installed->written, &offer.present);
     if (accept_offer(&offer, &tokens, &err) < 0)
         log_warn("%s: %s", template->name, err.text);
     if (offer.count > 0 && render_template(&offer, &tokens, &template->text, &text, &err) < 0)
@@ -276,13 +276,15 @@ static char *write_template(struct agent *agent, const Fleet__ShareTemplate *tem
 
 int agent_want_shared_template(struct agent *agent, const Fleet__ShareTemplate *message, struct err *err)
 {
+    _cleanup_(revision_releasep) struct revision *stored =
+        revision_get(&agent->revisions, NULL, (const char *)message->text.data, message->text.len);
     _cleanup_(freep) char *written = NULL;
     const int r = unit_name_check_stored(message->name, err);
 
     if (r < 0)
         return err_prefix(err, r, "template %s", message->name);
-    if (agent->credentials_directory != NULL)
-        written = write_template(agent, message);
+    if (agent->credentials_directory != NULL && revision_file(stored) != NULL)
+        written = write_template(agent, message, revision_file(stored));
     if (written != NULL)
         return agent_want_template(agent, message->name, written, strlen(written), err);
     return agent_want_template(agent, message->name, (const char *)message->text.data, message->text.len,

@@ -27,13 +27,12 @@ static char *link_name(const char *name, const char *alias)
     return xasprintf("%.*s%s", (int)other.name_size, alias, own.instance);
 }
 
-void agent_aliases_link(const char *links, const char *name, const char *text, size_t size)
+void agent_aliases_link(const char *links, const char *name, const struct unit_file *file)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     _cleanup_(strlist_done) struct strlist aliases = {0};
     _cleanup_(freep) char *target = xasprintf("%s/%s", links, name);
 
-    if (text != NULL && unit_file_parse(text, size, &file, NULL) >= 0)
+    if (file != NULL)
         instances_find_aliases(file, name, &aliases);
     for (size_t i = 0; i < aliases.count; i++) {
         _cleanup_(freep) char *alias = link_name(name, aliases.items[i]),

@@ -13,13 +13,11 @@
 
 static bool overrides(const struct local_unit *unit)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
-    _cleanup_(requirements_freep) struct requirements *requirements = NULL;
+    const struct unit_file *file = revision_file(unit->wanted);
+    _cleanup_(requirements_freep) struct requirements *requirements =
+        file != NULL ? requirements_new(file, unit->name) : NULL;
 
-    if (unit_file_parse(unit->text, unit->text_size, &file, NULL) < 0)
-        return false;
-    requirements = requirements_new(file, unit->name);
-    return requirements->override_host_unit;
+    return requirements != NULL && requirements->override_host_unit;
 }
 
 static void refuse(struct agent *agent, struct local_unit *unit, const char *why)
@@ -60,7 +58,7 @@ static bool gives_way(struct agent *agent, struct local_unit *unit, const struct
 
     agent_facts(unit, &facts);
     up = agent_facts_up(&facts);
-    unit->same_as_host_unit = host_unit_is_same(host_unit->path, unit->text, unit->text_size);
+    unit->same_as_host_unit = host_unit_is_same(host_unit->path, revision_file(unit->wanted));
     if (!unit->same_as_host_unit && (host_unit->wins || !overrides(unit)) &&
         (host_unit->used || host_unit->masked || up))
         return false;
@@ -80,7 +78,7 @@ bool agent_claim(struct agent *agent, struct local_unit *unit)
         refuse(agent, unit, "fleetd itself runs in the unit of this name");
         return false;
     }
-    if (unit->file_hash[0] != '\0' || (unit->file_missing && !unit->record.displaced) || unit->text == NULL ||
+    if (unit->written != NULL || (unit->file_missing && !unit->record.displaced) || unit->wanted == NULL ||
         agent->links == NULL)
         return true;
     if (unit_name_is_own(

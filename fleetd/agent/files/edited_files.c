@@ -14,8 +14,8 @@
  * state, that is the content that systemd has loaded. */
 static bool is_known_content(const struct local_unit *unit)
 {
-    return unit->file_hash[0] != '\0' && !unit->is_host_unit && unit->desired != AGENT_DESIRED_ABSENT &&
-           (unit->desired != AGENT_DESIRED_UNKNOWN || streq(unit->record.hash, unit->file_hash));
+    return unit->written != NULL && !unit->is_host_unit && unit->desired != AGENT_DESIRED_ABSENT &&
+           (unit->desired != AGENT_DESIRED_UNKNOWN || revision_has_hash(unit->written, unit->record.hash));
 }
 
 void agent_edit_log(const struct agent *agent, const char *name, const char *verb, const char *more)
@@ -41,11 +41,11 @@ static int undo_file(struct agent *agent, struct local_unit *unit, bool *ret_mat
     const int fd = agent->directory_fd;
     int r;
 
-    if (agent_files_compare(fd, unit->name, unit->file_text, unit->file_text_size, &unit->file_id) !=
+    if (agent_files_compare(fd, unit->name, unit->written->text, unit->written->size, &unit->file_id) !=
         AGENT_CONTENT_OTHER)
         return 0;
-    *ret_matters = !agent_files_mean_the_same(fd, unit->name, unit->file_text, unit->file_text_size);
-    r = agent_files_write(fd, unit->name, unit->file_text, unit->file_text_size, false, err);
+    *ret_matters = !agent_files_mean_the_same(fd, unit->name, revision_file(unit->written));
+    r = agent_files_write(fd, unit->name, unit->written->text, unit->written->size, false, err);
     if (r < 0)
         return r;
     agent_edit_log_unit(agent, unit, "");

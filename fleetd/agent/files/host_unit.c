@@ -51,17 +51,15 @@ static struct host_unit find(char *const *search, const char *links, const char 
     return (struct host_unit){0};
 }
 
-/* Returns NULL if the file cannot be read. */
-static char *read_file(const char *path, size_t *ret_size)
+/* Returns false if the file cannot be read. *ret stays NULL if it cannot be parsed. */
+static bool read_file(const char *path, struct unit_file **ret)
 {
     _cleanup_(fclosep) FILE *f = fopen(path, "re");
-    char *text;
+    _cleanup_(freep) char *text = xmalloc(UNIT_FILE_SIZE_MAX);
 
-    if (f == NULL)
-        return NULL;
-    text = xmalloc(UNIT_FILE_SIZE_MAX);
-    *ret_size = fread(text, 1, UNIT_FILE_SIZE_MAX, f);
-    return text;
+    if (f != NULL)
+        unit_file_parse(text, fread(text, 1, UNIT_FILE_SIZE_MAX, f), ret, NULL);
+    return f != NULL;
 }
 
 /* Whether the host enables the unit. Links in 'links' do not count: the directory is empty after a reboot. */
@@ -82,10 +80,9 @@ static bool is_enabled(char *const *search, const char *links, const char *name)
 /* Whether the unit cannot be enabled. Then it is there for other units, or D-Bus, to start. */
 static bool is_static(const char *path)
 {
-    size_t size;
-    _cleanup_(freep) char *text = read_file(path, &size);
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
 
-    return text != NULL && agent_files_install(text, size) == AGENT_INSTALL_NONE;
+    return read_file(path, &file) && agent_files_install(file) == AGENT_INSTALL_NONE;
 }
 
 /* Returns systemd's search path for unit files, or NULL. */
@@ -182,12 +179,10 @@ void host_unit_done(struct host_unit *host_unit)
     free(TAKE_PTR(host_unit->path));
 }
 
-bool host_unit_is_same(const char *path, const char *text, size_t size)
+bool host_unit_is_same(const char *path, const struct unit_file *file)
 {
-    _cleanup_(unit_file_freep) struct unit_file *theirs = NULL, *ours = NULL;
-    size_t their_size;
-    _cleanup_(freep) char *their_text = read_file(path, &their_size);
+    _cleanup_(unit_file_freep) struct unit_file *theirs = NULL;
 
-    return their_text != NULL && unit_file_parse(their_text, their_size, &theirs, NULL) >= 0 &&
-           unit_file_parse(text, size, &ours, NULL) >= 0 && requirements_only_differ(theirs, ours);
+    return read_file(path, &theirs) && theirs != NULL && file != NULL &&
+           requirements_only_differ(theirs, file);
 }

@@ -7,6 +7,7 @@
 #include <stddef.h>
 
 #include "base/str.h"
+#include "units/file.h"
 
 struct host_unit {
     char *path;    /* NULL: there is none. */
@@ -27,8 +28,8 @@ bool host_unit_search_path(bool user, struct strlist *ret);
 struct host_unit host_unit_find(const char *links, const char *directory, const char *name, bool user);
 void host_unit_done(struct host_unit *host_unit);
 
-/* Whether the file at 'path' differs from 'text' at most in [X-Fleet]. */
-bool host_unit_is_same(const char *path, const char *text, size_t size);
+/* Whether the file at 'path' differs from 'file', which may be NULL, at most in [X-Fleet]. */
+bool host_unit_is_same(const char *path, const struct unit_file *file);
 
 /* Whether the unit consists of the cluster's file alone: no other file in systemd's search path replaces it
  * or adds to it. Drop-ins for all services do not count. */

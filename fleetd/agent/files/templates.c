@@ -59,18 +59,17 @@ static void forget(struct agent *agent, struct agent_template *template)
     }
     template_trees_done(&template->trees);
     free(template->name);
-    free(template->text);
-    free(template->file_text);
+    revision_release(template->wanted);
+    revision_release(template->written);
     free(template);
 }
 
 /* Adds to 'ret' the templates that the unit 'name' with this file needs, each once. */
-static void add_needs(const char *name, const char *text, size_t size, struct strlist *ret)
+static void add_needs(const char *name, const struct unit_file *file, struct strlist *ret)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     struct strlist instances = {0};
 
-    if (text == NULL || unit_file_parse(text, size, &file, NULL) < 0)
+    if (file == NULL)
         return;
     instances_find(file, name, &instances);
     for (size_t i = 0; i < instances.count; i++) {
@@ -88,16 +87,17 @@ void agent_templates_add_installed(struct agent *agent, const char *name, const 
 {
     struct agent_template *template = get(agent, name);
 
-    template->installed = true;
-    template->file_text = xmemdup(text, size);
-    template->file_text_size = size;
+    template->written = revision_get(&agent->revisions, NULL, text, size);
     agent->templates.changed = true;
-    add_needs(name, text, size, &template->needs);
+    add_needs(name, revision_file(template->written), &template->needs);
 }
 
 int agent_want_template(struct agent *agent, const char *name, const char *text, size_t size, struct err *err)
 {
+    _cleanup_(revision_releasep) struct revision *stored = revision_get(&agent->revisions, NULL, text, size);
+    _cleanup_(freep) char *rendered = NULL;
     struct agent_template *template;
+    size_t rendered_size;
     int r = unit_name_check_stored(name, err);
 
     if (r >= 0 && !unit_name_is_template(name))
@@ -107,12 +107,12 @@ int agent_want_template(struct agent *agent, const char *name, const char *text,
     if (r < 0)
         return err_prefix(err, r, "template %s", name);
     template = get(agent, name);
-    free(template->text);
-    template->text = template_trees_render(&template->trees, agent->trees, text, size, &template->text_size);
+    rendered = template_trees_render(&template->trees, agent->trees, text, size, &rendered_size);
+    revision_replace(&template->wanted, revision_get(&agent->revisions, NULL, rendered, rendered_size));
     if (!manifest_of_text(text, size, template->manifest))
         template->manifest[0] = '\0';
     strlist_done(&template->needs);
-    add_needs(name, text, size, &template->needs);
+    add_needs(name, revision_file(stored), &template->needs);
     agent->templates.changed = true;
     agent_wake(agent);
     return 0;
@@ -121,15 +121,16 @@ int agent_want_template(struct agent *agent, const char *name, const char *text,
 void agent_templates_adopt_trees(struct agent *agent)
 {
     for (struct agent_template *t = agent->templates.items; t != NULL; t = t->hh.next)
-        template_trees_adopt(&t->trees, agent->trees, t->file_text, t->file_text_size);
+        if (t->written != NULL)
+            template_trees_adopt(&t->trees, agent->trees, t->written->text, t->written->size);
 }
 
-void agent_templates_add_manifests(const struct agent *agent, const char *name, const char *text, size_t size,
+void agent_templates_add_manifests(const struct agent *agent, const char *name, const struct unit_file *file,
                                    struct strlist *ret)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
 
-    add_needs(name, text, size, &names);
+    add_needs(name, file, &names);
     for (size_t i = 0; i < names.count; i++) {
         const struct agent_template *template = find(agent, names.items[i]);
 
@@ -147,12 +148,11 @@ void agent_templates_update_needs(struct agent *agent, struct local_unit *unit, 
 
     if (settled) {
         strlist_done(&unit->templates);
-        add_needs(unit->name, unit->file_text, unit->file_text_size, &unit->templates);
+        add_needs(unit->name, revision_file(unit->written), &unit->templates);
     }
-    add_needs(unit->name, unit->text, unit->text_size, &unit->templates);
-    if (unit->pending != NULL)
-        add_needs(unit->name, unit->pending->revision.text, unit->pending->revision.text_size,
-                  &unit->templates);
+    add_needs(unit->name, revision_file(unit->wanted), &unit->templates);
+    if (unit->pending != NULL && unit->pending->revision.text != NULL)
+        add_needs(unit->name, unit->pending->revision.file, &unit->templates);
     agent->templates.changed = agent->templates.changed || had || unit->templates.count > 0;
 }
 
@@ -184,7 +184,7 @@ static bool is_free(struct agent *agent, struct agent_template *template)
     if (host_unit.path != NULL && !template->refused)
         log_notice("%s: this host has a template of this name itself, %s: its units use that one%s",
                    template->name, host_unit.path,
-                   host_unit_is_same(host_unit.path, template->text, template->text_size)
+                   host_unit_is_same(host_unit.path, revision_file(template->wanted))
                        ? ""
                        : ", which differs from the cluster's");
     template->refused = host_unit.path != NULL;
@@ -199,8 +199,8 @@ static int write_and_link(struct agent *agent, const struct agent_template *temp
     int r;
 
     agent_renew_directory(agent);
-    r = agent_files_write(agent->directory_fd, template->name, template->text, template->text_size, false,
-                          err);
+    r = agent_files_write(agent->directory_fd, template->name, template->wanted->text, template->wanted->size,
+                          false, err);
     if (r < 0)
         return r;
     if (agent_files_is(agent->directory_fd, template->name, link))
@@ -217,19 +217,16 @@ static void install(struct agent *agent, struct agent_template *template)
     struct err err = {0};
 
     if (agent_files_is(agent->directory_fd, template->name, link) &&
-        agent_files_mean_the_same(agent->directory_fd, template->name, template->text, template->text_size))
+        agent_files_mean_the_same(agent->directory_fd, template->name, revision_file(template->wanted)))
         return;
     if (write_and_link(agent, template, link, &err) < 0) {
         log_warn("%s: cannot install this template: %s", template->name, err.text);
         return;
     }
-    log_info("%s: template %s", template->name, template->installed ? "updated" : "installed");
-    agent->templates.stale = agent->templates.stale || template->installed;
-    template->installed = true;
+    log_info("%s: template %s", template->name, template->written != NULL ? "updated" : "installed");
+    agent->templates.stale = agent->templates.stale || template->written != NULL;
     agent->prepare.collect_due = true;
-    free(template->file_text);
-    template->file_text = TAKE_PTR(template->text);
-    template->file_text_size = template->text_size;
+    revision_replace(&template->written, TAKE_PTR(template->wanted));
 }
 
 /* Writes a template's file again that somebody has changed or removed (compare edited_files.h). */
@@ -239,8 +236,8 @@ static void undo_edit(struct agent *agent, struct agent_template *template)
     int r;
 
     agent_renew_directory(agent);
-    r = agent_files_write(agent->directory_fd, template->name, template->file_text, template->file_text_size,
-                          false, &err);
+    r = agent_files_write(agent->directory_fd, template->name, template->written->text,
+                          template->written->size, false, &err);
     if (r >= 0)
         agent_edit_log(agent, template->name, "submit", "");
     else if (!template->edit_reported)
@@ -252,8 +249,8 @@ static void undo_edit(struct agent *agent, struct agent_template *template)
 static void check_edited_files(struct agent *agent)
 {
     for (struct agent_template *t = agent->templates.items; t != NULL; t = t->hh.next)
-        if (t->installed && agent_files_compare(agent->directory_fd, t->name, t->file_text, t->file_text_size,
-                                                &t->file_id) != AGENT_CONTENT_SAME)
+        if (t->written != NULL && agent_files_compare(agent->directory_fd, t->name, t->written->text,
+                                                      t->written->size, &t->file_id) != AGENT_CONTENT_SAME)
             undo_edit(agent, t);
     agent->templates.check_edits = false;
 }
@@ -323,19 +320,18 @@ static void check_instance(struct agent *agent, const char *unit, const char *ac
 /* Not while a newer revision waits for its files: the file names an older tree then. */
 static bool has_old_trees(const struct agent_template *template)
 {
-    return template->installed && template->text == NULL && template_trees_has_old(&template->trees);
+    return template->written != NULL && template->wanted == NULL && template_trees_has_old(&template->trees);
 }
 
 static void drop_old_trees(struct agent *agent, struct agent_template *template)
 {
-    char *text = template_trees_drop_old(&template->trees, template->file_text, template->file_text_size,
-                                         &template->file_text_size);
+    size_t size;
+    _cleanup_(freep) char *text =
+        template_trees_drop_old(&template->trees, template->written->text, template->written->size, &size);
     struct err err = {0};
 
-    free(template->file_text);
-    template->file_text = text;
-    if (agent_files_write(agent->directory_fd, template->name, text, template->file_text_size, false, &err) <
-        0)
+    revision_replace(&template->written, revision_get(&agent->revisions, NULL, text, size));
+    if (agent_files_write(agent->directory_fd, template->name, text, size, false, &err) < 0)
         log_warn("%s: %s", template->name, err.text);
     agent->templates.stale = agent->prepare.collect_due = true;
     agent_wake(agent);
@@ -346,7 +342,7 @@ static void remove_unused(struct agent *agent)
     struct agent_template *template, *next;
 
     HASH_ITER (hh, agent->templates.items, template, next)
-        if (template->installed && !template->needed && !template->runs)
+        if (template->written != NULL && !template->needed && !template->runs)
             remove_files(agent, template);
         else if (!template->runs && has_old_trees(template))
             drop_old_trees(agent, template);
@@ -440,10 +436,11 @@ static void install_and_remove(struct agent *agent)
         if (template->needed && template->manifest[0] != '\0' &&
             !template_trees_has(&template->trees, template->manifest))
             continue; /* The previous revision stays until the files are there. */
-        if (template->needed && template->text != NULL && (template->installed || is_free(agent, template)))
+        if (template->needed && template->wanted != NULL &&
+            (template->written != NULL || is_free(agent, template)))
             install(agent, template);
-        free(TAKE_PTR(template->text));
-        if (template->installed && (!template->needed || has_old_trees(template)))
+        revision_replace(&template->wanted, NULL);
+        if (template->written != NULL && (!template->needed || has_old_trees(template)))
             must_ask = true;
         else if (!template->needed)
             forget(agent, template);

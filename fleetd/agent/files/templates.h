@@ -11,6 +11,7 @@
 
 #include "base/str.h"
 #include "fleetd/agent/files/unit_files.h"
+#include "fleetd/agent/revision.h"
 #include "fleetd/agent/trees/template_trees.h"
 #include "units/files/manifest.h"
 
@@ -19,15 +20,12 @@ struct local_unit;
 
 struct agent_template {
     char *name;
-    char *text; /* The new content, until it is written; then NULL. */
-    size_t text_size;
-    char *file_text; /* The file's content; NULL: there is no file. */
-    size_t file_text_size;
+    struct revision *wanted;      /* The new revision, until it is written; then NULL. */
+    struct revision *written;     /* In the template's file; NULL: it is not installed. */
     struct agent_file_id file_id; /* The file's identity when it was last found to have this content. */
     struct strlist needs;         /* Other templates that the instances need. */
     struct template_trees trees;
     char manifest[FILE_HASH_SIZE]; /* Of the latest revision that the leader has sent; "": none. */
-    bool installed;
     bool needed;
     bool edit_reported; /* The journal says that the changed file cannot be written again. */
     bool refused;       /* The host has its own template, and the journal says so. */
@@ -49,8 +47,8 @@ void agent_templates_add_installed(struct agent *agent, const char *name, const 
 /* Keeps the files of the templates that were installed when fleetd started. */
 void agent_templates_adopt_trees(struct agent *agent);
 
-/* Appends the manifests of the templates that a unit with this text needs, directly or not. */
-void agent_templates_add_manifests(const struct agent *agent, const char *name, const char *text, size_t size,
+/* Appends the manifests of the templates that a unit with this file needs, directly or not. */
+void agent_templates_add_manifests(const struct agent *agent, const char *name, const struct unit_file *file,
                                    struct strlist *ret);
 
 /* The unit's content has changed: finds the templates that it needs. 'settled': no process of an older
@@ -65,9 +63,5 @@ void agent_templates_step(struct agent *agent);
 
 /* A job of 'unit', which is no unit of the cluster, has ended: it may be an instance. */
 void agent_templates_job_removed(struct agent *agent, const char *unit);
-
-/* systemd has this instance; and has named them all. */
-void agent_templates_instance(struct agent *agent, const char *unit, const char *active, bool has_job);
-void agent_templates_listed(struct agent *agent);
 
 void agent_templates_done(struct agent *agent);

@@ -140,12 +140,11 @@ static bool enables(const struct unit_option *option)
     return STR_INDEX(names, option->name) >= 0 && option->value[0] != '\0';
 }
 
-enum agent_install agent_files_install(const char *text, size_t size)
+enum agent_install agent_files_install(const struct unit_file *file)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     enum agent_install install = AGENT_INSTALL_NONE;
 
-    if (unit_file_parse(text, size, &file, NULL) < 0)
+    if (file == NULL)
         return install; /* systemd reports what is wrong. */
     for (size_t i = 0; i < file->count; i++) {
         if (!streq(file->options[i].section, "Install"))
@@ -157,24 +156,23 @@ enum agent_install agent_files_install(const char *text, size_t size)
     return install;
 }
 
-bool agent_files_mean_the_same(int fd, const char *name, const char *text, size_t size)
+bool agent_files_mean_the_same(int fd, const char *name, const struct unit_file *file)
 {
-    _cleanup_(unit_file_freep) struct unit_file *old = NULL, *new = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *old = NULL;
     _cleanup_(freep) char *old_text = NULL;
     size_t old_size;
 
     return read_file(fd, name, &old_text, &old_size) >= 0 &&
-           unit_file_parse(old_text, old_size, &old, NULL) >= 0 &&
-           unit_file_parse(text, size, &new, NULL) >= 0 && requirements_only_differ(old, new);
+           unit_file_parse(old_text, old_size, &old, NULL) >= 0 && file != NULL &&
+           requirements_only_differ(old, file);
 }
 
-char *agent_files_conditions(const char *text, size_t size)
+char *agent_files_conditions(const struct unit_file *file)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     _cleanup_(strbuf_done) struct strbuf found = {0};
     size_t count = 0;
 
-    if (text == NULL || unit_file_parse(text, size, &file, NULL) < 0)
+    if (file == NULL)
         return xstrdup("a condition");
     for (size_t i = 0; i < file->count; i++) {
         const struct unit_option *option = &file->options[i];

@@ -74,17 +74,17 @@ bool agent_files_link(const char *links, const char *directory, const char *name
  * mtime. The kernel's own timestamps are too coarse for two changes in a row. */
 void agent_files_touch(int directory);
 
-/* Whether the unit's file differs from 'text' at most in [X-Fleet], which systemd ignores. False if there
- * is no file. */
-bool agent_files_mean_the_same(int fd, const char *name, const char *text, size_t size);
+/* Whether the unit's file differs from 'file' at most in [X-Fleet], which systemd ignores. False if either
+ * is missing. */
+bool agent_files_mean_the_same(int fd, const char *name, const struct unit_file *file);
 
 /* Whether 'path' is the unit's file, or a link to it. */
 bool agent_files_is(int fd, const char *name, const char *path);
 
 /* The conditions in a unit's text (systemd.unit(5)), for a message that one of them was not met:
- * "ConditionPathExists=/x", or "one of ConditionHost=a, ConditionPathExists=/x". 'text' may be NULL. The
+ * "ConditionPathExists=/x", or "one of ConditionHost=a, ConditionPathExists=/x". 'file' may be NULL. The
  * caller owns the result. */
-char *agent_files_conditions(const char *text, size_t size);
+char *agent_files_conditions(const struct unit_file *file);
 
 /* A missing file is no error. */
 int agent_files_remove(int fd, const char *name, struct err *err);
@@ -93,4 +93,4 @@ int agent_files_remove(int fd, const char *name, struct err *err);
  * DisableUnitFiles removes them as well, except for a unit that an administrator has masked. */
 void agent_files_unlink(const char *links, const char *directory, const char *name);
 
-enum agent_install agent_files_install(const char *text, size_t size);
+enum agent_install agent_files_install(const struct unit_file *file);

@@ -21,7 +21,7 @@ static bool is_set(const struct unit_file *file, const char *name)
     return option(file, name)[0] != '\0';
 }
 
-static bool applies(const struct revision *revision)
+static bool applies(const struct assigned_revision *revision)
 {
     return health_is_checked(&revision->requirements->health);
 }

@@ -25,7 +25,7 @@
 
 bool placeholder_is(const struct local_unit *unit)
 {
-    return streq(unit->hash[0] != '\0' ? unit->hash : unit->file_hash, HASH);
+    return streq(unit->hash[0] != '\0' ? unit->hash : revision_hash(unit->written), HASH);
 }
 
 static bool is_assigned(const struct local_unit *unit)
@@ -41,8 +41,8 @@ static bool is_down(const struct local_unit *unit)
 
 bool placeholder_must_replace(const struct agent *agent, const struct local_unit *unit)
 {
-    if (unit->desired != AGENT_DESIRED_ABSENT || unit->file_hash[0] == '\0' || unit->is_host_unit ||
-        unit->busy || unit->on_recorded != NULL || placeholder_is(unit) || !is_down(unit))
+    if (unit->desired != AGENT_DESIRED_ABSENT || unit->written == NULL || unit->is_host_unit || unit->busy ||
+        unit->on_recorded != NULL || placeholder_is(unit) || !is_down(unit))
         return false;
     for (const struct local_unit *timer = agent->timers; timer != NULL; timer = timer->timer.next)
         if (is_assigned(timer) && streq(timer->timer.starts, unit->name))

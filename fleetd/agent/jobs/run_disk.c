@@ -3,6 +3,7 @@
 
 #include "fleetd/agent/jobs/run_disk.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"

@@ -109,7 +109,7 @@ static bool is_told_to_end(const struct local_unit *unit)
 /* Whether the new revision changes anything for a process. */
 static bool changes_run(const struct local_unit *unit)
 {
-    return agent_unit_has_new_revision(unit) && !streq(unit->file_hash, unit->hash) &&
+    return agent_unit_has_new_revision(unit) && !revision_has_hash(unit->written, unit->hash) &&
            (unit->stop_ms != unit->dropin.stop_ms || !agent_unit_runs_alike(unit));
 }
 

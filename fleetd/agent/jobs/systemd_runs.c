@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,20 +24,13 @@
 
 /* ---- the unit's file ---- */
 
-static bool has_text(const struct local_unit *unit, const char *text)
-{
-    return unit->file_text != NULL &&
-           memmem(unit->file_text, unit->file_text_size, text, strlen(text)) != NULL;
-}
-
 static bool has_option(const struct local_unit *unit, const char *name, const char *value)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    const struct unit_file *file =
+        revision_contains(unit->written, name) ? revision_file(unit->written) : NULL;
     bool has = false;
 
-    if (!has_text(unit, name) || unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
-        return false;
-    for (size_t i = 0; i < file->count; i++)
+    for (size_t i = 0; file != NULL && i < file->count; i++)
         if (streq(file->options[i].section, "Service") && streq(file->options[i].name, name))
             has = value == NULL || streq(file->options[i].value, value);
     return has;
@@ -93,7 +87,8 @@ static struct agent_run new_run(const struct agent *agent, struct local_unit *un
         make_invocation(agent, unit, unit->watch->invocation);
     snprintf(run.unit, sizeof run.unit, "%s", unit->name);
     memcpy(run.invocation, unit->watch->invocation, sizeof run.invocation);
-    memcpy(run.hash, unit->record.hash[0] != '\0' ? unit->record.hash : unit->file_hash, sizeof run.hash);
+    snprintf(run.hash, sizeof run.hash, "%s",
+             unit->record.hash[0] != '\0' ? unit->record.hash : revision_hash(unit->written));
     run.generation = unit->watch->generation;
     run.planned_ms = unit->watch->planned_ms;
     run.memory_peak = unit->watch->memory_peak;
@@ -642,8 +637,9 @@ void systemd_runs_add_recorder(struct local_unit *unit)
         return;
     /* Without a result for this generation it has ended while fleetd was being replaced. A failure would
      * have left it "failed", unless systemd collects it. */
-    unit->watch->was_unrecorded = record->generation == unit->generation ? streq(record->result, "done")
-                                                                         : !has_text(unit, "CollectMode");
+    unit->watch->was_unrecorded = record->generation == unit->generation
+                                      ? streq(record->result, "done")
+                                      : !revision_contains(unit->written, "CollectMode");
 }
 
 static void add_missed(struct agent *agent, struct local_unit *unit)

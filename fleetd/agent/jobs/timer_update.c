@@ -67,7 +67,7 @@ static bool begin_trial(struct agent *agent, struct local_unit *unit, const stru
     _cleanup_(freep) char *starts = timer_starts(file, unit->name), *name = systemd_trial_name(unit->name);
 
     if (agent->links == NULL || name == NULL ||
-        agent_files_overwrite(agent->links, TRIAL_FILE, unit->text, unit->text_size) < 0)
+        agent_files_overwrite(agent->links, TRIAL_FILE, unit->wanted->text, unit->wanted->size) < 0)
         return false;
     agent->timer_trial = unit->generation;
     agent_unit_set_busy(agent, unit, true);
@@ -87,7 +87,7 @@ static bool is_active(const struct local_unit *unit)
 
 void timer_update_review(struct agent *agent, struct local_unit *unit)
 {
-    _cleanup_(unit_file_freep) struct unit_file *before = NULL, *after = NULL;
+    const struct unit_file *before, *after;
     struct unit_update *update = &unit->update;
 
     update->waits = update->reload_suffices = false;
@@ -95,8 +95,9 @@ void timer_update_review(struct agent *agent, struct local_unit *unit)
         unit->retry_at_ms != 0 || unit->record.halfway || unit->timer.starts == NULL)
         return;
     update->waits = update->generation != unit->generation && agent->timer_trial != 0;
-    if (update->waits || unit_file_parse(unit->file_text, unit->file_text_size, &before, NULL) < 0 ||
-        unit_file_parse(unit->text, unit->text_size, &after, NULL) < 0)
+    before = revision_file(unit->written);
+    after = revision_file(unit->wanted);
+    if (update->waits || before == NULL || after == NULL)
         return;
     if (update->generation != unit->generation && begin_trial(agent, unit, after))
         return;

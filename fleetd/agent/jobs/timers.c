@@ -26,12 +26,9 @@ static bool is_timer(const struct local_unit *unit)
 
 static struct timer_options options_of(const struct local_unit *unit)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    const struct unit_file *file = is_timer(unit) ? revision_file(unit->written) : NULL;
 
-    if (!is_timer(unit) || unit->file_text == NULL ||
-        unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
-        return (struct timer_options){0};
-    return timer_options_read(file);
+    return file != NULL ? timer_options_read(file) : (struct timer_options){0};
 }
 
 /* The cluster's unit that the timer starts; NULL: it is not on this host. */
@@ -42,17 +39,17 @@ static struct local_unit *service_of(const struct agent *agent, const struct loc
 
 void agent_timer_new_content(struct agent *agent, struct local_unit *unit)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    const struct unit_file *file = is_timer(unit) ? revision_file(unit->written) : NULL;
     struct local_unit *service;
 
-    if (!is_timer(unit) || unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+    if (file == NULL)
         return;
     if (unit->timer.starts == NULL)
         DL_APPEND2(agent->timers, unit, timer.prev, timer.next);
     free(unit->timer.starts);
     unit->timer.starts = timer_starts(file, unit->name);
     service = service_of(agent, unit);
-    if (service == NULL || service->file_text == NULL)
+    if (service == NULL || service->written == NULL)
         return;
     if (service->watch == NULL && !streq(service->active_state, "inactive")) {
         service->known = false; /* The next check finds its run. */

@@ -50,14 +50,6 @@ struct agent_ports port_map_of_tokens(const struct strlist *tokens, const char *
     return map;
 }
 
-struct agent_ports port_map_of_file(const char *text, size_t size)
-{
-    _cleanup_(strlist_done) struct strlist tokens = {0};
-
-    written_unit_tokens(text, size, &tokens);
-    return port_map_of_tokens(&tokens, PORTS_STEP);
-}
-
 void port_map_write(const struct agent_ports *map, const struct service_rules *rules,
                     struct written_unit *unit)
 {

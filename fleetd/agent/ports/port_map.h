@@ -20,9 +20,8 @@ unsigned port_map_first_tcp(const struct agent_ports *map, const struct service_
 /* Reads a token without its step's name. Returns false if it names no port. */
 bool port_token_parse(const char *token, struct agent_port *ret);
 
-/* The ports in the step's tokens ("STEP:TOKEN"), or in those of a written unit, which may be NULL. */
+/* The ports in the step's tokens ("STEP:TOKEN"). */
 struct agent_ports port_map_of_tokens(const struct strlist *tokens, const char *step);
-struct agent_ports port_map_of_file(const char *text, size_t size);
 
 /* Adds $PORT and $PORT_NAME. */
 void port_map_write(const struct agent_ports *map, const struct service_rules *rules,

@@ -63,7 +63,7 @@ enum prepare_result ports_complete(struct preparation *p, struct agent_ports *ma
 
 /* ---- the step ---- */
 
-static bool applies(const struct revision *revision)
+static bool applies(const struct assigned_revision *revision)
 {
     return revision->requirements->service.dynamic && str_has_suffix(revision->name, ".service");
 }
@@ -75,10 +75,10 @@ static struct agent_ports present_ports(const struct preparation *p)
     struct agent_ports present, kept = {0};
     bool starts;
 
-    if (unit == NULL || (unit->file_hash[0] == '\0' && unit->text == NULL))
+    if (unit == NULL)
         return kept;
-    present = unit->text != NULL ? port_map_of_file(unit->text, unit->text_size)
-                                 : port_map_of_file(unit->file_text, unit->file_text_size);
+    present =
+        port_map_of_tokens(revision_tokens(unit->wanted != NULL ? unit->wanted : unit->written), PORTS_STEP);
     starts = !p->is_carried_out && unit->known &&
              (streq(unit->active_state, "inactive") || streq(unit->active_state, "failed") ||
               str_has_prefix(unit->sub_state, "auto-restart"));

@@ -244,16 +244,11 @@ int private_ports_check(const struct agent *agent, const char **ret_error)
 /* The ports of such a unit are unknown until its preparation has ended. */
 static bool runs_unchecked(const struct local_unit *unit)
 {
-    _cleanup_(strlist_done) struct strlist tokens = {0};
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
-
-    if (unit == NULL || unit->file_hash[0] == '\0' || streq(unit->active_state, "inactive") ||
-        !container_is_unit(unit->file_text, unit->file_text_size))
+    if (unit == NULL || streq(unit->active_state, "inactive") || !container_is_unit(unit->written))
         return false;
-    written_unit_tokens(unit->file_text, unit->file_text_size, &tokens);
-    return !strlist_has(&tokens, PRIVATE_STEP ":" PRIVATE_CHECKED) &&
-           unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) >= 0 &&
-           unit_file_last(file, "X-Fleet", "Announce")[0] != '\0';
+    return !strlist_has(&unit->written->tokens, PRIVATE_STEP ":" PRIVATE_CHECKED) &&
+           revision_file(unit->written) != NULL &&
+           unit_file_last(revision_file(unit->written), "X-Fleet", "Announce")[0] != '\0';
 }
 
 static bool knows_all_ports(const struct agent *agent)

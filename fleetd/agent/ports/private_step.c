@@ -40,12 +40,12 @@ static bool owns_socket(const struct preparation *p, const struct announced_port
 {
     const struct local_unit *unit = p->unit;
     _cleanup_(freep) char *token = port_token(PORTS_SOCKET, port, port->port);
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    const struct unit_file *file = revision_file(unit->written);
     _cleanup_(requirements_freep) struct requirements *present = NULL;
 
     if (p->revision.requirements->service.dynamic || port_is_free(port->port))
         return true;
-    if (unit->file_hash[0] == '\0' || unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+    if (file == NULL)
         return false;
     present = requirements_new(file, unit->name);
     return service_announces(&present->service, port) &&
@@ -94,7 +94,7 @@ enum prepare_result private_step_close(struct preparation *p, const struct agent
     return prepare_wait(p, "closing its announced ports");
 }
 
-static bool applies(const struct revision *revision)
+static bool applies(const struct assigned_revision *revision)
 {
     return revision->requirements->quadlet != NULL && revision->requirements->service.port_count > 0;
 }

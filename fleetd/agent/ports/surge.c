@@ -128,7 +128,7 @@ static bool listens(const struct agent_ports *ports, const struct service_rules 
 
 static bool is_at_rest(const struct local_unit *unit)
 {
-    return unit->known && !unit->busy && unit->job == AGENT_JOB_NONE && unit->text == NULL &&
+    return unit->known && !unit->busy && unit->job == AGENT_JOB_NONE && unit->wanted == NULL &&
            !unit->record.restart && !unit->record.halfway &&
            (unit->desired == AGENT_DESIRED_UNKNOWN || unit->record.generation >= unit->generation);
 }
@@ -137,16 +137,16 @@ static bool is_at_rest(const struct local_unit *unit)
  * them to its surge copy. */
 static bool needs_no_surge(const struct local_unit *unit)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    const struct unit_file *file = revision_file(unit->written);
     _cleanup_(requirements_freep) struct requirements *requirements = NULL;
     struct agent_ports ports;
 
     if (!is_at_rest(unit) || !streq(unit->active_state, "active"))
         return is_at_rest(unit) && streq(unit->active_state, "inactive");
-    if (unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+    if (file == NULL)
         return true;
     requirements = requirements_new(file, unit->name);
-    ports = port_map_of_file(unit->file_text, unit->file_text_size);
+    ports = port_map_of_tokens(revision_tokens(unit->written), PORTS_STEP);
     return listens(&ports, &requirements->service, unit->name) &&
            (sandbox_has_outside_sockets(file) || find_stolen(&ports, unit->name) == 0);
 }
@@ -214,7 +214,7 @@ void surge_fill_report(const struct local_unit *unit, struct unit_report *report
 
 /* ---- the step ---- */
 
-static bool applies(const struct revision *revision)
+static bool applies(const struct assigned_revision *revision)
 {
     const struct requirements *r = revision->requirements;
 
@@ -229,14 +229,13 @@ static bool applies(const struct revision *revision)
 static bool interrupts_service(const struct preparation *p, const struct unit_file *written)
 {
     const struct local_unit *unit = p->unit;
-    _cleanup_(unit_file_freep) struct unit_file *present = NULL;
+    const struct unit_file *present = revision_file(unit->written);
 
-    if (unit->file_hash[0] == '\0' || !streq(unit->active_state, "active") || unit->job != AGENT_JOB_NONE ||
-        unit->dropin.stop_ms > 0 ||
-        unit_file_parse(unit->file_text, unit->file_text_size, &present, NULL) < 0)
+    if (present == NULL || !streq(unit->active_state, "active") || unit->job != AGENT_JOB_NONE ||
+        unit->dropin.stop_ms > 0)
         return false;
     return unit->record.restart || p->assignment.restart > unit->record.asked ||
-           (!streq(unit->file_hash, p->revision.hash) &&
+           (!revision_has_hash(unit->written, p->revision.hash) &&
             unit_difference(present, written) == UNIT_DIFFERS_INSIDE);
 }
 
@@ -392,7 +391,7 @@ static void adopt(struct agent *agent, struct local_unit *unit)
 
     if (hash == NULL)
         return;
-    bridges = streq(hash, unit->file_hash) &&
+    bridges = revision_has_hash(unit->written, hash) &&
               (unit->record.restart || unit->record.restarting >= unit->record.generation);
     set_state(surge_new(agent, unit, hash, left->text, &left->tokens),
               bridges ? SURGE_BRIDGING : SURGE_RETIRING, 2 * SWITCH_MS);

@@ -44,7 +44,7 @@ static void assignment_done(struct agent_unit *copy)
         decode_free((void *)copy->share);
 }
 
-static void revision_point_to(struct revision *revision, const struct agent_unit *assignment)
+static void revision_point_to(struct assigned_revision *revision, const struct agent_unit *assignment)
 {
     revision->name = assignment->name;
     revision->hash = assignment->hash;
@@ -53,22 +53,21 @@ static void revision_point_to(struct revision *revision, const struct agent_unit
     revision->share = assignment->share;
 }
 
-static bool applies(const struct prepare_step *step, const struct revision *revision)
+static bool applies(const struct prepare_step *step, const struct assigned_revision *revision)
 {
     return revision->text != NULL && step->applies(revision);
 }
 
-bool preparation_is_needed(const struct agent_unit *wanted)
+bool preparation_is_needed(const struct agent_unit *wanted, const struct unit_file *file)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     _cleanup_(requirements_freep) struct requirements *requirements = NULL;
     const struct prepare_step *step;
-    struct revision revision;
+    struct assigned_revision revision;
 
-    if (wanted->text == NULL || unit_file_parse(wanted->text, wanted->text_size, &file, NULL) < 0)
+    if (file == NULL)
         return false;
     requirements = requirements_new(file, wanted->name);
-    revision = (struct revision){.file = file, .requirements = requirements};
+    revision = (struct assigned_revision){.file = file, .requirements = requirements};
     revision_point_to(&revision, wanted);
     for (size_t i = 0; (step = prepare_step_at(i)) != NULL; i++)
         if (applies(step, &revision))
@@ -209,30 +208,31 @@ uint64_t preparation_advance(struct preparation *p)
 /* ---- begin and end ---- */
 
 /* Without a text, the unit's present file tells which units it is tied to. */
-static struct unit_file *parse(const struct agent *agent, const struct agent_unit *wanted)
+static struct revision *find_revision(struct agent *agent, const struct agent_unit *wanted)
 {
     const struct local_unit *unit = agent_find(agent, wanted->name);
-    struct unit_file *file = NULL;
 
-    if (wanted->text != NULL)
-        unit_file_parse(wanted->text, wanted->text_size, &file, NULL);
-    else if (unit != NULL && streq(unit->file_hash, wanted->hash))
-        unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL);
-    return file;
+    if (wanted->text == NULL && unit != NULL && unit->written != NULL &&
+        streq(unit->written->hash, wanted->hash))
+        return revision_get(&agent->revisions, wanted->hash, unit->written->text, unit->written->size);
+    return revision_get(&agent->revisions, wanted->hash, wanted->text, wanted->text_size);
 }
 
 struct preparation *preparation_new(struct agent *agent, const struct agent_unit *wanted)
 {
-    struct unit_file *file = parse(agent, wanted);
+    _cleanup_(revision_releasep) struct revision *stored = find_revision(agent, wanted);
+    const struct unit_file *file = revision_file(stored);
     struct preparation *p;
 
     if (file == NULL)
         return NULL;
     p = NEW0(struct preparation);
     p->agent = agent;
+    p->stored = TAKE_PTR(stored);
     p->name = xstrdup(wanted->name);
     p->assignment = assignment_copy(wanted);
-    p->revision = (struct revision){.file = file, .requirements = requirements_new(file, wanted->name)};
+    p->revision =
+        (struct assigned_revision){.file = file, .requirements = requirements_new(file, wanted->name)};
     revision_point_to(&p->revision, &p->assignment);
     fleet__image_digest__init(&p->resolved);
     p->resolved.hash = xstrdup(wanted->hash);
@@ -272,7 +272,7 @@ void preparation_free(struct preparation *p)
         agent->prepare.collect_due || p->tokens.count > 0 || p->earlier_tokens.count > 0;
     agent_wake(agent);
     requirements_free((struct requirements *)p->revision.requirements);
-    unit_file_free((struct unit_file *)p->revision.file);
+    revision_release(p->stored);
     assignment_done(&p->assignment);
     written_unit_done(&p->written);
     strlist_done(&p->tokens);

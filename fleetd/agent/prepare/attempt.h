@@ -12,8 +12,8 @@
 #define PREPARE_RETRY_MIN_MS 5000u
 #define PREPARE_RETRY_MAX_MS 300000u
 
-/* Whether a step applies to the assignment. */
-bool preparation_is_needed(const struct agent_unit *wanted);
+/* Whether a step applies to the assignment. 'file' has the options of its text, or is NULL. */
+bool preparation_is_needed(const struct agent_unit *wanted, const struct unit_file *file);
 
 /* Returns NULL if the unit file cannot be parsed: systemd reports what is wrong with it. */
 struct preparation *preparation_new(struct agent *agent, const struct agent_unit *wanted);

@@ -19,7 +19,7 @@ struct command_state {
     bool is_confined;      /* The present group runs in a sandbox. */
 };
 
-static bool applies(const struct revision *revision)
+static bool applies(const struct assigned_revision *revision)
 {
     return revision->requirements->prepare.commands.count > 0;
 }
@@ -60,7 +60,7 @@ static enum prepare_result prepare(struct preparation *p, void **data)
 
     if (state == NULL) {
         if (unit != NULL &&
-            (streq(unit->file_hash, p->revision.hash) || streq(unit->hash, p->revision.hash)) &&
+            (revision_has_hash(unit->written, p->revision.hash) || streq(unit->hash, p->revision.hash)) &&
             unit->desired != AGENT_DESIRED_ABSENT)
             return PREPARE_DONE;
         *data = state = NEW0(struct command_state);

@@ -12,12 +12,14 @@
 #include "units/files/manifest.h"
 #include "units/instances.h"
 
+#define FILES_STEP "files"
+
 struct files_state {
     struct tree_request **requests;
     size_t count;
 };
 
-static bool applies(const struct revision *revision)
+static bool applies(const struct assigned_revision *revision)
 {
     _cleanup_(strlist_done) struct strlist instances = {0};
 
@@ -57,7 +59,7 @@ static enum prepare_result check_all(struct preparation *p, const struct files_s
 
 static enum prepare_result prepare(struct preparation *p, void **state)
 {
-    const struct revision *revision = &p->revision;
+    const struct assigned_revision *revision = &p->revision;
     _cleanup_(strlist_done) struct strlist hashes = {0};
     char hash[FILE_HASH_SIZE];
 
@@ -67,7 +69,7 @@ static enum prepare_result prepare(struct preparation *p, void **state)
     }
     if (*state != NULL)
         return check_all(p, *state);
-    agent_templates_add_manifests(p->agent, revision->name, revision->text, revision->text_size, &hashes);
+    agent_templates_add_manifests(p->agent, revision->name, revision->file, &hashes);
     if (hashes.count > 0 && p->agent->trees == NULL)
         return prepare_fail(p, "this machine takes no units with files");
     *state = request_all(p, &hashes);
@@ -103,16 +105,15 @@ static void collect(struct agent *agent, const struct strlist *used)
 
 bool prepare_files_restore(struct agent *agent, const struct local_unit *unit)
 {
-    _cleanup_(strlist_done) struct strlist tokens = {0}, hashes = {0};
+    _cleanup_(strlist_done) struct strlist hashes = {0};
 
-    written_unit_tokens(unit->file_text, unit->file_text_size, &tokens);
-    prepare_select_tokens(&tokens, prepare_files_step.name, &hashes);
+    written_unit_select(revision_tokens(unit->written), FILES_STEP ":", &hashes);
     return agent->trees != NULL && hashes.count > 0 && file_hash_is_valid(hashes.items[0]) &&
            trees_restore(agent->trees, hashes.items[0]);
 }
 
 const struct prepare_step prepare_files_step = {
-    .name = "files",
+    .name = FILES_STEP,
     .applies = applies,
     .prepare = prepare,
     .release = release,

@@ -137,7 +137,7 @@ void prepare_cancel(struct local_unit *unit)
 /* Whether the unit has this revision, and the assignment starts nothing. */
 static bool starts_nothing(const struct local_unit *unit, const struct agent_unit *wanted)
 {
-    if (unit == NULL || !streq(unit->file_hash, wanted->hash))
+    if (unit == NULL || !revision_has_hash(unit->written, wanted->hash))
         return false;
     if (wanted->desired != UNIT_STATE_LAUNCHED)
         return true;
@@ -151,7 +151,7 @@ static struct agent_unit with_present_revision(const struct local_unit *unit, co
 {
     struct agent_unit present = *wanted;
 
-    present.hash = unit->file_hash;
+    present.hash = revision_hash(unit->written);
     present.text = NULL;
     present.stop_ms = unit->dropin.stop_ms;
     present.job = unit->dropin.job > 0;
@@ -165,7 +165,7 @@ static void tend_previous(struct local_unit *unit, const struct agent_unit *want
     struct agent_unit present = with_present_revision(unit, wanted);
     struct agent *agent = unit->pending->agent;
 
-    if (unit->file_hash[0] == '\0' || placeholder_is(unit) || unit->desired == AGENT_DESIRED_ABSENT)
+    if (unit->written == NULL || placeholder_is(unit) || unit->desired == AGENT_DESIRED_ABSENT)
         return;
     if (wanted->desired == UNIT_STATE_LOADED) {
         if (wanted->stop == 0 || wanted->stop > unit->record.generation)
@@ -246,10 +246,14 @@ static bool holds_any(const struct agent *agent)
 void prepare_accept(struct agent *agent, const struct agent_unit *wanted, size_t count, prepare_apply *apply)
 {
     _cleanup_(freep) bool *has_steps = xcalloc(count, sizeof *has_steps);
+    /* These references keep the parsed texts until the units have them. */
+    _cleanup_(freep) struct revision **stored = xcalloc(count, sizeof(struct revision *));
     bool may_be_tied;
 
     for (size_t i = 0; i < count; i++) {
-        has_steps[i] = wanted[i].desired != UNIT_STATE_INACTIVE && preparation_is_needed(&wanted[i]);
+        stored[i] = revision_get(&agent->revisions, wanted[i].hash, wanted[i].text, wanted[i].text_size);
+        has_steps[i] = wanted[i].desired != UNIT_STATE_INACTIVE &&
+                       preparation_is_needed(&wanted[i], revision_file(stored[i]));
         if (has_steps[i])
             hold(agent, &wanted[i], apply);
     }
@@ -267,6 +271,8 @@ void prepare_accept(struct agent *agent, const struct agent_unit *wanted, size_t
             prepare_cancel(unit);
         apply(agent, &wanted[i]);
     }
+    for (size_t i = 0; i < count; i++)
+        revision_release(stored[i]);
 }
 
 static bool is_ready(const struct preparation *p)

@@ -121,7 +121,7 @@ static char *masks_of(const char *unit, const struct host_dropins *dropins)
 enum prepare_result settings_get(struct preparation *p, struct unit_settings *ret)
 {
     const struct local_unit *unit = agent_find(p->agent, p->name);
-    const bool is_here = unit != NULL && unit->file_hash[0] != '\0';
+    const bool is_here = unit != NULL && unit->written != NULL;
     _cleanup_(host_dropins_done) struct host_dropins dropins = {0};
     _cleanup_(freep) char *text = NULL;
     struct err err = {0};
@@ -140,8 +140,11 @@ enum prepare_result settings_get(struct preparation *p, struct unit_settings *re
     add_options(ret->file, dropins.options);
     if (!p->agent->user)
         add_default_slice(ret->file, p->name);
-    if (is_here && unit_file_parse(unit->file_text, unit->file_text_size, &ret->present, NULL) >= 0)
+    if (is_here && revision_file(unit->written) != NULL) {
+        ret->present = unit_file_new();
+        add_options(ret->present, revision_file(unit->written));
         add_options(ret->present, dropins.options);
+    }
     ret->masks = masks_of(p->name, &dropins);
     return PREPARE_DONE;
 }

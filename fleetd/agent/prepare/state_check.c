@@ -10,7 +10,7 @@
 #include "base/cleanup.h"
 #include "units/quadlet/quadlet.h"
 
-static bool applies(const struct revision *revision)
+static bool applies(const struct assigned_revision *revision)
 {
     return revision->share != NULL && revision->share->n_state_directories > 0;
 }

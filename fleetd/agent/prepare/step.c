@@ -3,6 +3,7 @@
 
 #include "fleetd/agent/prepare/step.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -13,7 +14,7 @@ void prepare_mark_unreported(struct preparation *p)
     p->unreported = true;
     p->agent->prepare.changed = true;
     agent_wake(p->agent);
-    if (p->unit != NULL && (!p->is_carried_out || !streq(p->unit->file_hash, p->revision.hash)))
+    if (p->unit != NULL && (!p->is_carried_out || !revision_has_hash(p->unit->written, p->revision.hash)))
         agent_unit_mark_unreported(p->agent, p->unit);
 }
 

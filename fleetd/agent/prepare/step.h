@@ -14,7 +14,7 @@
 #define PREPARE_STEPS_MAX 10
 
 /* One revision of one unit, as the leader has sent it. */
-struct revision {
+struct assigned_revision {
     const char *name, *hash;
     const char *text; /* The stored unit file; NULL if the leader has left it out. Then no step applies. */
     size_t text_size;
@@ -39,12 +39,14 @@ struct dropin_query {
 /* Steps read the first five fields. The rest belongs to phase.c. */
 struct preparation {
     struct agent *agent;
-    struct revision revision; /* Replaced when the leader sends it again: steps keep no pointer into it. */
-    struct local_unit *unit;  /* The unit whose assignment waits for it; NULL: it is only prepared ahead. */
+    struct assigned_revision
+        revision;            /* Replaced when the leader sends it again: steps keep no pointer into it. */
+    struct local_unit *unit; /* The unit whose assignment waits for it; NULL: it is only prepared ahead. */
     struct written_unit written;    /* The additions of the steps that are done. */
     struct agent_ports surge_ports; /* Chosen for a surge copy that has not started yet. */
 
     char *name;
+    struct revision *stored;      /* Owns the options of 'revision'. */
     struct agent_unit assignment; /* A copy that owns its strings. */
     uint64_t batch;               /* That brought the assignment. */
     bool is_carried_out; /* The assignment did not wait: the unit has this revision, or is only stopped. */
@@ -83,7 +85,7 @@ struct preparation {
 
 struct prepare_step {
     const char *name; /* One word. */
-    bool (*applies)(const struct revision *revision);
+    bool (*applies)(const struct assigned_revision *revision);
     /* The following members may be NULL. */
     /* Begins or continues the work. '*state' belongs to the step, and is NULL at first. */
     enum prepare_result (*prepare)(struct preparation *p, void **state);

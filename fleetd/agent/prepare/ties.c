@@ -23,7 +23,7 @@ static const struct preparation *obstacle(const struct preparation *p)
 
 static bool is_on_host(const struct preparation *p)
 {
-    return p->unit->file_hash[0] != '\0' && !placeholder_is(p->unit);
+    return p->unit->written != NULL && !placeholder_is(p->unit);
 }
 
 static bool wait_for(struct preparation *p, const struct preparation *other, bool is_optional)
@@ -60,7 +60,7 @@ static bool review_list(struct preparation *p, const struct strlist *names, bool
 }
 
 /* The service of a socket or path unit; NULL: the unit is none. The caller owns the name. */
-static char *activated_service(const struct revision *revision)
+static char *activated_service(const struct assigned_revision *revision)
 {
     const bool is_socket = str_has_suffix(revision->name, ".socket");
     const char *named;

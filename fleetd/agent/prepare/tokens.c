@@ -3,6 +3,7 @@
 
 #include "fleetd/agent/prepare/tokens.h"
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/agent/ports/port_map.h"
 #include "fleetd/agent/prepare/step.h"
@@ -10,9 +11,9 @@
 void prepare_retire_tokens(struct local_unit *unit)
 {
     unit->retired_run = unit->run;
-    if (unit->file_hash[0] == '\0')
+    if (unit->written == NULL)
         return;
-    written_unit_tokens(unit->file_text, unit->file_text_size, &unit->retired_tokens);
+    written_unit_select(&unit->written->tokens, "", &unit->retired_tokens);
     if (port_map_of_tokens(&unit->retired_tokens, PORTS_STEP).count == 0)
         unit->fixed_ports_run = unit->run;
 }
@@ -24,7 +25,7 @@ static bool may_run_earlier_file(const struct local_unit *unit)
 
     if (!unit->known || streq(unit->active_state, "deactivating"))
         return true;
-    if (unit->file_hash[0] == '\0')
+    if (unit->written == NULL)
         return unit->file_missing;
     if (unit->stale != AGENT_STALE_NO)
         return true;
@@ -51,32 +52,21 @@ void prepare_review_tokens(struct agent *agent, struct local_unit *unit)
         agent_unit_save_record(agent, unit);
 }
 
-void prepare_select_tokens(const struct strlist *all, const char *step, struct strlist *tokens)
-{
-    const size_t size = strlen(step);
-
-    for (size_t i = 0; i < all->count; i++)
-        if (strncmp(all->items[i], step, size) == 0 && all->items[i][size] == ':')
-            strlist_add(tokens, all->items[i] + size + 1);
-}
-
 void prepare_used_tokens(const struct agent *agent, const char *step, struct strlist *tokens)
 {
-    _cleanup_(strlist_done) struct strlist written = {0};
+    _cleanup_(freep) char *prefix = xasprintf("%s:", step);
 
     for (const struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next) {
-        if (unit->file_hash[0] != '\0')
-            written_unit_tokens(unit->file_text, unit->file_text_size, &written);
-        written_unit_tokens(unit->text, unit->text_size, &written);
-        prepare_select_tokens(&unit->retired_tokens, step, tokens);
+        written_unit_select(revision_tokens(unit->written), prefix, tokens);
+        written_unit_select(revision_tokens(unit->wanted), prefix, tokens);
+        written_unit_select(&unit->retired_tokens, prefix, tokens);
     }
-    prepare_select_tokens(&written, step, tokens);
     for (const struct preparation *p = agent->prepare.all; p != NULL; p = p->next) {
-        prepare_select_tokens(&p->tokens, step, tokens);
-        prepare_select_tokens(&p->earlier_tokens, step, tokens);
+        written_unit_select(&p->tokens, prefix, tokens);
+        written_unit_select(&p->earlier_tokens, prefix, tokens);
     }
     for (const struct helper *helper = agent->helpers.all; helper != NULL; helper = helper->next)
-        prepare_select_tokens(&helper->tokens, step, tokens);
+        written_unit_select(&helper->tokens, prefix, tokens);
 }
 
 bool prepare_knows_tokens(const struct agent *agent)

@@ -15,9 +15,6 @@ void prepare_review_tokens(struct agent *agent, struct local_unit *unit);
 /* Appends the step's tokens that are in use, without the step's name. */
 void prepare_used_tokens(const struct agent *agent, const char *step, struct strlist *tokens);
 
-/* Appends those of 'all' that belong to the step, without the step's name. */
-void prepare_select_tokens(const struct strlist *all, const char *step, struct strlist *tokens);
-
 /* Whether prepare_used_tokens() is complete. It is not before the leader has sent all assignments, and while
  * a process may run whose file an earlier fleetd has replaced. */
 bool prepare_knows_tokens(const struct agent *agent);

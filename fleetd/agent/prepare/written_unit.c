@@ -176,3 +176,10 @@ void written_unit_tokens(const char *text, size_t size, struct strlist *tokens)
     line = xstrndup(text + TOKENS_AT, (size_t)(end - text) - TOKENS_AT);
     strlist_add_split(tokens, line, ' ');
 }
+
+void written_unit_select(const struct strlist *tokens, const char *prefix, struct strlist *ret)
+{
+    for (size_t i = 0; i < tokens->count; i++)
+        if (str_has_prefix(tokens->items[i], prefix))
+            strlist_add(ret, tokens->items[i] + strlen(prefix));
+}

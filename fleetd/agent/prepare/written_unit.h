@@ -44,5 +44,8 @@ void written_unit_hash(const char *text, size_t size, char ret[static UNIT_HASH_
 /* Appends the tokens of a written file. 'text' may be NULL. */
 void written_unit_tokens(const char *text, size_t size, struct strlist *tokens);
 
+/* Appends the rest of each token that begins with 'prefix', such as "STEP:". */
+void written_unit_select(const struct strlist *tokens, const char *prefix, struct strlist *ret);
+
 /* Replaces the specifiers %LETTER in 'text' by the values with the same index. The caller owns the result. */
 char *written_unit_expand(const char *text, const char *letters, const char *const *values);

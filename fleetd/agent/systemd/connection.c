@@ -84,8 +84,8 @@ static void lost(struct agent *agent, const char *why)
         systemd_runs_doubt(unit);
         unit->job = AGENT_JOB_NONE;
         unit->job_id = 0;
-        if (unit->stale == AGENT_STALE_NO && unit->file_hash[0] != '\0' &&
-            !streq(unit->record.hash, unit->file_hash))
+        if (unit->stale == AGENT_STALE_NO && unit->written != NULL &&
+            !revision_has_hash(unit->written, unit->record.hash))
             unit->stale = AGENT_STALE_UNKNOWN;
     }
     agent_check_all(agent);

@@ -73,12 +73,11 @@ static bool is_sigkill(const struct service_exit *end)
 
 static void find_oom(struct agent *agent, struct local_unit *unit, const struct service_exit *end)
 {
-    const uint64_t age_us =
-        container_is_unit(unit->file_text, unit->file_text_size) ? CONTAINER_OOM_AGE_US : OOM_AGE_US;
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    const uint64_t age_us = container_is_unit(unit->written) ? CONTAINER_OOM_AGE_US : OOM_AGE_US;
+    const struct unit_file *file = revision_file(unit->written);
     _cleanup_(freep) char *cause = NULL;
 
-    if (unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+    if (file == NULL)
         return;
     cause = describe_oom(file);
     if (streq(end->result, "oom-kill")) {
@@ -101,7 +100,7 @@ void exit_cause_find(struct agent *agent, struct local_unit *unit, const struct 
         unit->exit.is_pending = false;
         agent_unit_set_exit_cause(agent, unit, NULL);
     }
-    if (unit->file_text == NULL || unit->exit.cause != NULL || streq(end->result, "success"))
+    if (unit->written == NULL || unit->exit.cause != NULL || streq(end->result, "success"))
         return;
     if (streq(end->result, "oom-kill") || (is_new && is_sigkill(end) && !unit->ran_exec_stop))
         find_oom(agent, unit, end);

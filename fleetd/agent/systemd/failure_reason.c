@@ -266,7 +266,7 @@ void failure_reason_ask(struct agent *agent, struct local_unit *unit, uint64_t s
     ask(agent, &(struct question){.unit = xstrdup(unit->name),
                                   .error = xstrdup(unit->error),
                                   .since_us = since_us,
-                                  .is_container = container_is_unit(unit->file_text, unit->file_text_size),
+                                  .is_container = container_is_unit(unit->written),
                                   .start_us = unit->asked_us});
 }
 

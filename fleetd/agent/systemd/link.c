@@ -36,7 +36,7 @@ static void send_enable(struct agent *agent, struct local_unit *const *units, si
  * that wait for the unit get the error. */
 static void note_unprepared(struct agent *agent, struct local_unit *unit)
 {
-    if (streq(unit->hash, unit->file_hash)) /* Otherwise a newer content is tried at once. */
+    if (revision_has_hash(unit->written, unit->hash)) /* Otherwise a newer content is tried at once. */
         agent_unit_set_result(agent, unit, unit->generation, "error");
 }
 
@@ -60,7 +60,7 @@ static void send_enable(struct agent *agent, struct local_unit *const *units, si
     sd_bus_message *m = systemd_new_call(agent, "EnableUnitFiles");
 
     for (size_t i = 0; i < count && agent->links != NULL; i++)
-        agent_aliases_link(agent->links, units[i]->name, units[i]->file_text, units[i]->file_text_size);
+        agent_aliases_link(agent->links, units[i]->name, revision_file(units[i]->written));
     if (m != NULL) {
         systemd_append_paths(m, agent, units, count);
         sd_bus_message_append(m, "bb", true, true);
@@ -216,7 +216,7 @@ static void on_fragment_path(struct systemd_call *call, sd_bus_message *m, const
         agent_unit_set_idle(agent, unit);
         unit->stale = AGENT_STALE_YES;
         unit->known = false;
-        if (!host_unit_is_same(path, unit->file_text, unit->file_text_size))
+        if (!host_unit_is_same(path, revision_file(unit->written)))
             unit->record.restart = true;
         agent_unit_save_record(agent, unit);
         return;
@@ -299,7 +299,7 @@ static void send_remove(struct agent *agent, struct local_unit *const *units, si
 /* Starts the host's own unit of this name again, if it was running before the cluster's. */
 static void start_displaced_unit(struct agent *agent, struct local_unit *unit)
 {
-    if (!unit->record.displaced || unit->file_hash[0] != '\0')
+    if (!unit->record.displaced || unit->written != NULL)
         return;
     agent_unit_log(unit, LOG_NOTICE, "the host's own unit of this name is started again");
     systemd_send(agent, systemd_new_job(agent, "StartUnit", unit->name), systemd_ignore_reply, NULL, 0);
@@ -342,7 +342,7 @@ static void remove_files(struct agent *agent, struct local_unit *const *units, s
         agent_unit_set_idle(agent, unit);
         agent_unit_removed(agent, unit);
         is_known = is_known || host_unit_exists(agent->links, agent->directory, unit->name, agent->user);
-        if (is_known && unit->file_hash[0] == '\0')
+        if (is_known && unit->written == NULL)
             named[named_count++] = unit;
     }
     if (named_count > 0)

@@ -60,11 +60,11 @@ static char *start_error(const char *result)
 /* Takes over 'error', and appends the unit's assertions: systemd does not log which one has failed. */
 static char *with_assertions(const struct local_unit *unit, char *error)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    const struct unit_file *file = revision_file(unit->written);
     struct strbuf text = {0};
     const char *separator = ": ";
 
-    if (unit->file_text == NULL || unit_file_parse(unit->file_text, unit->file_text_size, &file, NULL) < 0)
+    if (file == NULL)
         return error;
     strbuf_add(&text, error);
     free(error);
@@ -222,7 +222,7 @@ static void excuse_container_stop(struct agent *agent, struct local_unit *unit, 
         unit->ran_exec_stop = false;
     if (!streq(c->active, "failed") || !unit->ran_exec_stop ||
         (unit->exit_status != 128 + SIGKILL && unit->exit_status != 128 + SIGTERM) ||
-        !container_is_unit(unit->file_text, unit->file_text_size))
+        !container_is_unit(unit->written))
         return;
     systemd_reset_failed(agent, unit->name);
     c->active = "inactive";
@@ -374,8 +374,7 @@ static void read_service_changes(sd_bus_message *m, struct service_changes *ret)
 /* Whether the start of the present run has timed out in the checker, which is the last ExecStartPost=. */
 static bool has_missed_readiness(struct local_unit *unit)
 {
-    if (streq(unit->sub_state, "start-post") && unit->file_text != NULL &&
-        memmem(unit->file_text, unit->file_text_size, HEALTH_COMMAND, strlen(HEALTH_COMMAND)) != NULL)
+    if (streq(unit->sub_state, "start-post") && revision_contains(unit->written, HEALTH_COMMAND))
         unit->unready_run = unit->run;
     return unit->run != 0 && unit->unready_run == unit->run;
 }

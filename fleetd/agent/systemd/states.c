@@ -64,8 +64,7 @@ static void set_states(struct agent *agent, struct local_unit *unit, const struc
     }
     if (not_found && unit->linked && agent_unit_just_linked(agent, unit)) {
         unit->known = false;
-    } else if (not_found && unit->linked && unit->file_hash[0] != '\0' &&
-               unit->desired != AGENT_DESIRED_ABSENT) {
+    } else if (not_found && unit->linked && unit->written != NULL && unit->desired != AGENT_DESIRED_ABSENT) {
         bool repaired = agent_unit_repair(agent, unit);
 
         if (agent_dropin_exists(&unit->dropin)) /* The drop-in is in the link's directory. */

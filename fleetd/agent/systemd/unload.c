@@ -3,6 +3,7 @@
 
 #include "fleetd/agent/systemd/unload.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
@@ -121,11 +122,11 @@ static bool try_content(struct agent *agent, const struct local_unit *unit)
     struct agent_trial *trial = &agent->trial;
     _cleanup_(freep) char *name = systemd_trial_name(unit->name);
 
-    if (name == NULL || agent_files_overwrite(agent->links, UNIT_NAME_TRIAL ".service", unit->file_text,
-                                              unit->file_text_size) < 0)
+    if (name == NULL || agent_files_overwrite(agent->links, UNIT_NAME_TRIAL ".service", unit->written->text,
+                                              unit->written->size) < 0)
         return false;
     *trial = (struct agent_trial){.good = true};
-    memcpy(trial->hash, unit->file_hash, sizeof trial->hash);
+    snprintf(trial->hash, sizeof trial->hash, "%s", revision_hash(unit->written));
     ask(agent, name, content_questions, ARRAY_SIZE(content_questions), on_content_answer, NULL);
     return true;
 }
@@ -164,7 +165,7 @@ static void on_unit_answer(struct systemd_call *call, sd_bus_message *m, const s
 void systemd_examine_unit(struct agent *agent, struct local_unit *unit)
 {
     struct agent_trial *trial = &agent->trial;
-    bool is_tried = streq(trial->hash, unit->file_hash);
+    bool is_tried = revision_has_hash(unit->written, trial->hash);
 
     if (trial->users > 0 && !is_tried)
         return; /* One content at a time. The unit stays dirty until a call has ended. */

@@ -7,6 +7,7 @@ UNIT_TESTS += \
 	tests/unit/agent/test-plan \
 	tests/unit/agent/test-ports \
 	tests/unit/agent/test-probe \
+	tests/unit/agent/test-revision \
 	tests/unit/agent/test-runs \
 	tests/unit/agent/test-state-file \
 	tests/unit/agent/test-timer-rules \

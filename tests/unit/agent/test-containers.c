@@ -279,12 +279,15 @@ static void a_path_of_an_image_stays_one_word_of_the_header(void **state)
 {
     _cleanup_(freep) char *note = container_note(CONTAINER_STEP ":" NOTE_UNCOVERED, "/a b\n[Service]\\"),
                           *text = NULL, *warning = NULL;
+    struct revisions all = {0};
+    _cleanup_(revision_releasep) struct revision *written = NULL;
     _cleanup_(strlist_done) struct strlist tokens = {0};
 
     strlist_add(&tokens, note);
     assert_int_equal(written_unit_render(&(struct written_unit){0}, WEB, strlen(WEB), &tokens, &text, NULL),
                      0);
-    warning = container_warning(text, strlen(text));
+    written = revision_get(&all, NULL, text, strlen(text));
+    warning = container_warning(written);
     assert_has(warning, "keeps data in /a?b?[Service]?, which");
 }
 

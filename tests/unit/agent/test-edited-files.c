@@ -60,11 +60,9 @@ static int set_up(void **state)
     w->unit->desired = AGENT_DESIRED_LAUNCHED;
     w->unit->generation = w->unit->record.generation = w->unit->record.asked = 1;
     w->unit->linked = w->unit->record.launched = true;
-    w->unit->file_text = xstrdup(OURS);
-    w->unit->file_text_size = strlen(OURS);
-    unit_hash(OURS, strlen(OURS), w->unit->file_hash);
-    memcpy(w->unit->hash, w->unit->file_hash, sizeof w->unit->hash);
-    memcpy(w->unit->record.hash, w->unit->file_hash, sizeof w->unit->hash);
+    w->unit->written = revision_get(&w->agent.revisions, NULL, OURS, strlen(OURS));
+    memcpy(w->unit->hash, w->unit->written->hash, sizeof w->unit->hash);
+    memcpy(w->unit->record.hash, w->unit->written->hash, sizeof w->unit->hash);
     strcpy(w->unit->load_state, "loaded");
     strcpy(w->unit->active_state, "active");
     put(w, OURS);
@@ -207,7 +205,7 @@ static void test_nobody_says_what_is_wanted(void **state)
     put(w, EDITED);
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_NONE);
     says(w, EDITED);
-    memcpy(w->unit->record.hash, w->unit->file_hash, sizeof w->unit->record.hash);
+    memcpy(w->unit->record.hash, w->unit->written->hash, sizeof w->unit->record.hash);
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_NONE);
     says(w, OURS);
 }
@@ -250,7 +248,8 @@ static void test_a_template(void **state)
     w->agent.templates.check_edits = true;
     agent_templates_step(&w->agent);
     assert_true(w->agent.templates.stale);
-    assert_true(agent_files_mean_the_same(w->agent.directory_fd, "x@.service", OURS, strlen(OURS)));
+    assert_true(
+        agent_files_mean_the_same(w->agent.directory_fd, "x@.service", revision_file(w->unit->written)));
     agent_templates_done(&w->agent);
 }
 

@@ -83,6 +83,22 @@ static void make_folder(const struct world *w, const char *name)
     assert_int_equal(mkdir(at, 0755), 0);
 }
 
+static enum agent_install install_of(const char *text, size_t size)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+
+    unit_file_parse(text, size, &file, NULL);
+    return agent_files_install(file);
+}
+
+static bool means_the_same(int fd, const char *name, const char *text)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+
+    unit_file_parse(text, strlen(text), &file, NULL);
+    return agent_files_mean_the_same(fd, name, file);
+}
+
 /* tests/COMPATIBILITY.md §2.7 */
 static void test_install(void **state)
 {
@@ -106,7 +122,7 @@ static void test_install(void **state)
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(table); i++)
-        assert_int_equal(agent_files_install(table[i].text, strlen(table[i].text)), table[i].install);
+        assert_int_equal(install_of(table[i].text, strlen(table[i].text)), table[i].install);
 }
 
 /* systemd must notice new content, but no change in [X-Fleet]. */
@@ -134,14 +150,14 @@ static void test_sameness(void **state)
                       other[] = "[Service]\nA=2\n", broken[] = "[Service\n";
     const struct world *w = *state;
 
-    assert_false(agent_files_mean_the_same(w->fd, "a.service", old, strlen(old)));
+    assert_false(means_the_same(w->fd, "a.service", old));
     put(w, "a.service", old, false);
-    assert_true(agent_files_mean_the_same(w->fd, "a.service", old, strlen(old)));
-    assert_true(agent_files_mean_the_same(w->fd, "a.service", moved, strlen(moved)));
-    assert_false(agent_files_mean_the_same(w->fd, "a.service", other, strlen(other)));
-    assert_false(agent_files_mean_the_same(w->fd, "a.service", broken, strlen(broken)));
+    assert_true(means_the_same(w->fd, "a.service", old));
+    assert_true(means_the_same(w->fd, "a.service", moved));
+    assert_false(means_the_same(w->fd, "a.service", other));
+    assert_false(means_the_same(w->fd, "a.service", broken));
     put(w, "b.service", broken, false);
-    assert_false(agent_files_mean_the_same(w->fd, "b.service", broken, strlen(broken)));
+    assert_false(means_the_same(w->fd, "b.service", broken));
 }
 
 static void test_which_file_it_is(void **state)
@@ -210,7 +226,7 @@ static void note_file(const char *name, const char *text, size_t size, void *dat
     char hash[UNIT_HASH_SIZE];
 
     unit_hash(text, size, hash);
-    strbuf_addf(data, "%s %.7s %d\n", name, hash, agent_files_install(text, size));
+    strbuf_addf(data, "%s %.7s %d\n", name, hash, install_of(text, size));
 }
 
 static void test_scan(void **state)

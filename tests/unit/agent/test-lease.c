@@ -196,7 +196,7 @@ static void test_a_surge_copy_does_not_serve_for_a_unit_under_a_lease(void **sta
         .name = xstrdup("fleetd-surge-x.service"), .text = xstrdup(""), .state = HELPER_LEFTOVER};
     strlist_add(&left->tokens, "surge:revision=" HASH);
     DL_APPEND(w->agent.helpers.all, left);
-    strcpy(w->unit->file_hash, HASH);
+    revision_replace(&w->unit->written, revision_get(&w->agent.revisions, HASH, "", 0));
     w->unit->record.restart = true;
     w->unit->stop_ms = 0;
     begin_prepare_phase(w, &loop);

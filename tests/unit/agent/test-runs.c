@@ -517,10 +517,10 @@ static void test_other_units_do_not_make_it_slower(void **state)
 
 static struct local_unit *oneshot(struct world *w)
 {
+    static const char text[] = "[Service]\nType=oneshot\n";
     struct local_unit *unit = agent_unit_new(&w->agent, "a.service");
 
-    unit->file_text = xstrdup("[Service]\nType=oneshot\n");
-    unit->file_text_size = strlen(unit->file_text);
+    unit->written = revision_get(&w->agent.revisions, NULL, text, strlen(text));
     unit->record.asked = 17;
     systemd_runs_new_content(&w->agent, unit);
     return unit;

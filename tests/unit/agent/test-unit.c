@@ -46,7 +46,7 @@ static int set_up(void **state)
     strcpy(w->unit->load_state, "loaded");
     strcpy(w->unit->active_state, "active");
     strcpy(w->unit->hash, "second");
-    strcpy(w->unit->file_hash, "second");
+    revision_replace(&w->unit->written, revision_get(&w->agent.revisions, "second", "", 0));
     strcpy(w->unit->record.hash, "second");
     w->unit->record.generation = w->unit->record.asked = 1;
     w->unit->record.restart = true;
@@ -86,7 +86,7 @@ static void test_other_content_has_come(void **state)
     w->unit->generation = 3;
     strcpy(w->unit->hash, "third");
     assert_false(agent_unit_restarts_now(w->unit)); /* The file still has the second content. */
-    strcpy(w->unit->file_hash, "third");
+    revision_replace(&w->unit->written, revision_get(&w->agent.revisions, "third", "", 0));
     w->unit->stale = AGENT_STALE_YES;
     assert_false(agent_unit_restarts_now(w->unit)); /* systemd has it loaded. */
     w->unit->stale = AGENT_STALE_NO;
@@ -264,7 +264,7 @@ static void test_a_service_is_removed_after_its_timer_has_stopped(void **state)
     timer->known = true;
     timer->timer.starts = xstrdup("x.service");
     DL_APPEND2(w->agent.timers, timer, timer.prev, timer.next);
-    strcpy(timer->file_hash, "first");
+    revision_replace(&timer->written, revision_get(&w->agent.revisions, "first", "", 0));
     strcpy(timer->active_state, "active");
     strcpy(w->unit->active_state, "inactive");
     systemd_remove_units(&w->agent, &w->unit, 1);
@@ -340,7 +340,6 @@ static void test_a_new_error_does_not_wait_for_the_reason_of_the_last_one(void *
     struct world *w = *state;
 
     w->agent.why_works = true; /* So no thread starts. */
-    w->unit->file_text = xstrdup("");
     agent_unit_set_error(&w->agent, w->unit, "first error");
     failure_reason_ask(&w->agent, w->unit, 0);
     agent_unit_set_error(&w->agent, w->unit, "first error");
