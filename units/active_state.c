@@ -26,9 +26,12 @@ enum sub_state sub_state_from_string(const char *word)
     static const char *const words[] = {
         [SUB_STATE_START] = "start",
         [SUB_STATE_START_POST] = "start-post",
+        [SUB_STATE_STOP] = "stop",
         [SUB_STATE_EXITED] = "exited",
         [SUB_STATE_ELAPSED] = "elapsed",
         [SUB_STATE_FAILED] = "failed",
+        [SUB_STATE_DEAD_BEFORE_AUTO_RESTART] = "dead-before-auto-restart",
+        [SUB_STATE_FAILED_BEFORE_AUTO_RESTART] = "failed-before-auto-restart",
         [SUB_STATE_AUTO_RESTART] = "auto-restart",
         [SUB_STATE_AUTO_RESTART_QUEUED] = "auto-restart-queued",
     };

@@ -34,9 +34,12 @@ enum sub_state {
     SUB_STATE_OTHER,
     SUB_STATE_START,
     SUB_STATE_START_POST,
+    SUB_STATE_STOP,
     SUB_STATE_EXITED,
     SUB_STATE_ELAPSED,
     SUB_STATE_FAILED,
+    SUB_STATE_DEAD_BEFORE_AUTO_RESTART,
+    SUB_STATE_FAILED_BEFORE_AUTO_RESTART,
     SUB_STATE_AUTO_RESTART,        /* systemd waits for RestartSec=. */
     SUB_STATE_AUTO_RESTART_QUEUED, /* RestartSec= has passed, and the start job waits. */
     SUB_STATE_COUNT,

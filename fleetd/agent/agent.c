@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/agent/containers/step.h"
+#include "fleetd/agent/files/on_disk.h"
 #include "fleetd/agent/jobs/clock_watch.h"
 #include "fleetd/agent/jobs/placeholder.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
@@ -117,7 +118,7 @@ static void want_environment(struct agent *agent, struct local_unit *unit, const
 
     free(unit->environment);
     unit->environment = none ? NULL : xstrdup(text);
-    if (unit->written == NULL || unit->is_host_unit)
+    if (unit->written == NULL || agent_unit_is_foreign(unit))
         return; /* They are written with the unit's file. */
     agent_unit_write_environment(agent, unit);
     agent_unit_mark_dirty(agent, unit);
@@ -147,7 +148,7 @@ static void want_one(struct agent *agent, const struct agent_unit *wanted)
         want_absent(agent, unit);
         return;
     }
-    if (unit->environment != NULL || unit->has_environment || wanted->environment != NULL)
+    if (unit->environment != NULL || unit->file.has_environment || wanted->environment != NULL)
         want_environment(agent, unit, wanted->environment);
     if (is_wanted_already(unit, wanted, revision))
         return;
@@ -205,7 +206,7 @@ static void on_reconcile(uv_idle_t *idle)
     if (prepare_advance(agent, want_one))
         want_placeholders(agent);
     for (const struct local_unit *unit = agent->dirty; unit != NULL && agent->timers != NULL;
-         unit = unit->dirty_next)
+         unit = unit->work.dirty_next)
         if (placeholder_must_replace(agent, unit)) {
             const struct agent_unit placeholder = placeholder_assignment(unit->name);
 
@@ -329,7 +330,8 @@ bool agent_owns(const struct agent *agent, const char *name)
 {
     const struct local_unit *unit = agent_find(agent, name);
 
-    return unit != NULL && !unit->is_host_unit && (unit->written != NULL || unit->record.hash[0] != '\0');
+    return unit != NULL && !agent_unit_is_foreign(unit) &&
+           (unit->written != NULL || unit->record.hash[0] != '\0');
 }
 
 bool agent_is_job(const struct agent *agent, const char *name)
@@ -351,7 +353,7 @@ bool agent_is_informed(const struct agent *agent)
     if (!agent->attached)
         return false;
     HASH_ITER (hh, agent->units, unit, tmp)
-        if (!unit->known || systemd_runs_is_being_identified(unit))
+        if (!unit->state.known || systemd_runs_is_being_identified(unit))
             return false;
     return true;
 }
@@ -363,27 +365,12 @@ bool agent_bus_connected(const struct agent *agent)
 
 /* ---- begin and end ---- */
 
-/* Adds a unit that was on this host before fleetd started. */
-static struct local_unit *find_on_host(struct agent *agent, const char *name)
-{
-    struct local_unit *unit = agent_unit_new(agent, name);
-
-    unit->known = false;
-    unit->has_unknown_tokens = true;
-    if (agent->dropin_directory != NULL) {
-        unit->dropin = agent_dropin_read(agent->dropin_directory, name);
-        unit->has_environment = agent_environment_exists(agent->dropin_directory, name);
-    }
-    agent_unit_mark_unreported(agent, unit);
-    return unit;
-}
-
 /* The state file or a link names this unit, but its file is missing. systemd may still run it, and only
  * the agent would stop it. */
 static void on_leftover(const char *name, void *data)
 {
     if (!unit_name_is_template(name) && agent_find(data, name) == NULL)
-        find_on_host(data, name)->file_missing = true;
+        agent_unit_adopt(data, name, NULL, 0);
 }
 
 static void on_record(const char *name, const struct agent_record *record, void *data)
@@ -402,20 +389,10 @@ static void on_record(const char *name, const struct agent_record *record, void 
 
 static void on_file(const char *name, const char *text, size_t size, void *data)
 {
-    struct agent *agent = data;
-    struct local_unit *unit;
-
-    if (unit_name_is_template(name)) {
-        agent_templates_add_installed(agent, name, text, size);
-        return;
-    }
-    unit = find_on_host(agent, name);
-    unit->written = revision_get(&agent->revisions, NULL, text, size);
-    unit->install = agent_files_install(revision_file(unit->written));
-    agent_unit_complete_dropin(agent, unit, &unit->dropin);
-    agent_timer_new_content(agent, unit);
-    systemd_runs_new_content(agent, unit);
-    agent_templates_update_needs(agent, unit, true);
+    if (unit_name_is_template(name))
+        agent_templates_add_installed(data, name, text, size);
+    else
+        agent_unit_adopt(data, name, text, size);
 }
 
 /* Continues what an earlier fleetd had begun: files that were written, but that systemd has not loaded. */
@@ -425,18 +402,18 @@ static void adopt_files(struct agent *agent)
 
     /* These units were never loaded by systemd, or were forgotten: if one runs, it is not the cluster's. */
     HASH_ITER (hh, agent->units, unit, tmp)
-        if (unit->file_missing && unit->record.hash[0] == '\0' && !unit->record.displaced)
+        if (unit->file.is_missing && unit->record.hash[0] == '\0' && !unit->record.displaced)
             agent_unit_free(agent, unit);
     if (agent->links != NULL)
         agent_files_links(agent->links, agent->directory, on_leftover, agent);
     HASH_ITER (hh, agent->units, unit, tmp) {
-        unit->linked = !unit->file_missing && revision_has_hash(unit->written, unit->record.hash);
-        unit->stale = unit->linked && !unit->record.halfway ? AGENT_STALE_NO : AGENT_STALE_UNKNOWN;
+        unit->link.exists = !unit->file.is_missing && revision_has_hash(unit->written, unit->record.hash);
+        unit->link.stale = unit->link.exists && !unit->record.halfway ? AGENT_STALE_NO : AGENT_STALE_UNKNOWN;
         if (agent_dropin_notes(&unit->dropin)) /* systemd may still have the command of an older form. */
-            unit->stale = AGENT_STALE_UNKNOWN;
-        unit->untried = !unit->linked;
-        unit->record.earlier_run |= !unit->linked;
-        unit->disable = !unit->linked; /* An older content may have been enabled. */
+            unit->link.stale = AGENT_STALE_UNKNOWN;
+        unit->link.untried = !unit->link.exists;
+        unit->record.earlier_run |= !unit->link.exists;
+        unit->link.must_disable = !unit->link.exists; /* An older content may have been enabled. */
         /* Running units get the same drop-in as those that are started from now on. */
         if (unit->dropin.old)
             agent_unit_renew_dropin(agent, unit);

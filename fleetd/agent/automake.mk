@@ -40,6 +40,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/files/host_unit.c fleetd/agent/files/host_unit.h \
 	fleetd/agent/files/host_dropins.c fleetd/agent/files/host_dropins.h \
 	fleetd/agent/files/log_limit.c fleetd/agent/files/log_limit.h \
+	fleetd/agent/files/on_disk.c fleetd/agent/files/on_disk.h \
 	fleetd/agent/files/templates.c fleetd/agent/files/templates.h \
 	fleetd/agent/files/unit_files.c fleetd/agent/files/unit_files.h \
 	fleetd/agent/health/probe.c fleetd/agent/health/probe.h \

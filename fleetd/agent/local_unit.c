@@ -27,8 +27,8 @@
 void agent_unit_set_skipped(struct agent *agent, struct local_unit *unit, bool skipped)
 {
     unit->record.skipped = skipped;
-    free(unit->skipped);
-    unit->skipped = skipped ? agent_files_conditions(revision_file(unit->written)) : NULL;
+    free(unit->state.skipped);
+    unit->state.skipped = skipped ? agent_files_conditions(revision_file(unit->written)) : NULL;
     agent_unit_mark_unreported(agent, unit);
 }
 
@@ -51,19 +51,20 @@ static void check_later_failure(struct agent *agent, struct local_unit *unit)
 {
     const uint64_t now_us = uv_hrtime() / 1000;
 
-    if (!streq(unit->sub_state, "failed")) {
-        if (unit->error_kind == AGENT_ERROR_AFTER_START)
+    if (unit->state.sub != SUB_STATE_FAILED) {
+        if (unit->error.kind == AGENT_ERROR_AFTER_START)
             agent_unit_set_error(agent, unit, NULL);
         return;
     }
-    if (unit->error != NULL || unit->watch != NULL || unit->desired != AGENT_DESIRED_LAUNCHED || unit->busy ||
-        unit->job != AGENT_JOB_NONE || !unit->record.launched ||
+    if (unit->error.text != NULL || unit->watch != NULL || unit->desired != AGENT_DESIRED_LAUNCHED ||
+        unit->work.busy || unit->job.type != AGENT_JOB_NONE || !unit->record.launched ||
         unit->record.generation != unit->generation || !streq(unit->record.result, "done"))
         return;
     agent_unit_set_error(agent, unit, "it failed after it had started");
-    unit->error_kind = AGENT_ERROR_AFTER_START;
-    failure_reason_ask(
-        agent, unit, now_us > unit->asked_us + FAILED_WITHIN_US ? now_us - FAILED_WITHIN_US : unit->asked_us);
+    unit->error.kind = AGENT_ERROR_AFTER_START;
+    failure_reason_ask(agent, unit,
+                       now_us > unit->job.asked_us + FAILED_WITHIN_US ? now_us - FAILED_WITHIN_US
+                                                                      : unit->job.asked_us);
 }
 
 void agent_unit_check_recovery(struct agent *agent, struct local_unit *unit)
@@ -72,7 +73,7 @@ void agent_unit_check_recovery(struct agent *agent, struct local_unit *unit)
 
     check_later_failure(agent, unit);
     /* After other results, such as "dependency", the process from before a restart may still run. */
-    if (!streq(unit->active_state, "active") || unit->job != AGENT_JOB_NONE || !record->launched ||
+    if (unit->state.active != ACTIVE_STATE_ACTIVE || unit->job.type != AGENT_JOB_NONE || !record->launched ||
         (!streq(record->result, "failed") && !streq(record->result, "timeout")))
         return;
     agent_unit_set_error(agent, unit, NULL);
@@ -83,152 +84,25 @@ void agent_unit_check_recovery(struct agent *agent, struct local_unit *unit)
  * of some milliseconds: systemd misses a unit that was linked right after such a search. */
 bool agent_unit_just_linked(struct agent *agent, struct local_unit *unit)
 {
-    if (!unit->newly_linked)
+    if (!unit->link.is_new)
         return false;
-    unit->newly_linked = false; /* Wait only once. */
+    unit->link.is_new = false; /* Wait only once. */
     agent_unit_pause(agent, unit, LOOK_AGAIN_MS);
     return true;
 }
 
 void agent_unit_explain_load_error(struct agent *agent, struct local_unit *unit)
 {
-    if (streq(unit->load_state, "bad-setting") || streq(unit->load_state, "error"))
-        failure_reason_ask(agent, unit, unit->written_us);
-}
-
-struct agent_dropin agent_unit_dropin(const struct agent *agent, const struct local_unit *unit)
-{
-    struct agent_dropin dropin = {.token = unit->stop_ms > 0 ? unit->token : 0, .stop_ms = unit->stop_ms};
-
-    if (unit->is_noted) {
-        dropin.job = unit->generation;
-        memcpy(dropin.hash, unit->hash, sizeof dropin.hash);
-        dropin.earlier = systemd_runs_earlier(unit);
-    }
-    agent_unit_complete_dropin(agent, unit, &dropin);
-    return dropin;
-}
-
-/* KillMode=mixed: such a stop leaves no process either, like one with control-group, but sends SIGTERM only
- * to the main process. */
-void agent_unit_complete_dropin(const struct agent *agent, const struct local_unit *unit,
-                                struct agent_dropin *dropin)
-{
-    const struct unit_file *file;
-
-    if (!agent_dropin_exists(dropin))
-        return;
-    dropin->notes = agent->runs.directory != NULL ? agent->runs.directory : "";
-    dropin->mixed = dropin->unlimited_log = false;
-    file = revision_file(unit->written);
-    if (file == NULL)
-        return;
-    dropin->unlimited_log = dropin->job > 0 && log_limit_is_off(file);
-    for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].name, "KillMode"))
-            dropin->mixed = dropin->stop_ms > 0 && streq(file->options[i].value, "mixed");
-}
-
-void agent_unit_renew_dropin(struct agent *agent, struct local_unit *unit)
-{
-    struct err err = {0};
-    int r;
-
-    unit->dropin.old = false;
-    agent_unit_complete_dropin(agent, unit, &unit->dropin);
-    r = agent_dropin_write(agent->dropin_directory, unit->name, &unit->dropin, &err);
-    if (r < 0)
-        agent_unit_log(unit, LOG_WARNING, "%s", err_text(&err, r));
-    unit->stale = AGENT_STALE_UNKNOWN;
-}
-
-/* The leader's variables, except those that the unit's file sets. The caller owns the text. */
-static char *default_variables(const struct local_unit *unit)
-{
-    const struct unit_file *file = revision_file(unit->written);
-
-    return file != NULL ? environment_defaults(file, unit->environment) : xstrdup(unit->environment);
-}
-
-void agent_unit_write_environment(struct agent *agent, struct local_unit *unit)
-{
-    _cleanup_(freep) char *variables = unit->environment != NULL ? default_variables(unit) : NULL;
-    struct err err = {0};
-    int r = 1;
-
-    if (agent->dropin_directory == NULL || (variables == NULL && !unit->has_environment))
-        return;
-    if (variables == NULL)
-        agent_environment_remove(agent->dropin_directory, unit->name);
-    else
-        r = agent_environment_write(agent->dropin_directory, unit->name, variables, &err);
-    if (r < 0) {
-        agent_unit_log(unit, LOG_WARNING, "%s", err_text(&err, r));
-        return;
-    }
-    unit->has_environment = variables != NULL;
-    if (r > 0 && unit->stale == AGENT_STALE_NO)
-        unit->stale = AGENT_STALE_UNKNOWN; /* systemd may have loaded the older drop-in. */
-}
-
-bool agent_unit_repair(struct agent *agent, struct local_unit *unit)
-{
-    _cleanup_(freep) char *path = xasprintf("%s/%s", agent->directory, unit->name);
-    struct err err = {0};
-    int r;
-
-    if (unit->written == NULL || agent_files_is(agent->directory_fd, unit->name, path))
-        return false;
-    agent_renew_directory(agent);
-    r = agent_files_write(agent->directory_fd, unit->name, unit->written->text, unit->written->size, false,
-                          &err);
-    agent_unit_log(unit, LOG_WARNING, "%s was removed%s%s", path,
-                   r < 0 ? ", and cannot be written again: " : "",
-                   r < 0 ? err_text(&err, r) : ": it is written again");
-    return true;
+    if (unit->state.load == LOAD_STATE_BAD_SETTING || unit->state.load == LOAD_STATE_ERROR)
+        failure_reason_ask(agent, unit, unit->file.written_us);
 }
 
 void agent_unit_prepared(struct agent *agent, struct local_unit *unit)
 {
-    unit->edit_loaded = false;
-    unit->retired_run = unit->run;
-    unit->record.earlier_run |= unit->retired_tokens.count > 0;
+    unit->edits.is_loaded = false;
+    prepare_note_loaded(unit);
     snprintf(unit->record.hash, sizeof unit->record.hash, "%s", revision_hash(unit->written));
     agent_unit_save_record(agent, unit);
-}
-
-void agent_unit_removed(struct agent *agent, struct local_unit *unit)
-{
-    struct err err = {0};
-
-    unit->linked = false;
-    if (unit->desired !=
-        /* The unit is wanted again: its file is still good, or will be replaced. */
-        AGENT_DESIRED_ABSENT) {
-        unit->stale = AGENT_STALE_UNKNOWN;
-        return;
-    }
-    if (agent->links != NULL)
-        agent_files_unlink(agent->links, agent->directory, unit->name);
-    if ((agent_dropin_exists(&unit->dropin) &&
-         agent_dropin_remove(agent->dropin_directory, unit->name, &err) < 0) ||
-        agent_files_remove(agent->directory_fd, unit->name, &err) < 0) {
-        agent_unit_fail(agent, unit, "remove", err.text);
-        return;
-    }
-    prepare_retire_tokens(unit);
-    revision_replace(&unit->written, NULL);
-    unit->file_missing = false;
-    unit->install = AGENT_INSTALL_NONE;
-    agent_unit_set_error(agent, unit, NULL);
-    if (unit->has_environment)
-        agent_environment_remove(agent->dropin_directory, unit->name);
-    unit->has_environment = false;
-    unit->dropin = (struct agent_dropin){0};
-    unit->same_as_host_unit = false;
-    unit->record = (struct agent_record){.displaced = unit->record.displaced};
-    agent_records_note(&agent->records, unit->name, unit->record.displaced ? &unit->record : NULL);
-    agent_unit_log(unit, LOG_INFO, "removed");
 }
 
 void agent_unit_leave_stopped(struct agent *agent, struct local_unit *unit)
@@ -242,23 +116,20 @@ void agent_unit_leave_stopped(struct agent *agent, struct local_unit *unit)
 
 /* ---- facts for the plan ---- */
 
-static enum agent_active active_of(const char *word)
+static enum agent_active active_of(enum active_state state)
 {
-    static const char *const words[AGENT_ACTIVE_COUNT] = {
-        [AGENT_ACTIVE_INACTIVE] = "inactive",
-        [AGENT_ACTIVE_FAILED] = "failed",
-        [AGENT_ACTIVE_ACTIVATING] = "activating",
-        [AGENT_ACTIVE_DEACTIVATING] = "deactivating",
-    };
-    int i = STR_INDEX(words, word);
-
-    return i >= 0 ? (enum agent_active)i
-                  : AGENT_ACTIVE_ACTIVE; /* Also "reloading", "maintenance", and new words. */
+    switch (state) {
+    case ACTIVE_STATE_INACTIVE: return AGENT_ACTIVE_INACTIVE;
+    case ACTIVE_STATE_FAILED: return AGENT_ACTIVE_FAILED;
+    case ACTIVE_STATE_ACTIVATING: return AGENT_ACTIVE_ACTIVATING;
+    case ACTIVE_STATE_DEACTIVATING: return AGENT_ACTIVE_DEACTIVATING;
+    default: return AGENT_ACTIVE_ACTIVE; /* Also "reloading", "maintenance", and new words. */
+    }
 }
 
 bool agent_unit_has_load_error(const struct local_unit *unit)
 {
-    return unit->load_state[0] != '\0' && !streq(unit->load_state, "loaded");
+    return unit->state.load != LOAD_STATE_NONE && unit->state.load != LOAD_STATE_LOADED;
 }
 
 /* Whether the desired state was carried out. After an error it was not, unless systemd cannot load a unit
@@ -299,15 +170,16 @@ bool agent_unit_needs_restart(const struct local_unit *unit)
  * The unit that runs is the host's. */
 static bool is_host_unit_again(const struct local_unit *unit)
 {
-    return unit->file_missing && unit->record.displaced && unit->record.hash[0] == '\0';
+    return unit->file.is_missing && unit->record.displaced && unit->record.hash[0] == '\0';
 }
 
 /* A unit without a file that systemd may still run counts as one with another content. */
 static enum agent_file file_of(const struct local_unit *unit)
 {
     if (unit->written == NULL)
-        return unit->file_missing || (unit->host_unit_checked && !unit->known) ? AGENT_FILE_OTHER
-                                                                               : AGENT_FILE_NONE;
+        return unit->file.is_missing || (unit->claim.state == CLAIM_CHECKING && !unit->state.known)
+                   ? AGENT_FILE_OTHER
+                   : AGENT_FILE_NONE;
     return revision_has_hash(unit->written, unit->hash) && unit->wanted == NULL ? AGENT_FILE_SAME
                                                                                 : AGENT_FILE_OTHER;
 }
@@ -324,26 +196,29 @@ void agent_facts(const struct local_unit *unit, struct agent_facts *ret)
     *ret = (struct agent_facts){
         .desired = unit->desired,
         .file = file_of(unit),
-        .active = active_of(unit->active_state),
-        .job = unit->job,
-        .stale = unit->stale,
-        .unload = unit->unload,
+        .active = active_of(unit->state.active),
+        .job = unit->job.type,
+        .stale = unit->link.stale,
+        .unload = unit->unload == UNLOAD_ALLOWED    ? AGENT_UNLOAD_YES
+                  : unit->unload == UNLOAD_REJECTED ? AGENT_UNLOAD_NO
+                                                    : AGENT_UNLOAD_UNKNOWN,
         .halfway = unit->record.halfway,
-        .busy = unit->busy || unit->on_recorded != NULL || (unit->retry_at_ms != 0 && !unit->states_outdated),
-        .check_in_pause = unit->retry_at_ms != 0 && unit->states_outdated,
-        .known = unit->known && (unit->desired != AGENT_DESIRED_LOADED || unit->load_state[0] != '\0' ||
-                                 unit->written == NULL),
-        .linked = unit->linked,
+        .busy = unit->work.busy || unit->on_recorded != NULL ||
+                (unit->work.retry_at_ms != 0 && !unit->state.outdated),
+        .check_in_pause = unit->work.retry_at_ms != 0 && unit->state.outdated,
+        .known = unit->state.known && (unit->desired != AGENT_DESIRED_LOADED ||
+                                       unit->state.load != LOAD_STATE_NONE || unit->written == NULL),
+        .linked = unit->link.exists,
         .restart = agent_unit_needs_restart(unit) && !unit->has_succeeded,
         .start_suffices = !unit_name_restarts(unit->name),
-        .unstoppable = unit->unstoppable || !unit_name_stops(unit->name) || is_host_unit_again(unit),
-        .asked = unit->has_succeeded || (!unit->lease_ended && !unit->record.halfway &&
+        .unstoppable = unit->job.unstoppable || !unit_name_stops(unit->name) || is_host_unit_again(unit),
+        .asked = unit->has_succeeded || (!unit->lease.has_ended && !unit->record.halfway &&
                                          unit->record.launched && unit->record.asked == unit->generation),
-        .done = !unit->lease_ended && !unit->record.halfway && is_done(unit),
+        .done = !unit->lease.has_ended && !unit->record.halfway && is_done(unit),
         .dropin_other = needs_other_dropin(unit),
-        .no_lease = unit->no_lease,
+        .no_lease = unit->lease.is_missing,
         .run_ended = unit->update.spares_run ||
-                     (unit->stopped_generation != 0 && unit->stopped_generation == unit->generation),
+                     (unit->job.stopped_generation != 0 && unit->job.stopped_generation == unit->generation),
         .update_waits = unit->update.waits,
     };
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One unit on this host: its results, its files, and the facts from which plan.c plans it. */
+/* One unit on this host: its results, and the facts from which plan.c plans it. */
 #pragma once
 
 #include "fleetd/agent/state.h"
@@ -20,26 +20,8 @@ bool agent_unit_just_linked(struct agent *agent, struct local_unit *unit);
 /* If systemd could not load the unit, searches the journal for the reason: D-Bus does not give one. */
 void agent_unit_explain_load_error(struct agent *agent, struct local_unit *unit);
 
-/* The drop-in that the unit needs; all zero if it needs none. */
-struct agent_dropin agent_unit_dropin(const struct agent *agent, const struct local_unit *unit);
-
-/* Sets what the drop-in has from the unit's file. */
-void agent_unit_complete_dropin(const struct agent *agent, const struct local_unit *unit,
-                                struct agent_dropin *dropin);
-
-/* Writes the unit's drop-in again, with the values that it had. */
-void agent_unit_renew_dropin(struct agent *agent, struct local_unit *unit);
-/* Writes the variables that the leader has sent, or removes older ones. */
-void agent_unit_write_environment(struct agent *agent, struct local_unit *unit);
-
-/* Writes the unit's file again if somebody has removed it. Returns false if the file is there. */
-bool agent_unit_repair(struct agent *agent, struct local_unit *unit);
-
 /* systemd has loaded the file's content. */
 void agent_unit_prepared(struct agent *agent, struct local_unit *unit);
-
-/* systemd has disabled the unit: removes its files, unless the unit is wanted again. */
-void agent_unit_removed(struct agent *agent, struct local_unit *unit);
 
 /* A unit that is halfway is not wanted as running any more: do not start it. */
 void agent_unit_leave_stopped(struct agent *agent, struct local_unit *unit);

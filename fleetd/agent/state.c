@@ -29,23 +29,21 @@ struct local_unit *agent_unit_new(struct agent *agent, const char *name)
     struct local_unit *unit = NEW0(struct local_unit);
 
     unit->name = xstrdup(name);
-    unit->written_us = unit->asked_us = uv_hrtime() / 1000;
-    unit->known = true; /* systemd has never seen it: its states are these. */
-    snprintf(unit->active_state, sizeof unit->active_state, "inactive");
-    snprintf(unit->sub_state, sizeof unit->sub_state, "dead");
+    unit->file.written_us = unit->job.asked_us = uv_hrtime() / 1000;
+    /* systemd has never seen it: its states are these. */
+    unit->state = (struct unit_view){
+        .known = true, .active = ACTIVE_STATE_INACTIVE, .active_word = "inactive", .sub_word = "dead"};
     HASH_ADD_KEYPTR(hh, agent->units, unit->name, strlen(unit->name), unit);
     return unit;
 }
 
 void agent_unit_free(struct agent *agent, struct local_unit *unit)
 {
-    assert(!unit->busy || agent->closing);
-    if (unit->dirty)
-        DL_DELETE2(agent->dirty, unit, dirty_prev, dirty_next);
-    if (unit->unreported)
-        DL_DELETE2(agent->unreported, unit, unreported_prev, unreported_next);
-    if (unit->preparing)
-        DL_DELETE2(agent->preparing, unit, preparing_prev, preparing_next);
+    assert(!unit->work.busy || agent->closing);
+    agent_unit_clear_dirty(agent, unit);
+    agent_unit_clear_unreported(agent, unit);
+    if (unit->work.preparing)
+        DL_DELETE2(agent->preparing, unit, work.preparing_prev, work.preparing_next);
     if (unit->timer.starts != NULL)
         DL_DELETE2(agent->timers, unit, timer.prev, timer.next);
     HASH_DEL(agent->units, unit);
@@ -54,18 +52,19 @@ void agent_unit_free(struct agent *agent, struct local_unit *unit)
         agent_wake(agent);
     }
     strlist_done(&unit->templates);
-    if (unit->retired_tokens.count > 0 || unit->has_unknown_tokens)
+    if (unit->retired.tokens.count > 0 || unit->retired.is_unknown)
         agent->prepare.collect_due = true;
-    strlist_done(&unit->retired_tokens);
+    strlist_done(&unit->retired.tokens);
     free(unit->name);
     revision_release(unit->wanted);
     revision_release(unit->written);
     free(unit->environment);
     strlist_done(&unit->jobs);
-    free(unit->error);
-    free(unit->bare_error);
+    free(unit->error.text);
+    free(unit->error.bare);
+    free(unit->exit.text);
     free(unit->exit.cause);
-    free(unit->skipped);
+    free(unit->state.skipped);
     free(unit->watch);
     free(unit->timer.starts);
     free(unit);
@@ -79,27 +78,34 @@ void agent_wake(struct agent *agent)
 
 void agent_unit_mark_dirty(struct agent *agent, struct local_unit *unit)
 {
-    if (!unit->dirty) {
-        unit->dirty = true;
-        DL_APPEND2(agent->dirty, unit, dirty_prev, dirty_next);
+    if (!unit->work.dirty) {
+        unit->work.dirty = true;
+        DL_APPEND2(agent->dirty, unit, work.dirty_prev, work.dirty_next);
     }
     agent_wake(agent);
 }
 
 void agent_unit_clear_dirty(struct agent *agent, struct local_unit *unit)
 {
-    if (unit->dirty)
-        DL_DELETE2(agent->dirty, unit, dirty_prev, dirty_next);
-    unit->dirty = false;
+    if (unit->work.dirty)
+        DL_DELETE2(agent->dirty, unit, work.dirty_prev, work.dirty_next);
+    unit->work.dirty = false;
 }
 
 void agent_unit_mark_unreported(struct agent *agent, struct local_unit *unit)
 {
-    if (!unit->unreported) {
-        unit->unreported = true;
-        DL_APPEND2(agent->unreported, unit, unreported_prev, unreported_next);
+    if (!unit->work.unreported) {
+        unit->work.unreported = true;
+        DL_APPEND2(agent->unreported, unit, work.unreported_prev, work.unreported_next);
     }
     agent_wake(agent);
+}
+
+void agent_unit_clear_unreported(struct agent *agent, struct local_unit *unit)
+{
+    if (unit->work.unreported)
+        DL_DELETE2(agent->unreported, unit, work.unreported_prev, work.unreported_next);
+    unit->work.unreported = false;
 }
 
 void agent_unit_save_record(struct agent *agent, struct local_unit *unit)
@@ -122,25 +128,25 @@ void agent_unit_log(const struct local_unit *unit, int priority, const char *for
 
 static void set_preparing(struct agent *agent, struct local_unit *unit, bool preparing)
 {
-    if (unit->preparing == preparing)
+    if (unit->work.preparing == preparing)
         return;
-    unit->preparing = preparing;
+    unit->work.preparing = preparing;
     if (preparing)
-        DL_APPEND2(agent->preparing, unit, preparing_prev, preparing_next);
+        DL_APPEND2(agent->preparing, unit, work.preparing_prev, work.preparing_next);
     else
-        DL_DELETE2(agent->preparing, unit, preparing_prev, preparing_next);
+        DL_DELETE2(agent->preparing, unit, work.preparing_prev, work.preparing_next);
 }
 
 void agent_unit_set_busy(struct agent *agent, struct local_unit *unit, bool preparing)
 {
-    unit->busy = true;
+    unit->work.busy = true;
     agent_unit_clear_dirty(agent, unit);
     set_preparing(agent, unit, preparing);
 }
 
 void agent_unit_set_idle(struct agent *agent, struct local_unit *unit)
 {
-    unit->busy = false;
+    unit->work.busy = false;
     set_preparing(agent, unit, false);
     agent_unit_mark_dirty(agent, unit);
 }
@@ -154,8 +160,8 @@ static void retry_arm(struct agent *agent)
     struct local_unit *unit, *tmp;
 
     HASH_ITER (hh, agent->units, unit, tmp)
-        if (unit->retry_at_ms != 0 && unit->retry_at_ms < first)
-            first = unit->retry_at_ms;
+        if (unit->work.retry_at_ms != 0 && unit->work.retry_at_ms < first)
+            first = unit->work.retry_at_ms;
     if (first == UINT64_MAX)
         uv_timer_stop(&agent->retry);
     else
@@ -169,9 +175,9 @@ static void on_retry(uv_timer_t *timer)
     struct local_unit *unit, *tmp;
 
     HASH_ITER (hh, agent->units, unit, tmp) {
-        if (unit->retry_at_ms == 0 || unit->retry_at_ms > now)
+        if (unit->work.retry_at_ms == 0 || unit->work.retry_at_ms > now)
             continue;
-        unit->retry_at_ms = 0;
+        unit->work.retry_at_ms = 0;
         agent_unit_mark_dirty(agent, unit);
     }
     retry_arm(agent);
@@ -179,13 +185,13 @@ static void on_retry(uv_timer_t *timer)
 
 void agent_unit_set_error(struct agent *agent, struct local_unit *unit, const char *error)
 {
-    if (error == NULL ? unit->error == NULL : unit->error != NULL && streq(unit->error, error))
+    if (error == NULL ? unit->error.text == NULL : unit->error.text != NULL && streq(unit->error.text, error))
         return;
-    free(unit->error);
-    unit->error = xstrdup(error);
-    unit->error_kind = AGENT_ERROR_OTHER;
-    unit->reason_pending = false; /* That search is about the earlier error. */
-    free(TAKE_PTR(unit->bare_error));
+    free(unit->error.text);
+    unit->error.text = xstrdup(error);
+    unit->error.kind = AGENT_ERROR_OTHER;
+    unit->error.is_pending = false; /* That search is about the earlier error. */
+    free(TAKE_PTR(unit->error.bare));
     agent_unit_mark_unreported(agent, unit);
 }
 
@@ -200,7 +206,7 @@ void agent_unit_set_exit_cause(struct agent *agent, struct local_unit *unit, con
 
 void agent_unit_pause(struct agent *agent, struct local_unit *unit, uint64_t ms)
 {
-    unit->retry_at_ms = uv_now(agent->loop) + ms;
+    unit->work.retry_at_ms = uv_now(agent->loop) + ms;
     if (!uv_is_active((uv_handle_t *)&agent->retry) || uv_timer_get_due_in(&agent->retry) > ms)
         uv_timer_start(&agent->retry, on_retry, ms, 0);
 }
@@ -208,36 +214,77 @@ void agent_unit_pause(struct agent *agent, struct local_unit *unit, uint64_t ms)
 void agent_unit_fail(struct agent *agent, struct local_unit *unit, const char *verb, const char *why)
 {
     _cleanup_(freep) char *error = xasprintf("cannot %s it: %s", verb, why);
-    const bool again = unit->error != NULL && streq(unit->bare_error ?: unit->error, error);
+    const bool again = unit->error.text != NULL && streq(unit->error.bare ?: unit->error.text, error);
 
     if (!again)
         agent_unit_set_error(agent, unit, error);
-    unit->retry_ms = unit->retry_ms == 0 ? AGENT_RETRY_MIN_MS : unit->retry_ms * 2;
-    if (unit->retry_ms > AGENT_RETRY_MAX_MS)
-        unit->retry_ms = AGENT_RETRY_MAX_MS;
+    unit->work.retry_ms = unit->work.retry_ms == 0 ? AGENT_RETRY_MIN_MS : unit->work.retry_ms * 2;
+    if (unit->work.retry_ms > AGENT_RETRY_MAX_MS)
+        unit->work.retry_ms = AGENT_RETRY_MAX_MS;
     agent_unit_log(unit, again ? LOG_DEBUG : LOG_WARNING, "%s; retrying in %" PRIu64 " s", error,
-                   unit->retry_ms / 1000);
-    agent_unit_pause(agent, unit, unit->retry_ms);
+                   unit->work.retry_ms / 1000);
+    agent_unit_pause(agent, unit, unit->work.retry_ms);
 }
 
 void agent_unit_reset_retry(struct local_unit *unit)
 {
-    unit->retry_at_ms = unit->retry_ms = 0;
+    unit->work.retry_at_ms = unit->work.retry_ms = 0;
 }
 
-void agent_unit_set_state(struct agent *agent, struct local_unit *unit, char word[static AGENT_STATE_SIZE],
-                          const char *value)
+bool agent_unit_is_foreign(const struct local_unit *unit)
 {
-    if (streq(word, value))
-        return;
+    return unit->claim.state != CLAIM_CLEAR;
+}
+
+bool agent_unit_is_down(const struct local_unit *unit)
+{
+    return active_state_is_down(unit->state.active);
+}
+
+enum load_state load_state_from_string(const char *word)
+{
+    static const char *const words[] = {
+        [LOAD_STATE_NONE] = "",
+        [LOAD_STATE_LOADED] = "loaded",
+        [LOAD_STATE_NOT_FOUND] = "not-found",
+        [LOAD_STATE_BAD_SETTING] = "bad-setting",
+        [LOAD_STATE_ERROR] = "error",
+    };
+    const int i = STR_INDEX(words, word);
+
+    return i >= 0 ? (enum load_state)i : LOAD_STATE_OTHER;
+}
+
+/* Returns whether the word has changed. */
+static bool set_word(struct agent *agent, struct local_unit *unit, char *word, const char *value)
+{
+    if (value == NULL || streq(word, value))
+        return false;
     snprintf(word, AGENT_STATE_SIZE, "%s", value);
     agent_unit_mark_unreported(agent, unit);
+    return true;
+}
+
+void agent_unit_set_states(struct agent *agent, struct local_unit *unit, const char *load, const char *active,
+                           const char *sub)
+{
+    if (set_word(agent, unit, unit->state.load_word, load))
+        unit->state.load = load_state_from_string(load);
+    if (set_word(agent, unit, unit->state.active_word, active))
+        unit->state.active = active_state_from_string(active);
+    if (set_word(agent, unit, unit->state.sub_word, sub))
+        unit->state.sub = sub_state_from_string(sub);
+}
+
+void agent_unit_forget_load_state(struct local_unit *unit)
+{
+    unit->state.load = LOAD_STATE_NONE;
+    unit->state.load_word[0] = '\0';
 }
 
 void agent_unit_set_inactive(struct agent *agent, struct local_unit *unit)
 {
-    agent_unit_set_state(agent, unit, unit->active_state, "inactive");
-    agent_unit_set_state(agent, unit, unit->sub_state, "dead");
+    agent_unit_set_states(agent, unit, NULL, "inactive", "dead");
 }
 
 void agent_units_set_busy(struct agent *agent, struct local_unit *const *units, size_t count, bool preparing)
@@ -252,11 +299,11 @@ void agent_check_all(struct agent *agent)
 
     agent->templates.check_edits = true;
     HASH_ITER (hh, agent->units, unit, tmp) {
-        if (unit->written == NULL && !unit->file_missing)
+        if (unit->written == NULL && !unit->file.is_missing)
             continue; /* systemd has never seen it. */
-        unit->known = false;
-        unit->states_outdated = true;
-        unit->check_edits = true;
+        unit->state.known = false;
+        unit->state.outdated = true;
+        unit->edits.must_check = true;
         agent_unit_mark_dirty(agent, unit);
     }
 }

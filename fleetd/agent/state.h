@@ -33,6 +33,7 @@
 #include "fleetd/agent/revision.h"
 #include "fleetd/agent/state_file.h"
 #include "fleetd/agent/systemd/bus.h"
+#include "units/active_state.h"
 
 #define AGENT_RETRY_MIN_MS 1000
 #define AGENT_RETRY_MAX_MS 60000
@@ -89,108 +90,130 @@ enum agent_error {
     AGENT_ERROR_AFTER_START, /* It ends when the unit leaves the state "failed". */
 };
 
-/* The cause of a service's last exit (systemd/exit_cause.h). */
-struct exit_cause {
-    uint64_t id;     /* Tells one exit from the next. */
-    char *cause;     /* NULL: none is known. */
-    bool is_pending; /* The journal is being searched for the cause: the unit's report waits. */
+enum load_state {
+    LOAD_STATE_NONE, /* systemd has not been asked since the file was written. */
+    LOAD_STATE_LOADED,
+    LOAD_STATE_NOT_FOUND,
+    LOAD_STATE_BAD_SETTING,
+    LOAD_STATE_ERROR,
+    LOAD_STATE_OTHER,
 };
 
-struct local_unit {
-    char *name;
-    UT_hash_handle hh;
-
-    /* The desired state, as the leader sent it. */
-    enum agent_desired desired;
-    char hash[UNIT_HASH_SIZE];
-    struct revision *wanted; /* The revision of 'hash', until it is written; then NULL. */
-    uint64_t generation, token, stop_ms, restart, stop;
-    uint64_t batch;       /* The batch that changed the desired state last. */
-    uint64_t named_batch; /* The batch that named the unit last. */
-    bool is_job;          /* RunOnce=yes */
-    uint64_t launch;      /* Of a job: the generation since which a new run is wanted. */
-    bool is_noted;        /* The job's drop-in has its success noted (dropin.h). */
-    bool has_succeeded;   /* The job has succeeded for this launch: it is not started again. */
-
-    /* The prepare phase. */
-    struct preparation *pending;   /* The assignment that waits to become the desired state; NULL: none. */
-    struct surge *surge;           /* Its surge copy (ports/surge.h); NULL: none. */
-    struct strlist retired_tokens; /* Of earlier files, whose processes may still run (prepare/tokens.h). */
-    uint64_t retired_run;          /* The last 'run' that may be of such a file. */
-    uint64_t fixed_ports_run;      /* The last 'run' of a replaced file without dynamic ports. */
-    bool has_unknown_tokens;       /* An earlier fleetd may have replaced the file of a running process. */
-
-    /* The files on this host. */
-    struct revision *written;       /* In the unit's file; NULL: there is no file. */
-    struct agent_file_id file_id;   /* The file's identity when it was last found to have this content. */
-    bool check_edits;               /* systemd has reloaded since the file was last compared. */
-    bool edit_loaded;               /* systemd may have loaded a content that somebody wrote on this host. */
-    bool edit_reported;             /* The journal says that the changed file cannot be written again. */
-    struct strlist templates;       /* The templates that this content needs. */
-    bool file_missing;              /* The file is gone, but systemd may still run the cluster's unit. */
-    enum agent_install install;     /* Whether the file's [Install] section enables the unit. */
-    bool disable;                   /* An older content was enabled: disable the unit before it is linked. */
-    bool untried;                   /* No start or load of the file's present content has succeeded yet. */
-    bool only_fleet_changed;        /* The new content differs from the file only in [X-Fleet]. */
-    bool runs_on;                   /* The new content needs no restart (units/restart.h). */
-    bool linked;                    /* systemd's search path has a link to the file. */
-    bool not_found;                 /* The unit's error is that systemd did not find its file. */
-    bool unstoppable;               /* systemd has refused for good to stop the unit. */
-    struct agent_dropin dropin;     /* The drop-in beside the file. */
-    struct agent_file_id dropin_id; /* Like file_id, for the drop-in. */
-    char *environment;              /* The variables that the leader has sent; NULL: none. */
-    struct strlist jobs;            /* As in struct agent_unit. */
-    bool has_environment;           /* There is a drop-in for them (environment.h). */
-    struct agent_record record;     /* What the state file says of the unit. */
-    uint64_t written_us, asked_us;  /* When the file was written, and a start requested (CLOCK_MONOTONIC). */
-    bool newly_linked;              /* systemd has not missed the unit since it was linked. */
-
-    struct run_watch *watch;    /* Of a service that has runs (systemd_runs.h); NULL: it has none. */
-    recorder_done *on_recorded; /* The job waits for its recorder (recorder.h); NULL: it does not. */
-
-    /* The host has a unit of its own with this name (claim.c). */
-    bool is_host_unit;      /* systemd's states below are those of the host's unit. */
-    bool host_unit_checked; /* systemd was asked for the state of the host's unit. */
-    bool same_as_host_unit; /* The host's unit has the same content. */
-
-    struct unit_timer timer; /* Of a .timer unit (timers.h). */
-    struct unit_update update;
-
-    /* The lease (lease.c). */
-    bool no_lease;    /* The unit needs a lease that this host does not hold: do not start it. */
-    bool lease_ended; /* The end of the lease has stopped the unit: start it under the next lease. */
-    uint64_t
-        stopped_generation; /* The stop of this generation is done: leave alone what was started since. */
-
-    /* For the report. */
-    char *error;                 /* NULL: there is none. */
-    enum agent_error error_kind; /* agent_unit_set_error() resets it for a new error. */
-    bool reason_pending;  /* The journal is being searched for the reason of 'error': the report waits. */
-    char *bare_error;     /* 'error' before it got its reason from the journal; NULL: it has got none. */
-    uint64_t run;         /* The first bytes of systemd's InvocationID; 0: unknown. */
-    uint64_t unready_run; /* The last run whose health check did not pass in time. */
-    char last_exit[160];  /* How its main process has last ended; "": unknown. */
-    int exit_status;      /* Its exit status, if that is the whole result; otherwise 0. */
-    struct exit_cause exit;
+/* systemd's view of a unit. Only state.c writes the states and their words. */
+struct unit_view {
+    enum load_state load;
+    enum active_state active;
+    enum sub_state sub;
+    bool known;    /* The states are current. */
+    bool outdated; /* Ask systemd for the states, even during a retry pause. */
+    char load_word[AGENT_STATE_SIZE], active_word[AGENT_STATE_SIZE], sub_word[AGENT_STATE_SIZE];
+    uint64_t run;  /* The first bytes of systemd's InvocationID; 0: unknown. */
     char *skipped; /* The condition for which systemd has skipped the start; NULL: none. */
+};
 
-    /* systemd's view of the unit. */
-    bool known;           /* The states are current. */
-    bool states_outdated; /* Ask systemd for the states, even during a retry pause. */
-    char load_state[AGENT_STATE_SIZE], active_state[AGENT_STATE_SIZE], sub_state[AGENT_STATE_SIZE];
+/* How a new revision differs from the unit's file. */
+enum file_change {
+    FILE_CHANGE_PROCESS, /* A process would see the difference. */
+    FILE_CHANGE_OUTSIDE, /* It needs no restart (units/restart.h). */
+    FILE_CHANGE_X_FLEET, /* Only [X-Fleet] differs, so it needs no reload either. */
+};
+
+/* The unit's file (files/on_disk.c). */
+struct unit_on_disk {
+    uint64_t written_us;        /* CLOCK_MONOTONIC */
+    enum agent_install install; /* Whether the file's [Install] section enables the unit. */
+    enum file_change change;    /* Of the latest write. */
+    bool is_missing;            /* The file is gone, but systemd may still run the cluster's unit. */
+    bool has_environment;       /* There is a drop-in with the leader's variables (files/environment.h). */
+};
+
+/* Whether systemd has the unit's file. systemd/link.c establishes that; a change of a file revokes it. */
+struct unit_link {
     enum agent_stale stale;
-    enum agent_job job;
-    uint32_t job_id;
-    uint64_t job_generation;                       /* The generation for which a start was requested. */
-    uint64_t ending_generation;                    /* The generation for which a stop of a loaded unit was. */
-    char ending_invocation[AGENT_INVOCATION_SIZE]; /* The run that this stop ends; "": none. */
-    enum agent_unload unload;
-    bool is_alone;      /* While the unit is examined (systemd/unload.c): all answers so far are good. */
-    size_t answers;     /* Their number. */
-    bool ran_exec_stop; /* Since it was started last. */
-    bool signalled;     /* systemd has signalled a state since the last start. */
+    bool exists;       /* systemd's search path has a link to the file. */
+    bool is_new;       /* systemd has not missed the unit since it was linked. */
+    bool must_disable; /* An older revision was enabled: disable the unit before it is linked. */
+    bool untried;      /* No start or load of the file's present revision has succeeded yet. */
+    bool not_found;    /* The unit's error is that systemd did not find its file. */
+};
 
-    /* Work. */
+/* Changes that somebody on this host makes to the unit's files (files/edited_files.c). */
+struct unit_edits {
+    struct agent_file_id file_id, dropin_id; /* Their identities when they were last found intact. */
+    bool must_check;                         /* systemd has reloaded since the files were last compared. */
+    bool is_loaded;                          /* systemd may have loaded a changed file. */
+    bool is_logged; /* The journal says that the changed file cannot be written again. */
+};
+
+/* A unit of the host that has the same name (files/claim.c).
+ *
+ *      CLEAR <--the host's unit gives way--.
+ *        '--the host has such a unit--> CHECKING --it is in use--> REFUSED --retry--> CHECKING or CLEAR */
+struct unit_claim {
+    enum { CLAIM_CLEAR, CLAIM_CHECKING, CLAIM_REFUSED } state;
+    bool is_same; /* The host's unit has the same content. */
+};
+
+/* Earlier files of the unit, whose processes may still run (prepare/tokens.c). */
+struct unit_retired {
+    struct strlist tokens;
+    uint64_t run;             /* The last run that may be of such a file. */
+    uint64_t fixed_ports_run; /* The last run of a replaced file without dynamic ports. */
+    bool is_unknown;          /* An earlier fleetd may have replaced the file of a running process. */
+};
+
+/* Of a unit with OnDisconnect=stop (lease/lease.c). */
+struct unit_lease {
+    bool is_missing; /* The unit needs a lease that this host does not hold: do not start it. */
+    bool has_ended;  /* The end of the lease has stopped the unit: start it under the next lease. */
+};
+
+/* The error in the unit's report. state.c sets it, and systemd/failure_reason.c adds the reason. */
+struct unit_error {
+    char *text;            /* NULL: there is no error. */
+    char *bare;            /* The text before it got its reason from the journal; NULL: it has got none. */
+    enum agent_error kind; /* agent_unit_set_error() resets it for a new error. */
+    bool is_pending;       /* The journal is being searched for the reason: the unit's report waits. */
+};
+
+/* The last exit of a service's main process (systemd/signals.c), and its cause (systemd/exit_cause.c). */
+struct unit_exit {
+    uint64_t id;          /* Tells one exit from the next. */
+    char *text;           /* "exit status 1", "signal SEGV"; NULL: unknown. */
+    char *cause;          /* NULL: none is known. */
+    uint64_t unready_run; /* The last run whose health check did not pass in time. */
+    int status;           /* The exit status, if that is the whole result; otherwise 0. */
+    bool is_pending;      /* The journal is being searched for the cause: the unit's report waits. */
+    bool ran_exec_stop;   /* ExecStop= has run since the last start. */
+};
+
+/* systemd's job for the unit, and the agent's latest requests for one (systemd/jobs.c). */
+struct unit_job {
+    enum agent_job type;
+    uint32_t id;
+    uint64_t generation;                           /* The generation for which a start was requested. */
+    uint64_t asked_us;                             /* When that start was requested (CLOCK_MONOTONIC). */
+    uint64_t stopped_generation;                   /* Its stop is done: leave alone what was started since. */
+    uint64_t ending_generation;                    /* The generation for which a stop was requested. */
+    char ending_invocation[AGENT_INVOCATION_SIZE]; /* The run that this stop ends; "": none. */
+    bool signalled;                                /* systemd has signalled a state since the last start. */
+    bool unstoppable;                              /* systemd has refused for good to stop the unit. */
+};
+
+/* The update without a reload (systemd/unload.h). It begins when systemd has loaded an older revision.
+ *
+ *      UNEXAMINED --> EXAMINING --the last reply--> ALLOWED --stop; the record is "halfway"--> UNEXAMINED
+ *                         '--a bad reply--> REJECTING --the last reply--> REJECTED --reload--> UNEXAMINED */
+enum unload_state {
+    UNLOAD_UNEXAMINED,
+    UNLOAD_EXAMINING,
+    UNLOAD_REJECTING,
+    UNLOAD_REJECTED,
+    UNLOAD_ALLOWED,
+};
+
+/* The running call, the retry pause, and the unit's entries in the agent's lists (state.c). */
+struct unit_work {
     bool busy;      /* A call for the unit is under way. */
     bool preparing; /* That call prepares the unit's file: later reloads and starts wait for it. */
     bool dirty;     /* Facts have changed: plan the unit again. */
@@ -201,12 +224,56 @@ struct local_unit {
     struct local_unit *preparing_prev, *preparing_next;
 };
 
+struct local_unit {
+    char *name;
+    UT_hash_handle hh;
+
+    /* The desired state, as the leader sent it (agent.c). */
+    enum agent_desired desired;
+    char hash[UNIT_HASH_SIZE];
+    struct revision *wanted; /* The revision of 'hash', until it is written; then NULL. */
+    uint64_t generation, token, stop_ms, restart, stop;
+    uint64_t batch;       /* The batch that changed the desired state last. */
+    uint64_t named_batch; /* The batch that named the unit last. */
+    bool is_job;          /* RunOnce=yes */
+    uint64_t launch;      /* Of a job: the generation since which a new run is wanted. */
+    bool is_noted;        /* The job's drop-in has its success noted (dropin.h). */
+    bool has_succeeded;   /* The job has succeeded for this launch: it is not started again. */
+    char *environment;    /* The variables that the leader has sent; NULL: none. */
+    struct strlist jobs;  /* As in struct agent_unit. */
+
+    struct preparation *pending; /* The assignment that waits to become the desired state; NULL: none. */
+    struct surge *surge;         /* Its surge copy (ports/surge.h); NULL: none. */
+    struct unit_retired retired;
+
+    struct revision *written;   /* In the unit's file; NULL: there is no file. */
+    struct agent_dropin dropin; /* The drop-in beside the file. */
+    struct strlist templates;   /* The templates that its revisions need. */
+    struct agent_record record; /* What the state file says of the unit. */
+    struct unit_on_disk file;
+    struct unit_edits edits;
+    struct unit_claim claim;
+
+    struct run_watch *watch;    /* Of a service that has runs (systemd_runs.h); NULL: it has none. */
+    recorder_done *on_recorded; /* The job waits for its recorder (recorder.h); NULL: it does not. */
+    struct unit_timer timer;    /* Of a .timer unit (timers.h). */
+    struct unit_update update;
+
+    struct unit_view state;
+    struct unit_link link;
+    enum unload_state unload;
+    struct unit_job job;
+    struct unit_exit exit;
+    struct unit_error error;
+    struct unit_lease lease;
+    struct unit_work work;
+};
+
 /* The content that systemd has loaded under another name (systemd/unload.h). */
 struct agent_trial {
     char hash[UNIT_HASH_SIZE]; /* "": none. */
     bool good;                 /* All answers so far are good. */
-    size_t answers;
-    size_t users; /* The units with this content that are being examined. */
+    size_t users;              /* The units with this content that are being examined. */
 };
 
 struct clock_watch;
@@ -288,18 +355,26 @@ void agent_unit_clear_dirty(struct agent *agent, struct local_unit *unit);
 
 /* The unit's report has changed: send it. */
 void agent_unit_mark_unreported(struct agent *agent, struct local_unit *unit);
+void agent_unit_clear_unreported(struct agent *agent, struct local_unit *unit);
 
 /* The unit's record has changed: write it to the state file. */
 void agent_unit_save_record(struct agent *agent, struct local_unit *unit);
 
-/* A call for the unit begins, or has ended. 'preparing': see struct local_unit. */
+/* A call for the unit begins, or has ended. 'preparing': see struct unit_work. */
 void agent_unit_set_busy(struct agent *agent, struct local_unit *unit, bool preparing);
 void agent_unit_set_idle(struct agent *agent, struct local_unit *unit);
 void agent_units_set_busy(struct agent *agent, struct local_unit *const *units, size_t count, bool preparing);
 
-/* systemd reports 'value' for 'word', one of the unit's three states. */
-void agent_unit_set_state(struct agent *agent, struct local_unit *unit, char word[static AGENT_STATE_SIZE],
-                          const char *value);
+/* Whether systemd's states are those of the host's own unit of this name. */
+bool agent_unit_is_foreign(const struct local_unit *unit);
+bool agent_unit_is_down(const struct local_unit *unit); /* Inactive or failed. */
+
+enum load_state load_state_from_string(const char *word);
+
+/* Takes systemd's words for the unit's states; NULL: unchanged. */
+void agent_unit_set_states(struct agent *agent, struct local_unit *unit, const char *load, const char *active,
+                           const char *sub);
+void agent_unit_forget_load_state(struct local_unit *unit);
 void agent_unit_set_inactive(struct agent *agent, struct local_unit *unit);
 void agent_unit_set_error(struct agent *agent, struct local_unit *unit, const char *error); /* NULL: none. */
 void agent_unit_set_exit_cause(struct agent *agent, struct local_unit *unit, const char *cause);

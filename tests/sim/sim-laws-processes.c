@@ -214,7 +214,7 @@ void sim_law_starting(struct sim_host *host, struct sim_unit *unit)
     unit->turned_away = false;
     unit->has_error = streq(local->record.result, "error");
     note_copy(host);
-    unit->generation = local->job_generation;
+    unit->generation = local->job.generation;
     i = sim_history_index(history, unit->generation);
     /* A timer is stopped before its file is written. Without a leader, the next fleetd starts the old one. */
     if (i < 0 || !is_to_run(history, i, host) ||

@@ -28,9 +28,9 @@ static const struct image *find_seen(const struct preparation *p, const struct p
     const struct local_unit *unit = agent_find(p->agent, p->name);
     const bool is_on_host = unit != NULL && unit->written != NULL;
 
-    if (local == NULL ||
-        (is_on_host && (!revision_has_hash(unit->written, p->revision.hash) ||
-                        streq(unit->active_state, "failed") || streq(unit->active_state, "activating"))))
+    if (local == NULL || (is_on_host && (!revision_has_hash(unit->written, p->revision.hash) ||
+                                         unit->state.active == ACTIVE_STATE_FAILED ||
+                                         unit->state.active == ACTIVE_STATE_ACTIVATING)))
         return NULL;
     return image_seen(p->agent, options, local);
 }

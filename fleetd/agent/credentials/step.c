@@ -117,8 +117,7 @@ static bool goes_on(const struct preparation *p)
     if (!has_revision(p) || share->desired != FLEET__DESIRED_STATE__DESIRED_LAUNCHED ||
         !unit->record.launched || unit->record.asked < share->restart)
         return false;
-    return unit->record.asked == share->generation || !unit->known ||
-           (!streq(unit->active_state, "inactive") && !streq(unit->active_state, "failed"));
+    return unit->record.asked == share->generation || !unit->state.known || !agent_unit_is_down(unit);
 }
 
 static bool has_all_files(const struct offer *offer)

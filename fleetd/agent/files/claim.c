@@ -43,9 +43,9 @@ static void refuse_beside(struct agent *agent, struct local_unit *unit, const st
                         host_unit->path);
     /* The states so far are those of the host's unit. */
     agent_unit_set_inactive(agent, unit);
-    unit->load_state[0] = '\0';
-    unit->job = AGENT_JOB_NONE;
-    unit->host_unit_checked = false; /* Check the host's unit again next time. */
+    agent_unit_forget_load_state(unit);
+    unit->job.type = AGENT_JOB_NONE;
+    unit->claim.state = CLAIM_REFUSED; /* Check the host's unit again next time. */
     unit->record = (struct agent_record){0};
     refuse(agent, unit, why);
 }
@@ -58,8 +58,8 @@ static bool gives_way(struct agent *agent, struct local_unit *unit, const struct
 
     agent_facts(unit, &facts);
     up = agent_facts_up(&facts);
-    unit->same_as_host_unit = host_unit_is_same(host_unit->path, revision_file(unit->wanted));
-    if (!unit->same_as_host_unit && (host_unit->wins || !overrides(unit)) &&
+    unit->claim.is_same = host_unit_is_same(host_unit->path, revision_file(unit->wanted));
+    if (!unit->claim.is_same && (host_unit->wins || !overrides(unit)) &&
         (host_unit->used || host_unit->masked || up))
         return false;
     if (up) {
@@ -78,7 +78,7 @@ bool agent_claim(struct agent *agent, struct local_unit *unit)
         refuse(agent, unit, "fleetd itself runs in the unit of this name");
         return false;
     }
-    if (unit->written != NULL || (unit->file_missing && !unit->record.displaced) || unit->wanted == NULL ||
+    if (unit->written != NULL || (unit->file.is_missing && !unit->record.displaced) || unit->wanted == NULL ||
         agent->links == NULL)
         return true;
     if (unit_name_is_own(
@@ -87,17 +87,17 @@ bool agent_claim(struct agent *agent, struct local_unit *unit)
         return false;
     }
     host_unit = host_unit_find(agent->links, agent->directory, unit->name, agent->user);
-    if (host_unit.path != NULL &&
-        !unit->host_unit_checked) { /* First ask systemd whether the host's unit runs. */
-        unit->host_unit_checked = unit->is_host_unit = true;
-        unit->known = false;
+    if (host_unit.path != NULL && unit->claim.state != CLAIM_CHECKING) {
+        /* First ask systemd whether the host's unit runs. */
+        unit->claim.state = CLAIM_CHECKING;
+        unit->state.known = false;
         agent_unit_mark_dirty(agent, unit);
     } else if (host_unit.path != NULL && !gives_way(agent, unit, &host_unit)) {
         refuse_beside(agent, unit, &host_unit);
     } else {
         if (agent_templates_has_for(agent, unit->name)) /* A running instance may have another content. */
-            unit->stale = AGENT_STALE_UNKNOWN;
-        unit->host_unit_checked = unit->is_host_unit = false;
+            unit->link.stale = AGENT_STALE_UNKNOWN;
+        unit->claim.state = CLAIM_CLEAR;
         is_ours = true;
     }
     host_unit_done(&host_unit);

@@ -14,7 +14,7 @@
  * state, that is the content that systemd has loaded. */
 static bool is_known_content(const struct local_unit *unit)
 {
-    return unit->written != NULL && !unit->is_host_unit && unit->desired != AGENT_DESIRED_ABSENT &&
+    return unit->written != NULL && !agent_unit_is_foreign(unit) && unit->desired != AGENT_DESIRED_ABSENT &&
            (unit->desired != AGENT_DESIRED_UNKNOWN || revision_has_hash(unit->written, unit->record.hash));
 }
 
@@ -41,7 +41,7 @@ static int undo_file(struct agent *agent, struct local_unit *unit, bool *ret_mat
     const int fd = agent->directory_fd;
     int r;
 
-    if (agent_files_compare(fd, unit->name, unit->written->text, unit->written->size, &unit->file_id) !=
+    if (agent_files_compare(fd, unit->name, unit->written->text, unit->written->size, &unit->edits.file_id) !=
         AGENT_CONTENT_OTHER)
         return 0;
     *ret_matters = !agent_files_mean_the_same(fd, unit->name, revision_file(unit->written));
@@ -59,7 +59,7 @@ static int undo_dropin(struct agent *agent, struct local_unit *unit, bool *ret_m
     int r;
 
     if (!agent_dropin_exists(&unit->dropin) ||
-        agent_dropin_is_intact(agent->dropin_directory, unit->name, &unit->dropin, &unit->dropin_id))
+        agent_dropin_is_intact(agent->dropin_directory, unit->name, &unit->dropin, &unit->edits.dropin_id))
         return 0;
     r = agent_dropin_write(agent->dropin_directory, unit->name, &unit->dropin, err);
     if (r < 0)
@@ -83,12 +83,12 @@ int agent_edit_undo(struct agent *agent, struct local_unit *unit, struct err *er
     file = undo_file(agent, unit, &matters, err);
     dropin = file < 0 ? 0 : undo_dropin(agent, unit, &matters, err);
     if (file > 0 || dropin > 0) {
-        unit->edit_loaded = unit->edit_loaded || (unit->check_edits && matters);
-        unit->stale = AGENT_STALE_YES;
+        unit->edits.is_loaded = unit->edits.is_loaded || (unit->edits.must_check && matters);
+        unit->link.stale = AGENT_STALE_YES;
     }
     if (file < 0 || dropin < 0)
         return err_prefix(err, file < 0 ? file : dropin, "its file was changed on this host");
-    unit->check_edits = unit->edit_reported = false;
+    unit->edits.must_check = unit->edits.is_logged = false;
     return file > 0 || dropin > 0;
 }
 
@@ -96,20 +96,20 @@ void agent_edit_check(struct agent *agent, struct local_unit *unit)
 {
     struct err err = {0};
 
-    if (!unit->check_edits || unit->busy || agent_edit_undo(agent, unit, &err) >= 0)
+    if (!unit->edits.must_check || unit->work.busy || agent_edit_undo(agent, unit, &err) >= 0)
         return;
-    if (!unit->edit_reported)
+    if (!unit->edits.is_logged)
         agent_unit_log(unit, LOG_WARNING, "%s", err_text(&err, -EIO));
-    unit->edit_reported = true; /* Logged once; tried again after the next reload and before a start. */
-    unit->check_edits = false;
+    unit->edits.is_logged = true; /* Logged once; tried again after the next reload and before a start. */
+    unit->edits.must_check = false;
 }
 
-void agent_edit_note_start(struct agent *agent, struct local_unit *unit, const char *active)
+void agent_edit_note_start(struct agent *agent, struct local_unit *unit, enum active_state active)
 {
-    const bool was_up = !streq(unit->active_state, "inactive") && !streq(unit->active_state, "failed") &&
-                        !streq(unit->active_state, "deactivating");
+    const bool was_up = !agent_unit_is_down(unit) && unit->state.active != ACTIVE_STATE_DEACTIVATING;
 
-    if (!unit->edit_loaded || was_up || (!streq(active, "activating") && !streq(active, "active")))
+    if (!unit->edits.is_loaded || was_up ||
+        (active != ACTIVE_STATE_ACTIVATING && active != ACTIVE_STATE_ACTIVE))
         return;
     unit->record.restart = true;
     unit->record.restarting = 0; /* This run is not the one that an earlier restart was to end. */

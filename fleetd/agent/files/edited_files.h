@@ -21,4 +21,4 @@ void agent_edit_log_unit(const struct agent *agent, const struct local_unit *uni
 
 /* systemd reports the state 'active', which the unit does not have yet. If the unit starts while systemd has
  * loaded a changed file, it needs a restart later. */
-void agent_edit_note_start(struct agent *agent, struct local_unit *unit, const char *active);
+void agent_edit_note_start(struct agent *agent, struct local_unit *unit, enum active_state active);

@@ -261,10 +261,10 @@ static void reload(struct agent *agent)
 {
     for (struct local_unit *unit = agent->units; unit != NULL && agent->templates.stale;
          unit = unit->hh.next) {
-        if (unit->busy || !unit->linked || unit->desired <= AGENT_DESIRED_ABSENT ||
+        if (unit->work.busy || !unit->link.exists || unit->desired <= AGENT_DESIRED_ABSENT ||
             unit->templates.count == 0)
             continue;
-        unit->stale = AGENT_STALE_YES;
+        unit->link.stale = AGENT_STALE_YES;
         agent->templates.stale = false;
         agent_unit_mark_dirty(agent, unit);
     }
@@ -300,11 +300,11 @@ static void end_instance(struct agent *agent, const char *instance, bool runs)
         systemd_reset_failed(agent, instance);
 }
 
-static void check_instance(struct agent *agent, const char *unit, const char *active, bool has_job)
+static void check_instance(struct agent *agent, const char *unit, enum active_state active, bool has_job)
 {
     _cleanup_(freep) char *name = unit_name_template(unit);
     struct agent_template *template = name != NULL ? find(agent, name) : NULL;
-    const bool up = !streq(active, "inactive") && !streq(active, "failed");
+    const bool up = !active_state_is_down(active);
 
     if (!is_made_by_systemd(agent, template, unit))
         return;
@@ -313,7 +313,7 @@ static void check_instance(struct agent *agent, const char *unit, const char *ac
         return;
     if (up)
         log_info("%s: stopping, because no unit here needs its template any more", unit);
-    if (!streq(active, "inactive"))
+    if (active != ACTIVE_STATE_INACTIVE)
         end_instance(agent, unit, up);
 }
 
@@ -358,7 +358,7 @@ static void on_instances(struct systemd_call *call, sd_bus_message *m, const sd_
     if (error != NULL || sd_bus_message_enter_container(m, 'a', SYSTEMD_ROW) < 0)
         return;
     while (systemd_read_row(m, &row) > 0)
-        check_instance(call->agent, row.id, row.active_state, row.job_id != 0);
+        check_instance(call->agent, row.id, active_state_from_string(row.active_state), row.job_id != 0);
     remove_unused(call->agent);
 }
 

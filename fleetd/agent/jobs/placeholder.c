@@ -35,14 +35,13 @@ static bool is_assigned(const struct local_unit *unit)
 
 static bool is_down(const struct local_unit *unit)
 {
-    return unit->known && unit->job == AGENT_JOB_NONE &&
-           (streq(unit->active_state, "inactive") || streq(unit->active_state, "failed"));
+    return unit->state.known && unit->job.type == AGENT_JOB_NONE && agent_unit_is_down(unit);
 }
 
 bool placeholder_must_replace(const struct agent *agent, const struct local_unit *unit)
 {
-    if (unit->desired != AGENT_DESIRED_ABSENT || unit->written == NULL || unit->is_host_unit || unit->busy ||
-        unit->on_recorded != NULL || placeholder_is(unit) || !is_down(unit))
+    if (unit->desired != AGENT_DESIRED_ABSENT || unit->written == NULL || agent_unit_is_foreign(unit) ||
+        unit->work.busy || unit->on_recorded != NULL || placeholder_is(unit) || !is_down(unit))
         return false;
     for (const struct local_unit *timer = agent->timers; timer != NULL; timer = timer->timer.next)
         if (is_assigned(timer) && streq(timer->timer.starts, unit->name))
@@ -88,7 +87,7 @@ void placeholder_update_job(const struct agent *agent, struct local_unit *job)
     bool skip;
     int r;
 
-    if (!agent_dropin_notes(&job->dropin) || job->busy || job->desired == AGENT_DESIRED_UNKNOWN)
+    if (!agent_dropin_notes(&job->dropin) || job->work.busy || job->desired == AGENT_DESIRED_UNKNOWN)
         return;
     directory = xasprintf("%s/%s.d", agent->dropin_directory, job->name);
     fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
@@ -99,8 +98,8 @@ void placeholder_update_job(const struct agent *agent, struct local_unit *job)
              : agent_files_remove(fd, ENDED_FILE, &err);
     if (r < 0)
         agent_unit_log(job, LOG_WARNING, "%s", err_text(&err, r));
-    else if (job->stale == AGENT_STALE_NO)
-        job->stale = AGENT_STALE_UNKNOWN;
+    else if (job->link.stale == AGENT_STALE_NO)
+        job->link.stale = AGENT_STALE_UNKNOWN;
 }
 
 struct agent_unit placeholder_assignment(const char *name)

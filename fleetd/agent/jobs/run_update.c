@@ -91,8 +91,8 @@ static void open_gate(struct agent *agent, struct local_unit *unit)
 /* Whether systemd is still to load the new revision. A revision that has failed holds back no run. */
 static bool needs_gate(const struct local_unit *unit)
 {
-    return unit->desired != AGENT_DESIRED_ABSENT && unit->retry_ms == 0 &&
-           (agent_unit_has_new_revision(unit) || !unit->linked || unit->stale != AGENT_STALE_NO);
+    return unit->desired != AGENT_DESIRED_ABSENT && unit->work.retry_ms == 0 &&
+           (agent_unit_has_new_revision(unit) || !unit->link.exists || unit->link.stale != AGENT_STALE_NO);
 }
 
 /* ---- the run ---- */
@@ -119,14 +119,14 @@ void run_update_review(struct agent *agent, struct local_unit *unit)
     const bool was_waiting = update->waits;
 
     update->waits = update->spares_run = false;
-    if (update->gate != 0 && !needs_gate(unit) && unit->retry_at_ms == 0) {
+    if (update->gate != 0 && !needs_gate(unit) && unit->work.retry_at_ms == 0) {
         open_gate(agent, unit);
         return;
     }
     if (is_told_to_end(unit))
         return;
     update->spares_run = !changes_run(unit);
-    if (update->spares_run || unit->watch == NULL || !unit->known)
+    if (update->spares_run || unit->watch == NULL || !unit->state.known)
         return;
     if (unit->watch->has_timer && update->gate == 0 && update->generation != unit->generation &&
         unit->on_recorded == NULL) {
@@ -134,7 +134,7 @@ void run_update_review(struct agent *agent, struct local_unit *unit)
         return;
     }
     /* A start job of a unit that is down is for the next run. */
-    update->spares_run = streq(unit->active_state, "inactive") || streq(unit->active_state, "failed");
+    update->spares_run = agent_unit_is_down(unit);
     update->waits = systemd_runs_is_in_progress(agent, unit) &&
                     (unit->is_job || unit->watch->has_timer || unit->desired == AGENT_DESIRED_LOADED);
     if (!update->waits || was_waiting)

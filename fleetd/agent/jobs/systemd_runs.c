@@ -322,7 +322,7 @@ static void on_start_job(struct systemd_call *call, sd_bus_message *m, const sd_
 
     if (error != NULL || sd_bus_message_enter_container(m, 'a', SYSTEMD_ROW) < 0 ||
         systemd_read_row(m, &row) <= 0 || !streq(row.job_type, "start") ||
-        !streq(row.active_state, "deactivating"))
+        active_state_from_string(row.active_state) != ACTIVE_STATE_DEACTIVATING)
         return;
     unit = find_watched(call->agent, row.id);
     if (unit == NULL || !unit->watch->commands_succeeded || unit->watch->is_stopped)
@@ -348,15 +348,12 @@ static void ask_during_cleanup(struct agent *agent, struct local_unit *unit)
 
 /* ---- signals ---- */
 
-static bool is_down(const struct local_unit *unit)
-{
-    return streq(unit->active_state, "inactive") || streq(unit->active_state, "failed");
-}
-
 /* With "auto-restart-queued", systemd 257 may tell the id of the next run already. */
 static bool is_waiting_for_retry(const struct local_unit *unit)
 {
-    return str_has_suffix(unit->sub_state, "auto-restart");
+    return unit->state.sub == SUB_STATE_AUTO_RESTART ||
+           unit->state.sub == SUB_STATE_DEAD_BEFORE_AUTO_RESTART ||
+           unit->state.sub == SUB_STATE_FAILED_BEFORE_AUTO_RESTART;
 }
 
 /* Adds the success that fleet-job-done has noted. */
@@ -432,9 +429,9 @@ static void end_run(struct agent *agent, struct local_unit *unit, const char *jo
         await_note(agent, unit);
     else if (watch->is_stopped || (watch->is_retried && streq(job_result, "done")))
         add_interrupted(agent, unit,
-                        unit->job == AGENT_JOB_STOP ? "fleet has stopped it"
-                                                    : "it was stopped on its machine");
-    else if (streq(unit->active_state, "failed"))
+                        unit->job.type == AGENT_JOB_STOP ? "fleet has stopped it"
+                                                         : "it was stopped on its machine");
+    else if (unit->state.active == ACTIVE_STATE_FAILED)
         ask(agent, unit);
     else if (agent_dropin_notes(&unit->dropin))
         await_note(agent, unit);
@@ -445,7 +442,7 @@ static void end_run(struct agent *agent, struct local_unit *unit, const char *jo
 /* The generation for which the unit was started last, by the agent or by a timer. */
 static uint64_t generation_of(const struct local_unit *unit)
 {
-    return unit->job_generation != 0 ? unit->job_generation
+    return unit->job.generation != 0 ? unit->job.generation
            : unit->record.asked != 0 ? unit->record.asked
                                      : unit->record.generation;
 }
@@ -477,22 +474,22 @@ static void end_by_states(struct agent *agent, struct local_unit *unit)
 {
     struct run_watch *watch = unit->watch;
 
-    watch->was_active = watch->was_active || streq(unit->active_state, "active");
+    watch->was_active = watch->was_active || unit->state.active == ACTIVE_STATE_ACTIVE;
     if (!watch->has_begun || watch->has_ended || agent->reloading || is_waiting_for_retry(unit) ||
-        (!is_down(unit) && !streq(unit->sub_state, "exited")))
+        (!agent_unit_is_down(unit) && unit->state.sub != SUB_STATE_EXITED))
         return;
     if (!watch->was_up && watch->begin_ms < watch->since_ms) { /* These are the times of an earlier run. */
         watch->has_begun = false;
         watch->generation = 0;
         return;
     }
-    watch->is_stopped = watch->is_stopped || unit->job == AGENT_JOB_STOP;
-    end_run(agent, unit, streq(unit->active_state, "failed") ? "failed" : "done");
+    watch->is_stopped = watch->is_stopped || unit->job.type == AGENT_JOB_STOP;
+    end_run(agent, unit, unit->state.active == ACTIVE_STATE_FAILED ? "failed" : "done");
 }
 
 void systemd_runs_note_job(struct local_unit *unit)
 {
-    if (unit->watch->was_active && streq(unit->active_state, "deactivating"))
+    if (unit->watch->was_active && unit->state.active == ACTIVE_STATE_DEACTIVATING)
         unit->watch->is_stopped = true;
 }
 
@@ -508,23 +505,24 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
             begin_next_run(agent, unit);
         snprintf(watch->invocation, sizeof watch->invocation, "%s", invocation);
     }
-    if (begin_ms == 0 && !watch->has_begun && streq(unit->sub_state, "exited"))
+    if (begin_ms == 0 && !watch->has_begun && unit->state.sub == SUB_STATE_EXITED)
         watch->has_ended = true; /* Before fleetd was started. */
     /* A busy systemd tells only the last of several changes: a short run may never be seen as "activating".
      */
-    watch->has_begun = watch->has_begun || !is_down(unit) || (begin_ms != 0 && begin_ms != watch->begin_ms);
+    watch->has_begun =
+        watch->has_begun || !agent_unit_is_down(unit) || (begin_ms != 0 && begin_ms != watch->begin_ms);
     if (watch->generation == 0 && watch->has_begun && !watch->has_ended)
         watch->generation = generation_of(unit);
-    watch->was_up = watch->was_up || !is_down(unit);
-    watch->is_followed = watch->is_followed || !is_down(unit) || is_waiting_for_retry(unit);
-    watch->has_started = watch->has_started || streq(unit->sub_state, "start");
+    watch->was_up = watch->was_up || !agent_unit_is_down(unit);
+    watch->is_followed = watch->is_followed || !agent_unit_is_down(unit) || is_waiting_for_retry(unit);
+    watch->has_started = watch->has_started || unit->state.sub == SUB_STATE_START;
     watch->begin_ms = begin_ms != 0 ? begin_ms : watch->begin_ms;
-    if (watch->is_in_commands && streq(unit->active_state, "deactivating"))
+    if (watch->is_in_commands && unit->state.active == ACTIVE_STATE_DEACTIVATING)
         ask_during_cleanup(agent, unit);
-    watch->is_in_commands = streq(unit->active_state, "activating") && !is_waiting_for_retry(unit);
+    watch->is_in_commands = unit->state.active == ACTIVE_STATE_ACTIVATING && !is_waiting_for_retry(unit);
     if (is_waiting_for_retry(unit))
         note_retry(agent, unit);
-    else if (unit->is_job && !is_down(unit))
+    else if (unit->is_job && !agent_unit_is_down(unit))
         run_peak_follow(agent, unit);
     if (!watch->is_oneshot)
         end_by_states(agent, unit);
@@ -545,12 +543,12 @@ static bool is_unidentified(const struct local_unit *unit)
     const struct run_watch *watch = unit->watch;
 
     return watch != NULL && watch->has_begun && !watch->has_ended &&
-           (watch->invocation[0] == '\0' || watch->is_doubtful) && !is_down(unit);
+           (watch->invocation[0] == '\0' || watch->is_doubtful) && !agent_unit_is_down(unit);
 }
 
 bool systemd_runs_is_being_identified(const struct local_unit *unit)
 {
-    return unit->busy && is_unidentified(unit);
+    return unit->work.busy && is_unidentified(unit);
 }
 
 static void on_identified(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
@@ -571,7 +569,7 @@ static void on_begin(struct systemd_call *call, sd_bus_message *m, const sd_bus_
     uint64_t begin_us = 0;
 
     agent_unit_set_idle(call->agent, unit);
-    if (error == NULL && unit->watch != NULL && !unit->watch->has_ended && !is_down(unit) &&
+    if (error == NULL && unit->watch != NULL && !unit->watch->has_ended && !agent_unit_is_down(unit) &&
         sd_bus_message_read(m, "v", "t", &begin_us) >= 0)
         unit->watch->begin_ms = begin_us / 1000;
     agent_unit_mark_unreported(call->agent, unit);
@@ -593,7 +591,7 @@ static void on_adopted(struct agent *agent, struct local_unit *unit)
     struct run_watch *watch = unit->watch;
 
     if (watch != NULL && watch->is_doubtful && !watch->has_ended && unit->desired != AGENT_DESIRED_LAUNCHED &&
-        is_down(unit))
+        agent_unit_is_down(unit))
         watch->has_ended = add_noted(agent, unit);
 }
 
@@ -612,15 +610,15 @@ void systemd_runs_job_removed(struct agent *agent, struct local_unit *unit, cons
 
     if (watch == NULL)
         return;
-    watch->is_followed = watch->is_followed || unit->job == AGENT_JOB_START;
-    if (!watch->has_begun && streq(result, "failed") && streq(unit->active_state, "failed")) {
+    watch->is_followed = watch->is_followed || unit->job.type == AGENT_JOB_START;
+    if (!watch->has_begun && streq(result, "failed") && unit->state.active == ACTIVE_STATE_FAILED) {
         watch->has_begun = true; /* systemd could not make a process for it. */
         watch->generation = generation_of(unit);
     }
     if (!watch->has_begun || watch->has_ended || unit->on_recorded == on_recorded)
         return;
-    if ((is_down(unit) && !is_waiting_for_retry(unit)) ||
-        (watch->is_oneshot && streq(unit->active_state, "active")))
+    if ((agent_unit_is_down(unit) && !is_waiting_for_retry(unit)) ||
+        (watch->is_oneshot && unit->state.active == ACTIVE_STATE_ACTIVE))
         end_run(agent, unit, result);
     else if (streq(result, "canceled"))
         watch->is_stopped = true;
@@ -651,7 +649,7 @@ static void add_missed(struct agent *agent, struct local_unit *unit)
     watch->generation = unit->generation;
     if (agent_runs_find_success(agent, unit, &run))
         agent_runs_add(agent, &run, true);
-    else if (streq(unit->active_state, "failed"))
+    else if (unit->state.active == ACTIVE_STATE_FAILED)
         ask(agent, unit);
     else if (watch->was_unrecorded)
         add_earlier_success(agent, unit);
@@ -677,7 +675,7 @@ struct earlier_run systemd_runs_earlier(const struct local_unit *unit)
         return run;
     if (streq(unit->dropin.earlier.invocation, watch->invocation))
         return unit->dropin.earlier; /* The content has changed more than once since. */
-    if (unit->runs_on || unit->record.hash[0] == '\0')
+    if (unit->file.change != FILE_CHANGE_PROCESS || unit->record.hash[0] == '\0')
         return run; /* It goes on, and stands for the new content. */
     memcpy(run.invocation, watch->invocation, sizeof run.invocation);
     memcpy(run.hash, unit->record.hash, sizeof run.hash);
@@ -688,15 +686,15 @@ struct earlier_run systemd_runs_earlier(const struct local_unit *unit)
 bool systemd_runs_is_missed(const struct local_unit *unit)
 {
     /* The end of a job of systemd tells the end of the run. */
-    return unit->watch != NULL && is_down(unit) && unit->job == AGENT_JOB_NONE && unit->is_job &&
-           !unit->has_succeeded && !unit->watch->has_ended && !unit->watch->is_followed;
+    return unit->watch != NULL && agent_unit_is_down(unit) && unit->job.type == AGENT_JOB_NONE &&
+           unit->is_job && !unit->has_succeeded && !unit->watch->has_ended && !unit->watch->is_followed;
 }
 
 void systemd_runs_settle(struct agent *agent, struct local_unit *unit)
 {
     if (systemd_runs_is_missed(unit))
         add_missed(agent, unit);
-    else if (unit->watch != NULL && !is_down(unit))
+    else if (unit->watch != NULL && !agent_unit_is_down(unit))
         systemd_runs_continue(unit, unit->generation);
 }
 
@@ -720,7 +718,7 @@ bool systemd_runs_is_in_progress(const struct agent *agent, const struct local_u
 {
     const struct run_watch *watch = unit->watch;
 
-    return watch != NULL && watch->has_begun && !watch->has_ended && !is_down(unit) &&
+    return watch != NULL && watch->has_begun && !watch->has_ended && !agent_unit_is_down(unit) &&
            !is_waiting_for_retry(unit) && is_command(agent, unit);
 }
 

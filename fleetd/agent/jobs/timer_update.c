@@ -16,11 +16,12 @@
 
 /* ---- the trial ---- */
 
-static const char *read_load_state(sd_bus_message *m, const sd_bus_error *error)
+static enum load_state read_load_state(sd_bus_message *m, const sd_bus_error *error)
 {
     const char *state;
 
-    return error == NULL && sd_bus_message_read(m, "v", "s", &state) > 0 ? state : "";
+    return error == NULL && sd_bus_message_read(m, "v", "s", &state) > 0 ? load_state_from_string(state)
+                                                                         : LOAD_STATE_NONE;
 }
 
 static void refuse(struct agent *agent, struct local_unit *unit, const char *why)
@@ -36,9 +37,9 @@ static void refuse(struct agent *agent, struct local_unit *unit, const char *why
 /* systemd loads a timer whose unit is missing, but does not start it. */
 static void on_started_unit(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
 {
-    const char *state = read_load_state(m, error);
+    const enum load_state state = read_load_state(m, error);
 
-    if (state[0] != '\0' && !streq(state, "loaded"))
+    if (state != LOAD_STATE_NONE && state != LOAD_STATE_LOADED)
         refuse(call->agent, call->units[0], "the unit that it starts (Unit=) is not loaded on this machine");
 }
 
@@ -47,12 +48,12 @@ static void on_trial(struct systemd_call *call, sd_bus_message *m, const sd_bus_
 {
     struct agent *agent = call->agent;
     struct local_unit *unit = call->units[0], *other;
-    const char *state = read_load_state(m, error);
+    const enum load_state state = read_load_state(m, error);
 
     agent_unit_set_idle(agent, unit);
-    if (unit->retry_at_ms == 0 && (streq(state, "bad-setting") || streq(state, "error")))
+    if (unit->work.retry_at_ms == 0 && (state == LOAD_STATE_BAD_SETTING || state == LOAD_STATE_ERROR))
         refuse(agent, unit, "systemd finds no valid time in it, or refuses another option");
-    if (unit->retry_at_ms == 0)
+    if (unit->work.retry_at_ms == 0)
         unit->update.generation = agent->timer_trial;
     agent_files_overwrite(agent->links, TRIAL_FILE, "", 0); /* An empty file is a mask. */
     agent->timer_trial = 0;
@@ -82,7 +83,7 @@ static bool begin_trial(struct agent *agent, struct local_unit *unit, const stru
 
 static bool is_active(const struct local_unit *unit)
 {
-    return unit->known && streq(unit->active_state, "active") && unit->job == AGENT_JOB_NONE;
+    return unit->state.known && unit->state.active == ACTIVE_STATE_ACTIVE && unit->job.type == AGENT_JOB_NONE;
 }
 
 void timer_update_review(struct agent *agent, struct local_unit *unit)
@@ -92,7 +93,7 @@ void timer_update_review(struct agent *agent, struct local_unit *unit)
 
     update->waits = update->reload_suffices = false;
     if (unit->desired != AGENT_DESIRED_LAUNCHED || !agent_unit_has_new_revision(unit) || !is_active(unit) ||
-        unit->retry_at_ms != 0 || unit->record.halfway || unit->timer.starts == NULL)
+        unit->work.retry_at_ms != 0 || unit->record.halfway || unit->timer.starts == NULL)
         return;
     update->waits = update->generation != unit->generation && agent->timer_trial != 0;
     before = revision_file(unit->written);
@@ -104,10 +105,11 @@ void timer_update_review(struct agent *agent, struct local_unit *unit)
     if (timer_has_same_times(before, after, "OnCalendar") &&
         timer_has_same_times(before, after, "OnActiveSec")) {
         /* A reload does not wake a timer that has no time left, and does not put it under a lease. */
-        update->reload_suffices = !streq(unit->sub_state, "elapsed") && unit->stop_ms == unit->dropin.stop_ms;
+        update->reload_suffices =
+            unit->state.sub != SUB_STATE_ELAPSED && unit->stop_ms == unit->dropin.stop_ms;
     } else if (update->stopped_generation != unit->generation) {
-        update->stopped_generation = unit->ending_generation = unit->generation;
-        unit->ending_invocation[0] = '\0';
+        update->stopped_generation = unit->job.ending_generation = unit->generation;
+        unit->job.ending_invocation[0] = '\0';
         systemd_unload_unit(agent, unit);
     }
 }

@@ -51,8 +51,8 @@ void agent_timer_new_content(struct agent *agent, struct local_unit *unit)
     service = service_of(agent, unit);
     if (service == NULL || service->written == NULL)
         return;
-    if (service->watch == NULL && !streq(service->active_state, "inactive")) {
-        service->known = false; /* The next check finds its run. */
+    if (service->watch == NULL && service->state.active != ACTIVE_STATE_INACTIVE) {
+        service->state.known = false; /* The next check finds its run. */
         agent_unit_mark_dirty(agent, service);
     }
     systemd_runs_new_content(agent, service);
@@ -125,7 +125,7 @@ static bool is_being_loaded(const struct local_unit *unit)
 {
     struct agent_facts facts;
 
-    if (unit == NULL || unit->error != NULL || unit->update.waits)
+    if (unit == NULL || unit->error.text != NULL || unit->update.waits)
         return false;
     agent_facts(unit, &facts);
     return facts.desired == AGENT_DESIRED_LOADED && !facts.done;
@@ -147,7 +147,7 @@ bool agent_timer_prepare(struct agent *agent, struct local_unit *unit)
     last = timer_last_run(last_run(&unit->timer), stamp_ms != unit->timer.calendar_ms ? stamp_ms : 0, now);
     start = timer_start_from(&last, now);
     start.stamp_ms = timer_stamp_for_calendar(start.stamp_ms, unit->timer.calendar_ms, now);
-    if (streq(unit->active_state, "active") && (start.hold_ms != 0 || unit->timer.ahead)) {
+    if (unit->state.active == ACTIVE_STATE_ACTIVE && (start.hold_ms != 0 || unit->timer.ahead)) {
         /* systemd forgets the timer before the next start. After a restart it would go on from the last one.
          */
         systemd_stop_unit(agent, unit);
@@ -177,7 +177,8 @@ static void restart_if_ahead(struct agent *agent, struct local_unit *unit)
     const struct unit_timer *timer = &unit->timer;
     const uint64_t now = wall_ms();
 
-    if (unit->desired != AGENT_DESIRED_LAUNCHED || !streq(unit->active_state, "active") || timer->ahead ||
+    if (unit->desired != AGENT_DESIRED_LAUNCHED || unit->state.active != ACTIVE_STATE_ACTIVE ||
+        timer->ahead ||
         (timer->stamp_ms <= now && timer->last_trigger_ms <= now && timer->seen.triggered_ms <= now &&
          timer->cluster.planned_ms <= now) ||
         !options_of(unit).has_calendar)
@@ -244,7 +245,7 @@ void agent_timer_triggered(struct agent *agent, struct local_unit *unit, uint64_
 
 void agent_timer_outdated(struct agent *agent, struct local_unit *unit)
 {
-    if (!is_timer(unit) || unit->is_host_unit)
+    if (!is_timer(unit) || agent_unit_is_foreign(unit))
         return;
     unit->timer.outdated = true;
     agent_unit_mark_dirty(agent, unit);
@@ -307,7 +308,7 @@ static void on_timer(struct systemd_call *call, sd_bus_message *m, const sd_bus_
     agent_unit_set_idle(agent, unit);
     if (error != NULL || read_timer(m, &p) < 0)
         return;
-    next_ms = p.next_us == UINT64_MAX || !streq(unit->active_state, "active") ? 0 : p.next_us / 1000;
+    next_ms = p.next_us == UINT64_MAX || unit->state.active != ACTIVE_STATE_ACTIVE ? 0 : p.next_us / 1000;
     /* systemd forgets the trigger of a timer that was stopped. */
     trigger_ms = p.last_trigger_us != 0 ? p.last_trigger_us / 1000 : unit->timer.signalled_ms;
     unit->timer.signalled_ms = 0;
@@ -326,8 +327,8 @@ void agent_timers_read(struct agent *agent)
     struct local_unit *unit, *next;
 
     for (unit = agent->dirty; unit != NULL; unit = next) {
-        next = unit->dirty_next;
-        if (!unit->timer.outdated || unit->busy)
+        next = unit->work.dirty_next;
+        if (!unit->timer.outdated || unit->work.busy)
             continue;
         unit->timer.outdated = false;
         agent_unit_set_busy(agent, unit, false);

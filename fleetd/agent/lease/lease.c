@@ -79,9 +79,9 @@ static void set_lapsed(struct agent *agent, struct local_unit *unit, bool lapsed
     const struct agent_lease *lease = &agent->lease;
     _cleanup_(freep) char *error = NULL;
 
-    if (unit->lease_ended == lapsed)
+    if (unit->lease.has_ended == lapsed)
         return;
-    unit->lease_ended = lapsed;
+    unit->lease.has_ended = lapsed;
     agent_unit_mark_unreported(agent, unit);
     if (!lapsed)
         return;
@@ -110,7 +110,7 @@ static bool has_ended(const struct agent_lease *lease)
  * ended. */
 static void update_down_unit(struct agent *agent, struct local_unit *unit)
 {
-    if (unit->record.kept && !unit->lease_ended && !unit->record.stops_with_lease &&
+    if (unit->record.kept && !unit->lease.has_ended && !unit->record.stops_with_lease &&
         !has_ended(&agent->lease))
         set_kept(agent, unit, false, false);
     set_lapsed(agent, unit, unit->record.kept);
@@ -120,16 +120,17 @@ void agent_lease_update_unit(struct agent *agent, struct local_unit *unit)
 {
     struct agent_facts facts;
 
-    unit->no_lease = agent_lease_applies(unit) && !may_start(&agent->lease, unit);
-    if (!agent->lease.keeper_timed_out && unit->error != NULL && streq(unit->error, KEEPER_TIMEOUT_TEXT))
+    unit->lease.is_missing = agent_lease_applies(unit) && !may_start(&agent->lease, unit);
+    if (!agent->lease.keeper_timed_out && unit->error.text != NULL &&
+        streq(unit->error.text, KEEPER_TIMEOUT_TEXT))
         agent_unit_set_error(agent, unit, NULL);
-    if (unit->is_host_unit)
+    if (agent_unit_is_foreign(unit))
         return; /* The host's own unit needs no lease. */
     if (!agent_lease_applies(unit) || unit->has_succeeded ||
         (unit->desired != AGENT_DESIRED_LAUNCHED && unit->desired != AGENT_DESIRED_UNKNOWN)) {
         /* The unit needs no lease any more. If the end of the lease has stopped it, nobody else asked for
          * that: start it again. */
-        if (unit->record.kept && !streq(unit->active_state, "active"))
+        if (unit->record.kept && unit->state.active != ACTIVE_STATE_ACTIVE)
             unit->record.launched = false;
         set_kept(agent, unit, false, false);
         set_lapsed(agent, unit, false);
@@ -155,7 +156,7 @@ static void touch_all(struct agent *agent)
     struct local_unit *unit, *tmp;
 
     HASH_ITER (hh, agent->units, unit, tmp)
-        if (agent_lease_applies(unit) && (unit->no_lease || unit->lease_ended))
+        if (agent_lease_applies(unit) && (unit->lease.is_missing || unit->lease.has_ended))
             agent_unit_mark_dirty(agent, unit);
 }
 
@@ -173,7 +174,7 @@ void agent_lease_kill_overdue(struct agent *agent)
         sd_bus_message *m;
 
         if (stop_ms == 0 || over_ms <= stop_ms + stop_ms / 10 || unit->desired != AGENT_DESIRED_ABSENT ||
-            unit->is_host_unit || !agent->attached)
+            agent_unit_is_foreign(unit) || !agent->attached)
             continue;
         agent_facts(unit, &facts);
         if (!agent_facts_up(&facts))
@@ -203,23 +204,23 @@ const char *agent_lease_keeper_error(const struct agent *agent, const struct loc
                : NULL;
 }
 
-void agent_lease_set_keeper_state(struct agent *agent, const char *active_state)
+void agent_lease_set_keeper_state(struct agent *agent, enum active_state active)
 {
-    if (streq(active_state, "active"))
+    if (active == ACTIVE_STATE_ACTIVE)
         agent->lease.keeper_timed_out = false;
-    if (streq(active_state, "active"))
+    if (active == ACTIVE_STATE_ACTIVE)
         agent->lease.keeper = AGENT_KEEPER_WELL;
-    else if (streq(active_state, "failed") && agent->lease.keeper == AGENT_KEEPER_WELL)
+    else if (active == ACTIVE_STATE_FAILED && agent->lease.keeper == AGENT_KEEPER_WELL)
         agent->lease.keeper = holds(&agent->lease) ? AGENT_KEEPER_FAILED : AGENT_KEEPER_ENDED;
 }
 
 /* The keeper is "deactivating" until all units that are bound to it are down. */
-void agent_lease_init_keeper_state(struct agent *agent, const char *active_state)
+void agent_lease_init_keeper_state(struct agent *agent, enum active_state active)
 {
-    if (streq(active_state, "deactivating") && agent->lease.keeper == AGENT_KEEPER_WELL)
+    if (active == ACTIVE_STATE_DEACTIVATING && agent->lease.keeper == AGENT_KEEPER_WELL)
         agent->lease.keeper = AGENT_KEEPER_ENDED;
     else
-        agent_lease_set_keeper_state(agent, active_state);
+        agent_lease_set_keeper_state(agent, active);
 }
 
 static void on_keeper(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
@@ -227,7 +228,7 @@ static void on_keeper(struct systemd_call *call, sd_bus_message *m, const sd_bus
     const char *state;
 
     if (error == NULL && sd_bus_message_read(m, "v", "s", &state) >= 0)
-        agent_lease_init_keeper_state(call->agent, state);
+        agent_lease_init_keeper_state(call->agent, active_state_from_string(state));
 }
 
 void agent_lease_check_keeper(struct agent *agent)

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "fleetd/agent/lease/page.h"
+#include "units/active_state.h"
 
 #define AGENT_HEARTBEATS 64u /* The latest ones are recorded; so many may be unanswered. */
 
@@ -63,10 +64,10 @@ void agent_lease_set_keeper_result(struct agent *agent, const char *result);
 const char *agent_lease_keeper_error(const struct agent *agent, const struct local_unit *unit);
 
 /* systemd has signalled this state of AGENT_KEEPER_UNIT. */
-void agent_lease_set_keeper_state(struct agent *agent, const char *active_state);
+void agent_lease_set_keeper_state(struct agent *agent, enum active_state active);
 
 /* On a new connection systemd reports this state of AGENT_KEEPER_UNIT. The changes before it were missed. */
-void agent_lease_init_keeper_state(struct agent *agent, const char *active_state);
+void agent_lease_init_keeper_state(struct agent *agent, enum active_state active);
 
 /* Asks systemd for that state. */
 void agent_lease_check_keeper(struct agent *agent);

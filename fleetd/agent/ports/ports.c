@@ -79,9 +79,8 @@ static struct agent_ports present_ports(const struct preparation *p)
         return kept;
     present =
         port_map_of_tokens(revision_tokens(unit->wanted != NULL ? unit->wanted : unit->written), PORTS_STEP);
-    starts = !p->is_carried_out && unit->known &&
-             (streq(unit->active_state, "inactive") || streq(unit->active_state, "failed") ||
-              str_has_prefix(unit->sub_state, "auto-restart"));
+    starts = !p->is_carried_out && unit->state.known &&
+             (agent_unit_is_down(unit) || sub_state_is_auto_restart(unit->state.sub));
     for (size_t i = 0; i < present.count; i++)
         if (!starts || port_listener(present.items[i].port, p->name) == LISTENER_NONE)
             port_map_add(&kept, present.items[i].announced, present.items[i].port);

@@ -244,7 +244,7 @@ int private_ports_check(const struct agent *agent, const char **ret_error)
 /* The ports of such a unit are unknown until its preparation has ended. */
 static bool runs_unchecked(const struct local_unit *unit)
 {
-    if (unit == NULL || streq(unit->active_state, "inactive") || !container_is_unit(unit->written))
+    if (unit == NULL || unit->state.active == ACTIVE_STATE_INACTIVE || !container_is_unit(unit->written))
         return false;
     return !strlist_has(&unit->written->tokens, PRIVATE_STEP ":" PRIVATE_CHECKED) &&
            revision_file(unit->written) != NULL &&

@@ -49,7 +49,8 @@ static bool owns_socket(const struct preparation *p, const struct announced_port
         return false;
     present = requirements_new(file, unit->name);
     return service_announces(&present->service, port) &&
-           (streq(unit->active_state, "active") || name_set_has(&p->agent->private_ports.entries, token));
+           (unit->state.active == ACTIVE_STATE_ACTIVE ||
+            name_set_has(&p->agent->private_ports.entries, token));
 }
 
 /* Returns whether the revision has a private port. */

@@ -128,8 +128,8 @@ static bool listens(const struct agent_ports *ports, const struct service_rules 
 
 static bool is_at_rest(const struct local_unit *unit)
 {
-    return unit->known && !unit->busy && unit->job == AGENT_JOB_NONE && unit->wanted == NULL &&
-           !unit->record.restart && !unit->record.halfway &&
+    return unit->state.known && !unit->work.busy && unit->job.type == AGENT_JOB_NONE &&
+           unit->wanted == NULL && !unit->record.restart && !unit->record.halfway &&
            (unit->desired == AGENT_DESIRED_UNKNOWN || unit->record.generation >= unit->generation);
 }
 
@@ -141,8 +141,8 @@ static bool needs_no_surge(const struct local_unit *unit)
     _cleanup_(requirements_freep) struct requirements *requirements = NULL;
     struct agent_ports ports;
 
-    if (!is_at_rest(unit) || !streq(unit->active_state, "active"))
-        return is_at_rest(unit) && streq(unit->active_state, "inactive");
+    if (!is_at_rest(unit) || unit->state.active != ACTIVE_STATE_ACTIVE)
+        return is_at_rest(unit) && unit->state.active == ACTIVE_STATE_INACTIVE;
     if (file == NULL)
         return true;
     requirements = requirements_new(file, unit->name);
@@ -178,7 +178,7 @@ static uint64_t advance(struct surge *surge)
         set_state(surge, SURGE_RETIRING, SWITCH_MS);
     if (surge->state == SURGE_RETIRING)
         return surge->until_ms;
-    return now_ms + (streq(unit->active_state, "failed") ? IDLE_POLL_MS : POLL_MS);
+    return now_ms + (unit->state.active == ACTIVE_STATE_FAILED ? IDLE_POLL_MS : POLL_MS);
 }
 
 uint64_t surges_advance(struct agent *agent)
@@ -231,7 +231,7 @@ static bool interrupts_service(const struct preparation *p, const struct unit_fi
     const struct local_unit *unit = p->unit;
     const struct unit_file *present = revision_file(unit->written);
 
-    if (present == NULL || !streq(unit->active_state, "active") || unit->job != AGENT_JOB_NONE ||
+    if (present == NULL || unit->state.active != ACTIVE_STATE_ACTIVE || unit->job.type != AGENT_JOB_NONE ||
         unit->dropin.stop_ms > 0)
         return false;
     return unit->record.restart || p->assignment.restart > unit->record.asked ||

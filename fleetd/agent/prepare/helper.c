@@ -130,7 +130,7 @@ static void on_job(struct systemd_call *call, sd_bus_message *m, const sd_bus_er
 static void send_job(struct agent *agent, struct helper *helper, const char *method)
 {
     helper->call = ++agent->helpers.call_count;
-    systemd_send_tagged(agent, systemd_new_job(agent, method, helper->name), on_job, helper->call);
+    systemd_send_tagged(agent, systemd_new_job(agent, method, helper->name), on_job, NULL, helper->call);
 }
 
 static void begin(struct agent *agent, struct helper *helper)

@@ -42,7 +42,8 @@ static enum prepare_result ask(struct preparation *p)
         prepare_wake_in(p, ASK_AGAIN_MS);
     } else if (p->dropins.call == 0) {
         p->dropins.call = ++agent->helpers.call_count;
-        systemd_send_tagged(agent, systemd_new_get(agent, p->name, "DropInPaths"), on_paths, p->dropins.call);
+        systemd_send_tagged(agent, systemd_new_get(agent, p->name, "DropInPaths"), on_paths, NULL,
+                            p->dropins.call);
     }
     return prepare_wait(p, "asking systemd for the unit's drop-ins");
 }

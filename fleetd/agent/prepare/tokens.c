@@ -10,40 +10,45 @@
 
 void prepare_retire_tokens(struct local_unit *unit)
 {
-    unit->retired_run = unit->run;
+    unit->retired.run = unit->state.run;
     if (unit->written == NULL)
         return;
-    written_unit_select(&unit->written->tokens, "", &unit->retired_tokens);
-    if (port_map_of_tokens(&unit->retired_tokens, PORTS_STEP).count == 0)
-        unit->fixed_ports_run = unit->run;
+    written_unit_select(&unit->written->tokens, "", &unit->retired.tokens);
+    if (port_map_of_tokens(&unit->retired.tokens, PORTS_STEP).count == 0)
+        unit->retired.fixed_ports_run = unit->state.run;
+}
+
+void prepare_note_loaded(struct local_unit *unit)
+{
+    unit->retired.run = unit->state.run;
+    unit->record.earlier_run |= unit->retired.tokens.count > 0;
 }
 
 /* systemd starts the file that it has loaded, also for a timer or a socket. */
 static bool may_run_earlier_file(const struct local_unit *unit)
 {
-    const bool is_down = streq(unit->active_state, "inactive") || streq(unit->active_state, "failed");
+    const bool is_down = agent_unit_is_down(unit);
 
-    if (!unit->known || streq(unit->active_state, "deactivating"))
+    if (!unit->state.known || unit->state.active == ACTIVE_STATE_DEACTIVATING)
         return true;
     if (unit->written == NULL)
-        return unit->file_missing;
-    if (unit->stale != AGENT_STALE_NO)
+        return unit->file.is_missing;
+    if (unit->link.stale != AGENT_STALE_NO)
         return true;
-    if (unit->has_unknown_tokens && unit->record.earlier_run && streq(unit->active_state, "activating"))
+    if (unit->retired.is_unknown && unit->record.earlier_run && unit->state.active == ACTIVE_STATE_ACTIVATING)
         return true; /* The run may have begun before the reload. */
-    if (!is_down && unit->retired_tokens.count > 0 && unit->run == unit->retired_run)
+    if (!is_down && unit->retired.tokens.count > 0 && unit->state.run == unit->retired.run)
         return true;
-    return !is_down && (unit->record.restart || unit->busy ||
-                        (unit->job != AGENT_JOB_NONE && !streq(unit->active_state, "activating")));
+    return !is_down && (unit->record.restart || unit->work.busy ||
+                        (unit->job.type != AGENT_JOB_NONE && unit->state.active != ACTIVE_STATE_ACTIVATING));
 }
 
 void prepare_review_tokens(struct agent *agent, struct local_unit *unit)
 {
-    if ((unit->retired_tokens.count == 0 && !unit->has_unknown_tokens) || may_run_earlier_file(unit))
+    if ((unit->retired.tokens.count == 0 && !unit->retired.is_unknown) || may_run_earlier_file(unit))
         return;
-    strlist_done(&unit->retired_tokens);
-    unit->retired_tokens = (struct strlist){0};
-    unit->has_unknown_tokens = false;
+    strlist_done(&unit->retired.tokens);
+    unit->retired.is_unknown = false;
     agent->prepare.collect_due = true;
     if (!unit->record.earlier_run)
         return;
@@ -59,7 +64,7 @@ void prepare_used_tokens(const struct agent *agent, const char *step, struct str
     for (const struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next) {
         written_unit_select(revision_tokens(unit->written), prefix, tokens);
         written_unit_select(revision_tokens(unit->wanted), prefix, tokens);
-        written_unit_select(&unit->retired_tokens, prefix, tokens);
+        written_unit_select(&unit->retired.tokens, prefix, tokens);
     }
     for (const struct preparation *p = agent->prepare.all; p != NULL; p = p->next) {
         written_unit_select(&p->tokens, prefix, tokens);
@@ -72,7 +77,7 @@ void prepare_used_tokens(const struct agent *agent, const char *step, struct str
 bool prepare_knows_tokens(const struct agent *agent)
 {
     for (const struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
-        if (unit->has_unknown_tokens)
+        if (unit->retired.is_unknown)
             return false;
     return agent->prepare.has_all_assignments;
 }

@@ -8,6 +8,9 @@
 /* The unit's file is about to be replaced or removed. */
 void prepare_retire_tokens(struct local_unit *unit);
 
+/* systemd has loaded the unit's file: later runs are not of an earlier file. */
+void prepare_note_loaded(struct local_unit *unit);
+
 /* The unit's states may have changed: releases the tokens of its earlier files if their processes are gone.
  */
 void prepare_review_tokens(struct agent *agent, struct local_unit *unit);

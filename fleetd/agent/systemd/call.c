@@ -137,11 +137,12 @@ void systemd_send(struct agent *agent, sd_bus_message *m, systemd_reply *reply,
         bus_fail(agent->bus, strerror(-r)); /* The call ends with the connection. */
 }
 
-void systemd_send_tagged(struct agent *agent, sd_bus_message *m, systemd_reply *reply, uint64_t tag)
+void systemd_send_tagged(struct agent *agent, sd_bus_message *m, systemd_reply *reply,
+                         struct local_unit *unit, uint64_t tag)
 {
     if (m == NULL)
         return;
-    systemd_send(agent, m, reply, NULL, 0);
+    systemd_send(agent, m, reply, &unit, unit != NULL);
     agent->calls->prev->tag = tag; /* The newest call. */
 }
 

@@ -41,8 +41,9 @@ void systemd_append_names(sd_bus_message *m, struct local_unit *const *units, si
 /* Sends 'm', and takes it over. Does nothing if it is NULL. */
 void systemd_send(struct agent *agent, sd_bus_message *m, systemd_reply *reply,
                   struct local_unit *const *units, size_t count);
-/* The same for a call that concerns no unit of the cluster. The reply finds its subject by the tag. */
-void systemd_send_tagged(struct agent *agent, sd_bus_message *m, systemd_reply *reply, uint64_t tag);
+/* The same for one unit, or NULL. The reply finds its subject by the tag. */
+void systemd_send_tagged(struct agent *agent, sd_bus_message *m, systemd_reply *reply,
+                         struct local_unit *unit, uint64_t tag);
 systemd_reply systemd_ignore_reply;
 
 /* For a reply with an error: calls 'send' for each unit of the call alone; or, if it is the only one, sets

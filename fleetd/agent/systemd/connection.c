@@ -82,11 +82,11 @@ static void lost(struct agent *agent, const char *why)
     HASH_ITER (hh, agent->units, unit, tmp) {
         agent_unit_set_idle(agent, unit);
         systemd_runs_doubt(unit);
-        unit->job = AGENT_JOB_NONE;
-        unit->job_id = 0;
-        if (unit->stale == AGENT_STALE_NO && unit->written != NULL &&
+        unit->job.type = AGENT_JOB_NONE;
+        unit->job.id = 0;
+        if (unit->link.stale == AGENT_STALE_NO && unit->written != NULL &&
             !revision_has_hash(unit->written, unit->record.hash))
-            unit->stale = AGENT_STALE_UNKNOWN;
+            unit->link.stale = AGENT_STALE_UNKNOWN;
     }
     agent_check_all(agent);
     agent->attached = false;

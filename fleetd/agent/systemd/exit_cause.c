@@ -92,7 +92,7 @@ static void find_oom(struct agent *agent, struct local_unit *unit, const struct 
 
 void exit_cause_find(struct agent *agent, struct local_unit *unit, const struct service_exit *end)
 {
-    const uint64_t id = end->exit_us != 0 ? end->exit_us : unit->run;
+    const uint64_t id = end->exit_us != 0 ? end->exit_us : unit->state.run;
     const bool is_new = id != unit->exit.id;
 
     if (is_new) {
@@ -102,7 +102,7 @@ void exit_cause_find(struct agent *agent, struct local_unit *unit, const struct 
     }
     if (unit->written == NULL || unit->exit.cause != NULL || streq(end->result, "success"))
         return;
-    if (streq(end->result, "oom-kill") || (is_new && is_sigkill(end) && !unit->ran_exec_stop))
+    if (streq(end->result, "oom-kill") || (is_new && is_sigkill(end) && !unit->exit.ran_exec_stop))
         find_oom(agent, unit, end);
     else if (is_new && prepare_files_restore(agent, unit))
         agent_unit_set_exit_cause(agent, unit, "its files (%Y/) had vanished from this host's disk");
@@ -110,10 +110,11 @@ void exit_cause_find(struct agent *agent, struct local_unit *unit, const struct 
 
 const char *exit_cause_error(const struct local_unit *unit)
 {
-    const bool says_little = unit->error != NULL ? unit->error_kind != AGENT_ERROR_OTHER
-                                                 : unit->watch == NULL && streq(unit->sub_state, "failed");
+    const bool says_little = unit->error.text != NULL
+                                 ? unit->error.kind != AGENT_ERROR_OTHER
+                                 : unit->watch == NULL && unit->state.sub == SUB_STATE_FAILED;
 
     if (unit->exit.cause != NULL && says_little)
         return unit->exit.cause;
-    return unit->error != NULL ? unit->error : "";
+    return unit->error.text != NULL ? unit->error.text : "";
 }

@@ -184,21 +184,21 @@ static void explain(struct agent *agent, const struct question *q)
     struct local_unit *unit = agent_find(agent, q->unit);
     char *error;
 
-    if (unit == NULL || !unit->reason_pending || !streq(unit->error, q->error))
+    if (unit == NULL || !unit->error.is_pending || !streq(unit->error.text, q->error))
         return; /* The unit has another error now, or none. */
-    unit->reason_pending = false;
+    unit->error.is_pending = false;
     agent_unit_mark_unreported(agent, unit);
     if (q->reason == NULL)
         return;
-    if (strstr(unit->error, without_name(q->reason, q->unit)) != NULL)
+    if (strstr(unit->error.text, without_name(q->reason, q->unit)) != NULL)
         return; /* The error quotes systemd's words already. */
-    if (unit->error_kind == AGENT_ERROR_UNEXPLAINED)
+    if (unit->error.kind == AGENT_ERROR_UNEXPLAINED)
         error = xstrdup(without_name(q->reason, q->unit));
     else /* The reason continues the error's sentence. */
-        error = xasprintf("%.*s: %s", (int)(strlen(unit->error) - str_has_suffix(unit->error, ".")),
-                          unit->error, without_name(q->reason, q->unit));
-    unit->bare_error = unit->error; /* It is the same error, so it keeps its kind. */
-    unit->error = error;
+        error = xasprintf("%.*s: %s", (int)(strlen(unit->error.text) - str_has_suffix(unit->error.text, ".")),
+                          unit->error.text, without_name(q->reason, q->unit));
+    unit->error.bare = unit->error.text; /* It is the same error, so it keeps its kind. */
+    unit->error.text = error;
 }
 
 static void explain_exit(struct agent *agent, const struct question *q)
@@ -260,14 +260,14 @@ static void ask(struct agent *agent, const struct question *q)
 
 void failure_reason_ask(struct agent *agent, struct local_unit *unit, uint64_t since_us)
 {
-    if (unit->reason_pending || unit->bare_error != NULL || unit->error == NULL)
+    if (unit->error.is_pending || unit->error.bare != NULL || unit->error.text == NULL)
         return;
-    unit->reason_pending = true;
+    unit->error.is_pending = true;
     ask(agent, &(struct question){.unit = xstrdup(unit->name),
-                                  .error = xstrdup(unit->error),
+                                  .error = xstrdup(unit->error.text),
                                   .since_us = since_us,
                                   .is_container = container_is_unit(unit->written),
-                                  .start_us = unit->asked_us});
+                                  .start_us = unit->job.asked_us});
 }
 
 void failure_reason_ask_oom(struct agent *agent, struct local_unit *unit, uint64_t since_us,
@@ -276,7 +276,7 @@ void failure_reason_ask_oom(struct agent *agent, struct local_unit *unit, uint64
     ask(agent, &(struct question){.unit = xstrdup(unit->name),
                                   .since_us = since_us,
                                   .oom_cause = xstrdup(cause),
-                                  .run = unit->run,
+                                  .run = unit->state.run,
                                   .exit_id = unit->exit.id});
 }
 

@@ -32,15 +32,15 @@ static void note_refusal(struct agent *agent, struct local_unit *unit, const sd_
     for (size_t i = 0; own && i < ARRAY_SIZE(map); i++)
         if (streq(error->name, map[i].error))
             load_state = map[i].load_state;
-    agent_unit_set_state(agent, unit, unit->load_state, load_state);
-    if (streq(load_state, "not-found"))
-        unit->linked = false;
+    agent_unit_set_states(agent, unit, load_state, NULL, NULL);
+    if (unit->state.load == LOAD_STATE_NOT_FOUND)
+        unit->link.exists = false;
 }
 
 static void note_asked(struct agent *agent, struct local_unit *unit)
 {
-    unit->untried = unit->untried && unit->job_generation != unit->generation;
-    unit->record.asked = unit->job_generation;
+    unit->link.untried = unit->link.untried && unit->job.generation != unit->generation;
+    unit->record.asked = unit->job.generation;
     unit->record.launched = true;
     unit->record.restart = unit->record.halfway = false;
     agent_unit_set_skipped(agent, unit, false);
@@ -60,7 +60,7 @@ static void on_started(struct systemd_call *call, sd_bus_message *m, const sd_bu
     if (error != NULL) {
         if (!systemd_is_transient(error)) {
             note_refusal(agent, unit, error);
-            agent_unit_set_result(agent, unit, unit->job_generation, "error");
+            agent_unit_set_result(agent, unit, unit->job.generation, "error");
         }
         agent_unit_fail(agent, unit, "start", systemd_error_text(error));
         agent_unit_explain_load_error(agent, unit);
@@ -71,12 +71,12 @@ static void on_started(struct systemd_call *call, sd_bus_message *m, const sd_bu
     agent_unit_reset_retry(unit);
     agent_unit_set_error(agent, unit,
                          agent_lease_keeper_error(agent, unit)); /* Until the keeper has started. */
-    agent_unit_set_state(agent, unit, unit->load_state, "loaded");
-    unit->job = AGENT_JOB_START;
-    unit->job_id = systemd_job_id(path);
+    agent_unit_set_states(agent, unit, "loaded", NULL, NULL);
+    unit->job.type = AGENT_JOB_START;
+    unit->job.id = systemd_job_id(path);
     /* It is the same run, unless that is being stopped. */
-    if (streq(unit->active_state, "activating") && unit->record.restarting != unit->job_generation)
-        systemd_runs_continue(unit, unit->job_generation);
+    if (unit->state.active == ACTIVE_STATE_ACTIVATING && unit->record.restarting != unit->job.generation)
+        systemd_runs_continue(unit, unit->job.generation);
     note_asked(agent, unit);
 }
 
@@ -90,7 +90,7 @@ static void note_first_start(struct agent *agent, struct local_unit *unit, bool 
 
     if ((unit->record.generation != 0 || unit->record.asked != 0) && !was_refused)
         return;
-    unit->record.asked = unit->job_generation;
+    unit->record.asked = unit->job.generation;
     agent_unit_save_record(agent, unit);
     agent_records_flush(&agent->records);
 }
@@ -103,13 +103,13 @@ static void send_start(struct agent *agent, struct local_unit *unit, bool restar
     systemd_reset_failed(agent, unit->name);
     agent_unit_set_busy(agent, unit, false);
     /* Without a leader, the agent ends only what it had begun for this generation. */
-    unit->job_generation =
+    unit->job.generation =
         unit->desired == AGENT_DESIRED_UNKNOWN ? unit->record.restarting : unit->generation;
     note_first_start(agent, unit, restart);
-    unit->signalled = false;
-    unit->asked_us = uv_hrtime() / 1000;
+    unit->job.signalled = false;
+    unit->job.asked_us = uv_hrtime() / 1000;
     agent_unit_log(unit, LOG_INFO, "%s (generation %" PRIu64 ")", restart ? "restarting" : "starting",
-                   unit->job_generation);
+                   unit->job.generation);
     systemd_send(agent, systemd_new_job(agent, restart ? "RestartUnit" : "StartUnit", unit->name), on_started,
                  &unit, 1);
 }
@@ -147,7 +147,7 @@ static void on_invocation(struct systemd_call *call, sd_bus_message *m, const sd
     systemd_read_invocation(m, invocation);
     any_run = record->halfway && record->invocation[0] == '\0'; /* See note_reload() in link.c. */
     if (record->restarting == unit->generation && !any_run && !streq(record->invocation, invocation)) {
-        unit->job_generation = unit->generation;
+        unit->job.generation = unit->generation;
         systemd_runs_continue(unit, unit->generation);
         note_asked(agent, unit);
         return;
@@ -167,9 +167,8 @@ static void on_stopped(struct systemd_call *call, sd_bus_message *m, const sd_bu
 
     agent_unit_set_idle(agent, unit);
     if (error != NULL && streq(error->name, SYSTEMD ".JobTypeNotApplicable")) {
-        unit->unstoppable =
-            /* For example -.slice, which systemd never stops: the unit counts as stopped. */
-            true;
+        /* For example -.slice, which systemd never stops: the unit counts as stopped. */
+        unit->job.unstoppable = true;
     } else if (error != NULL && !streq(error->name, SYSTEMD ".NoSuchUnit")) {
         agent_unit_fail(agent, unit, "stop", systemd_error_text(error));
         return;
@@ -177,19 +176,19 @@ static void on_stopped(struct systemd_call *call, sd_bus_message *m, const sd_bu
     agent_unit_reset_retry(unit);
     unit->record.launched = false;
     unit->record.restart = unit->record.halfway = false;
-    if (unit->ending_invocation[0] != '\0') {
-        unit->record.restarting = unit->ending_generation;
-        memcpy(unit->record.invocation, unit->ending_invocation, sizeof unit->record.invocation);
+    if (unit->job.ending_invocation[0] != '\0') {
+        unit->record.restarting = unit->job.ending_generation;
+        memcpy(unit->record.invocation, unit->job.ending_invocation, sizeof unit->record.invocation);
     }
     agent_unit_save_record(agent, unit);
     agent_unit_mark_unreported(agent, unit);
     if (error != NULL) {
-        if (!unit->unstoppable)
+        if (!unit->job.unstoppable)
             agent_unit_set_inactive(agent, unit);
-        unit->job = AGENT_JOB_NONE;
+        unit->job.type = AGENT_JOB_NONE;
     } else if (sd_bus_message_read(m, "o", &path) >= 0) {
-        unit->job = AGENT_JOB_STOP;
-        unit->job_id = systemd_job_id(path);
+        unit->job.type = AGENT_JOB_STOP;
+        unit->job.id = systemd_job_id(path);
     }
 }
 
@@ -220,17 +219,17 @@ static void on_ending(struct systemd_call *call, sd_bus_message *m, const sd_bus
     if (error == NULL)
         systemd_read_invocation(m, invocation);
     if (unit->record.restarting == unit->generation && !streq(unit->record.invocation, invocation)) {
-        unit->stopped_generation = unit->generation;
+        unit->job.stopped_generation = unit->generation;
         return;
     }
-    unit->ending_generation = unit->generation;
-    memcpy(unit->ending_invocation, invocation, sizeof invocation);
+    unit->job.ending_generation = unit->generation;
+    memcpy(unit->job.ending_invocation, invocation, sizeof invocation);
     send_stop(agent, unit);
 }
 
 void systemd_stop_unit(struct agent *agent, struct local_unit *unit)
 {
-    unit->ending_invocation[0] = '\0';
+    unit->job.ending_invocation[0] = '\0';
     if (unit->desired != AGENT_DESIRED_LOADED) {
         send_stop(agent, unit);
         return;

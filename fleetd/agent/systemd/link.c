@@ -11,6 +11,7 @@
 #include "base/str.h"
 #include "fleetd/agent/files/aliases.h"
 #include "fleetd/agent/files/host_unit.h"
+#include "fleetd/agent/files/on_disk.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/systemd/call.h"
 #include "units/name.h"
@@ -20,12 +21,12 @@
 
 static void unit_linked(struct agent *agent, struct local_unit *unit)
 {
-    unit->linked = true;
-    unit->newly_linked = true;
-    if (streq(unit->load_state, "not-found")) /* That was read before the link existed. */
-        unit->load_state[0] = '\0';
+    unit->link.exists = true;
+    unit->link.is_new = true;
+    if (unit->state.load == LOAD_STATE_NOT_FOUND) /* That was read before the link existed. */
+        agent_unit_forget_load_state(unit);
     agent_unit_set_idle(agent, unit);
-    if (unit->stale == AGENT_STALE_NO)
+    if (unit->link.stale == AGENT_STALE_NO)
         agent_unit_prepared(agent, unit);
 }
 
@@ -50,7 +51,7 @@ static void on_enabled(struct systemd_call *call, sd_bus_message *m, const sd_bu
     }
     for (size_t i = 0; i < call->count; i++) {
         /* Other units depend on it now; systemd learns that by a reload. */
-        call->units[i]->stale = AGENT_STALE_YES;
+        call->units[i]->link.stale = AGENT_STALE_YES;
         unit_linked(call->agent, call->units[i]);
     }
 }
@@ -93,9 +94,9 @@ static void on_linked(struct systemd_call *call, sd_bus_message *m, const sd_bus
         return;
     }
     for (size_t i = 0; i < call->count; i++) {
-        if (call->units[i]->install == AGENT_INSTALL_SOME)
+        if (call->units[i]->file.install == AGENT_INSTALL_SOME)
             enable[count++] = call->units[i];
-        else if (call->units[i]->install == AGENT_INSTALL_EMPTY)
+        else if (call->units[i]->file.install == AGENT_INSTALL_EMPTY)
             refuse_empty_install(call->agent, call->units[i]);
         else
             unit_linked(call->agent, call->units[i]);
@@ -149,8 +150,8 @@ static void send_disable(struct agent *agent, systemd_reply *reply, struct local
 
 static void on_older_unit(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
 {
-    if (error == NULL && call->units[0]->stale == AGENT_STALE_NO)
-        call->units[0]->stale = AGENT_STALE_UNKNOWN;
+    if (error == NULL && call->units[0]->link.stale == AGENT_STALE_NO)
+        call->units[0]->link.stale = AGENT_STALE_UNKNOWN;
 }
 
 /* systemd may know a name that is new to the agent: a unit of the host, or a removed unit of the cluster
@@ -159,10 +160,10 @@ static void check_older_unit(struct agent *agent, struct local_unit *unit)
 {
     sd_bus_message *m;
 
-    if (unit->stale != AGENT_STALE_NO)
+    if (unit->link.stale != AGENT_STALE_NO)
         return;
     if (!agent->direct) { /* The system bus would refuse so many calls. */
-        unit->stale = AGENT_STALE_UNKNOWN;
+        unit->link.stale = AGENT_STALE_UNKNOWN;
         return;
     }
     m = systemd_new_call(agent, "GetUnit");
@@ -178,9 +179,9 @@ void systemd_link_units(struct agent *agent, struct local_unit **units, size_t c
 
     agent_units_set_busy(agent, units, count, true);
     for (size_t i = 0; i < count; i++) {
-        if (units[i]->disable)
+        if (units[i]->link.must_disable)
             disable[disable_count++] = units[i];
-        units[i]->disable = false;
+        units[i]->link.must_disable = false;
         check_older_unit(agent, units[i]);
     }
     /* For the older content. systemd handles calls in their order. */
@@ -198,7 +199,7 @@ static void on_need_reload(struct systemd_call *call, sd_bus_message *m, const s
     agent_unit_set_idle(call->agent, unit);
     if (error == NULL)
         sd_bus_message_read(m, "v", "b", &stale);
-    unit->stale = stale ? AGENT_STALE_YES : AGENT_STALE_NO;
+    unit->link.stale = stale ? AGENT_STALE_YES : AGENT_STALE_NO;
     if (!stale)
         agent_unit_prepared(call->agent, unit);
 }
@@ -214,8 +215,8 @@ static void on_fragment_path(struct systemd_call *call, sd_bus_message *m, const
         /* systemd has loaded the unit from another file, before ours took precedence. A running process is
          * one of that file. */
         agent_unit_set_idle(agent, unit);
-        unit->stale = AGENT_STALE_YES;
-        unit->known = false;
+        unit->link.stale = AGENT_STALE_YES;
+        unit->state.known = false;
         if (!host_unit_is_same(path, revision_file(unit->written)))
             unit->record.restart = true;
         agent_unit_save_record(agent, unit);
@@ -235,7 +236,7 @@ static void on_halfway_unit(struct systemd_call *call, sd_bus_message *m, const 
         return;
     }
     agent_unit_set_idle(agent, unit);
-    unit->stale = AGENT_STALE_NO;
+    unit->link.stale = AGENT_STALE_NO;
     agent_unit_prepared(agent, unit);
 }
 
@@ -248,7 +249,7 @@ void systemd_check_loaded(struct agent *agent, struct local_unit *unit)
         systemd_send(agent, systemd_new_get(agent, unit->name, "FragmentPath"), on_fragment_path, &unit, 1);
         return;
     }
-    if (streq(unit->active_state, "failed")) /* systemd keeps a failed unit loaded. */
+    if (unit->state.active == ACTIVE_STATE_FAILED) /* systemd keeps a failed unit loaded. */
         systemd_reset_failed(agent, unit->name);
     m = systemd_new_call(agent, "GetUnit");
     if (m != NULL)
@@ -266,7 +267,7 @@ static void on_reloaded(struct systemd_call *call, sd_bus_message *m, const sd_b
         if (error != NULL) {
             agent_unit_fail(agent, call->units[i], "reload systemd for", systemd_error_text(error));
         } else {
-            call->units[i]->stale = AGENT_STALE_NO;
+            call->units[i]->link.stale = AGENT_STALE_NO;
             agent_unit_prepared(agent, call->units[i]);
         }
     }
@@ -276,7 +277,7 @@ static void on_reloaded(struct systemd_call *call, sd_bus_message *m, const sd_b
  * started it with its older content: any run must end. */
 static void note_reload(struct agent *agent, struct local_unit *unit)
 {
-    unit->unload = AGENT_UNLOAD_UNKNOWN;
+    unit->unload = UNLOAD_UNEXAMINED;
     if (!unit->record.halfway)
         return;
     unit->record.invocation[0] = '\0';
@@ -337,7 +338,7 @@ static void remove_files(struct agent *agent, struct local_unit *const *units, s
 
     for (size_t i = 0; i < count; i++) {
         struct local_unit *unit = units[i];
-        bool is_known = unit->install == AGENT_INSTALL_SOME || unit->record.displaced;
+        bool is_known = unit->file.install == AGENT_INSTALL_SOME || unit->record.displaced;
 
         agent_unit_set_idle(agent, unit);
         agent_unit_removed(agent, unit);
@@ -355,11 +356,12 @@ static void on_disabled(struct systemd_call *call, sd_bus_message *m, const sd_b
      * the file. A name that systemd does not accept, such as ".service", was never linked. */
     bool is_done = error != NULL && call->count == 1 &&
                    (streq(error->name, SYSTEMD ".NoSuchUnit") || sd_bus_error_get_errno(error) == ENOENT ||
-                    (streq(error->name, SYSTEMD ".BadUnitSetting") && !call->units[0]->linked));
+                    (streq(error->name, SYSTEMD ".BadUnitSetting") && !call->units[0]->link.exists));
 
     /* systemd 255 and later reads the file first, and fails if it cannot read it: it will never disable
      * this unit. agent_unit_removed() removes the links instead. */
-    if (error != NULL && call->count == 1 && !is_done && call->units[0]->retry_ms >= DISABLE_RETRY_LIMIT_MS) {
+    if (error != NULL && call->count == 1 && !is_done &&
+        call->units[0]->work.retry_ms >= DISABLE_RETRY_LIMIT_MS) {
         agent_unit_log(call->units[0], LOG_WARNING,
                        "systemd cannot disable it: %s; its links are removed without it",
                        systemd_error_text(error));
@@ -384,7 +386,7 @@ static void send_remove(struct agent *agent, struct local_unit *const *units, si
  * is not asked, because it would need a reload afterwards (see make_links()). */
 static bool is_only_linked(const struct agent *agent, const struct local_unit *unit)
 {
-    return agent->links != NULL && unit->install == AGENT_INSTALL_NONE && !unit->disable;
+    return agent->links != NULL && unit->file.install == AGENT_INSTALL_NONE && !unit->link.must_disable;
 }
 
 /* Whether a timer that is leaving may still start the unit. systemd would run it without its files. */
@@ -413,7 +415,7 @@ void systemd_remove_units(struct agent *agent, struct local_unit **units, size_t
         if (awaits_timer(agent, units[i]))
             continue; /* It stays dirty. */
         agent_unit_set_busy(agent, units[i], false);
-        if (streq(units[i]->active_state, "failed"))
+        if (units[i]->state.active == ACTIVE_STATE_FAILED)
             systemd_reset_failed(agent, units[i]->name);
         if (is_only_linked(agent, units[i]))
             linked[linked_count++] = units[i];

@@ -82,7 +82,7 @@ static void start_job_removed(struct agent *agent, struct local_unit *unit, cons
     _cleanup_(freep) char *error = NULL;
 
     /* The job of a loaded unit is that of its timer, for example. It carries out no generation. */
-    if (!unit->record.launched && unit->record.generation > unit->job_generation)
+    if (!unit->record.launched && unit->record.generation > unit->job.generation)
         return;
     if (!streq(result, "done")) {
         const char *keeper = streq(result, "dependency") ? agent_lease_keeper_error(agent, unit) : NULL;
@@ -93,13 +93,13 @@ static void start_job_removed(struct agent *agent, struct local_unit *unit, cons
         agent_unit_log(unit, LOG_WARNING, "%s", error);
         agent_unit_set_error(agent, unit, error);
         if (streq(result, "failed"))
-            unit->error_kind = AGENT_ERROR_UNEXPLAINED;
+            unit->error.kind = AGENT_ERROR_UNEXPLAINED;
         if (streq(result, "failed") || streq(result, "timeout"))
-            failure_reason_ask(agent, unit, unit->asked_us);
+            failure_reason_ask(agent, unit, unit->job.asked_us);
     }
-    if (!unit->signalled) /* The unit was active already, so no signal had its states. */
-        unit->known = false;
-    agent_unit_set_result(agent, unit, unit->job_generation, result);
+    if (!unit->job.signalled) /* The unit was active already, so no signal had its states. */
+        unit->state.known = false;
+    agent_unit_set_result(agent, unit, unit->job.generation, result);
 }
 
 static int on_job_removed(sd_bus_message *m, void *data, sd_bus_error *ret_error)
@@ -117,15 +117,15 @@ static int on_job_removed(sd_bus_message *m, void *data, sd_bus_error *ret_error
         agent_templates_job_removed(agent, name);
         recorder_job_removed(agent, name);
         helpers_job_removed(agent, name, id, result);
-    } else if (!unit->is_host_unit) {
+    } else if (!agent_unit_is_foreign(unit)) {
         systemd_runs_job_removed(agent, unit, result);
     }
-    if (unit == NULL || unit->is_host_unit || unit->job == AGENT_JOB_NONE || unit->job_id != id)
+    if (unit == NULL || agent_unit_is_foreign(unit) || unit->job.type == AGENT_JOB_NONE || unit->job.id != id)
         return 0;
-    job = unit->job;
-    unit->job = AGENT_JOB_NONE;
-    unit->job_id = 0;
-    if (unit->busy && streq(result, "canceled"))
+    job = unit->job.type;
+    unit->job.type = AGENT_JOB_NONE;
+    unit->job.id = 0;
+    if (unit->work.busy && streq(result, "canceled"))
         ; /* The agent's next job has replaced it. */
     else if (job == AGENT_JOB_START)
         start_job_removed(agent, unit, result);
@@ -139,12 +139,13 @@ static int on_job_removed(sd_bus_message *m, void *data, sd_bus_error *ret_error
  * message. */
 struct changes {
     const char *active, *sub;
-    uint64_t run;           /* The first bytes of the InvocationID. */
-    const void *invocation; /* AGENT_INVOCATION_SIZE / 2 bytes. */
-    uint64_t begin_us;      /* When the unit has left the state "inactive", by the wall clock. */
-    uint32_t job;           /* The id of the unit's job. */
-    int condition;          /* Whether the unit's conditions were met. */
-    uint64_t condition_us;  /* When they were tested; 0: never. */
+    enum active_state state; /* Parsed from 'active'. */
+    uint64_t run;            /* The first bytes of the InvocationID. */
+    const void *invocation;  /* AGENT_INVOCATION_SIZE / 2 bytes. */
+    uint64_t begin_us;       /* When the unit has left the state "inactive", by the wall clock. */
+    uint32_t job;            /* The id of the unit's job. */
+    int condition;           /* Whether the unit's conditions were met. */
+    uint64_t condition_us;   /* When they were tested; 0: never. */
 };
 
 /* Another one for each start of a unit; empty: it was not started. */
@@ -202,7 +203,7 @@ static bool read_changes(sd_bus_message *m, struct changes *ret)
  * runs. systemd unloads such a unit at once, so only this signal has the result. */
 static void note_conditions(struct agent *agent, struct local_unit *unit, const struct changes *c)
 {
-    bool skipped = c->active != NULL && streq(c->active, "inactive") && !c->condition;
+    bool skipped = c->state == ACTIVE_STATE_INACTIVE && !c->condition;
 
     if (c->condition_us == 0 || skipped == unit->record.skipped || (skipped && !unit->record.launched))
         return;
@@ -216,15 +217,16 @@ static void excuse_container_stop(struct agent *agent, struct local_unit *unit, 
 {
     if (c->active == NULL || c->sub == NULL)
         return;
-    if (streq(c->sub, "stop"))
-        unit->ran_exec_stop = true;
-    else if (!streq(c->active, "deactivating") && !streq(c->active, "failed"))
-        unit->ran_exec_stop = false;
-    if (!streq(c->active, "failed") || !unit->ran_exec_stop ||
-        (unit->exit_status != 128 + SIGKILL && unit->exit_status != 128 + SIGTERM) ||
+    if (sub_state_from_string(c->sub) == SUB_STATE_STOP)
+        unit->exit.ran_exec_stop = true;
+    else if (c->state != ACTIVE_STATE_DEACTIVATING && c->state != ACTIVE_STATE_FAILED)
+        unit->exit.ran_exec_stop = false;
+    if (c->state != ACTIVE_STATE_FAILED || !unit->exit.ran_exec_stop ||
+        (unit->exit.status != 128 + SIGKILL && unit->exit.status != 128 + SIGTERM) ||
         !container_is_unit(unit->written))
         return;
     systemd_reset_failed(agent, unit->name);
+    c->state = ACTIVE_STATE_INACTIVE;
     c->active = "inactive";
     c->sub = "dead";
 }
@@ -233,8 +235,8 @@ static void excuse_container_stop(struct agent *agent, struct local_unit *unit, 
  * say that the new run has failed. The next signal repeats the id. */
 static bool is_run_ahead_of_state(const struct local_unit *unit, const struct changes *c)
 {
-    return c->sub != NULL && streq(c->sub, unit->sub_state) &&
-           (streq(c->sub, "failed") || str_has_prefix(c->sub, "auto-restart"));
+    return c->sub != NULL && streq(c->sub, unit->state.sub_word) &&
+           (unit->state.sub == SUB_STATE_FAILED || sub_state_is_auto_restart(unit->state.sub));
 }
 
 static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
@@ -252,25 +254,21 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
     unit = is_keeper ? NULL : agent_find(agent, name);
     if (!is_keeper && unit == NULL && agent->helpers.all != NULL && read_changes(m, &c) && c.active != NULL)
         helpers_note_state(agent, name, c.active);
-    if (!is_keeper && (unit == NULL || unit->is_host_unit))
+    if (!is_keeper && (unit == NULL || agent_unit_is_foreign(unit)))
         return 0;
     whole = read_changes(m, &c);
+    c.state = active_state_from_string(c.active);
     if (is_keeper) {
-        if (c.active != NULL)
-            agent_lease_set_keeper_state(agent, c.active);
+        agent_lease_set_keeper_state(agent, c.state);
         return 0;
     }
     excuse_container_stop(agent, unit, &c);
     if (is_run_ahead_of_state(unit, &c))
         c.run = 0;
-    if (c.active != NULL) {
-        agent_edit_note_start(agent, unit, c.active);
-        agent_unit_set_state(agent, unit, unit->active_state, c.active);
-    }
-    if (c.sub != NULL)
-        agent_unit_set_state(agent, unit, unit->sub_state, c.sub);
-    if (c.run != 0 && c.run != unit->run) {
-        unit->run = c.run;
+    agent_edit_note_start(agent, unit, c.state);
+    agent_unit_set_states(agent, unit, NULL, c.active, c.sub);
+    if (c.run != 0 && c.run != unit->state.run) {
+        unit->state.run = c.run;
         agent_unit_mark_unreported(agent, unit);
     }
     if (unit->watch != NULL) {
@@ -284,7 +282,7 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
     if (c.active != NULL)
         agent_unit_check_recovery(agent, unit);
     if (whole)
-        unit->signalled = true;
+        unit->job.signalled = true;
     agent_unit_mark_dirty(agent, unit);
     return 0;
 }
@@ -314,7 +312,7 @@ static struct local_unit *signalled_unit(struct agent *agent, sd_bus_message *m)
     if (!is_from_systemd(agent, m) || sd_bus_path_decode(sd_bus_message_get_path(m), UNIT_PATH, &name) <= 0)
         return NULL;
     unit = agent_find(agent, name);
-    return unit != NULL && !unit->is_host_unit ? unit : NULL;
+    return unit != NULL && !agent_unit_is_foreign(unit) ? unit : NULL;
 }
 
 static int on_timer(sd_bus_message *m, void *data, sd_bus_error *ret_error)
@@ -374,41 +372,52 @@ static void read_service_changes(sd_bus_message *m, struct service_changes *ret)
 /* Whether the start of the present run has timed out in the checker, which is the last ExecStartPost=. */
 static bool has_missed_readiness(struct local_unit *unit)
 {
-    if (streq(unit->sub_state, "start-post") && revision_contains(unit->written, HEALTH_COMMAND))
-        unit->unready_run = unit->run;
-    return unit->run != 0 && unit->unready_run == unit->run;
+    if (unit->state.sub == SUB_STATE_START_POST && revision_contains(unit->written, HEALTH_COMMAND))
+        unit->exit.unready_run = unit->state.run;
+    return unit->state.run != 0 && unit->exit.unready_run == unit->state.run;
+}
+
+/* Whether the result says no more than the exit status or the signal. */
+static bool is_obvious(const char *result)
+{
+    static const char *const obvious[] = {"success", "exit-code", "signal", "core-dump"};
+
+    return STR_INDEX(obvious, result) >= 0;
+}
+
+/* The caller owns the text. */
+static char *describe_exit(struct local_unit *unit, const struct service_changes *c)
+{
+    struct strbuf text = {0};
+
+    if (streq(c->result, "watchdog") && c->status_text != NULL &&
+        str_has_prefix(c->status_text, HEALTH_FAILED_STATUS)) {
+        _cleanup_(freep) char *why =
+            utf8_plain(c->status_text + strlen(HEALTH_FAILED_STATUS), HEALTH_REASON_MAX);
+
+        return xasprintf("a failed health check: %s", why);
+    }
+    if (streq(c->result, "timeout") && has_missed_readiness(unit))
+        return xstrdup("no passed health check within TimeoutStartSec=");
+    if (c->code == CLD_EXITED && (c->status != 0 || streq(c->result, "success")))
+        strbuf_addf(&text, "exit status %d", c->status);
+    else if ((c->code == CLD_KILLED || c->code == CLD_DUMPED) && sigabbrev_np(c->status) != NULL)
+        strbuf_addf(&text, "signal %s", sigabbrev_np(c->status));
+    if (text.size == 0 || !is_obvious(c->result))
+        strbuf_addf(&text, "%sresult %.24s", text.size > 0 ? ", " : "", c->result);
+    return strbuf_take(&text);
 }
 
 /* systemd forgets how a process has ended when it restarts the service. It sends this signal before the one
  * with the unit's new state, which causes the report. */
 static void note_exit(struct agent *agent, struct local_unit *unit, const struct service_changes *c)
 {
-    static const char *const obvious[] = {"success", "exit-code", "signal", "core-dump"};
-    int size = 0;
-
     if (c->result == NULL || (c->code == 0 && streq(c->result, "success")))
         return;
     exit_cause_find(agent, unit, &(struct service_exit){c->result, c->code, c->status, c->exit_us});
-    unit->exit_status = c->code == CLD_EXITED && STR_INDEX(obvious, c->result) >= 0 ? c->status : 0;
-    if (streq(c->result, "watchdog") && c->status_text != NULL &&
-        str_has_prefix(c->status_text, HEALTH_FAILED_STATUS)) {
-        _cleanup_(freep) char *why =
-            utf8_plain(c->status_text + strlen(HEALTH_FAILED_STATUS), HEALTH_REASON_MAX);
-
-        snprintf(unit->last_exit, sizeof unit->last_exit, "a failed health check: %s", why);
-        return;
-    }
-    if (streq(c->result, "timeout") && has_missed_readiness(unit)) {
-        snprintf(unit->last_exit, sizeof unit->last_exit, "no passed health check within TimeoutStartSec=");
-        return;
-    }
-    if (c->code == CLD_EXITED && (c->status != 0 || streq(c->result, "success")))
-        size = snprintf(unit->last_exit, sizeof unit->last_exit, "exit status %d", c->status);
-    else if ((c->code == CLD_KILLED || c->code == CLD_DUMPED) && sigabbrev_np(c->status) != NULL)
-        size = snprintf(unit->last_exit, sizeof unit->last_exit, "signal %s", sigabbrev_np(c->status));
-    if (size == 0 || STR_INDEX(obvious, c->result) < 0)
-        snprintf(unit->last_exit + size, sizeof unit->last_exit - (size_t)size, "%sresult %.24s",
-                 size > 0 ? ", " : "", c->result);
+    unit->exit.status = c->code == CLD_EXITED && is_obvious(c->result) ? c->status : 0;
+    free(unit->exit.text);
+    unit->exit.text = describe_exit(unit, c);
 }
 
 static bool is_of_keeper(const struct agent *agent, sd_bus_message *m)
@@ -437,7 +446,7 @@ static int on_service(sd_bus_message *m, void *data, sd_bus_error *ret_error)
     if (!c.has_restarts || c.restarts == unit->record.restarts)
         return 0;
     /* In other states the number is from before the agent began, or was reset. */
-    if (c.restarts > unit->record.restarts && str_has_prefix(unit->sub_state, "auto-restart")) {
+    if (c.restarts > unit->record.restarts && sub_state_is_auto_restart(unit->state.sub)) {
         unit->record.restarted_wall_ms = wall_ms();
         agent->restart_count++;
     }
@@ -456,7 +465,7 @@ static void on_recalled(struct systemd_call *call, sd_bus_message *m, const sd_b
         return;
     read_service_changes(m, &c);
     unit = c.id != NULL ? agent_find(call->agent, c.id) : NULL;
-    if (unit == NULL || unit->is_host_unit)
+    if (unit == NULL || agent_unit_is_foreign(unit))
         return;
     note_exit(call->agent, unit, &c);
     agent_unit_mark_unreported(call->agent, unit);
@@ -464,8 +473,8 @@ static void on_recalled(struct systemd_call *call, sd_bus_message *m, const sd_b
 
 void systemd_recall_exit(struct agent *agent, const struct local_unit *unit)
 {
-    if (unit->last_exit[0] == '\0' && str_has_suffix(unit->name, ".service") &&
-        (streq(unit->sub_state, "failed") || streq(unit->sub_state, "auto-restart")))
+    if (unit->exit.text == NULL && str_has_suffix(unit->name, ".service") &&
+        (unit->state.sub == SUB_STATE_FAILED || unit->state.sub == SUB_STATE_AUTO_RESTART))
         systemd_send(agent, systemd_new_get_all(agent, unit->name, ""), on_recalled, NULL, 0);
 }
 
@@ -480,7 +489,8 @@ static int on_unit_removed(sd_bus_message *m, void *data, sd_bus_error *ret_erro
     if (!is_from_systemd(agent, m) || agent->reloading || sd_bus_message_read(m, "so", &name, &path) < 0)
         return 0;
     unit = agent_find(agent, name);
-    if (unit == NULL || unit->is_host_unit || !unit->known || streq(unit->active_state, "failed"))
+    if (unit == NULL || agent_unit_is_foreign(unit) || !unit->state.known ||
+        unit->state.active == ACTIVE_STATE_FAILED)
         return 0;
     agent_unit_set_inactive(agent, unit);
     agent_unit_mark_dirty(agent, unit);

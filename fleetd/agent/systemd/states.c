@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "fleetd/agent/files/on_disk.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/jobs/timers.h"
 #include "fleetd/agent/local_unit.h"
@@ -30,7 +31,7 @@ static void on_load_error(struct systemd_call *call, sd_bus_message *m, const sd
     else if (text[0] == '\0')
         text = name;
     words = xstrndup(text, strlen(text) - 1); /* Without the full stop. */
-    if (unit->error != NULL && strstr(unit->error, words) != NULL)
+    if (unit->error.text != NULL && strstr(unit->error.text, words) != NULL)
         return; /* The report has it already, with its reason. */
     agent_unit_set_error(call->agent, unit, text);
     agent_unit_explain_load_error(call->agent, unit);
@@ -38,47 +39,48 @@ static void on_load_error(struct systemd_call *call, sd_bus_message *m, const sd
 
 static void set_states(struct agent *agent, struct local_unit *unit, const struct systemd_row *row)
 {
-    bool not_found = streq(row->load_state, "not-found");
+    bool not_found;
 
-    agent_unit_set_state(agent, unit, unit->load_state, row->load_state);
-    agent_unit_set_state(agent, unit, unit->active_state, row->active_state);
-    agent_unit_set_state(agent, unit, unit->sub_state, row->sub_state);
-    unit->known = true;
+    agent_unit_set_states(agent, unit, row->load_state, row->active_state, row->sub_state);
+    not_found = unit->state.load == LOAD_STATE_NOT_FOUND;
+    unit->state.known = true;
     systemd_recall_exit(agent, unit);
     systemd_runs_note_states(agent, unit, "", 0);
-    unit->job_id = row->job_id;
-    unit->job = row->job_id == 0                        ? AGENT_JOB_NONE
-                : streq(row->job_type, "stop")          ? AGENT_JOB_STOP
-                : streq(row->job_type, "verify-active") ? AGENT_JOB_NONE
-                                                        : AGENT_JOB_START;
-    if (unit->job == AGENT_JOB_START)
-        unit->job_generation = unit->record.asked;
+    unit->job.id = row->job_id;
+    unit->job.type = row->job_id == 0                        ? AGENT_JOB_NONE
+                     : streq(row->job_type, "stop")          ? AGENT_JOB_STOP
+                     : streq(row->job_type, "verify-active") ? AGENT_JOB_NONE
+                                                             : AGENT_JOB_START;
+    if (unit->job.type == AGENT_JOB_START)
+        unit->job.generation = unit->record.asked;
     if (unit->record.hash[0] == '\0') /* There is no record: assume what its state suggests. */
-        unit->record.launched = unit->job == AGENT_JOB_START || streq(row->active_state, "active");
+        unit->record.launched =
+            unit->job.type == AGENT_JOB_START || unit->state.active == ACTIVE_STATE_ACTIVE;
     agent_unit_mark_unreported(agent, unit);
     agent_timer_outdated(agent, unit);
-    if (!not_found && unit->not_found) {
-        unit->not_found = false;
+    if (!not_found && unit->link.not_found) {
+        unit->link.not_found = false;
         agent_unit_set_error(agent, unit, NULL);
         agent_unit_reset_retry(unit);
     }
-    if (not_found && unit->linked && agent_unit_just_linked(agent, unit)) {
-        unit->known = false;
-    } else if (not_found && unit->linked && unit->written != NULL && unit->desired != AGENT_DESIRED_ABSENT) {
+    if (not_found && unit->link.exists && agent_unit_just_linked(agent, unit)) {
+        unit->state.known = false;
+    } else if (not_found && unit->link.exists && unit->written != NULL &&
+               unit->desired != AGENT_DESIRED_ABSENT) {
         bool repaired = agent_unit_repair(agent, unit);
 
         if (agent_dropin_exists(&unit->dropin)) /* The drop-in is in the link's directory. */
             agent_unit_renew_dropin(agent, unit);
         /* Somebody has removed the link or the file, and has reloaded systemd. */
-        unit->linked = false;
-        if (!streq(row->active_state, "inactive") && !streq(row->active_state, "failed"))
+        unit->link.exists = false;
+        if (!agent_unit_is_down(unit))
             /* The next load finds the unit again, but a running unit is not loaded without a reload. */
-            unit->stale = AGENT_STALE_YES;
-        unit->not_found = true;
+            unit->link.stale = AGENT_STALE_YES;
+        unit->link.not_found = true;
         agent_unit_fail(agent, unit, "find",
                         repaired ? "its file was removed from this host"
                                  : "systemd does not find its file any more");
-    } else if (!not_found && !streq(row->load_state, "loaded")) {
+    } else if (!not_found && unit->state.load != LOAD_STATE_LOADED) {
         agent_unit_set_busy(agent, unit, false);
         systemd_send(agent, systemd_new_get(agent, unit->name, "LoadError"), on_load_error, &unit, 1);
     } else if (!not_found) {
@@ -145,7 +147,7 @@ void systemd_read_states(struct agent *agent, struct local_unit **units, size_t 
 {
     agent_units_set_busy(agent, units, count, false);
     for (size_t i = 0; i < count; i++)
-        units[i]->states_outdated = false;
+        units[i]->state.outdated = false;
     agent->checking = true;
     send_check(agent, units, count);
 }

@@ -83,15 +83,16 @@ static bool answer_is_good(const struct question *question, sd_bus_message *m)
     return r == 0;
 }
 
-/* Asks all questions at once. systemd answers them in their order. */
+/* Asks all questions at once, each with its index as the tag. systemd answers them in their order. */
 static void ask(struct agent *agent, const char *name, const struct question *questions, size_t count,
-                systemd_reply *reply, struct local_unit *const *unit)
+                systemd_reply *reply, struct local_unit *unit)
 {
     for (size_t i = 0; i < count; i++)
-        systemd_send(agent,
-                     questions[i].of_service ? systemd_new_get_service(agent, name, questions[i].property)
-                                             : systemd_new_get(agent, name, questions[i].property),
-                     reply, unit, unit != NULL);
+        systemd_send_tagged(agent,
+                            questions[i].of_service
+                                ? systemd_new_get_service(agent, name, questions[i].property)
+                                : systemd_new_get(agent, name, questions[i].property),
+                            reply, unit, i);
 }
 
 /* ---- the new content ---- */
@@ -100,7 +101,7 @@ static void on_content_answer(struct systemd_call *call, sd_bus_message *m, cons
 {
     struct agent_trial *trial = &call->agent->trial;
 
-    if (error != NULL || !answer_is_good(&content_questions[trial->answers++], m))
+    if (error != NULL || !answer_is_good(&content_questions[call->tag], m))
         trial->good = false;
 }
 
@@ -140,12 +141,13 @@ static void on_run(struct systemd_call *call, sd_bus_message *m, const sd_bus_er
     struct local_unit *unit = call->units[0];
 
     agent_unit_set_idle(call->agent, unit);
-    unit->ending_generation = unit->generation;
-    unit->ending_invocation[0] = '\0';
+    unit->job.ending_generation = unit->generation;
+    unit->job.ending_invocation[0] = '\0';
     if (error == NULL)
-        systemd_read_invocation(m, unit->ending_invocation);
-    unit->unload = unit->is_alone && trial->good && unit->ending_invocation[0] != '\0' ? AGENT_UNLOAD_YES
-                                                                                       : AGENT_UNLOAD_NO;
+        systemd_read_invocation(m, unit->job.ending_invocation);
+    unit->unload = unit->unload == UNLOAD_EXAMINING && trial->good && unit->job.ending_invocation[0] != '\0'
+                       ? UNLOAD_ALLOWED
+                       : UNLOAD_REJECTED;
     if (--trial->users > 0)
         return;
     /* The file is only needed for the trial. An empty one is a mask (systemd.unit(5)). */
@@ -158,8 +160,8 @@ static void on_unit_answer(struct systemd_call *call, sd_bus_message *m, const s
 {
     struct local_unit *unit = call->units[0];
 
-    if (error != NULL || !answer_is_good(&running_questions[unit->answers++], m))
-        unit->is_alone = false;
+    if (error != NULL || !answer_is_good(&running_questions[call->tag], m))
+        unit->unload = UNLOAD_REJECTING;
 }
 
 void systemd_examine_unit(struct agent *agent, struct local_unit *unit)
@@ -171,17 +173,16 @@ void systemd_examine_unit(struct agent *agent, struct local_unit *unit)
         return; /* One content at a time. The unit stays dirty until a call has ended. */
     /* The system bus would refuse so many calls. */
     if (!agent->direct || agent->links == NULL || !str_has_suffix(unit->name, ".service") ||
-        unit->install != AGENT_INSTALL_NONE || /* Others refer to it, perhaps by another name. */
+        unit->file.install != AGENT_INSTALL_NONE || /* Others refer to it, perhaps by another name. */
         !host_unit_is_alone(agent->links, agent->directory, unit->name, agent->user) ||
         (!is_tried && !try_content(agent, unit))) {
-        unit->unload = AGENT_UNLOAD_NO;
+        unit->unload = UNLOAD_REJECTED;
         return;
     }
     trial->users++;
-    unit->answers = 0;
-    unit->is_alone = true;
+    unit->unload = UNLOAD_EXAMINING;
     agent_unit_set_busy(agent, unit, true);
-    ask(agent, unit->name, running_questions, ARRAY_SIZE(running_questions), on_unit_answer, &unit);
+    ask(agent, unit->name, running_questions, ARRAY_SIZE(running_questions), on_unit_answer, unit);
     systemd_send(agent, systemd_new_get(agent, unit->name, "InvocationID"), on_run, &unit, 1);
 }
 
@@ -195,23 +196,23 @@ static void on_unloading(struct systemd_call *call, sd_bus_message *m, const sd_
 
     agent_unit_set_idle(agent, unit);
     if (error != NULL || sd_bus_message_read(m, "o", &path) < 0) {
-        unit->unload = AGENT_UNLOAD_NO;
+        unit->unload = UNLOAD_REJECTED;
         unit->record.halfway = false;
         unit->record.restarting = 0;
         agent_unit_save_record(agent, unit);
         return;
     }
-    unit->job = AGENT_JOB_STOP;
-    unit->job_id = systemd_job_id(path);
-    unit->stale = AGENT_STALE_UNKNOWN;
+    unit->job.type = AGENT_JOB_STOP;
+    unit->job.id = systemd_job_id(path);
+    unit->link.stale = AGENT_STALE_UNKNOWN;
 }
 
 void systemd_unload_unit(struct agent *agent, struct local_unit *unit)
 {
-    unit->unload = AGENT_UNLOAD_UNKNOWN;
+    unit->unload = UNLOAD_UNEXAMINED;
     unit->record.halfway = true;
-    unit->record.restarting = unit->ending_generation;
-    memcpy(unit->record.invocation, unit->ending_invocation, sizeof unit->record.invocation);
+    unit->record.restarting = unit->job.ending_generation;
+    memcpy(unit->record.invocation, unit->job.ending_invocation, sizeof unit->record.invocation);
     agent_unit_save_record(agent, unit);
     agent_records_flush(&agent->records);
     agent_unit_set_busy(agent, unit, false);
@@ -231,10 +232,10 @@ static const char *prepare_last_start(struct agent *agent, struct local_unit *un
     agent_facts(unit, &facts);
     if (unit->record.invocation[0] != '\0' || agent_facts_up(&facts))
         return "StartUnit"; /* If it is up, somebody else has started it, perhaps before the reload. */
-    memcpy(unit->record.invocation, unit->ending_invocation, sizeof unit->record.invocation);
+    memcpy(unit->record.invocation, unit->job.ending_invocation, sizeof unit->record.invocation);
     agent_unit_save_record(agent, unit);
     /* Until systemd has answered the reload, somebody may have started the older content unseen. */
-    return unit->stale == AGENT_STALE_NO ? "StartUnit" : "RestartUnit";
+    return unit->link.stale == AGENT_STALE_NO ? "StartUnit" : "RestartUnit";
 }
 
 void systemd_start_halfway(struct agent *agent)
@@ -247,7 +248,7 @@ void systemd_start_halfway(struct agent *agent)
         if (!agent->attached || !unit->record.halfway || unit->stop_ms > 0 || unit->dropin.stop_ms > 0)
             continue; /* Meanwhile the unit may need a lease: then the next fleetd starts it under that. */
         method = prepare_last_start(agent, unit);
-        unit->job_generation = unit->record.restarting;
+        unit->job.generation = unit->record.restarting;
         systemd_send(agent, systemd_new_job(agent, method, unit->name), systemd_ignore_reply, NULL, 0);
     }
 }

@@ -59,12 +59,12 @@ static int set_up(void **state)
     w->unit = agent_unit_new(&w->agent, "x.service");
     w->unit->desired = AGENT_DESIRED_LAUNCHED;
     w->unit->generation = w->unit->record.generation = w->unit->record.asked = 1;
-    w->unit->linked = w->unit->record.launched = true;
+    w->unit->link.exists = w->unit->record.launched = true;
     w->unit->written = revision_get(&w->agent.revisions, NULL, OURS, strlen(OURS));
     memcpy(w->unit->hash, w->unit->written->hash, sizeof w->unit->hash);
     memcpy(w->unit->record.hash, w->unit->written->hash, sizeof w->unit->hash);
-    strcpy(w->unit->load_state, "loaded");
-    strcpy(w->unit->active_state, "active");
+    agent_unit_set_states(&w->agent, w->unit, "loaded", NULL, NULL);
+    agent_unit_set_states(&w->agent, w->unit, NULL, "active", NULL);
     put(w, OURS);
     *state = w;
     return 0;
@@ -88,7 +88,7 @@ static enum agent_op looks_after_a_reload(struct world *w)
 {
     struct agent_facts facts;
 
-    w->unit->check_edits = true;
+    w->unit->edits.must_check = true;
     agent_edit_check(&w->agent, w->unit);
     agent_facts(w->unit, &facts);
     return agent_plan_unit(&facts);
@@ -116,7 +116,7 @@ static void test_an_edit_is_undone(void **state)
     put(w, EDITED);
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_RELOAD);
     says(w, OURS);
-    w->unit->stale = AGENT_STALE_NO;
+    w->unit->link.stale = AGENT_STALE_NO;
     agent_unit_prepared(&w->agent, w->unit);
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_NONE); /* After the agent's own reload. */
     assert_false(w->unit->record.restart);
@@ -129,9 +129,9 @@ static void test_without_a_reload(void **state)
     put(w, EDITED);
     assert_int_equal(agent_edit_undo(&w->agent, w->unit, NULL), 1);
     says(w, OURS);
-    agent_edit_note_start(&w->agent, w->unit, "deactivating");
-    strcpy(w->unit->active_state, "deactivating");
-    agent_edit_note_start(&w->agent, w->unit, "active");
+    agent_edit_note_start(&w->agent, w->unit, ACTIVE_STATE_DEACTIVATING);
+    agent_unit_set_states(&w->agent, w->unit, NULL, "deactivating", NULL);
+    agent_edit_note_start(&w->agent, w->unit, ACTIVE_STATE_ACTIVE);
     assert_false(w->unit->record.restart); /* systemd has never loaded the other content. */
     assert_int_equal(agent_edit_undo(&w->agent, w->unit, NULL), 0);
 }
@@ -144,14 +144,14 @@ static void test_what_began_from_an_edit_is_restarted(void **state)
     put(w, EDITED);
     w->unit->record.restarting = 1; /* An earlier restart, which is done. */
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_RELOAD);
-    agent_edit_note_start(&w->agent, w->unit, "active");
+    agent_edit_note_start(&w->agent, w->unit, ACTIVE_STATE_ACTIVE);
     assert_false(w->unit->record.restart);
-    strcpy(w->unit->active_state, "deactivating");
-    agent_edit_note_start(&w->agent, w->unit, "active");
-    strcpy(w->unit->active_state, "active");
+    agent_unit_set_states(&w->agent, w->unit, NULL, "deactivating", NULL);
+    agent_edit_note_start(&w->agent, w->unit, ACTIVE_STATE_ACTIVE);
+    agent_unit_set_states(&w->agent, w->unit, NULL, "active", NULL);
     assert_true(w->unit->record.restart);
     assert_int_equal(w->unit->record.restarting, 0);
-    w->unit->stale = AGENT_STALE_NO;
+    w->unit->link.stale = AGENT_STALE_NO;
     agent_unit_prepared(&w->agent, w->unit);
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_RESTART);
 }
@@ -163,8 +163,8 @@ static void test_an_edit_that_systemd_ignores(void **state)
     put(w, OURS "[X-Fleet]\nGlobal=yes\n");
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_RELOAD);
     says(w, OURS);
-    strcpy(w->unit->active_state, "inactive");
-    agent_edit_note_start(&w->agent, w->unit, "active");
+    agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
+    agent_edit_note_start(&w->agent, w->unit, ACTIVE_STATE_ACTIVE);
     assert_false(w->unit->record.restart);
 }
 
@@ -178,18 +178,18 @@ static void test_another_kind_of_file(void **state)
     assert_int_equal(symlinkat("/dev/zero", fd, "x.service"), 0);
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_RELOAD);
     says(w, OURS);
-    w->unit->stale = AGENT_STALE_NO;
+    w->unit->link.stale = AGENT_STALE_NO;
 
     assert_int_equal(unlinkat(fd, "x.service", 0), 0);
     assert_int_equal(mkdirat(fd, "x.service", 0755), 0);
     assert_int_equal(looks_after_a_reload(w),
                      AGENT_OP_NONE); /* It cannot be replaced: nothing waits for it. */
-    assert_true(w->unit->edit_reported);
+    assert_true(w->unit->edits.is_logged);
     assert_true(agent_edit_undo(&w->agent, w->unit, NULL) < 0);
     assert_int_equal(unlinkat(fd, "x.service", AT_REMOVEDIR), 0);
     put(w, EDITED);
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_RELOAD);
-    assert_false(w->unit->edit_reported);
+    assert_false(w->unit->edits.is_logged);
     says(w, OURS);
 }
 
@@ -200,7 +200,7 @@ static void test_nobody_says_what_is_wanted(void **state)
     struct world *w = *state;
 
     w->unit->desired = AGENT_DESIRED_UNKNOWN;
-    w->unit->known = true;
+    w->unit->state.known = true;
     strcpy(w->unit->record.hash, "another");
     put(w, EDITED);
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_NONE);
@@ -224,7 +224,7 @@ static void test_its_drop_in(void **state)
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_NONE);
     assert_int_equal(truncate(path, 40), 0);
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_RELOAD);
-    w->unit->stale = AGENT_STALE_NO;
+    w->unit->link.stale = AGENT_STALE_NO;
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_NONE);
     assert_int_equal(unlink(path), 0);
     assert_int_equal(looks_after_a_reload(w), AGENT_OP_RELOAD);

@@ -87,14 +87,14 @@ static void lease_ends(struct world *w)
 
 static void state_is(struct world *w, const char *active)
 {
-    strcpy(w->unit->active_state, active);
+    agent_unit_set_states(&w->agent, w->unit, NULL, active, NULL);
     agent_lease_update_unit(&w->agent, w->unit);
 }
 
 static bool may_start(struct world *w)
 {
     agent_lease_update_unit(&w->agent, w->unit);
-    return !w->unit->no_lease;
+    return !w->unit->lease.is_missing;
 }
 
 static void test_only_a_lease_asked_for_after_it_was_named_starts_it(void **state)
@@ -249,10 +249,10 @@ static void runs_under_a_lease(struct world *w)
 {
     is_named(w);
     is_granted(w, beats(w));
-    agent_lease_set_keeper_state(&w->agent, "active");
+    agent_lease_set_keeper_state(&w->agent, ACTIVE_STATE_ACTIVE);
     state_is(w, "active");
     assert_true(w->unit->record.kept);
-    assert_false(w->unit->lease_ended);
+    assert_false(w->unit->lease.has_ended);
 }
 
 static void test_stopped_by_the_end_of_the_lease_it_is_started_again(void **state)
@@ -262,20 +262,20 @@ static void test_stopped_by_the_end_of_the_lease_it_is_started_again(void **stat
 
     runs_under_a_lease(w);
     lease_ends(w);
-    agent_lease_set_keeper_state(&w->agent, "failed");
+    agent_lease_set_keeper_state(&w->agent, ACTIVE_STATE_FAILED);
     state_is(w, "deactivating");
-    assert_false(w->unit->lease_ended);
+    assert_false(w->unit->lease.has_ended);
     state_is(w, "inactive");
-    assert_true(w->unit->lease_ended && w->unit->no_lease);
-    assert_non_null(strstr(w->unit->error, "stopped: no contact to the leader"));
+    assert_true(w->unit->lease.has_ended && w->unit->lease.is_missing);
+    assert_non_null(strstr(w->unit->error.text, "stopped: no contact to the leader"));
     agent_facts(w->unit, &facts);
     assert_false(facts.asked || facts.done);
     is_granted(w, beats(w));
     assert_true(may_start(w));
-    assert_true(w->unit->lease_ended);
-    agent_lease_set_keeper_state(&w->agent, "active");
+    assert_true(w->unit->lease.has_ended);
+    agent_lease_set_keeper_state(&w->agent, ACTIVE_STATE_ACTIVE);
     state_is(w, "active");
-    assert_false(w->unit->lease_ended);
+    assert_false(w->unit->lease.has_ended);
 }
 
 /* The new lease may arrive before systemd has reported which units the end of the old one has stopped. */
@@ -287,7 +287,7 @@ static void test_the_next_lease_comes_early(void **state)
     lease_ends(w);
     is_granted(w, beats(w));
     state_is(w, "inactive");
-    assert_true(w->unit->lease_ended);
+    assert_true(w->unit->lease.has_ended);
     assert_true(may_start(w));
 }
 
@@ -297,11 +297,11 @@ static void test_stopped_by_an_operator_it_stays_so(void **state)
 
     runs_under_a_lease(w);
     state_is(w, "inactive");
-    assert_false(w->unit->lease_ended || w->unit->record.kept);
+    assert_false(w->unit->lease.has_ended || w->unit->record.kept);
     lease_ends(w);
-    agent_lease_set_keeper_state(&w->agent, "failed");
+    agent_lease_set_keeper_state(&w->agent, ACTIVE_STATE_FAILED);
     state_is(w, "inactive");
-    assert_false(w->unit->lease_ended);
+    assert_false(w->unit->lease.has_ended);
 }
 
 static void test_fleetd_was_away_while_the_lease_ended(void **state)
@@ -314,7 +314,7 @@ static void test_fleetd_was_away_while_the_lease_ended(void **state)
     w->agent.lease = (struct agent_lease){0};
     agent_lease_init(&w->agent, w->file);
     state_is(w, "inactive");
-    assert_true(w->unit->lease_ended);
+    assert_true(w->unit->lease.has_ended);
 }
 
 static void test_the_keeper_fails_while_the_lease_holds(void **state)
@@ -323,7 +323,7 @@ static void test_the_keeper_fails_while_the_lease_holds(void **state)
 
     w->agent.closing = true;
     runs_under_a_lease(w);
-    agent_lease_set_keeper_state(&w->agent, "failed");
+    agent_lease_set_keeper_state(&w->agent, ACTIVE_STATE_FAILED);
     assert_int_equal(w->agent.lease.keeper, AGENT_KEEPER_FAILED);
 }
 
@@ -335,9 +335,9 @@ static void test_a_slow_unit_after_the_keeper_has_failed(void **state)
     runs_under_a_lease(w);
     w->agent.lease.keeper = AGENT_KEEPER_ENDED;
     state_is(w, "deactivating");
-    agent_lease_set_keeper_state(&w->agent, "active");
+    agent_lease_set_keeper_state(&w->agent, ACTIVE_STATE_ACTIVE);
     state_is(w, "inactive");
-    assert_true(w->unit->lease_ended);
+    assert_true(w->unit->lease.has_ended);
 }
 
 static void fleetd_is_started_again(struct world *w)
@@ -354,7 +354,7 @@ static void test_the_keeper_failed_while_fleetd_was_away(void **state)
 
     runs_under_a_lease(w);
     fleetd_is_started_again(w);
-    agent_lease_init_keeper_state(&w->agent, "failed");
+    agent_lease_init_keeper_state(&w->agent, ACTIVE_STATE_FAILED);
     assert_int_equal(w->agent.lease.keeper, AGENT_KEEPER_FAILED);
 }
 
@@ -364,9 +364,9 @@ static void test_the_lease_ended_and_was_granted_before_fleetd_was_away(void **s
 
     runs_under_a_lease(w);
     fleetd_is_started_again(w);
-    agent_lease_init_keeper_state(&w->agent, "deactivating");
+    agent_lease_init_keeper_state(&w->agent, ACTIVE_STATE_DEACTIVATING);
     state_is(w, "inactive");
-    assert_true(w->unit->lease_ended);
+    assert_true(w->unit->lease.has_ended);
 }
 
 static void test_stopped_by_an_operator_while_fleetd_was_away(void **state)
@@ -375,9 +375,9 @@ static void test_stopped_by_an_operator_while_fleetd_was_away(void **state)
 
     runs_under_a_lease(w);
     fleetd_is_started_again(w);
-    agent_lease_init_keeper_state(&w->agent, "inactive"); /* No unit needs the keeper any more. */
+    agent_lease_init_keeper_state(&w->agent, ACTIVE_STATE_INACTIVE); /* No unit needs the keeper any more. */
     state_is(w, "inactive");
-    assert_false(w->unit->lease_ended || w->unit->record.kept);
+    assert_false(w->unit->lease.has_ended || w->unit->record.kept);
 }
 
 static void keep_report(const Fleet__UnitReport *report, void *data)
@@ -393,7 +393,7 @@ static void test_what_is_not_known_is_not_said(void **state)
     runs_under_a_lease(w);
     agent_report_unit(&w->agent, w->unit, false, keep_report, &report);
     assert_string_equal(report.active_state, "active");
-    w->unit->known = false; /* The connection to systemd is lost. */
+    w->unit->state.known = false; /* The connection to systemd is lost. */
     agent_report_unit(&w->agent, w->unit, false, keep_report, &report);
     assert_string_equal(report.active_state, "");
 }
@@ -406,9 +406,9 @@ static void test_stopped_by_the_end_of_the_lease_it_needs_none_any_more(void **s
     w->unit->record.launched = true;
     runs_under_a_lease(w);
     lease_ends(w);
-    agent_lease_set_keeper_state(&w->agent, "failed");
+    agent_lease_set_keeper_state(&w->agent, ACTIVE_STATE_FAILED);
     state_is(w, "inactive");
-    assert_true(w->unit->lease_ended);
+    assert_true(w->unit->lease.has_ended);
     w->unit->stop_ms = 0; /* From now on OnDisconnect=keep. */
     agent_lease_update_unit(&w->agent, w->unit);
     agent_facts(w->unit, &facts);

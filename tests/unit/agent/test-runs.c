@@ -529,8 +529,7 @@ static struct local_unit *oneshot(struct world *w)
 static void signals(struct world *w, struct local_unit *unit, const char *active, const char *sub,
                     uint64_t begin_ms)
 {
-    snprintf(unit->active_state, sizeof unit->active_state, "%s", active);
-    snprintf(unit->sub_state, sizeof unit->sub_state, "%s", sub);
+    agent_unit_set_states(&w->agent, unit, NULL, active, sub);
     systemd_runs_note_states(&w->agent, unit, ID, begin_ms);
 }
 
@@ -588,7 +587,7 @@ static void test_a_run_before_fleetd_was_started_is_left_alone(void **state)
     begin(&w, NULL);
     unit = oneshot(&w);
     signals(&w, unit, "inactive", "dead", 5);
-    snprintf(unit->active_state, sizeof unit->active_state, "activating");
+    agent_unit_set_states(&w.agent, unit, NULL, "activating", NULL);
     systemd_runs_note_states(&w.agent, unit, "2", 6);
     assert_null(told(&w));
     end(&w);
@@ -638,8 +637,7 @@ static void test_a_success_after_a_retry_is_seen(void **state)
     unit = oneshot(&w);
     for (size_t i = 0; i < ARRAY_SIZE(stages); i++) {
         assert_null(told(&w));
-        snprintf(unit->active_state, sizeof unit->active_state, "%s", stages[i].active);
-        snprintf(unit->sub_state, sizeof unit->sub_state, "%s", stages[i].sub);
+        agent_unit_set_states(&w.agent, unit, NULL, stages[i].active, stages[i].sub);
         systemd_runs_note_states(&w.agent, unit, stages[i].invocation, 5);
         if (stages[i].job != NULL)
             systemd_runs_job_removed(&w.agent, unit, stages[i].job);

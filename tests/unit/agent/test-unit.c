@@ -41,10 +41,10 @@ static int set_up(void **state)
     w->unit = agent_unit_new(&w->agent, "x.service");
     w->unit->desired = AGENT_DESIRED_LAUNCHED;
     w->unit->generation = 2;
-    w->unit->known = w->unit->linked = true;
-    w->unit->stale = AGENT_STALE_NO;
-    strcpy(w->unit->load_state, "loaded");
-    strcpy(w->unit->active_state, "active");
+    w->unit->state.known = w->unit->link.exists = true;
+    w->unit->link.stale = AGENT_STALE_NO;
+    agent_unit_set_states(&w->agent, w->unit, "loaded", NULL, NULL);
+    agent_unit_set_states(&w->agent, w->unit, NULL, "active", NULL);
     strcpy(w->unit->hash, "second");
     revision_replace(&w->unit->written, revision_get(&w->agent.revisions, "second", "", 0));
     strcpy(w->unit->record.hash, "second");
@@ -75,7 +75,7 @@ static void test_it_has_ended_by_itself(void **state)
 {
     struct world *w = *state;
 
-    strcpy(w->unit->active_state, "inactive");
+    agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
     assert_true(agent_unit_restarts_now(w->unit));
 }
 
@@ -87,9 +87,9 @@ static void test_other_content_has_come(void **state)
     strcpy(w->unit->hash, "third");
     assert_false(agent_unit_restarts_now(w->unit)); /* The file still has the second content. */
     revision_replace(&w->unit->written, revision_get(&w->agent.revisions, "third", "", 0));
-    w->unit->stale = AGENT_STALE_YES;
+    w->unit->link.stale = AGENT_STALE_YES;
     assert_false(agent_unit_restarts_now(w->unit)); /* systemd has it loaded. */
-    w->unit->stale = AGENT_STALE_NO;
+    w->unit->link.stale = AGENT_STALE_NO;
     assert_true(agent_unit_restarts_now(w->unit)); /* systemd's content is outdated. */
 }
 
@@ -115,7 +115,7 @@ static void test_its_lease_has_ended(void **state)
 {
     struct world *w = *state;
 
-    w->unit->no_lease = true;
+    w->unit->lease.is_missing = true;
     assert_false(agent_unit_restarts_now(w->unit));
 }
 
@@ -136,7 +136,7 @@ static void test_what_we_have_stopped_is_started_again(void **state)
     w->unit->generation = w->unit->record.generation = w->unit->record.asked = 2;
     w->unit->record.restart = false;
     strcpy(w->unit->record.result, "done");
-    strcpy(w->unit->active_state, "inactive");
+    agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
     w->unit->record.launched = true; /* An operator has stopped it. */
     agent_facts(w->unit, &facts);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
@@ -161,12 +161,12 @@ static void test_a_restart_is_requested_during_the_first_start(void **state)
 
     w->unit->record.generation = w->unit->record.asked = 0;
     w->unit->record.restart = false;
-    strcpy(w->unit->active_state, "inactive");
+    agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
     assert_int_equal(next(w), AGENT_OP_START);
     systemd_start_unit(&w->agent, w->unit);
-    w->unit->busy = false;
+    w->unit->work.busy = false;
     assert_int_equal(next(w), AGENT_OP_START); /* If the request was lost, too. */
-    strcpy(w->unit->active_state, "active");
+    agent_unit_set_states(&w->agent, w->unit, NULL, "active", NULL);
     w->unit->restart = 1;
     assert_int_equal(next(w), AGENT_OP_SETTLE); /* The unit was started after that restart was requested. */
     w->unit->generation = w->unit->restart = 3;
@@ -180,7 +180,7 @@ static void test_what_is_halfway_is_started_also_without_a_leader(void **state)
 
     w->unit->record.halfway = true;
     w->unit->record.restarting = 2;
-    strcpy(w->unit->active_state, "inactive");
+    agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
     assert_int_equal(next(w), AGENT_OP_START);
     w->unit->desired = AGENT_DESIRED_UNKNOWN; /* A new fleetd. */
     w->unit->generation = 0;
@@ -196,7 +196,7 @@ static void test_what_is_halfway_is_not_started_if_it_is_not_wanted(void **state
 
     w->unit->record.halfway = true;
     w->unit->record.restarting = 2;
-    strcpy(w->unit->active_state, "inactive");
+    agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
     agent_unit_leave_stopped(&w->agent, w->unit);
     w->unit->desired = AGENT_DESIRED_UNKNOWN;
     assert_int_equal(next(w), AGENT_OP_NONE);
@@ -213,10 +213,10 @@ static void test_what_fleetd_starts_at_its_end_is_not_restarted(void **state)
 
     w->agent.attached = true;
     w->unit->record.halfway = true;
-    strcpy(w->unit->ending_invocation, "old");
+    strcpy(w->unit->job.ending_invocation, "old");
     systemd_start_halfway(&w->agent);
     assert_string_equal(w->unit->record.invocation, ""); /* It is up: somebody else has started it. */
-    strcpy(w->unit->active_state, "inactive");
+    agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
     systemd_start_halfway(&w->agent);
     assert_string_equal(w->unit->record.invocation, "old"); /* Only this run would be restarted. */
 }
@@ -227,13 +227,13 @@ static void test_a_pause_does_not_hide_its_state(void **state)
     struct world *w = *state;
     struct agent_facts facts;
 
-    w->unit->retry_at_ms = 1;
+    w->unit->work.retry_at_ms = 1;
     agent_facts(w->unit, &facts);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
     agent_check_all(&w->agent); /* Like after a reload. */
     agent_facts(w->unit, &facts);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_CHECK);
-    w->unit->states_outdated = false; /* systemd was asked, and has not answered: this is repeated later. */
+    w->unit->state.outdated = false; /* systemd was asked, and has not answered: this is repeated later. */
     agent_facts(w->unit, &facts);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
 }
@@ -247,10 +247,11 @@ static void test_a_loaded_unit_recovers_from_an_error(void **state)
     w->unit->desired = AGENT_DESIRED_LOADED;
     w->unit->record.generation = w->unit->generation;
     strcpy(w->unit->record.result, "error");
-    strcpy(w->unit->active_state, "inactive");
+    agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
     agent_facts(w->unit, &facts);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_SETTLE);
-    strcpy(w->unit->load_state, "bad-setting"); /* Another attempt would fail again. */
+    agent_unit_set_states(&w->agent, w->unit, "bad-setting", NULL,
+                          NULL); /* Another attempt would fail again. */
     agent_facts(w->unit, &facts);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
 }
@@ -261,15 +262,15 @@ static void test_a_service_is_removed_after_its_timer_has_stopped(void **state)
     struct local_unit *timer = agent_unit_new(&w->agent, "x.timer");
 
     timer->desired = w->unit->desired = AGENT_DESIRED_ABSENT;
-    timer->known = true;
+    timer->state.known = true;
     timer->timer.starts = xstrdup("x.service");
     DL_APPEND2(w->agent.timers, timer, timer.prev, timer.next);
     revision_replace(&timer->written, revision_get(&w->agent.revisions, "first", "", 0));
-    strcpy(timer->active_state, "active");
-    strcpy(w->unit->active_state, "inactive");
+    agent_unit_set_states(&w->agent, timer, NULL, "active", NULL);
+    agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
     systemd_remove_units(&w->agent, &w->unit, 1);
     assert_false(w->agent.removing);
-    strcpy(timer->active_state, "inactive");
+    agent_unit_set_states(&w->agent, timer, NULL, "inactive", NULL);
     systemd_remove_units(&w->agent, &w->unit, 1);
     assert_true(w->agent.removing);
     agent_unit_free(&w->agent, timer);
@@ -281,14 +282,14 @@ static void test_a_run_keeps_the_files_of_an_earlier_revision(void **state)
     struct world *w = *state;
 
     w->unit->record.restart = false;
-    strlist_add(&w->unit->retired_tokens, "files:first");
+    strlist_add(&w->unit->retired.tokens, "files:first");
     agent_unit_prepared(&w->agent, w->unit);
-    strlist_done(&w->unit->retired_tokens); /* The next fleetd has only the record. */
-    w->unit->has_unknown_tokens = true;
-    strcpy(w->unit->active_state, "activating");
+    strlist_done(&w->unit->retired.tokens); /* The next fleetd has only the record. */
+    w->unit->retired.is_unknown = true;
+    agent_unit_set_states(&w->agent, w->unit, NULL, "activating", NULL);
     prepare_review_tokens(&w->agent, w->unit);
     assert_false(w->agent.prepare.collect_due);
-    strcpy(w->unit->active_state, "inactive");
+    agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
     prepare_review_tokens(&w->agent, w->unit);
     assert_true(w->agent.prepare.collect_due);
     assert_false(w->unit->record.earlier_run);
@@ -306,13 +307,13 @@ static void test_a_failed_run_that_nobody_has_told_is_told(void **state)
     unit->record.generation = unit->record.asked = unit->generation;
     unit->watch = NEW0(struct run_watch);
     strcpy(unit->record.result, "failed");
-    strcpy(unit->active_state, "failed");
+    agent_unit_set_states(&w->agent, unit, NULL, "failed", NULL);
     agent_facts(unit, &facts);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_SETTLE);
-    unit->job = AGENT_JOB_STOP; /* Its end is yet to tell how the run ended. */
+    unit->job.type = AGENT_JOB_STOP; /* Its end is yet to tell how the run ended. */
     agent_facts(unit, &facts);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
-    unit->job = AGENT_JOB_NONE;
+    unit->job.type = AGENT_JOB_NONE;
     unit->watch->has_ended = true;
     agent_facts(unit, &facts);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
@@ -323,15 +324,15 @@ static void test_only_the_error_of_a_later_failure_ends_with_it(void **state)
     struct world *w = *state;
 
     agent_unit_set_error(&w->agent, w->unit, "any text");
-    w->unit->error_kind = AGENT_ERROR_AFTER_START;
+    w->unit->error.kind = AGENT_ERROR_AFTER_START;
     agent_unit_check_recovery(&w->agent, w->unit);
-    assert_null(w->unit->error);
+    assert_null(w->unit->error.text);
 
     agent_unit_set_error(&w->agent, w->unit, "any text");
-    w->unit->error_kind = AGENT_ERROR_AFTER_START;
+    w->unit->error.kind = AGENT_ERROR_AFTER_START;
     agent_unit_set_error(&w->agent, w->unit, "another error");
     agent_unit_check_recovery(&w->agent, w->unit);
-    assert_string_equal(w->unit->error, "another error");
+    assert_string_equal(w->unit->error.text, "another error");
 }
 
 /* While a search is pending, failure_reason_ask() begins no other one. */
@@ -343,9 +344,9 @@ static void test_a_new_error_does_not_wait_for_the_reason_of_the_last_one(void *
     agent_unit_set_error(&w->agent, w->unit, "first error");
     failure_reason_ask(&w->agent, w->unit, 0);
     agent_unit_set_error(&w->agent, w->unit, "first error");
-    assert_true(w->unit->reason_pending);
+    assert_true(w->unit->error.is_pending);
     agent_unit_set_error(&w->agent, w->unit, "second error");
-    assert_false(w->unit->reason_pending);
+    assert_false(w->unit->error.is_pending);
     failure_reason_drop(&w->agent);
 }
 
