@@ -65,9 +65,8 @@ void scheduler_step_down(struct scheduler *scheduler)
 {
     scheduler->leads = false;
     for (size_t i = 0; i < PROPOSAL_KINDS; i++)
-        proposal_reset(&scheduler->proposals[i]);
+        proposal_done(&scheduler->proposals[i]);
     scheduler_drop_plan(scheduler);
-    name_set_done(&scheduler->jobs->timer_jobs);
     scheduler->placing.wanted = false;
     scheduler->placing.updates_due_ms = UINT64_MAX;
     scheduler->brakes.mass_failure = scheduler->brakes.shutdown = false;
@@ -88,7 +87,6 @@ void scheduler_step_down(struct scheduler *scheduler)
     problems_clear(scheduler->problems);
     scheduler_forget_notes(scheduler);
     scheduler_forget_crashes(scheduler);
-    scheduler_forget_home_uses(scheduler);
     scheduler_forget_digests(scheduler);
     reboot_watches_clear(scheduler->reboots);
     scheduler_clear_marks(scheduler);

@@ -180,7 +180,6 @@ struct scheduler {
     struct services *services;          /* discovery/index.h */
     struct notes *notes;                /* events/notes.h */
     struct crashes *crashes;            /* events/crashes.h */
-    struct home_use *home_uses;         /* homes/uses.h */
     struct digest_offer *digest_offers; /* prepare/digests.h */
     struct reboot_watches *reboots;     /* reboots/watches.h */
 };
@@ -195,6 +194,11 @@ static inline uint64_t scheduler_other_clock_ms(uint64_t ms)
 static inline uint64_t earlier_ms(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
+}
+
+static inline uint64_t later_ms(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
 }
 
 /* ---- marks ---- */

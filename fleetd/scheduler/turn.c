@@ -205,10 +205,10 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     scheduler_drive_rollouts(scheduler, out);
     scheduler_send_requests(scheduler, out);
     scheduler_review_kept_copies(scheduler);
-    scheduler_record_starts(scheduler, out);
-    scheduler_record_home_uses(scheduler, out);
+    unit_batch_review(scheduler, &first_starts_batch, out);
+    unit_batch_review(scheduler, &home_uses_batch, out);
     scheduler_assign_addresses(scheduler, out);
-    scheduler_review_timer_jobs(scheduler, out);
+    unit_batch_review(scheduler, &timer_jobs_batch, out);
     scheduler_send_services(scheduler, out);
     forget_removed_hosts(scheduler, out);
     scheduler_review_problems(scheduler);
@@ -243,12 +243,12 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     deadline_ms = earlier_ms(deadline_ms, scheduler->placing.updates_due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_rollouts_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, handover_times_deadline_ms(&scheduler->moves.handovers));
-    deadline_ms = earlier_ms(deadline_ms, scheduler_timer_jobs_deadline_ms(scheduler));
+    deadline_ms = earlier_ms(deadline_ms, unit_batch_deadline_ms(scheduler, &timer_jobs_batch));
     deadline_ms = earlier_ms(deadline_ms, scheduler_services_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, scheduler_starts_deadline_ms(scheduler));
+    deadline_ms = earlier_ms(deadline_ms, unit_batch_deadline_ms(scheduler, &first_starts_batch));
     deadline_ms = earlier_ms(deadline_ms, scheduler_problems_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, scheduler_notes_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, scheduler_home_uses_deadline_ms(scheduler));
+    deadline_ms = earlier_ms(deadline_ms, unit_batch_deadline_ms(scheduler, &home_uses_batch));
     deadline_ms = earlier_ms(deadline_ms, scheduler_digests_deadline_ms(scheduler));
     if (!scheduler->placing.wanted)
         deadline_ms = earlier_ms(deadline_ms, scheduler->own_moves.next_ms);

@@ -75,11 +75,9 @@ static void check(struct scheduler *scheduler, const struct network *network, co
     scheduler->services->used_up = scheduler->services->used_up || address == NULL;
     if (address == NULL && present == NULL)
         return;
-    change = NEW0(Fleet__ServiceAddress);
-    fleet__service_address__init(change);
+    change = PROPOSAL_ADD(body, addresses, fleet__service_address__init);
     change->service = xstrdup(service);
     change->address = address != NULL ? address : xstrdup("");
-    PROPOSAL_APPEND(body, addresses) = change;
 }
 
 void scheduler_assign_addresses(struct scheduler *scheduler, struct effects *out)
@@ -87,7 +85,6 @@ void scheduler_assign_addresses(struct scheduler *scheduler, struct effects *out
     struct services *services = scheduler->services;
     _cleanup_(freep) char *text = NULL;
     Fleet__AssignAddresses body = FLEET__ASSIGN_ADDRESSES__INIT;
-    Fleet__Command *command;
     struct network network = {0};
     size_t i;
 
@@ -107,9 +104,7 @@ void scheduler_assign_addresses(struct scheduler *scheduler, struct effects *out
         return;
     }
     /* They stay in the list, and are checked again when the outcome is known. */
-    command = scheduler_propose(scheduler, PROPOSAL_ADDRESSES, out);
-    command->body_case = FLEET__COMMAND__BODY_ASSIGN_ADDRESSES;
-    command->assign_addresses = xmemdup(&body, sizeof body);
+    scheduler_propose(scheduler, PROPOSAL_ADDRESSES, &body.base, out);
 }
 
 uint64_t scheduler_addresses_deadline_ms(const struct scheduler *scheduler)

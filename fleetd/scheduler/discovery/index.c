@@ -455,7 +455,6 @@ void service_index_clear(struct scheduler *scheduler)
         service_forget_machine(scheduler, services->machines);
     strlist_done(&services->unchecked);
     services->used_up = false;
-    name_set_done(&services->starts);
     name_set_done(&services->due_watchers);
     name_set_done(&services->on_loopback);
     strlist_done(&services->withdrawn);

@@ -99,8 +99,7 @@ struct services {
     bool used_up;             /* Some service has found no free address. */
     struct strlist withdrawn; /* Units that are about to be stopped or changed (withdrawal.h). */
     uint64_t withdrawn_due_ms;
-    struct name_set starts; /* Units whose start the registry may lack (starts.h). */
-    uint64_t needs_due_ms;  /* When a unit has waited long enough for others; UINT64_MAX: none waits. */
+    uint64_t needs_due_ms; /* When a unit has waited long enough for others; UINT64_MAX: none waits. */
     uint64_t
         due_ms; /* When a service that is held back must be looked at again; UINT64_MAX: there is none. */
 };

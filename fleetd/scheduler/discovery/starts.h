@@ -5,7 +5,4 @@
 
 #include "fleetd/scheduler/state.h"
 
-/* Called at the end of each turn, before the marks are cleared. */
-void scheduler_record_starts(struct scheduler *scheduler, struct effects *out);
-
-uint64_t scheduler_starts_deadline_ms(const struct scheduler *scheduler);
+extern const struct unit_batch first_starts_batch;

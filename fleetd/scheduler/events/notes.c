@@ -201,24 +201,21 @@ static void add_events(struct notes *notes, Fleet__NoteEvents *body)
 {
     for (const struct registry_event *event = notes->events;
          event != NULL && body->n_events < NOTES_PER_COMMAND_MAX; event = event->next) {
-        Fleet__NotedEvent *message = NEW0(Fleet__NotedEvent);
+        Fleet__NotedEvent *message = PROPOSAL_ADD(body, events, fleet__noted_event__init);
 
-        fleet__noted_event__init(message);
         message->kind = xstrdup(event_kind_to_string(event->kind));
         message->unit = xstrdup(event->unit);
         message->machine_id = xstrdup(event->machine_id);
         message->user = xstrdup(event->user);
         message->reason = xstrdup(event->reason);
-        PROPOSAL_APPEND(body, events) = message;
     }
     notes->events_in_flight = body->n_events;
 }
 
 static void add_problem(struct problem_change *change, Fleet__NoteEvents *body)
 {
-    Fleet__Problem *message = NEW0(Fleet__Problem);
+    Fleet__Problem *message = PROPOSAL_ADD(body, problems, fleet__problem__init);
 
-    fleet__problem__init(message);
     message->kind = xstrdup(change->problem->kind);
     message->unit = xstrdup(change->problem->unit);
     message->machine_id = xstrdup(change->problem->machine_id);
@@ -226,7 +223,6 @@ static void add_problem(struct problem_change *change, Fleet__NoteEvents *body)
     message->since_wall_ms = change->problem->since_wall_ms;
     message->reason = xstrdup(change->problem->reason);
     message->ended = change->ended;
-    PROPOSAL_APPEND(body, problems) = message;
     change->in_flight = true;
 }
 
@@ -255,7 +251,6 @@ void scheduler_propose_notes(struct scheduler *scheduler, struct effects *out)
 {
     struct notes *notes = scheduler->notes;
     Fleet__NoteEvents body = FLEET__NOTE_EVENTS__INIT;
-    Fleet__Command *command;
 
     if (scheduler->now_ms < scheduler_notes_deadline_ms(scheduler))
         return;
@@ -267,11 +262,8 @@ void scheduler_propose_notes(struct scheduler *scheduler, struct effects *out)
         body.omitted = notes->omitted_in_flight = notes->omitted;
         notes->omitted_due_ms = scheduler->now_ms + OMITTED_WAIT_MS;
     }
-    if (body.n_events + body.n_problems + body.omitted == 0)
-        return;
-    command = scheduler_propose(scheduler, PROPOSAL_NOTES, out);
-    command->body_case = FLEET__COMMAND__BODY_NOTE_EVENTS;
-    command->note_events = xmemdup(&body, sizeof body);
+    if (body.n_events + body.n_problems + body.omitted > 0)
+        scheduler_propose(scheduler, PROPOSAL_NOTES, &body.base, out);
 }
 
 /* Within one term, a command that was not applied was refused. So nothing is recorded twice. */

@@ -8,6 +8,4 @@
 /* systemd reports a service as active before it has created the directories, and may fail before that. */
 #define HOME_USE_MS 1000u
 
-void scheduler_record_home_uses(struct scheduler *scheduler, struct effects *out);
-uint64_t scheduler_home_uses_deadline_ms(const struct scheduler *scheduler);
-void scheduler_forget_home_uses(struct scheduler *scheduler);
+extern const struct unit_batch home_uses_batch;

@@ -427,7 +427,6 @@ static bool is_final(const struct scheduler *scheduler, const struct registry_un
 void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out)
 {
     Fleet__RecordRuns body = FLEET__RECORD_RUNS__INIT;
-    Fleet__Command *command;
     size_t bytes = 0;
 
     if (scheduler->now_ms < proposal_next_ms(&scheduler->proposals[PROPOSAL_RUNS]))
@@ -447,12 +446,8 @@ void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out)
     }
     charge_machines(scheduler, &body);
     scheduler_add_timers(scheduler, &body);
-    if (body.n_runs + body.n_timers == 0)
-        return;
-    command = scheduler_propose(scheduler, PROPOSAL_RUNS, out);
-    command->body_case = FLEET__COMMAND__BODY_RECORD_RUNS;
-    command->record_runs = xmemdup(&body, sizeof body);
-    scheduler_charge_events(scheduler, command);
+    if (body.n_runs + body.n_timers > 0)
+        scheduler_charge_events(scheduler, scheduler_propose(scheduler, PROPOSAL_RUNS, &body.base, out));
 }
 
 void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effects *out)

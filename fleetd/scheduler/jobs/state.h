@@ -12,6 +12,4 @@ struct jobs {
     struct job_try *tries;          /* The jobs that wait for a retry (tries.h). */
     uint64_t tries_due_ms;          /* No retry that is not due yet becomes due before. */
     struct name_set due_tries;      /* The jobs whose retry is due. */
-    struct name_set
-        timer_jobs; /* Jobs that may have to be loaded or started for their timers (timer_jobs.h). */
 };

@@ -26,79 +26,39 @@ static bool must_start(const struct scheduler *scheduler, const struct registry_
            last->end_wall_ms == 0 && !scheduler_has_open_run(scheduler, job->name);
 }
 
-static void add_job(Fleet__ChangeUnits *body, const struct registry_unit *job, Fleet__DesiredState desired,
-                    const char *reason)
-{
-    Fleet__UnitChange *change = NEW0(Fleet__UnitChange);
-
-    fleet__unit_change__init(change);
-    change->name = xstrdup(job->name);
-    change->desired = desired;
-    change->if_generation = job->generation;
-    change->reason = xstrdup(reason);
-    PROPOSAL_APPEND(body, changes) = change;
-}
-
-/* Adds the change that the job needs for one of its timers, if any. */
-static void review_job(const struct scheduler *scheduler, const struct registry_unit *job,
-                       Fleet__ChangeUnits *body)
+/* Whether the job needs one of these changes for one of its timers. */
+static bool needs_change(const struct scheduler *scheduler, const struct registry_unit *job)
 {
     const struct registry_unit *unit;
 
+    if ((!must_load(job) && !must_start(scheduler, job)) ||
+        registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
+        return false;
     REGISTRY_FOREACH (unit, scheduler->registry, INDEX_NAMING, job->name) {
         const struct requirements *timer = unit->requirements;
 
-        if (timer->timer_starts == NULL || !streq(timer->timer_starts, job->name) || timer->global ||
-            unit->desired != UNIT_STATE_LAUNCHED)
-            continue;
-        if (must_load(job))
-            add_job(body, job, FLEET__DESIRED_STATE__DESIRED_LOADED, "its timer starts it");
-        else if (timer->timer_persists && must_start(scheduler, job))
-            add_job(body, job, FLEET__DESIRED_STATE__DESIRED_LAUNCHED,
-                    "its machine went down during the run");
-        else
-            continue;
-        return;
+        if (timer->timer_starts != NULL && streq(timer->timer_starts, job->name) && !timer->global &&
+            unit->desired == UNIT_STATE_LAUNCHED && (must_load(job) || timer->timer_persists))
+            return true;
     }
+    return false;
 }
 
-void scheduler_review_timer_jobs(struct scheduler *scheduler, struct effects *out)
+static bool add_change(const struct scheduler *scheduler, const struct registry_unit *job, void *body)
 {
-    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
-    _cleanup_(name_set_done) struct name_set names = {0};
-    struct name_set *due = &scheduler->jobs->timer_jobs;
-    const struct registry_unit *job;
-    Fleet__Command *command;
+    Fleet__UnitChange *change = PROPOSAL_ADD((Fleet__ChangeUnits *)body, changes, fleet__unit_change__init);
+    const bool loads = must_load(job);
 
-    if (registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
-        return;
-    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
-        if ((job = registry_unit(scheduler->registry, mark->unit)) != NULL &&
-            (must_load(job) || must_start(scheduler, job)))
-            name_set_add(due, job->name);
-    if (scheduler->now_ms < scheduler_timer_jobs_deadline_ms(scheduler))
-        return;
-    /* The jobs of the command stay due, and are checked again when its outcome is known. */
-    names = name_set_take(due);
-    NAME_SET_FOREACH (entry, &names) {
-        const size_t before = body.n_changes;
-
-        job = registry_unit(scheduler->registry, entry->name);
-        if (job != NULL && before < CHANGES_PER_COMMAND_MAX)
-            review_job(scheduler, job, &body);
-        if (body.n_changes > before || before == CHANGES_PER_COMMAND_MAX)
-            name_set_add(due, entry->name);
-    }
-    if (body.n_changes == 0)
-        return;
-    command = scheduler_propose(scheduler, PROPOSAL_TIMER_JOBS, out);
-    command->body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
-    command->change_units = xmemdup(&body, sizeof body);
+    change->name = xstrdup(job->name);
+    change->desired = loads ? FLEET__DESIRED_STATE__DESIRED_LOADED : FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
+    change->if_generation = job->generation;
+    change->reason = xstrdup(loads ? "its timer starts it" : "its machine went down during the run");
+    return true;
 }
 
-uint64_t scheduler_timer_jobs_deadline_ms(const struct scheduler *scheduler)
-{
-    return name_set_count(&scheduler->jobs->timer_jobs) > 0
-               ? proposal_next_ms(&scheduler->proposals[PROPOSAL_TIMER_JOBS])
-               : UINT64_MAX;
-}
+const struct unit_batch timer_jobs_batch = {
+    .kind = PROPOSAL_TIMER_JOBS,
+    .body = &fleet__change_units__descriptor,
+    .is_due = needs_change,
+    .add = add_change,
+};

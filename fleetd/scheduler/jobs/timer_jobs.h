@@ -8,7 +8,4 @@
 
 #include "fleetd/scheduler/state.h"
 
-/* Proposes a command if any of the marked units needs that. Called at the end of the turn. */
-void scheduler_review_timer_jobs(struct scheduler *scheduler, struct effects *out);
-
-uint64_t scheduler_timer_jobs_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */
+extern const struct unit_batch timer_jobs_batch;

@@ -63,13 +63,11 @@ void scheduler_add_timers(struct scheduler *scheduler, Fleet__RecordRuns *body)
 {
     for (const struct open_timer *open = scheduler->jobs->open_timers;
          open != NULL && body->n_timers < TIMERS_PER_COMMAND_MAX; open = open->hh.next) {
-        Fleet__TimerRun *run = NEW0(Fleet__TimerRun);
+        Fleet__TimerRun *run = PROPOSAL_ADD(body, timers, fleet__timer_run__init);
 
-        fleet__timer_run__init(run);
         run->unit = xstrdup(open->unit);
         run->planned_wall_ms = open->run.planned_wall_ms;
         run->triggered_wall_ms = open->run.triggered_wall_ms;
-        PROPOSAL_APPEND(body, timers) = run;
     }
 }
 

@@ -427,36 +427,30 @@ static uint64_t next_proposal_ms(const struct host *host)
     return host->proposed == host->state ? host->proposed_ms + PROPOSAL_RETRY_MS : 0;
 }
 
-static Fleet__MachineChange *verdict_new(const struct scheduler *scheduler, const struct host *host)
+static void add_verdict(const struct scheduler *scheduler, const struct host *host,
+                        Fleet__ChangeMachines *body)
 {
-    Fleet__MachineChange *change = NEW0(Fleet__MachineChange);
+    Fleet__MachineChange *change = PROPOSAL_ADD(body, changes, fleet__machine_change__init);
 
-    fleet__machine_change__init(change);
     change->machine_id = xstrdup(host->id);
     change->verdict =
         host->state == MACHINE_LOST ? FLEET__VERDICT__VERDICT_LOST : FLEET__VERDICT__VERDICT_BACK;
     change->unlisted = host->state == MACHINE_READY && may_note_unlisted(scheduler, host);
-    return change;
 }
 
 void scheduler_propose_lost(struct scheduler *scheduler, struct effects *out)
 {
     Fleet__ChangeMachines body = FLEET__CHANGE_MACHINES__INIT;
-    Fleet__Command *command;
 
     HOST_FOREACH (host, &scheduler->index.busy) {
         if (!scheduler_lacks_verdict(scheduler, host) || scheduler->now_ms < next_proposal_ms(host))
             continue;
         host->proposed = host->state;
         host->proposed_ms = scheduler->now_ms;
-        PROPOSAL_APPEND(&body, changes) = verdict_new(scheduler, host);
+        add_verdict(scheduler, host, &body);
     }
-    if (body.n_changes == 0)
-        return;
-    command = scheduler_propose(scheduler, PROPOSAL_MACHINES, out);
-    command->body_case = FLEET__COMMAND__BODY_CHANGE_MACHINES;
-    command->change_machines = xmemdup(&body, sizeof body);
-    scheduler_charge_events(scheduler, command);
+    if (body.n_changes > 0)
+        scheduler_charge_events(scheduler, scheduler_propose(scheduler, PROPOSAL_MACHINES, &body.base, out));
 }
 
 /* ---- time ---- */

@@ -126,12 +126,9 @@ uint64_t scheduler_lease_deadline_ms(const struct scheduler *scheduler)
 void scheduler_lease_propose(struct scheduler *scheduler, struct effects *out)
 {
     Fleet__SetLease body = FLEET__SET_LEASE__INIT;
-    Fleet__Command *command;
 
     if (scheduler_lease_deadline_ms(scheduler) > scheduler->now_ms)
         return;
     body.lease_ms = wanted_ms(scheduler);
-    command = scheduler_propose(scheduler, PROPOSAL_LEASE, out);
-    command->body_case = FLEET__COMMAND__BODY_SET_LEASE;
-    command->set_lease = xmemdup(&body, sizeof body);
+    scheduler_propose(scheduler, PROPOSAL_LEASE, &body.base, out);
 }

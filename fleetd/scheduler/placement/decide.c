@@ -76,8 +76,7 @@ static Fleet__Placement *add_placement(struct scheduler *scheduler, struct sched
         scheduler->placing.wanted = true;
         return NULL;
     }
-    placement = NEW0(Fleet__Placement);
-    fleet__placement__init(placement);
+    placement = PROPOSAL_ADD(&schedule->body, placements, fleet__placement__init);
     placement->unit = xstrdup(unit->name);
     placement->from = xstrdup(unit->target);
     placement->to = xstrdup(to != NULL ? to : "");
@@ -89,7 +88,6 @@ static Fleet__Placement *add_placement(struct scheduler *scheduler, struct sched
     placement->excused = to == NULL && is_excused(scheduler, unit);
     placement->leased = stays && scheduler_becomes_leased(scheduler, unit);
     placement->interrupts = !stays && scheduler_interrupts(scheduler, unit);
-    PROPOSAL_APPEND(&schedule->body, placements) = placement;
     return placement;
 }
 
@@ -409,7 +407,6 @@ static void continue_plan(struct scheduler *scheduler, const struct schedule *sc
 void scheduler_decide(struct scheduler *scheduler, struct effects *out)
 {
     struct schedule schedule = {.body = FLEET__SCHEDULE__INIT};
-    Fleet__Command *command;
 
     mark_rechecked(scheduler);
     if (add_moves(scheduler, &schedule) && add_external(scheduler, &schedule)) {
@@ -422,10 +419,8 @@ void scheduler_decide(struct scheduler *scheduler, struct effects *out)
         scheduler->rollouts->decided = true;
         return;
     }
-    command = scheduler_propose(scheduler, PROPOSAL_SCHEDULE, out);
-    command->body_case = FLEET__COMMAND__BODY_SCHEDULE;
-    command->schedule = xmemdup(&schedule.body, sizeof schedule.body);
-    scheduler_schedule_begins(scheduler, command->schedule);
+    scheduler_propose(scheduler, PROPOSAL_SCHEDULE, &schedule.body.base, out);
+    scheduler_schedule_begins(scheduler, &schedule.body);
 }
 
 void scheduler_schedule_begins(struct scheduler *scheduler, const Fleet__Schedule *schedule)

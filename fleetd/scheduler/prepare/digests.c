@@ -214,13 +214,11 @@ static void add_resolution(Fleet__PinImages *body, const struct digest_offer *of
     if (answer == NULL || registry_level(registry) < FEATURE_LEVEL_RESOLUTIONS ||
         registry_resolution_of(registry_content_by_hash(registry, offer->hash), answer->machine_id) != NULL)
         return;
-    message = NEW0(Fleet__ImageResolution);
-    fleet__image_resolution__init(message);
+    message = PROPOSAL_ADD(body, resolutions, fleet__image_resolution__init);
     message->hash = xstrdup(offer->hash);
     message->machine_id = xstrdup(answer->machine_id);
     message->digest = xstrdup(answer->digest);
     message->unit = xstrdup(registry_history_owner(registry, subject->unit)->name);
-    PROPOSAL_APPEND(body, resolutions) = message;
 }
 
 static void add_offer(Fleet__PinImages *body, const struct digest_offer *offer,
@@ -241,27 +239,22 @@ static void add_offer(Fleet__PinImages *body, const struct digest_offer *offer,
         return;
     add_resolution(body, offer, subject, result);
     add_resolution(body, offer, subject, second);
-    image = NEW0(Fleet__ImageDigest);
-    fleet__image_digest__init(image);
+    image = PROPOSAL_ADD(body, images, fleet__image_digest__init);
     image->hash = xstrdup(offer->hash);
     image->digest = xstrdup(result->digest);
-    PROPOSAL_APPEND(body, images) = image;
 }
 
 static void propose_offers(struct scheduler *scheduler, struct effects *out)
 {
-    Fleet__Command *command = scheduler_propose(scheduler, PROPOSAL_DIGESTS, out);
-    Fleet__PinImages *body = NEW0(Fleet__PinImages);
+    Fleet__PinImages body = FLEET__PIN_IMAGES__INIT;
     struct inquiry_subject subject;
 
-    fleet__pin_images__init(body);
     for (const struct digest_offer *offer = scheduler->digest_offers;
-         offer != NULL && body->n_images + body->n_resolutions < CHANGES_PER_COMMAND_MAX;
+         offer != NULL && body.n_images + body.n_resolutions < CHANGES_PER_COMMAND_MAX;
          offer = offer->hh.next)
         if (offer->is_unrecorded && find_subject(scheduler, offer, &subject))
-            add_offer(body, offer, &subject);
-    command->body_case = FLEET__COMMAND__BODY_PIN_IMAGES;
-    command->pin_images = body;
+            add_offer(&body, offer, &subject);
+    scheduler_propose(scheduler, PROPOSAL_DIGESTS, &body.base, out);
 }
 
 void scheduler_review_digests(struct scheduler *scheduler, struct effects *out)

@@ -35,14 +35,12 @@ struct round {
 static Fleet__RebootStep *add_step(struct round *round, const struct registry_reboot *reboot,
                                    enum reboot_state to, const char *reason)
 {
-    Fleet__RebootStep *step = NEW0(Fleet__RebootStep);
+    Fleet__RebootStep *step = PROPOSAL_ADD(&round->body, steps, fleet__reboot_step__init);
 
-    fleet__reboot_step__init(step);
     step->machine_id = xstrdup(reboot->machine_id);
     step->if_version = reboot->version;
     step->to = (Fleet__RebootState)to;
     step->reason = utf8_plain(reason, EVENT_REASON_MAX);
-    PROPOSAL_APPEND(&round->body, steps) = step;
     round->is_decided = round->is_decided || (to != REBOOT_DONE && to != REBOOT_QUEUED);
     return step;
 }
@@ -380,7 +378,6 @@ void scheduler_drive_reboots(struct scheduler *scheduler, const struct reboot_co
         .wall_ms = now_ms + (uint64_t)scheduler->wall_offset_ms,
         .body = FLEET__CHANGE_REBOOTS__INIT,
     };
-    Fleet__Command *command;
 
     *ret = (struct reboot_orders){0};
     if (!scheduler->leads || scheduler_is_loading(scheduler) ||
@@ -393,9 +390,7 @@ void scheduler_drive_reboots(struct scheduler *scheduler, const struct reboot_co
     free(round.obstacle);
     if (round.body.n_steps == 0 && round.body.action == FLEET__REBOOT_ACTION__REBOOT_ACTION_STEP)
         return;
-    command = scheduler_propose(scheduler, PROPOSAL_REBOOTS, out);
-    command->body_case = FLEET__COMMAND__BODY_CHANGE_REBOOTS;
-    command->change_reboots = xmemdup(&round.body, sizeof round.body);
+    scheduler_propose(scheduler, PROPOSAL_REBOOTS, &round.body.base, out);
 }
 
 void scheduler_reboot_answered(struct scheduler *scheduler, const char *machine_id, uint64_t version,

@@ -136,15 +136,13 @@ static Fleet__RolloutChange *add_step_of(const struct registry_unit *unit,
                                          const struct registry_revision *rollout, struct steps *steps,
                                          Fleet__RolloutStep step, const char *reason)
 {
-    Fleet__RolloutChange *change = NEW0(Fleet__RolloutChange);
+    Fleet__RolloutChange *change = PROPOSAL_ADD(&steps->body, changes, fleet__rollout_change__init);
 
-    fleet__rollout_change__init(change);
     change->unit = xstrdup(unit->name);
     change->revision = rollout->number;
     change->step = step;
     change->reason = xstrdup(reason);
     steps->bytes += STEP_BYTES + strlen(unit->name) + strlen(reason);
-    PROPOSAL_APPEND(&steps->body, changes) = change;
     return change;
 }
 
@@ -653,7 +651,6 @@ void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out)
     struct steps steps = {.body = FLEET__CHANGE_ROLLOUTS__INIT};
     _cleanup_(name_set_done) struct name_set due = {0};
     struct rollouts *rollouts = scheduler->rollouts;
-    Fleet__Command *command;
 
     if (!scheduler->placing.off)
         agenda_take_due(scheduler, &due);
@@ -661,11 +658,8 @@ void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out)
     rollouts->machines_changed = rollouts->decided = false;
     if (name_set_count(&due) > 0)
         review_all(scheduler, &due, &steps);
-    if (steps.body.n_changes == 0)
-        return;
-    command = scheduler_propose(scheduler, PROPOSAL_ROLLOUTS, out);
-    command->body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
-    command->change_rollouts = xmemdup(&steps.body, sizeof steps.body);
+    if (steps.body.n_changes > 0)
+        scheduler_propose(scheduler, PROPOSAL_ROLLOUTS, &steps.body.base, out);
 }
 
 void scheduler_end_rollout_steps(struct scheduler *scheduler, bool applied, struct effects *out)

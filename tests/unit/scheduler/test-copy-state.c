@@ -7,7 +7,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "tests/unit/support/effort.h"
 #include <cmocka.h>
 
 #include "base/cleanup.h"
