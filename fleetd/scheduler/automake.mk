@@ -52,7 +52,6 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/moves/failure_limit.c fleetd/scheduler/moves/failure_limit.h \
 	fleetd/scheduler/moves/handover.c fleetd/scheduler/moves/handover.h \
 	fleetd/scheduler/moves/handover_failure.c fleetd/scheduler/moves/handover_failure.h \
-	fleetd/scheduler/moves/handover_times.c fleetd/scheduler/moves/handover_times.h \
 	fleetd/scheduler/moves/kept_copy.c fleetd/scheduler/moves/kept_copy.h \
 	fleetd/scheduler/moves/rebalance.c fleetd/scheduler/moves/rebalance.h \
 	fleetd/scheduler/moves/shutdown.c fleetd/scheduler/moves/shutdown.h \
@@ -111,4 +110,5 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/state.c fleetd/scheduler/state.h \
 	fleetd/scheduler/status.c fleetd/scheduler/status.h \
 	fleetd/scheduler/templates.c fleetd/scheduler/templates.h \
+	fleetd/scheduler/timetable.c fleetd/scheduler/timetable.h \
 	fleetd/scheduler/turn.c fleetd/scheduler/turn.h

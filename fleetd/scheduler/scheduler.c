@@ -92,7 +92,7 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler_clear_marks(scheduler);
     free(TAKE_PTR(scheduler->marks.rest_from));
     name_set_done(&scheduler->marks.rest_hosts);
-    handover_times_done(&scheduler->moves.handovers);
+    timetable_done(&scheduler->moves.handovers);
     scheduler->moves.was_incomplete = scheduler->marks.drained_due = false;
     scheduler->moves.next_ms = scheduler->moves.doublings = 0;
     name_set_done(&scheduler->blocked.units);

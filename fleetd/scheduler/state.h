@@ -9,9 +9,9 @@
 #include "constraints/plan.h"
 #include "fleetd/scheduler/effects.h"
 #include "fleetd/scheduler/machines.h"
-#include "fleetd/scheduler/moves/handover_times.h"
 #include "fleetd/scheduler/proposals.h"
 #include "fleetd/scheduler/scheduler.h"
+#include "fleetd/scheduler/timetable.h"
 
 /* How long a new leader waits for machines to call before it places units; otherwise the first machine that
  * calls would get all of them. */
@@ -121,7 +121,9 @@ struct moves {
     /* The moved units for which the registry may need an update. Most that need none are left out until they
      * are marked again. */
     struct name_set moved;
-    struct handover_times handovers;
+    /* When each handover must be reviewed although no machine reports anything: its new copy has run for long
+     * enough then, or has failed permanently. */
+    struct timetable handovers;
     uint64_t jobs_due_ms; /* No host has an earlier 'drain_due_ms'. */
 };
 

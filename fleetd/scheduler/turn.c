@@ -242,7 +242,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
     deadline_ms = earlier_ms(deadline_ms, scheduler->budget.due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler->placing.updates_due_ms);
     deadline_ms = earlier_ms(deadline_ms, scheduler_rollouts_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, handover_times_deadline_ms(&scheduler->moves.handovers));
+    deadline_ms = earlier_ms(deadline_ms, timetable_deadline_ms(&scheduler->moves.handovers));
     deadline_ms = earlier_ms(deadline_ms, unit_batch_deadline_ms(scheduler, &timer_jobs_batch));
     deadline_ms = earlier_ms(deadline_ms, scheduler_services_deadline_ms(scheduler));
     deadline_ms = earlier_ms(deadline_ms, unit_batch_deadline_ms(scheduler, &first_starts_batch));

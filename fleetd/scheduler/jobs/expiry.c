@@ -11,23 +11,13 @@
 #include "base/alloc.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "fleetd/scheduler/timetable.h"
 #include "raftstore/registry/events/events.h"
 #include "raftstore/registry/replicas.h"
 
-/* A unit that goes at some time. */
-struct entry {
-    char *name;
-    uint64_t due_wall_ms;
-    size_t place; /* In the heap. */
-    UT_hash_handle hh;
-};
-
 struct expiry {
     const struct registry *registry;
-    struct entry *entries; /* By name. */
-    struct entry *
-        *heap; /* The first one is due first; heap[i] is due no later than heap[2i + 1] and [2i + 2]. */
-    size_t count, capacity;
+    struct timetable times; /* By the wall clock. */
     struct strlist changed; /* Units to look at again. */
     int64_t offset_ms;      /* The trusted wall clock, less the monotonic one. */
     uint64_t doubted_ms;    /* Since when the wall clock is far ahead of that; 0: it is not. */
@@ -169,72 +159,13 @@ static char *reason_of(const struct registry *registry, const struct registry_un
                      run_result_to_string(facts.finished));
 }
 
-/* ---- the heap ---- */
-
-static void put(struct expiry *expiry, size_t place, struct entry *entry)
-{
-    expiry->heap[place] = entry;
-    entry->place = place;
-}
-
-/* Moves the entry to where it belongs. */
-static void settle(struct expiry *expiry, struct entry *entry)
-{
-    size_t place = entry->place, next;
-
-    while (place > 0 && expiry->heap[(place - 1) / 2]->due_wall_ms > entry->due_wall_ms) {
-        put(expiry, place, expiry->heap[(place - 1) / 2]);
-        place = (place - 1) / 2;
-    }
-    while ((next = 2 * place + 1) < expiry->count) {
-        if (next + 1 < expiry->count && expiry->heap[next + 1]->due_wall_ms < expiry->heap[next]->due_wall_ms)
-            next++;
-        if (expiry->heap[next]->due_wall_ms >= entry->due_wall_ms)
-            break;
-        put(expiry, place, expiry->heap[next]);
-        place = next;
-    }
-    put(expiry, place, entry);
-}
-
-static void forget(struct expiry *expiry, struct entry *entry)
-{
-    struct entry *last = expiry->heap[--expiry->count];
-
-    if (last != entry) {
-        put(expiry, entry->place, last);
-        settle(expiry, last);
-    }
-    HASH_DEL(expiry->entries, entry);
-    free(entry->name);
-    free(entry);
-}
-
 static void update_deadline(struct expiry *expiry, const char *name)
 {
     const struct registry_unit *unit = registry_unit(expiry->registry, name);
-    const uint64_t due_ms =
-        unit != NULL && may_go(unit) && registry_replica_template(expiry->registry, name) == NULL
-            ? due_at(expiry->registry, unit)
-            : UINT64_MAX;
-    struct entry *entry;
 
-    HASH_FIND_STR(expiry->entries, name, entry);
-    if (due_ms == UINT64_MAX) {
-        if (entry != NULL)
-            forget(expiry, entry);
-        return;
-    }
-    if (entry == NULL) {
-        entry = NEW0(struct entry);
-        entry->name = xstrdup(name);
-        HASH_ADD_KEYPTR(hh, expiry->entries, entry->name, strlen(entry->name), entry);
-        GROW(expiry->heap, expiry->capacity, expiry->count + 1);
-        entry->place = expiry->count++;
-        expiry->heap[entry->place] = entry;
-    }
-    entry->due_wall_ms = due_ms;
-    settle(expiry, entry);
+    timetable_remove(&expiry->times, name);
+    if (unit != NULL && may_go(unit) && registry_replica_template(expiry->registry, name) == NULL)
+        timetable_add(&expiry->times, name, due_at(expiry->registry, unit));
 }
 
 /* ---- all units ---- */
@@ -249,8 +180,7 @@ struct expiry *expiry_new(const struct registry *registry)
 
 static void clear(struct expiry *expiry)
 {
-    while (expiry->count > 0)
-        forget(expiry, expiry->heap[expiry->count - 1]);
+    timetable_done(&expiry->times);
     strlist_done(&expiry->changed);
 }
 
@@ -259,7 +189,6 @@ void expiry_free(struct expiry *expiry)
     if (expiry == NULL)
         return;
     clear(expiry);
-    free(expiry->heap);
     free(expiry);
 }
 
@@ -302,35 +231,22 @@ struct expired_unit *expiry_due(struct expiry *expiry, uint64_t wall_ms, uint64_
                                 size_t *ret_count)
 {
     const uint64_t trusted_ms = trusted_wall_ms(expiry, wall_ms, now_ms);
-    struct expired_unit *units = NULL;
-    struct entry **due = NULL;
-    size_t count = 0, capacity = 0, due_capacity = 0;
+    _cleanup_(strlist_done) struct strlist due = {0};
+    struct expired_unit *units;
 
     for (size_t i = 0; i < expiry->changed.count; i++)
         update_deadline(expiry, expiry->changed.items[i]);
     strlist_done(&expiry->changed);
-    /* The children of a unit that is not due are not due either. */
-    if (expiry->count > 0 && expiry->heap[0]->due_wall_ms <= trusted_ms) {
-        GROW(due, due_capacity, 1);
-        due[0] = expiry->heap[0];
-        count = 1;
-    }
-    for (size_t i = 0; i < count && count < max; i++)
-        for (size_t child = 2 * due[i]->place + 1; child <= 2 * due[i]->place + 2; child++)
-            if (child < expiry->count && count < max && expiry->heap[child]->due_wall_ms <= trusted_ms) {
-                GROW(due, due_capacity, count + 1);
-                due[count++] = expiry->heap[child];
-            }
-    for (size_t i = 0; i < count; i++) {
-        const struct registry_unit *unit = registry_unit(expiry->registry, due[i]->name);
+    timetable_list_due(&expiry->times, trusted_ms, max, &due);
+    units = due.count > 0 ? xcalloc(due.count, sizeof *units) : NULL;
+    for (size_t i = 0; i < due.count; i++) {
+        const struct registry_unit *unit = registry_unit(expiry->registry, due.items[i]);
 
-        GROW(units, capacity, i + 1);
         units[i] = (struct expired_unit){.name = xstrdup(unit->name),
                                          .reason = reason_of(expiry->registry, unit),
                                          .generation = unit->generation};
     }
-    free(due);
-    *ret_count = count;
+    *ret_count = due.count;
     return units;
 }
 

@@ -102,7 +102,7 @@ static bool has_taken_over(const struct scheduler *borrowed, const struct regist
 
     if (fate == FATE_DOWN && must_avoid(scheduler, unit, host))
         due_ms = scheduler->now_ms;
-    handover_times_add(&scheduler->moves.handovers, unit->name, due_ms);
+    timetable_add(&scheduler->moves.handovers, unit->name, due_ms);
     return fate == FATE_GOOD && !scheduler_is_unproven(scheduler, unit->name);
 }
 
@@ -165,12 +165,12 @@ void scheduler_review_handovers(struct scheduler *scheduler)
 {
     _cleanup_(strlist_done) struct strlist due = {0};
 
-    handover_times_list_due(&scheduler->moves.handovers, scheduler->now_ms, &due);
+    timetable_list_due(&scheduler->moves.handovers, scheduler->now_ms, SIZE_MAX, &due);
     for (size_t i = 0; i < due.count; i++) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, due.items[i]);
         _cleanup_(strlist_done) struct strlist names = {0};
 
-        handover_times_remove(&scheduler->moves.handovers, due.items[i]);
+        timetable_remove(&scheduler->moves.handovers, due.items[i]);
         if (unit == NULL)
             continue;
         list_pod_units(scheduler->registry, unit, &names);

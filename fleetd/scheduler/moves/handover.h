@@ -46,7 +46,7 @@ bool scheduler_handover_is_done(const struct scheduler *scheduler, const struct 
 /* The machine that runs the unit until it is up elsewhere, as the unit is wanted now; NULL: none does. */
 const struct host *scheduler_home(const struct scheduler *scheduler, const struct registry_unit *unit);
 /* Whether the course of the unit's handover may change without a mark of the unit or a time in
- * handover_times.h: it depends on a lease, on all silent machines, or on the other units of a pod. */
+ * moves.handovers: it depends on a lease, on all silent machines, or on the other units of a pod. */
 bool scheduler_handover_is_unsteady(const struct scheduler *scheduler, const struct registry_unit *unit);
 /* Marks the units whose old machine may have waited for a time or a rollout. Called before the shares are
  * updated. */

@@ -24,7 +24,7 @@ void scheduler_review_takeovers(struct scheduler *scheduler, struct effects *out
     for (const struct mark *mark = scheduler->marks.table;
          mark != NULL && scheduler->failures.avoided_count > 0; mark = mark->hh.next)
         scheduler_forget_unable(scheduler, mark->unit);
-    handover_times_list_due(&scheduler->moves.handovers, scheduler->now_ms, &due);
+    timetable_list_due(&scheduler->moves.handovers, scheduler->now_ms, SIZE_MAX, &due);
     for (size_t i = 0; i < due.count; i++) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, due.items[i]);
 

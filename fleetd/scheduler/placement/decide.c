@@ -329,7 +329,7 @@ static void review_moved(struct scheduler *scheduler)
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         note_moved(scheduler, registry_unit(scheduler->registry, mark->unit));
     names = name_set_take(&scheduler->moves.moved);
-    handover_times_list_due(&scheduler->moves.handovers, scheduler->now_ms, &due);
+    timetable_list_due(&scheduler->moves.handovers, scheduler->now_ms, SIZE_MAX, &due);
     for (size_t i = 0; i < due.count; i++)
         name_set_add(&names, due.items[i]);
     NAME_SET_FOREACH (entry, &names) {

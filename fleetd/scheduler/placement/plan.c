@@ -185,7 +185,7 @@ static void outdate_handovers(struct scheduler *scheduler)
 {
     _cleanup_(strlist_done) struct strlist due = {0};
 
-    handover_times_list_due(&scheduler->moves.handovers, scheduler->now_ms, &due);
+    timetable_list_due(&scheduler->moves.handovers, scheduler->now_ms, SIZE_MAX, &due);
     for (size_t i = 0; i < due.count; i++)
         scheduler_outdate(scheduler, due.items[i]);
     NAME_SET_FOREACH (entry, &scheduler->planning.unsteady)

@@ -22,28 +22,9 @@ struct rollout_view *agenda_find_view(const struct scheduler *scheduler, const c
     return view;
 }
 
-static int compare_due(const void *key, union ordered_item item)
-{
-    const struct rollout_view *a = key, *b = item.pointer;
-
-    if (a->due_ms != b->due_ms)
-        return a->due_ms < b->due_ms ? -1 : 1;
-    return strcmp(a->unit, b->unit);
-}
-
-void agenda_remove(struct scheduler *scheduler, struct rollout_view *view)
-{
-    ordered_remove(&scheduler->rollouts->agenda, compare_due, view);
-    view->due_ms = UINT64_MAX;
-}
-
 void agenda_add(struct scheduler *scheduler, struct rollout_view *view, uint64_t due_ms)
 {
-    if (due_ms >= view->due_ms)
-        return;
-    agenda_remove(scheduler, view);
-    view->due_ms = due_ms;
-    ordered_add(&scheduler->rollouts->agenda, compare_due, view, (union ordered_item){.pointer = view});
+    timetable_add(&scheduler->rollouts->agenda, view->unit, due_ms);
 }
 
 void agenda_add_all(struct scheduler *scheduler, struct name_set *units, uint64_t due_ms)
@@ -120,21 +101,10 @@ static void review_unplaced(struct scheduler *scheduler, struct name_set *units)
 
 /* ---- what is due ---- */
 
-static struct rollout_view *first_view(const struct scheduler *scheduler)
-{
-    struct ordered_cursor at = ordered_begin(&scheduler->rollouts->agenda);
-
-    return ordered_next_pointer(&at);
-}
-
 uint64_t agenda_deadline_ms(const struct scheduler *scheduler)
 {
-    const struct rollout_view *view = first_view(scheduler);
-    const uint64_t ready_ms = budget_ready_ms(&scheduler->rollouts->budget, rate, 1);
-
-    if (view == NULL)
-        return UINT64_MAX;
-    return view->due_ms > ready_ms ? view->due_ms : ready_ms;
+    return later_ms(timetable_deadline_ms(&scheduler->rollouts->agenda),
+                    budget_ready_ms(&scheduler->rollouts->budget, rate, 1));
 }
 
 void agenda_take_due(struct scheduler *scheduler, struct name_set *ret)
@@ -155,17 +125,16 @@ void agenda_take_due(struct scheduler *scheduler, struct name_set *ret)
     for (struct rollout_view *view = rollouts->due_ms != UINT64_MAX ? rollouts->views : NULL; view != NULL;
          view = view->hh.next)
         agenda_add(scheduler, view, rollouts->due_ms);
-    NAME_SET_FOREACH (entry, ret) {
-        struct rollout_view *view = agenda_find_view(scheduler, entry->name);
-
-        if (view != NULL)
-            agenda_remove(scheduler, view);
-    }
+    NAME_SET_FOREACH (entry, ret)
+        timetable_remove(&rollouts->agenda, entry->name);
     while (agenda_deadline_ms(scheduler) <= now_ms) {
-        struct rollout_view *view = first_view(scheduler);
+        _cleanup_(strlist_done) struct strlist first = {0};
+        const struct rollout_view *view;
 
+        timetable_list_due(&rollouts->agenda, now_ms, 1, &first);
+        view = agenda_find_view(scheduler, first.items[0]);
         budget_charge(&rollouts->budget, rate, (unsigned)view->count + 1, now_ms);
-        agenda_remove(scheduler, view);
+        timetable_remove(&rollouts->agenda, view->unit);
         name_set_add(ret, view->unit);
     }
 }

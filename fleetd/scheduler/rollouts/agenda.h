@@ -10,7 +10,6 @@
 void agenda_add(struct scheduler *scheduler, struct rollout_view *view, uint64_t due_ms);
 /* The same for each rollout in a set, which is empty afterwards. */
 void agenda_add_all(struct scheduler *scheduler, struct name_set *units, uint64_t due_ms);
-void agenda_remove(struct scheduler *scheduler, struct rollout_view *view);
 
 /* Reads the marks, and adds the units whose rollouts are to be reviewed now, or have ended. */
 void agenda_take_due(struct scheduler *scheduler, struct name_set *ret);

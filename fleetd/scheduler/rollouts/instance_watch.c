@@ -58,7 +58,7 @@ void instance_watch_set_unproven(struct scheduler *scheduler, struct instance_wa
     watch->unproven = unproven;
     scheduler_outdate(scheduler, watch->key);
     if (!unproven)
-        handover_times_add(&scheduler->moves.handovers, watch->key, scheduler->now_ms);
+        timetable_add(&scheduler->moves.handovers, watch->key, scheduler->now_ms);
 }
 
 void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *watch)

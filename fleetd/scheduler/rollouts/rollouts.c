@@ -50,7 +50,7 @@ static void remove_view(struct scheduler *scheduler, struct rollout_view *view)
 {
     while (view->watches != NULL)
         instance_watch_remove(scheduler, view->watches);
-    agenda_remove(scheduler, view);
+    timetable_remove(&scheduler->rollouts->agenda, view->unit);
     HASH_DEL(scheduler->rollouts->views, view);
     free(view->waits_for);
     free(view->unit);
@@ -73,7 +73,6 @@ static struct rollout_view *get_view(struct scheduler *scheduler, const struct r
     view->watches = watches;
     for (struct instance_watch *watch = watches; watch != NULL; watch = watch->next)
         watch->view = view;
-    view->due_ms = UINT64_MAX;
     view->all_stale = true;
     view->unit = xstrdup(unit->name);
     view->revision = rollout->number;
@@ -91,7 +90,7 @@ void scheduler_forget_rollouts(struct scheduler *scheduler)
 {
     while (scheduler->rollouts->views != NULL)
         remove_view(scheduler, scheduler->rollouts->views);
-    ordered_done(&scheduler->rollouts->agenda);
+    timetable_done(&scheduler->rollouts->agenda);
     scheduler->rollouts->budget = (struct budget){0};
     name_set_done(&scheduler->rollouts->linked);
     name_set_done(&scheduler->rollouts->unstepped);

@@ -37,7 +37,6 @@ struct rollout_view {
     char *waits_for;     /* What the rollout waits for; "": nothing. */
     enum pause_outlook outlook;
     struct instance_watch *watches;
-    uint64_t due_ms;     /* Of its next review; UINT64_MAX: it is not on the agenda. */
     bool all_stale;      /* A global unit has changed on all machines. */
     bool unplaced_stale; /* The instances without a machine must be observed again. */
     UT_hash_handle hh;

@@ -43,9 +43,9 @@ struct rollouts {
     uint64_t due_ms;
 
     /* Which rollouts are reviewed when (agenda.h). The sets have the names of their units. */
-    struct ordered agenda;  /* The views, by the time of their next review. */
-    struct budget budget;   /* For the instances that are reviewed. */
-    struct name_set linked; /* Those that depend on other units, and so are due after any mark or review. */
+    struct timetable agenda; /* The next review of each view. */
+    struct budget budget;    /* For the instances that are reviewed. */
+    struct name_set linked;  /* Those that depend on other units, and so are due after any mark or review. */
     struct name_set unstepped; /* Those that wait for the outcome of the command in flight. */
     struct name_set unplaced;  /* Those with an instance that has no machine, */
     struct name_set placing;   /* and those where such an instance was about to get one. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include "fleetd/scheduler/moves/handover_times.h"
+#include "fleetd/scheduler/timetable.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #include "base/hash_free.h"
 #include "base/name_hash.h"
 
-struct handover_time {
+struct timetable_entry {
     char *unit;
     uint64_t due_ms;
     UT_hash_handle hh;
@@ -17,16 +17,16 @@ struct handover_time {
 
 static int compare_due(const void *key, union ordered_item item)
 {
-    const struct handover_time *a = key, *b = item.pointer;
+    const struct timetable_entry *a = key, *b = item.pointer;
 
     if (a->due_ms != b->due_ms)
         return a->due_ms < b->due_ms ? -1 : 1;
     return strcmp(a->unit, b->unit);
 }
 
-void handover_times_add(struct handover_times *times, const char *unit, uint64_t due_ms)
+void timetable_add(struct timetable *times, const char *unit, uint64_t due_ms)
 {
-    struct handover_time *entry;
+    struct timetable_entry *entry;
 
     NAME_HASH_FIND(times->by_unit, unit, entry);
     if (due_ms >= (entry != NULL ? entry->due_ms : UINT64_MAX))
@@ -34,16 +34,16 @@ void handover_times_add(struct handover_times *times, const char *unit, uint64_t
     if (entry != NULL) {
         ordered_remove(&times->by_time, compare_due, entry);
     } else {
-        entry = NEW_NAMED(struct handover_time, unit, unit);
+        entry = NEW_NAMED(struct timetable_entry, unit, unit);
         NAME_HASH_ADD(times->by_unit, unit, entry);
     }
     entry->due_ms = due_ms;
     ordered_add(&times->by_time, compare_due, entry, (union ordered_item){.pointer = entry});
 }
 
-void handover_times_remove(struct handover_times *times, const char *unit)
+void timetable_remove(struct timetable *times, const char *unit)
 {
-    struct handover_time *entry;
+    struct timetable_entry *entry;
 
     NAME_HASH_FIND(times->by_unit, unit, entry);
     if (entry == NULL)
@@ -53,26 +53,26 @@ void handover_times_remove(struct handover_times *times, const char *unit)
     free(entry);
 }
 
-void handover_times_list_due(const struct handover_times *times, uint64_t now_ms, struct strlist *to)
+void timetable_list_due(const struct timetable *times, uint64_t now_ms, size_t max, struct strlist *to)
 {
     struct ordered_cursor at = ordered_begin(&times->by_time);
-    const struct handover_time *entry;
+    const struct timetable_entry *entry;
 
-    while ((entry = ordered_next_pointer(&at)) != NULL && entry->due_ms <= now_ms)
+    while (to->count < max && (entry = ordered_next_pointer(&at)) != NULL && entry->due_ms <= now_ms)
         strlist_add(to, entry->unit);
 }
 
-uint64_t handover_times_deadline_ms(const struct handover_times *times)
+uint64_t timetable_deadline_ms(const struct timetable *times)
 {
     struct ordered_cursor at = ordered_begin(&times->by_time);
-    const struct handover_time *first = ordered_next_pointer(&at);
+    const struct timetable_entry *first = ordered_next_pointer(&at);
 
     return first != NULL ? first->due_ms : UINT64_MAX;
 }
 
-void handover_times_done(struct handover_times *times)
+void timetable_done(struct timetable *times)
 {
     HASH_FREE_ALL(times->by_unit, free);
     ordered_done(&times->by_time);
-    *times = (struct handover_times){0};
+    *times = (struct timetable){0};
 }
