@@ -86,7 +86,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/reboots/progress.c fleetd/scheduler/reboots/progress.h \
 	fleetd/scheduler/reboots/queue.c fleetd/scheduler/reboots/queue.h \
 	fleetd/scheduler/reboots/stops.c fleetd/scheduler/reboots/stops.h \
-	fleetd/scheduler/reboots/watches.c fleetd/scheduler/reboots/watches.h \
+	fleetd/scheduler/reboots/watches.c fleetd/scheduler/reboots/queue.h \
 	fleetd/scheduler/reports.c fleetd/scheduler/reports.h \
 	fleetd/scheduler/rollouts/agenda.c fleetd/scheduler/rollouts/agenda.h \
 	fleetd/scheduler/rollouts/deadline.c fleetd/scheduler/rollouts/deadline.h \

@@ -115,16 +115,12 @@ void ended_run_done(struct ended_run *run)
     free(run->run.reason);
 }
 
-static void host_run_free(struct host_run *run)
-{
-    ended_run_done(&run->last);
-    free(run);
-}
-
 void host_remove(struct host **hosts, struct host *host)
 {
     HASH_DEL(*hosts, host);
-    HASH_FREE_ALL(host->global_runs, host_run_free);
+    NAME_MAP_FOREACH (struct ended_run, run, &host->global_runs)
+        ended_run_done(run);
+    name_map_done(&host->global_runs, NULL);
     host_forget_reports(host);
     host_forget_assignments(host);
     host_forget_units(host);

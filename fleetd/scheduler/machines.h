@@ -6,6 +6,7 @@
 #include <uthash.h>
 
 #include "base/budget.h"
+#include "base/name_map.h"
 #include "base/str.h"
 #include "fleetd/scheduler/copy_state.h"
 #include "fleetd/scheduler/effects.h"
@@ -68,12 +69,6 @@ struct ended_run {
     struct registry_run run;
 };
 void ended_run_done(struct ended_run *run);
-
-/* The last run of a global unit on a machine. */
-struct host_run {
-    struct ended_run last;
-    UT_hash_handle hh;
-};
 
 #define HOST_IP_SIZE      46u /* The longest IPv6 address, and a NUL. */
 #define HOST_TROUBLE_SIZE 200u
@@ -154,8 +149,8 @@ struct host {
     struct budget unit_events, own_events; /* events/notes.h */
     bool is_stop_muted;                    /* The latest stop of its fleetd has no event. */
 
-    size_t open_run_count; /* Its ended runs that the registry does not have yet (runs.h). */
-    struct host_run *global_runs;
+    size_t open_run_count;       /* Its ended runs that the registry does not have yet (runs.h). */
+    struct name_map global_runs; /* The last struct ended_run of each global unit. */
 
     /* While it is being drained: the registry's time for running jobs, and when that is over by this host's
      * clock; UINT64_MAX: it is over. */

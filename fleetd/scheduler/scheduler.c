@@ -73,7 +73,6 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler->detector.expecting = scheduler->detector.silence_ended = false;
     scheduler->brakes.unjoined = 0;
     scheduler_forget_runs(scheduler);
-    scheduler_forget_tries(scheduler);
     while (scheduler->hosts != NULL)
         host_remove(&scheduler->hosts, scheduler->hosts);
     scheduler_forget_budget(scheduler);
@@ -83,7 +82,6 @@ void scheduler_step_down(struct scheduler *scheduler)
     scheduler_forget_external(scheduler);
     scheduler_forget_own_moves(scheduler);
     service_index_clear(scheduler);
-    scheduler_forget_timers(scheduler);
     problems_clear(scheduler->problems);
     scheduler_forget_notes(scheduler);
     scheduler_forget_crashes(scheduler);

@@ -129,16 +129,16 @@ struct moves {
 
 /* moves/budget.h */
 struct budget_state {
-    struct move_wait *waits; /* The planned moves that wait for the budget, by unit. */
-    uint64_t due_ms;         /* When the waits must be reviewed. */
-    bool spent;              /* The last decision has moved replicas. */
+    struct name_map waits; /* The planned moves that wait for the budget, by unit. */
+    uint64_t due_ms;       /* When the waits must be reviewed. */
+    bool spent;            /* The last decision has moved replicas. */
 };
 
 /* moves/failure_limit.h */
 struct failures {
-    struct failing_unit *units; /* In the order of their first failure. */
-    size_t avoided_count;       /* All pairs of a unit and a machine that the unit avoids. */
-    uint64_t due_ms;            /* When the failures must be reviewed. */
+    struct name_map units; /* In the order of their first failure. */
+    size_t avoided_count;  /* All pairs of a unit and a machine that the unit avoids. */
+    uint64_t due_ms;       /* When the failures must be reviewed. */
 };
 
 /* The moves that the leader makes by itself (moves/rebalance.h). */
@@ -174,16 +174,16 @@ struct scheduler {
     struct failures failures;
     struct own_moves own_moves;
 
-    struct prepare_requests *requests;  /* prepare/requests.h */
-    struct rollouts *rollouts;          /* rollouts/state.h */
-    struct jobs *jobs;                  /* jobs/state.h */
-    struct problems *problems;          /* problems/subjects.h */
-    struct leases *leases;              /* liveness/leases.h */
-    struct services *services;          /* discovery/index.h */
-    struct notes *notes;                /* events/notes.h */
-    struct crashes *crashes;            /* events/crashes.h */
-    struct digest_offer *digest_offers; /* prepare/digests.h */
-    struct reboot_watches *reboots;     /* reboots/watches.h */
+    struct prepare_requests *requests; /* prepare/requests.h */
+    struct rollouts *rollouts;         /* rollouts/state.h */
+    struct jobs *jobs;                 /* jobs/state.h */
+    struct problems *problems;         /* problems/subjects.h */
+    struct leases *leases;             /* liveness/leases.h */
+    struct services *services;         /* discovery/index.h */
+    struct notes *notes;               /* events/notes.h */
+    struct name_map crashes;           /* events/crashes.h */
+    struct name_map digest_offers;     /* prepare/digests.h */
+    struct reboot_watches *reboots;    /* reboots/watches.h */
 };
 
 /* What this host's clock counts at most while another host's clock counts 'ms': the clocks of two hosts

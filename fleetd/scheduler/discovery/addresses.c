@@ -18,8 +18,7 @@ void scheduler_check_addresses(struct scheduler *scheduler)
 {
     struct strlist *unchecked = &scheduler->services->unchecked;
 
-    for (const struct service *service = scheduler->services->all; service != NULL;
-         service = service->hh.next)
+    NAME_MAP_FOREACH (const struct service, service, &scheduler->services->all)
         strlist_add(unchecked, service->name);
     for (const struct registry_address *address = registry_addresses(scheduler->registry); address != NULL;
          address = address->hh.next)

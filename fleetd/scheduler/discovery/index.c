@@ -18,21 +18,14 @@
 
 struct service *service_find(const struct scheduler *scheduler, const char *name)
 {
-    struct service *service;
-
-    HASH_FIND_STR(scheduler->services->all, name, service);
-    return service;
+    return name_map_get(&scheduler->services->all, name);
 }
 
 static struct service *service_get(struct scheduler *scheduler, const char *name)
 {
-    struct service *service = service_find(scheduler, name);
+    struct service *service = NAME_MAP_ENSURE(&scheduler->services->all, name, struct service);
 
-    if (service != NULL)
-        return service;
-    service = NEW0(struct service);
-    service->name = xstrdup(name);
-    HASH_ADD_KEYPTR(hh, scheduler->services->all, service->name, strlen(service->name), service);
+    service->name = name_map_name(service);
     return service;
 }
 
@@ -63,21 +56,16 @@ static void service_release(struct scheduler *scheduler, struct service *service
         return;
     if (service->listed)
         DL_DELETE2(scheduler->services->listed, service, listed_prev, listed_next);
-    HASH_DEL(scheduler->services->all, service);
     free(service->record);
     free(service->variables);
-    free(service->name);
-    free(service);
+    name_map_remove(&scheduler->services->all, service);
 }
 
 /* ---- units ---- */
 
 struct service_unit *service_unit_find(const struct scheduler *scheduler, const char *name)
 {
-    struct service_unit *unit;
-
-    HASH_FIND_STR(scheduler->services->units, name, unit);
-    return unit;
+    return name_map_get(&scheduler->services->units, name);
 }
 
 const struct service_unit *service_announcer(const struct scheduler *scheduler, const char *name)
@@ -177,10 +165,8 @@ static void forget_links(struct scheduler *scheduler, struct service_unit *unit)
 void service_forget_unit(struct scheduler *scheduler, struct service_unit *unit)
 {
     forget_links(scheduler, unit);
-    HASH_DEL(scheduler->services->units, unit);
     strlist_done(&unit->older_names);
-    free(unit->name);
-    free(unit);
+    name_map_remove(&scheduler->services->units, unit);
 }
 
 static struct service_link *new_links(struct scheduler *scheduler, struct service_unit *unit,
@@ -307,11 +293,8 @@ void service_index_unit(struct scheduler *scheduler, const char *name)
             service_forget_unit(scheduler, unit);
         return;
     }
-    if (unit == NULL) {
-        unit = NEW0(struct service_unit);
-        unit->name = xstrdup(name);
-        HASH_ADD_KEYPTR(hh, scheduler->services->units, unit->name, strlen(unit->name), unit);
-    }
+    unit = NAME_MAP_ENSURE(&scheduler->services->units, name, struct service_unit);
+    unit->name = name_map_name(unit);
     forget_links(scheduler, unit);
     unit->destroyed = false;
     memcpy(unit->hash, known->content->hash, sizeof unit->hash);
@@ -342,10 +325,9 @@ void service_index_mark(struct scheduler *scheduler, const struct mark *mark)
 
 void service_index_all(struct scheduler *scheduler)
 {
-    struct service_unit *unit, *next;
     const struct registry_unit *known;
 
-    HASH_ITER (hh, scheduler->services->units, unit, next)
+    NAME_MAP_FOREACH (const struct service_unit, unit, &scheduler->services->units)
         service_index_unit(scheduler, unit->name); /* It may have been destroyed. */
     REGISTRY_FOREACH (known, scheduler->registry, INDEX_SERVICES, "")
         service_index_unit(scheduler, known->name);
@@ -401,26 +383,18 @@ static void forget_watcher(struct scheduler *scheduler, struct service_watcher *
 {
     while (watcher->watches != NULL)
         remove_watch(scheduler, watcher->watches);
-    HASH_DEL(scheduler->services->watchers, watcher);
     strbuf_done(&watcher->answer);
-    free(watcher);
+    name_map_remove(&scheduler->services->watchers, watcher);
 }
 
 struct service_watcher *service_watcher_get(struct scheduler *scheduler, const char *machine_id,
                                             uint64_t session_id)
 {
-    struct service_watcher *watcher;
+    struct service_watcher *watcher = name_map_get(&scheduler->services->watchers, machine_id);
 
-    HASH_FIND_STR(scheduler->services->watchers, machine_id, watcher);
-    if (watcher != NULL && watcher->session_id != session_id) {
+    if (watcher != NULL && watcher->session_id != session_id)
         forget_watcher(scheduler, watcher);
-        watcher = NULL;
-    }
-    if (watcher == NULL) {
-        watcher = NEW0(struct service_watcher);
-        memcpy(watcher->machine_id, machine_id, strnlen(machine_id, sizeof watcher->machine_id - 1));
-        HASH_ADD_STR(scheduler->services->watchers, machine_id, watcher);
-    }
+    watcher = NAME_MAP_ENSURE(&scheduler->services->watchers, machine_id, struct service_watcher);
     watcher->session_id = session_id;
     name_set_add(&scheduler->services->due_watchers, machine_id);
     return watcher;
@@ -428,31 +402,29 @@ struct service_watcher *service_watcher_get(struct scheduler *scheduler, const c
 
 void service_forget_session(struct scheduler *scheduler, const char *machine_id, uint64_t session_id)
 {
-    struct service_watcher *watcher;
+    struct service_watcher *watcher = name_map_get(&scheduler->services->watchers, machine_id);
 
-    HASH_FIND_STR(scheduler->services->watchers, machine_id, watcher);
     if (watcher != NULL && watcher->session_id == session_id)
         forget_watcher(scheduler, watcher);
 }
 
 void service_forget_machine(struct scheduler *scheduler, struct service_machine *machine)
 {
-    HASH_DEL(scheduler->services->machines, machine);
     free(machine->name);
     free(machine->facts);
-    free(machine);
+    name_map_remove(&scheduler->services->machines, machine);
 }
 
 void service_index_clear(struct scheduler *scheduler)
 {
     struct services *services = scheduler->services;
 
-    while (services->watchers != NULL)
-        forget_watcher(scheduler, services->watchers);
-    while (services->units != NULL)
-        service_forget_unit(scheduler, services->units);
-    while (services->machines != NULL)
-        service_forget_machine(scheduler, services->machines);
+    NAME_MAP_FOREACH (struct service_watcher, watcher, &services->watchers)
+        forget_watcher(scheduler, watcher);
+    NAME_MAP_FOREACH (struct service_unit, unit, &services->units)
+        service_forget_unit(scheduler, unit);
+    NAME_MAP_FOREACH (struct service_machine, machine, &services->machines)
+        service_forget_machine(scheduler, machine);
     strlist_done(&services->unchecked);
     services->used_up = false;
     name_set_done(&services->due_watchers);

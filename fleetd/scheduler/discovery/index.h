@@ -12,7 +12,7 @@
 /* A unit with Announce= or Needs=. A destroyed unit stays until no machine has anything of it: what it needs
  * is stopped after it. */
 struct service_unit {
-    char *name;
+    const char *name;
     char hash[UNIT_HASH_SIZE]; /* Of the content that was read. */
     struct strlist
         older_names; /* The services that only older revisions announce, which machines still have. */
@@ -24,7 +24,6 @@ struct service_unit {
     /* It has run since a user has started it, so a move does not wait for ever (needs.h). */
     bool has_run;
     uint64_t waits_since_ms; /* 0: it does not wait for a service. */
-    UT_hash_handle hh;
 };
 
 /* A container of a pod. Its state decides whether the pod is an instance of its services. */
@@ -42,13 +41,11 @@ struct service_link {
 };
 
 struct service_watcher {
-    char machine_id[MACHINE_ID_SIZE];
     uint64_t session_id;
     struct service_watch *watches; /* By name. */
     size_t count;
     bool knows_domain;    /* It has got the present domain of the cluster. */
     struct strbuf answer; /* Encoded records that it is to get at the end of the turn. */
-    UT_hash_handle hh;
 };
 
 struct service_watch {
@@ -60,7 +57,7 @@ struct service_watch {
 };
 
 struct service {
-    char *name;
+    const char *name;
     struct service_link *announcers, *needers;
     struct service_watch *watches;
     size_t watch_count;
@@ -74,26 +71,23 @@ struct service {
     bool outdated;           /* The record may have to change. */
     bool listed;             /* It is in the list of services to look at again. */
     struct service *listed_prev, *listed_next;
-    UT_hash_handle hh;
 };
 
 /* What is known of a machine besides its state, to see what has changed. */
 struct service_machine {
-    char id[MACHINE_ID_SIZE];
     char *name;  /* "node3.machine" */
     char *facts; /* All that a record depends on. */
-    UT_hash_handle hh;
 };
 
 struct services {
-    struct service *all;            /* By name. */
-    struct service_unit *units;     /* By name. */
+    struct name_map all;            /* Of struct service. */
+    struct name_map units;          /* Of struct service_unit. */
     struct service_member *members; /* By name. Two pods have the same one while it changes its pod. */
-    struct service_watcher *watchers;
-    struct service *listed;       /* Those to look at again at the end of the turn. */
-    struct name_set due_watchers; /* The machines that may get an answer at the end of the turn. */
-    struct service_machine *machines;
-    struct name_set on_loopback; /* The machines whose address depends on all others. */
+    struct name_map watchers;       /* Of struct service_watcher, by machine id. */
+    struct service *listed;         /* Those to look at again at the end of the turn. */
+    struct name_set due_watchers;   /* The machines that may get an answer at the end of the turn. */
+    struct name_map machines;       /* Of struct service_machine, by id. */
+    struct name_set on_loopback;    /* The machines whose address depends on all others. */
     /* Services that may need an address, or have one in vain (addresses.h). They may repeat. */
     struct strlist unchecked;
     bool used_up;             /* Some service has found no free address. */

@@ -294,11 +294,11 @@ void scheduler_note_needs(struct scheduler *scheduler)
 
     if (scheduler->now_ms >= services->needs_due_ms) {
         services->needs_due_ms = UINT64_MAX;
-        for (const struct service_unit *unit = services->units; unit != NULL; unit = unit->hh.next)
+        NAME_MAP_FOREACH (const struct service_unit, unit, &services->units)
             if (unit->waits_since_ms != 0)
                 scheduler_mark(scheduler, unit->name);
     }
-    if (services->units == NULL)
+    if (name_map_count(&services->units) == 0)
         return;
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next) {
         struct service_unit *unit = service_unit_find(scheduler, mark->unit);

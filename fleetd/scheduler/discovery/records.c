@@ -473,9 +473,8 @@ static void fill_machine(const struct scheduler *scheduler, Fleet__ServiceRecord
 {
     const struct registry_machine *first = NULL;
 
-    for (const struct service_machine *known = scheduler->services->machines; known != NULL;
-         known = known->hh.next) {
-        const struct registry_machine *machine = registry_machine(scheduler->registry, known->id);
+    NAME_MAP_FOREACH (const struct service_machine, known, &scheduler->services->machines) {
+        const struct registry_machine *machine = registry_machine(scheduler->registry, name_map_name(known));
 
         if (known->name == NULL || !streq(known->name, record->name) || machine == NULL ||
             !machine->registered)

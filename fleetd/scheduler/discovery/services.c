@@ -34,7 +34,7 @@
 
 static void mark_services(struct scheduler *scheduler)
 {
-    if (scheduler->services->units == NULL)
+    if (name_map_count(&scheduler->services->units) == 0)
         return;
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         service_mark_served(scheduler, mark->unit);
@@ -107,16 +107,11 @@ static void note_machine(struct scheduler *scheduler, const char *id, const stru
             ? xasprintf("%s %s %d", machine->hostname, service_machine_address(scheduler->registry, machine),
                         machine_availability_in_effect(machine) == MACHINE_DRAINING)
             : xstrdup("");
-    struct service_machine *known;
+    struct service_machine *known =
+        NAME_MAP_ENSURE(&scheduler->services->machines, id, struct service_machine);
 
-    HASH_FIND_STR(scheduler->services->machines, id, known);
-    if (known == NULL) {
-        known = NEW0(struct service_machine);
-        memcpy(known->id, id, strnlen(id, sizeof known->id - 1));
-        HASH_ADD_STR(scheduler->services->machines, id, known);
-    } else if (streq(known->facts, facts)) {
+    if (known->facts != NULL && streq(known->facts, facts))
         return;
-    }
     mark_name(scheduler, known->name);
     free(known->name);
     free(known->facts);
@@ -131,7 +126,6 @@ static void read_machine(struct scheduler *scheduler, const char *id)
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, id);
     struct services *services = scheduler->services;
-    struct service_machine *known;
 
     if (machine != NULL && !machine->registered)
         machine = NULL;
@@ -140,9 +134,8 @@ static void read_machine(struct scheduler *scheduler, const char *id)
         name_set_add(&services->on_loopback, id);
     else
         name_set_remove(&services->on_loopback, id);
-    HASH_FIND_STR(services->machines, id, known);
     if (machine == NULL)
-        service_forget_machine(scheduler, known);
+        service_forget_machine(scheduler, name_map_get(&services->machines, id));
 }
 
 void scheduler_note_machine(struct scheduler *scheduler, const char *id)
@@ -154,15 +147,14 @@ void scheduler_note_machine(struct scheduler *scheduler, const char *id)
 
 void scheduler_note_machines(struct scheduler *scheduler)
 {
-    struct service_machine *known, *next;
     size_t count;
     const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
 
     for (size_t i = 0; i < count; i++)
         read_machine(scheduler, machines[i]->id);
-    HASH_ITER (hh, scheduler->services->machines, known, next)
-        if (registry_machine(scheduler->registry, known->id) == NULL)
-            read_machine(scheduler, known->id);
+    NAME_MAP_FOREACH (const struct service_machine, known, &scheduler->services->machines)
+        if (registry_machine(scheduler->registry, name_map_name(known)) == NULL)
+            read_machine(scheduler, name_map_name(known));
 }
 
 /* A container has the addresses of the services that it needs in its /etc/hosts. */
@@ -191,12 +183,11 @@ void scheduler_note_addresses(struct scheduler *scheduler, const struct strlist 
 
 void scheduler_note_domain(struct scheduler *scheduler)
 {
-    for (struct service_watcher *watcher = scheduler->services->watchers; watcher != NULL;
-         watcher = watcher->hh.next) {
+    NAME_MAP_FOREACH (struct service_watcher, watcher, &scheduler->services->watchers) {
         watcher->knows_domain = false;
-        name_set_add(&scheduler->services->due_watchers, watcher->machine_id);
+        name_set_add(&scheduler->services->due_watchers, name_map_name(watcher));
     }
-    for (const struct service_unit *unit = scheduler->services->units; unit != NULL; unit = unit->hh.next)
+    NAME_MAP_FOREACH (const struct service_unit, unit, &scheduler->services->units)
         if (unit->need_count > 0)
             scheduler_mark(scheduler, unit->name)->environment = true;
 }
@@ -217,7 +208,7 @@ static void flush_answer(struct service_watcher *watcher, struct effects *out)
     if (watcher->answer.size == 0)
         return;
     strlist_add(&add_effect(out, (const uint8_t *)watcher->answer.text, watcher->answer.size)->names,
-                watcher->machine_id);
+                name_map_name(watcher));
     strbuf_done(&watcher->answer);
 }
 
@@ -242,7 +233,7 @@ static void answer_new_watches(struct services *services, struct service *servic
         if (watch->answered)
             continue;
         watch->answered = true;
-        name_set_add(&services->due_watchers, watch->watcher->machine_id);
+        name_set_add(&services->due_watchers, name_map_name(watch->watcher));
         if (watch->watcher->answer.size + service->record_size > ANSWER_BYTES)
             flush_answer(watch->watcher, out);
         strbuf_add_bytes(&watch->watcher->answer, service->record, service->record_size);
@@ -259,7 +250,7 @@ static void tell_watchers(const struct scheduler *scheduler, struct service *ser
             continue;
         if (effect == NULL)
             effect = add_effect(out, service->record, service->record_size);
-        strlist_add(&effect->names, watch->watcher->machine_id);
+        strlist_add(&effect->names, name_map_name(watch->watcher));
     }
     if (effect != NULL)
         service->paced_until_ms += service->record_size * effect->names.count / PACE_BYTES;
@@ -327,9 +318,8 @@ void scheduler_send_services(struct scheduler *scheduler, struct effects *out)
         }
     }
     NAME_SET_FOREACH (entry, &services->due_watchers) {
-        struct service_watcher *watcher;
+        struct service_watcher *watcher = name_map_get(&services->watchers, entry->name);
 
-        HASH_FIND_STR(services->watchers, entry->name, watcher);
         if (watcher != NULL && !watcher->knows_domain)
             add_domain(scheduler, watcher);
         if (watcher != NULL)

@@ -10,37 +10,22 @@
 
 /* The crashes of a unit that have become events. The list is ordered by the latest one. */
 struct crashes {
-    char *unit;
     uint64_t until_ms[CRASH_EVENTS_MAX]; /* When each one stops counting, the latest first. */
-    UT_hash_handle hh;
 };
-
-static void forget(struct scheduler *scheduler, struct crashes *crashes)
-{
-    HASH_DEL(scheduler->crashes, crashes);
-    free(crashes->unit);
-    free(crashes);
-}
 
 /* Counts a crash until that time. Returns false if the unit has had too many. */
 static bool count_crash(struct scheduler *scheduler, const char *unit, uint64_t until_ms)
 {
-    struct crashes *crashes;
+    struct crashes *known, updated = {{until_ms}};
 
-    while (scheduler->crashes != NULL && scheduler->crashes->until_ms[0] <= scheduler->now_ms)
-        forget(scheduler, scheduler->crashes);
-    HASH_FIND_STR(scheduler->crashes, unit, crashes);
-    if (crashes != NULL && crashes->until_ms[CRASH_EVENTS_MAX - 1] > scheduler->now_ms)
+    while ((known = name_map_first(&scheduler->crashes)) != NULL && known->until_ms[0] <= scheduler->now_ms)
+        name_map_remove(&scheduler->crashes, known);
+    known = NAME_MAP_ENSURE(&scheduler->crashes, unit, struct crashes);
+    if (known->until_ms[CRASH_EVENTS_MAX - 1] > scheduler->now_ms)
         return false;
-    if (crashes != NULL) {
-        HASH_DEL(scheduler->crashes, crashes);
-    } else {
-        crashes = NEW0(struct crashes);
-        crashes->unit = xstrdup(unit);
-    }
-    memmove(crashes->until_ms + 1, crashes->until_ms, (CRASH_EVENTS_MAX - 1) * sizeof *crashes->until_ms);
-    crashes->until_ms[0] = until_ms;
-    HASH_ADD_KEYPTR(hh, scheduler->crashes, crashes->unit, strlen(crashes->unit), crashes);
+    memcpy(updated.until_ms + 1, known->until_ms, (CRASH_EVENTS_MAX - 1) * sizeof until_ms);
+    name_map_remove(&scheduler->crashes, known);
+    *NAME_MAP_ENSURE(&scheduler->crashes, unit, struct crashes) = updated;
     return true;
 }
 
@@ -90,6 +75,5 @@ void scheduler_recall_crashes(struct scheduler *scheduler)
 
 void scheduler_forget_crashes(struct scheduler *scheduler)
 {
-    while (scheduler->crashes != NULL)
-        forget(scheduler, scheduler->crashes);
+    name_map_done(&scheduler->crashes, NULL);
 }

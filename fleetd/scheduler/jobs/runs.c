@@ -22,19 +22,16 @@
 #define COMMAND_BYTES (COMMAND_MAX / 2)
 #define RUN_BYTES     256u
 
+/* By key_of(), in the order in which they were reported. */
 struct open_run {
-    char *key; /* The machine, the unit, and the run there. */
     struct ended_run what;
     bool in_flight;
-    UT_hash_handle hh; /* In the order in which they were reported. */
 };
 
 /* A unit with runs that the registry does not have. */
 struct open_unit {
-    char *name;
     size_t count;
     bool in_flight; /* One of them is. */
-    UT_hash_handle hh;
 };
 
 static const uint8_t no_invocation[INVOCATION_SIZE];
@@ -43,22 +40,19 @@ static const uint8_t no_invocation[INVOCATION_SIZE];
 
 static struct open_unit *find_unit(const struct scheduler *scheduler, const char *name)
 {
-    struct open_unit *unit;
-
-    HASH_FIND_STR(scheduler->jobs->open_units, name, unit);
-    return unit;
+    return name_map_get(&scheduler->jobs->open_units, name);
 }
 
-static void count_run(struct scheduler *scheduler, const char *name)
+/* Copies the run's texts, within their limits. */
+static struct ended_run ended_run_of(const struct host *host, const char *unit,
+                                     const struct registry_run *run)
 {
-    struct open_unit *unit = find_unit(scheduler, name);
+    struct ended_run ended = {.unit = xstrdup(unit), .run = *run};
 
-    if (unit == NULL) {
-        unit = NEW0(struct open_unit);
-        unit->name = xstrdup(name);
-        HASH_ADD_KEYPTR(hh, scheduler->jobs->open_units, unit->name, strlen(unit->name), unit);
-    }
-    unit->count++;
+    ended.run.machine_id = xstrdup(host->id);
+    ended.run.hash = xstrndup(run->hash, strnlen(run->hash, UNIT_HASH_SIZE));
+    ended.run.reason = xstrndup(run->reason, strnlen(run->reason, RUN_REASON_MAX));
+    return ended;
 }
 
 static void remove_run(struct scheduler *scheduler, struct open_run *run)
@@ -68,15 +62,10 @@ static void remove_run(struct scheduler *scheduler, struct open_run *run)
 
     if (host != NULL && host->open_run_count > 0)
         host->open_run_count--;
-    if (--unit->count == 0) {
-        HASH_DEL(scheduler->jobs->open_units, unit);
-        free(unit->name);
-        free(unit);
-    }
-    HASH_DEL(scheduler->jobs->open_runs, run);
+    if (--unit->count == 0)
+        name_map_remove(&scheduler->jobs->open_units, unit);
     ended_run_done(&run->what);
-    free(run->key);
-    free(run);
+    name_map_remove(&scheduler->jobs->open_runs, run);
 }
 
 static char *key_of(const char *machine_id, const char *unit, const struct registry_run *run)
@@ -100,8 +89,8 @@ static bool has_room_for_run(const struct scheduler *scheduler, const struct hos
         return false;
     if (unit == NULL || unit->count < UNIT_RUNS_OPEN_MAX)
         return true;
-    for (const struct open_run *run = scheduler->jobs->open_runs; run != NULL && own < UNIT_RUNS_OPEN_MAX;
-         run = run->hh.next)
+    for (const struct open_run *run = name_map_first(&scheduler->jobs->open_runs);
+         run != NULL && own < UNIT_RUNS_OPEN_MAX; run = name_map_next(run))
         own += streq(run->what.unit, name) && streq(run->what.run.machine_id, host->id);
     return own < UNIT_RUNS_OPEN_MAX;
 }
@@ -111,20 +100,12 @@ static void add_run(struct scheduler *scheduler, struct host *host, const char *
                     const struct registry_run *run)
 {
     _cleanup_(freep) char *key = key_of(host->id, unit, run);
-    struct open_run *open;
 
-    HASH_FIND_STR(scheduler->jobs->open_runs, key, open);
-    if (open != NULL || !has_room_for_run(scheduler, host, unit))
+    if (name_map_get(&scheduler->jobs->open_runs, key) != NULL || !has_room_for_run(scheduler, host, unit))
         return;
-    open = NEW0(struct open_run);
-    open->key = TAKE_PTR(key);
-    open->what = (struct ended_run){.unit = xstrdup(unit), .run = *run};
-    open->what.run.machine_id = xstrdup(host->id);
-    open->what.run.hash = xstrndup(run->hash, strnlen(run->hash, UNIT_HASH_SIZE));
-    open->what.run.reason = xstrndup(run->reason, strnlen(run->reason, RUN_REASON_MAX));
+    NAME_MAP_ENSURE(&scheduler->jobs->open_runs, key, struct open_run)->what = ended_run_of(host, unit, run);
+    NAME_MAP_ENSURE(&scheduler->jobs->open_units, unit, struct open_unit)->count++;
     host->open_run_count++;
-    count_run(scheduler, unit);
-    HASH_ADD_KEYPTR(hh, scheduler->jobs->open_runs, open->key, strlen(open->key), open);
     scheduler_mark(scheduler, unit);
 }
 
@@ -140,7 +121,7 @@ static bool must_be_proposed_first(const struct scheduler *scheduler, const stru
 bool scheduler_move_awaits_run(const struct scheduler *scheduler,
                                bool (*may_move)(const struct scheduler *scheduler, const char *unit))
 {
-    for (const struct open_run *run = scheduler->jobs->open_runs; run != NULL; run = run->hh.next)
+    NAME_MAP_FOREACH (const struct open_run, run, &scheduler->jobs->open_runs)
         if (must_be_proposed_first(scheduler, run) && may_move(scheduler, run->what.unit))
             return true;
     return false;
@@ -148,13 +129,16 @@ bool scheduler_move_awaits_run(const struct scheduler *scheduler,
 
 bool scheduler_has_open_run(const struct scheduler *scheduler, const char *unit)
 {
-    return scheduler->jobs->open_units != NULL && find_unit(scheduler, unit) != NULL;
+    return find_unit(scheduler, unit) != NULL;
 }
 
 void scheduler_forget_runs(struct scheduler *scheduler)
 {
-    while (scheduler->jobs->open_runs != NULL)
-        remove_run(scheduler, scheduler->jobs->open_runs);
+    NAME_MAP_FOREACH (struct open_run, run, &scheduler->jobs->open_runs)
+        remove_run(scheduler, run);
+    name_map_done(&scheduler->jobs->open_timers, NULL);
+    name_map_done(&scheduler->jobs->tries, NULL);
+    name_set_done(&scheduler->jobs->due_tries);
 }
 
 /* ---- what machines report ---- */
@@ -183,22 +167,10 @@ static bool is_known(const struct registry_unit *unit, const struct registry_run
  * minute. So is that of a job while the cluster's feature level has no runs. */
 static void keep_last_run(struct host *host, const char *unit, const struct registry_run *run)
 {
-    struct host_run *last;
+    struct ended_run *last = NAME_MAP_ENSURE(&host->global_runs, unit, struct ended_run);
 
-    HASH_FIND_STR(host->global_runs, unit, last);
-    if (last == NULL) {
-        last = NEW0(struct host_run);
-        last->last.unit = xstrdup(unit);
-        HASH_ADD_KEYPTR(hh, host->global_runs, last->last.unit, strlen(last->last.unit), last);
-    } else {
-        free(last->last.run.machine_id);
-        free(last->last.run.hash);
-        free(last->last.run.reason);
-    }
-    last->last.run = *run;
-    last->last.run.machine_id = xstrdup(host->id);
-    last->last.run.hash = xstrndup(run->hash, strnlen(run->hash, UNIT_HASH_SIZE));
-    last->last.run.reason = xstrndup(run->reason, strnlen(run->reason, RUN_REASON_MAX));
+    ended_run_done(last);
+    *last = ended_run_of(host, unit, run);
 }
 
 static void take_run(struct scheduler *scheduler, struct host *host, const char *name,
@@ -373,11 +345,9 @@ const struct registry_run *scheduler_global_run(const struct scheduler *schedule
                                                 const char *unit)
 {
     const struct host *host = host_find(scheduler->hosts, machine_id);
-    const struct host_run *last = NULL;
+    const struct ended_run *last = host != NULL ? name_map_get(&host->global_runs, unit) : NULL;
 
-    if (host != NULL)
-        HASH_FIND_STR(host->global_runs, unit, last);
-    return last != NULL ? &last->last.run : NULL;
+    return last != NULL ? &last->run : NULL;
 }
 
 /* ---- the command ---- */
@@ -431,7 +401,7 @@ void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out)
 
     if (scheduler->now_ms < proposal_next_ms(&scheduler->proposals[PROPOSAL_RUNS]))
         return;
-    for (struct open_run *run = scheduler->jobs->open_runs; run != NULL; run = run->hh.next) {
+    NAME_MAP_FOREACH (struct open_run, run, &scheduler->jobs->open_runs) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, run->what.unit);
         struct open_unit *open = find_unit(scheduler, run->what.unit);
 
@@ -452,9 +422,7 @@ void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out)
 
 void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effects *out)
 {
-    struct open_run *run, *next;
-
-    HASH_ITER (hh, scheduler->jobs->open_runs, run, next) {
+    NAME_MAP_FOREACH (struct open_run, run, &scheduler->jobs->open_runs) {
         if (!run->in_flight)
             continue;
         run->in_flight = find_unit(scheduler, run->what.unit)->in_flight = false;
@@ -473,7 +441,8 @@ void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effect
 
 uint64_t scheduler_runs_deadline_ms(const struct scheduler *scheduler)
 {
-    const bool any = scheduler->jobs->open_runs != NULL || scheduler->jobs->open_timers != NULL;
+    const bool any =
+        name_map_count(&scheduler->jobs->open_runs) + name_map_count(&scheduler->jobs->open_timers) > 0;
 
     return any ? proposal_next_ms(&scheduler->proposals[PROPOSAL_RUNS]) : UINT64_MAX;
 }

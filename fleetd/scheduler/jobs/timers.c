@@ -14,27 +14,11 @@
 /* The rest comes with the next command. */
 #define TIMERS_PER_COMMAND_MAX 1000u
 
-/* A run that the registry does not have yet. */
-struct open_timer {
-    char *unit;
-    struct registry_timer run;
-    UT_hash_handle hh;
-};
-
-static struct open_timer *find_open(const struct scheduler *scheduler, const char *unit)
-{
-    struct open_timer *open;
-
-    HASH_FIND_STR(scheduler->jobs->open_timers, unit, open);
-    return open;
-}
-
 void scheduler_take_timer(struct scheduler *scheduler, const struct checked_report *report)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, checked_report_unit(report));
     const Fleet__TimerReport *message = checked_report_timer(report);
-    struct registry_timer run;
-    struct open_timer *open;
+    struct registry_timer run, *open;
 
     if (message == NULL || !str_has_suffix(unit->name, ".timer") ||
         registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
@@ -42,51 +26,31 @@ void scheduler_take_timer(struct scheduler *scheduler, const struct checked_repo
     run = (struct registry_timer){message->planned_wall_ms, message->triggered_wall_ms};
     if (!registry_timer_is_new(&unit->runs, &run))
         return;
-    open = find_open(scheduler, unit->name);
-    if (open == NULL) {
-        open = NEW0(struct open_timer);
-        open->unit = xstrdup(unit->name);
-        HASH_ADD_KEYPTR(hh, scheduler->jobs->open_timers, open->unit, strlen(open->unit), open);
-    }
-    if (run.planned_wall_ms > open->run.planned_wall_ms)
-        open->run = run;
-}
-
-static void remove_open(struct scheduler *scheduler, struct open_timer *open)
-{
-    HASH_DEL(scheduler->jobs->open_timers, open);
-    free(open->unit);
-    free(open);
+    open = NAME_MAP_ENSURE(&scheduler->jobs->open_timers, unit->name, struct registry_timer);
+    if (run.planned_wall_ms > open->planned_wall_ms)
+        *open = run;
 }
 
 void scheduler_add_timers(struct scheduler *scheduler, Fleet__RecordRuns *body)
 {
-    for (const struct open_timer *open = scheduler->jobs->open_timers;
-         open != NULL && body->n_timers < TIMERS_PER_COMMAND_MAX; open = open->hh.next) {
+    for (const struct registry_timer *open = name_map_first(&scheduler->jobs->open_timers);
+         open != NULL && body->n_timers < TIMERS_PER_COMMAND_MAX; open = name_map_next(open)) {
         Fleet__TimerRun *run = PROPOSAL_ADD(body, timers, fleet__timer_run__init);
 
-        run->unit = xstrdup(open->unit);
-        run->planned_wall_ms = open->run.planned_wall_ms;
-        run->triggered_wall_ms = open->run.triggered_wall_ms;
+        run->unit = xstrdup(name_map_name(open));
+        run->planned_wall_ms = open->planned_wall_ms;
+        run->triggered_wall_ms = open->triggered_wall_ms;
     }
 }
 
 void scheduler_end_timers(struct scheduler *scheduler)
 {
-    struct open_timer *open, *next;
+    NAME_MAP_FOREACH (struct registry_timer, open, &scheduler->jobs->open_timers) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, name_map_name(open));
 
-    HASH_ITER (hh, scheduler->jobs->open_timers, open, next) {
-        const struct registry_unit *unit = registry_unit(scheduler->registry, open->unit);
-
-        if (unit == NULL || !registry_timer_is_new(&unit->runs, &open->run))
-            remove_open(scheduler, open);
+        if (unit == NULL || !registry_timer_is_new(&unit->runs, open))
+            name_map_remove(&scheduler->jobs->open_timers, open);
     }
-}
-
-void scheduler_forget_timers(struct scheduler *scheduler)
-{
-    while (scheduler->jobs->open_timers != NULL)
-        remove_open(scheduler, scheduler->jobs->open_timers);
 }
 
 char *scheduler_timer_text(const char *hostname, const struct scheduler_report *report)
@@ -171,15 +135,15 @@ static bool has_ended_after_all(const struct scheduler *scheduler, const struct 
 
 struct registry_timer scheduler_timer_run(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct open_timer *open = find_open(scheduler, unit->name);
+    const struct registry_timer *open = name_map_get(&scheduler->jobs->open_timers, unit->name);
     struct registry_timer run = unit->runs.timer;
 
     if (!str_has_suffix(unit->name, ".timer") || unit->requirements->global)
         return (struct registry_timer){0};
     if (has_ended_after_all(scheduler, unit))
         run = unit->runs.timer_before;
-    if (open != NULL && registry_timer_is_new(&unit->runs, &open->run))
-        run = open->run;
+    if (open != NULL && registry_timer_is_new(&unit->runs, open))
+        run = *open;
     if (run.triggered_wall_ms == 0) /* It has never run. */
         run.triggered_wall_ms = unit->runs.first_start_wall_ms;
     return run;

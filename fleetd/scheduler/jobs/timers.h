@@ -11,7 +11,6 @@ void scheduler_take_timer(struct scheduler *scheduler, const struct checked_repo
 /* Adds what the registry does not have to the command. */
 void scheduler_add_timers(struct scheduler *scheduler, Fleet__RecordRuns *body);
 void scheduler_end_timers(struct scheduler *scheduler); /* Forgets what the registry has. */
-void scheduler_forget_timers(struct scheduler *scheduler);
 
 /* Why the machine holds the timer (timer_held_wall_ms). The caller owns the text. */
 char *scheduler_timer_text(const char *hostname, const struct scheduler_report *report);

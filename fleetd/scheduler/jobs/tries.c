@@ -15,29 +15,17 @@
 
 /* A job that is down on its machine, and is to be started again. */
 struct job_try {
-    char *unit;
     uint64_t generation; /* Of the try that has ended. */
     uint64_t due_ms;     /* When the next one begins there. */
     bool due;            /* That time has come. */
     bool silent;         /* The machine has told of no run. */
     bool in_time;        /* When that was last checked, its heartbeats were in time. */
-    UT_hash_handle hh;
 };
-
-static struct job_try *find_try(const struct scheduler *scheduler, const char *unit)
-{
-    struct job_try *next;
-
-    HASH_FIND_STR(scheduler->jobs->tries, unit, next);
-    return next;
-}
 
 static void forget_try(struct scheduler *scheduler, struct job_try *next)
 {
-    name_set_remove(&scheduler->jobs->due_tries, next->unit);
-    HASH_DEL(scheduler->jobs->tries, next);
-    free(next->unit);
-    free(next);
+    name_set_remove(&scheduler->jobs->due_tries, name_map_name(next));
+    name_map_remove(&scheduler->jobs->tries, next);
 }
 
 bool scheduler_job_is_down(const struct scheduler *scheduler, const struct registry_unit *unit)
@@ -73,15 +61,11 @@ static bool needs_try(const struct scheduler *scheduler, const struct registry_u
 static void add_try(struct scheduler *scheduler, const struct registry_unit *unit, struct effects *out)
 {
     const struct registry_run *run = scheduler_run_of_try(unit);
-    struct job_try *next = find_try(scheduler, unit->name);
+    struct job_try *next = name_map_get(&scheduler->jobs->tries, unit->name);
 
     if (next != NULL && next->generation == unit->generation && next->silent == (run == NULL))
         return;
-    if (next == NULL) {
-        next = NEW0(struct job_try);
-        next->unit = xstrdup(unit->name);
-        HASH_ADD_KEYPTR(hh, scheduler->jobs->tries, next->unit, strlen(next->unit), next);
-    }
+    next = NAME_MAP_ENSURE(&scheduler->jobs->tries, unit->name, struct job_try);
     next->generation = unit->generation;
     next->due = false;
     name_set_remove(&scheduler->jobs->due_tries, unit->name);
@@ -134,16 +118,15 @@ static bool may_have_told(const struct scheduler *scheduler, const struct regist
 
 void scheduler_review_tries(struct scheduler *scheduler, struct effects *out)
 {
-    struct job_try *next, *after;
-
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit);
+        struct job_try *next;
 
         if (needs_try(scheduler, unit)) {
             add_try(scheduler, unit, out);
             continue;
         }
-        next = find_try(scheduler, mark->unit);
+        next = name_map_get(&scheduler->jobs->tries, mark->unit);
         if (next != NULL)
             forget_try(scheduler, next);
         if (scheduler_job_is_down(scheduler, unit))
@@ -152,8 +135,8 @@ void scheduler_review_tries(struct scheduler *scheduler, struct effects *out)
     }
     if (scheduler->now_ms < scheduler->jobs->tries_due_ms)
         return;
-    HASH_ITER (hh, scheduler->jobs->tries, next, after) {
-        const struct registry_unit *unit = registry_unit(scheduler->registry, next->unit);
+    NAME_MAP_FOREACH (struct job_try, next, &scheduler->jobs->tries) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, name_map_name(next));
 
         if (!needs_try(scheduler, unit) || next->generation != unit->generation) {
             forget_try(scheduler, next);
@@ -166,13 +149,13 @@ void scheduler_review_tries(struct scheduler *scheduler, struct effects *out)
             forget_try(scheduler, next);
         } else if (scheduler->now_ms >= next->due_ms && !next->due) {
             next->due = true;
-            name_set_add(&scheduler->jobs->due_tries, next->unit);
+            name_set_add(&scheduler->jobs->due_tries, name_map_name(next));
             scheduler->placing.wanted = true;
-            scheduler_mark(scheduler, next->unit);
+            scheduler_mark(scheduler, name_map_name(next));
         }
     }
     scheduler->jobs->tries_due_ms = UINT64_MAX;
-    for (next = scheduler->jobs->tries; next != NULL; next = next->hh.next)
+    NAME_MAP_FOREACH (struct job_try, next, &scheduler->jobs->tries)
         if (!next->due)
             scheduler->jobs->tries_due_ms = earlier_ms(scheduler->jobs->tries_due_ms, next->due_ms);
 }
@@ -191,7 +174,7 @@ char *scheduler_try_text(const struct scheduler *scheduler, const struct registr
 
 char *scheduler_try_reason(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct job_try *next = find_try(scheduler, unit->name);
+    const struct job_try *next = name_map_get(&scheduler->jobs->tries, unit->name);
     _cleanup_(freep) char *why = NULL;
 
     if (next == NULL || next->silent || !next->due || !scheduler_job_is_down(scheduler, unit) ||
@@ -201,21 +184,15 @@ char *scheduler_try_reason(const struct scheduler *scheduler, const struct regis
     return xasprintf("retried; %s", why);
 }
 
-void scheduler_forget_tries(struct scheduler *scheduler)
-{
-    while (scheduler->jobs->tries != NULL)
-        forget_try(scheduler, scheduler->jobs->tries);
-}
-
 uint64_t scheduler_tries_deadline_ms(const struct scheduler *scheduler)
 {
-    return scheduler->jobs->tries != NULL ? scheduler->jobs->tries_due_ms : UINT64_MAX;
+    return name_map_count(&scheduler->jobs->tries) > 0 ? scheduler->jobs->tries_due_ms : UINT64_MAX;
 }
 
 bool scheduler_next_try(const struct scheduler *scheduler, const struct registry_unit *unit,
                         uint64_t *ret_in_ms)
 {
-    const struct job_try *next = find_try(scheduler, unit->name);
+    const struct job_try *next = name_map_get(&scheduler->jobs->tries, unit->name);
 
     if (next == NULL || scheduler_run_of_try(unit) == NULL)
         return false;

@@ -14,7 +14,6 @@
 /* Finds jobs among the marked units that wait for another try, and forgets those that do not any more. */
 void scheduler_review_tries(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_tries_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */
-void scheduler_forget_tries(struct scheduler *scheduler);
 
 /* Whether the job is down on its machine, and its end is not on its way into the registry. */
 bool scheduler_job_is_down(const struct scheduler *scheduler, const struct registry_unit *unit);

@@ -267,18 +267,13 @@ static const struct account **spend(struct move_budget *budget, const struct dra
     return waits;
 }
 
-static void wait_free(struct move_wait *wait)
+static void wait_done(void *wait)
 {
-    free(wait->unit);
-    free(wait->reason);
-    free(wait);
+    free(((struct move_wait *)wait)->reason);
 }
 
-static struct move_wait *wait_new(const char *unit, const struct account *account)
+static void describe_wait(struct move_wait *wait, const struct account *account)
 {
-    struct move_wait *wait = NEW0(struct move_wait);
-
-    wait->unit = xstrdup(unit);
     wait->stuck = account->failed >= account->limit;
     if (account->example == NULL)
         wait->reason =
@@ -287,53 +282,47 @@ static struct move_wait *wait_new(const char *unit, const struct account *accoun
         wait->reason = xasprintf("%s %s, and UpdateParallel= allows only %zu unavailable replica%s",
                                  account->example, wait->stuck ? "has failed" : "is not active yet",
                                  account->limit, account->limit == 1 ? "" : "s");
-    return wait;
 }
 
 /* Takes over the table, and marks the units whose status changes. */
-static void replace_waits(struct scheduler *scheduler, struct move_wait *table)
+static void replace_waits(struct scheduler *scheduler, const struct name_map *table)
 {
-    struct move_wait *old = scheduler->budget.waits, *other;
+    struct name_map *old = &scheduler->budget.waits;
 
-    for (const struct move_wait *wait = table; wait != NULL; wait = wait->hh.next) {
-        HASH_FIND_STR(old, wait->unit, other);
+    NAME_MAP_FOREACH (const struct move_wait, wait, table) {
+        const struct move_wait *other = name_map_get(old, name_map_name(wait));
+
         if (other == NULL || other->stuck != wait->stuck || !streq(other->reason, wait->reason))
-            scheduler_mark(scheduler, wait->unit);
+            scheduler_mark(scheduler, name_map_name(wait));
     }
-    for (const struct move_wait *wait = old; wait != NULL; wait = wait->hh.next) {
-        HASH_FIND_STR(table, wait->unit, other);
-        if (other == NULL)
-            scheduler_mark(scheduler, wait->unit);
-    }
-    HASH_FREE_ALL(old, wait_free);
-    scheduler->budget.waits = table;
+    NAME_MAP_FOREACH (const struct move_wait, wait, old)
+        if (name_map_get(table, name_map_name(wait)) == NULL)
+            scheduler_mark(scheduler, name_map_name(wait));
+    name_map_done(old, wait_done);
+    *old = *table;
 }
 
 bool scheduler_spend_budget(struct scheduler *scheduler, const struct drain *drain)
 {
     _cleanup_(move_budget_freep) struct move_budget *budget = move_budget_new(scheduler, true);
     _cleanup_(freep) const struct account **waits = drain != NULL ? spend(budget, drain) : NULL;
-    struct move_wait *table = NULL;
+    struct name_map table = {0};
     bool any = false;
 
     for (size_t i = 0; drain != NULL && i < drain->plan->change_count; i++) {
-        struct move_wait *wait;
-
         any = any || (drain->leaves[i] && waits[i] == NULL);
-        if (waits[i] == NULL)
-            continue;
-        wait = wait_new(drain->plan->changes[i].unit, waits[i]);
-        HASH_ADD_KEYPTR(hh, table, wait->unit, strlen(wait->unit), wait);
+        if (waits[i] != NULL)
+            describe_wait(NAME_MAP_ENSURE(&table, drain->plan->changes[i].unit, struct move_wait), waits[i]);
     }
-    replace_waits(scheduler, table);
-    scheduler->budget.due_ms = table != NULL ? budget->due_ms : UINT64_MAX;
+    replace_waits(scheduler, &table);
+    scheduler->budget.due_ms = name_map_count(&table) > 0 ? budget->due_ms : UINT64_MAX;
     scheduler->budget.spent = any && budget->accounts != NULL;
     return any;
 }
 
 void scheduler_review_budget(struct scheduler *scheduler)
 {
-    if (scheduler->budget.waits == NULL ||
+    if (name_map_count(&scheduler->budget.waits) == 0 ||
         (scheduler->marks.table == NULL && scheduler->now_ms < scheduler->budget.due_ms))
         return;
     if (scheduler->now_ms < scheduler->moves.next_ms)
@@ -346,15 +335,12 @@ void scheduler_review_budget(struct scheduler *scheduler)
 
 void scheduler_forget_budget(struct scheduler *scheduler)
 {
-    HASH_FREE_ALL(scheduler->budget.waits, wait_free);
+    name_map_done(&scheduler->budget.waits, wait_done);
     scheduler->budget.due_ms = UINT64_MAX;
     scheduler->budget.spent = false;
 }
 
 const struct move_wait *scheduler_move_wait(const struct scheduler *scheduler, const char *unit)
 {
-    struct move_wait *wait;
-
-    HASH_FIND_STR(scheduler->budget.waits, unit, wait);
-    return wait;
+    return name_map_get(&scheduler->budget.waits, unit);
 }

@@ -23,9 +23,8 @@ const char *move_budget_failed_replica(struct move_budget *budget, const struct 
 
 /* A unit that is to leave a drained machine, and waits for the budget. */
 struct move_wait {
-    char *unit, *reason;
+    char *reason;
     bool stuck; /* Replicas have failed, so only a user or the deadline ends the wait. */
-    UT_hash_handle hh;
 };
 
 /* Decides which moves of the drain (may be NULL) must wait. Returns whether any other can be made now. */

@@ -169,10 +169,10 @@ static void find_failing(const struct scheduler *scheduler, struct name_set *ret
 {
     const struct registry_unit *unit;
 
-    for (const struct failing_unit *known = scheduler->failures.avoided_count > 0 ? scheduler->failures.units
-                                                                                  : NULL;
-         known != NULL; known = known->hh.next) {
-        unit = registry_unit(scheduler->registry, known->unit);
+    if (scheduler->failures.avoided_count == 0)
+        return;
+    NAME_MAP_FOREACH (const struct failing_unit, known, &scheduler->failures.units) {
+        unit = registry_unit(scheduler->registry, name_map_name(known));
         if (unit != NULL && scheduler_leaves_failing(scheduler, unit))
             name_set_add(ret, unit->name);
     }

@@ -36,10 +36,7 @@ static struct failure_limit limit_of(const struct scheduler *scheduler, const st
 
 static struct failing_unit *find_unit(const struct scheduler *scheduler, const char *unit)
 {
-    struct failing_unit *found;
-
-    HASH_FIND_STR(scheduler->failures.units, unit, found);
-    return found;
+    return name_map_get(&scheduler->failures.units, unit);
 }
 
 static struct failing *find_record(const struct failing_unit *unit, const char *machine_id)
@@ -54,30 +51,22 @@ static struct failing *find_record(const struct failing_unit *unit, const char *
 
 static void forget_record(struct scheduler *scheduler, struct failing_unit *unit, struct failing *failing)
 {
-    scheduler_outdate(scheduler, unit->unit);
+    scheduler_outdate(scheduler, name_map_name(unit));
     scheduler->failures.avoided_count -= failing->avoided;
     DL_DELETE(unit->machines, failing);
     free(failing->other);
     free(failing);
-    if (unit->machines != NULL)
-        return;
-    HASH_DEL(scheduler->failures.units, unit);
-    free(unit->unit);
-    free(unit);
+    if (unit->machines == NULL)
+        name_map_remove(&scheduler->failures.units, unit);
 }
 
 static struct failing *get_record(struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    struct failing_unit *known = find_unit(scheduler, unit->name);
-    struct failing *failing;
+    struct failing_unit *known = NAME_MAP_ENSURE(&scheduler->failures.units, unit->name, struct failing_unit);
+    struct failing *failing = find_record(known, unit->target);
 
-    if (known == NULL) {
-        known = NEW0(struct failing_unit);
-        known->unit = xstrdup(unit->name);
+    if (known->machines == NULL)
         memcpy(known->hash, unit->content->hash, sizeof known->hash);
-        HASH_ADD_KEYPTR(hh, scheduler->failures.units, known->unit, strlen(known->unit), known);
-    }
-    failing = find_record(known, unit->target);
     if (failing == NULL) {
         failing = NEW0(struct failing);
         snprintf(failing->machine_id, sizeof failing->machine_id, "%s", unit->target);
@@ -102,8 +91,7 @@ static void prolong(struct scheduler *scheduler, struct failing *failing, uint64
 {
     if (scheduler->now_ms + ms > failing->until_ms)
         failing->until_ms = scheduler->now_ms + ms;
-    if (failing->until_ms < scheduler->failures.due_ms)
-        scheduler->failures.due_ms = failing->until_ms;
+    scheduler->failures.due_ms = earlier_ms(scheduler->failures.due_ms, failing->until_ms);
 }
 
 char *scheduler_failing_text(const struct scheduler *scheduler, const struct failing *failing)
@@ -173,8 +161,7 @@ static void count_failure(struct scheduler *scheduler, const struct registry_uni
     if (copy_has_failed(report)) {
         failing->judge_ms = scheduler->now_ms + FAILED_FOR_GOOD_MS;
         prolong(scheduler, failing, FAILED_FOR_GOOD_MS);
-        if (failing->judge_ms < scheduler->failures.due_ms)
-            scheduler->failures.due_ms = failing->judge_ms;
+        scheduler->failures.due_ms = earlier_ms(scheduler->failures.due_ms, failing->judge_ms);
     }
 }
 
@@ -314,7 +301,7 @@ void scheduler_find_failures(struct scheduler *scheduler, const struct host *hos
  * now. */
 static bool is_outdated(const struct scheduler *scheduler, const struct failing_unit *failing)
 {
-    const struct registry_unit *unit = registry_unit(scheduler->registry, failing->unit);
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name_map_name(failing));
 
     return unit == NULL || unit->desired != UNIT_STATE_LAUNCHED || !streq(unit->content->hash, failing->hash);
 }
@@ -359,7 +346,7 @@ static bool end_period(struct scheduler *scheduler, const struct registry_unit *
 
 static void review_unit(struct scheduler *scheduler, struct failing_unit *known, struct effects *out)
 {
-    const struct registry_unit *unit = registry_unit(scheduler->registry, known->unit);
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name_map_name(known));
     struct failing *failing, *next;
     bool outdated = is_outdated(scheduler, known);
 
@@ -370,8 +357,7 @@ static void review_unit(struct scheduler *scheduler, struct failing_unit *known,
             forget_record(scheduler, known, failing); /* The last record frees the unit's entry, too. */
             continue;
         }
-        if (failing->until_ms < scheduler->failures.due_ms)
-            scheduler->failures.due_ms = failing->until_ms;
+        scheduler->failures.due_ms = earlier_ms(scheduler->failures.due_ms, failing->until_ms);
         if (failing->judge_ms > 0 && failing->judge_ms < scheduler->failures.due_ms)
             scheduler->failures.due_ms = failing->judge_ms;
     }
@@ -379,13 +365,12 @@ static void review_unit(struct scheduler *scheduler, struct failing_unit *known,
 
 void scheduler_review_failures(struct scheduler *scheduler, struct effects *out)
 {
-    struct failing_unit *unit, *next;
     size_t avoided = scheduler->failures.avoided_count;
 
     if (scheduler->now_ms < scheduler->failures.due_ms)
         return;
     scheduler->failures.due_ms = UINT64_MAX;
-    HASH_ITER (hh, scheduler->failures.units, unit, next)
+    NAME_MAP_FOREACH (struct failing_unit, unit, &scheduler->failures.units)
         review_unit(scheduler, unit, out);
     if (scheduler->failures.avoided_count >= avoided)
         return;
@@ -405,10 +390,8 @@ uint64_t scheduler_failures_deadline_ms(const struct scheduler *scheduler)
 
 void scheduler_forget_unlimited(struct scheduler *scheduler)
 {
-    struct failing_unit *unit, *next_unit;
-
-    HASH_ITER (hh, scheduler->failures.units, unit, next_unit) {
-        const struct registry_unit *known = registry_unit(scheduler->registry, unit->unit);
+    NAME_MAP_FOREACH (struct failing_unit, unit, &scheduler->failures.units) {
+        const struct registry_unit *known = registry_unit(scheduler->registry, name_map_name(unit));
         struct failing *failing, *next;
 
         if (known != NULL && limit_of(scheduler, known).burst > 0)
@@ -420,7 +403,7 @@ void scheduler_forget_unlimited(struct scheduler *scheduler)
 
 void scheduler_forget_failures(struct scheduler *scheduler)
 {
-    while (scheduler->failures.units != NULL)
-        forget_record(scheduler, scheduler->failures.units, scheduler->failures.units->machines);
+    for (struct failing_unit *unit; (unit = name_map_first(&scheduler->failures.units)) != NULL;)
+        forget_record(scheduler, unit, unit->machines);
     scheduler->failures.due_ms = UINT64_MAX;
 }

@@ -48,10 +48,8 @@ struct failing {
 };
 
 struct failing_unit {
-    char *unit;
     char hash[UNIT_HASH_SIZE]; /* Of the content that has failed. */
     struct failing *machines;  /* In the order of the first failure. */
-    UT_hash_handle hh;
 };
 
 /* ---- counting ---- */

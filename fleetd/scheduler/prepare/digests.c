@@ -14,13 +14,12 @@
 
 /* The inquiry about a unit file. */
 struct digest_offer {
-    char hash[UNIT_HASH_SIZE];
+    const char *hash; /* Its name in the map. */
     struct inquiry inquiry;
     struct strlist units; /* Those whose machines have reported. */
     size_t recorded;      /* The number of the file's resolutions that the inquiry has. */
     uint64_t due_ms;      /* Of the next review. */
     bool is_unrecorded; /* The registry lacks its result, or the digest of a machine that waits no longer. */
-    UT_hash_handle hh;
 };
 
 /* ---- answers ---- */
@@ -42,12 +41,8 @@ void scheduler_take_digest(struct scheduler *scheduler, struct host *host, const
         prepare_request_repeat(scheduler, host, name);
         return;
     }
-    HASH_FIND_STR(scheduler->digest_offers, content->hash, offer);
-    if (offer == NULL) {
-        offer = NEW0(struct digest_offer);
-        memcpy(offer->hash, content->hash, sizeof offer->hash);
-        HASH_ADD_STR(scheduler->digest_offers, hash, offer);
-    }
+    offer = NAME_MAP_ENSURE(&scheduler->digest_offers, content->hash, struct digest_offer);
+    offer->hash = name_map_name(offer);
     if (!strlist_has(&offer->units, name))
         strlist_add(&offer->units, name);
     inquiry_take(&offer->inquiry, host->id, resolved->digest, scheduler->now_ms)->is_waiting = true;
@@ -57,11 +52,9 @@ void scheduler_take_digest(struct scheduler *scheduler, struct host *host, const
 void scheduler_take_pull_reply(struct scheduler *scheduler, const char *machine_id, const char *hash,
                                const Fleet__HostReply *reply)
 {
-    struct digest_offer *offer;
-    struct inquiry_answer *answer;
+    struct digest_offer *offer = name_map_get(&scheduler->digest_offers, hash);
+    struct inquiry_answer *answer = offer != NULL ? inquiry_find(&offer->inquiry, machine_id) : NULL;
 
-    HASH_FIND_STR(scheduler->digest_offers, hash, offer);
-    answer = offer != NULL ? inquiry_find(&offer->inquiry, machine_id) : NULL;
     if (answer == NULL || answer->state != ANSWER_AWAITED)
         return;
     inquiry_read_reply(answer, reply);
@@ -74,10 +67,9 @@ void scheduler_take_pull_reply(struct scheduler *scheduler, const char *machine_
 
 static void offer_free(struct scheduler *scheduler, struct digest_offer *offer)
 {
-    HASH_DEL(scheduler->digest_offers, offer);
     inquiry_done(&offer->inquiry);
     strlist_done(&offer->units);
-    free(offer);
+    name_map_remove(&scheduler->digest_offers, offer);
 }
 
 /* Also the replicas whose machines are still pulling by the tag, or fail to. */
@@ -142,7 +134,7 @@ static unsigned count_queries(const struct scheduler *scheduler)
 {
     unsigned count = 0;
 
-    for (const struct digest_offer *offer = scheduler->digest_offers; offer != NULL; offer = offer->hh.next)
+    NAME_MAP_FOREACH (const struct digest_offer, offer, &scheduler->digest_offers)
         for (size_t i = 0; i < offer->inquiry.count; i++)
             count += offer->inquiry.answers[i].state == ANSWER_AWAITED &&
                      scheduler->now_ms < offer->inquiry.answers[i].since_ms + INQUIRY_PATIENCE_MS;
@@ -249,10 +241,9 @@ static void propose_offers(struct scheduler *scheduler, struct effects *out)
     Fleet__PinImages body = FLEET__PIN_IMAGES__INIT;
     struct inquiry_subject subject;
 
-    for (const struct digest_offer *offer = scheduler->digest_offers;
-         offer != NULL && body.n_images + body.n_resolutions < CHANGES_PER_COMMAND_MAX;
-         offer = offer->hh.next)
-        if (offer->is_unrecorded && find_subject(scheduler, offer, &subject))
+    NAME_MAP_FOREACH (const struct digest_offer, offer, &scheduler->digest_offers)
+        if (body.n_images + body.n_resolutions < CHANGES_PER_COMMAND_MAX && offer->is_unrecorded &&
+            find_subject(scheduler, offer, &subject))
             add_offer(&body, offer, &subject);
     scheduler_propose(scheduler, PROPOSAL_DIGESTS, &body.base, out);
 }
@@ -262,9 +253,8 @@ void scheduler_review_digests(struct scheduler *scheduler, struct effects *out)
     const bool may_propose = proposal_next_ms(&scheduler->proposals[PROPOSAL_DIGESTS]) <= scheduler->now_ms;
     unsigned queries = count_queries(scheduler);
     bool proposes = false;
-    struct digest_offer *offer, *next;
 
-    HASH_ITER (hh, scheduler->digest_offers, offer, next) {
+    NAME_MAP_FOREACH (struct digest_offer, offer, &scheduler->digest_offers) {
         const struct registry_content *content = registry_content_by_hash(scheduler->registry, offer->hash);
         struct inquiry_subject subject;
         bool goes_on =
@@ -289,7 +279,7 @@ uint64_t scheduler_digests_deadline_ms(const struct scheduler *scheduler)
 {
     uint64_t due_ms = UINT64_MAX;
 
-    for (const struct digest_offer *offer = scheduler->digest_offers; offer != NULL; offer = offer->hh.next) {
+    NAME_MAP_FOREACH (const struct digest_offer, offer, &scheduler->digest_offers) {
         due_ms = earlier_ms(due_ms, offer->due_ms);
         if (offer->is_unrecorded)
             due_ms = earlier_ms(due_ms, proposal_next_ms(&scheduler->proposals[PROPOSAL_DIGESTS]));
@@ -299,6 +289,6 @@ uint64_t scheduler_digests_deadline_ms(const struct scheduler *scheduler)
 
 void scheduler_forget_digests(struct scheduler *scheduler)
 {
-    while (scheduler->digest_offers != NULL)
-        offer_free(scheduler, scheduler->digest_offers);
+    NAME_MAP_FOREACH (struct digest_offer, offer, &scheduler->digest_offers)
+        offer_free(scheduler, offer);
 }

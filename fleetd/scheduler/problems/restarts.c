@@ -10,22 +10,13 @@
 
 static struct restarts *find(const struct subject *unit, const char *machine_id)
 {
-    struct restarts *restarts = NULL;
-
-    if (unit != NULL)
-        HASH_FIND_STR(unit->restarts, machine_id, restarts);
-    return restarts;
+    return unit != NULL ? name_map_get(&unit->restarts, machine_id) : NULL;
 }
 
 static void add(struct subject *unit, const struct host *host, uint64_t count, uint64_t expire_ms)
 {
-    struct restarts *restarts = find(unit, host->id);
+    struct restarts *restarts = NAME_MAP_ENSURE(&unit->restarts, host->id, struct restarts);
 
-    if (restarts == NULL) {
-        restarts = NEW0(struct restarts);
-        memcpy(restarts->machine_id, host->id, sizeof restarts->machine_id);
-        HASH_ADD_STR(unit->restarts, machine_id, restarts);
-    }
     for (uint64_t i = 0; i < count && i < FLAPPING_RESTARTS; i++) {
         memmove(restarts->expire_ms + 1, restarts->expire_ms, (FLAPPING_RESTARTS - 1) * sizeof expire_ms);
         restarts->expire_ms[0] = expire_ms;
@@ -71,15 +62,12 @@ void restarts_count(struct scheduler *scheduler, const struct host *host, const 
 
 void restarts_expire(const struct scheduler *scheduler, struct subject *unit)
 {
-    struct restarts *restarts, *next;
+    NAME_MAP_FOREACH (struct restarts, restarts, &unit->restarts) {
+        const struct scheduler_report *report =
+            scheduler_report(scheduler, name_map_name(restarts), unit->name);
 
-    HASH_ITER (hh, unit->restarts, restarts, next) {
-        const struct scheduler_report *report = scheduler_report(scheduler, restarts->machine_id, unit->name);
-
-        if (report != NULL && report->restarts > 0 && restarts->expire_ms[0] > scheduler->now_ms)
-            continue;
-        HASH_DEL(unit->restarts, restarts);
-        free(restarts);
+        if (report == NULL || report->restarts == 0 || restarts->expire_ms[0] <= scheduler->now_ms)
+            name_map_remove(&unit->restarts, restarts);
     }
 }
 

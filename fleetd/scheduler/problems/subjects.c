@@ -40,7 +40,7 @@ static void subject_free(struct problems *problems, struct subject *subject)
 {
     while (subject->tracked != NULL)
         tracked_remove(problems, subject, subject->tracked);
-    HASH_FREE_ALL(subject->restarts, free);
+    name_map_done(&subject->restarts, NULL);
     HASH_DEL(problems->subjects[subject->type], subject);
     free(subject->name);
     free(subject);
@@ -48,8 +48,8 @@ static void subject_free(struct problems *problems, struct subject *subject)
 
 void subject_release(struct problems *problems, struct subject *subject)
 {
-    if (subject->tracked == NULL && subject->restarts == NULL && subject->queue == QUEUE_COUNT &&
-        subject->absent_machine == NULL && subject->affected == NULL)
+    if (subject->tracked == NULL && name_map_count(&subject->restarts) == 0 &&
+        subject->queue == QUEUE_COUNT && subject->absent_machine == NULL && subject->affected == NULL)
         subject_free(problems, subject);
 }
 

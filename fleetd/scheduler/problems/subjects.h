@@ -6,6 +6,7 @@
 #include <uthash.h>
 
 #include "base/budget.h"
+#include "base/name_map.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "fleetd/scheduler/scenarios/spare_room.h"
 #include "raftstore/registry/registry.h"
@@ -49,17 +50,15 @@ struct tracked {
 
 /* The latest restarts of a unit by systemd on one machine. */
 struct restarts {
-    char machine_id[MACHINE_ID_SIZE];
     uint64_t expire_ms[FLAPPING_RESTARTS]; /* When each of them stops to count, the newest first. */
-    UT_hash_handle hh;
 };
 
 struct subject {
     enum subject_type type;
     char *name; /* Of a machine: its id. */
     struct tracked *tracked;
-    struct restarts *restarts;
-    uint64_t generation; /* Of a unit, at its last examination. */
+    struct name_map restarts; /* By machine id. */
+    uint64_t generation;      /* Of a unit, at its last examination. */
 
     enum subject_queue queue;
     uint64_t due_ms;

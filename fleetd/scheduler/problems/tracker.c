@@ -160,7 +160,7 @@ static bool may_change_unmarked(const struct subject *subject, const struct find
 {
     if (subject->type != SUBJECT_UNIT)
         return tracked_find(subject, PROBLEM_DISK_LOW, subject->name) != NULL;
-    return subject->tracked != NULL || subject->restarts != NULL ||
+    return subject->tracked != NULL || name_map_count(&subject->restarts) > 0 ||
            (subject->absent_machine != NULL && findings->machines_examined > 0);
 }
 
@@ -228,8 +228,9 @@ static void note_unit(struct scheduler *scheduler, const char *name)
 {
     struct problems *problems = scheduler->problems;
     struct subject *subject = subject_find(problems, SUBJECT_UNIT, name);
-    const bool was_well = subject == NULL || (subject->tracked == NULL && subject->restarts == NULL &&
-                                              subject->absent_machine == NULL);
+    const bool was_well =
+        subject == NULL || (subject->tracked == NULL && name_map_count(&subject->restarts) == 0 &&
+                            subject->absent_machine == NULL);
 
     if (was_well && problems_unit_is_plainly_well(scheduler, name)) {
         if (subject != NULL) {

@@ -2,11 +2,11 @@
 /* What the leader remembers of the queue of reboots between its decisions. A new leader begins without it. */
 #pragma once
 
+#include "base/name_map.h"
 #include "raftstore/registry/reboots/reboots.h"
 
 /* Belongs to one entry in one state. */
 struct reboot_watch {
-    char machine_id[MACHINE_ID_SIZE];
     uint64_t version;    /* The entry's. */
     char *waits_for;     /* NULL: not known yet. */
     uint64_t due_ms;     /* When the time for this state is over; 0: not computed yet. */
@@ -16,11 +16,10 @@ struct reboot_watch {
     bool is_accepted;
     unsigned refusals;
     char *refusal; /* The latest answer other than an acceptance; NULL: none. */
-    UT_hash_handle hh;
 };
 
 struct reboot_watches {
-    struct reboot_watch *by_machine;
+    struct name_map by_machine;
     char *obstacle; /* What all queued machines wait for; NULL: each has its own reason. */
     size_t skip;    /* The search for the next machine goes on behind so many queued ones. */
 };

@@ -292,7 +292,7 @@ static void check_settled(struct world *w)
         if (registry_in_handover(units[i]) || scheduler_drain_move(w->scheduler, units[i]->name) != NULL)
             fail_msg("%s has not left its old machine for good", units[i]->name);
     }
-    assert_null(w->scheduler->failures.units);
+    assert_null(name_map_first(&w->scheduler->failures.units));
     check_company(w, units, count);
     for (size_t i = 0; i < MACHINES_ALL; i++)
         for (size_t j = 0; j < w->machines[i].count; j++) {
@@ -327,7 +327,7 @@ static char *run(uint64_t seed, unsigned steps)
         something(&w);
     calm_down(&w);
     /* Waits until all failures are forgotten. */
-    for (unsigned i = 0; i < 360 && w.scheduler->failures.units != NULL; i++)
+    for (unsigned i = 0; i < 360 && name_map_count(&w.scheduler->failures.units) > 0; i++)
         advance(&w, TTL_MS);
     advance(&w, 6 * TTL_MS);
     check_settled(&w);
