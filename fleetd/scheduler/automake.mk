@@ -86,14 +86,13 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/reboots/progress.c fleetd/scheduler/reboots/progress.h \
 	fleetd/scheduler/reboots/queue.c fleetd/scheduler/reboots/queue.h \
 	fleetd/scheduler/reboots/stops.c fleetd/scheduler/reboots/stops.h \
-	fleetd/scheduler/reboots/watches.c fleetd/scheduler/reboots/queue.h \
+	fleetd/scheduler/reboots/watches.c fleetd/scheduler/reboots/watches.h \
 	fleetd/scheduler/reports.c fleetd/scheduler/reports.h \
 	fleetd/scheduler/rollouts/agenda.c fleetd/scheduler/rollouts/agenda.h \
 	fleetd/scheduler/rollouts/deadline.c fleetd/scheduler/rollouts/deadline.h \
 	fleetd/scheduler/rollouts/instance_watch.c fleetd/scheduler/rollouts/instance_watch.h \
 	fleetd/scheduler/rollouts/instances.c fleetd/scheduler/rollouts/instances.h \
 	fleetd/scheduler/rollouts/needs_gate.c fleetd/scheduler/rollouts/needs_gate.h \
-	fleetd/scheduler/rollouts/pods.c fleetd/scheduler/rollouts/pods.h \
 	fleetd/scheduler/rollouts/prepare_gate.c fleetd/scheduler/rollouts/prepare_gate.h \
 	fleetd/scheduler/rollouts/rollouts.c fleetd/scheduler/rollouts/rollouts.h \
 	fleetd/scheduler/rollouts/room.c fleetd/scheduler/rollouts/room.h \

@@ -105,9 +105,8 @@ static bool timer_counts(const struct scheduler *scheduler, struct host *host,
                          const Fleet__TimerReport *timer)
 {
     const struct host *target = host_find(scheduler->hosts, unit->target);
-    const uint64_t wall_ms = scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms;
-    const uint64_t last_ms =
-        timer->planned_wall_ms > timer->triggered_wall_ms ? timer->planned_wall_ms : timer->triggered_wall_ms;
+    const uint64_t wall_ms = scheduler_wall_ms(scheduler);
+    const uint64_t last_ms = later_ms(timer->planned_wall_ms, timer->triggered_wall_ms);
 
     if (unit->requirements->global ||
         (target != NULL && target != host && host_is_assigned(target, unit->name, 0)))
@@ -334,8 +333,7 @@ void gate_review_strays(struct scheduler *scheduler, struct effects *out)
         host->gate.excused = host->unlisted = false;
         if (host->conflict_waits)
             scheduler_mark_unassigned(scheduler, host);
-        scheduler_forget_plan(scheduler); /* It has counted what the strays reserve. */
-        scheduler->placing.wanted = true;
+        scheduler_replan(scheduler); /* It has counted what the strays reserve. */
         log_rejections(scheduler, host, out);
     }
 }

@@ -37,9 +37,7 @@ static void add_needs(const struct scheduler *scheduler, const struct strlist *n
 static const struct registry_revision *rollout_of(const struct scheduler *scheduler,
                                                   const struct registry_unit *unit)
 {
-    const struct registry_unit *template = registry_replica_template(scheduler->registry, unit->name);
-
-    return registry_rollout(template != NULL ? template : unit);
+    return registry_rollout(registry_history_owner(scheduler->registry, unit));
 }
 
 static bool is_about_to_be_updated(const struct scheduler *scheduler, const struct registry_unit *unit)

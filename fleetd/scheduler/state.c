@@ -216,6 +216,12 @@ void scheduler_forget_plan(struct scheduler *scheduler)
     scheduler->moves.drain_known = false;
 }
 
+void scheduler_replan(struct scheduler *scheduler)
+{
+    scheduler_forget_plan(scheduler);
+    scheduler->placing.wanted = true;
+}
+
 void scheduler_drop_plan(struct scheduler *scheduler)
 {
     scheduler_forget_plan(scheduler);

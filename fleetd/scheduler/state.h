@@ -193,6 +193,17 @@ static inline uint64_t scheduler_other_clock_ms(uint64_t ms)
     return ms + (ms + 9) / 10;
 }
 
+static inline uint64_t scheduler_wall_ms(const struct scheduler *scheduler)
+{
+    return scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms;
+}
+
+/* Whether the host, which may be NULL, has missed a heartbeat. It may be gone, and its units with it. */
+static inline bool scheduler_host_is_late(const struct scheduler *scheduler, const struct host *host)
+{
+    return host != NULL && scheduler->now_ms > host->heard_ms + scheduler->ttl_ms / 4;
+}
+
 static inline uint64_t earlier_ms(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
@@ -238,6 +249,7 @@ void scheduler_drop_session(struct host *host, struct effects *out);
  */
 void scheduler_forget_plan(struct scheduler *scheduler);
 void scheduler_outdate(struct scheduler *scheduler, const char *unit);
+void scheduler_replan(struct scheduler *scheduler); /* Forgets the plan, and wants a new decision. */
 /* The facts of any unit may have changed: the next plan is made from scratch. */
 void scheduler_drop_plan(struct scheduler *scheduler);
 void scheduler_free_decision(struct decision *decision);

@@ -50,8 +50,7 @@ static void note_needers(struct scheduler *scheduler, const struct service *serv
             scheduler_mark(scheduler, need->unit->name);
         if (unit != NULL && unit->requirements->job.run_once && unit->target[0] == '\0') {
             scheduler_outdate(scheduler, unit->name);
-            scheduler_forget_plan(scheduler);
-            scheduler->placing.wanted = true;
+            scheduler_replan(scheduler);
         }
     }
 }

@@ -62,7 +62,7 @@ void scheduler_detect_crash(struct scheduler *scheduler, const struct host *host
 
 void scheduler_recall_crashes(struct scheduler *scheduler)
 {
-    const uint64_t wall_ms = scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms;
+    const uint64_t wall_ms = scheduler_wall_ms(scheduler);
 
     for (const struct registry_event *event = registry_events(scheduler->registry); event != NULL;
          event = event->next) {

@@ -162,7 +162,7 @@ static void queue_change(struct scheduler *scheduler, const struct registry_prob
     change->ended = ended;
     change->in_flight = in_flight;
     if (change->problem->since_wall_ms == 0)
-        change->problem->since_wall_ms = scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms;
+        change->problem->since_wall_ms = scheduler_wall_ms(scheduler);
     HASH_ADD_KEYPTR(hh, notes->changes, change->problem->key, strlen(change->problem->key), change);
 }
 
@@ -291,14 +291,14 @@ uint64_t scheduler_notes_deadline_ms(const struct scheduler *scheduler)
 {
     const struct notes *notes = scheduler->notes;
     const uint64_t retry_ms = proposal_next_ms(&scheduler->proposals[PROPOSAL_NOTES]);
-    const uint64_t next_ms = retry_ms > notes->next_ms ? retry_ms : notes->next_ms;
+    const uint64_t next_ms = later_ms(retry_ms, notes->next_ms);
 
     if (notes->events != NULL || notes->changes != NULL ||
         (notes->omitted > 0 && notes->omitted_due_ms <= scheduler->now_ms))
-        return next_ms > scheduler->now_ms ? next_ms : scheduler->now_ms;
+        return later_ms(next_ms, scheduler->now_ms);
     if (notes->omitted == 0)
         return UINT64_MAX;
-    return next_ms > notes->omitted_due_ms ? next_ms : notes->omitted_due_ms;
+    return later_ms(next_ms, notes->omitted_due_ms);
 }
 
 void scheduler_forget_notes(struct scheduler *scheduler)

@@ -435,8 +435,7 @@ void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effect
     }
     if (applied)
         scheduler_end_timers(scheduler);
-    scheduler_forget_plan(scheduler); /* Units whose runs are stored may leave their machines now. */
-    scheduler->placing.wanted = true;
+    scheduler_replan(scheduler); /* Units whose runs are stored may leave their machines now. */
 }
 
 uint64_t scheduler_runs_deadline_ms(const struct scheduler *scheduler)

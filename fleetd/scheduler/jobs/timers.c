@@ -79,7 +79,7 @@ static const struct registry_run *run_of_trigger(const struct scheduler *schedul
                                                  const struct registry_unit *job,
                                                  const struct registry_timer *trigger)
 {
-    const uint64_t latest_ms = scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms + TIMER_AHEAD_MS;
+    const uint64_t latest_ms = scheduler_wall_ms(scheduler) + TIMER_AHEAD_MS;
 
     for (size_t i = job->runs.count; i-- > 0;) {
         const struct registry_run *run = &job->runs.items[i];
@@ -123,7 +123,7 @@ static bool has_ended_after_all(const struct scheduler *scheduler, const struct 
 {
     const struct registry_timer *forgotten = &timer->runs.timer_before;
     const struct registry_unit *job = job_of(scheduler->registry, timer);
-    const uint64_t wall_ms = scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms;
+    const uint64_t wall_ms = scheduler_wall_ms(scheduler);
     const struct registry_run *run;
 
     if (job == NULL || forgotten->planned_wall_ms <= timer->runs.timer.planned_wall_ms ||

@@ -97,14 +97,6 @@ static void give_up_waiting(struct scheduler *scheduler, const struct registry_u
     scheduler_add_unseen_run(scheduler, unit, is_unknown || is_stopped ? RUN_INTERRUPTED : RUN_FAILED, why);
 }
 
-/* Whether the machine has missed a heartbeat. */
-static bool is_late(const struct scheduler *scheduler, const struct registry_unit *unit)
-{
-    const struct host *host = host_find(scheduler->hosts, unit->target);
-
-    return host != NULL && scheduler->now_ms > host->heard_ms + scheduler->ttl_ms / 4;
-}
-
 /* Whether the machine may have told of a run in reports that have not been read yet: it is silent, or this
  * leader has stood still. */
 static bool may_have_told(const struct scheduler *scheduler, const struct registry_unit *unit,
@@ -112,7 +104,7 @@ static bool may_have_told(const struct scheduler *scheduler, const struct regist
 {
     const bool was_in_time = next->in_time;
 
-    next->in_time = !is_late(scheduler, unit);
+    next->in_time = !scheduler_host_is_late(scheduler, host_find(scheduler->hosts, unit->target));
     return !next->in_time || !was_in_time;
 }
 

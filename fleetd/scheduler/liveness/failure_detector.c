@@ -512,8 +512,7 @@ uint64_t scheduler_detector_late_ms(const struct scheduler *scheduler, uint64_t 
 
 uint64_t scheduler_detection_ms(const struct scheduler *scheduler)
 {
-    return scheduler->detector.due_ms > scheduler->detector.next_ms ? scheduler->detector.due_ms
-                                                                    : scheduler->detector.next_ms;
+    return later_ms(scheduler->detector.due_ms, scheduler->detector.next_ms);
 }
 
 void scheduler_watch_silence(struct scheduler *scheduler, const struct host *host)

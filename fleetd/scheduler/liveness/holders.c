@@ -87,7 +87,7 @@ const struct host *scheduler_lost_holder(const struct scheduler *scheduler, cons
 
 bool scheduler_stays_lost(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct host *host = unit->target[0] != '\0' ? host_find(scheduler->hosts, unit->target) : NULL;
+    const struct host *host = host_find(scheduler->hosts, unit->target);
 
     return host != NULL && scheduler_needs_lease(unit) && may_run_without_lease(scheduler, host, unit);
 }
@@ -177,7 +177,7 @@ static bool others_have_let_go(const struct scheduler *scheduler, const struct r
 
 bool scheduler_becomes_leased(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct host *host = unit->target[0] != '\0' ? host_find(scheduler->hosts, unit->target) : NULL;
+    const struct host *host = host_find(scheduler->hosts, unit->target);
     const struct scheduler_report *report = host_report(host, unit->name);
 
     if (!scheduler_needs_lease(unit) || unit->leased || unit->requirements->global || host == NULL ||

@@ -158,18 +158,12 @@ static void handle_report(struct scheduler *scheduler, struct host *host, const 
 
     scheduler_mark_on(scheduler, name, host);
     /* The unit may have waited for the end of the change, or of its run, to leave. */
-    if (was_busy && !is_busy(scheduler, unit)) {
-        scheduler_forget_plan(scheduler);
-        scheduler->placing.wanted = true;
-    }
-    if (!copy_may_run(report) && may_free_awaited_room(scheduler, host)) {
-        scheduler_forget_plan(scheduler); /* Perhaps for what the unit has used. */
-        scheduler->placing.wanted = true;
-    }
-    if (unit != NULL && may_return_to(scheduler, host, unit)) {
-        scheduler_forget_plan(scheduler);
-        scheduler->placing.wanted = true;
-    }
+    if (was_busy && !is_busy(scheduler, unit))
+        scheduler_replan(scheduler);
+    if (!copy_may_run(report) && may_free_awaited_room(scheduler, host))
+        scheduler_replan(scheduler); /* Perhaps for what the unit has used. */
+    if (unit != NULL && may_return_to(scheduler, host, unit))
+        scheduler_replan(scheduler);
     if (report == NULL)
         spare_room_note_change(scheduler);
     if (unit != NULL && report != NULL && !was_failing && copy_is_failing(report))
@@ -178,8 +172,7 @@ static void handle_report(struct scheduler *scheduler, struct host *host, const 
         return;
     if (registry_in_handover(unit) &&
         somebody_waits(scheduler)) { /* Perhaps for the memory of the old copy. */
-        scheduler_forget_plan(scheduler);
-        scheduler->placing.wanted = true;
+        scheduler_replan(scheduler);
     } else if (scheduler->placing.updates_due_ms == UINT64_MAX) {
         scheduler->placing.updates_due_ms = scheduler->now_ms + SCHEDULER_UPDATES_MS;
     }
@@ -313,8 +306,7 @@ void scheduler_set_capacity(struct scheduler *scheduler, const char *machine_id,
     if (host->state != MACHINE_READY || !capacity_helps(scheduler, &before, &now))
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
-    scheduler_forget_plan(scheduler);
-    scheduler->placing.wanted = true;
+    scheduler_replan(scheduler);
     if (scheduler_plan(scheduler)->change_count > 0)
         scheduler_mark_unplaced(scheduler);
     scheduler_end_turn(scheduler, now_ms, out);
@@ -354,10 +346,10 @@ void scheduler_local_reports(struct scheduler *scheduler, const char *machine_id
 void scheduler_watch_services(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
                               const Fleet__WatchServices *message, uint64_t now_ms, struct effects *out)
 {
-    const struct host *host = scheduler->leads ? host_find(scheduler->hosts, machine_id) : NULL;
+    const struct host *host = host_of_session(scheduler, machine_id, session_id);
     struct service_watcher *watcher;
 
-    if (host == NULL || host->session_id != session_id || host->removed)
+    if (host == NULL || host->removed)
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
     watcher = service_watcher_get(scheduler, machine_id, session_id);

@@ -301,8 +301,7 @@ void scheduler_drain_is_stuck(struct scheduler *scheduler)
 
     if (is_incomplete(drain)) {
         scheduler->moves.doublings += drain->unit_count >= (size_t)SLICE_UNITS << scheduler->moves.doublings;
-        scheduler_forget_plan(scheduler);
-        scheduler->placing.wanted = true;
+        scheduler_replan(scheduler);
     } else if (drain != NULL && drain->unit_count > STUCK_FEW) {
         scheduler->moves.next_ms = scheduler->now_ms + drain->unit_count / STUCK_IN_ONE_MS;
     }

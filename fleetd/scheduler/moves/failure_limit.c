@@ -127,8 +127,7 @@ static void avoid(struct scheduler *scheduler, const struct registry_unit *unit,
     failing->avoid_ms = ms > failing->limit.interval_ms ? ms : failing->limit.interval_ms;
     prolong(scheduler, failing, failing->avoid_ms);
     scheduler->failures.avoided_count++;
-    scheduler_forget_plan(scheduler);
-    scheduler->placing.wanted = true;
+    scheduler_replan(scheduler);
     scheduler_mark(scheduler, unit->name);
     effects_add_log(out, NEWS_UNIT_FAILS, LOG_WARNING, failing->machine_id, unit->name, why,
                     "%s %s: moving it to another machine if one fits", unit->name, why);
@@ -374,8 +373,7 @@ void scheduler_review_failures(struct scheduler *scheduler, struct effects *out)
         review_unit(scheduler, unit, out);
     if (scheduler->failures.avoided_count >= avoided)
         return;
-    scheduler_forget_plan(scheduler);
-    scheduler->placing.wanted = true;
+    scheduler_replan(scheduler);
 }
 
 void scheduler_want_review(struct scheduler *scheduler)

@@ -67,8 +67,7 @@ static void update_brake(struct scheduler *scheduler, struct effects *out)
     if (are_most_shut_down(scheduler, &down, &of) == scheduler->brakes.shutdown)
         return;
     scheduler->brakes.shutdown = !scheduler->brakes.shutdown;
-    scheduler_forget_plan(scheduler);
-    scheduler->placing.wanted = true;
+    scheduler_replan(scheduler);
     if (scheduler->brakes.shutdown)
         effects_add_log(out, NEWS_SHUTDOWN, LOG_NOTICE, "", NULL, "",
                         "%zu of %zu machines are shutting down at the same time: their units are not moved",

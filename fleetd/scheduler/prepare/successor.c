@@ -144,8 +144,7 @@ static void review_unit(struct scheduler *scheduler, const char *name, struct ef
         if (had_request && unit != NULL)
             mark_group(scheduler, unit);
         if (had_request) { /* Other units may wait for the old copy's reservation. */
-            scheduler_forget_plan(scheduler);
-            scheduler->placing.wanted = true;
+            scheduler_replan(scheduler);
         }
         return;
     }

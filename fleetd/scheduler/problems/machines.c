@@ -24,7 +24,7 @@
 
 static uint64_t wall_of(const struct scheduler *scheduler)
 {
-    return scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms;
+    return scheduler_wall_ms(scheduler);
 }
 
 /* ---- machines ---- */

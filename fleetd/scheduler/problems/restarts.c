@@ -27,7 +27,7 @@ static void add(struct subject *unit, const struct host *host, uint64_t count, u
 static void continue_flapping(struct scheduler *scheduler, struct subject *unit, const struct host *host,
                               const struct scheduler_report *report)
 {
-    const uint64_t wall_ms = scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms;
+    const uint64_t wall_ms = scheduler_wall_ms(scheduler);
     const uint64_t age_ms = report->restarted_wall_ms != 0 && report->restarted_wall_ms < wall_ms
                                 ? wall_ms - report->restarted_wall_ms
                                 : 0;

@@ -62,9 +62,8 @@ static uint64_t track(struct scheduler *scheduler, struct subject *subject, stru
         tracked = tracked_add(scheduler->problems, subject, finding->kind, finding->machine_id);
         tracked->is_found = true;
         tracked->first_ms = scheduler->now_ms;
-        tracked->problem.since_wall_ms = finding->since_wall_ms != 0
-                                             ? finding->since_wall_ms
-                                             : scheduler->now_ms + (uint64_t)scheduler->wall_offset_ms;
+        tracked->problem.since_wall_ms =
+            finding->since_wall_ms != 0 ? finding->since_wall_ms : scheduler_wall_ms(scheduler);
     }
     problem = &tracked->problem;
     if (!tracked->is_open && scheduler->now_ms < tracked->first_ms + finding->grace_ms)
@@ -278,8 +277,7 @@ uint64_t scheduler_problems_deadline_ms(const struct scheduler *scheduler)
 
     if (subject == NULL)
         return spare_room_deadline_ms(scheduler);
-    return earlier_ms(subject->due_ms > ready_ms ? subject->due_ms : ready_ms,
-                      spare_room_deadline_ms(scheduler));
+    return earlier_ms(later_ms(subject->due_ms, ready_ms), spare_room_deadline_ms(scheduler));
 }
 
 void scheduler_set_cluster_health(struct scheduler *scheduler, const struct cluster_health *health)

@@ -260,12 +260,6 @@ static void count_attempts(const struct instance *instance, struct instance_watc
     watch->generation = instance->generation;
 }
 
-/* A machine that has missed a heartbeat may be gone, and the instance with it. */
-static bool is_late(const struct scheduler *scheduler, const struct host *host)
-{
-    return host != NULL && scheduler->now_ms > host->heard_ms + scheduler->ttl_ms / 4;
-}
-
 static void observe_up(const struct scheduler *scheduler, uint64_t watch_ms, const struct host *host,
                        struct instance_watch *watch)
 {
@@ -273,7 +267,7 @@ static void observe_up(const struct scheduler *scheduler, uint64_t watch_ms, con
 
     if (watch->up_ms == 0)
         watch->up_ms = scheduler->now_ms;
-    if (scheduler->now_ms - watch->up_ms >= watch_ms && is_late(scheduler, host)) {
+    if (scheduler->now_ms - watch->up_ms >= watch_ms && scheduler_host_is_late(scheduler, host)) {
         watch->due_ms = scheduler->now_ms + scheduler->ttl_ms / 8;
         set_state(watch, INSTANCE_STARTING,
                   xasprintf("%s does not respond", scheduler_hostname(scheduler, host->id)));

@@ -22,13 +22,6 @@ struct search {
     struct strlist announced; /* The services of the revisions that wait. */
 };
 
-static const struct registry_unit *root_of(const struct registry *registry, const struct registry_unit *unit)
-{
-    const struct registry_unit *template = registry_replica_template(registry, unit->name);
-
-    return template != NULL ? template : unit;
-}
-
 /* A rollback or a restart of a revision that was healthy waits for nothing: it may be the way out of a
  * failure. */
 static bool is_exempt(const struct registry_unit *unit, const struct registry_revision *rollout)
@@ -62,13 +55,14 @@ static void add_if_tied(struct search *search, const char *name, struct strlist 
 {
     const struct registry *registry = search->scheduler->registry;
     const struct registry_unit *unit = registry_unit(registry, name);
-    const struct registry_revision *rollout = unit != NULL ? registry_rollout(root_of(registry, unit)) : NULL;
+    const struct registry_revision *rollout =
+        unit != NULL ? registry_rollout(registry_history_owner(registry, unit)) : NULL;
 
     if (rollout == NULL || rollout->since != search->since || unit->requirements->global ||
         group->count >= TIED_MAX || strlist_has(group, name))
         return;
     strlist_add(group, name);
-    if (gets_revision(rollout, unit) && !is_exempt(root_of(registry, unit), rollout))
+    if (gets_revision(rollout, unit) && !is_exempt(registry_history_owner(registry, unit), rollout))
         add_revision(search, rollout, name);
 }
 
@@ -104,7 +98,7 @@ static bool is_own_service(const struct scheduler *scheduler, const struct regis
          link = link->next) {
         const struct registry_unit *announcer = registry_unit(scheduler->registry, link->unit->name);
 
-        if (announcer != NULL && root_of(scheduler->registry, announcer) == unit)
+        if (announcer != NULL && registry_history_owner(scheduler->registry, announcer) == unit)
             return service_is_active(scheduler, service);
     }
     return false;
@@ -146,7 +140,7 @@ void rollout_find_need(const struct scheduler *scheduler, const struct registry_
 static bool is_retried(const struct registry *registry, const char *name, uint64_t version)
 {
     const struct registry_unit *unit = registry_unit(registry, name);
-    const struct registry_revision *newest = registry_newest_revision(root_of(registry, unit));
+    const struct registry_revision *newest = registry_newest_revision(registry_history_owner(registry, unit));
 
     return unit->runs.launch > version || (newest != NULL && newest->since > version);
 }

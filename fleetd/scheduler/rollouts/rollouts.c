@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/moves/budget.h"
 #include "fleetd/scheduler/moves/handover.h"
@@ -20,7 +21,6 @@
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/instances.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
-#include "fleetd/scheduler/rollouts/pods.h"
 #include "fleetd/scheduler/rollouts/prepare_gate.h"
 #include "fleetd/scheduler/rollouts/room.h"
 #include "fleetd/scheduler/rollouts/state.h"
@@ -303,11 +303,39 @@ static char *with_missed(const struct review *r, const char *reason)
     return strbuf_take(&text);
 }
 
+/* The units of a pod that one request has changed go back together (docs/design/containers.md). If 'unit' is
+ * a pod or one of its containers, appends the names of the pod's other units that got their newest revision
+ * with it, and have an earlier one that was healthy. */
+static void find_pod_units(const struct registry *registry, const struct registry_unit *unit,
+                           struct strlist *ret)
+{
+    const struct registry_revision *own = registry_rollout(unit);
+
+    if (registry_requirements(unit, own->content)->quadlet == NULL)
+        return;
+    for (const struct registry_unit *pod = registry_first_rollout(registry); pod != NULL;
+         pod = registry_next_rollout(pod)) {
+        _cleanup_(strlist_done) struct strlist names = {0};
+
+        if (registry_rollout(pod)->since == own->since)
+            pod_list_members(pod, registry_wanted_content(pod), &names);
+        if (names.count > 0)
+            strlist_add(&names, pod->name);
+        for (size_t i = 0; i < names.count && strlist_has(&names, unit->name); i++) {
+            const struct registry_unit *other = registry_unit(registry, names.items[i]);
+
+            if (other != NULL && other != unit && registry_revision_before(other) != NULL &&
+                registry_newest_revision(other)->since == own->since)
+                strlist_add(ret, other->name);
+        }
+    }
+}
+
 static void take_pod_back(const struct review *r, const char *reason, struct steps *steps)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
 
-    rollout_find_pod_units(r->scheduler->registry, r->unit, &names);
+    find_pod_units(r->scheduler->registry, r->unit, &names);
     for (size_t i = 0; i < names.count; i++) {
         const struct registry_unit *other = registry_unit(r->scheduler->registry, names.items[i]);
 
@@ -461,8 +489,7 @@ static bool conflict_among_themselves(const struct review *r)
 static const struct registry_event *find_stop(const struct review *r)
 {
     const struct registry_revision *rollout = r->rollout;
-    const uint64_t since_ms =
-        rollout->changed_wall_ms > rollout->wall_ms ? rollout->changed_wall_ms : rollout->wall_ms;
+    const uint64_t since_ms = later_ms(rollout->changed_wall_ms, rollout->wall_ms);
     const struct registry_event *found = NULL;
 
     if (registry_wanted_state(r->unit) == UNIT_STATE_LAUNCHED)

@@ -26,7 +26,7 @@ static void end_run(struct scheduler *scheduler)
                    allowed_ms = survey->run_since_ms != 0 ? survey->run_since_ms + INTERVAL_MS : 0;
 
     survey->is_running = false;
-    survey->due_ms = soonest_ms > allowed_ms ? soonest_ms : allowed_ms;
+    survey->due_ms = later_ms(soonest_ms, allowed_ms);
 }
 
 void spare_room_note_change(struct scheduler *scheduler)
