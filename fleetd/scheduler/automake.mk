@@ -77,6 +77,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/problems/machines.c fleetd/scheduler/problems/machines.h \
 	fleetd/scheduler/problems/problems.c fleetd/scheduler/problems/problems.h \
 	fleetd/scheduler/problems/restarts.c fleetd/scheduler/problems/restarts.h \
+	fleetd/scheduler/problems/spare_room.c fleetd/scheduler/problems/spare_room.h \
 	fleetd/scheduler/problems/subjects.c fleetd/scheduler/problems/subjects.h \
 	fleetd/scheduler/problems/tracker.c fleetd/scheduler/problems/tracker.h \
 	fleetd/scheduler/problems/units.c fleetd/scheduler/problems/units.h \
@@ -103,7 +104,6 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/scenarios/outcome.c fleetd/scheduler/scenarios/outcome.h \
 	fleetd/scheduler/scenarios/prospects.c fleetd/scheduler/scenarios/prospects.h \
 	fleetd/scheduler/scenarios/scenario.c fleetd/scheduler/scenarios/scenario.h \
-	fleetd/scheduler/scenarios/spare_room.c fleetd/scheduler/scenarios/spare_room.h \
 	fleetd/scheduler/scheduler.c fleetd/scheduler/scheduler.h \
 	fleetd/scheduler/separated_units.c fleetd/scheduler/separated_units.h \
 	fleetd/scheduler/state.c fleetd/scheduler/state.h \

@@ -50,7 +50,6 @@ void proposal_done(struct proposal *proposal)
 {
     effects_done(&proposal->log);
     name_map_done(&proposal->due, NULL);
-    *proposal = (struct proposal){0};
 }
 
 uint64_t proposal_next_ms(const struct proposal *proposal)

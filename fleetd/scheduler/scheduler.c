@@ -46,74 +46,40 @@ struct scheduler *scheduler_new(const struct registry *registry, uint64_t ttl_ms
 
     scheduler->registry = registry;
     scheduler->ttl_ms = ttl_ms;
-    scheduler->rollouts = NEW0(struct rollouts);
-    scheduler->requests = NEW0(struct prepare_requests);
-    scheduler->jobs = NEW0(struct jobs);
-    scheduler->problems = NEW0(struct problems);
-    scheduler->leases = NEW0(struct leases);
-    scheduler->services = NEW0(struct services);
-    scheduler->notes = notes_new();
-    scheduler->reboots = NEW0(struct reboot_watches);
-    scheduler->failures.due_ms = UINT64_MAX;
-    scheduler->placing.updates_due_ms = scheduler->rollouts->due_ms = scheduler->own_moves.next_ms =
-        UINT64_MAX;
-    scheduler->moves.jobs_due_ms = scheduler->budget.due_ms = UINT64_MAX;
+    controllers_init(scheduler);
     return scheduler;
+}
+
+static void free_term(struct scheduler *scheduler)
+{
+    scheduler_drop_plan(scheduler);
+    controllers_done(scheduler);
+    for (size_t i = 0; i < PROPOSAL_KINDS; i++)
+        proposal_done(&scheduler->proposals[i]);
+    while (scheduler->hosts != NULL)
+        host_remove(&scheduler->hosts, scheduler->hosts);
+    host_index_done(&scheduler->index);
 }
 
 void scheduler_step_down(struct scheduler *scheduler)
 {
-    scheduler->leads = false;
-    for (size_t i = 0; i < PROPOSAL_KINDS; i++)
-        proposal_done(&scheduler->proposals[i]);
-    scheduler_drop_plan(scheduler);
-    scheduler->placing.wanted = false;
-    scheduler->placing.updates_due_ms = UINT64_MAX;
-    scheduler->brakes.mass_failure = scheduler->brakes.shutdown = false;
-    scheduler->detector.expecting = scheduler->detector.silence_ended = false;
-    scheduler->brakes.unjoined = 0;
-    scheduler_forget_runs(scheduler);
-    while (scheduler->hosts != NULL)
-        host_remove(&scheduler->hosts, scheduler->hosts);
-    scheduler_forget_budget(scheduler);
-    scheduler_forget_failures(scheduler);
-    scheduler_forget_rollouts(scheduler);
-    scheduler_forget_requests(scheduler);
-    scheduler_forget_external(scheduler);
-    scheduler_forget_own_moves(scheduler);
-    service_index_clear(scheduler);
-    problems_clear(scheduler->problems);
-    scheduler_forget_notes(scheduler);
-    scheduler_forget_crashes(scheduler);
-    scheduler_forget_digests(scheduler);
-    reboot_watches_clear(scheduler->reboots);
-    scheduler_clear_marks(scheduler);
-    free(TAKE_PTR(scheduler->marks.rest_from));
-    name_set_done(&scheduler->marks.rest_hosts);
-    timetable_done(&scheduler->moves.handovers);
-    scheduler->moves.was_incomplete = scheduler->marks.drained_due = false;
-    scheduler->moves.next_ms = scheduler->moves.doublings = 0;
-    name_set_done(&scheduler->blocked.units);
-    name_set_done(&scheduler->moves.moved);
-    scheduler->planning.loading_since_ms = scheduler->detector.next_ms = 0;
-    scheduler->blocked.due = scheduler->marks.unplaced_due = false;
-    scheduler->blocked.next_ms = 0;
+    free_term(scheduler);
+    *scheduler = (struct scheduler){
+        .registry = scheduler->registry,
+        .ttl_ms = scheduler->ttl_ms,
+        .now_ms = scheduler->now_ms,
+        .wall_offset_ms = scheduler->wall_offset_ms,
+        .request_count = scheduler->request_count,
+        .placing.off = scheduler->placing.off,
+    };
+    controllers_init(scheduler);
 }
 
 void scheduler_free(struct scheduler *scheduler)
 {
     if (scheduler == NULL)
         return;
-    scheduler_step_down(scheduler);
-    host_index_done(&scheduler->index);
-    free(scheduler->rollouts);
-    free(scheduler->requests);
-    free(scheduler->jobs);
-    free(scheduler->problems);
-    free(scheduler->leases);
-    free(scheduler->services);
-    free(scheduler->notes);
-    free(scheduler->reboots);
+    free_term(scheduler);
     free(scheduler);
 }
 
@@ -123,7 +89,7 @@ void scheduler_set_ttl(struct scheduler *scheduler, uint64_t ttl_ms, uint64_t no
         return;
     scheduler->ttl_ms = ttl_ms;
     scheduler->now_ms = now_ms;
-    scheduler->leases->longer_until_ms =
+    scheduler->longer_leases_until_ms =
         now_ms + scheduler_other_clock_ms(registry_lease_ms(scheduler->registry));
     for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
         host->heard_ms = now_ms;
@@ -218,19 +184,12 @@ void scheduler_lead(struct scheduler *scheduler, uint64_t term, uint64_t now_ms,
     scheduler->level = registry_level(scheduler->registry);
     scheduler->first_version = registry_version(scheduler->registry);
     scheduler->now_ms = now_ms;
-    scheduler->placing.gather_until_ms = now_ms + SCHEDULER_GATHER_MS;
     scheduler->detector.due_ms = UINT64_MAX;
     expect_members(scheduler, now_ms);
     expect_targets(scheduler, now_ms);
     read_machines(scheduler);
     expect_departed(scheduler, now_ms);
-    scheduler_lease_lead(scheduler);
-    scheduler_adopt_problems(scheduler);
-    scheduler_recall_crashes(scheduler);
-    scheduler_pace_own_moves(scheduler);
-    service_index_all(scheduler);
-    scheduler_check_addresses(scheduler);
-    scheduler_note_machines(scheduler);
+    controllers_lead(scheduler);
     scheduler_mark_all(scheduler);
     scheduler_end_turn(scheduler, now_ms, out);
 }
@@ -249,7 +208,7 @@ void scheduler_tick(struct scheduler *scheduler, uint64_t now_ms, struct effects
 {
     if (!scheduler->leads)
         return;
-    scheduler->marks.may_add_rest = true;
+    scheduler->marks.may_resume_marking = true;
     if (scheduler_is_loading(scheduler)) {
         scheduler_begin_turn(scheduler, now_ms, 0);
         scheduler_load_plan(scheduler);
@@ -370,27 +329,6 @@ void scheduler_registry_changed(struct scheduler *scheduler, const struct regist
     scheduler_mark_templates(scheduler, changes);
     if (changes->units.count > 0)
         scheduler->placing.wanted = true;
-    scheduler_end_turn(scheduler, now_ms, out);
-}
-
-void scheduler_proposal_done(struct scheduler *scheduler, enum proposal_kind kind, uint64_t term,
-                             bool applied, uint64_t now_ms, struct effects *out)
-{
-    /* What the module that has proposed the command does with the outcome, if anything. */
-    static void (*const end[PROPOSAL_KINDS])(struct scheduler * scheduler, bool applied,
-                                             struct effects *out) = {
-        [PROPOSAL_SCHEDULE] = scheduler_end_decision,
-        [PROPOSAL_ROLLOUTS] = scheduler_end_rollout_steps,
-        [PROPOSAL_RUNS] = scheduler_end_runs,
-        [PROPOSAL_NOTES] = scheduler_end_notes,
-    };
-
-    if (!scheduler->leads || term != scheduler->term)
-        return; /* The command was proposed in an earlier term. */
-    scheduler_begin_turn(scheduler, now_ms, 0);
-    if (end[kind] != NULL)
-        end[kind](scheduler, applied, out);
-    proposal_end(&scheduler->proposals[kind], applied, now_ms, out);
     scheduler_end_turn(scheduler, now_ms, out);
 }
 

@@ -10,7 +10,6 @@
 #include "base/hash_free.h"
 #include "base/name_hash.h"
 #include "fleetd/scheduler/problems/subjects.h"
-#include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/security.h"
 
@@ -69,7 +68,7 @@ void scheduler_mark_globals(struct scheduler *scheduler, struct host *host)
 
 void scheduler_mark_unplaced(struct scheduler *scheduler)
 {
-    scheduler->marks.unplaced_due = scheduler->rollouts->machines_changed = true;
+    scheduler->marks.unplaced_due = scheduler->marks.machines_changed = true;
 }
 
 void scheduler_mark_needing_lease(struct scheduler *scheduler)
@@ -96,7 +95,7 @@ void scheduler_mark_host(struct scheduler *scheduler, struct host *host)
         scheduler_mark_on(scheduler, unit->name, host);
     scheduler_mark_globals(scheduler, host);
     scheduler_mark_needing_lease(scheduler);
-    scheduler->rollouts->machines_changed = true;
+    scheduler->marks.machines_changed = true;
     scheduler_mark_held(scheduler, host);
     problems_note_machine(scheduler->problems, host->id);
     scheduler->placing.wanted = true;
@@ -125,7 +124,7 @@ void scheduler_mark_all(struct scheduler *scheduler)
 {
     free(scheduler->marks.rest_from);
     scheduler->marks.rest_from = xstrdup("");
-    scheduler->marks.may_add_rest = true;
+    scheduler->marks.may_resume_marking = true;
     /* No instance may change before its rollout watches it. */
     for (const struct registry_unit *unit = registry_first_rollout(scheduler->registry); unit != NULL;
          unit = registry_next_rollout(unit))
@@ -148,15 +147,16 @@ static void mark_blocked(struct scheduler *scheduler)
         scheduler_mark(scheduler, unit->name);
 }
 
-void scheduler_mark_more(struct scheduler *scheduler)
+void scheduler_mark_more(struct scheduler *scheduler, struct effects *out)
 {
-    _cleanup_(freep) char *from = scheduler->marks.may_add_rest ? TAKE_PTR(scheduler->marks.rest_from) : NULL;
+    _cleanup_(freep) char *from =
+        scheduler->marks.may_resume_marking ? TAKE_PTR(scheduler->marks.rest_from) : NULL;
     const struct registry_unit *unit;
     struct ordered_cursor at;
 
-    if (scheduler->marks.may_add_rest)
+    if (scheduler->marks.may_resume_marking)
         mark_more_hosts(scheduler);
-    scheduler->marks.may_add_rest = false;
+    scheduler->marks.may_resume_marking = false;
     if (scheduler->blocked.due && scheduler->now_ms >= scheduler->blocked.next_ms)
         mark_blocked(scheduler);
     if (from == NULL)
@@ -182,6 +182,14 @@ static void mark_free(struct mark *mark)
 void scheduler_clear_marks(struct scheduler *scheduler)
 {
     HASH_FREE_ALL(scheduler->marks.table, mark_free);
+}
+
+void scheduler_forget_marks(struct scheduler *scheduler)
+{
+    scheduler_clear_marks(scheduler);
+    free(scheduler->marks.rest_from);
+    name_set_done(&scheduler->marks.rest_hosts);
+    name_set_done(&scheduler->blocked.units);
 }
 
 /* ---- changes ---- */

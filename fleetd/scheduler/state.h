@@ -63,7 +63,9 @@ struct marks {
     struct mark *table;         /* By unit. */
     char *rest_from;            /* The units from this name on are yet to be marked; NULL: none is. */
     struct name_set rest_hosts; /* The ids of changed machines whose units are yet to be marked. */
-    bool may_add_rest;          /* This turn marks some of the rest. */
+    bool may_resume_marking;    /* This turn marks the next slice of a large change. */
+    bool machines_changed;      /* A machine has changed since rollouts were last reviewed. */
+    bool all_placed;            /* A decision since that review had nothing left to place. */
     bool unplaced_due;          /* The status of any unit without a machine may have changed. */
     bool drained_due;           /* The status of any unit on a drained machine may have changed. */
 };
@@ -149,14 +151,19 @@ struct own_moves {
 };
 
 struct scheduler {
+    /* These fields, and placing.off, outlast a term. */
     const struct registry *registry;
     uint64_t ttl_ms;
-    bool leads;
     uint64_t now_ms;        /* The time of the latest input. */
     int64_t wall_offset_ms; /* This host's wall clock, less its monotonic one. */
+    uint64_t request_count; /* Numbers the requests to prepare a revision. */
+
+    /* Each term begins with all other fields zero. */
+    bool leads;
     uint64_t term;
-    unsigned level;         /* The cluster's feature level, as the turns have seen it last. */
-    uint64_t first_version; /* The registry's, when this leader began. */
+    unsigned level;                  /* The cluster's feature level, as the turns have seen it last. */
+    uint64_t first_version;          /* The registry's, when this leader began. */
+    uint64_t longer_leases_until_ms; /* Leases of the length that the registry names may hold until then. */
     struct proposal proposals[PROPOSAL_KINDS];
 
     struct host *hosts; /* Sorted by id. */
@@ -174,11 +181,11 @@ struct scheduler {
     struct failures failures;
     struct own_moves own_moves;
 
+    /* The state of controllers (turn.c). Each is private to its directory. */
     struct prepare_requests *requests; /* prepare/requests.h */
     struct rollouts *rollouts;         /* rollouts/state.h */
     struct jobs *jobs;                 /* jobs/state.h */
     struct problems *problems;         /* problems/subjects.h */
-    struct leases *leases;             /* liveness/leases.h */
     struct services *services;         /* discovery/index.h */
     struct notes *notes;               /* events/notes.h */
     struct name_map crashes;           /* events/crashes.h */
@@ -234,9 +241,10 @@ void scheduler_mark_host(struct scheduler *scheduler, struct host *host);
 /* In a large cluster, scheduler_mark_more() goes on with these two in the following ticks. */
 void scheduler_mark_host_soon(struct scheduler *scheduler, struct host *host);
 void scheduler_mark_all(struct scheduler *scheduler);
-void scheduler_mark_more(struct scheduler *scheduler);
+void scheduler_mark_more(struct scheduler *scheduler, struct effects *out);
 bool scheduler_has_more_to_mark(const struct scheduler *scheduler);
 void scheduler_clear_marks(struct scheduler *scheduler);
+void scheduler_forget_marks(struct scheduler *scheduler); /* Also those that are yet to be made. */
 
 /* ---- changes ---- */
 

@@ -5,8 +5,10 @@
 
 #include "fleetd/scheduler/assignments.h"
 #include "fleetd/scheduler/discovery/addresses.h"
+#include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/services.h"
 #include "fleetd/scheduler/discovery/starts.h"
+#include "fleetd/scheduler/events/crashes.h"
 #include "fleetd/scheduler/events/notes.h"
 #include "fleetd/scheduler/gate.h"
 #include "fleetd/scheduler/homes/uses.h"
@@ -28,6 +30,7 @@
 #include "fleetd/scheduler/prepare/digests.h"
 #include "fleetd/scheduler/prepare/successor.h"
 #include "fleetd/scheduler/problems/tracker.h"
+#include "fleetd/scheduler/reboots/watches.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
@@ -40,15 +43,11 @@
 #define LATE_MS 100u
 #define READ_MS 500u
 
-void scheduler_begin_turn(struct scheduler *scheduler, uint64_t now_ms, uint64_t late_ms)
+/* A machine that has just called may have released the brake. */
+static void review_brake(struct scheduler *scheduler, struct effects *out)
 {
-    uint64_t gap_ms = now_ms > scheduler->now_ms ? now_ms - scheduler->now_ms : 0;
-
-    scheduler->now_ms = now_ms;
-    if (gap_ms > STANDSTILL_MS(scheduler->ttl_ms))
-        scheduler_excuse_silence(scheduler, gap_ms);
-    else if (late_ms > LATE_MS)
-        scheduler_excuse_silence(scheduler, late_ms + READ_MS);
+    if (scheduler->brakes.mass_failure || scheduler->brakes.unjoined > 0)
+        scheduler_detect_given_up(scheduler, out);
 }
 
 /* Forgets removed hosts that have nothing any more, or are LOST and hold no lease. */
@@ -74,7 +73,7 @@ static bool is_busy(const struct scheduler *scheduler, const struct host *host)
 }
 
 /* The next turn need not look at the other hosts. */
-static void keep_busy_hosts(struct scheduler *scheduler)
+static void keep_busy_hosts(struct scheduler *scheduler, struct effects *out)
 {
     struct host_list *busy = &scheduler->index.busy;
     size_t kept = 0;
@@ -101,45 +100,173 @@ static uint64_t forget_due_ms(const struct scheduler *scheduler)
     return due_ms;
 }
 
-/* When units may be placed. */
-static uint64_t decision_due_ms(const struct scheduler *scheduler)
-{
-    const uint64_t retry_ms = scheduler->proposals[PROPOSAL_SCHEDULE].retry_ms;
-    const bool all_called = scheduler_first_expected(scheduler) == NULL;
-
-    return all_called || retry_ms > scheduler->placing.gather_until_ms ? retry_ms
-                                                                       : scheduler->placing.gather_until_ms;
-}
-
-/* An external scheduler may move any unit. */
-static bool may_move(const struct scheduler *scheduler, const char *unit)
-{
-    return scheduler->placing.external != NULL || plan_find_change(scheduler_plan(scheduler), unit) != NULL;
-}
-
-static bool may_decide(const struct scheduler *scheduler)
-{
-    return scheduler->placing.wanted && !scheduler->placing.off &&
-           !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight &&
-           !scheduler_move_awaits_run(scheduler, may_move);
-}
-
-/* A machine that has not called this leader yet may have any unit, even one that is in no registry and no
- * report any more. Such a unit cannot be named when the last machine calls, so everybody who waits for a unit
- * must check its status. */
-static void announce_all_called(struct scheduler *scheduler, struct effects *out)
+/* Announces the marked units. A machine that has not called this leader yet may have any unit, even one that
+ * is in no registry and no report any more. Such a unit cannot be named when the last machine calls, so
+ * everybody who waits for a unit must check its status. */
+static void announce_settled(struct scheduler *scheduler, struct effects *out)
 {
     const bool expecting = scheduler->index.expected_count > 0;
     const bool has_unplaced = registry_index_count(scheduler->registry, INDEX_UNPLACED, "") +
                                   registry_index_count(scheduler->registry, INDEX_GLOBAL, "") >
                               0;
 
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
+        strlist_add(&effects_add(out, EFFECT_SETTLED)->names, mark->unit);
     /* Units without a place may have waited for a silent machine (status.c). */
     if ((scheduler->detector.expecting && !expecting) || scheduler->marks.drained_due ||
         ((scheduler->detector.silence_ended || scheduler->marks.unplaced_due) && has_unplaced))
         strlist_add(&effects_add(out, EFFECT_SETTLED)->names, "");
     scheduler->detector.expecting = expecting;
     scheduler->detector.silence_ended = scheduler->marks.unplaced_due = scheduler->marks.drained_due = false;
+}
+
+/* ---- the controllers ---- */
+
+/* One step of a turn. Every member is optional. A feature that acts at two points has two rows. */
+struct controller {
+    void (*review)(struct scheduler *scheduler, struct effects *out); /* At the end of each turn. */
+    uint64_t (*deadline_ms)(const struct scheduler *scheduler); /* Of its next turn; UINT64_MAX: none. */
+    const struct unit_batch *batch;                             /* Takes the place of both. */
+
+    /* Its state is replaced for each term. It exists on a follower, too, because the API reads it there. */
+    void (*init)(struct scheduler *scheduler);
+    void (*lead)(
+        struct scheduler *scheduler); /* This host leads now, and has a struct host for each machine. */
+    void (*done)(struct scheduler *scheduler); /* Frees the state. It must use that of no other controller. */
+
+    /* The outcome of its command, which is of the kind 'proposal', is known. */
+    void (*outcome)(struct scheduler *scheduler, bool applied, struct effects *out);
+    enum proposal_kind proposal;
+};
+
+/* A row sees the marks of the rows above it. The marks are cleared after the last one. */
+static const struct controller controllers[] = {
+    /* OBSERVE: completes the facts that placement reads, those of machines first. */
+    {.review = review_brake},
+    {.review = gate_review_strays, .deadline_ms = gate_deadline_ms},
+    {.review = scheduler_shutdown_update, .deadline_ms = scheduler_shutdown_deadline_ms},
+    {.review = scheduler_mark_more, .done = scheduler_forget_marks},
+    {.review = scheduler_propose_lost, .deadline_ms = scheduler_detector_deadline_ms},
+    /* Failures and the deadlines of drains change the planned moves, on which the budget is spent. */
+    {.review = scheduler_review_failures,
+     .deadline_ms = scheduler_failures_deadline_ms,
+     .done = scheduler_forget_failures},
+    {.review = scheduler_review_drains, .deadline_ms = scheduler_drains_deadline_ms},
+    {.review = scheduler_review_budget,
+     .deadline_ms = scheduler_budget_deadline_ms,
+     .done = scheduler_forget_budget},
+    /* An attempt without a report adds a run. A run is proposed before any move: it may be a success. */
+    {.review = scheduler_review_tries, .deadline_ms = scheduler_tries_deadline_ms},
+    {.review = scheduler_propose_runs,
+     .deadline_ms = scheduler_runs_deadline_ms,
+     .init = scheduler_init_jobs,
+     .done = scheduler_forget_jobs,
+     .outcome = scheduler_end_runs,
+     .proposal = PROPOSAL_RUNS},
+
+    /* PLACE: proposes where units run. The decision also checks the requests of external schedulers. */
+    {.review = scheduler_decide,
+     .deadline_ms = scheduler_decision_deadline_ms,
+     .lead = scheduler_begin_placing,
+     .done = scheduler_forget_placing,
+     .outcome = scheduler_end_decision,
+     .proposal = PROPOSAL_SCHEDULE},
+    {.review = scheduler_answer_external, .done = scheduler_forget_external},
+    {.review = scheduler_lease_propose,
+     .deadline_ms = scheduler_lease_deadline_ms,
+     .lead = scheduler_lease_lead},
+
+    /* ASSIGN: marks the units whose wait may be over, and then sends the machines their assignments. */
+    {.review = scheduler_review_successors},
+    {.review = scheduler_review_takeovers}, /* Reads the due handovers, which the next row removes. */
+    {.review = scheduler_review_handovers, .deadline_ms = scheduler_handovers_deadline_ms},
+    {.review = scheduler_mark_dependents},
+    {.review = scheduler_note_services,
+     .init = service_index_init,
+     .lead = service_index_all,
+     .done = service_index_done},
+    {.review = scheduler_mark_regrouped},
+    {.review = scheduler_review_digests,
+     .deadline_ms = scheduler_digests_deadline_ms,
+     .done = scheduler_forget_digests},
+    {.review = scheduler_send_held_shares}, /* A session gets all its assignments before any change. */
+    {.review = scheduler_update_shares, .deadline_ms = scheduler_lease_awaited_ms},
+    {.review = scheduler_shutdown_release}, /* A machine gets its last assignments before it goes down. */
+
+    /* ROLL OUT: reads the new assignments. Rollouts request preparations, and release kept copies. */
+    {.review = scheduler_drive_rollouts,
+     .deadline_ms = scheduler_rollouts_deadline_ms,
+     .init = scheduler_init_rollouts,
+     .done = scheduler_forget_rollouts,
+     .outcome = scheduler_end_rollout_steps,
+     .proposal = PROPOSAL_ROLLOUTS},
+    {.review = scheduler_send_requests, .init = scheduler_init_requests, .done = scheduler_forget_requests},
+    {.review = scheduler_review_kept_copies},
+
+    /* PUBLISH: tells the registry, the machines and waiting clients the results. No row here marks a unit. */
+    {.batch = &first_starts_batch},
+    {.batch = &home_uses_batch},
+    {.review = scheduler_assign_addresses,
+     .deadline_ms = scheduler_addresses_deadline_ms,
+     .lead = scheduler_check_addresses},
+    {.batch = &timer_jobs_batch},
+    {.review = scheduler_send_services,
+     .deadline_ms = scheduler_services_deadline_ms,
+     .lead = scheduler_note_machines},
+    /* Marks point to hosts: no row below this one may read the hosts of a mark. */
+    {.review = forget_removed_hosts, .deadline_ms = forget_due_ms},
+    {.review = scheduler_review_problems,
+     .deadline_ms = scheduler_problems_deadline_ms,
+     .init = scheduler_init_problems,
+     .lead = scheduler_adopt_problems,
+     .done = scheduler_forget_problems},
+    {.review = keep_busy_hosts},
+    {.review = announce_settled},
+    /* Last, because any row may add an event or a problem. */
+    {.review = scheduler_propose_notes,
+     .deadline_ms = scheduler_notes_deadline_ms,
+     .init = scheduler_init_notes,
+     .done = scheduler_forget_notes,
+     .outcome = scheduler_end_notes,
+     .proposal = PROPOSAL_NOTES},
+
+    /* These have only state: reports drive the first, and the leader the second. */
+    {.lead = scheduler_recall_crashes, .done = scheduler_forget_crashes},
+    {.init = scheduler_init_reboots, .done = scheduler_forget_reboots},
+};
+
+void controllers_init(struct scheduler *scheduler)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(controllers); i++)
+        if (controllers[i].init != NULL)
+            controllers[i].init(scheduler);
+}
+
+void controllers_lead(struct scheduler *scheduler)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(controllers); i++)
+        if (controllers[i].lead != NULL)
+            controllers[i].lead(scheduler);
+}
+
+void controllers_done(struct scheduler *scheduler)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(controllers); i++)
+        if (controllers[i].done != NULL)
+            controllers[i].done(scheduler);
+}
+
+/* ---- turns ---- */
+
+void scheduler_begin_turn(struct scheduler *scheduler, uint64_t now_ms, uint64_t late_ms)
+{
+    uint64_t gap_ms = now_ms > scheduler->now_ms ? now_ms - scheduler->now_ms : 0;
+
+    scheduler->now_ms = now_ms;
+    if (gap_ms > STANDSTILL_MS(scheduler->ttl_ms))
+        scheduler_excuse_silence(scheduler, gap_ms);
+    else if (late_ms > LATE_MS)
+        scheduler_excuse_silence(scheduler, late_ms + READ_MS);
 }
 
 /* Much of a turn may ask the plan, which would then be read at once. So the turn lasts until the plan is
@@ -168,92 +295,41 @@ void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct eff
     }
     if (awaits_plan(scheduler, now_ms))
         return;
-    if (scheduler->brakes.mass_failure ||
-        scheduler->brakes.unjoined > 0) /* A machine that has just called may have ended it. */
-        scheduler_detect_given_up(scheduler, out);
-    gate_review_strays(scheduler, out);
-    scheduler_shutdown_update(scheduler, out);
-    scheduler_mark_more(scheduler);
-    scheduler_propose_lost(scheduler, out);
-    scheduler_review_failures(scheduler, out);
-    scheduler_review_drains(scheduler);
-    scheduler_review_budget(scheduler);
-    scheduler_review_tries(scheduler, out);
-    scheduler_propose_runs(scheduler, out);
-    if (now_ms >= scheduler->placing.updates_due_ms) {
-        scheduler->placing.updates_due_ms = UINT64_MAX;
-        scheduler->placing.wanted = true;
-    }
-    if (now_ms >= scheduler->own_moves.next_ms)
-        scheduler->placing.wanted = true;
-    if (may_decide(scheduler) && now_ms >= decision_due_ms(scheduler)) {
-        scheduler->placing.wanted = false;
-        scheduler_decide(scheduler, out);
-    }
-    scheduler_answer_external(scheduler, out);
-    scheduler_lease_propose(scheduler, out);
-    scheduler_review_successors(scheduler, out);
-    scheduler_review_takeovers(scheduler, out);
-    scheduler_review_handovers(scheduler);
-    scheduler_mark_dependents(scheduler);
-    scheduler_note_services(scheduler);
-    scheduler_mark_regrouped(scheduler);
-    scheduler_review_digests(scheduler, out);
-    scheduler_send_held_shares(scheduler, out);
-    scheduler_update_shares(scheduler, out);
-    scheduler_shutdown_release(scheduler, out);
-    scheduler_drive_rollouts(scheduler, out);
-    scheduler_send_requests(scheduler, out);
-    scheduler_review_kept_copies(scheduler);
-    unit_batch_review(scheduler, &first_starts_batch, out);
-    unit_batch_review(scheduler, &home_uses_batch, out);
-    scheduler_assign_addresses(scheduler, out);
-    unit_batch_review(scheduler, &timer_jobs_batch, out);
-    scheduler_send_services(scheduler, out);
-    forget_removed_hosts(scheduler, out);
-    scheduler_review_problems(scheduler);
-    keep_busy_hosts(scheduler);
-    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
-        strlist_add(&effects_add(out, EFFECT_SETTLED)->names, mark->unit);
-    announce_all_called(scheduler, out);
-    scheduler_propose_notes(scheduler, out);
+    for (size_t i = 0; i < ARRAY_SIZE(controllers); i++)
+        if (controllers[i].batch != NULL)
+            unit_batch_review(scheduler, controllers[i].batch, out);
+        else if (controllers[i].review != NULL)
+            controllers[i].review(scheduler, out);
     scheduler_clear_marks(scheduler);
     scheduler_catch_up(scheduler);
 }
 
 uint64_t scheduler_deadline_ms(const struct scheduler *scheduler)
 {
-    uint64_t deadline_ms;
+    uint64_t deadline_ms = scheduler->blocked.due ? scheduler->blocked.next_ms : UINT64_MAX;
 
     if (!scheduler->leads)
         return UINT64_MAX;
     if (scheduler_has_more_to_mark(scheduler) || scheduler_is_loading(scheduler) ||
-        (scheduler->blocked.due && scheduler->now_ms >= scheduler->blocked.next_ms))
+        scheduler->now_ms >= deadline_ms)
         return scheduler->now_ms;
-    deadline_ms = scheduler_detector_deadline_ms(scheduler);
-    if (scheduler->blocked.due)
-        deadline_ms = earlier_ms(deadline_ms, scheduler->blocked.next_ms);
-    deadline_ms = earlier_ms(deadline_ms, gate_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, scheduler_shutdown_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, scheduler_failures_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, scheduler->moves.jobs_due_ms);
-    deadline_ms = earlier_ms(deadline_ms, scheduler_tries_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, scheduler_runs_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, scheduler->budget.due_ms);
-    deadline_ms = earlier_ms(deadline_ms, scheduler->placing.updates_due_ms);
-    deadline_ms = earlier_ms(deadline_ms, scheduler_rollouts_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, timetable_deadline_ms(&scheduler->moves.handovers));
-    deadline_ms = earlier_ms(deadline_ms, unit_batch_deadline_ms(scheduler, &timer_jobs_batch));
-    deadline_ms = earlier_ms(deadline_ms, scheduler_services_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, unit_batch_deadline_ms(scheduler, &first_starts_batch));
-    deadline_ms = earlier_ms(deadline_ms, scheduler_problems_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, scheduler_notes_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, unit_batch_deadline_ms(scheduler, &home_uses_batch));
-    deadline_ms = earlier_ms(deadline_ms, scheduler_digests_deadline_ms(scheduler));
-    if (!scheduler->placing.wanted)
-        deadline_ms = earlier_ms(deadline_ms, scheduler->own_moves.next_ms);
-    deadline_ms = earlier_ms(deadline_ms, scheduler_lease_deadline_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, scheduler_lease_awaited_ms(scheduler));
-    deadline_ms = earlier_ms(deadline_ms, forget_due_ms(scheduler));
-    return may_decide(scheduler) ? earlier_ms(deadline_ms, decision_due_ms(scheduler)) : deadline_ms;
+    for (size_t i = 0; i < ARRAY_SIZE(controllers); i++)
+        if (controllers[i].batch != NULL)
+            deadline_ms = earlier_ms(deadline_ms, unit_batch_deadline_ms(scheduler, controllers[i].batch));
+        else if (controllers[i].deadline_ms != NULL)
+            deadline_ms = earlier_ms(deadline_ms, controllers[i].deadline_ms(scheduler));
+    return deadline_ms;
+}
+
+void scheduler_proposal_done(struct scheduler *scheduler, enum proposal_kind kind, uint64_t term,
+                             bool applied, uint64_t now_ms, struct effects *out)
+{
+    if (!scheduler->leads || term != scheduler->term)
+        return; /* The command was proposed in an earlier term. */
+    scheduler_begin_turn(scheduler, now_ms, 0);
+    for (size_t i = 0; i < ARRAY_SIZE(controllers); i++)
+        if (controllers[i].outcome != NULL && controllers[i].proposal == kind)
+            controllers[i].outcome(scheduler, applied, out);
+    proposal_end(&scheduler->proposals[kind], applied, now_ms, out);
+    scheduler_end_turn(scheduler, now_ms, out);
 }

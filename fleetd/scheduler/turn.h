@@ -10,3 +10,8 @@
 void scheduler_begin_turn(struct scheduler *scheduler, uint64_t now_ms, uint64_t late_ms);
 
 void scheduler_end_turn(struct scheduler *scheduler, uint64_t now_ms, struct effects *out);
+
+/* Each calls the member of that name in all rows of the table of controllers. */
+void controllers_init(struct scheduler *scheduler);
+void controllers_lead(struct scheduler *scheduler);
+void controllers_done(struct scheduler *scheduler);

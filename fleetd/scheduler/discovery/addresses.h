@@ -6,7 +6,7 @@
 
 #include "fleetd/scheduler/state.h"
 
-/* Proposes a command if an address must be given or taken back. Called at the end of the turn. */
+/* Proposes a command if an address must be given or taken back. */
 void scheduler_assign_addresses(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_addresses_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */
 

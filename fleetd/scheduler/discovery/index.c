@@ -415,7 +415,14 @@ void service_forget_machine(struct scheduler *scheduler, struct service_machine 
     name_map_remove(&scheduler->services->machines, machine);
 }
 
-void service_index_clear(struct scheduler *scheduler)
+void service_index_init(struct scheduler *scheduler)
+{
+    struct services *services = scheduler->services = NEW0(struct services);
+
+    services->due_ms = services->needs_due_ms = services->withdrawn_due_ms = UINT64_MAX;
+}
+
+void service_index_done(struct scheduler *scheduler)
 {
     struct services *services = scheduler->services;
 
@@ -426,9 +433,8 @@ void service_index_clear(struct scheduler *scheduler)
     NAME_MAP_FOREACH (struct service_machine, machine, &services->machines)
         service_forget_machine(scheduler, machine);
     strlist_done(&services->unchecked);
-    services->used_up = false;
     name_set_done(&services->due_watchers);
     name_set_done(&services->on_loopback);
     strlist_done(&services->withdrawn);
-    services->due_ms = services->needs_due_ms = services->withdrawn_due_ms = UINT64_MAX;
+    free(services);
 }

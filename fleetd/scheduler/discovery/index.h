@@ -103,7 +103,8 @@ void service_index_unit(struct scheduler *scheduler, const char *name);
 /* The same for a mark. The report of a global unit seldom changes its names. */
 void service_index_mark(struct scheduler *scheduler, const struct mark *mark);
 void service_index_all(struct scheduler *scheduler); /* Units. */
-void service_index_clear(struct scheduler *scheduler);
+void service_index_init(struct scheduler *scheduler);
+void service_index_done(struct scheduler *scheduler);
 
 struct service *service_find(const struct scheduler *scheduler, const char *name);
 /* The first unit that announces the service; NULL: none does. */

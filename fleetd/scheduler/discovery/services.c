@@ -55,7 +55,7 @@ static void note_needers(struct scheduler *scheduler, const struct service *serv
     }
 }
 
-void scheduler_note_services(struct scheduler *scheduler)
+void scheduler_note_services(struct scheduler *scheduler, struct effects *out)
 {
     struct service *service;
 
@@ -331,6 +331,5 @@ uint64_t scheduler_services_deadline_ms(const struct scheduler *scheduler)
 {
     const struct services *services = scheduler->services;
 
-    return earlier_ms(earlier_ms(services->due_ms, services->needs_due_ms),
-                      earlier_ms(services->withdrawn_due_ms, scheduler_addresses_deadline_ms(scheduler)));
+    return earlier_ms(earlier_ms(services->due_ms, services->needs_due_ms), services->withdrawn_due_ms);
 }

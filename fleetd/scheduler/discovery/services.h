@@ -10,10 +10,9 @@
 
 #include "fleetd/scheduler/state.h"
 
-/* Marks the units that have waited for a service (needs.h). Called before the shares are updated. */
-void scheduler_note_services(struct scheduler *scheduler);
-/* Adds an EFFECT_SERVICES for each record that has changed, and for new watches. Called at the end of the
- * turn. */
+/* Marks the units that have waited for a service (needs.h). */
+void scheduler_note_services(struct scheduler *scheduler, struct effects *out);
+/* Adds an EFFECT_SERVICES for each record that has changed, and for new watches. */
 void scheduler_send_services(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_services_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */
 

@@ -37,11 +37,6 @@ struct notes {
     uint64_t next_ms; /* The earliest time for the next command. */
 };
 
-struct notes *notes_new(void)
-{
-    return NEW0(struct notes);
-}
-
 static bool records_events(const struct scheduler *scheduler)
 {
     return scheduler->leads && registry_level(scheduler->registry) >= FEATURE_LEVEL_EVENTS;
@@ -301,6 +296,11 @@ uint64_t scheduler_notes_deadline_ms(const struct scheduler *scheduler)
     return later_ms(next_ms, notes->omitted_due_ms);
 }
 
+void scheduler_init_notes(struct scheduler *scheduler)
+{
+    scheduler->notes = NEW0(struct notes);
+}
+
 void scheduler_forget_notes(struct scheduler *scheduler)
 {
     struct notes *notes = scheduler->notes;
@@ -308,5 +308,5 @@ void scheduler_forget_notes(struct scheduler *scheduler)
     remove_events(notes, notes->event_count);
     while (notes->changes != NULL)
         remove_change(notes, notes->changes);
-    *notes = (struct notes){0};
+    free(notes);
 }

@@ -31,7 +31,6 @@ uint64_t scheduler_problem_since(const struct scheduler *scheduler, const char *
 
 /* ---- for the scheduler ---- */
 
-struct notes *notes_new(void);
 /* Charges events of a unit, or of the machine itself if 'unit' is "". False: the budget is spent, and they
  * are counted as omitted. Repeated events cannot take all of the budget. */
 bool scheduler_admit_events(struct scheduler *scheduler, const char *unit, const char *machine_id,
@@ -39,4 +38,5 @@ bool scheduler_admit_events(struct scheduler *scheduler, const char *unit, const
 void scheduler_propose_notes(struct scheduler *scheduler, struct effects *out);
 void scheduler_end_notes(struct scheduler *scheduler, bool applied, struct effects *out);
 uint64_t scheduler_notes_deadline_ms(const struct scheduler *scheduler);
+void scheduler_init_notes(struct scheduler *scheduler);
 void scheduler_forget_notes(struct scheduler *scheduler);

@@ -238,7 +238,7 @@ static void mark_dependents_of(struct scheduler *scheduler, const char *job)
     }
 }
 
-void scheduler_mark_dependents(struct scheduler *scheduler)
+void scheduler_mark_dependents(struct scheduler *scheduler, struct effects *out)
 {
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next) {
         const struct registry_unit *template;

@@ -34,5 +34,5 @@ const char *scheduler_machine_of_ended_job(const struct scheduler *scheduler,
 /* A job in the unit's MachineOf= that is still in the queue; NULL: none. */
 const char *scheduler_queued_peer(const struct scheduler *scheduler, const struct registry_unit *unit);
 
-/* Marks the units that name a marked job. Called before the assignments are updated. */
-void scheduler_mark_dependents(struct scheduler *scheduler);
+/* Marks the units that name a marked job. */
+void scheduler_mark_dependents(struct scheduler *scheduler, struct effects *out);

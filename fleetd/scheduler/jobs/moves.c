@@ -127,7 +127,7 @@ void scheduler_read_drain(struct scheduler *scheduler, struct host *host)
     scheduler_forget_plan(scheduler);
 }
 
-void scheduler_review_drains(struct scheduler *scheduler)
+void scheduler_review_drains(struct scheduler *scheduler, struct effects *out)
 {
     if (scheduler->now_ms < scheduler->moves.jobs_due_ms)
         return;
@@ -141,4 +141,9 @@ void scheduler_review_drains(struct scheduler *scheduler)
         scheduler_forget_plan(scheduler);
         scheduler_mark_host_soon(scheduler, host);
     }
+}
+
+uint64_t scheduler_drains_deadline_ms(const struct scheduler *scheduler)
+{
+    return scheduler->moves.jobs_due_ms;
 }

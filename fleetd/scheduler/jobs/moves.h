@@ -19,4 +19,5 @@ bool scheduler_finishes_run(const struct scheduler *scheduler, const struct host
 /* Reads from the registry until when the machine leaves running jobs alone. */
 void scheduler_read_drain(struct scheduler *scheduler, struct host *host);
 /* Jobs whose time is over leave their machines. */
-void scheduler_review_drains(struct scheduler *scheduler);
+void scheduler_review_drains(struct scheduler *scheduler, struct effects *out);
+uint64_t scheduler_drains_deadline_ms(const struct scheduler *scheduler);

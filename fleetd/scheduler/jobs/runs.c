@@ -132,13 +132,19 @@ bool scheduler_has_open_run(const struct scheduler *scheduler, const char *unit)
     return find_unit(scheduler, unit) != NULL;
 }
 
-void scheduler_forget_runs(struct scheduler *scheduler)
+void scheduler_init_jobs(struct scheduler *scheduler)
+{
+    scheduler->jobs = NEW0(struct jobs);
+}
+
+void scheduler_forget_jobs(struct scheduler *scheduler)
 {
     NAME_MAP_FOREACH (struct open_run, run, &scheduler->jobs->open_runs)
         remove_run(scheduler, run);
     name_map_done(&scheduler->jobs->open_timers, NULL);
     name_map_done(&scheduler->jobs->tries, NULL);
     name_set_done(&scheduler->jobs->due_tries);
+    free(scheduler->jobs);
 }
 
 /* ---- what machines report ---- */

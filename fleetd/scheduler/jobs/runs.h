@@ -43,7 +43,8 @@ void scheduler_find_forgotten(struct scheduler *scheduler, struct host *host);
 
 void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out);
 void scheduler_end_runs(struct scheduler *scheduler, bool applied, struct effects *out);
-void scheduler_forget_runs(struct scheduler *scheduler);
+void scheduler_init_jobs(struct scheduler *scheduler);
+void scheduler_forget_jobs(struct scheduler *scheduler);
 uint64_t scheduler_runs_deadline_ms(const struct scheduler *scheduler); /* When to propose runs again. */
 
 /* Whether a unit may move before its run is proposed. Then the decision waits for the RecordRuns

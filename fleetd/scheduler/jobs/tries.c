@@ -191,3 +191,8 @@ bool scheduler_next_try(const struct scheduler *scheduler, const struct registry
     *ret_in_ms = next->due || next->due_ms <= scheduler->now_ms ? 0 : next->due_ms - scheduler->now_ms;
     return true;
 }
+
+const struct name_set *scheduler_due_tries(const struct scheduler *scheduler)
+{
+    return &scheduler->jobs->due_tries;
+}

@@ -105,9 +105,9 @@ void scheduler_lease_lead(struct scheduler *scheduler)
 {
     uint64_t known_ms = registry_lease_ms(scheduler->registry);
 
-    scheduler->leases->longer_until_ms = scheduler->now_ms + scheduler_other_clock_ms(known_ms);
+    scheduler->longer_leases_until_ms = scheduler->now_ms + scheduler_other_clock_ms(known_ms);
     for (struct host *host = scheduler->hosts; host != NULL && known_ms > 0; host = host->hh.next)
-        host->lease_until_ms = scheduler->leases->longer_until_ms;
+        host->lease_until_ms = scheduler->longer_leases_until_ms;
 }
 
 uint64_t scheduler_lease_deadline_ms(const struct scheduler *scheduler)
@@ -118,8 +118,8 @@ uint64_t scheduler_lease_deadline_ms(const struct scheduler *scheduler)
     if (registry_index_count(scheduler->registry, INDEX_LEASED_ACTIVE, "") == 0 ||
         known_ms == wanted_ms(scheduler))
         return UINT64_MAX;
-    if (known_ms > wanted_ms(scheduler) && scheduler->leases->longer_until_ms > due_ms)
-        due_ms = scheduler->leases->longer_until_ms;
+    if (known_ms > wanted_ms(scheduler) && scheduler->longer_leases_until_ms > due_ms)
+        due_ms = scheduler->longer_leases_until_ms;
     return due_ms;
 }
 

@@ -6,11 +6,6 @@
 
 #include "fleetd/scheduler/state.h"
 
-struct leases {
-
-    uint64_t longer_until_ms; /* Leases of the length that the registry names may hold until then. */
-};
-
 /* How long any copy of the unit that may run takes to stop when its lease ends. */
 uint64_t scheduler_stop_ms(const struct registry_unit *unit);
 

@@ -27,7 +27,7 @@
 #include "fleetd/scheduler/prepare/digests.h"
 #include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/problems/restarts.h"
-#include "fleetd/scheduler/scenarios/spare_room.h"
+#include "fleetd/scheduler/problems/spare_room.h"
 #include "fleetd/scheduler/state.h"
 #include "fleetd/scheduler/turn.h"
 

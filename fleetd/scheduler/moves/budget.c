@@ -315,12 +315,12 @@ bool scheduler_spend_budget(struct scheduler *scheduler, const struct drain *dra
             describe_wait(NAME_MAP_ENSURE(&table, drain->plan->changes[i].unit, struct move_wait), waits[i]);
     }
     replace_waits(scheduler, &table);
-    scheduler->budget.due_ms = name_map_count(&table) > 0 ? budget->due_ms : UINT64_MAX;
+    scheduler->budget.due_ms = budget->due_ms;
     scheduler->budget.spent = any && budget->accounts != NULL;
     return any;
 }
 
-void scheduler_review_budget(struct scheduler *scheduler)
+void scheduler_review_budget(struct scheduler *scheduler, struct effects *out)
 {
     if (name_map_count(&scheduler->budget.waits) == 0 ||
         (scheduler->marks.table == NULL && scheduler->now_ms < scheduler->budget.due_ms))
@@ -333,11 +333,14 @@ void scheduler_review_budget(struct scheduler *scheduler)
         scheduler_drain_is_stuck(scheduler);
 }
 
+uint64_t scheduler_budget_deadline_ms(const struct scheduler *scheduler)
+{
+    return name_map_count(&scheduler->budget.waits) > 0 ? scheduler->budget.due_ms : UINT64_MAX;
+}
+
 void scheduler_forget_budget(struct scheduler *scheduler)
 {
     name_map_done(&scheduler->budget.waits, wait_done);
-    scheduler->budget.due_ms = UINT64_MAX;
-    scheduler->budget.spent = false;
 }
 
 const struct move_wait *scheduler_move_wait(const struct scheduler *scheduler, const char *unit)

@@ -33,7 +33,8 @@ bool scheduler_spend_budget(struct scheduler *scheduler, const struct drain *dra
 const struct move_wait *scheduler_move_wait(const struct scheduler *scheduler, const char *unit);
 
 /* Before decisions are made: wants a new one if a move that has waited can be made. */
-void scheduler_review_budget(struct scheduler *scheduler);
+void scheduler_review_budget(struct scheduler *scheduler, struct effects *out);
+uint64_t scheduler_budget_deadline_ms(const struct scheduler *scheduler);
 void scheduler_forget_budget(struct scheduler *scheduler);
 
 /* Whether a command in flight may take replicas away. A rollout must not take others meanwhile. */

@@ -403,5 +403,4 @@ void scheduler_forget_failures(struct scheduler *scheduler)
 {
     for (struct failing_unit *unit; (unit = name_map_first(&scheduler->failures.units)) != NULL;)
         forget_record(scheduler, unit, unit->machines);
-    scheduler->failures.due_ms = UINT64_MAX;
 }

@@ -161,7 +161,7 @@ bool scheduler_handover_is_unsteady(const struct scheduler *scheduler, const str
     return scheduler_needs_lease(unit) || unit->was_global || names.count > 0;
 }
 
-void scheduler_review_handovers(struct scheduler *scheduler)
+void scheduler_review_handovers(struct scheduler *scheduler, struct effects *out)
 {
     _cleanup_(strlist_done) struct strlist due = {0};
 
@@ -178,6 +178,11 @@ void scheduler_review_handovers(struct scheduler *scheduler)
             scheduler_mark(scheduler, names.items[j]);
         scheduler_mark(scheduler, unit->name);
     }
+}
+
+uint64_t scheduler_handovers_deadline_ms(const struct scheduler *scheduler)
+{
+    return timetable_deadline_ms(&scheduler->moves.handovers);
 }
 
 /* A recorded copy stops only when the registry says so. Otherwise the next leader would start it again. */

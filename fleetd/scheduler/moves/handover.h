@@ -48,9 +48,9 @@ const struct host *scheduler_home(const struct scheduler *scheduler, const struc
 /* Whether the course of the unit's handover may change without a mark of the unit or a time in
  * moves.handovers: it depends on a lease, on all silent machines, or on the other units of a pod. */
 bool scheduler_handover_is_unsteady(const struct scheduler *scheduler, const struct registry_unit *unit);
-/* Marks the units whose old machine may have waited for a time or a rollout. Called before the shares are
- * updated. */
-void scheduler_review_handovers(struct scheduler *scheduler);
+/* Marks the units whose old machine may have waited for a time or a rollout. */
+void scheduler_review_handovers(struct scheduler *scheduler, struct effects *out);
+uint64_t scheduler_handovers_deadline_ms(const struct scheduler *scheduler);
 /* Whether the unit has failed on its new machine, while it still runs on the old one and could go back. It
  * does not avoid the new one yet. */
 bool scheduler_cannot_take_over(const struct scheduler *scheduler, const struct registry_unit *unit);

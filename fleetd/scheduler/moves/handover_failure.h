@@ -5,5 +5,4 @@
 
 #include "fleetd/scheduler/state.h"
 
-/* Called before scheduler_review_handovers(). */
 void scheduler_review_takeovers(struct scheduler *scheduler, struct effects *out);

@@ -204,12 +204,6 @@ void scheduler_pace_own_moves(struct scheduler *scheduler)
                                : UINT64_MAX;
 }
 
-void scheduler_forget_own_moves(struct scheduler *scheduler)
-{
-    strlist_done(&scheduler->own_moves.units);
-    scheduler->own_moves.next_ms = UINT64_MAX;
-}
-
 /* Returns false if there is an obstacle, or no unit is worth a move. */
 static bool find_own_move(const struct scheduler *scheduler, struct scheduler_move *ret)
 {

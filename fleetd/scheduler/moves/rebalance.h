@@ -15,4 +15,3 @@ bool scheduler_take_own_move(struct scheduler *scheduler, struct scheduler_move 
 
 /* This leader begins, or a setting has changed. */
 void scheduler_pace_own_moves(struct scheduler *scheduler);
-void scheduler_forget_own_moves(struct scheduler *scheduler);

@@ -11,7 +11,6 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
-#include "fleetd/scheduler/jobs/state.h"
 #include "fleetd/scheduler/jobs/tries.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/moves/budget.h"
@@ -237,7 +236,7 @@ static void note_moved(struct scheduler *scheduler, const struct registry_unit *
             name_set_add(&scheduler->moves.moved, instance->name);
 }
 
-void scheduler_review_kept_copies(struct scheduler *scheduler)
+void scheduler_review_kept_copies(struct scheduler *scheduler, struct effects *out)
 {
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, mark->unit);
@@ -352,7 +351,7 @@ static void add_updates(struct scheduler *scheduler, struct schedule *schedule)
 
     for (size_t i = 0; i < schedule->body.n_placements; i++)
         name_set_add(&seen, schedule->body.placements[i]->unit);
-    NAME_SET_FOREACH (job, &scheduler->jobs->due_tries) {
+    NAME_SET_FOREACH (job, scheduler_due_tries(scheduler)) {
         unit = registry_unit(scheduler->registry, job->name);
         if (unit != NULL && !add_update(scheduler, schedule, &seen, unit))
             return;
@@ -404,7 +403,7 @@ static void continue_plan(struct scheduler *scheduler, const struct schedule *sc
     kept_plan_continue(scheduler->planning.kept);
 }
 
-void scheduler_decide(struct scheduler *scheduler, struct effects *out)
+static void decide(struct scheduler *scheduler, struct effects *out)
 {
     struct schedule schedule = {.body = FLEET__SCHEDULE__INIT};
 
@@ -416,7 +415,7 @@ void scheduler_decide(struct scheduler *scheduler, struct effects *out)
     if (scheduler_plan(scheduler)->incomplete)
         continue_plan(scheduler, &schedule);
     if (schedule.body.n_placements == 0) {
-        scheduler->rollouts->decided = true;
+        scheduler->marks.all_placed = true;
         return;
     }
     scheduler_propose(scheduler, PROPOSAL_SCHEDULE, &schedule.body.base, out);
@@ -450,4 +449,66 @@ void scheduler_end_decision(struct scheduler *scheduler, bool applied, struct ef
     effects_done(log);
     if (!applied)
         scheduler->placing.wanted = true;
+}
+
+/* ---- when to decide ---- */
+
+void scheduler_begin_placing(struct scheduler *scheduler)
+{
+    scheduler->placing.gather_until_ms = scheduler->now_ms + SCHEDULER_GATHER_MS;
+    scheduler->placing.updates_due_ms = scheduler->own_moves.next_ms = UINT64_MAX;
+    scheduler_pace_own_moves(scheduler);
+}
+
+void scheduler_forget_placing(struct scheduler *scheduler)
+{
+    timetable_done(&scheduler->moves.handovers);
+    name_set_done(&scheduler->moves.moved);
+    strlist_done(&scheduler->own_moves.units);
+}
+
+/* When units may be placed. */
+static uint64_t decision_due_ms(const struct scheduler *scheduler)
+{
+    const uint64_t retry_ms = scheduler->proposals[PROPOSAL_SCHEDULE].retry_ms;
+    const bool all_called = scheduler_first_expected(scheduler) == NULL;
+
+    return all_called || retry_ms > scheduler->placing.gather_until_ms ? retry_ms
+                                                                       : scheduler->placing.gather_until_ms;
+}
+
+/* An external scheduler may move any unit. */
+static bool may_move(const struct scheduler *scheduler, const char *unit)
+{
+    return scheduler->placing.external != NULL || plan_find_change(scheduler_plan(scheduler), unit) != NULL;
+}
+
+static bool may_decide(const struct scheduler *scheduler)
+{
+    return scheduler->placing.wanted && !scheduler->placing.off &&
+           !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight &&
+           !scheduler_move_awaits_run(scheduler, may_move);
+}
+
+void scheduler_decide(struct scheduler *scheduler, struct effects *out)
+{
+    if (scheduler->now_ms >= scheduler->placing.updates_due_ms) {
+        scheduler->placing.updates_due_ms = UINT64_MAX;
+        scheduler->placing.wanted = true;
+    }
+    if (scheduler->now_ms >= scheduler->own_moves.next_ms)
+        scheduler->placing.wanted = true;
+    if (may_decide(scheduler) && scheduler->now_ms >= decision_due_ms(scheduler)) {
+        scheduler->placing.wanted = false;
+        decide(scheduler, out);
+    }
+}
+
+uint64_t scheduler_decision_deadline_ms(const struct scheduler *scheduler)
+{
+    const uint64_t updates_ms = scheduler->placing.updates_due_ms;
+
+    if (!scheduler->placing.wanted)
+        return earlier_ms(updates_ms, scheduler->own_moves.next_ms);
+    return may_decide(scheduler) ? earlier_ms(updates_ms, decision_due_ms(scheduler)) : updates_ms;
 }

@@ -13,11 +13,14 @@ bool scheduler_needs_update(const struct scheduler *scheduler, const struct regi
 
 /* Wants a decision at once if the kept copy of a marked unit must stop, or become the current one.
  * Notes the marked units that have moved, for the next decision. */
-void scheduler_review_kept_copies(struct scheduler *scheduler);
+void scheduler_review_kept_copies(struct scheduler *scheduler, struct effects *out);
 
-/* Proposes a command if there is anything to change. Sets placing.wanted if one command could not hold all
- * of it. */
+/* Proposes a command if a decision is due and changes anything. Sets placing.wanted if one command could not
+ * hold all of it. */
 void scheduler_decide(struct scheduler *scheduler, struct effects *out);
+uint64_t scheduler_decision_deadline_ms(const struct scheduler *scheduler);
+void scheduler_begin_placing(struct scheduler *scheduler);
+void scheduler_forget_placing(struct scheduler *scheduler);
 
 /* The command's outcome is known: logs those of its placements that the registry has now. */
 void scheduler_end_decision(struct scheduler *scheduler, bool applied, struct effects *out);

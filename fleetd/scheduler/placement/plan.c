@@ -307,7 +307,7 @@ void scheduler_catch_up(struct scheduler *scheduler)
     scheduler_load_plan(scheduler); /* A plan would be outdated before anything asks for it. */
 }
 
-void scheduler_mark_regrouped(struct scheduler *scheduler)
+void scheduler_mark_regrouped(struct scheduler *scheduler, struct effects *out)
 {
     _cleanup_(strlist_done) struct strlist ids = {0};
 

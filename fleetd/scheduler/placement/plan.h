@@ -17,7 +17,7 @@ void scheduler_load_plan(struct scheduler *scheduler);
 /* Reads the facts if many are outdated, so that no later update is long. Called at the end of a turn. */
 void scheduler_catch_up(struct scheduler *scheduler);
 /* Marks the global units on the machines where the plan has changed which of them apply. */
-void scheduler_mark_regrouped(struct scheduler *scheduler);
+void scheduler_mark_regrouped(struct scheduler *scheduler, struct effects *out);
 
 /* The changes of the plan as it would be with the facts of 'changed' instead of the present ones. The caller
  * frees it with plan_free(). */

@@ -20,7 +20,6 @@ void scheduler_take_digest(struct scheduler *scheduler, struct host *host, const
 void scheduler_take_pull_reply(struct scheduler *scheduler, const char *machine_id, const char *hash,
                                const Fleet__HostReply *reply);
 
-/* Before the shares of a turn. */
 void scheduler_review_digests(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_digests_deadline_ms(const struct scheduler *scheduler);
 void scheduler_forget_digests(struct scheduler *scheduler);

@@ -14,6 +14,16 @@
 /* Reports of a digest that count for one request. They wait for no budget, and each may cause a share. */
 #define DIGESTS_MAX 3u
 
+struct prepare_requests {
+    struct prepare_request *items; /* By key. */
+    struct effects unsent;
+};
+
+const struct prepare_request *prepare_request_first(const struct scheduler *scheduler)
+{
+    return scheduler->requests->items;
+}
+
 static char *key_of(const char *unit, const char *machine_id)
 {
     return machine_id[0] != '\0' ? xasprintf("%s %s", unit, machine_id) : xstrdup(unit);
@@ -104,7 +114,7 @@ struct prepare_request *prepare_request_make(struct scheduler *scheduler, const 
         .unit = xstrdup(unit->name),
         .since = since,
         .session_id = host->session_id,
-        .number = ++scheduler->requests->count,
+        .number = ++scheduler->request_count,
         .text = xstrdup(""),
     };
     memcpy(request->machine_id, host->id, sizeof request->machine_id);
@@ -191,9 +201,15 @@ void scheduler_send_requests(struct scheduler *scheduler, struct effects *out)
     effects_done(unsent);
 }
 
+void scheduler_init_requests(struct scheduler *scheduler)
+{
+    scheduler->requests = NEW0(struct prepare_requests);
+}
+
 void scheduler_forget_requests(struct scheduler *scheduler)
 {
     while (scheduler->requests->items != NULL)
         request_free(scheduler, scheduler->requests->items);
     effects_done(&scheduler->requests->unsent);
+    free(scheduler->requests);
 }

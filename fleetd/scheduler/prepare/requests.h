@@ -26,12 +26,8 @@ struct prepare_request {
     UT_hash_handle hh;
 };
 
-struct prepare_requests {
-    struct prepare_request *items; /* By key. */
-    uint64_t count;
-    struct effects unsent;
-};
-
+const struct prepare_request *
+prepare_request_first(const struct scheduler *scheduler); /* NULL: there is none. */
 /* 'machine_id': of a global unit; otherwise "". NULL: there is none. */
 struct prepare_request *prepare_request_find(const struct scheduler *scheduler, const char *unit,
                                              const char *machine_id);
@@ -64,6 +60,6 @@ bool prepare_request_takes_digest(struct scheduler *scheduler, const struct host
 char *prepare_request_progress(const struct scheduler *scheduler, const char *machine_id,
                                const struct prepare_request *request);
 
-/* At the end of a turn, after the shares. */
 void scheduler_send_requests(struct scheduler *scheduler, struct effects *out);
+void scheduler_init_requests(struct scheduler *scheduler);
 void scheduler_forget_requests(struct scheduler *scheduler);

@@ -24,6 +24,5 @@ const struct prepare_request *scheduler_successor_request(const struct scheduler
 /* Whether an old copy of the unit waits for a preparation that has failed. */
 bool scheduler_successor_has_failed(const struct scheduler *scheduler, const struct registry_unit *unit);
 
-/* Makes and ends the requests for the marked units, and marks the units that move with them. Called before
- * the shares are updated. */
+/* Makes and ends the requests for the marked units, and marks the units that move with them. */
 void scheduler_review_successors(struct scheduler *scheduler, struct effects *out);

@@ -180,10 +180,10 @@ void tracked_remove(struct problems *problems, struct subject *subject, struct t
     free(tracked);
 }
 
-void problems_clear(struct problems *problems)
+void problems_free(struct problems *problems)
 {
     for (size_t type = 0; type < SUBJECT_TYPE_COUNT; type++)
         while (problems->subjects[type] != NULL)
             subject_free(problems, problems->subjects[type]);
-    *problems = (struct problems){0};
+    free(problems);
 }

@@ -8,7 +8,7 @@
 #include "base/budget.h"
 #include "base/name_map.h"
 #include "fleetd/scheduler/problems/problems.h"
-#include "fleetd/scheduler/scenarios/spare_room.h"
+#include "fleetd/scheduler/problems/spare_room.h"
 #include "raftstore/registry/registry.h"
 
 /* A unit is flapping if systemd has restarted it this often within this time. */
@@ -107,4 +107,4 @@ void tracked_remove(struct problems *problems, struct subject *subject, struct t
 
 /* The machine's state or membership may have changed. */
 void problems_note_machine(struct problems *problems, const char *machine_id);
-void problems_clear(struct problems *problems);
+void problems_free(struct problems *problems);

@@ -130,6 +130,16 @@ static void adopt(struct scheduler *scheduler, const struct registry_problem *st
         subject_enqueue(scheduler->problems, subject, QUEUE_NOW, scheduler->now_ms);
 }
 
+void scheduler_init_problems(struct scheduler *scheduler)
+{
+    scheduler->problems = NEW0(struct problems);
+}
+
+void scheduler_forget_problems(struct scheduler *scheduler)
+{
+    problems_free(scheduler->problems);
+}
+
 void scheduler_adopt_problems(struct scheduler *scheduler)
 {
     scheduler->problems->lead_ms = scheduler->now_ms;
@@ -254,7 +264,7 @@ static void store_all(struct scheduler *scheduler)
             store(scheduler, problem);
 }
 
-void scheduler_review_problems(struct scheduler *scheduler)
+void scheduler_review_problems(struct scheduler *scheduler, struct effects *out)
 {
     struct problems *problems = scheduler->problems;
     struct subject *subject;

@@ -9,8 +9,9 @@
 
 #include "fleetd/scheduler/state.h"
 
+void scheduler_init_problems(struct scheduler *scheduler);
+void scheduler_forget_problems(struct scheduler *scheduler);
 void scheduler_adopt_problems(struct scheduler *scheduler); /* This host begins to lead. */
 
-/* Called at the end of each turn, before the marks are cleared. */
-void scheduler_review_problems(struct scheduler *scheduler);
+void scheduler_review_problems(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_problems_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */

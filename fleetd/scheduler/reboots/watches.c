@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/state.h"
 
 static void watch_done(void *value)
 {
@@ -40,4 +41,15 @@ void reboot_watches_clear(struct reboot_watches *watches)
     name_map_done(&watches->by_machine, watch_done);
     free(watches->obstacle);
     *watches = (struct reboot_watches){0};
+}
+
+void scheduler_init_reboots(struct scheduler *scheduler)
+{
+    scheduler->reboots = NEW0(struct reboot_watches);
+}
+
+void scheduler_forget_reboots(struct scheduler *scheduler)
+{
+    reboot_watches_clear(scheduler->reboots);
+    free(scheduler->reboots);
 }

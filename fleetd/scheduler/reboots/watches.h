@@ -29,3 +29,7 @@ struct reboot_watch *reboot_watch_find(const struct reboot_watches *watches, con
                                        uint64_t version);
 struct reboot_watch *reboot_watch_get(struct reboot_watches *watches, const struct registry_reboot *reboot);
 void reboot_watches_clear(struct reboot_watches *watches);
+
+struct scheduler;
+void scheduler_init_reboots(struct scheduler *scheduler);
+void scheduler_forget_reboots(struct scheduler *scheduler);

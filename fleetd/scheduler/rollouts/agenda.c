@@ -118,9 +118,9 @@ void agenda_take_due(struct scheduler *scheduler, struct name_set *ret)
         read_mark(scheduler, mark, ret);
     if (scheduler->marks.table != NULL || agenda_deadline_ms(scheduler) <= now_ms)
         agenda_add_all(scheduler, &rollouts->linked, now_ms);
-    if (rollouts->machines_changed)
+    if (scheduler->marks.machines_changed)
         review_unplaced(scheduler, &rollouts->unplaced);
-    if (rollouts->decided)
+    if (scheduler->marks.all_placed)
         review_unplaced(scheduler, &rollouts->placing);
     for (struct rollout_view *view = rollouts->due_ms != UINT64_MAX ? rollouts->views : NULL; view != NULL;
          view = view->hh.next)

@@ -61,6 +61,13 @@ void instance_watch_set_unproven(struct scheduler *scheduler, struct instance_wa
         timetable_add(&scheduler->moves.handovers, watch->key, scheduler->now_ms);
 }
 
+void instance_watch_free(struct instance_watch *watch)
+{
+    free(watch->key);
+    free(watch->why);
+    free(watch);
+}
+
 void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *watch)
 {
     struct prepare_request *request = prepare_request_find(scheduler, watch->key, ""); /* It has that key. */
@@ -71,9 +78,7 @@ void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *w
     scheduler_outdate(scheduler, watch->key);
     DL_DELETE(watch->view->watches, watch);
     HASH_DEL(scheduler->rollouts->watches, watch);
-    free(watch->key);
-    free(watch->why);
-    free(watch);
+    instance_watch_free(watch);
 }
 
 static void set_state(struct instance_watch *watch, enum instance_state state, char *why)

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hash_free.h"
 #include "base/times.h"
 #include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/credentials.h"
@@ -46,15 +47,20 @@ static void read_policy(struct rollout_view *view, const struct registry_content
     view->prepare_ms = requirements->prepare.needed ? prepare_timeout_ms(&requirements->prepare) : 0;
 }
 
+static void view_free(struct rollout_view *view)
+{
+    free(view->waits_for);
+    free(view->unit);
+    free(view);
+}
+
 static void remove_view(struct scheduler *scheduler, struct rollout_view *view)
 {
     while (view->watches != NULL)
         instance_watch_remove(scheduler, view->watches);
     timetable_remove(&scheduler->rollouts->agenda, view->unit);
     HASH_DEL(scheduler->rollouts->views, view);
-    free(view->waits_for);
-    free(view->unit);
-    free(view);
+    view_free(view);
 }
 
 static struct rollout_view *get_view(struct scheduler *scheduler, const struct registry_unit *unit,
@@ -86,17 +92,22 @@ static struct rollout_view *get_view(struct scheduler *scheduler, const struct r
     return view;
 }
 
+void scheduler_init_rollouts(struct scheduler *scheduler)
+{
+    scheduler->rollouts = NEW0(struct rollouts);
+    scheduler->rollouts->due_ms = UINT64_MAX;
+}
+
 void scheduler_forget_rollouts(struct scheduler *scheduler)
 {
-    while (scheduler->rollouts->views != NULL)
-        remove_view(scheduler, scheduler->rollouts->views);
+    HASH_FREE_ALL(scheduler->rollouts->watches, instance_watch_free);
+    HASH_FREE_ALL(scheduler->rollouts->views, view_free);
     timetable_done(&scheduler->rollouts->agenda);
-    scheduler->rollouts->budget = (struct budget){0};
     name_set_done(&scheduler->rollouts->linked);
     name_set_done(&scheduler->rollouts->unstepped);
     name_set_done(&scheduler->rollouts->unplaced);
     name_set_done(&scheduler->rollouts->placing);
-    scheduler->rollouts->due_ms = UINT64_MAX;
+    free(scheduler->rollouts);
 }
 
 /* ---- steps ---- */
@@ -681,7 +692,7 @@ void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out)
     if (!scheduler->placing.off)
         agenda_take_due(scheduler, &due);
     rollouts->due_ms = UINT64_MAX;
-    rollouts->machines_changed = rollouts->decided = false;
+    scheduler->marks.machines_changed = scheduler->marks.all_placed = false;
     if (name_set_count(&due) > 0)
         review_all(scheduler, &due, &steps);
     if (steps.body.n_changes > 0)
@@ -698,7 +709,7 @@ uint64_t scheduler_rollouts_deadline_ms(const struct scheduler *scheduler)
 {
     if (scheduler->placing.off)
         return UINT64_MAX;
-    return scheduler->rollouts->machines_changed
+    return scheduler->marks.machines_changed
                ? scheduler->now_ms
                : earlier_ms(scheduler->rollouts->due_ms, agenda_deadline_ms(scheduler));
 }

@@ -42,11 +42,11 @@ struct rollout_view {
     UT_hash_handle hh;
 };
 
-/* Called at the end of each turn, before the marks are cleared. */
 void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out);
 /* The proposed steps were applied, or refused. */
 void scheduler_end_rollout_steps(struct scheduler *scheduler, bool applied, struct effects *out);
 uint64_t scheduler_rollouts_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */
+void scheduler_init_rollouts(struct scheduler *scheduler);
 void scheduler_forget_rollouts(struct scheduler *scheduler);
 
 /* Whether the rollout is paused because of a fault. A pause by a user, or after the canary step, is none. */

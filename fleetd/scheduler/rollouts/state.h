@@ -47,10 +47,10 @@ struct rollouts {
     struct budget budget;    /* For the instances that are reviewed. */
     struct name_set linked;  /* Those that depend on other units, and so are due after any mark or review. */
     struct name_set unstepped; /* Those that wait for the outcome of the command in flight. */
-    struct name_set unplaced;  /* Those with an instance that has no machine, */
-    struct name_set placing;   /* and those where such an instance was about to get one. */
-    bool machines_changed;     /* So the former are due, */
-    bool decided;              /* or the latter: a decision had nothing left to place. */
+    struct name_set
+        unplaced; /* Those with an instance that has no machine. Due after marks.machines_changed. */
+    struct name_set
+        placing; /* Those with an instance that was about to get a machine. Due after marks.all_placed. */
 };
 
 /* The watch of a unit that is not global; NULL: no rollout has it. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include "fleetd/scheduler/scenarios/spare_room.h"
+#include "fleetd/scheduler/problems/spare_room.h"
 
 #include "base/alloc.h"
 #include "fleetd/scheduler/liveness/unreachable.h"
