@@ -30,15 +30,14 @@ static int usage(const struct verb *verb, const char *text)
 /* Refuses options and arguments that 'verb' does not have. */
 static int check_usage(const struct ctl *ctl, const struct verb *verb, size_t count)
 {
-    const uint64_t wrong = ctl->options.used & ~(verb->options | OPTION_EVERYWHERE);
+    const char *wrong = ctl_options_wrong(&ctl->options, verb->options);
 
-    if (wrong == OPTION_FORMAT && (verb->options & OPTION_OUTPUT) != 0) {
-        print_error("fleetctl %s: --output must be text, json or json-pretty", verb->name);
+    if (wrong != NULL) {
+        print_error("fleetctl %s: there is no option --%s", verb->name, wrong);
         return CTL_EXIT_USAGE;
     }
-    if (wrong != 0) {
-        print_error("fleetctl %s: there is no option --%s", verb->name,
-                    ctl_options_wrong(&ctl->options, verb->options | OPTION_EVERYWHERE));
+    if (ctl->options.has_journal_format && strstr(verb->options, "output:journal") == NULL) {
+        print_error("fleetctl %s: --output must be text, json or json-pretty", verb->name);
         return CTL_EXIT_USAGE;
     }
     if (count < verb->args_min && ctl->selector.count == 0)
@@ -50,7 +49,7 @@ static int check_usage(const struct ctl *ctl, const struct verb *verb, size_t co
 
 static int read_options(struct ctl *ctl, const struct verb *verb, struct err *err)
 {
-    int r = ctl_options_settle(&ctl->options, verb->options | OPTION_EVERYWHERE, err);
+    int r = ctl_options_settle(&ctl->options, verb->options, err);
 
     for (size_t i = 0; i < ctl->options.labels.count && r == 0; i++) {
         r = selector_add(&ctl->selector, ctl->options.labels.items[i], err);
@@ -94,7 +93,7 @@ static int run(struct ctl *ctl, int argc, char **argv)
     if (ctl->options.version)
         return verb_version(ctl, &none);
     if (ctl->options.args.count == 0 && !ctl->options.help &&
-        (ctl->options.used & (OPTION_STATES | OPTION_LABEL)) != 0)
+        ctl_options_given(&ctl->options, "state failed all label") != NULL)
         return run_verb(ctl, verb_find("list-units", NULL), &none); /* Like "systemctl --failed". */
     if (ctl->options.args.count == 0)
         return verb_help(ctl, &none);

@@ -39,221 +39,239 @@ enum kind {
     IGNORED_TEXT,
 };
 
+/* The help has the order of the rows. */
 static const struct row {
-    const char *name; /* Several rows may set the same field. */
+    const char *name;
     char letter;
     enum kind kind;
-    uint64_t bit;
     size_t offset;
     const char *value, *help; /* 'help' NULL: not shown. */
+    const char *variant;  /* The row gives an earlier option another help text and letter, for some verbs. */
+    const char *alias_of; /* The row is only another name for this option. */
 } rows[] = {
-#define FIELD(f) offsetof(struct ctl_options, f)
-    {"full", 'l', BOOL, OPTION_FULL, FIELD(full), NULL, "show machine IDs, hashes and columns in full"},
-    {"l", 0, BOOL, OPTION_FULL, FIELD(full), NULL, NULL},
-    {"no-legend", 0, BOOL, OPTION_NO_LEGEND, FIELD(no_legend), NULL, "do not print the header line"},
-    {"fields", 0, TEXT, OPTION_FIELDS, FIELD(fields), "A,B,...", "show these columns"},
-    {"output", 'o', MODE, OPTION_OUTPUT, FIELD(output), "FORMAT", "text, json or json-pretty"},
-    {"output", 0, MODE, OPTION_FORMAT, FIELD(output), "FORMAT",
-     "short, short-iso, short-precise, short-unix, cat, json or json-pretty"},
-    {"lines", 'n', LINES, OPTION_LINES, FIELD(lines), "N", "show the last N entries, or all"},
-    {"since", 'S', TEXT, OPTION_SEARCH, FIELD(since), "TIME",
+#define FIELD(f) .offset = offsetof(struct ctl_options, f)
+    {"full", 'l', BOOL, FIELD(full), NULL, "show machine IDs, hashes and columns in full"},
+    {"l", .alias_of = "full"},
+    {"no-legend", 0, BOOL, FIELD(no_legend), NULL, "do not print the header line"},
+    {"fields", 0, TEXT, FIELD(fields), "A,B,...", "show these columns"},
+    {"output", 'o', MODE, FIELD(output), "FORMAT", "text, json or json-pretty"},
+    {"output", 'o', MODE, FIELD(output), "FORMAT",
+     "short, short-iso, short-precise, short-unix, cat, json or json-pretty", .variant = "journal"},
+    {"lines", 'n', LINES, FIELD(lines), "N", "show the last N entries, or all"},
+    {"since", 'S', TEXT, FIELD(since), "TIME",
      "show entries since this time: -1h, yesterday, \"2026-11-26 14:10\""},
-    {"until", 'U', TEXT, OPTION_SEARCH, FIELD(until), "TIME", "show entries until this time"},
-    {"priority", 'p', TEXT, OPTION_SEARCH, FIELD(priority), "PRIORITY",
+    {"until", 'U', TEXT, FIELD(until), "TIME", "show entries until this time"},
+    {"priority", 'p', TEXT, FIELD(priority), "PRIORITY",
      "show entries of this priority or higher (err, 0..4)"},
-    {"grep", 'g', TEXT, OPTION_SEARCH, FIELD(grep), "PATTERN",
-     "show entries whose message matches this regular expression"},
-    {"run", 0, INT, OPTION_PAST_RUN, FIELD(past_run), "NUMBER",
+    {"grep", 'g', TEXT, FIELD(grep), "PATTERN", "show entries whose message matches this regular expression"},
+    {"run", 0, INT, FIELD(past_run), "NUMBER",
      "show entries of this job run (see list-runs); -1 is the latest run, -2 the one before"},
-    {"pager-end", 'e', BOOL, OPTION_SEARCH, FIELD(end), NULL, "show the last 1000 entries"},
-    {"catalog", 'x', IGNORED_BOOL, OPTION_SEARCH, 0, NULL, NULL}, /* For "-xeu UNIT". */
-    {"kind", 0, LIST, OPTION_EVENTS, FIELD(events.kinds), "KIND,...",
+    {"pager-end", 'e', BOOL, FIELD(end), NULL, "show the last 1000 entries"},
+    {"catalog", 'x', .kind = IGNORED_BOOL}, /* For "-xeu UNIT". */
+    {"kind", 0, LIST, FIELD(events.kinds), "KIND,...",
      "show these kinds: unit.crashed, machine, 'rollout.*'"},
-    {"user", 0, LIST, OPTION_EVENTS, FIELD(events.users), "NAME",
-     "show events caused by this user or client"},
-    {"after-cursor", 0, TEXT, OPTION_EVENTS, FIELD(events.after_cursor), "CURSOR",
-     "begin after the event with this cursor"},
-    {"cursor-file", 0, TEXT, OPTION_EVENTS, FIELD(events.cursor_file), "FILE",
+    {"user", 0, LIST, FIELD(events.users), "NAME", "show events caused by this user or client"},
+    {"after-cursor", 0, TEXT, FIELD(events.after_cursor), "CURSOR", "begin after the event with this cursor"},
+    {"cursor-file", 0, TEXT, FIELD(events.cursor_file), "FILE",
      "begin after the cursor in this file, and update the file"},
-    {"exec", 0, TEXT, OPTION_EVENTS, FIELD(events.exec), "COMMAND",
+    {"exec", 0, TEXT, FIELD(events.exec), "COMMAND",
      "run this shell command for each event, with JSON on stdin"},
-    {"state", 0, TEXT, OPTION_STATES, FIELD(state), "STATE,...",
-     "list units in these states: failed, running, ..."},
-    {"label", 0, LIST, OPTION_LABEL, FIELD(labels), "KEY=VALUE",
+    {"state", 0, TEXT, FIELD(state), "STATE,...", "list units in these states: failed, running, ..."},
+    {"label", 0, LIST, FIELD(labels), "KEY=VALUE",
      "select units with this label; if repeated, with all these labels"},
-    {"failed", 0, BOOL, OPTION_STATES, FIELD(failed), NULL, "list only failed units"},
-    {"all", 'a', BOOL, OPTION_STATES, FIELD(all), NULL, "list all units (the default)"},
-    {"signal", 's', TEXT, OPTION_SIGNAL, FIELD(signal), "SIGNAL",
-     "send this signal: HUP, SIGUSR1, 9 (default TERM)"},
-    {"kill-whom", 0, TEXT, OPTION_SIGNAL, FIELD(whom), "WHOM",
-     "signal these processes: main, control or all (the default)"},
-    {"kill-who", 0, TEXT, OPTION_SIGNAL, FIELD(whom), "WHOM", NULL},
-    {"property", 'p', LIST, OPTION_PROPERTY, FIELD(properties), "NAME,...", "show only these properties"},
-    {"value", 0, BOOL, OPTION_VALUE, FIELD(value), NULL, "show values without property names"},
-    {"follow", 'f', BOOL, OPTION_FOLLOW, FIELD(follow), NULL, "keep showing new entries"},
-    {"f", 0, BOOL, OPTION_FOLLOW, FIELD(follow), NULL, NULL},
-    {"sudo", 0, IGNORED_BOOL, OPTION_SUDO, 0, NULL, NULL},
-    {"no-block", 0, BOOL, OPTION_NO_BLOCK, FIELD(no_block), NULL, "do not wait for the operation to finish"},
-    {"block-attempts", 0, INT, OPTION_BLOCK_ATTEMPTS, FIELD(block_attempts), "N",
+    {"failed", 0, BOOL, FIELD(failed), NULL, "list only failed units"},
+    {"all", 'a', BOOL, FIELD(all), NULL, "list all units (the default)"},
+    {"signal", 's', TEXT, FIELD(signal), "SIGNAL", "send this signal: HUP, SIGUSR1, 9 (default TERM)"},
+    {"kill-whom", 0, TEXT, FIELD(whom), "WHOM", "signal these processes: main, control or all (the default)"},
+    {"kill-who", .alias_of = "kill-whom"},
+    {"property", 'p', LIST, FIELD(properties), "NAME,...", "show only these properties"},
+    {"value", 0, BOOL, FIELD(value), NULL, "show values without property names"},
+    {"follow", 'f', BOOL, FIELD(follow), NULL, "keep showing new entries"},
+    {"f", .alias_of = "follow"},
+    {"sudo", .kind = IGNORED_BOOL}, /* No command runs on a host. */
+    {"no-block", 0, BOOL, FIELD(no_block), NULL, "do not wait for the operation to finish"},
+    {"block-attempts", 0, INT, FIELD(block_attempts), "N",
      "wait at most 2N seconds (0: 10 minutes; negative: no limit)"},
-    {"automatic", 0, BOOL, OPTION_AUTOMATIC, FIELD(automatic), NULL,
-     "let the cluster decide again whether the machines vote"},
-    {"deadline", 0, DEADLINE, OPTION_DEADLINE, FIELD(deadline_ms), "TIME", "stop waiting after this time"},
-    {"replace", 0, BOOL, OPTION_REPLACE, FIELD(replace), NULL,
-     "replace stored units that differ from the local files"},
-    {"dry-run", 0, BOOL, OPTION_DRY_RUN, FIELD(dry_run), NULL, "show the changes without making them"},
-    {"all-at-once", 0, BOOL, OPTION_AT_ONCE, FIELD(at_once), NULL,
-     "skip the rolling update and change all instances now"},
-    {"if-unchanged", 0, TEXT, OPTION_APPLY, FIELD(if_unchanged), "INDEX",
+    {"automatic", 0, BOOL, FIELD(automatic), NULL, "let the cluster decide again whether the machines vote"},
+    {"deadline", 0, DEADLINE, FIELD(deadline_ms), "TIME", "stop waiting after this time"},
+    {"replace", 0, BOOL, FIELD(replace), NULL, "replace stored units that differ from the local files"},
+    {"dry-run", 0, BOOL, FIELD(dry_run), NULL, "show the changes without making them"},
+    {"all-at-once", 0, BOOL, FIELD(at_once), NULL, "skip the rolling update and change all instances now"},
+    {"if-unchanged", 0, TEXT, FIELD(if_unchanged), "INDEX",
      "apply only if the units are unchanged since --dry-run printed this index"},
-    {"prune", 0, BOOL, OPTION_APPLY, FIELD(prune), NULL,
-     "destroy units whose files were removed from these directories"},
-    {"pull", 0, BOOL, OPTION_APPLY, FIELD(pull), NULL,
+    {"prune", 0, BOOL, FIELD(prune), NULL, "destroy units whose files were removed from these directories"},
+    {"pull", 0, BOOL, FIELD(pull), NULL,
      "resolve image tags again, and update the containers whose image has changed"},
-    {"fatal-warnings", 0, BOOL, OPTION_FATAL_WARNINGS, FIELD(fatal_warnings), NULL,
-     "exit with 1 if there is a warning"},
-    {"fa", 0, BOOL, OPTION_STATES, FIELD(failed), NULL, NULL}, /* An abbreviation from before that option. */
-    {"message", 'm', TEXT, OPTION_MESSAGE, FIELD(message), "TEXT", "record this message in the history"},
-    {"to", 0, INT, OPTION_TO, FIELD(to), "REVISION",
-     "roll back to this revision (default: the last healthy one)"},
-    {"revision", 0, LIST, OPTION_REVISION, FIELD(revisions), "N",
-     "use this revision instead of the current one"},
-    {"generated", 0, BOOL, OPTION_GENERATED, FIELD(generated), NULL,
+    {"fatal-warnings", 0, BOOL, FIELD(fatal_warnings), NULL, "exit with 1 if there is a warning"},
+    {"fa", .alias_of = "failed"}, /* An abbreviation from before that option. */
+    {"message", 'm', TEXT, FIELD(message), "TEXT", "record this message in the history"},
+    {"to", 0, INT, FIELD(to), "REVISION", "roll back to this revision (default: the last healthy one)"},
+    {"revision", 0, LIST, FIELD(revisions), "N", "use this revision instead of the current one"},
+    {"generated", 0, BOOL, FIELD(generated), NULL,
      "show the generated unit files that systemd reads on each machine"},
-    {"empty", 0, BOOL, OPTION_MOVE, FIELD(empty), NULL, "start on the new machine without the unit's state"},
-    {"copied", 0, BOOL, OPTION_MOVE, FIELD(copied), NULL,
-     "start with the state that you have copied to MACHINE"},
-    {"what", 0, TEXT, OPTION_WHAT, FIELD(what), "state", "delete the directories of StateDirectory="},
-    {"max-moves", 0, INT, OPTION_MAX_MOVES, FIELD(max_moves), "N", "move at most N units"},
-    {"once", 0, BOOL, OPTION_TOP, FIELD(once), NULL, "print one table and exit"},
-    {"iterations", 'n', INT, OPTION_TOP, FIELD(iterations), "COUNT", "exit after COUNT tables"},
-    {"delay", 'd', SECONDS, OPTION_TOP, FIELD(delay_ms), "TIME", "refresh at this interval (default 3s)"},
-    {"lose", 0, LIST, OPTION_PLAN, FIELD(plan.lose), "MACHINE|KEY=VALUE",
-     "assume that these machines are lost"},
-    {"lose-any", 0, OPTIONAL_TEXT, OPTION_PLAN, FIELD(plan.lose_any), "KEY",
+    {"empty", 0, BOOL, FIELD(empty), NULL, "start on the new machine without the unit's state"},
+    {"copied", 0, BOOL, FIELD(copied), NULL, "start with the state that you have copied to MACHINE"},
+    {"what", 0, TEXT, FIELD(what), "state", "delete the directories of StateDirectory="},
+    {"max-moves", 0, INT, FIELD(max_moves), "N", "move at most N units"},
+    {"once", 0, BOOL, FIELD(once), NULL, "print one table and exit"},
+    {"iterations", 'n', INT, FIELD(iterations), "COUNT", "exit after COUNT tables"},
+    {"delay", 'd', SECONDS, FIELD(delay_ms), "TIME", "refresh at this interval (default 3s)"},
+    {"lose", 0, LIST, FIELD(plan.lose), "MACHINE|KEY=VALUE", "assume that these machines are lost"},
+    {"lose-any", 0, OPTIONAL_TEXT, FIELD(plan.lose_any), "KEY",
      "simulate the loss of each machine, or of each group with the same value of KEY"},
-    {"drain", 0, LIST, OPTION_PLAN, FIELD(plan.drain), "MACHINE|KEY=VALUE",
-     "assume that these machines are drained"},
-    {"listen", 0, TEXT, OPTION_DASHBOARD, FIELD(dashboard.listen), "PORT|unix:PATH",
+    {"drain", 0, LIST, FIELD(plan.drain), "MACHINE|KEY=VALUE", "assume that these machines are drained"},
+    {"listen", 0, TEXT, FIELD(dashboard.listen), "PORT|unix:PATH",
      "listen on this port of 127.0.0.1 (default: a free one), or on a socket"},
-    {"lis", 0, BOOL, OPTION_JOIN_TOKEN, FIELD(list), NULL, NULL}, /* An abbreviation from before --listen. */
-    {"origin", 0, TEXT, OPTION_DASHBOARD, FIELD(dashboard.origin), "URL",
-     "set the public URL of your reverse proxy"},
-    {"allow-changes", 0, BOOL, OPTION_DASHBOARD, FIELD(dashboard.allow_changes), NULL,
+    {"lis", .alias_of = "list"}, /* An abbreviation from before --listen. */
+    {"origin", 0, TEXT, FIELD(dashboard.origin), "URL", "set the public URL of your reverse proxy"},
+    {"allow-changes", 0, BOOL, FIELD(dashboard.allow_changes), NULL,
      "allow restart, scale, pause, resume, rollback and drain"},
-    {"sign", 0, IGNORED_BOOL, OPTION_SIGN, 0, NULL, NULL},
-    {"machine", 0, TEXT, OPTION_MACHINE, FIELD(machine), "MACHINE", "select this machine (ID or host name)"},
-    {"unit", 0, LIST, OPTION_UNIT, FIELD(units), "UNIT", "select the machine that has this unit"},
-    {"unit", 'u', LIST, OPTION_SEARCH, FIELD(units), "UNIT", "show entries of this unit or pattern"},
-    {"forward-agent", 'A', BOOL, OPTION_FORWARD_AGENT, FIELD(forward_agent), NULL,
-     "forward the local ssh agent"},
-    {"A", 0, BOOL, OPTION_FORWARD_AGENT, FIELD(forward_agent), NULL, NULL},
-    {"ssh-port", 0, PORT, OPTION_SSH_PORT, FIELD(ssh_port), "PORT", "connect to this port (default 22)"},
-    {"role", 0, TEXT, OPTION_CLIENT_CERT, FIELD(role), "ROLE", "grant admin, operator, viewer or scheduler"},
-    {"file", 0, TEXT, OPTION_CLIENT_CERT, FIELD(file), "FILE",
-     "write to this file (default NAME.pem; - is stdout)"},
-    {"file", 0, TEXT, OPTION_CREDENTIAL, FIELD(file), "FILE",
-     "read the value from this file (default: stdin)"},
-    {"only-on", 0, LIST, OPTION_CREDENTIAL, FIELD(only_on), "MACHINE,...",
+    {"sign", .kind = IGNORED_BOOL}, /* Scripts for the first fleet use it. */
+    {"machine", 0, TEXT, FIELD(machine), "MACHINE", "select this machine (ID or host name)"},
+    {"unit", 0, LIST, FIELD(units), "UNIT", "select the machine that has this unit"},
+    {"unit", 'u', LIST, FIELD(units), "UNIT", "show entries of this unit or pattern", .variant = "journal"},
+    {"forward-agent", 'A', BOOL, FIELD(forward_agent), NULL, "forward the local ssh agent"},
+    {"A", .alias_of = "forward-agent"},
+    {"ssh-port", 0, PORT, FIELD(ssh_port), "PORT", "connect to this port (default 22)"},
+    {"role", 0, TEXT, FIELD(role), "ROLE", "grant admin, operator, viewer or scheduler"},
+    {"file", 0, TEXT, FIELD(file), "FILE", "write to this file (default NAME.pem; - is stdout)"},
+    {"file", 0, TEXT, FIELD(file), "FILE", "read the value from this file (default: stdin)",
+     .variant = "credential"},
+    {"only-on", 0, LIST, FIELD(only_on), "MACHINE,...",
      "give the value only to these machines ('*': to all)"},
-    {"readmit", 0, LIST, OPTION_CREDENTIAL, FIELD(readmit), "MACHINE,...",
+    {"readmit", 0, LIST, FIELD(readmit), "MACHINE,...",
      "keep the value; send it to machines that joined with a new key"},
-    {"no-restart", 0, BOOL, OPTION_CREDENTIAL, FIELD(no_restart), NULL,
-     "let running units keep the old value"},
-    {"with-credentials", 0, BOOL, OPTION_WITH_CREDENTIALS, FIELD(with_credentials), NULL,
+    {"no-restart", 0, BOOL, FIELD(no_restart), NULL, "let running units keep the old value"},
+    {"with-credentials", 0, BOOL, FIELD(with_credentials), NULL,
      "include the values of credentials, unencrypted"},
     /* Abbreviations from before these options. */
-    {"fil", 0, TEXT, OPTION_CLIENT_CERT, FIELD(file), "FILE", NULL},
-    {"on", 0, BOOL, OPTION_TOP, FIELD(once), NULL, NULL},
-    {"w", 0, BOOL, OPTION_RUN, FIELD(run.wait), NULL, NULL},
-    {"ttl", 0, TEXT, OPTION_TTL, FIELD(ttl), "TIME",
+    {"fil", .alias_of = "file"},
+    {"on", .alias_of = "once"},
+    {"w", .alias_of = "wait"},
+    {"ttl", 0, TEXT, FIELD(ttl), "TIME",
      "expire after this time (default 1h for a join token, 365d for a client certificate, 2min for a "
      "dashboard link)"},
-    {"uses", 0, INT, OPTION_JOIN_TOKEN, FIELD(uses), "N", "admit at most N hosts (default: no limit)"},
-    {"use", 0, INT, OPTION_JOIN_TOKEN, FIELD(uses), "N", NULL}, /* An abbreviation from before --user. */
-    {"list", 0, BOOL, OPTION_JOIN_TOKEN, FIELD(list), NULL, "list join tokens"},
-    {"revoke", 0, TEXT, OPTION_JOIN_TOKEN, FIELD(revoke), "ID", "revoke this token"},
-    {"rev", 0, TEXT, OPTION_JOIN_TOKEN, FIELD(revoke), "ID",
-     NULL}, /* An abbreviation from before --revision. */
-    {"token-file", 0, TEXT, OPTION_JOIN, FIELD(token_file), "FILE",
-     "read the join token from this file (- is stdin)"},
-    {"voters", 0, INT, OPTION_INIT, FIELD(voters), "N", "set the number of voters: 1, 3, 5 or 7"},
-    {"status", 0, BOOL, OPTION_ROTATE, FIELD(show_status), NULL, "only show the progress of the rotation"},
-    {"cancel", 0, BOOL, OPTION_ROTATE, FIELD(cancel), NULL,
+    {"uses", 0, INT, FIELD(uses), "N", "admit at most N hosts (default: no limit)"},
+    {"use", .alias_of = "uses"}, /* An abbreviation from before --user. */
+    {"list", 0, BOOL, FIELD(list), NULL, "list join tokens"},
+    {"revoke", 0, TEXT, FIELD(revoke), "ID", "revoke this token"},
+    {"rev", .alias_of = "revoke"}, /* An abbreviation from before --revision. */
+    {"token-file", 0, TEXT, FIELD(token_file), "FILE", "read the join token from this file (- is stdin)"},
+    {"voters", 0, INT, FIELD(voters), "N", "set the number of voters: 1, 3, 5 or 7"},
+    {"status", 0, BOOL, FIELD(show_status), NULL, "only show the progress of the rotation"},
+    {"cancel", 0, BOOL, FIELD(cancel), NULL,
      "cancel the rotation, if the new CA has not issued a certificate yet"},
-    {"force", 0, BOOL, OPTION_FORCE, FIELD(force), NULL, "continue although a safety check fails"},
-    {"quiet", 'q', BOOL, OPTION_QUIET, FIELD(quiet), NULL, "suppress fleetctl's own output"},
-    {"verify", 0, BOOL, OPTION_VERIFY, FIELD(verify), NULL,
-     "check that FILE is a valid backup instead of writing it"},
-    {"wait", 0, BOOL, OPTION_RUN, FIELD(run.wait), NULL,
-     "show the command's output and exit with its status"},
-    {"wait", 0, BOOL, OPTION_WAIT_RUNNING, FIELD(run.wait), NULL,
-     "wait until the cluster is running and no unit is starting"},
-    {"pipe", 'P', BOOL, OPTION_RUN, FIELD(run.pipe), NULL,
+    {"force", 0, BOOL, FIELD(force), NULL, "continue although a safety check fails"},
+    {"quiet", 'q', BOOL, FIELD(quiet), NULL, "suppress fleetctl's own output"},
+    {"verify", 0, BOOL, FIELD(verify), NULL, "check that FILE is a valid backup instead of writing it"},
+    {"wait", 0, BOOL, FIELD(run.wait), NULL, "show the command's output and exit with its status"},
+    {"wait", 0, BOOL, FIELD(run.wait), NULL, "wait until the cluster is running and no unit is starting",
+     .variant = "cluster"},
+    {"pipe", 'P', BOOL, FIELD(run.pipe), NULL,
      "like --wait, but pass input, output and errors byte for byte"},
-    {"all", 0, BOOL, OPTION_RUN, FIELD(all), NULL, "run on every machine that fits, and wait"},
-    {"unit", 'u', LIST, OPTION_RUN, FIELD(units), "NAME", "set the unit name (default run-RANDOM)"},
-    {"property", 'p', LIST, OPTION_RUN, FIELD(properties), "NAME=VALUE",
-     "set a unit option: MemoryMax=1G, MachineMetadata=zone=a, ..."},
-    {"setenv", 'E', LIST, OPTION_RUN, FIELD(run.environment), "NAME[=VALUE]", "set an environment variable"},
-    {"description", 0, TEXT, OPTION_RUN, FIELD(run.description), "TEXT", "set the unit description"},
-    {"uid", 0, TEXT, OPTION_RUN, FIELD(run.uid), "USER", "run as this user"},
-    {"gid", 0, TEXT, OPTION_RUN, FIELD(run.gid), "GROUP", "run as this group"},
-    {"nice", 0, TEXT, OPTION_RUN, FIELD(run.nice), "NICE", "run with this nice level"},
-    {"slice", 0, TEXT, OPTION_RUN, FIELD(run.slice), "SLICE", "run in this slice"},
-    {"working-directory", 0, TEXT, OPTION_RUN, FIELD(run.working_directory), "PATH", "run in this directory"},
-    {"same-dir", 0, BOOL, OPTION_RUN, FIELD(run.same_dir), NULL, "run in the current directory"},
-    {"times", 0, INT, OPTION_RUN, FIELD(run.times), "N",
-     "run N times; %i in the command is the number of the run"},
-    {"parallel", 0, INT, OPTION_RUN, FIELD(run.parallel), "N", "limit concurrent runs to N"},
-    {"keep", 0, BOOL, OPTION_RUN, FIELD(run.keep), NULL, "keep the unit after the command exits"},
-    {"collect", 'G', BOOL, OPTION_RUN, FIELD(run.collect), NULL, NULL}, /* As without it. */
-    {"co", 0, BOOL, OPTION_RUN, FIELD(run.collect), NULL, NULL}, /* An abbreviation from before --copied. */
-    {"all", 0, BOOL, OPTION_REBOOT, FIELD(all), NULL, "reboot all machines"},
-    {"required", 0, BOOL, OPTION_REBOOT, FIELD(reboot.required), NULL,
-     "reboot the machines that have /run/reboot-required"},
-    {"parallel", 0, INT, OPTION_REBOOT, FIELD(run.parallel), "N", "reboot N machines at a time (default 1)"},
-    {"until", 0, TEXT, OPTION_REBOOT, FIELD(until), "TIME", "begin no reboot after this time: +2h, 05:00"},
-    {"allow-downtime", 0, BOOL, OPTION_REBOOT, FIELD(reboot.allow_downtime), NULL,
+    {"all", 0, BOOL, FIELD(all), NULL, "run on every machine that fits, and wait", .variant = "run"},
+    {"unit", 'u', LIST, FIELD(units), "NAME", "set the unit name (default run-RANDOM)", .variant = "run"},
+    {"property", 'p', LIST, FIELD(properties), "NAME=VALUE",
+     "set a unit option: MemoryMax=1G, MachineMetadata=zone=a, ...", .variant = "run"},
+    {"setenv", 'E', LIST, FIELD(run.environment), "NAME[=VALUE]", "set an environment variable"},
+    {"description", 0, TEXT, FIELD(run.description), "TEXT", "set the unit description"},
+    {"uid", 0, TEXT, FIELD(run.uid), "USER", "run as this user"},
+    {"gid", 0, TEXT, FIELD(run.gid), "GROUP", "run as this group"},
+    {"nice", 0, TEXT, FIELD(run.nice), "NICE", "run with this nice level"},
+    {"slice", 0, TEXT, FIELD(run.slice), "SLICE", "run in this slice"},
+    {"working-directory", 0, TEXT, FIELD(run.working_directory), "PATH", "run in this directory"},
+    {"same-dir", 0, BOOL, FIELD(run.same_dir), NULL, "run in the current directory"},
+    {"times", 0, INT, FIELD(run.times), "N", "run N times; %i in the command is the number of the run"},
+    {"parallel", 0, INT, FIELD(run.parallel), "N", "limit concurrent runs to N"},
+    {"keep", 0, BOOL, FIELD(run.keep), NULL, "keep the unit after the command exits"},
+    {"collect", 'G', BOOL, FIELD(run.collect), NULL, NULL}, /* As without it. */
+    {"co", .alias_of = "collect"},                          /* An abbreviation from before --copied. */
+    {"all", 0, BOOL, FIELD(all), NULL, "reboot all machines", .variant = "reboot"},
+    {"required", 0, BOOL, FIELD(reboot.required), NULL, "reboot the machines that have /run/reboot-required"},
+    {"parallel", 0, INT, FIELD(run.parallel), "N", "reboot N machines at a time (default 1)",
+     .variant = "reboot"},
+    {"until", 0, TEXT, FIELD(until), "TIME", "begin no reboot after this time: +2h, 05:00",
+     .variant = "reboot"},
+    {"allow-downtime", 0, BOOL, FIELD(reboot.allow_downtime), NULL,
      "accept downtime of units that cannot move, or of the leader"},
-    {"resume", 0, BOOL, OPTION_REBOOT, FIELD(reboot.resume), NULL, "retry the failed machine, and continue"},
-    {"cancel", 0, BOOL, OPTION_REBOOT, FIELD(cancel), NULL,
-     "remove the named machines, or all, from the queue"},
+    {"resume", 0, BOOL, FIELD(reboot.resume), NULL, "retry the failed machine, and continue"},
+    {"cancel", 0, BOOL, FIELD(cancel), NULL, "remove the named machines, or all, from the queue",
+     .variant = "reboot"},
     /* Abbreviations from before --required. */
-    {"req", 0, SECONDS, OPTION_GLOBAL, FIELD(request_timeout_ms), "TIME", NULL},
-    {"requ", 0, SECONDS, OPTION_GLOBAL, FIELD(request_timeout_ms), "TIME", NULL},
-    {"endpoint", 0, TEXT, OPTION_GLOBAL, FIELD(endpoint), "URL", "connect to this unix, http or https URL"},
-    {"tunnel", 0, TEXT, OPTION_GLOBAL, FIELD(tunnel), "HOST[:PORT]", "connect through this host with ssh"},
-    {"request-timeout", 0, SECONDS, OPTION_GLOBAL, FIELD(request_timeout_ms), "TIME",
+    {"req", .alias_of = "request-timeout"},
+    {"requ", .alias_of = "request-timeout"},
+    {"endpoint", 0, TEXT, FIELD(endpoint), "URL", "connect to this unix, http or https URL"},
+    {"tunnel", 0, TEXT, FIELD(tunnel), "HOST[:PORT]", "connect through this host with ssh"},
+    {"request-timeout", 0, SECONDS, FIELD(request_timeout_ms), "TIME",
      "set the request timeout (default 10s)"},
-    {"ca-file", 0, TEXT, OPTION_REMOTE, FIELD(ca_file), "FILE", "https: trust these CA certificates"},
-    {"cert-file", 0, TEXT, OPTION_REMOTE, FIELD(cert_file), "FILE", "https: use this client certificate"},
-    {"key-file", 0, TEXT, OPTION_REMOTE, FIELD(key_file), "FILE", "https: use this private key"},
-    {"ssh-username", 0, TEXT, OPTION_REMOTE, FIELD(ssh_username), "NAME", "ssh: log in as this user"},
-    {"ssh-timeout", 0, SECONDS, OPTION_REMOTE, FIELD(ssh_timeout_ms), "TIME",
-     "ssh: set the connection timeout"},
-    {"strict-host-key-checking", 0, TRISTATE, OPTION_REMOTE, FIELD(host_key_checking), NULL,
+    {"ca-file", 0, TEXT, FIELD(ca_file), "FILE", "https: trust these CA certificates"},
+    {"cert-file", 0, TEXT, FIELD(cert_file), "FILE", "https: use this client certificate"},
+    {"key-file", 0, TEXT, FIELD(key_file), "FILE", "https: use this private key"},
+    {"ssh-username", 0, TEXT, FIELD(ssh_username), "NAME", "ssh: log in as this user"},
+    {"ssh-timeout", 0, SECONDS, FIELD(ssh_timeout_ms), "TIME", "ssh: set the connection timeout"},
+    {"strict-host-key-checking", 0, TRISTATE, FIELD(host_key_checking), NULL,
      "ssh: =false accepts any host key"},
-    {"known-hosts-file", 0, TEXT, OPTION_REMOTE, FIELD(known_hosts_file), "FILE",
-     "ssh: read host keys from this file"},
-    {"debug", 0, BOOL, OPTION_GLOBAL, FIELD(debug), NULL, "print every request on stderr"},
-    {"no-pager", 0, IGNORED_BOOL, OPTION_REMOTE, 0, NULL, NULL}, /* There is no pager. */
-    {"driver", 0, TEXT, OPTION_REMOTE, FIELD(driver), "API", NULL},
-    {"etcd-cafile", 0, TEXT, OPTION_REMOTE, FIELD(ca_file), "FILE", NULL},
-    {"etcd-certfile", 0, TEXT, OPTION_REMOTE, FIELD(cert_file), "FILE", NULL},
-    {"etcd-keyfile", 0, TEXT, OPTION_REMOTE, FIELD(key_file), "FILE", NULL},
-    {"etcd-key-prefix", 0, IGNORED_TEXT, OPTION_REMOTE, 0, "PREFIX", NULL},
-    {"experimental-api", 0, IGNORED_BOOL, OPTION_REMOTE, 0, NULL, NULL},
-    {"help", 'h', BOOL, OPTION_GLOBAL, FIELD(help), NULL, "show help"},
-    {"h", 0, BOOL, OPTION_GLOBAL, FIELD(help), NULL, NULL},
-    {"version", 'v', BOOL, OPTION_GLOBAL, FIELD(version), NULL, "show the version"},
+    {"known-hosts-file", 0, TEXT, FIELD(known_hosts_file), "FILE", "ssh: read host keys from this file"},
+    {"debug", 0, BOOL, FIELD(debug), NULL, "print every request on stderr"},
+    {"no-pager", .kind = IGNORED_BOOL}, /* There is no pager. */
+    {"driver", 0, TEXT, FIELD(driver), "API", NULL},
+    {"etcd-cafile", .alias_of = "ca-file"},
+    {"etcd-certfile", .alias_of = "cert-file"},
+    {"etcd-keyfile", .alias_of = "key-file"},
+    {"etcd-key-prefix", .kind = IGNORED_TEXT},
+    {"experimental-api", .kind = IGNORED_BOOL},
+    {"help", 'h', BOOL, FIELD(help), NULL, "show help"},
+    {"h", .alias_of = "help"},
+    {"version", 'v', BOOL, FIELD(version), NULL, "show the version"},
 #undef FIELD
 };
 
+static_assert(ARRAY_SIZE(rows) <= OPTIONS_ROWS_MAX, "'given' has an element for each row");
+
+static const struct row *first_row_named(const char *name)
+{
+    const struct row *row = rows;
+
+    while (!streq(row->name, name))
+        row++;
+    return row;
+}
+
+/* Returns the row that has the option's kind and field. */
+static const struct row *resolve_alias(const struct row *row)
+{
+    return row->alias_of != NULL ? first_row_named(row->alias_of) : row;
+}
+
+/* Whether 'word' is in the list 'names', at its end or before one of the characters in 'ends'. */
+static bool has_word(const char *names, const char *word, const char *ends)
+{
+    for (const char *p = strstr(names, word); p != NULL; p = strstr(p + 1, word))
+        if ((p == names || p[-1] == ' ') && strchr(ends, p[strlen(word)]) != NULL)
+            return true;
+    return false;
+}
+
+/* Whether 'names' has exactly this row or, for an alias, its option. */
+static bool is_listed(const struct row *row, const char *names)
+{
+    _cleanup_(freep) char *variant =
+        row->variant != NULL ? xasprintf("%s:%s", row->name, row->variant) : NULL;
+
+    return has_word(names, variant != NULL ? variant : resolve_alias(row)->name, " ");
+}
+
+/* getopt_long() finds the first row of a name, so every variant allows that row, too. */
+static bool is_allowed(const struct row *row, const char *names)
+{
+    return is_listed(row, names) || (row->variant == NULL && has_word(names, row->name, ":"));
+}
+
 static bool takes_value(const struct row *row)
 {
-    return row->kind != BOOL && row->kind != TRISTATE && row->kind != IGNORED_BOOL &&
-           row->kind != OPTIONAL_TEXT;
+    const enum kind kind = resolve_alias(row)->kind;
+
+    return kind != BOOL && kind != TRISTATE && kind != IGNORED_BOOL && kind != OPTIONAL_TEXT;
 }
 
 static int parse_bool(const char *text, bool *ret, struct err *err)
@@ -352,14 +370,14 @@ static int parse_mode(const char *text, enum output_mode *ret, struct err *err)
 
 static int set_value(struct ctl_options *o, const struct row *row, const char *value, struct err *err)
 {
-    void *field = (char *)o + row->offset;
+    const struct row *option = resolve_alias(row);
+    void *field = (char *)o + option->offset;
     bool yes;
     int r;
 
-    if (row->kind == TEXT && str_has_prefix(row->name, "etcd-"))
-        print_warning("--%s is deprecated, use --%.*s-file", row->name,
-                      (int)(strlen(row->name) - strlen("etcd-file")), row->name + strlen("etcd-"));
-    switch (row->kind) {
+    if (row != option && str_has_prefix(row->name, "etcd-"))
+        print_warning("--%s is deprecated, use --%s", row->name, option->name);
+    switch (option->kind) {
     case BOOL: return parse_bool(value, field, err);
     case TRISTATE:
         r = parse_bool(value, &yes, err);
@@ -394,11 +412,10 @@ static char *variable_name(const char *option)
     return name;
 }
 
-/* Whether the option is a setting, unlike --help and --version. */
+/* Whether the option is a global setting, unlike --help and --version. */
 static bool is_setting(const struct row *row)
 {
-    return row->offset != offsetof(struct ctl_options, help) &&
-           row->offset != offsetof(struct ctl_options, version);
+    return is_listed(row, OPTIONS_GLOBAL) && !is_listed(row, "help version");
 }
 
 static void read_environment(struct ctl_options *o)
@@ -409,8 +426,7 @@ static void read_environment(struct ctl_options *o)
         struct err err = {0};
         int r;
 
-        if ((rows[i].bit & OPTION_EVERYWHERE) == 0 || !is_setting(&rows[i]) || value == NULL ||
-            value[0] == '\0')
+        if (value == NULL || value[0] == '\0' || !is_setting(&rows[i]))
             continue;
         r = set_value(o, &rows[i], value, &err);
         if (r < 0)
@@ -482,14 +498,13 @@ static const struct row *find_row(int c)
     return NULL;
 }
 
-/* Whether several options have this letter. No verb has two of them, and all take a value. */
+/* Whether the verb decides which row this letter means. No verb has two such rows, and all take a value. */
 static bool is_shared(int letter)
 {
-    size_t count = 0;
-
-    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
-        count += rows[i].letter != 0 && rows[i].letter == letter;
-    return count > 1;
+    for (size_t i = 0; i < ARRAY_SIZE(rows) && letter != 0; i++)
+        if (rows[i].letter == letter && first_row_named(rows[i].name) != find_row(letter))
+            return true;
+    return false;
 }
 
 /* Whether the option 'word' takes the next word of the command line as its value. */
@@ -572,7 +587,7 @@ static int set_option(struct ctl_options *o, const struct row *row, const char *
     if (row->offset == offsetof(struct ctl_options, machine))
         strlist_add(&o->machines, value);
     o->given[row - rows] = true;
-    o->used |= row->kind == MODE && o->output > OUTPUT_JSON_PRETTY ? OPTION_FORMAT : row->bit;
+    o->has_journal_format |= o->output > OUTPUT_JSON_PRETTY;
     return 0;
 }
 
@@ -589,27 +604,17 @@ static void forget_shared(struct strlist *shared, char letter)
     shared->count = kept;
 }
 
-/* Rows with the same name are one option for getopt_long(), so that an abbreviation of it is not ambiguous.
- */
-static int first_row_named(const char *name)
-{
-    int i = 0;
-
-    while (!streq(rows[i].name, name))
-        i++;
-    return i;
-}
-
 static int read_words(struct ctl_options *o, int argc, char **argv, struct err *err)
 {
     _cleanup_(freep) char *letters = letters_of_all();
     struct option table[ARRAY_SIZE(rows) + 1] = {0};
     int c, r;
 
+    /* Rows with the same name are one option, so that an abbreviation of the name is not ambiguous. */
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
         table[i] = (struct option){.name = rows[i].name,
                                    .has_arg = takes_value(&rows[i]) ? required_argument : optional_argument,
-                                   .val = ROW_BASE + first_row_named(rows[i].name)};
+                                   .val = ROW_BASE + (int)(first_row_named(rows[i].name) - rows)};
     optind = 0; /* Resets getopt_long(): tests parse many times. */
     while ((c = getopt_long(argc, argv, letters, table, NULL)) != -1) {
         const struct row *row = c == '?' || c == ':' ? NULL : find_row(c);
@@ -642,33 +647,16 @@ static int read_command_line(struct ctl_options *o, int argc, char **argv, struc
     return r;
 }
 
-/* getopt_long() finds the first row of a name, but the verb may have a later one. */
-static void settle_switch(struct ctl_options *o, size_t row, uint64_t allowed)
-{
-    for (size_t i = row + 1; i < ARRAY_SIZE(rows); i++)
-        if (streq(rows[i].name, rows[row].name) && (rows[i].bit & allowed) != 0) {
-            o->given[row] = false;
-            o->given[i] = true;
-            o->used = (o->used & ~rows[row].bit) | rows[i].bit;
-        }
-    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
-        if (o->given[i] && rows[i].bit == rows[row].bit)
-            o->used |= rows[i].bit;
-}
-
-int ctl_options_settle(struct ctl_options *o, uint64_t allowed, struct err *err)
+int ctl_options_settle(struct ctl_options *o, const char *allowed, struct err *err)
 {
     int r = 0;
 
-    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
-        if (o->given[i] && rows[i].kind != LIST && rows[i].kind != MODE && (rows[i].bit & allowed) == 0)
-            settle_switch(o, i, allowed);
     for (size_t i = 0; i < o->shared.count && r == 0; i++) {
         const char letter = o->shared.items[i][0];
         const struct row *row = find_row(letter);
 
         for (size_t j = 0; j < ARRAY_SIZE(rows); j++)
-            if (rows[j].letter == letter && (rows[j].bit & allowed) != 0)
+            if (rows[j].letter == letter && is_listed(&rows[j], allowed))
                 row = &rows[j];
         r = set_option(o, row, o->shared.items[i] + 1, err);
     }
@@ -695,89 +683,28 @@ int ctl_options_parse(struct ctl_options *o, int argc, char **argv, struct err *
 
 void ctl_options_done(struct ctl_options *o)
 {
-    char *const texts[] = {o->endpoint,
-                           o->fields,
-                           o->driver,
-                           o->tunnel,
-                           o->ca_file,
-                           o->cert_file,
-                           o->key_file,
-                           o->ssh_username,
-                           o->known_hosts_file,
-                           o->machine,
-                           o->since,
-                           o->role,
-                           o->ttl,
-                           o->file,
-                           o->revoke,
-                           o->token_file,
-                           o->until,
-                           o->grep,
-                           o->priority,
-                           o->state,
-                           o->signal,
-                           o->whom,
-                           o->message,
-                           o->if_unchanged,
-                           o->events.cursor_file,
-                           o->events.after_cursor,
-                           o->events.exec,
-                           o->what,
-                           o->plan.lose_any,
-                           o->dashboard.listen,
-                           o->dashboard.origin,
-                           o->run.description,
-                           o->run.slice,
-                           o->run.uid,
-                           o->run.gid,
-                           o->run.nice,
-                           o->run.working_directory};
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        void *field = (char *)o + rows[i].offset;
 
-    for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
-        free(texts[i]);
+        if (rows[i].kind == TEXT || rows[i].kind == OPTIONAL_TEXT)
+            free(TAKE_PTR(*(char **)field)); /* A variant has the same field. */
+        else if (rows[i].kind == LIST)
+            strlist_done(field);
+    }
     strlist_done(&o->args);
     strlist_done(&o->machines);
-    strlist_done(&o->units);
-    strlist_done(&o->labels);
-    strlist_done(&o->revisions);
-    strlist_done(&o->only_on);
-    strlist_done(&o->readmit);
-    strlist_done(&o->properties);
-    strlist_done(&o->run.environment);
-    strlist_done(&o->events.kinds);
-    strlist_done(&o->events.users);
-    strlist_done(&o->plan.lose);
-    strlist_done(&o->plan.drain);
     strlist_done(&o->shared);
     *o = (struct ctl_options){0};
 }
 
-/* Whether a later row describes the same option better for this verb. */
-static bool is_said_later(size_t row, uint64_t bits)
-{
-    for (size_t i = row + 1; i < ARRAY_SIZE(rows); i++)
-        if (streq(rows[i].name, rows[row].name) && (rows[i].bit & bits) != 0)
-            return true;
-    return false;
-}
-
-/* A row without a letter has that of an earlier row that it replaces in the help. */
-static char letter_of(size_t row, uint64_t bits)
-{
-    for (size_t i = 0; i < row && rows[row].letter == 0; i++)
-        if (streq(rows[i].name, rows[row].name) && (rows[i].bit & bits) != 0)
-            return rows[i].letter;
-    return rows[row].letter;
-}
-
-void ctl_options_print_help(uint64_t bits, const char *except)
+void ctl_options_print_help(const char *names)
 {
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
         const struct row *row = &rows[i];
-        char letter[] = {'-', letter_of(i, bits), ',', ' ', '\0'};
+        char letter[] = {'-', row->letter, ',', ' ', '\0'};
         _cleanup_(freep) char *name = NULL;
 
-        if ((row->bit & bits) == 0 || row->help == NULL || streq(row->name, except) || is_said_later(i, bits))
+        if (row->help == NULL || !is_listed(row, names))
             continue;
         name = row->kind == OPTIONAL_TEXT
                    ? xasprintf("--%s[=%s]", row->name, row->value)
@@ -791,22 +718,30 @@ void ctl_options_print_help(uint64_t bits, const char *except)
 void ctl_options_repeat(const struct ctl_options *o, struct strlist *words)
 {
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
-        const void *field = (const char *)o + rows[i].offset;
+        const struct row *option = resolve_alias(&rows[i]);
+        const void *field = (const char *)o + option->offset;
 
         if (!o->given[i] || field == &o->dry_run || field == &o->if_unchanged)
             continue;
-        if (rows[i].kind == TEXT)
+        if (option->kind == TEXT)
             strlist_take(words, xasprintf("--%s=%s", rows[i].name, *(char *const *)field));
-        else if (rows[i].kind == BOOL && *(const bool *)field)
+        else if (option->kind == BOOL && *(const bool *)field)
             strlist_take(words, xasprintf("--%s", rows[i].name));
     }
 }
 
-const char *ctl_options_wrong(const struct ctl_options *o, uint64_t allowed)
+const char *ctl_options_wrong(const struct ctl_options *o, const char *allowed)
 {
-    static_assert(ARRAY_SIZE(rows) <= OPTIONS_ROWS_MAX, "a place for each");
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
-        if (o->given[i] && (rows[i].bit & allowed) == 0)
+        if (o->given[i] && !is_allowed(&rows[i], allowed) && !is_listed(&rows[i], OPTIONS_GLOBAL))
+            return rows[i].name;
+    return NULL;
+}
+
+const char *ctl_options_given(const struct ctl_options *o, const char *names)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
+        if (o->given[i] && is_allowed(&rows[i], names))
             return rows[i].name;
     return NULL;
 }

@@ -21,66 +21,13 @@
 #define OPTIONS_LINES_ALL               INT_MAX /* --lines=all */
 #define OPTIONS_ROWS_MAX                160
 
-/* Bits for struct verb's 'options' and struct ctl_options' 'used'. */
-enum option_bit {
-    OPTION_FULL = 1ull << 0,
-    OPTION_NO_LEGEND = 1ull << 1,
-    OPTION_FIELDS = 1ull << 2,
-    OPTION_OUTPUT = 1ull << 3,
-    OPTION_NO_BLOCK = 1ull << 4,
-    OPTION_BLOCK_ATTEMPTS = 1ull << 5,
-    OPTION_REPLACE = 1ull << 6,
-    OPTION_SIGN = 1ull << 7, /* Without effect; scripts for the first fleet use it. */
-    OPTION_GLOBAL = 1ull << 8,
-    OPTION_JOIN_TOKEN = 1ull << 9, /* Only join-token. */
-    OPTION_JOIN = 1ull << 10,      /* Only join. */
-    OPTION_INIT = 1ull << 11,      /* Only init. */
-    OPTION_FORCE = 1ull << 12,
-    OPTION_ROTATE = 1ull << 13,      /* Only rotate-authority. */
-    OPTION_CLIENT_CERT = 1ull << 14, /* Only client-cert. */
-    OPTION_TTL = 1ull << 15,
-    OPTION_LINES = 1ull << 16,
-    OPTION_FOLLOW = 1ull << 17,
-    OPTION_FORMAT = 1ull << 18, /* --output with one of journalctl's formats. */
-    OPTION_SUDO = 1ull << 19,   /* Without effect: no command runs on a host. */
-    OPTION_AUTOMATIC = 1ull << 20,
-    OPTION_VERIFY = 1ull << 29,
-    OPTION_DEADLINE = 1ull << 30,
-    OPTION_MACHINE = 1ull << 22,
-    OPTION_UNIT = 1ull << 23,
-    OPTION_FORWARD_AGENT = 1ull << 24,
-    OPTION_SSH_PORT = 1ull << 25,
-    OPTION_QUIET = 1ull << 26,
-    OPTION_REMOTE = 1ull << 27,                        /* Global options that the short help leaves out. */
-    OPTION_EVERYWHERE = OPTION_GLOBAL | OPTION_REMOTE, /* All global options. */
-    OPTION_SEARCH = 1ull << 32,                        /* They choose journal entries: --since, --grep, ... */
-    OPTION_STATES = 1ull << 33,   /* They choose units of a list: --state, --failed, --all. */
-    OPTION_SIGNAL = 1ull << 34,   /* Only kill. */
-    OPTION_PROPERTY = 1ull << 35, /* Only show. */
-    OPTION_DRY_RUN = 1ull << 36,
-    OPTION_APPLY = 1ull << 37, /* Only apply. */
-    OPTION_MESSAGE = 1ull << 38,
-    OPTION_AT_ONCE = 1ull << 39,
-    OPTION_TO = 1ull << 40,  /* Only rollback. */
-    OPTION_TOP = 1ull << 41, /* Only top. */
-    OPTION_LABEL = 1ull << 42,
-    OPTION_MAX_MOVES = 1ull << 43,
-    OPTION_RUN = 1ull << 44, /* Only run. */
-    OPTION_VALUE = 1ull << 45,
-    OPTION_PAST_RUN = 1ull << 46,       /* Only journal. */
-    OPTION_FATAL_WARNINGS = 1ull << 47, /* Only verify. */
-    OPTION_WAIT_RUNNING = 1ull << 49,   /* Only is-system-running. */
-    OPTION_REVISION = 1ull << 50,
-    OPTION_GENERATED = 1ull << 51,        /* Only cat. */
-    OPTION_DASHBOARD = 1ull << 55,        /* Only dashboard. */
-    OPTION_REBOOT = 1ull << 48,           /* Only reboot. */
-    OPTION_PLAN = 1ull << 56,             /* Only plan. */
-    OPTION_CREDENTIAL = 1ull << 57,       /* Only set-credential. */
-    OPTION_WITH_CREDENTIALS = 1ull << 58, /* Only backup. */
-    OPTION_EVENTS = 1ull << 60,           /* Only events. */
-    OPTION_MOVE = 1ull << 61,             /* Only move. */
-    OPTION_WHAT = 1ull << 62,             /* Only clean. */
-};
+/* A set of options is a list of names with blanks between them. "all:run" is --all with the help text of its
+ * variant "run". "message:unlisted" is not in the help: the verb ignores it, or refuses it with advice. */
+#define OPTIONS_APPLY      "all-at-once if-unchanged prune pull"
+#define OPTIONS_SHORT_HELP "endpoint tunnel request-timeout debug help version"
+#define OPTIONS_GLOBAL                                                                                  \
+    OPTIONS_SHORT_HELP " ca-file cert-file key-file ssh-username ssh-timeout strict-host-key-checking " \
+                       "known-hosts-file no-pager driver etcd-key-prefix experimental-api"
 
 enum tristate {
     TRISTATE_UNSET,
@@ -154,6 +101,7 @@ struct ctl_options {
     struct strlist shared; /* Letters that several options share, each with its value, until
                               ctl_options_settle() is called. */
     enum output_mode output;
+    bool has_journal_format; /* An --output has named one of journalctl's formats. */
     bool automatic;
     bool full, no_legend, no_block, replace, follow, debug, help, version, forward_agent, quiet, verify;
     int lines; /* For journals. */
@@ -182,7 +130,6 @@ struct ctl_options {
     char *what;         /* For clean; NULL: not given. */
     uint64_t request_timeout_ms;
     uint64_t deadline_ms;         /* 0: see block_attempts. */
-    uint64_t used;                /* The bits of the options on the command line. */
     bool given[OPTIONS_ROWS_MAX]; /* The rows of the options on the command line. */
     struct strlist args;          /* The verb and its arguments. */
 };
@@ -194,14 +141,16 @@ void ctl_options_done(struct ctl_options *o);
 
 /* -p means --priority for one verb, and --property for another; -n means --lines or --iterations. Gives their
  * values to the options in the set 'allowed'. To be called once, when the verb is known. */
-int ctl_options_settle(struct ctl_options *o, uint64_t allowed, struct err *err);
+int ctl_options_settle(struct ctl_options *o, const char *allowed, struct err *err);
 
-/* Prints the options in the set 'bits', one on each line, indented by a tab. Leaves out the option
- * named 'except', which may be "". */
-void ctl_options_print_help(uint64_t bits, const char *except);
+/* Prints the options in the set 'names', one on each line, indented by a tab. */
+void ctl_options_print_help(const char *names);
 
-/* Returns the first option on the command line that is not in the set 'allowed', or NULL. */
-const char *ctl_options_wrong(const struct ctl_options *o, uint64_t allowed);
+/* Returns the first option of the set 'names' that is on the command line, or NULL. */
+const char *ctl_options_given(const struct ctl_options *o, const char *names);
+
+/* Returns the first option on the command line that is neither global nor in the set 'allowed', or NULL. */
+const char *ctl_options_wrong(const struct ctl_options *o, const char *allowed);
 
 /* Adds the switches and text options of the command line to 'words', for the command that follows a dry run:
  * without --dry-run and --if-unchanged. */

@@ -10,10 +10,13 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 
-#define ANY    SIZE_MAX
-#define LIST   (OPTION_FULL | OPTION_NO_LEGEND | OPTION_FIELDS | OPTION_OUTPUT)
-#define WAIT   (OPTION_NO_BLOCK | OPTION_BLOCK_ATTEMPTS | OPTION_DEADLINE | OPTION_FULL)
-#define CREATE (OPTION_REPLACE | OPTION_SIGN | OPTION_FULL)
+#define ANY SIZE_MAX
+
+/* Sets of options that several verbs share. */
+#define LIST   "full no-legend fields output "
+#define WAIT   "no-block block-attempts deadline full "
+#define CREATE "replace sign full "
+#define APPLY  OPTIONS_APPLY " "
 
 #define CREATE_DETAIL                                                                                 \
     "A unit that is not stored yet is read from the file of that name, or created from its template " \
@@ -29,247 +32,235 @@ const struct verb verbs[] = {
      "until they are healthy. Does not restart unchanged units, or start units that were stopped with "
      "\"stop\". Exits with 1 if an update fails or pauses, and with 5 if it only waits for unreachable "
      "machines.",
-     1, ANY, "No files given",
-     OPTION_DRY_RUN | OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE | OPTION_NO_BLOCK | OPTION_DEADLINE |
-         OPTION_FULL | OPTION_OUTPUT,
-     false, verb_apply},
+     1, ANY, "No files given", APPLY "dry-run message no-block deadline full output", .run = verb_apply},
     {"backup", VERBS_CLUSTER, "FILE|-", "Save the cluster's data to a file",
      "The backup has all acknowledged changes: units, their desired states and placements, machines and "
      "settings. It has no keys or tokens of the cluster, but it has any secrets in unit files. The values of "
      "credentials need --with-credentials. \"fleetd --restore FILE\" creates a new cluster from it. - is "
      "standard output.",
-     1, 1, "One file must be provided", OPTION_VERIFY | OPTION_WITH_CREDENTIALS, false, verb_backup},
+     1, 1, "One file must be provided", "verify with-credentials", .run = verb_backup},
     {"cat", VERBS_UNITS, "UNIT|PATTERN...", "Show stored unit files", NULL, 1, ANY,
-     "One unit file must be provided", OPTION_LABEL | OPTION_REVISION | OPTION_GENERATED, false, verb_cat},
+     "One unit file must be provided", "label revision generated", .run = verb_cat},
     {"check-host", VERBS_MACHINES, "[MEMBER]", "Check whether this host is fit for a cluster",
      "Checks systemd, Podman, the clock, the disk, the firewall, names and more, and gives a remedy for each "
      "finding. "
      "Changes nothing. Needs root to read the firewall. With the address of a member, also tries to connect "
      "to it. "
      "Exits with 1 if a check is unfit.",
-     0, 1, NULL, OPTION_OUTPUT, false, verb_check_host},
+     0, 1, NULL, "output", .run = verb_check_host},
     {"clean", VERBS_UNITS, "UNIT...", "Delete the state directories of stopped units",
      "Deletes the directories of StateDirectory= on the machine that has the unit's data. The unit is then "
      "no longer bound to that machine. Needs --what=state. Also works for a destroyed unit.",
-     1, ANY, "No units given", OPTION_WHAT | OPTION_FULL, false, verb_clean},
+     1, ANY, "No units given", "what full", .run = verb_clean},
     {"client-cert", VERBS_CLUSTER, "NAME", "Create a client certificate for the remote API",
      "Generates a private key, has the cluster's certificate authority (CA) sign it, and writes the key, the "
      "certificate and the CA certificates to one file that only its owner can read. On the client, pass the "
      "file with --cert-file or save it as ~/.config/fleet/client.pem. The cluster keeps no copy of the key.",
-     1, 1, "One name must be provided", OPTION_CLIENT_CERT | OPTION_TTL, false, verb_client_cert},
+     1, 1, "One name must be provided", "role file ttl", .run = verb_client_cert},
     {"confirm-lost", VERBS_MACHINES, "MACHINE...", "Mark machines as lost and reschedule their units",
      "If several machines, and more than a third of all, become unreachable together, fleet does not "
      "reschedule their units until enough of them return. It also does not reschedule a unit with "
      "OnDisconnect=stop while a lost machine may run an older revision of it. This command reschedules the "
      "units of the named machines now. Make sure that these machines are powered off.",
-     1, ANY, "No machines given", OPTION_FULL, false, verb_confirm_lost},
+     1, ANY, "No machines given", "full", .run = verb_confirm_lost},
     {"cordon", VERBS_MACHINES, "MACHINE...", "Stop placing new units on machines", NULL, 1, ANY,
-     "No machines given", OPTION_FULL, false, verb_cordon},
+     "No machines given", "full", .run = verb_cordon},
     {"dashboard", VERBS_CLUSTER, "", "Serve a live web page of the cluster",
      "Listens on 127.0.0.1, and prints a link that works once. The page uses your own access to the cluster: "
      "the socket, a certificate or --tunnel. It only reads, unless --allow-changes is given.",
-     0, 0, NULL, OPTION_DASHBOARD | OPTION_TTL, false, verb_dashboard},
+     0, 0, NULL, "listen origin allow-changes ttl", .run = verb_dashboard},
     {"demote", VERBS_MACHINES, "MACHINE...", "Make machines Raft non-voters",
      "Other machines become voters first, and one of them takes over the leadership if necessary. The "
      "command is refused if too few voters would remain.",
-     1, ANY, "No machines given", OPTION_AUTOMATIC | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
-     verb_demote},
+     1, ANY, "No machines given", "automatic no-block deadline full", .run = verb_demote},
     {"destroy", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from the cluster", NULL, 1, ANY,
-     "No units given", WAIT | OPTION_LABEL, false, verb_destroy},
+     "No units given", WAIT "label", .run = verb_destroy},
     {"diff", VERBS_UPDATES, "FILE|DIR...", "Compare local unit files with the stored ones",
      "Changes nothing. Also prints the warnings of \"apply\" with the same options, and the units that it "
      "would restart. Exit status: 0 if there are no differences, 1 if there are, 2 on error. With "
      "--revision=N or --revision=N..M, the arguments are units: compares revision N with the newest one, or "
      "with M.",
-     1, ANY, "No files given", OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE | OPTION_REVISION, false,
-     verb_diff},
+     1, ANY, "No files given", APPLY "message:unlisted revision", .run = verb_diff},
     {"drain", VERBS_MACHINES, "MACHINE...", "Cordon machines and move their units away",
      "Each unit starts on its new machine before it stops on the old one. Units with Global=yes stay. A unit "
      "that fits on no other machine also stays, and is listed with the reason. A running service with "
      "Type=oneshot may finish until the --deadline (default 1h). \"undrain\" returns the machine to service.",
-     1, ANY, "No machines given", OPTION_DRY_RUN | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
-     verb_drain},
+     1, ANY, "No machines given", "dry-run no-block deadline full", .run = verb_drain},
     {"events", VERBS_CLUSTER, "[UNIT|PATTERN...]", "Show the event log of the cluster",
      "Lists events of units, rollouts, machines, settings and problems, oldest first, with the user who "
      "caused them. Shows all events by default, or the last 10 with --follow. Exits with 1 if events after "
      "the cursor are no longer kept; --follow warns and continues.",
      0, ANY, NULL,
-     OPTION_LINES | OPTION_FOLLOW | OPTION_OUTPUT | OPTION_FORMAT | OPTION_SEARCH | OPTION_UNIT |
-         OPTION_MACHINE | OPTION_LABEL | OPTION_EVENTS,
-     false, verb_events},
+     "lines follow output:journal since until priority grep:unlisted pager-end catalog unit:journal machine "
+     "label kind user after-cursor cursor-file exec",
+     .run = verb_events},
     {"explain", VERBS_UNITS, "UNIT|PATTERN...", "Show why units are or are not on each machine", NULL, 1, ANY,
-     "One unit must be provided", OPTION_FULL | OPTION_OUTPUT | OPTION_LABEL, false, verb_explain},
+     "One unit must be provided", "full output label", .run = verb_explain},
     {"fd-forward", VERBS_OWN, "SOCKET", "Connect stdin and stdout to a Unix socket",
      "The remote end of --tunnel: ssh runs this command on the tunnel host.", 1, 1,
-     "Provide a single argument", 0, true, verb_fd_forward},
+     "Provide a single argument", "", .run = verb_fd_forward, .offline = true},
     /* Help is made from this table, so main.c runs it. */
-    {"help", VERBS_OWN, "[COMMAND]", "Show help", NULL, 0, 1, NULL, 0, true, NULL},
+    {"help", VERBS_OWN, "[COMMAND]", "Show help", NULL, 0, 1, NULL, "", .offline = true},
     {"history", VERBS_UPDATES, "UNIT|PATTERN...", "Show the revisions and events of units",
      "Lists the latest revisions of each unit file: author, time, message and the result of the rollout. "
      "Then lists events such as starts, stops and moves. Fields of the revisions: revision, state, created, "
      "user, message, reason (the default), hash, digest.",
-     1, ANY, "No unit given", LIST | OPTION_LABEL, false, verb_history},
+     1, ANY, "No unit given", LIST "label", .run = verb_history},
     {"init", VERBS_CLUSTER, "", "Create a cluster with this host as first machine",
      "Run it on a host that is not in a cluster. The cluster creates its own certificate authority, whose "
      "certificates secure all traffic between machines.",
-     0, 0, NULL, OPTION_INIT | OPTION_FULL, false, verb_init},
+     0, 0, NULL, "voters full", .run = verb_init},
     {"is-active", VERBS_UNITS, "UNIT|PATTERN...", "Check whether units are active", CHECK_DETAIL, 1, ANY,
-     "No units given", OPTION_QUIET | OPTION_LABEL, false, verb_is_active},
+     "No units given", "quiet label", .run = verb_is_active},
     {"is-failed", VERBS_UNITS, "UNIT|PATTERN...", "Check whether units have failed", CHECK_DETAIL, 1, ANY,
-     "No units given", OPTION_QUIET | OPTION_LABEL, false, verb_is_failed},
+     "No units given", "quiet label", .run = verb_is_failed},
     {"is-system-running", VERBS_CLUSTER, "", "Check whether the cluster is fully operational",
      "Prints \"running\" and exits with 0 if the cluster has no errors; warnings do not count. Otherwise "
      "prints \"degraded\" or \"unknown\", and exits with 1. \"fleetctl status\" lists the errors and "
      "warnings.",
-     0, 0, NULL, OPTION_QUIET | OPTION_WAIT_RUNNING | OPTION_DEADLINE, false, verb_is_system_running},
+     0, 0, NULL, "quiet wait:cluster deadline", .run = verb_is_system_running},
     {"join", VERBS_CLUSTER, "HOST[:PORT]...", "Add this host to a cluster",
      "Run it on a host that is not in a cluster. The token's secret is sent only to a machine that proves "
      "that it belongs to the token's cluster. Waits until the host has joined, or until the --deadline "
      "(default 30s).",
-     1, ANY, "No machine address given", OPTION_JOIN | OPTION_DEADLINE | OPTION_FULL, false, verb_join},
+     1, ANY, "No machine address given", "token-file deadline full", .run = verb_join},
     {"join-token", VERBS_CLUSTER, "", "Create, list or revoke join tokens",
      "Prints only the new token. The token is a secret: store it in a file that only root can read. Fields "
      "of --list: id, state, expires, used (the default), created.",
-     0, 0, NULL, OPTION_JOIN_TOKEN | OPTION_TTL | LIST, false, verb_join_token},
+     0, 0, NULL, LIST "uses list revoke ttl", .run = verb_join_token},
     {"journal", VERBS_UNITS, "UNIT|PATTERN...", "Show the journal entries of units",
      "Merges the entries from all machines that have the units, sorted by time. Shows the last 10 entries by "
      "default, or with --since or --until all entries of that period.",
      0, ANY, NULL,
-     OPTION_LINES | OPTION_FOLLOW | OPTION_OUTPUT | OPTION_FORMAT | OPTION_SEARCH | OPTION_PAST_RUN |
-         OPTION_UNIT | OPTION_MACHINE | OPTION_LABEL | OPTION_SUDO | OPTION_SSH_PORT,
-     false, verb_journal},
+     "lines follow output:journal since until priority grep pager-end catalog unit:journal run machine label "
+     "sudo ssh-port:unlisted",
+     .run = verb_journal},
     {"kill", VERBS_UNITS, "UNIT|PATTERN...", "Send a signal to the processes of units",
      "Acts on every machine that has the units. Their desired state does not change, so Restart= still "
      "applies.",
-     1, ANY, "No units given", OPTION_SIGNAL | OPTION_FULL | OPTION_LABEL, false, verb_kill},
+     1, ANY, "No units given", "signal kill-whom full label", .run = verb_kill},
     {"leave", VERBS_CLUSTER, "", "Remove this host from its cluster",
      "Drains the machine, removes it from the cluster, and waits until it has deleted its membership data. "
      "It needs a new token to join again.",
-     0, 0, NULL, OPTION_FORCE | OPTION_DEADLINE | OPTION_FULL, false, verb_leave},
+     0, 0, NULL, "force deadline full", .run = verb_leave},
     {"list-client-certs", VERBS_CLUSTER, "", "List client certificates for the remote API",
-     "Fields: name, role, state, expires, serial (the default), issued.", 0, 0, NULL, LIST, false,
-     verb_list_client_certs},
+     "Fields: name, role, state, expires, serial (the default), issued.", 0, 0, NULL, LIST,
+     .run = verb_list_client_certs},
     {"list-credentials", VERBS_UNITS, "[NAME|PATTERN...]", "List credentials and the units that use them",
      "No command shows a value. Fields: name, version, state, changed, only-on, units, outdated (the "
      "default), user.",
-     0, ANY, NULL, LIST, false, verb_list_credentials},
+     0, ANY, NULL, LIST, .run = verb_list_credentials},
     {"list-machines", VERBS_MACHINES, "", "List the machines of the cluster",
      "Fields: machine, ip, metadata (the default), hostname, state, availability, address, units, version, "
      "level, memory, othermemory, cpus, othercpus.",
-     0, ANY, NULL, LIST, false, verb_list_machines},
+     0, ANY, NULL, LIST, .run = verb_list_machines},
     {"list-members", VERBS_MACHINES, "", "List Raft voters, non-voters and the leader",
      "Fields: machine, hostname, role, leader, state, preference, spread (the default), address, server, "
      "data (whether the machine has, or may get, the cluster's data and CA key). Pending membership changes "
      "and their reasons are printed on stderr.",
-     0, 0, NULL, LIST, false, verb_list_members},
+     0, 0, NULL, LIST, .run = verb_list_members},
     {"list-reboots", VERBS_MACHINES, "", "List the queue of rolling reboots",
      "The reason says why a reboot waits or has failed. Fields: machine, hostname, state, since, reason (the "
      "default), queued, until, user.",
-     0, 0, NULL, LIST, false, verb_list_reboots},
+     0, 0, NULL, LIST, .run = verb_list_reboots},
     {"list-rollouts", VERBS_UPDATES, "[UNIT|PATTERN...]", "List rolling updates and their progress",
      "Fields: unit, revision, state, progress, changed, reason (the default), user, message, labels.", 0, ANY,
-     NULL, LIST | OPTION_LABEL, false, verb_list_rollouts},
+     NULL, LIST "label", .run = verb_list_rollouts},
     {"list-runs", VERBS_JOBS, "[UNIT|PATTERN...]", "List job runs and queued jobs",
      "Includes the runs of services that timers start. Fields: unit, run, planned, begin, duration, machine, "
      "result, reason (the default), end, exit, cpu, memory, invocation, hash, labels, hostname.",
-     0, ANY, NULL, LIST | OPTION_LABEL, false, verb_list_runs},
+     0, ANY, NULL, LIST "label", .run = verb_list_runs},
     {"list-services", VERBS_SERVICES, "[SERVICE|PATTERN...]", "List announced services and their addresses",
      "Lists the services that units declare with Announce=, and the addresses of the machines where they are "
      "active. Fields: service, ports, active, addresses, units (the default), hostname, dns, address (also a "
      "default if service_network is set).",
-     0, ANY, NULL, LIST | OPTION_LABEL, false, verb_list_services},
+     0, ANY, NULL, LIST "label", .run = verb_list_services},
     {"list-settings", VERBS_CLUSTER, "", "List cluster settings",
-     "Fields: name, value, default, meaning (the default), limits.", 0, 0, NULL, LIST, false,
-     verb_list_settings},
+     "Fields: name, value, default, meaning (the default), limits.", 0, 0, NULL, LIST,
+     .run = verb_list_settings},
     {"list-timers", VERBS_JOBS, "[UNIT|PATTERN...]", "List timers and when they elapse next",
      "An argument matches the name of a timer or of the unit that it starts. Fields: unit, next, left, last, "
      "passed, machine, activates, result, reason (the default), labels, hostname.",
-     0, ANY, NULL, LIST | OPTION_LABEL, false, verb_list_timers},
+     0, ANY, NULL, LIST "label", .run = verb_list_timers},
     {"list-unit-files", VERBS_UNITS, "[UNIT|PATTERN...]", "List stored units and their placement",
      "Fields: unit, hash, dstate (the desired state), state, target (the default), global, desc, result, "
      "reason, labels, hostname.",
-     0, ANY, NULL, LIST | OPTION_STATES | OPTION_LABEL, false, verb_list_unit_files},
+     0, ANY, NULL, LIST "state failed all label", .run = verb_list_unit_files},
     {"list-units", VERBS_UNITS, "[UNIT|PATTERN...]", "List units and their state on each machine",
      "Fields: unit, machine, active, sub (the default), load, hash, result, error, labels, revision, copy, "
      "hostname, restarts.",
-     0, ANY, NULL, LIST | OPTION_STATES | OPTION_LABEL, false, verb_list_units},
+     0, ANY, NULL, LIST "state failed all label", .run = verb_list_units},
     {"load", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines without starting them", CREATE_DETAIL,
-     1, ANY, "No units given", CREATE | WAIT | OPTION_LABEL, false, verb_load},
+     1, ANY, "No units given", CREATE WAIT "label", .run = verb_load},
     {"move", VERBS_UNITS, "UNIT [MACHINE]", "Move a unit with local state to another machine",
      "A unit with local state (Sticky=, StateDirectory=) runs only on the machine that has its data. This "
      "command stops the unit, and then starts it on MACHINE, or on a machine that fits. fleet copies and "
      "deletes no data, so the command needs --copied or --empty.",
-     1, 2, "One unit must be provided", OPTION_MOVE | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
-     verb_move},
+     1, 2, "One unit must be provided", "empty copied no-block deadline full", .run = verb_move},
     {"pause", VERBS_UPDATES, "UNIT|PATTERN...", "Pause rolling updates",
      "Instances that are already updated keep the new revision. \"resume\" continues the update.", 1, ANY,
-     "No units given", OPTION_MESSAGE | OPTION_LABEL, false, verb_pause},
+     "No units given", "message label", .run = verb_pause},
     {"plan", VERBS_MACHINES, "[FILE|DIR...]", "Simulate a machine loss, a drain or an apply",
      "Changes nothing. Lists the units that would move, be down meanwhile, or have no machine. Exits with 1 "
      "if a unit would have no machine, or if the cluster would lose its quorum.",
-     0, ANY, NULL,
-     OPTION_PLAN | OPTION_APPLY | OPTION_AT_ONCE | OPTION_OUTPUT | OPTION_NO_LEGEND | OPTION_FULL, false,
-     verb_plan},
+     0, ANY, NULL, APPLY "lose lose-any drain output no-legend full", .run = verb_plan},
     {"promote", VERBS_MACHINES, "MACHINE...", "Make machines Raft voters",
      "Voters store the cluster's data, and commit changes by majority. The machines are preferred as voters "
      "while they are reachable. The setting \"voters\" still determines the number of voters.",
-     1, ANY, "No machines given", OPTION_AUTOMATIC | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
-     verb_promote},
+     1, ANY, "No machines given", "automatic no-block deadline full", .run = verb_promote},
     {"rebalance", VERBS_MACHINES, "", "Move units to less loaded machines",
      "Evens out the load, for example after a machine was down. Units move one at a time, as with \"drain\": "
      "each starts on its new machine before it stops on the old one. Ctrl-C stops after the current move.",
-     0, 0, NULL, OPTION_DRY_RUN | OPTION_MAX_MOVES | OPTION_OUTPUT, false, verb_rebalance},
+     0, 0, NULL, "dry-run max-moves output", .run = verb_rebalance},
     {"reboot", VERBS_MACHINES, "[MACHINE...]", "Reboot machines one at a time (rolling reboot)",
      "Drains a machine, reboots it, waits until its units are healthy, and continues with the next one. "
      "Keeps the cluster's quorum and each service's UpdateParallel=, interrupts no job, and halts at the "
      "first failure. Ctrl-C stops only the waiting; --cancel stops the reboots. Exits with 0 only if all "
      "machines are done.",
-     0, ANY, NULL, OPTION_REBOOT | OPTION_DRY_RUN | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_OUTPUT, false,
-     verb_reboot},
+     0, ANY, NULL,
+     "all:reboot required parallel:reboot until:reboot allow-downtime resume cancel:reboot dry-run no-block "
+     "deadline output",
+     .run = verb_reboot},
     {"reload", VERBS_UNITS, "UNIT|PATTERN...", "Reload the configuration of units",
-     "Runs ExecReload= on every machine that has the units.", 1, ANY, "No units given",
-     OPTION_NO_BLOCK | OPTION_FULL | OPTION_LABEL, false, verb_reload},
+     "Runs ExecReload= on every machine that has the units.", 1, ANY, "No units given", "no-block full label",
+     .run = verb_reload},
     {"remove-credential", VERBS_UNITS, "NAME...", "Remove credentials",
      "The command is refused while a loaded or started unit uses the credential, unless --force is given. "
      "Running units then keep it, but wait for it at their next start.",
-     1, ANY, "No credentials given", OPTION_FORCE, false, verb_remove_credential},
+     1, ANY, "No credentials given", "force", .run = verb_remove_credential},
     {"remove-machine", VERBS_CLUSTER, "MACHINE...", "Remove machines from the cluster permanently",
      "A removed machine stops its units, and needs a new token to join again. Drain a machine that has units "
      "first, or use --force: its units are then stopped before they start elsewhere. A voter cannot be "
      "removed, even with --force, while too few of the other voters are reachable.",
-     1, ANY, "No machines given", OPTION_FORCE | OPTION_FULL, false, verb_remove_machine},
+     1, ANY, "No machines given", "force full", .run = verb_remove_machine},
     {"reset-failed", VERBS_UNITS, "[UNIT|PATTERN...]", "Reset the failed state of units",
      "Also resets their start rate limit counters. Acts on every machine that has the units, and on all "
      "units if none is named.",
-     0, ANY, NULL, OPTION_FULL | OPTION_LABEL, false, verb_reset_failed},
+     0, ANY, NULL, "full label", .run = verb_reset_failed},
     {"resolve", VERBS_SERVICES, "NAME", "Look up the DNS name of a service on this host",
      "Prints the service's addresses and how programs on this host resolve its name, or why they cannot. "
      "\"web\" is short for web.fleet.internal.",
-     1, 1, "No name given", OPTION_OUTPUT, true, verb_resolve},
+     1, 1, "No name given", "output", .run = verb_resolve, .offline = true},
     {"restart", VERBS_UNITS, "UNIT|PATTERN...", "Restart units on all their machines",
      "Starts a unit that is loaded, finished or failed. A unit with Update* options (fleet.unit(5)) gets a "
      "rolling restart, unless --all-at-once is given.",
-     1, ANY, "No units given", WAIT | OPTION_SSH_PORT | OPTION_AT_ONCE | OPTION_LABEL, false, verb_restart},
+     1, ANY, "No units given", WAIT "ssh-port:unlisted all-at-once label", .run = verb_restart},
     {"resume", VERBS_UPDATES, "UNIT|PATTERN...", "Resume paused rolling updates",
-     "Failed instances are retried.", 1, ANY, "No units given",
-     OPTION_MESSAGE | OPTION_LABEL | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false, verb_resume},
+     "Failed instances are retried.", 1, ANY, "No units given", "message label no-block deadline full",
+     .run = verb_resume},
     {"revoke-client-cert", VERBS_CLUSTER, "NAME|SERIAL...", "Revoke client certificates",
-     "A NAME revokes all certificates with that name.", 1, ANY, "No certificates given", 0, false,
-     verb_revoke_client_cert},
+     "A NAME revokes all certificates with that name.", 1, ANY, "No certificates given", "",
+     .run = verb_revoke_client_cert},
     {"rollback", VERBS_UPDATES, "UNIT|PATTERN...", "Roll units back to an earlier revision",
      "Restores the last healthy revision, or the one given with --to, as a rolling update that follows the "
      "unit's Update* options. \"history\" lists the revisions.",
-     1, ANY, "No units given",
-     OPTION_TO | OPTION_MESSAGE | OPTION_LABEL | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false,
-     verb_rollback},
+     1, ANY, "No units given", "to message label no-block deadline full", .run = verb_rollback},
     {"rotate-authority", VERBS_CLUSTER, "", "Replace the cluster's certificate authority",
      "All machines first trust the new certificate authority (CA), then get certificates from it, and then "
      "stop trusting the old CA. Members stay connected. Connections with a certificate that was forged with "
      "the old CA's key are closed. The rotation waits for unreachable machines; with --force it continues "
      "without them, and they need a new token to join again.",
-     0, 0, NULL,
-     OPTION_ROTATE | OPTION_FORCE | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL | OPTION_OUTPUT, false,
-     verb_rotate_authority},
+     0, 0, NULL, "status cancel force no-block deadline full output", .run = verb_rotate_authority},
     {"run", VERBS_JOBS, "COMMAND [ARGUMENT...]", "Run a command on a machine of the cluster",
      "Like systemd-run(1), but the cluster chooses the machine. With --wait, prints the command's output and "
      "exits with its status; 125 means that fleetctl itself failed. Without a command, --wait --unit=NAME "
@@ -277,69 +268,68 @@ const struct verb verbs[] = {
      "variables and, without --pipe, standard input are public: all users of the machine and all viewers can "
      "read them.",
      0, ANY, NULL,
-     OPTION_RUN | OPTION_UNIT | OPTION_PROPERTY | OPTION_QUIET | OPTION_NO_BLOCK | OPTION_DEADLINE |
-         OPTION_MACHINE | OPTION_FULL,
-     false, verb_run_command},
+     "wait pipe all:run unit:run property:run setenv description uid gid nice slice working-directory "
+     "same-dir times parallel keep collect quiet no-block deadline machine full",
+     .run = verb_run_command},
     {"scale", VERBS_UPDATES, "NAME@=NUMBER...", "Set the number of replicas of templates",
      "The cluster keeps NUMBER instances of the template: NAME@1, NAME@2 and so on. The number applies until "
      "the Replicas= line of the unit file changes. A pattern in place of NAME@ matches templates that have "
      "replicas. Before running replicas are removed, the remaining ones must be active: those that are down "
      "are started first. --force skips that.",
-     1, ANY, "No units given", WAIT | OPTION_FORCE, false, verb_scale},
+     1, ANY, "No units given", WAIT "force", .run = verb_scale},
     {"set", VERBS_CLUSTER, "NAME=VALUE...", "Change cluster settings",
      "\"list-settings\" shows all settings. NAME= restores the default. Either all given settings change, or "
      "none.",
-     1, ANY, "No settings given", 0, false, verb_set},
+     1, ANY, "No settings given", "", .run = verb_set},
     {"set-credential", VERBS_UNITS, "NAME", "Store a password or key for units",
      "Reads the value from standard input or --file, and stores its bytes unchanged. On a terminal it reads "
      "one line without showing it. Units get it with LoadCredential=NAME or ImportCredential=. A new value "
      "restarts them in a rolling update; exits with 1 if they do not become healthy.",
      1, ANY, "One name must be provided",
-     OPTION_CREDENTIAL | OPTION_FORCE | OPTION_MESSAGE | OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL,
-     false, verb_set_credential},
+     "file:credential only-on readmit no-restart force message no-block deadline full",
+     .run = verb_set_credential},
     {"show", VERBS_UNITS, "UNIT|PATTERN...", "Show the systemd properties of units",
      "The output is meant for scripts. A unit on several machines has one block for each machine.", 1, ANY,
-     "No units given", OPTION_PROPERTY | OPTION_VALUE | OPTION_LABEL, false, verb_show},
+     "No units given", "property value label", .run = verb_show},
     {"ssh", VERBS_MACHINES, "[MACHINE|UNIT] [COMMAND...]", "Open a shell or run a command on a machine",
      "MACHINE is a host name or a prefix of a machine ID. UNIT selects the machine that has the unit. Put -- "
      "before a command that has options: fleetctl ssh web@1 -- ls -l",
-     0, ANY, NULL, OPTION_MACHINE | OPTION_UNIT | OPTION_FORWARD_AGENT | OPTION_SSH_PORT, false, verb_ssh},
+     0, ANY, NULL, "machine unit forward-agent ssh-port", .run = verb_ssh},
     {"start", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines and start them", CREATE_DETAIL, 1, ANY,
-     "No units given", CREATE | WAIT | OPTION_LABEL, false, verb_start},
+     "No units given", CREATE WAIT "label", .run = verb_start},
     {"status", VERBS_UNITS, "[UNIT|PATTERN...]", "Show the status of units or of the cluster",
      "Like \"systemctl status -l\", for every machine that has the units, with 10 journal entries by "
      "default. Exits with 3 if a unit is not active on all its machines. Without a unit, shows the status of "
      "the cluster and its problems.",
-     0, ANY, NULL, OPTION_FULL | OPTION_OUTPUT | OPTION_LINES | OPTION_SSH_PORT | OPTION_LABEL, false,
-     verb_status},
+     0, ANY, NULL, "full output lines ssh-port:unlisted label", .run = verb_status},
     {"stop", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and keep them on their machines", NULL, 1, ANY,
-     "No units given", WAIT | OPTION_LABEL, false, verb_stop},
+     "No units given", WAIT "label", .run = verb_stop},
     {"submit", VERBS_UNITS, "UNIT...", "Store unit files without placing the units", CREATE_DETAIL, 1, ANY,
-     "No units given", CREATE, false, verb_submit},
+     "No units given", CREATE, .run = verb_submit},
     {"top", VERBS_MACHINES, "[UNIT|PATTERN...]", "Show the resource usage of machines and units",
      "Shows reservations and usage, and refreshes them on a terminal. The keys are those of top(1): P, M, T "
      "and N sort by CPU, memory, time or name, R reverses the order, q quits. Without a terminal, prints one "
      "table, like --once.",
-     0, ANY, NULL, OPTION_TOP | OPTION_OUTPUT | OPTION_NO_LEGEND | OPTION_LABEL, false, verb_top},
+     0, ANY, NULL, "once iterations delay output no-legend label", .run = verb_top},
     {"transfer-leadership", VERBS_MACHINES, "[MACHINE]", "Make another Raft voter the leader",
      "Transfers the leadership to MACHINE, or to any reachable voter, and prints the new leader.", 0, 1, NULL,
-     OPTION_NO_BLOCK | OPTION_DEADLINE | OPTION_FULL, false, verb_transfer_leadership},
+     "no-block deadline full", .run = verb_transfer_leadership},
     {"try-restart", VERBS_UNITS, "UNIT|PATTERN...", "Restart units where they are active",
      "Acts on every machine that has the units. Inactive units are not started.", 1, ANY, "No units given",
-     OPTION_NO_BLOCK | OPTION_FULL | OPTION_LABEL, false, verb_try_restart},
+     "no-block full label", .run = verb_try_restart},
     {"uncordon", VERBS_MACHINES, "MACHINE...", "Allow new units on cordoned machines", NULL, 1, ANY,
-     "No machines given", OPTION_FULL, false, verb_uncordon},
+     "No machines given", "full", .run = verb_uncordon},
     {"undrain", VERBS_MACHINES, "MACHINE...", "Allow new units on drained machines (like uncordon)", NULL, 1,
-     ANY, "No machines given", OPTION_FULL, false, verb_undrain},
+     ANY, "No machines given", "full", .run = verb_undrain},
     {"unload", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from their machines", NULL, 1, ANY,
-     "No units given", WAIT | OPTION_LABEL, false, verb_unload},
+     "No units given", WAIT "label", .run = verb_unload},
     {"verify", VERBS_UNITS, "FILE|DIR...", "Check unit files",
      "Changes nothing. Prints the errors and warnings of \"apply\" with the same options. Exits with 1 if a "
      "file has an error. Needs no cluster; if one responds, also lists the units that \"apply\" would "
      "restart.",
-     1, ANY, "No units given", OPTION_APPLY | OPTION_AT_ONCE | OPTION_MESSAGE | OPTION_FATAL_WARNINGS, true,
-     verb_verify},
-    {"version", VERBS_OWN, "", "Show the version of fleetctl", NULL, 0, ANY, NULL, 0, true, verb_version},
+     1, ANY, "No units given", APPLY "message:unlisted fatal-warnings", .run = verb_verify, .offline = true},
+    {"version", VERBS_OWN, "", "Show the version of fleetctl", NULL, 0, ANY, NULL, "", .run = verb_version,
+     .offline = true},
 };
 
 const size_t verb_count = ARRAY_SIZE(verbs);

@@ -34,8 +34,8 @@ struct verb {
     size_t args_min, args_max;
     /* The error for fewer arguments than args_min; NULL: a general text. */
     const char *missing;
-    uint64_t options; /* Bits of enum option_bit, without the global ones. */
-    bool offline;     /* The verb needs no fleetd. */
+    const char *options; /* A set (options.h), without the global ones. */
+    bool offline;        /* The verb needs no fleetd. */
     verb_run *run;
 };
 

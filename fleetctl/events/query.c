@@ -120,7 +120,7 @@ static int add_machines(struct ctl *ctl, struct events_query *query)
 
 static int count_last(const struct ctl_options *o)
 {
-    if ((o->used & OPTION_LINES) != 0)
+    if (ctl_options_given(o, "lines") != NULL)
         return o->lines;
     if (o->end)
         return LINES_END;

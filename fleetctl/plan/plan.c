@@ -96,14 +96,13 @@ static int add_files(struct ctl *ctl, const struct strlist *args, struct apply_r
 int verb_plan(struct ctl *ctl, const struct strlist *args)
 {
     const struct plan_options *options = &ctl->options.plan;
+    const char *apply_option = ctl_options_given(&ctl->options, OPTIONS_APPLY);
     _cleanup_(apply_request_done) struct apply_request request = {0};
     _cleanup_(json_decrefp) json_t *body = json_object(), *plan = NULL;
     int code = add_losses(options->lose_any, body);
 
-    if (code == CTL_EXIT_DONE && args->count == 0 &&
-        (ctl->options.used & (OPTION_APPLY | OPTION_AT_ONCE)) != 0) {
-        print_error("fleetctl plan: --%s needs files",
-                    ctl_options_wrong(&ctl->options, ~(uint64_t)(OPTION_APPLY | OPTION_AT_ONCE)));
+    if (code == CTL_EXIT_DONE && args->count == 0 && apply_option != NULL) {
+        print_error("fleetctl plan: --%s needs files", apply_option);
         return CTL_EXIT_USAGE;
     }
     if (code == CTL_EXIT_DONE)

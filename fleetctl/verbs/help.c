@@ -58,25 +58,9 @@ static void print_root(void)
            PACKAGE_VERSION);
     print_verbs();
     printf("\nOPTIONS:\n");
-    ctl_options_print_help(OPTION_GLOBAL, "");
+    ctl_options_print_help(OPTIONS_SHORT_HELP);
     printf("\n\tfleetctl help COMMAND describes a command and all its options.\n\tGlobal options have "
            "environment variables: FLEETCTL_ENDPOINT, ...\n");
-}
-
-/* An option that the verb parses, but then ignores or refuses with advice; "": there is none. */
-static const char *unlisted_option(const struct verb *verb)
-{
-    static const struct {
-        const char *verb, *option;
-    } unlisted[] = {
-        {"diff", "message"},     {"events", "grep"},     {"journal", "ssh-port"},
-        {"restart", "ssh-port"}, {"status", "ssh-port"}, {"verify", "message"},
-    };
-
-    for (size_t i = 0; i < ARRAY_SIZE(unlisted); i++)
-        if (streq(unlisted[i].verb, verb->name))
-            return unlisted[i].option;
-    return "";
 }
 
 static void print_verb(const struct verb *verb)
@@ -87,13 +71,13 @@ static void print_verb(const struct verb *verb)
     printf("\nUSAGE:\n\tfleetctl %s [OPTION...] %s\n\nDESCRIPTION:\n\t", verb->name, verb->args);
     print_wrapped(verb->detail != NULL ? verb->detail : verb->summary, TAB_COLUMN, TAB_COLUMN);
     printf("\n");
-    if (verb->options != 0) {
+    if (verb->options[0] != '\0') {
         printf("OPTIONS:\n");
-        ctl_options_print_help(verb->options, unlisted_option(verb));
+        ctl_options_print_help(verb->options);
         printf("\n");
     }
     printf("GLOBAL OPTIONS:\n");
-    ctl_options_print_help(OPTION_EVERYWHERE, "");
+    ctl_options_print_help(OPTIONS_GLOBAL);
 }
 
 int verb_help(struct ctl *ctl, const struct strlist *args)

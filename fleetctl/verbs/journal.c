@@ -178,7 +178,7 @@ int verb_journal(struct ctl *ctl, const struct strlist *args)
     _cleanup_(journal_done) struct journal j = {
         .ctl = ctl, .patterns = json_array(), .machine_ids = json_array()};
     const struct ctl_options *o = &ctl->options;
-    const bool counted = (o->used & OPTION_LINES) != 0,
+    const bool counted = ctl_options_given(o, "lines") != NULL,
                span = o->since != NULL || o->until != NULL || o->past_run != 0;
     const bool all = counted ? o->lines == OPTIONS_LINES_ALL : span && !o->end;
     const size_t lines = !counted && o->end ? LINES_END : (size_t)o->lines;
@@ -190,7 +190,7 @@ int verb_journal(struct ctl *ctl, const struct strlist *args)
         print_error("--lines must not be negative");
         return CTL_EXIT_USAGE;
     }
-    if (o->past_run == 0 && (o->used & OPTION_PAST_RUN) != 0) {
+    if (o->past_run == 0 && ctl_options_given(o, "run") != NULL) {
         print_error("--run=0: run numbers start at 1; -1 is the latest run");
         return CTL_EXIT_USAGE;
     }

@@ -214,7 +214,7 @@ int verb_rebalance(struct ctl *ctl, const struct strlist *args)
     int code;
 
     if (ctl->options.max_moves < 0 ||
-        ((ctl->options.used & OPTION_MAX_MOVES) != 0 && ctl->options.max_moves == 0)) {
+        (ctl_options_given(&ctl->options, "max-moves") != NULL && ctl->options.max_moves == 0)) {
         print_error("fleetctl rebalance: --max-moves must be at least 1");
         return CTL_EXIT_USAGE;
     }

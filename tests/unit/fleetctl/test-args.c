@@ -39,6 +39,35 @@ static int parse(struct ctl_options *o, const char *line, struct err *err)
     return r;
 }
 
+/* The command line has all of these options, and otherwise only global ones. */
+static void assert_given(const struct ctl_options *o, const char *names)
+{
+    _cleanup_(strlist_done) struct strlist list = {0};
+
+    strlist_add_split(&list, names, ' ');
+    for (size_t i = 0; i < list.count; i++)
+        assert_non_null(ctl_options_given(o, list.items[i]));
+    assert_null(ctl_options_wrong(o, names));
+}
+
+static void test_every_option_of_a_verb_exists(void **state)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    for (size_t i = 0; i < verb_count; i++)
+        strlist_add_split(&names, verbs[i].options, ' ');
+    for (size_t i = 0; i < names.count; i++) {
+        const char *name = names.items[i];
+        _cleanup_(freep) char *line = xasprintf("--%.*s=%s", (int)strcspn(name, ":"), name,
+                                                str_has_prefix(name, "output") ? "json" : "1");
+        struct ctl_options o;
+
+        assert_int_equal(parse(&o, line, NULL), 0);
+        assert_given(&o, name);
+        ctl_options_done(&o);
+    }
+}
+
 static void test_refuses(void **state)
 {
     static const struct {
@@ -81,7 +110,7 @@ static void test_options_and_arguments_mix(void **state)
     assert_int_equal(o.args.count, 4);
     assert_string_equal(o.args.items[0], "start");
     assert_string_equal(o.args.items[3], "--z");
-    assert_int_equal(o.used, OPTION_GLOBAL | OPTION_FULL | OPTION_BLOCK_ATTEMPTS);
+    assert_given(&o, "endpoint full block-attempts");
     ctl_options_done(&o);
 }
 
@@ -91,27 +120,28 @@ static void test_journal_options(void **state)
     static const struct {
         const char *line;
         enum output_mode output;
-        unsigned used;
+        const char *used;
         int lines;
         bool follow;
     } good[] = {
-        {"", OUTPUT_TEXT, 0, 10, false},
-        {"-n 5 -f", OUTPUT_TEXT, OPTION_LINES | OPTION_FOLLOW, 5, true},
-        {"-n5 --f", OUTPUT_TEXT, OPTION_LINES | OPTION_FOLLOW, 5, true},
-        {"--lines=0 --follow=true", OUTPUT_TEXT, OPTION_LINES | OPTION_FOLLOW, 0, true},
-        {"-o json", OUTPUT_JSON, OPTION_OUTPUT, 10, false},
-        {"-o short", OUTPUT_SHORT, OPTION_FORMAT, 10, false},
-        {"--output=cat", OUTPUT_CAT, OPTION_FORMAT, 10, false},
-        {"--output short-iso", OUTPUT_SHORT_ISO, OPTION_FORMAT, 10, false},
-        {"--sudo --sudo=false --ssh-port 2222", OUTPUT_TEXT, OPTION_SUDO | OPTION_SSH_PORT, 10, false},
+        {"", OUTPUT_TEXT, "", 10, false},
+        {"-n 5 -f", OUTPUT_TEXT, "lines follow", 5, true},
+        {"-n5 --f", OUTPUT_TEXT, "lines follow", 5, true},
+        {"--lines=0 --follow=true", OUTPUT_TEXT, "lines follow", 0, true},
+        {"-o json", OUTPUT_JSON, "output", 10, false},
+        {"-o short", OUTPUT_SHORT, "output:journal", 10, false},
+        {"--output=cat", OUTPUT_CAT, "output:journal", 10, false},
+        {"--output short-iso", OUTPUT_SHORT_ISO, "output:journal", 10, false},
+        {"--sudo --sudo=false --ssh-port 2222", OUTPUT_TEXT, "sudo ssh-port", 10, false},
     };
     struct ctl_options o;
 
     for (size_t i = 0; i < ARRAY_SIZE(good); i++) {
         assert_int_equal(parse(&o, good[i].line, NULL), 0);
-        assert_int_equal(ctl_options_settle(&o, OPTION_LINES, NULL), 0);
+        assert_int_equal(ctl_options_settle(&o, "lines", NULL), 0);
         assert_int_equal(o.output, good[i].output);
-        assert_int_equal(o.used, good[i].used);
+        assert_given(&o, good[i].used);
+        assert_int_equal(o.has_journal_format, streq(good[i].used, "output:journal"));
         assert_int_equal(o.lines, good[i].lines);
         assert_int_equal(o.follow, good[i].follow);
         ctl_options_done(&o);
@@ -126,17 +156,17 @@ static void test_a_shared_letter(void **state)
     struct ctl_options o;
 
     assert_int_equal(parse(&o, "top -n 5", NULL), 0);
-    assert_int_equal(ctl_options_settle(&o, OPTION_TOP, NULL), 0);
+    assert_int_equal(ctl_options_settle(&o, "once iterations delay", NULL), 0);
     assert_int_equal(o.iterations, 5);
     assert_int_equal(o.lines, 10);
-    assert_null(ctl_options_wrong(&o, OPTION_TOP));
+    assert_null(ctl_options_wrong(&o, "once iterations delay"));
     ctl_options_done(&o);
     assert_int_equal(parse(&o, "journal -n 5 --lines=7", NULL), 0);
-    assert_int_equal(ctl_options_settle(&o, OPTION_LINES, NULL), 0);
+    assert_int_equal(ctl_options_settle(&o, "lines", NULL), 0);
     assert_int_equal(o.lines, 7);
     ctl_options_done(&o);
     assert_int_equal(parse(&o, "journal --lines=7 -n 5", NULL), 0);
-    assert_int_equal(ctl_options_settle(&o, OPTION_LINES, NULL), 0);
+    assert_int_equal(ctl_options_settle(&o, "lines", NULL), 0);
     assert_int_equal(o.lines, 5);
     ctl_options_done(&o);
 }
@@ -156,7 +186,7 @@ static void test_long_options_with_one_dash(void **state)
 
     /* Bundled letters, values, and words after "--" keep their meaning. */
     assert_int_equal(parse(&o, "-fn5 -lq --tunnel -full -n -3 x -- -no-legend", NULL), 0);
-    assert_int_equal(ctl_options_settle(&o, OPTION_LINES, NULL), 0);
+    assert_int_equal(ctl_options_settle(&o, "lines", NULL), 0);
     assert_true(o.follow && o.full && o.quiet && !o.no_legend);
     assert_int_equal(o.lines, -3);
     assert_string_equal(o.tunnel, "-full");
@@ -167,7 +197,7 @@ static void test_long_options_with_one_dash(void **state)
     assert_int_equal(o.output, OUTPUT_JSON);
     ctl_options_done(&o);
     assert_int_equal(parse(&o, "-no-leg", NULL), 0); /* Only complete names: this is -n. */
-    assert_true(ctl_options_settle(&o, OPTION_LINES, NULL) < 0);
+    assert_true(ctl_options_settle(&o, "lines", NULL) < 0);
     ctl_options_done(&o);
 }
 
@@ -178,7 +208,7 @@ static void test_no_pager(void **state)
         struct ctl_options o;
 
         assert_int_equal(parse(&o, line, NULL), 0);
-        assert_null(ctl_options_wrong(&o, verbs[i].options | OPTION_EVERYWHERE));
+        assert_null(ctl_options_wrong(&o, verbs[i].options));
         ctl_options_done(&o);
     }
 }
@@ -610,6 +640,7 @@ int main(void)
         cmocka_unit_test(test_environment),
         cmocka_unit_test(test_environment_of_other_kinds),
         cmocka_unit_test(test_verbs),
+        cmocka_unit_test(test_every_option_of_a_verb_exists),
         cmocka_unit_test(test_verbs_are_sorted_and_whole),
         cmocka_unit_test(test_long_options_with_one_dash),
         cmocka_unit_test(test_no_pager),
