@@ -161,8 +161,7 @@ static void add_machine(struct ctl *ctl, const json_t *machine)
     const char *hostname = ctl_api_text(machine, "hostname");
 
     json_object_set(ctl->machines, ctl_api_text(machine, "id"), (json_t *)machine);
-    json_object_set_new(ctl->hostnames, hostname,
-                        json_integer(json_integer_value(json_object_get(ctl->hostnames, hostname)) + 1));
+    json_object_set_new(ctl->hostnames, hostname, json_integer(ctl_api_number(ctl->hostnames, hostname) + 1));
 }
 
 const json_t *ctl_machine(struct ctl *ctl, const char *machine_id)
@@ -192,7 +191,7 @@ char *ctl_legend(struct ctl *ctl, const char *machine_id, const char *ip)
     if (ctl->options.full || !is_terminal)
         return ctl_id_legend(ctl, machine_id, ip);
     hostname = ctl_api_text(ctl_machine(ctl, machine_id), "hostname");
-    if (hostname[0] == '\0' || json_integer_value(json_object_get(ctl->hostnames, hostname)) > 1)
+    if (hostname[0] == '\0' || ctl_api_number(ctl->hostnames, hostname) > 1)
         return ctl_id_legend(ctl, machine_id, ip);
     return utf8_plain(hostname, SIZE_MAX);
 }
@@ -206,7 +205,7 @@ const char *ctl_hostname(struct ctl *ctl, const char *machine_id)
 
 void ctl_note_left_out(const json_t *answer)
 {
-    const json_int_t count = json_integer_value(json_object_get(answer, "machinesLeftOut"));
+    const json_int_t count = ctl_api_number(answer, "machinesLeftOut");
 
     if (count > 0)
         print_error("%" JSON_INTEGER_FORMAT " more machines were not queried", count);
@@ -222,6 +221,25 @@ int ctl_fail(const struct err *err, int code, const char *format, ...)
         prefix = xvasprintf(format, ap);
         va_end(ap);
     }
-    print_error("%s%s%s", prefix != NULL ? prefix : "", prefix != NULL ? ": " : "", err_text(err, code));
+    return ctl_error("%s%s%s", prefix != NULL ? prefix : "", prefix != NULL ? ": " : "", err_text(err, code));
+}
+
+int ctl_error(const char *format, ...)
+{
+    va_list ap;
+
+    va_start(ap, format);
+    vprint_error(format, ap);
+    va_end(ap);
     return CTL_EXIT_FAILED;
+}
+
+int ctl_usage(const char *format, ...)
+{
+    va_list ap;
+
+    va_start(ap, format);
+    vprint_error(format, ap);
+    va_end(ap);
+    return CTL_EXIT_USAGE;
 }

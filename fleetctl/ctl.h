@@ -71,3 +71,7 @@ void ctl_note_left_out(const json_t *answer);
 /* Prints 'err', after 'format' and ": " if it is not NULL. That the host belongs to no cluster needs no
  * context. Returns CTL_EXIT_FAILED. */
 int ctl_fail(const struct err *err, int code, const char *format, ...) __attribute__((format(printf, 3, 4)));
+
+/* Print a line on stderr, and return CTL_EXIT_FAILED or CTL_EXIT_USAGE. */
+int ctl_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
+int ctl_usage(const char *format, ...) __attribute__((format(printf, 1, 2)));

@@ -118,7 +118,7 @@ static void note_safe(struct journal *j, const json_t *reply)
     json_array_foreach (json_object_get(reply, "machines"), i, machine) {
         uint64_t last = j->safe_usec;
 
-        if (!json_is_true(json_object_get(machine, "more")))
+        if (!ctl_api_flag(machine, "more"))
             continue;
         json_array_foreach (json_object_get(reply, "entries"), k, entry)
             if (streq(ctl_api_text(entry, "_MACHINE_ID"), ctl_api_text(machine, "machineID")))
@@ -131,7 +131,7 @@ static void note_safe(struct journal *j, const json_t *reply)
 
 static void note_searched(const json_t *machine)
 {
-    _cleanup_(freep) char *text = moment_text(json_integer_value(json_object_get(machine, "searchedFrom")));
+    _cleanup_(freep) char *text = moment_text(ctl_api_number(machine, "searchedFrom"));
 
     if (text[0] != '\0')
         print_error(
@@ -172,7 +172,7 @@ static void note_followed(struct journal *j, const json_t *reply)
         return;
     if (json_array_size(units) > 0)
         json_object_set(j->search, "units", units);
-    if (j->is_cut || (units != NULL && !json_is_true(json_object_get(reply, "unitsLeftOut"))))
+    if (j->is_cut || (units != NULL && !ctl_api_flag(reply, "unitsLeftOut")))
         return;
     j->is_cut = true;
     if (units == NULL)
@@ -195,13 +195,13 @@ static int read_round(struct journal *j, size_t lines, uint64_t wait_ms, struct 
     if (j->cursor[0] == '\0') /* In the first answer. */
         ctl_note_left_out(reply);
     if (j->since_usec == 0)
-        j->since_usec = json_integer_value(json_object_get(reply, "askedUsec"));
+        j->since_usec = ctl_api_number(reply, "askedUsec");
     if (j->not_asked == NULL)
         j->not_asked = json_incref(json_object_get(reply, "notAsked"));
     note_followed(j, reply);
     note_machines(j, reply);
     note_safe(j, reply);
-    j->more = json_is_true(json_object_get(reply, "more"));
+    j->more = ctl_api_flag(reply, "more");
     entries = json_object_get(reply, "entries");
     if (entries != NULL)
         json_array_extend(j->held, entries);
@@ -339,7 +339,7 @@ static void say_not_asked(const struct journal *j, size_t lines)
     size_t i, k;
 
     json_array_foreach (j->not_asked, i, machine) {
-        const json_int_t until_usec = json_integer_value(json_object_get(machine, "until")) * 1000;
+        const json_int_t until_usec = ctl_api_number(machine, "until") * 1000;
         const char *id = ctl_api_text(machine, "machineID"), *hostname = ctl_api_text(machine, "hostname");
         _cleanup_(freep) char *until = moment_text(until_usec);
         size_t newer = 0;
@@ -386,16 +386,12 @@ int journal_reader_print(struct ctl *ctl, const struct journal_query *query)
         say_not_asked(&j, query->all ? SIZE_MAX : lines);
     if (query->may_be_absent && (r == -ENOENT || r == -ENOTSUP || (r == 0 && j.machines == 0)))
         return CTL_EXIT_NO_UNIT;
-    if (r == 0 && j.machines == 0 && query->machine_id != NULL) {
-        print_error("%s does not have unit %s. Reading the journal of a unit that has left a machine "
-                    "requires the operator role and a leader with fleet 2.2.0 or newer",
-                    query->machine_name, first);
-        return CTL_EXIT_FAILED;
-    }
-    if (r == 0 && j.machines == 0) {
-        print_error("Unit %s does not appear to be running.", first);
-        return CTL_EXIT_FAILED;
-    }
+    if (r == 0 && j.machines == 0 && query->machine_id != NULL)
+        return ctl_error("%s does not have unit %s. Reading the journal of a unit that has left a machine "
+                         "requires the operator role and a leader with fleet 2.2.0 or newer",
+                         query->machine_name, first);
+    if (r == 0 && j.machines == 0)
+        return ctl_error("Unit %s does not appear to be running.", first);
     if (r == 0) {
         j.safe_usec = UINT64_MAX;
         print_held(&j, query->all ? SIZE_MAX : lines);

@@ -32,14 +32,10 @@ static int check_usage(const struct ctl *ctl, const struct verb *verb, size_t co
 {
     const char *wrong = ctl_options_wrong(&ctl->options, verb->options);
 
-    if (wrong != NULL) {
-        print_error("fleetctl %s: there is no option --%s", verb->name, wrong);
-        return CTL_EXIT_USAGE;
-    }
-    if (ctl->options.has_journal_format && strstr(verb->options, "output:journal") == NULL) {
-        print_error("fleetctl %s: --output must be text, json or json-pretty", verb->name);
-        return CTL_EXIT_USAGE;
-    }
+    if (wrong != NULL)
+        return ctl_usage("fleetctl %s: there is no option --%s", verb->name, wrong);
+    if (ctl->options.has_journal_format && strstr(verb->options, "output:journal") == NULL)
+        return ctl_usage("fleetctl %s: --output must be text, json or json-pretty", verb->name);
     if (count < verb->args_min && ctl->selector.count == 0)
         return usage(verb, verb->missing != NULL ? verb->missing : "too few arguments");
     if (count > verb->args_max)

@@ -30,9 +30,8 @@ int revisions_parse(const struct ctl_options *o, unsigned *ret, size_t count)
             break;
         p += digits + strlen("..");
     }
-    print_error("--revision=%s: expected a number from \"fleetctl history\"%s", all,
-                count > 1 ? ", or two such as 2..4" : "");
-    return CTL_EXIT_USAGE;
+    return ctl_usage("--revision=%s: expected a number from \"fleetctl history\"%s", all,
+                     count > 1 ? ", or two such as 2..4" : "");
 }
 
 int revisions_read(struct ctl *ctl, const char *name, unsigned *number, char **ret)
@@ -47,11 +46,9 @@ int revisions_read(struct ctl *ctl, const char *name, unsigned *number, char **r
         ctl_fail(&err, r, "Error retrieving unit %s", name);
         return r == -ENOENT && ctl_api_reason(ctl->api)[0] != '\0' ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
     }
-    if (json_object_get(revision, "unitFile") == NULL) {
-        print_error("--revision requires fleet 2.8.0 or newer on the leader");
-        return CTL_EXIT_FAILED;
-    }
-    *number = (unsigned)json_integer_value(json_object_get(revision, "revision"));
+    if (json_object_get(revision, "unitFile") == NULL)
+        return ctl_error("--revision requires fleet 2.8.0 or newer on the leader");
+    *number = (unsigned)ctl_api_number(revision, "revision");
     *ret = xstrdup(ctl_api_text(revision, "unitFile"));
     return CTL_EXIT_DONE;
 }

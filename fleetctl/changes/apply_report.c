@@ -21,7 +21,7 @@ static const char *action_of(const json_t *unit)
 {
     const char *action = ctl_api_text(unit, "action");
 
-    if (json_is_true(json_object_get(unit, "destroyed")))
+    if (ctl_api_flag(unit, "destroyed"))
         return "destroyed";
     return action[0] != '\0' ? action : "unknown";
 }

@@ -50,15 +50,6 @@ static int read_options(const struct ctl_options *o, json_t *more)
     return 0;
 }
 
-static json_t *array_of(const struct strlist *texts)
-{
-    json_t *array = json_array();
-
-    for (size_t i = 0; i < texts->count; i++)
-        json_array_append_new(array, json_string(texts->items[i]));
-    return array;
-}
-
 /* The state of a new unit. A template without replicas cannot be started. */
 static const char *state_of(const struct apply_file *file)
 {
@@ -112,8 +103,8 @@ int apply_request_read(struct apply_request *request, struct ctl *ctl, const str
         return ctl_fail(&err, refuse_prune(&err), "Error applying units");
     if (r < 0)
         return CTL_EXIT_FAILED;
-    json_object_set_new(request->change.more, "folders", array_of(&request->files.folders));
-    json_object_set_new(request->change.more, "origins", array_of(&request->files.origins));
+    json_object_set_new(request->change.more, "folders", ctl_api_array(&request->files.folders));
+    json_object_set_new(request->change.more, "origins", ctl_api_array(&request->files.origins));
     return CTL_EXIT_DONE;
 }
 
@@ -134,7 +125,7 @@ int apply_request_read_level(struct ctl *ctl, json_int_t *ret, struct err *err)
 
     if (r < 0 && r != -ENOENT)
         return err_set(err, r, "%s", err_text(&why, r));
-    *ret = json_integer_value(json_object_get(level, "level"));
+    *ret = ctl_api_number(level, "level");
     return 0;
 }
 
@@ -256,16 +247,16 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
 void apply_request_print_effect(const json_t *unit)
 {
     const char *name = ctl_api_text(unit, "name");
-    const json_int_t count = json_integer_value(json_object_get(unit, "restarts"));
+    const json_int_t count = ctl_api_number(unit, "restarts");
 
     if (count > 0 && unit_name_is_template(name))
         print_line("Unit %s would be restarted (%" JSON_INTEGER_FORMAT " %s)", name, count,
                    count == 1 ? "replica" : "replicas");
     else if (count > 0)
         print_line("Unit %s would be restarted", name);
-    if (json_is_true(json_object_get(unit, "runsAgain")))
+    if (ctl_api_flag(unit, "runsAgain"))
         print_line("Unit %s would run again", name);
-    if (json_is_true(json_object_get(unit, "destroyed")))
+    if (ctl_api_flag(unit, "destroyed"))
         print_line("Unit %s would be destroyed: its file was removed", name);
 }
 

@@ -38,7 +38,7 @@ static int post_chunk(struct ctl_api *api, struct change_request *c, size_t star
     if (r < 0 || dry != c->dry_run)
         return r;
     json_array_extend(c->replies, json_object_get(reply, "units"));
-    c->version = json_integer_value(json_object_get(reply, "version"));
+    c->version = ctl_api_number(reply, "version");
     return 0;
 }
 

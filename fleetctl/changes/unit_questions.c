@@ -61,9 +61,7 @@ int unit_questions_check_answer(const char *name, const json_t *answer)
         print_error("Unit %s not found", name);
         return CTL_EXIT_NO_UNIT;
     }
-    if (json_array_size(json_object_get(answer, "machines")) == 0) {
-        print_error("Unit %s is not on any machine", name);
-        return CTL_EXIT_FAILED;
-    }
+    if (json_array_size(json_object_get(answer, "machines")) == 0)
+        return ctl_error("Unit %s is not on any machine", name);
     return CTL_EXIT_DONE;
 }

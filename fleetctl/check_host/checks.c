@@ -47,7 +47,7 @@ verdict(const char *state, const char *remedy, const char *format, ...)
 
 static bool has_session(const struct host_facts *f)
 {
-    return json_is_true(json_object_get(f->status, "session"));
+    return ctl_api_flag(f->status, "session");
 }
 
 static bool runs_containers(const struct host_facts *f)
@@ -211,7 +211,7 @@ static json_t *check_fleetd(const struct host_facts *f)
     if (!has_session(f))
         return UNFIT("see journalctl -u fleetd, and try fleetctl check-host MEMBER",
                      "it has no session to a leader: %s", ctl_api_text(f->status, "trouble"));
-    if (!json_is_true(json_object_get(f->status, "systemd")))
+    if (!ctl_api_flag(f->status, "systemd"))
         return UNFIT("see journalctl -u fleetd", "it has no connection to systemd");
     return OK("it has a session to the leader");
 }
@@ -331,7 +331,7 @@ static json_t *check_announced_ports(const struct host_facts *f)
             "let the unit listen on that address, or allow the port in the firewall (" GUIDE ")", refused);
     if (f->ports == NULL || find_port(f, "announced", PORT_UNKNOWN) != NULL)
         return without_ports(f);
-    if (json_is_true(json_object_get(f->ports, "more")))
+    if (ctl_api_flag(f->ports, "more"))
         return UNCHECKED("try the others from another machine",
                          "only the first ports were tried, and are open");
     if (find_port(f, "announced", PORT_OPEN) == NULL)
@@ -343,7 +343,7 @@ static json_t *check_announced_ports(const struct host_facts *f)
 
 static unsigned config_port(const struct host_facts *f, const char *key)
 {
-    return (unsigned)json_integer_value(json_object_get(f->config, key));
+    return (unsigned)ctl_api_number(f->config, key);
 }
 
 static const char *or_null(const char *text)
@@ -467,7 +467,7 @@ static unsigned find_unforwarded_port(const struct host_facts *f)
         if (json_array_size(json_object_get(container, "Networks")) == 0)
             continue;
         json_array_foreach (json_object_get(container, "Ports"), k, published) {
-            const unsigned port = (unsigned)json_integer_value(json_object_get(published, "host_port"));
+            const unsigned port = (unsigned)ctl_api_number(published, "host_port");
 
             if (port != 0 && firewall_lacks_translation(&f->firewall, port))
                 return port;

@@ -169,8 +169,7 @@ static void gather_ports(struct ctl *ctl, struct host_facts *facts)
     const int64_t begin_ms = (int64_t)wall_ms();
     struct err err = {0};
     const int r = ctl_api_call(ctl->api, "GET", path, NULL, PORT_CHECK_REPLY_MS, &facts->ports, &err);
-    const int64_t end_ms = (int64_t)wall_ms(),
-                  theirs_ms = json_integer_value(json_object_get(facts->ports, "time"));
+    const int64_t end_ms = (int64_t)wall_ms(), theirs_ms = ctl_api_number(facts->ports, "time");
 
     if (r < 0)
         facts->ports_error =
@@ -256,7 +255,7 @@ void host_facts_gather(struct ctl *ctl, const char *member, struct host_facts *r
     gather_firewall(ret);
     if (member != NULL)
         member_try(member, &ret->member);
-    if (!json_is_true(json_object_get(ret->status, "session"))) {
+    if (!ctl_api_flag(ret->status, "session")) {
         ret->ports_error =
             xstrdup(ret->status == NULL                               ? "fleetd does not answer"
                     : ctl_api_text(ret->status, "cluster")[0] == '\0' ? "this host has joined no cluster yet"

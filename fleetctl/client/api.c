@@ -160,8 +160,7 @@ static bool is_write(const char *method, const char *path, const json_t *body)
         "wait",       "statuses", "journals",   "output", "pipe",
         "file-store", "uploads",  "properties", "plan"}; /* They read, although they have a body. */
 
-    return STR_INDEX(reads, path) < 0 && !streq(method, "GET") &&
-           !json_is_true(json_object_get(body, "dryRun"));
+    return STR_INDEX(reads, path) < 0 && !streq(method, "GET") && !ctl_api_flag(body, "dryRun");
 }
 
 /* Explains which group may use the socket. systemd-sysusers creates it, but may not have run since fleet
@@ -702,4 +701,23 @@ const char *ctl_api_text(const json_t *object, const char *key)
     const char *text = json_string_value(json_object_get(object, key));
 
     return text != NULL ? text : "";
+}
+
+json_int_t ctl_api_number(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+bool ctl_api_flag(const json_t *object, const char *key)
+{
+    return json_is_true(json_object_get(object, key));
+}
+
+json_t *ctl_api_array(const struct strlist *texts)
+{
+    json_t *array = json_array();
+
+    for (size_t i = 0; i < texts->count; i++)
+        json_array_append_new(array, json_string(texts->items[i]));
+    return array;
 }

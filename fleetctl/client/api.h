@@ -92,3 +92,10 @@ char *ctl_api_escape(const char *s);
 
 /* Returns the text at 'key' of 'object', or "" if there is none. Borrowed from 'object'. */
 const char *ctl_api_text(const json_t *object, const char *key);
+
+/* The same for an integer, or 0; and for a boolean, or false. */
+json_int_t ctl_api_number(const json_t *object, const char *key);
+bool ctl_api_flag(const json_t *object, const char *key);
+
+/* Returns a new array of the texts. */
+json_t *ctl_api_array(const struct strlist *texts);

@@ -67,7 +67,7 @@ static char *join_names(const json_t *entity, const char *key, const char *count
     json_array_foreach (names, i, name)
         if (json_is_string(name))
             strbuf_addf(&text, "%s%s", i > 0 ? "," : "", json_string_value(name));
-    if (json_integer_value(json_object_get(entity, count_key)) > (json_int_t)json_array_size(names))
+    if (ctl_api_number(entity, count_key) > (json_int_t)json_array_size(names))
         strbuf_add(&text, ",...");
     return strbuf_take(&text);
 }

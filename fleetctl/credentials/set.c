@@ -30,10 +30,9 @@ static int add_scope(struct ctl *ctl, json_t *body)
         return CTL_EXIT_DONE;
     for (size_t i = 0; i < given->count; i++)
         strlist_add_split(&words, given->items[i], ',');
-    if (words.count == 0 || (words.count > 1 && strlist_has(&words, ALL_MACHINES))) {
-        print_error("fleetctl set-credential: --only-on needs machines, or '" ALL_MACHINES "' alone for all");
-        return CTL_EXIT_USAGE;
-    }
+    if (words.count == 0 || (words.count > 1 && strlist_has(&words, ALL_MACHINES)))
+        return ctl_usage("fleetctl set-credential: --only-on needs machines, or '" ALL_MACHINES
+                         "' alone for all");
     json_object_set_new(body, "onlyOn", json_array());
     if (streq(words.items[0], ALL_MACHINES))
         return CTL_EXIT_DONE;
@@ -48,11 +47,9 @@ static int add_readmitted(struct ctl *ctl, json_t *body)
 
     for (size_t i = 0; i < given->count; i++)
         strlist_add_split(&words, given->items[i], ',');
-    if (words.count == 0 || ctl->options.only_on.count > 0 || ctl->options.file != NULL) {
-        print_error("fleetctl set-credential: --readmit needs machines, and cannot be combined with "
-                    "--only-on or --file");
-        return CTL_EXIT_USAGE;
-    }
+    if (words.count == 0 || ctl->options.only_on.count > 0 || ctl->options.file != NULL)
+        return ctl_usage("fleetctl set-credential: --readmit needs machines, and cannot be combined with "
+                         "--only-on or --file");
     json_object_set_new(body, "readmit", json_array());
     return machine_read_ids(ctl, &words, json_object_get(body, "readmit"));
 }
@@ -79,16 +76,16 @@ static int add_value(const struct ctl *ctl, const char *name, json_t *body, stru
 static void print_outcome(const json_t *answer)
 {
     const char *name = ctl_api_text(answer, "name");
-    const json_int_t version = json_integer_value(json_object_get(answer, "version"));
+    const json_int_t version = ctl_api_number(answer, "version");
     const json_t *warning;
     size_t i;
 
     json_array_foreach (json_object_get(answer, "warnings"), i, warning)
         if (json_is_string(warning))
             print_warning("%s", json_string_value(warning));
-    if (json_is_true(json_object_get(answer, "valueChanged")))
+    if (ctl_api_flag(answer, "valueChanged"))
         print_line("Credential %s is set (version %" JSON_INTEGER_FORMAT ")", name, version);
-    else if (json_is_true(json_object_get(answer, "machinesChanged")))
+    else if (ctl_api_flag(answer, "machinesChanged"))
         print_line("Credential %s keeps its value (version %" JSON_INTEGER_FORMAT
                    "), and has a new list of machines",
                    name, version);
@@ -111,11 +108,11 @@ static int follow(struct ctl *ctl, const json_t *answer)
             print_line("Unit %s is being restarted (fleetctl list-rollouts shows the progress)", name);
         else if (revision != NULL)
             json_object_set(revisions, name, revision);
-        else if (json_is_true(json_object_get(unit, "outdated")))
+        else if (ctl_api_flag(unit, "outdated"))
             print_line(
                 "Unit %s is outdated: it keeps the old value until it is restarted (fleetctl restart %s)",
                 name, name);
-        else if (json_is_true(json_object_get(answer, "valueChanged")))
+        else if (ctl_api_flag(answer, "valueChanged"))
             print_line("Unit %s gets the value at its next start", name);
     }
     fflush(stdout);
@@ -143,11 +140,10 @@ int verb_set_credential(struct ctl *ctl, const struct strlist *args)
     struct err err = {0};
     int r;
 
-    if (args->count > 1) {
-        print_error("fleetctl set-credential: the value cannot be an argument, because other users can see "
-                    "the command line: use standard input or --file");
-        return CTL_EXIT_USAGE;
-    }
+    if (args->count > 1)
+        return ctl_usage(
+            "fleetctl set-credential: the value cannot be an argument, because other users can see "
+            "the command line: use standard input or --file");
     if (!check_name("set-credential", name))
         return CTL_EXIT_USAGE;
     r = ctl_api_check_private(ctl->api, &err);

@@ -120,7 +120,7 @@ static uint64_t write_target(const char *path, const struct strlist *query, stru
 /* Removes the time of a wait from 'body', and returns it, or 0. */
 static uint64_t take_wait(json_t *body)
 {
-    const json_int_t wait_ms = json_integer_value(json_object_get(body, DASHBOARD_WAIT_KEY));
+    const json_int_t wait_ms = ctl_api_number(body, DASHBOARD_WAIT_KEY);
 
     if (wait_ms <= 0)
         return 0;

@@ -80,7 +80,7 @@ static int follow(const struct reading *reading, const char *path, json_t **ret,
 
 static void warn_of_reach(const struct reading *reading, const json_t *page)
 {
-    const json_int_t kept_ms = json_integer_value(json_object_get(page, "keptSince"));
+    const json_int_t kept_ms = ctl_api_number(page, "keptSince");
     _cleanup_(freep) char *kept = moment_text(kept_ms * 1000);
 
     if (reading->ctl->options.since != NULL && kept_ms > 0 &&
@@ -136,7 +136,7 @@ static int read_page(struct reading *reading, struct err *err)
         warn_of_reach(reading, page);
     reading->answered = true;
     r = deliver(reading, page, err);
-    return r < 0 ? r : ctl->options.follow || json_is_true(json_object_get(page, "more"));
+    return r < 0 ? r : ctl->options.follow || ctl_api_flag(page, "more");
 }
 
 /* Returns a descriptor that becomes readable when the reader of standard output has gone, as "head" does; or

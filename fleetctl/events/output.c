@@ -89,7 +89,7 @@ void event_print(const json_t *event, enum output_mode mode)
         print_line("%s", line);
         return;
     }
-    journal_line_print_time((uint64_t)json_integer_value(json_object_get(event, "at")) * 1000, mode);
+    journal_line_print_time((uint64_t)ctl_api_number(event, "at") * 1000, mode);
     print_line(" %-7s %s", ctl_api_text(event, "severity"), line);
 }
 
@@ -135,7 +135,7 @@ static int spawn_shell(const char *command, int input_fd, pid_t *ret)
 
 int event_pass(const json_t *event, const char *command, struct err *err)
 {
-    const json_int_t number = json_integer_value(json_object_get(event, "number"));
+    const json_int_t number = ctl_api_number(event, "number");
     const int fd = open_input(event);
     int status = 0, r = fd;
     pid_t pid = 0;

@@ -159,10 +159,8 @@ int events_query_read(struct ctl *ctl, const struct strlist *args, struct events
         r = add_time(query, "until", o->until, &until_ms, &err);
     if (r >= 0 && until_ms < query->since_wall_ms)
         r = err_set(&err, -EINVAL, "--since must not be after --until");
-    if (r < 0) {
-        print_error("%s", err.text);
-        return CTL_EXIT_USAGE;
-    }
+    if (r < 0)
+        return ctl_usage("%s", err.text);
     add_units(query, ctl, args);
     add_units(query, ctl, &o->units);
     add_kinds(query, &o->events.kinds);

@@ -32,8 +32,8 @@ static bool is_accepted_without_files(struct ctl_api *api, const char *name)
 
     if (r < 0)
         return r == -ENOENT;
-    return json_integer_value(json_object_get(level, "level")) < LEVEL_FILES ||
-           is_stored_without_files(api, name) || is_stored_without_files(api, template);
+    return ctl_api_number(level, "level") < LEVEL_FILES || is_stored_without_files(api, name) ||
+           is_stored_without_files(api, template);
 }
 
 int files_attach(struct ctl *ctl, struct local_file *unit, const char *name, struct err *err)

@@ -208,7 +208,7 @@ static int send_piece(struct upload *upload, struct file *file, size_t size, str
         (size > 0 && (uint64_t)json_integer_value(offset) == file->offset))
         return err_set(err, -EBADMSG, "fleetd's response is invalid");
     set_offset(upload, file, (uint64_t)json_integer_value(offset));
-    if (json_is_true(json_object_get(reply, "complete")))
+    if (ctl_api_flag(reply, "complete"))
         return 1;
     return file->offset < source->size ? 0 : err_set(err, -EBADMSG, "fleetd's response is invalid");
 }

@@ -193,7 +193,7 @@ static int check_quadlets(struct ctl *ctl, const struct local_file *const *units
     r = ctl_api_call(ctl->api, "GET", "level", NULL, 0, &level, err);
     if (r < 0 && r != -ENOENT)
         return r;
-    if (json_integer_value(json_object_get(level, "level")) >= LEVEL_CONTAINERS)
+    if (ctl_api_number(level, "level") >= LEVEL_CONTAINERS)
         return 0;
     return err_set(err, -EPROTO,
                    "%s is a Quadlet file, which requires fleet 2.10.0 or newer on all machines (fleetctl "

@@ -67,7 +67,7 @@ static int wait_for_move(struct ctl *ctl, char *name, const json_t *reply)
 
     if (ctl->options.no_block || (!streq(desired, "launched") && !streq(desired, "loaded")))
         return CTL_EXIT_DONE;
-    generations = json_pack("{s:I}", name, json_integer_value(json_object_get(reply, "generation")));
+    generations = json_pack("{s:I}", name, ctl_api_number(reply, "generation"));
     return wait_for_units(ctl, streq(desired, "launched") ? WAIT_START : WAIT_LOAD,
                           &(struct strlist){.items = &name, .count = 1}, generations, NULL);
 }
@@ -80,17 +80,14 @@ int verb_move(struct ctl *ctl, const struct strlist *args)
     struct err err = {0};
     int r = CTL_EXIT_DONE;
 
-    if (o->empty == o->copied) {
-        print_error("fleet copies no data: use either --copied, if you have copied the unit's state to the "
-                    "machine, or "
-                    "--empty, to start without it");
-        return CTL_EXIT_USAGE;
-    }
-    if (o->copied && args->count == 1) {
-        print_error(
+    if (o->empty == o->copied)
+        return ctl_usage(
+            "fleet copies no data: use either --copied, if you have copied the unit's state to the "
+            "machine, or "
+            "--empty, to start without it");
+    if (o->copied && args->count == 1)
+        return ctl_usage(
             "--copied needs the machine that has the copy (usage: fleetctl move UNIT MACHINE --copied)");
-        return CTL_EXIT_USAGE;
-    }
     if (args->count > 1)
         r = machine_read_ids(ctl, &(struct strlist){.items = args->items + 1, .count = 1}, ids);
     if (r != CTL_EXIT_DONE)
@@ -139,11 +136,9 @@ int verb_clean(struct ctl *ctl, const struct strlist *args)
 {
     int worst = CTL_EXIT_DONE;
 
-    if (ctl->options.what == NULL || !streq(ctl->options.what, "state")) {
-        print_error("clean needs --what=state, which deletes the units' data; for other resources use "
-                    "systemctl clean on the machine");
-        return CTL_EXIT_USAGE;
-    }
+    if (ctl->options.what == NULL || !streq(ctl->options.what, "state"))
+        return ctl_usage("clean needs --what=state, which deletes the units' data; for other resources use "
+                         "systemctl clean on the machine");
     for (size_t i = 0; i < args->count; i++) {
         const int code = clean(ctl, args->items[i]);
 

@@ -20,11 +20,11 @@ void stranded_print(struct ctl *ctl, const char *machine_id)
     if (ctl_api_call(ctl->api, "GET", path, NULL, 0, &reply, &err) < 0)
         return;
     json_array_foreach (json_object_get(reply, "homes"), i, home)
-        if (!json_is_true(json_object_get(home, "destroyed")))
+        if (!ctl_api_flag(home, "destroyed"))
             print_error(
                 "%s has its state on %s, and starts nowhere else until you run: fleetctl move %s --empty",
                 ctl_api_text(home, "unit"), ctl_api_text(home, "hostname"), ctl_api_text(home, "unit"));
-    left_out = json_integer_value(json_object_get(reply, "leftOut"));
+    left_out = ctl_api_number(reply, "leftOut");
     if (left_out > 0)
         print_error("%" JSON_INTEGER_FORMAT " more units have their home there", left_out);
 }

@@ -14,8 +14,8 @@
 char *job_run_duration(const json_t *run)
 {
     const bool runs = streq(ctl_api_text(run, "result"), "running");
-    const json_int_t begin = json_integer_value(json_object_get(run, "begin")),
-                     end = runs ? (json_int_t)wall_ms() : json_integer_value(json_object_get(run, "end"));
+    const json_int_t begin = ctl_api_number(run, "begin"),
+                     end = runs ? (json_int_t)wall_ms() : ctl_api_number(run, "end");
     json_int_t ms = end - begin;
 
     if (begin <= 0 || ms < 0) /* A running job's machine may have another clock than this one. */
@@ -27,8 +27,7 @@ char *job_run_duration(const json_t *run)
 
 char *job_run_reason(const json_t *run)
 {
-    const json_int_t place = json_integer_value(json_object_get(run, "place")),
-                     status = json_integer_value(json_object_get(run, "exitStatus"));
+    const json_int_t place = ctl_api_number(run, "place"), status = ctl_api_number(run, "exitStatus");
     const char *reason = ctl_api_text(run, "reason");
 
     if (place > 0)

@@ -60,10 +60,8 @@ int listing_check(const struct ctl *ctl, const struct listing *l)
 {
     const char *p = chosen(ctl, l);
 
-    if (*p == '\0') {
-        print_error("Must define output format");
-        return CTL_EXIT_USAGE;
-    }
+    if (*p == '\0')
+        return ctl_usage("Must define output format");
     if (str_has_suffix(p, ",")) {
         refuse_field(l, "", 0);
         return CTL_EXIT_USAGE;
@@ -251,7 +249,7 @@ json_t *listing_add_hostname(struct ctl *ctl, json_t *object)
 
 char *listing_moment(const json_t *entity, const char *key)
 {
-    json_int_t ms = json_integer_value(json_object_get(entity, key));
+    json_int_t ms = ctl_api_number(entity, key);
     time_t seconds = (time_t)(ms / 1000);
     struct tm tm;
     char text[64];

@@ -181,19 +181,24 @@ static void remember_error(struct strlist *errors, const char *text)
     strlist_add(errors, text);
 }
 
-void print_error(const char *format, ...)
+void vprint_error(const char *format, va_list ap)
 {
-    _cleanup_(freep) char *text = NULL;
-    va_list ap;
+    _cleanup_(freep) char *text = xvasprintf(format, ap);
 
-    va_start(ap, format);
-    text = xvasprintf(format, ap);
-    va_end(ap);
     utf8_make_plain(text);
     fflush(stdout); /* Earlier messages must appear first if both go to one place. */
     fprintf(stderr, "%s\n", text);
     if (diversion.saved_stdout >= 0)
         remember_error(&diversion.errors, text);
+}
+
+void print_error(const char *format, ...)
+{
+    va_list ap;
+
+    va_start(ap, format);
+    vprint_error(format, ap);
+    va_end(ap);
 }
 
 static size_t warning_count;

@@ -50,6 +50,7 @@ void print_json(const json_t *value, size_t flags);
 
 /* Prints one line of plain text on stderr. */
 void print_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void vprint_error(const char *format, va_list ap) __attribute__((format(printf, 1, 0)));
 
 /* The same, after "WARNING: ". output_warning_count() counts these lines. */
 void print_warning(const char *format, ...) __attribute__((format(printf, 1, 2)));

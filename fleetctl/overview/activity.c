@@ -48,8 +48,7 @@ static json_t *collect_failures(const struct overview *o)
     const json_t *problem;
     size_t i;
 
-    if (!json_is_true(json_object_get(o->problems, "settled")) ||
-        json_integer_value(json_object_get(o->problems, "leftOut")) > 0)
+    if (!ctl_api_flag(o->problems, "settled") || ctl_api_number(o->problems, "leftOut") > 0)
         return NULL;
     names = json_object();
     json_array_foreach (json_object_get(o->problems, "problems"), i, problem)
@@ -148,7 +147,7 @@ bool overview_lacks_machine(const json_t *unit)
 
 static void add_to(json_t *object, const char *key, json_int_t count)
 {
-    json_object_set_new(object, key, json_integer(json_integer_value(json_object_get(object, key)) + count));
+    json_object_set_new(object, key, json_integer(ctl_api_number(object, key) + count));
 }
 
 /* Returns name -> on how many machines the unit is "reported", "active" and "finished". */
@@ -188,13 +187,12 @@ static void count_instance(const json_t *unit, const json_t *copies, json_t *row
 {
     _cleanup_(requirements_freep) struct requirements *r = requirements_of(unit);
     _cleanup_(freep) char *template = unit_name_template(ctl_api_text(unit, "name"));
-    const json_int_t active = json_integer_value(json_object_get(copies, "active")) +
-                              (r->job.ends ? json_integer_value(json_object_get(copies, "finished")) : 0);
+    const json_int_t active =
+        ctl_api_number(copies, "active") + (r->job.ends ? ctl_api_number(copies, "finished") : 0);
 
     if (r->job.run_once)
         return;
-    add_to(row_of(rows, template), "wanted",
-           r->global ? json_integer_value(json_object_get(copies, "reported")) : 1);
+    add_to(row_of(rows, template), "wanted", r->global ? ctl_api_number(copies, "reported") : 1);
     add_to(row_of(rows, template), "active", r->global ? active : active > 0);
 }
 

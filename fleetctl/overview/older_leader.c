@@ -48,7 +48,7 @@ static void find_in_state(const struct overview *o, const json_t *state)
         add(o, "unit-failed", name, id, " has failed",
             error[0] != '\0' ? error : "it failed after it had started");
     else if (json_is_integer(ago) && json_integer_value(ago) <= FLAPPING_S &&
-             json_integer_value(json_object_get(state, "restarts")) >= FLAPPING_RESTARTS)
+             ctl_api_number(state, "restarts") >= FLAPPING_RESTARTS)
         add(o, "unit-flapping", name, id, " keeps restarting", "systemd has restarted it at least 5 times");
 }
 
@@ -74,8 +74,7 @@ static int find_in_authority(struct ctl *ctl, const struct overview *o)
     struct err err = {0};
     json_t *problem;
 
-    if (ctl_read(ctl, "authority", &authority, &err) < 0 ||
-        !json_is_true(json_object_get(authority, "expiresSoon")))
+    if (ctl_read(ctl, "authority", &authority, &err) < 0 || !ctl_api_flag(authority, "expiresSoon"))
         return 0;
     expires = listing_moment(authority, "expires");
     reason = xasprintf("the certificate authority expires at %s", expires);

@@ -12,11 +12,6 @@
 #define ROWS_MAX        10  /* For one list. */
 #define RESTART_SHOWN_S 600 /* How long a restart by Restart= is listed. */
 
-static json_int_t number_of(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 /* Returns "host1, host2 and 3 more". */
 static char *join(const struct strlist *names)
 {
@@ -131,13 +126,12 @@ static struct voters find_voters(const struct overview *o)
     json_array_foreach (json_object_get(o->members, "members"), i, member) {
         const char *state = ctl_api_text(member, "state"), *hostname = ctl_api_text(member, "hostname");
 
-        if (json_is_true(json_object_get(member, "leader")))
+        if (ctl_api_flag(member, "leader"))
             voters.leader = hostname;
         if (!streq(ctl_api_text(member, "role"), "voter"))
             continue;
         voters.count++;
-        if ((state[0] != '\0' && !streq(state, "ready")) ||
-            json_is_true(json_object_get(member, "unreachable")))
+        if ((state[0] != '\0' && !streq(state, "ready")) || ctl_api_flag(member, "unreachable"))
             strlist_add(&voters.silent, hostname[0] != '\0' ? hostname : ctl_api_text(member, "address"));
     }
     return voters;
@@ -188,8 +182,8 @@ static void print_templates(const struct overview *o)
 
     json_array_foreach (templates, i, item)
         strlist_take(&rows, xasprintf("%s: %" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT " active",
-                                      ctl_api_text(item, "name"), number_of(item, "active"),
-                                      number_of(item, "wanted")));
+                                      ctl_api_text(item, "name"), ctl_api_number(item, "active"),
+                                      ctl_api_number(item, "wanted")));
     print_rows("Templates", &rows, SIZE_MAX);
 }
 
@@ -208,7 +202,7 @@ static json_t *restarted_json(const struct overview *o)
             json_array_append_new(list,
                                   json_pack("{s:s,s:s,s:s,s:I,s:O}", "unit", ctl_api_text(state, "name"),
                                             "machineID", id, "hostname", overview_hostname(o, id), "restarts",
-                                            number_of(state, "restarts"), "restartedSecondsAgo", ago));
+                                            ctl_api_number(state, "restarts"), "restartedSecondsAgo", ago));
     }
     return list;
 }
@@ -221,11 +215,12 @@ static void print_restarted(const struct overview *o)
     size_t i;
 
     json_array_foreach (list, i, item)
-        strlist_take(
-            &rows,
-            xasprintf("%s on %s, %" JSON_INTEGER_FORMAT " time%s, last %" JSON_INTEGER_FORMAT "s ago",
-                      ctl_api_text(item, "unit"), ctl_api_text(item, "hostname"), number_of(item, "restarts"),
-                      number_of(item, "restarts") == 1 ? "" : "s", number_of(item, "restartedSecondsAgo")));
+        strlist_take(&rows, xasprintf("%s on %s, %" JSON_INTEGER_FORMAT " time%s, last %" JSON_INTEGER_FORMAT
+                                      "s ago",
+                                      ctl_api_text(item, "unit"), ctl_api_text(item, "hostname"),
+                                      ctl_api_number(item, "restarts"),
+                                      ctl_api_number(item, "restarts") == 1 ? "" : "s",
+                                      ctl_api_number(item, "restartedSecondsAgo")));
     print_rows("Restarted", &rows, ROWS_MAX);
 }
 
@@ -282,7 +277,7 @@ static char *rollout_text(const json_t *rollout)
                                            : ctl_api_text(rollout, "reason");
     const json_t *healthy = json_object_get(rollout, "healthyInstances"),
                  *all = json_object_get(rollout, "instances");
-    const json_int_t revision = json_integer_value(json_object_get(rollout, "revision"));
+    const json_int_t revision = ctl_api_number(rollout, "revision");
     struct strbuf line = {0};
 
     strbuf_addf(&line, "%s: revision %" JSON_INTEGER_FORMAT " is %s", ctl_api_text(rollout, "name"), revision,

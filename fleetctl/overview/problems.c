@@ -17,7 +17,7 @@
 
 static size_t count_of(const json_t *object, const char *key)
 {
-    const json_int_t count = json_integer_value(json_object_get(object, key));
+    const json_int_t count = ctl_api_number(object, key);
 
     return count > 0 ? (size_t)count : 0;
 }

@@ -50,11 +50,9 @@ static int add_machines(struct ctl *ctl, const struct strlist *values, json_t *b
             strlist_add_split(&names, values->items[i], ',');
         else if (json_array_append_new(list, json_string(values->items[i])) == 0)
             continue;
-        if (names.count == before) {
-            print_error("fleetctl plan: --%s: \"%s\" is neither a machine nor KEY=VALUE", key,
-                        values->items[i]);
-            return CTL_EXIT_USAGE;
-        }
+        if (names.count == before)
+            return ctl_usage("fleetctl plan: --%s: \"%s\" is neither a machine nor KEY=VALUE", key,
+                             values->items[i]);
     }
     return names.count > 0 ? machine_read_ids(ctl, &names, list) : CTL_EXIT_DONE;
 }
@@ -66,8 +64,8 @@ static int add_losses(const char *key, json_t *body)
     json_object_set_new(body, "loseAny", json_true());
     if (strchr(key, '=') == NULL && json_object_set_new(body, "loseAnyBy", json_string(key)) == 0)
         return CTL_EXIT_DONE;
-    print_error("fleetctl plan: --lose-any: \"%s\" is not a metadata key (for one value, use --lose)", key);
-    return CTL_EXIT_USAGE;
+    return ctl_usage("fleetctl plan: --lose-any: \"%s\" is not a metadata key (for one value, use --lose)",
+                     key);
 }
 
 /* Adds the request that "apply" would send. */
@@ -101,10 +99,8 @@ int verb_plan(struct ctl *ctl, const struct strlist *args)
     _cleanup_(json_decrefp) json_t *body = json_object(), *plan = NULL;
     int code = add_losses(options->lose_any, body);
 
-    if (code == CTL_EXIT_DONE && args->count == 0 && apply_option != NULL) {
-        print_error("fleetctl plan: --%s needs files", apply_option);
-        return CTL_EXIT_USAGE;
-    }
+    if (code == CTL_EXIT_DONE && args->count == 0 && apply_option != NULL)
+        return ctl_usage("fleetctl plan: --%s needs files", apply_option);
     if (code == CTL_EXIT_DONE)
         code = add_machines(ctl, &options->lose, body, "lose");
     if (code == CTL_EXIT_DONE)
@@ -120,5 +116,5 @@ int verb_plan(struct ctl *ctl, const struct strlist *args)
         listing_print_json(ctl, plan);
     else
         plan_print(ctl, plan, true);
-    return json_is_true(json_object_get(plan, "ok")) ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
+    return ctl_api_flag(plan, "ok") ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
 }

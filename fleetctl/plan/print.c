@@ -10,16 +10,6 @@
 
 #define UNTRIED_NAMED_MAX 20u
 
-static json_int_t number(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
-static bool is_set(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
-}
-
 static const char *plural(json_int_t count)
 {
     return count == 1 ? "" : "s";
@@ -32,7 +22,7 @@ static const char *machine_at(struct ctl *ctl, const json_t *object, const char 
 
 json_int_t plan_count(const json_t *plan, const char *list)
 {
-    return number(json_object_get(plan, "counts"), list);
+    return ctl_api_number(json_object_get(plan, "counts"), list);
 }
 
 /* ---- units ---- */
@@ -130,13 +120,14 @@ static void print_fullest(struct ctl *ctl, const json_t *fullest)
     if (json_is_object(fullest))
         print_line("The fullest machine would be %s: %" JSON_INTEGER_FORMAT
                    "%% reserved (%s of %s memory, %s of %s CPUs)",
-                   machine_at(ctl, fullest, "machineID"), number(fullest, "percent"), reserved, memory,
-                   reserved_cpus, cpus);
+                   machine_at(ctl, fullest, "machineID"), ctl_api_number(fullest, "percent"), reserved,
+                   memory, reserved_cpus, cpus);
 }
 
 static void print_unreserved(struct ctl *ctl, const json_t *unreserved)
 {
-    const json_int_t count = number(unreserved, "count"), unmeasured = number(unreserved, "unmeasured");
+    const json_int_t count = ctl_api_number(unreserved, "count"),
+                     unmeasured = ctl_api_number(unreserved, "unmeasured");
     _cleanup_(freep) char *note =
         unmeasured > 0 ? xasprintf(" (%" JSON_INTEGER_FORMAT " not measured)", unmeasured) : xstrdup("");
     const json_t *machine;
@@ -163,11 +154,12 @@ static void print_consensus(const json_t *plan)
 
     if (json_array_size(json_object_get(plan, "lost")) == 0)
         return;
-    print_line(
-        "The voters would %s their majority (%" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT " left)%s",
-        is_set(voters, "majority") ? "keep" : "lose", number(voters, "remaining"), number(voters, "count"),
-        is_set(voters, "majority") ? "" : ": no unit would move until enough of them are back");
-    if (is_set(plan, "brake"))
+    print_line("The voters would %s their majority (%" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT
+               " left)%s",
+               ctl_api_flag(voters, "majority") ? "keep" : "lose", ctl_api_number(voters, "remaining"),
+               ctl_api_number(voters, "count"),
+               ctl_api_flag(voters, "majority") ? "" : ": no unit would move until enough of them are back");
+    if (ctl_api_flag(plan, "brake"))
         print_line("The mass-failure brake would hold all moves until enough machines are back, or until "
                    "\"fleetctl confirm-lost\"");
 }
@@ -177,15 +169,15 @@ static void print_consensus(const json_t *plan)
 /* The worst that would happen. The caller owns the text. */
 static char *describe_loss(const json_t *loss)
 {
-    const json_int_t unknown = number(loss, "unknown");
+    const json_int_t unknown = ctl_api_number(loss, "unknown");
 
-    if (!is_set(loss, "majority"))
+    if (!ctl_api_flag(loss, "majority"))
         return xstrdup("the voters would lose their majority");
     if (ctl_api_text(loss, "reason")[0] != '\0')
         return xstrdup(ctl_api_text(loss, "reason"));
-    if (is_set(loss, "brake"))
+    if (ctl_api_flag(loss, "brake"))
         return xstrdup("the mass-failure brake would hold all moves");
-    if (number(loss, "overfilled") > 0)
+    if (ctl_api_number(loss, "overfilled") > 0)
         return xstrdup("units without a reservation would overfill a machine");
     return unknown > 0 ? xasprintf("unknown for %" JSON_INTEGER_FORMAT " unit%s with Scheduler=", unknown,
                                    plural(unknown))
@@ -206,7 +198,7 @@ static void print_losses(struct ctl *ctl, const json_t *losses)
         _cleanup_(freep) char *reason = describe_loss(loss);
 
         table_add(&table, ctl_api_text(loss, "name"));
-        table_add(&table, is_set(loss, "ok") ? "ok" : "fails");
+        table_add(&table, ctl_api_flag(loss, "ok") ? "ok" : "fails");
         for (size_t j = 0; j < ARRAY_SIZE(counts); j++) {
             _cleanup_(freep) char *cell = listing_number(loss, counts[j]);
 

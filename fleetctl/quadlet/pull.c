@@ -33,7 +33,7 @@ static int resolve(struct ctl *ctl, const struct apply_file *file, const struct 
         if (quadlet_digest_is_valid(ctl_api_text(reply, "digest")) ||
             ctl_api_text(reply, "warning")[0] != '\0')
             return json_object_set(replies, image, reply);
-        if (!json_is_true(json_object_get(reply, "pending")))
+        if (!ctl_api_flag(reply, "pending"))
             return err_set(err, -EPROTO, "image %s of unit %s: the response has no digest", image, unit);
         if (is_first)
             print_error("Pulling %s ...", image);

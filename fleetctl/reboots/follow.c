@@ -155,12 +155,12 @@ static int report_end(struct following *f)
         return CTL_EXIT_DONE;
     }
     json_array_foreach (json_object_get(f->queue, "reboots"), i, entry)
-        if (json_is_true(json_object_get(entry, "halts")))
+        if (ctl_api_flag(entry, "halts"))
             print_error("The reboot of %s has failed: %s", ctl_api_text(entry, "hostname"),
                         ctl_api_text(entry, "reason"));
-    print_error("%zu of %zu machines are done. %s", f->done, count,
-                is_halted(f) ? REBOOTS_HALTED : "\"fleetctl list-reboots\" says why the others are not.");
-    return CTL_EXIT_FAILED;
+    return ctl_error("%zu of %zu machines are done. %s", f->done, count,
+                     is_halted(f) ? REBOOTS_HALTED
+                                  : "\"fleetctl list-reboots\" says why the others are not.");
 }
 
 int reboots_follow(struct ctl *ctl, json_t *answer)

@@ -58,10 +58,8 @@ static int fill_body(struct ctl *ctl, const struct strlist *args, json_t *body)
     struct err err = {0};
     uint64_t window_ms = 0;
 
-    if (mistake != NULL || (o->until != NULL && read_window(o->until, &window_ms, &err) < 0)) {
-        print_error("fleetctl reboot: %s%s", mistake != NULL ? mistake : "--until: ", err.text);
-        return CTL_EXIT_USAGE;
-    }
+    if (mistake != NULL || (o->until != NULL && read_window(o->until, &window_ms, &err) < 0))
+        return ctl_usage("fleetctl reboot: %s%s", mistake != NULL ? mistake : "--until: ", err.text);
     json_object_set_new(body, "machines", json_array());
     if (o->reboot.resume || o->cancel)
         json_object_set_new(body, "action", json_string(o->cancel ? "cancel" : "resume"));
@@ -118,7 +116,7 @@ static void say_stops(const json_t *answer, bool all)
 
         if (unit[0] == '\0')
             print_error("The cluster has no leader while %s reboots: %s", host, reason);
-        else if (json_is_true(json_object_get(stop, "downtime")))
+        else if (ctl_api_flag(stop, "downtime"))
             print_error("%s is down while %s reboots: %s", unit, host, reason);
         else if (all)
             print_error("%s stops on %s while another instance is active: %s", unit, host, reason);
@@ -127,7 +125,7 @@ static void say_stops(const json_t *answer, bool all)
 
 static void say_notes(struct ctl *ctl, const json_t *answer)
 {
-    const json_int_t unchecked = json_integer_value(json_object_get(answer, "unchecked"));
+    const json_int_t unchecked = ctl_api_number(answer, "unchecked");
     const json_t *machine;
     size_t i;
 
@@ -150,8 +148,7 @@ static int refuse_downtime(struct ctl *ctl, json_t *body, const struct err *refu
     if (post(ctl, body, &answer, &err) < 0)
         return ctl_fail(refusal, -EEXIST, "Error queueing reboots");
     say_notes(ctl, answer);
-    print_error("Nothing is rebooted. --allow-downtime accepts this downtime.");
-    return CTL_EXIT_FAILED;
+    return ctl_error("Nothing is rebooted. --allow-downtime accepts this downtime.");
 }
 
 /* Adds the host names of the answer's machines. 'state': only of those whose entry has it; NULL: of all. */
@@ -222,14 +219,13 @@ static int exit_for_left_out(const json_t *answer)
     size_t i, count = 0;
 
     json_array_foreach (json_object_get(answer, "leftOut"), i, machine)
-        count += json_is_true(json_object_get(machine, "unknown"));
+        count += ctl_api_flag(machine, "unknown");
     if (count == 0)
         return CTL_EXIT_DONE;
-    print_error(
+    return ctl_error(
         "%zu machine%s did not respond, and may need a reboot. Repeat the command later, or run \"fleetctl "
         "confirm-lost\".",
         count, count == 1 ? "" : "s");
-    return CTL_EXIT_FAILED;
 }
 
 int verb_reboot(struct ctl *ctl, const struct strlist *args)

@@ -81,11 +81,11 @@ static void say_interrupted(struct follow *f, const json_t *unit)
 {
     const json_t *runs = json_object_get(unit, "runs"), *run;
     const char *name = ctl_api_text(unit, "name");
-    const json_int_t told = json_integer_value(json_object_get(f->told, name));
+    const json_int_t told = ctl_api_number(f->told, name);
     size_t i;
 
     json_array_foreach (runs, i, run) {
-        const json_int_t number = json_integer_value(json_object_get(run, "run"));
+        const json_int_t number = ctl_api_number(run, "run");
         const bool last = i + 1 == json_array_size(runs) && ctl_api_text(unit, "result")[0] != '\0';
 
         if (number <= told || last)
@@ -103,8 +103,7 @@ static void say_waiting(struct follow *f, const json_t *unit)
     const char *name = ctl_api_text(unit, "name"), *reason = ctl_api_text(unit, "reason");
     const bool has_machine = ctl_api_text(unit, "machineID")[0] != '\0';
 
-    if ((has_machine && !json_is_true(json_object_get(unit, "waiting"))) || reason[0] == '\0' ||
-        now_ms() < f->note_ms)
+    if ((has_machine && !ctl_api_flag(unit, "waiting")) || reason[0] == '\0' || now_ms() < f->note_ms)
         return;
     f->note_ms = now_ms() + NOTE_MS;
     if (f->reason != NULL && streq(f->reason, reason))
@@ -117,7 +116,7 @@ static void say_waiting(struct follow *f, const json_t *unit)
 static int exit_of(const json_t *unit)
 {
     const char *result = ctl_api_text(unit, "result");
-    const json_int_t status = json_integer_value(json_object_get(last_run(unit), "exitStatus"));
+    const json_int_t status = ctl_api_number(last_run(unit), "exitStatus");
 
     if (streq(result, "succeeded"))
         return 0;
@@ -130,9 +129,8 @@ static int exit_of(const json_t *unit)
 
 static void say_time(const json_t *run)
 {
-    const json_int_t begin = json_integer_value(json_object_get(run, "begin")),
-                     end = json_integer_value(json_object_get(run, "end")),
-                     cpu = json_integer_value(json_object_get(run, "cpuUsec"));
+    const json_int_t begin = ctl_api_number(run, "begin"), end = ctl_api_number(run, "end"),
+                     cpu = ctl_api_number(run, "cpuUsec");
     _cleanup_(freep) char *runtime = duration_format(end > begin ? (uint64_t)(end - begin) : 0),
                           *used = duration_format((uint64_t)cpu / 1000);
 
@@ -184,7 +182,7 @@ static void say_ended(const struct follow *f, const json_t *unit)
     const char *result = ctl_api_text(unit, "result");
     const json_t *run = last_run(unit);
     const char *reason = ctl_api_text(run, "reason"), *host = ctl_api_text(run, "hostname"),
-               *not_started = why_not_started(json_integer_value(json_object_get(run, "exitStatus")));
+               *not_started = why_not_started(ctl_api_number(run, "exitStatus"));
     const bool quiet = f->run->ctl->options.quiet;
 
     if (not_started != NULL && streq(result, "failed"))
@@ -270,10 +268,9 @@ static void say_deleted(struct follow *f, const json_t *machine)
  * machine's clock. */
 static bool is_before_journal(const struct follow *f, const json_t *run)
 {
-    const json_int_t begin = json_integer_value(json_object_get(run, "begin"));
+    const json_int_t begin = ctl_api_number(run, "begin");
 
-    return begin > 0 &&
-           begin < json_integer_value(json_object_get(f->begins, ctl_api_text(run, "machineID")));
+    return begin > 0 && begin < ctl_api_number(f->begins, ctl_api_text(run, "machineID"));
 }
 
 /* Takes the end of a job, unless the machine of its last run may still deliver output. */
@@ -324,7 +321,7 @@ static void take_lost(struct follow *f)
 /* Says once that a machine has left out lines which it cannot attribute to the job. */
 static void say_foreign(struct follow *f, const json_t *machine)
 {
-    if (f->has_foreign || !json_is_true(json_object_get(machine, "foreignLines")))
+    if (f->has_foreign || !ctl_api_flag(machine, "foreignLines"))
         return;
     f->has_foreign = true;
     print_error("Some lines came from processes outside the job's unit and are not shown, so the output may "
@@ -349,8 +346,8 @@ static void take_gaps(struct follow *f, const json_t *machine)
     json_t *begin = json_object_get(machine, "journalBegin");
 
     say_foreign(f, machine);
-    f->has_doubt = f->has_doubt || json_is_true(json_object_get(machine, "unattributedLines"));
-    if (json_is_true(json_object_get(machine, "deletedLines")))
+    f->has_doubt = f->has_doubt || ctl_api_flag(machine, "unattributedLines");
+    if (ctl_api_flag(machine, "deletedLines"))
         say_deleted(f, machine);
     if (json_is_integer(begin))
         json_object_set(f->begins, ctl_api_text(machine, "machineID"), begin);
@@ -367,7 +364,7 @@ static void print_entry(const struct follow *f, const json_t *entry)
 
 static void take_answer(struct follow *f, const json_t *reply)
 {
-    const bool more = json_is_true(json_object_get(reply, "more"));
+    const bool more = ctl_api_flag(reply, "more");
     const json_t *item;
     size_t i;
 
@@ -380,7 +377,7 @@ static void take_answer(struct follow *f, const json_t *reply)
     }
     json_array_foreach (json_object_get(reply, "units"), i, item) {
         say_interrupted(f, item);
-        if (!json_is_true(json_object_get(item, "ended")))
+        if (!ctl_api_flag(item, "ended"))
             say_waiting(f, item);
         else if (more)
             say_storing(f, item);

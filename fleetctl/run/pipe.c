@@ -82,7 +82,7 @@ static bool has_unsent(const struct run_pipe *pipe)
 
 static uint64_t count_of(const json_t *object, const char *key)
 {
-    return (uint64_t)MAX(json_integer_value(json_object_get(object, key)), 0);
+    return (uint64_t)MAX(ctl_api_number(object, key), 0);
 }
 
 /* ---- the request ---- */
@@ -144,15 +144,14 @@ static void take_key(struct run_pipe *pipe, const json_t *reply, const json_t *u
     pipe->key = xstrdup(ctl_api_text(reply, "key"));
     pipe->machine_id = xstrdup(ctl_api_text(machine, "machineID"));
     pipe->hostname = xstrdup(ctl_api_text(machine, "hostname"));
-    pipe->earlier_runs =
-        json_integer_value(json_object_get(json_array_get(runs, json_array_size(runs) - 1), "run"));
+    pipe->earlier_runs = ctl_api_number(json_array_get(runs, json_array_size(runs) - 1), "run");
     pipe->input_ms = now_ms();
 }
 
 /* Fails if the streams cannot be completed. */
 static int check_run(const struct run_pipe *pipe, const json_t *reply, const json_t *unit, struct err *err)
 {
-    const bool ended = json_is_true(json_object_get(unit, "ended"));
+    const bool ended = ctl_api_flag(unit, "ended");
     const char *machine_id = ctl_api_text(unit, "machineID");
     const json_t *run;
     size_t i;
@@ -160,13 +159,13 @@ static int check_run(const struct run_pipe *pipe, const json_t *reply, const jso
     if (ended && ctl_api_text(unit, "result")[0] == '\0')
         return 0; /* It was stopped or destroyed, which the caller reports. */
     json_array_foreach (json_object_get(unit, "runs"), i, run)
-        if (json_integer_value(json_object_get(run, "run")) > pipe->earlier_runs &&
+        if (ctl_api_number(run, "run") > pipe->earlier_runs &&
             streq(ctl_api_text(run, "result"), "interrupted"))
             return err_set(err, -ECONNRESET, "the command was interrupted on %s: %s", pipe->hostname,
                            ctl_api_text(run, "reason"));
     if (!ended && machine_id[0] != '\0' && !streq(machine_id, pipe->machine_id))
         return err_set(err, -ECONNRESET, "the job was moved away from %s", pipe->hostname);
-    if (json_is_true(json_object_get(reply, "absent")))
+    if (ctl_api_flag(reply, "absent"))
         return err_set(err, -ECONNRESET,
                        "the pipe on %s is closed: the host has rebooted, or fleetctl was silent for too long",
                        pipe->hostname);
@@ -177,9 +176,9 @@ static int take_streams(struct run_pipe *pipe, const json_t *reply, const struct
                         struct err *err)
 {
     const size_t output_size = count_of(reply, "outputBytes"), error_size = count_of(reply, "errorBytes");
-    const bool last = pipe->ended != NULL && !json_is_true(json_object_get(reply, "more"));
+    const bool last = pipe->ended != NULL && !ctl_api_flag(reply, "more");
 
-    if (json_object_get(reply, "inputOffset") == NULL || json_is_true(json_object_get(reply, "absent")))
+    if (json_object_get(reply, "inputOffset") == NULL || ctl_api_flag(reply, "absent"))
         return 0; /* The relay has not replied. */
     if (output_size > bytes->size || error_size != bytes->size - output_size ||
         !run_source_confirm(&pipe->input, count_of(reply, "inputOffset")))
@@ -202,7 +201,7 @@ static int take_reply(struct run_pipe *pipe, json_t *reply, const struct strbuf 
     if (pipe->ended != NULL) {
         json_array_set(units, 0, pipe->ended);
         unit = pipe->ended;
-    } else if (json_is_true(json_object_get(unit, "ended"))) {
+    } else if (ctl_api_flag(unit, "ended")) {
         pipe->ended = json_incref(unit);
     }
     json_object_del(unit, "waiting"); /* No progress lines amid the job's own standard error. */
@@ -297,5 +296,5 @@ bool run_pipe_close(struct run_pipe *pipe)
     name_relay(pipe, body);
     return ctl_api_exchange(pipe->api, "pipe", body, &(struct ctl_api_bytes){.received = &received}, 0,
                             &reply, NULL) == 0 &&
-           json_is_true(json_object_get(reply, "absent"));
+           ctl_api_flag(reply, "absent");
 }

@@ -19,19 +19,13 @@
 #include "units/name.h"
 #include "units/requirements.h"
 
-static bool is_destroyed(const json_t *unit)
-{
-    return json_is_true(json_object_get(unit, "destroyed"));
-}
-
 /* Says so if the number of replicas changes; or if "scale" has changed it, and the unit file does not undo
  * that.
  */
 static void print_replicas(const json_t *unit)
 {
-    const json_int_t kept = json_integer_value(json_object_get(unit, "replicas")),
-                     file = json_integer_value(json_object_get(unit, "fileReplicas")),
-                     before = json_integer_value(json_object_get(unit, "replicasBefore"));
+    const json_int_t kept = ctl_api_number(unit, "replicas"), file = ctl_api_number(unit, "fileReplicas"),
+                     before = ctl_api_number(unit, "replicasBefore");
 
     if (before > 0 && before != kept)
         print_line("Unit %s gets %" JSON_INTEGER_FORMAT " replicas instead of %" JSON_INTEGER_FORMAT,
@@ -107,7 +101,7 @@ static int print_plan(const struct ctl *ctl, const struct apply_request *request
     json_array_foreach (request->change.replies, i, unit) {
         const char *action = ctl_api_text(unit, "action"), *state = ctl_api_text(unit, "desiredState");
 
-        if (!is_destroyed(unit))
+        if (!ctl_api_flag(unit, "destroyed"))
             print_line("Unit %s would be %s%s", ctl_api_text(unit, "name"),
                        streq(action, "unchanged") ? "left unchanged" : action,
                        streq(action, "created") && streq(state, "loaded") ? " and loaded, but not started"
@@ -137,7 +131,7 @@ static int announce_pruned(struct ctl *ctl, const struct change_request *c, json
 
     r = change_send(ctl->api, &dry, err);
     json_array_foreach (replies, i, unit)
-        if (is_destroyed(unit)) {
+        if (ctl_api_flag(unit, "destroyed")) {
             print_line("Pruning unit %s: its file is no longer in the directory", ctl_api_text(unit, "name"));
             json_array_append(pruned, unit);
         }
@@ -204,7 +198,7 @@ static int sort_replies(const struct ctl *ctl, const struct apply_files *files, 
                    *state = ctl_api_text(unit, "desiredState");
         json_t *revision = json_object_get(unit, "revision");
 
-        if (is_destroyed(unit)) {
+        if (ctl_api_flag(unit, "destroyed")) {
             strlist_add(destroyed, name);
             continue;
         }
@@ -331,7 +325,7 @@ static int submit(struct ctl *ctl, struct apply_request *request, json_t *pruned
     return r == 0 ? apply_request_send(request, ctl, dry_run, err) : r;
 }
 
-/* Reads the files, and sends the request-> Returns CTL_EXIT_DONE if the cluster has accepted it. */
+/* Reads the files, and sends the request. Returns CTL_EXIT_DONE if the cluster has accepted it. */
 static int send_files(struct ctl *ctl, const struct strlist *args, struct apply_request *request)
 {
     _cleanup_(json_decrefp) json_t *pruned = json_array();

@@ -32,7 +32,7 @@ static const char *unfinished; /* Removed if a signal ends the program. */
 
 static uint64_t count_of(const json_t *object, const char *key)
 {
-    json_int_t n = json_integer_value(json_object_get(object, key));
+    json_int_t n = ctl_api_number(object, key);
 
     return n > 0 ? (uint64_t)n : 0;
 }
@@ -290,10 +290,9 @@ int verb_backup(struct ctl *ctl, const struct strlist *args)
 
     if (ctl->options.verify)
         return verify(path);
-    if (to_stdout && isatty(STDOUT_FILENO)) {
-        print_error("fleetctl backup: refusing to write binary data to a terminal: redirect standard output");
-        return CTL_EXIT_USAGE;
-    }
+    if (to_stdout && isatty(STDOUT_FILENO))
+        return ctl_usage(
+            "fleetctl backup: refusing to write binary data to a terminal: redirect standard output");
     r = to_stdout ? fetch(ctl, STDOUT_FILENO, &header, &err) : write_file(ctl, path, &header, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error making a backup in %s", to_stdout ? "standard output" : path);

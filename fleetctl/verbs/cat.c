@@ -67,10 +67,9 @@ static int print_file(struct ctl *ctl, const char *name, struct unit_sections *p
 
 int verb_cat(struct ctl *ctl, const struct strlist *args)
 {
-    if (ctl->options.generated && ctl->options.revisions.count > 0) {
-        print_error("--generated cannot be used with --revision: a machine has only one file for each unit");
-        return CTL_EXIT_USAGE;
-    }
+    if (ctl->options.generated && ctl->options.revisions.count > 0)
+        return ctl_usage(
+            "--generated cannot be used with --revision: a machine has only one file for each unit");
     if (ctl->options.generated)
         return generated_units_print(ctl, args);
     return unit_sections_print(ctl, args, false, print_file);

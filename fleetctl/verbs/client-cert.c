@@ -40,9 +40,8 @@ static json_t *to_json(struct ctl *ctl, const json_t *entity)
 {
     return json_pack("{s:s, s:s, s:s, s:s, s:I, s:I}", "name", ctl_api_text(entity, "name"), "role",
                      ctl_api_text(entity, "role"), "state", ctl_api_text(entity, "state"), "serial",
-                     ctl_api_text(entity, "serial"), "issued",
-                     json_integer_value(json_object_get(entity, "issued")), "expires",
-                     json_integer_value(json_object_get(entity, "expires")));
+                     ctl_api_text(entity, "serial"), "issued", ctl_api_number(entity, "issued"), "expires",
+                     ctl_api_number(entity, "expires"));
 }
 
 static const struct listing_field fields[] = {
@@ -172,7 +171,7 @@ static bool lacks_scheduler_role(struct ctl *ctl)
     struct err err = {0};
 
     return ctl_api_call(ctl->api, "GET", "level", NULL, 0, &reply, &err) == 0 &&
-           json_integer_value(json_object_get(reply, "level")) < SCHEDULER_ROLE_LEVEL;
+           ctl_api_number(reply, "level") < SCHEDULER_ROLE_LEVEL;
 }
 
 static int ask(struct ctl *ctl, const char *name, const struct pki_blob *request, json_t **ret,
@@ -217,15 +216,11 @@ int verb_client_cert(struct ctl *ctl, const struct strlist *args)
     struct err err = {0};
     int r;
 
-    if (ctl->options.role == NULL || pki_role_parse(ctl->options.role, &role) < 0 || role == PKI_ROLE_NONE) {
-        print_error("fleetctl client-cert: --role must be admin, operator, viewer or scheduler");
-        return CTL_EXIT_USAGE;
-    }
+    if (ctl->options.role == NULL || pki_role_parse(ctl->options.role, &role) < 0 || role == PKI_ROLE_NONE)
+        return ctl_usage("fleetctl client-cert: --role must be admin, operator, viewer or scheduler");
     r = pki_client_name_check(name, &err);
-    if (r < 0) {
-        print_error("fleetctl client-cert: %s", err.text);
-        return CTL_EXIT_USAGE;
-    }
+    if (r < 0)
+        return ctl_usage("fleetctl client-cert: %s", err.text);
     r = target_open(&ctl->options, name, &target, &err);
     if (r >= 0)
         r = make_request(&key, &request, &err);

@@ -104,7 +104,7 @@ int verb_diff(struct ctl *ctl, const struct strlist *args)
         code = worse(code, compare(&stored, &request.files.items[i]));
     json_array_foreach (request.change.replies, i, unit) {
         apply_request_print_effect(unit);
-        if (json_is_true(json_object_get(unit, "destroyed")))
+        if (ctl_api_flag(unit, "destroyed"))
             code = worse(code, DIFF_OTHER);
     }
     return code;

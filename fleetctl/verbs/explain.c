@@ -15,7 +15,7 @@
 /* Whether the unit should be on this machine. Versions before 2.2 tell this only for the unit's target. */
 static bool is_wanted(const json_t *answer, const json_t *machine)
 {
-    return json_is_true(json_object_get(machine, "wanted")) ||
+    return ctl_api_flag(machine, "wanted") ||
            streq(ctl_api_text(machine, "machineID"), ctl_api_text(answer, "target"));
 }
 

@@ -153,16 +153,12 @@ int verb_fd_forward(struct ctl *ctl, const struct strlist *args)
     _cleanup_(closep) int fd = dial(args->items[0]);
     int r;
 
-    if (fd < 0) {
-        print_error("Failed dialing remote address: %s: %s", args->items[0], strerror(-fd));
-        return CTL_EXIT_FAILED;
-    }
+    if (fd < 0)
+        return ctl_error("Failed dialing remote address: %s: %s", args->items[0], strerror(-fd));
     signal(SIGPIPE, SIG_IGN);
     up.out = down.in = fd;
     r = forward(&up, &down);
-    if (r < 0) {
-        print_error("Encountered error during copy: %s", strerror(-r));
-        return CTL_EXIT_FAILED;
-    }
+    if (r < 0)
+        return ctl_error("Encountered error during copy: %s", strerror(-r));
     return CTL_EXIT_DONE;
 }

@@ -90,10 +90,8 @@ int verb_help(struct ctl *ctl, const struct strlist *args)
         return CTL_EXIT_DONE;
     }
     verb = verb_find(args->items[0], &err);
-    if (verb == NULL) {
-        print_error("Unknown help topic [`%s`]. (fleetctl help lists the commands)", args->items[0]);
-        return CTL_EXIT_USAGE;
-    }
+    if (verb == NULL)
+        return ctl_usage("Unknown help topic [`%s`]. (fleetctl help lists the commands)", args->items[0]);
     print_verb(verb);
     return CTL_EXIT_DONE;
 }

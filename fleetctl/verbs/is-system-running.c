@@ -18,7 +18,7 @@ static bool may_change(const struct overview *o, int r)
 {
     if (r < 0)
         return ctl_api_is_transient(r) || r == -ENOLINK;
-    return !overview_is_running(o) || !json_is_true(json_object_get(o->problems, "settled"));
+    return !overview_is_running(o) || !ctl_api_flag(o->problems, "settled");
 }
 
 /* Prints what the command waits for, if that is new. */

@@ -30,8 +30,7 @@ static char *cell_expires(struct ctl *ctl, const json_t *entity)
 
 static char *cell_used(struct ctl *ctl, const json_t *entity)
 {
-    json_int_t used = json_integer_value(json_object_get(entity, "used")),
-               uses = json_integer_value(json_object_get(entity, "uses"));
+    json_int_t used = ctl_api_number(entity, "used"), uses = ctl_api_number(entity, "uses");
 
     return uses > 0 ? xasprintf("%d of %d", (int)used, (int)uses) : xasprintf("%d", (int)used);
 }
@@ -39,11 +38,9 @@ static char *cell_used(struct ctl *ctl, const json_t *entity)
 static json_t *token_to_json(struct ctl *ctl, const json_t *entity)
 {
     return json_pack("{s:s, s:s, s:I, s:I, s:I, s:I}", "id", ctl_api_text(entity, "id"), "state",
-                     ctl_api_text(entity, "state"), "created",
-                     json_integer_value(json_object_get(entity, "created")), "expires",
-                     json_integer_value(json_object_get(entity, "expires")), "uses",
-                     json_integer_value(json_object_get(entity, "uses")), "used",
-                     json_integer_value(json_object_get(entity, "used")));
+                     ctl_api_text(entity, "state"), "created", ctl_api_number(entity, "created"), "expires",
+                     ctl_api_number(entity, "expires"), "uses", ctl_api_number(entity, "uses"), "used",
+                     ctl_api_number(entity, "used"));
 }
 
 static const struct listing_field fields[] = {
@@ -78,11 +75,9 @@ static int revoke_token(struct ctl *ctl, const char *id)
 
     /* The argument is a whole token. It would appear in the hosts' journals, and might still let hosts
      * join. */
-    if (str_has_prefix(id, JOIN_TOKEN_PREFIX)) {
-        print_error("fleetctl join-token: --revoke takes a token's ID, not the secret token: \"fleetctl "
-                    "join-token --list\" shows the IDs");
-        return CTL_EXIT_USAGE;
-    }
+    if (str_has_prefix(id, JOIN_TOKEN_PREFIX))
+        return ctl_usage("fleetctl join-token: --revoke takes a token's ID, not the secret token: \"fleetctl "
+                         "join-token --list\" shows the IDs");
     r = ctl_api_call(ctl->api, "DELETE", path, NULL, 0, NULL, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error revoking the join token");
@@ -105,10 +100,8 @@ static int make_token(struct ctl *ctl)
     r = ctl_api_call(ctl->api, "POST", "join-tokens", body, 0, &reply, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error creating a join token");
-    if (ctl_api_text(reply, "token")[0] == '\0') {
-        print_error("Error creating a join token: fleetd's response has no token");
-        return CTL_EXIT_FAILED;
-    }
+    if (ctl_api_text(reply, "token")[0] == '\0')
+        return ctl_error("Error creating a join token: fleetd's response has no token");
     print_line("%s", ctl_api_text(reply, "token")); /* Only the token, for a file or a pipe. */
     if (isatty(STDOUT_FILENO)) {
         _cleanup_(freep) char *expires = listing_moment(reply, "expires");
@@ -126,15 +119,11 @@ int verb_join_token(struct ctl *ctl, const struct strlist *args)
     const struct ctl_options *o = &ctl->options;
     bool makes = o->ttl != NULL || o->uses != 0;
 
-    if ((o->list && o->revoke != NULL) || (makes && (o->list || o->revoke != NULL))) {
-        print_error(
+    if ((o->list && o->revoke != NULL) || (makes && (o->list || o->revoke != NULL)))
+        return ctl_usage(
             "fleetctl join-token: --list and --revoke cannot be combined with each other, --ttl or --uses");
-        return CTL_EXIT_USAGE;
-    }
-    if (o->uses < 0) {
-        print_error("fleetctl join-token: --uses must be at least 1");
-        return CTL_EXIT_USAGE;
-    }
+    if (o->uses < 0)
+        return ctl_usage("fleetctl join-token: --uses must be at least 1");
     if (o->list)
         return list_tokens(ctl);
     return o->revoke != NULL ? revoke_token(ctl, o->revoke) : make_token(ctl);

@@ -95,11 +95,10 @@ int verb_join(struct ctl *ctl, const struct strlist *args)
     json_int_t machines;
     int r;
 
-    if (is_token_shown(ctl, args)) {
-        print_error("fleetctl join: --token-file takes a file name, not the token: all users of this host "
-                    "can read the command line");
-        return CTL_EXIT_USAGE;
-    }
+    if (is_token_shown(ctl, args))
+        return ctl_usage(
+            "fleetctl join: --token-file takes a file name, not the token: all users of this host "
+            "can read the command line");
     if (ctl->options.token_file != NULL) {
         r = read_token(ctl->options.token_file, token, &err);
         if (r < 0)
@@ -111,16 +110,14 @@ int verb_join(struct ctl *ctl, const struct strlist *args)
         json_array_append_new(addresses, json_string(address));
     }
     json_object_set(body, "addresses", addresses);
-    if (token[0] != '\0' && json_object_set_new(body, "token", json_string(token)) < 0) {
-        print_error("Error joining: the token is not valid UTF-8");
-        return CTL_EXIT_FAILED;
-    }
+    if (token[0] != '\0' && json_object_set_new(body, "token", json_string(token)) < 0)
+        return ctl_error("Error joining: the token is not valid UTF-8");
     explicit_bzero(token, sizeof token);
     json_object_set_new(body, "timeoutMS", json_integer((json_int_t)deadline_of(ctl)));
     r = ctl_api_call(ctl->api, "POST", "join", body, deadline_of(ctl) + GRACE_MS, &reply, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error joining");
-    machines = json_integer_value(json_object_get(reply, "machines"));
+    machines = ctl_api_number(reply, "machines");
     print_line("Joined cluster %s as machine %s; the cluster now has %d machine%s",
                short_of(ctl, ctl_api_text(reply, "cluster"), shortened), ctl_api_text(reply, "machineID"),
                (int)machines, machines == 1 ? "" : "s");

@@ -88,10 +88,8 @@ static int find_units(struct journal *j, const struct strlist *args)
         strlist_add(&words, args->items[i]);
     for (size_t i = 0; i < j->ctl->options.units.count; i++)
         strlist_add(&words, j->ctl->options.units.items[i]);
-    if (words.count == 0) {
-        print_error("Name a unit, or '*' for all (usage: fleetctl journal [OPTION...] UNIT|PATTERN...)");
-        return CTL_EXIT_USAGE;
-    }
+    if (words.count == 0)
+        return ctl_usage("Name a unit, or '*' for all (usage: fleetctl journal [OPTION...] UNIT|PATTERN...)");
     find_patterns(j, &words);
     r = cluster_units_init(&stored, j->ctl, words.count, &err);
     if (r == 0)
@@ -118,11 +116,9 @@ static int find_units(struct journal *j, const struct strlist *args)
         r = add_templates(j, &stored, &words, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving unit %s", words.items[0]);
-    if (j->units.count > API_UNITS_ASKED_MAX) {
-        print_error("Too many units (%zu): at most %u journals can be read together", j->units.count,
-                    API_UNITS_ASKED_MAX);
-        return CTL_EXIT_FAILED;
-    }
+    if (j->units.count > API_UNITS_ASKED_MAX)
+        return ctl_error("Too many units (%zu): at most %u journals can be read together", j->units.count,
+                         API_UNITS_ASKED_MAX);
     return CTL_EXIT_DONE;
 }
 
@@ -153,9 +149,7 @@ static int read_search(struct journal *j, bool all, struct err *err)
         return 0;
     if (o->past_run != 0 && j->units.count > 1)
         return err_set(err, -EINVAL, "--run needs exactly one unit, but %zu are selected", j->units.count);
-    j->search = json_pack("{s:[]}", "units");
-    for (size_t i = 0; i < j->units.count; i++)
-        json_array_append_new(json_object_get(j->search, "units"), json_string(j->units.items[i]));
+    j->search = json_pack("{s:o}", "units", ctl_api_array(&j->units));
     if (json_array_size(j->patterns) > 0)
         json_object_set(j->search, "follow", j->patterns);
     if (o->past_run != 0)
@@ -186,23 +180,17 @@ int verb_journal(struct ctl *ctl, const struct strlist *args)
     struct err err = {0};
     int code;
 
-    if (o->lines < 0) {
-        print_error("--lines must not be negative");
-        return CTL_EXIT_USAGE;
-    }
-    if (o->past_run == 0 && ctl_options_given(o, "run") != NULL) {
-        print_error("--run=0: run numbers start at 1; -1 is the latest run");
-        return CTL_EXIT_USAGE;
-    }
+    if (o->lines < 0)
+        return ctl_usage("--lines must not be negative");
+    if (o->past_run == 0 && ctl_options_given(o, "run") != NULL)
+        return ctl_usage("--run=0: run numbers start at 1; -1 is the latest run");
     code = find_units(&j, args);
     if (code == CTL_EXIT_DONE && o->machine != NULL)
         code = machine_read_ids(ctl, &(struct strlist){.items = &machine, .count = 1}, j.machine_ids);
     if (code != CTL_EXIT_DONE || j.units.count == 0)
         return code;
-    if (read_search(&j, all, &err) < 0) {
-        print_error("%s", err.text);
-        return CTL_EXIT_USAGE;
-    }
+    if (read_search(&j, all, &err) < 0)
+        return ctl_usage("%s", err.text);
     code = journal_reader_print(
         ctl, &(struct journal_query){.units = &j.units,
                                      .search = j.search,

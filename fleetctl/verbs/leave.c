@@ -42,9 +42,9 @@ static int check_others(struct ctl *ctl)
         return ctl_fail(&err, r, "Error leaving the cluster");
     if (json_array_size(list) > 1)
         return CTL_EXIT_DONE;
-    print_error("This host is the only machine of its cluster, and has the only copy of its data. To delete "
-                "the cluster permanently, stop fleetd and remove /var/lib/fleet");
-    return CTL_EXIT_FAILED;
+    return ctl_error(
+        "This host is the only machine of its cluster, and has the only copy of its data. To delete "
+        "the cluster permanently, stop fleetd and remove /var/lib/fleet");
 }
 
 static int drain(struct ctl *ctl, const char *machine)
@@ -86,8 +86,8 @@ static int remove_host(struct ctl *ctl, const char *machine)
     } while (retry_wait(&retry, -ETIME) == 0);
     if (outcome < 0)
         return ctl_fail(&unanswered, outcome, "Error leaving the cluster");
-    print_error("The machine was removed, but its cleanup has not finished: see systemctl status fleetd");
-    return CTL_EXIT_FAILED;
+    return ctl_error(
+        "The machine was removed, but its cleanup has not finished: see systemctl status fleetd");
 }
 
 int verb_leave(struct ctl *ctl, const struct strlist *args)
@@ -98,10 +98,8 @@ int verb_leave(struct ctl *ctl, const struct strlist *args)
 
     if (r < 0)
         return ctl_fail(&err, r, "Error leaving the cluster");
-    if (cluster[0] == '\0') {
-        print_error("This host belongs to no cluster");
-        return CTL_EXIT_FAILED;
-    }
+    if (cluster[0] == '\0')
+        return ctl_error("This host belongs to no cluster");
     code = check_others(ctl);
     if (code != CTL_EXIT_DONE)
         return code;

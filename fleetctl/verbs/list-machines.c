@@ -90,9 +90,8 @@ static json_t *machine_to_json(struct ctl *ctl, const json_t *entity)
                      availability_of(entity), "machine", ctl_api_text(entity, "id"), "ip",
                      ctl_api_text(entity, "primaryIP"), "hostname", ctl_api_text(entity, "hostname"), "state",
                      ctl_api_text(entity, "state"), "address", ctl_api_text(entity, "address"), "version",
-                     ctl_api_text(entity, "version"), "level",
-                     json_integer_value(json_object_get(entity, "featureLevel")), "units",
-                     json_integer_value(json_object_get(entity, "units")), "metadata",
+                     ctl_api_text(entity, "version"), "level", ctl_api_number(entity, "featureLevel"),
+                     "units", ctl_api_number(entity, "units"), "metadata",
                      json_is_object(metadata) ? json_deep_copy(metadata) : json_object());
     for (size_t i = 0; i < ARRAY_SIZE(amounts); i++)
         amount_copy(entity, json, amounts[i]);
@@ -150,7 +149,7 @@ static void say_hung(const json_t *list)
 
 static json_int_t level_of(const json_t *machine)
 {
-    return json_integer_value(json_object_get(machine, "featureLevel"));
+    return ctl_api_number(machine, "featureLevel");
 }
 
 /* During an upgrade: prints which hosts the new features wait for. */
@@ -209,10 +208,8 @@ int verb_list_machines(struct ctl *ctl, const struct strlist *args)
     r = ctl_read_all(ctl, "machines?lost=yes", "machines", true, &list, &err);
     if (r == -ENOLINK)
         return ctl_fail(&err, r, NULL);
-    if (r < 0) {
-        print_error("Error retrieving list of active machines from fleet API (%s)", err_text(&err, r));
-        return CTL_EXIT_FAILED;
-    }
+    if (r < 0)
+        return ctl_error("Error retrieving list of active machines from fleet API (%s)", err_text(&err, r));
     say_missing(list);
     say_hung(list);
     say_waiting(ctl, list);

@@ -130,12 +130,11 @@ static int compare_rows(const void *a, const void *b)
 static struct row make_row(json_t *run, size_t order)
 {
     const char *result = ctl_api_text(run, "result");
-    const json_int_t begin = json_integer_value(json_object_get(run, "begin")),
-                     end = json_integer_value(json_object_get(run, "end"));
+    const json_int_t begin = ctl_api_number(run, "begin"), end = ctl_api_number(run, "end");
 
     return (struct row){
         .run = run,
-        .place = json_integer_value(json_object_get(run, "place")),
+        .place = ctl_api_number(run, "place"),
         .at = begin > 0                                              ? begin
               : end > 0                                              ? end
               : streq(result, "waiting") || streq(result, "running") ? INT64_MAX

@@ -40,12 +40,12 @@ static char *span(json_int_t from, json_int_t to)
 
 static char *cell_left(struct ctl *ctl, const json_t *entity)
 {
-    return span((json_int_t)wall_ms(), json_integer_value(json_object_get(entity, "next")));
+    return span((json_int_t)wall_ms(), ctl_api_number(entity, "next"));
 }
 
 static char *cell_passed(struct ctl *ctl, const json_t *entity)
 {
-    return span(json_integer_value(json_object_get(entity, "last")), (json_int_t)wall_ms());
+    return span(ctl_api_number(entity, "last"), (json_int_t)wall_ms());
 }
 
 static char *cell_machine(struct ctl *ctl, const json_t *entity)
@@ -84,8 +84,7 @@ static const struct listing timers = {fields, ARRAY_SIZE(fields),
 static int compare_timers(const void *a, const void *b)
 {
     json_t *const *x = a, *const *y = b;
-    const json_int_t next_x = json_integer_value(json_object_get(*x, "next")),
-                     next_y = json_integer_value(json_object_get(*y, "next"));
+    const json_int_t next_x = ctl_api_number(*x, "next"), next_y = ctl_api_number(*y, "next");
     int r;
 
     if (next_x != next_y)

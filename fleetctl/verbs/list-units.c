@@ -156,14 +156,14 @@ LISTING_TEXT_CELL(cell_copy, "copy")
 
 static char *cell_revision(struct ctl *ctl, const json_t *entity)
 {
-    const json_int_t revision = json_integer_value(json_object_get(entity, "revision"));
+    const json_int_t revision = ctl_api_number(entity, "revision");
 
     return revision > 0 ? xasprintf("%" JSON_INTEGER_FORMAT, revision) : xstrdup("");
 }
 
 static char *cell_restarts(struct ctl *ctl, const json_t *entity)
 {
-    return xasprintf("%" JSON_INTEGER_FORMAT, json_integer_value(json_object_get(entity, "restarts")));
+    return xasprintf("%" JSON_INTEGER_FORMAT, ctl_api_number(entity, "restarts"));
 }
 
 static char *cell_machine(struct ctl *ctl, const json_t *entity)
@@ -188,11 +188,9 @@ static json_t *state_to_json(struct ctl *ctl, const json_t *entity)
                   "result", ctl_api_text(entity, "result"), "error", ctl_api_text(entity, "error"), "labels",
                   cluster_units_labels(entity));
 
-    json_object_set_new(json, "revision",
-                        json_integer(json_integer_value(json_object_get(entity, "revision"))));
+    json_object_set_new(json, "revision", json_integer(ctl_api_number(entity, "revision")));
     json_object_set_new(json, "copy", json_string(ctl_api_text(entity, "copy")));
-    json_object_set_new(json, "restarts",
-                        json_integer(json_integer_value(json_object_get(entity, "restarts"))));
+    json_object_set_new(json, "restarts", json_integer(ctl_api_number(entity, "restarts")));
     return json;
 }
 
@@ -252,8 +250,7 @@ static char *cell_state(struct ctl *ctl, const json_t *entity)
 static char *cell_target(struct ctl *ctl, const json_t *entity)
 {
     if (json_object_get(entity, "replicas") != NULL)
-        return xasprintf("%" JSON_INTEGER_FORMAT " replicas",
-                         json_integer_value(json_object_get(entity, "replicas")));
+        return xasprintf("%" JSON_INTEGER_FORMAT " replicas", ctl_api_number(entity, "replicas"));
     return cluster_units_is_global(entity) ? xstrdup("global") : cell_machine(ctl, entity);
 }
 
@@ -287,9 +284,9 @@ static json_t *file_to_json(struct ctl *ctl, const json_t *entity)
                      ctl_api_text(entity, "desiredState"), "state", ctl_api_text(entity, "currentState"),
                      "target", ctl_api_text(entity, "machineID"), "ip", ctl_api_text(machine, "primaryIP"),
                      "hostname", ctl_api_text(machine, "hostname"), "global", cluster_units_is_global(entity),
-                     "desc", desc, "generation", json_integer_value(json_object_get(entity, "generation")),
-                     "result", ctl_api_text(entity, "result"), "reason", ctl_api_text(entity, "reason"),
-                     "labels", cluster_units_labels(entity));
+                     "desc", desc, "generation", ctl_api_number(entity, "generation"), "result",
+                     ctl_api_text(entity, "result"), "reason", ctl_api_text(entity, "reason"), "labels",
+                     cluster_units_labels(entity));
 }
 
 static const struct listing_field file_fields[] = {

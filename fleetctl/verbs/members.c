@@ -45,13 +45,13 @@ static char *cell_role(struct ctl *ctl, const json_t *entity)
 
 static char *cell_leader(struct ctl *ctl, const json_t *entity)
 {
-    return xstrdup(json_is_true(json_object_get(entity, "leader")) ? "yes" : "no");
+    return xstrdup(ctl_api_flag(entity, "leader") ? "yes" : "no");
 }
 
 /* A leaving machine will have no preference. */
 static const char *preference_of(const json_t *entity)
 {
-    return json_is_true(json_object_get(entity, "leaving")) ? "leaves" : ctl_api_text(entity, "preference");
+    return ctl_api_flag(entity, "leaving") ? "leaves" : ctl_api_text(entity, "preference");
 }
 
 static char *cell_preference(struct ctl *ctl, const json_t *entity)
@@ -68,7 +68,7 @@ static const char *data_of(const json_t *entity)
         return "kept";
     if (streq(preference, "never") || streq(preference, "leaves"))
         return "never";
-    return json_is_true(json_object_get(entity, "untrusted")) ? "unpromoted" : "allowed";
+    return ctl_api_flag(entity, "untrusted") ? "unpromoted" : "allowed";
 }
 
 static char *cell_data(struct ctl *ctl, const json_t *entity)
@@ -84,12 +84,12 @@ LISTING_TEXT_CELL(cell_server, "serverID")
 
 static json_t *member_to_json(struct ctl *ctl, const json_t *entity)
 {
-    return json_pack(
-        "{s:s, s:s, s:s, s:s, s:s, s:b, s:s, s:s, s:s, s:s}", "machine", ctl_api_text(entity, "machineID"),
-        "hostname", ctl_api_text(entity, "hostname"), "server", ctl_api_text(entity, "serverID"), "address",
-        ctl_api_text(entity, "address"), "role", ctl_api_text(entity, "role"), "leader",
-        json_is_true(json_object_get(entity, "leader")), "state", ctl_api_text(entity, "state"), "preference",
-        preference_of(entity), "spread", ctl_api_text(entity, "value"), "data", data_of(entity));
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:s, s:s, s:s, s:s}", "machine",
+                     ctl_api_text(entity, "machineID"), "hostname", ctl_api_text(entity, "hostname"),
+                     "server", ctl_api_text(entity, "serverID"), "address", ctl_api_text(entity, "address"),
+                     "role", ctl_api_text(entity, "role"), "leader", ctl_api_flag(entity, "leader"), "state",
+                     ctl_api_text(entity, "state"), "preference", preference_of(entity), "spread",
+                     ctl_api_text(entity, "value"), "data", data_of(entity));
 }
 
 static const struct listing_field fields[] = {
@@ -164,7 +164,7 @@ static const char *leader_of(const json_t *list)
     size_t i;
 
     json_array_foreach (list, i, member)
-        if (json_is_true(json_object_get(member, "leader")))
+        if (ctl_api_flag(member, "leader"))
             return ctl_api_text(member, "machineID");
     return "";
 }
@@ -211,11 +211,9 @@ static int wait_until(struct ctl *ctl, const struct goal *goal, uint64_t wait_ms
             free(said);
             said = xstrdup(doing);
         }
-        if (retry_wait(&retry, -ETIME) < 0) {
-            print_error("timed out waiting for the change%s%s (it continues; see fleetctl list-members)",
-                        doing[0] != '\0' ? ": " : "", doing);
-            return CTL_EXIT_FAILED;
-        }
+        if (retry_wait(&retry, -ETIME) < 0)
+            return ctl_error("timed out waiting for the change%s%s (it continues; see fleetctl list-members)",
+                             doing[0] != '\0' ? ": " : "", doing);
     }
 }
 

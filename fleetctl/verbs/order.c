@@ -154,13 +154,9 @@ int verb_kill(struct ctl *ctl, const struct strlist *args)
     _cleanup_(json_decrefp) json_t *body =
         json_pack("{s:s, s:i, s:s}", "order", "kill", "signal", number, "whom", whom);
 
-    if (number == 0) {
-        print_error("--signal: \"%s\" is not a signal (examples: HUP, SIGUSR1 or 9)", text);
-        return CTL_EXIT_USAGE;
-    }
-    if (!streq(whom, "main") && !streq(whom, "control") && !streq(whom, "all")) {
-        print_error("--kill-whom: \"%s\" is not main, control or all", whom);
-        return CTL_EXIT_USAGE;
-    }
+    if (number == 0)
+        return ctl_usage("--signal: \"%s\" is not a signal (examples: HUP, SIGUSR1 or 9)", text);
+    if (!streq(whom, "main") && !streq(whom, "control") && !streq(whom, "all"))
+        return ctl_usage("--kill-whom: \"%s\" is not main, control or all", whom);
     return give_order(ctl, args, body);
 }

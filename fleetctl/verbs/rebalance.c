@@ -38,8 +38,7 @@ static void say_move(struct ctl *ctl, const json_t *move, const char *moves)
     if (ctl->options.output != OUTPUT_TEXT)
         return;
     print_line("%s %s from %s to %s%s: %s", ctl_api_text(move, "unit"), moves, name_of(ctl, move, "from"),
-               name_of(ctl, move, "to"),
-               json_is_true(json_object_get(move, "handover")) ? "" : ", stopping first",
+               name_of(ctl, move, "to"), ctl_api_flag(move, "handover") ? "" : ", stopping first",
                ctl_api_text(move, "reason"));
     fflush(stdout);
 }
@@ -90,7 +89,7 @@ static int show_plan(struct ctl *ctl)
     json_array_foreach (moves, i, move)
         say_move(ctl, move, "would move");
     say_end(ctl, moves, "would move",
-            ctl->options.max_moves == 0 && json_is_true(json_object_get(plan, "more")) ? "At least " : "");
+            ctl->options.max_moves == 0 && ctl_api_flag(plan, "more") ? "At least " : "");
     return CTL_EXIT_DONE;
 }
 
@@ -214,10 +213,8 @@ int verb_rebalance(struct ctl *ctl, const struct strlist *args)
     int code;
 
     if (ctl->options.max_moves < 0 ||
-        (ctl_options_given(&ctl->options, "max-moves") != NULL && ctl->options.max_moves == 0)) {
-        print_error("fleetctl rebalance: --max-moves must be at least 1");
-        return CTL_EXIT_USAGE;
-    }
+        (ctl_options_given(&ctl->options, "max-moves") != NULL && ctl->options.max_moves == 0))
+        return ctl_usage("fleetctl rebalance: --max-moves must be at least 1");
     if (ctl->options.dry_run)
         return show_plan(ctl);
     b.made = json_array();

@@ -16,6 +16,5 @@ void rebalance_hint(struct ctl *ctl)
     count = json_array_size(json_object_get(plan, "moves"));
     if (count > 0)
         print_error("fleetctl rebalance would move %s%zu unit%s",
-                    json_is_true(json_object_get(plan, "more")) ? "at least " : "", count,
-                    count > 1 ? "s" : "");
+                    ctl_api_flag(plan, "more") ? "at least " : "", count, count > 1 ? "s" : "");
 }

@@ -221,7 +221,7 @@ static int check_taken(const struct restart *m, const json_t *generations, struc
     json_t *before;
 
     json_object_foreach (m->before, name, before) {
-        if (json_integer_value(json_object_get(generations, name)) <= json_integer_value(before))
+        if (ctl_api_number(generations, name) <= json_integer_value(before))
             return err_set(err, -ENOTSUP,
                            "unit %s was not restarted: the leader's fleetd is too old; upgrade it", name);
     }

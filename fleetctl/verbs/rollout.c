@@ -26,7 +26,7 @@ static bool is_meant(const struct ctl *ctl, enum step step, const json_t *rollou
         return streq(state, "running");
     if (step == RESUME)
         return streq(state, "paused");
-    return json_integer_value(json_object_get(rollout, "revision")) > 1 && !streq(state, "failed") &&
+    return ctl_api_number(rollout, "revision") > 1 && !streq(state, "failed") &&
            (ctl->options.to > 0 || !json_is_false(json_object_get(rollout, "canRollBack")));
 }
 
@@ -68,13 +68,11 @@ static int add_pod_members(struct ctl *ctl, enum step step, struct strlist *name
     strlist_copy(&all, names);
     if (r == 0)
         r = cluster_units_add_members(&stored, &all, &err);
-    if (r == 0 && ctl->options.to > 0 && all.count > names->count) {
-        print_error(
+    if (r == 0 && ctl->options.to > 0 && all.count > names->count)
+        return ctl_error(
             "Error: --to would not roll back the pod's container %s: name the pod and its containers if "
             "their revisions have the same number (fleetctl history), or apply the earlier files",
             all.items[names->count]);
-        return CTL_EXIT_FAILED;
-    }
     for (size_t i = names->count; i < all.count && r == 0; i++) {
         _cleanup_(json_decrefp) json_t *rollout = NULL;
 
@@ -116,15 +114,14 @@ static const char *advice(enum step step)
 
 static int change(struct ctl *ctl, const struct strlist *names, enum step step)
 {
-    _cleanup_(json_decrefp) json_t *body = json_pack("{s:[], s:s}", "units", "action", step_words[step]),
-                                   *reply = NULL;
+    _cleanup_(json_decrefp)
+        json_t *body = json_pack("{s:o, s:s}", "units", ctl_api_array(names), "action", step_words[step]),
+               *reply = NULL;
     struct err err = {0};
     const json_t *warning;
     size_t i;
     int r;
 
-    for (i = 0; i < names->count; i++)
-        json_array_append_new(json_object_get(body, "units"), json_string(names->items[i]));
     if (ctl->options.message != NULL)
         json_object_set_new(body, "message", json_string(ctl->options.message));
     if (ctl->options.to > 0)
@@ -192,9 +189,7 @@ int verb_resume(struct ctl *ctl, const struct strlist *args)
 
 int verb_rollback(struct ctl *ctl, const struct strlist *args)
 {
-    if (ctl->options.to < 0) {
-        print_error("fleetctl rollback: --to must be a revision number (see fleetctl history)");
-        return CTL_EXIT_USAGE;
-    }
+    if (ctl->options.to < 0)
+        return ctl_usage("fleetctl rollback: --to must be a revision number (see fleetctl history)");
     return change_and_follow(ctl, args, ROLLBACK);
 }

@@ -45,7 +45,7 @@ static char *awaited(struct ctl *ctl, const json_t *authority)
 
 static char *date_of(const json_t *object, const char *key)
 {
-    time_t seconds = (time_t)(json_integer_value(json_object_get(object, key)) / 1000);
+    time_t seconds = (time_t)(ctl_api_number(object, key) / 1000);
     struct tm tm;
     char text[64];
 
@@ -125,10 +125,9 @@ static int follow(struct ctl *ctl, json_t *authority)
                 said = TAKE_PTR(machines);
             }
         }
-        if (retry_wait(&retry, -ETIME) < 0) {
-            print_error("The rotation continues: \"fleetctl rotate-authority --status\" shows its progress");
-            return CTL_EXIT_FAILED;
-        }
+        if (retry_wait(&retry, -ETIME) < 0)
+            return ctl_error(
+                "The rotation continues: \"fleetctl rotate-authority --status\" shows its progress");
         if (ctl_api_call(ctl->api, "GET", "authority", NULL, 0, &fresh, &err) < 0 || fresh == NULL) {
             print_warning("%s", err.text);
             continue;
@@ -146,10 +145,8 @@ int verb_rotate_authority(struct ctl *ctl, const struct strlist *args)
     _cleanup_(json_decrefp) json_t *authority = NULL;
     int code;
 
-    if (o->show_status + o->cancel + o->force > 1) {
-        print_error("fleetctl rotate-authority: --status, --cancel and --force cannot be combined");
-        return CTL_EXIT_USAGE;
-    }
+    if (o->show_status + o->cancel + o->force > 1)
+        return ctl_usage("fleetctl rotate-authority: --status, --cancel and --force cannot be combined");
     if (o->show_status)
         return show(ctl);
     code = act(ctl, o->cancel ? "cancel" : o->force ? "force" : "rotate", &authority);

@@ -52,12 +52,6 @@ static void run_done(struct run *run)
 
 /* ---- the command line ---- */
 
-static int refuse(const char *why)
-{
-    print_error("%s", why);
-    return CTL_EXIT_USAGE;
-}
-
 static int check_options(const struct ctl_options *o, size_t word_count)
 {
     const struct run_options *run = &o->run;
@@ -65,25 +59,23 @@ static int check_options(const struct ctl_options *o, size_t word_count)
                per_machine = run_unit_is_per_machine(o);
 
     if (o->units.count > 1)
-        return refuse("--unit can be given only once");
+        return ctl_usage("--unit can be given only once");
     if (word_count == 0 && (!run->wait || o->units.count == 0))
-        return refuse("No command given (usage: fleetctl run [OPTION...] COMMAND [ARGUMENT...])");
+        return ctl_usage("No command given (usage: fleetctl run [OPTION...] COMMAND [ARGUMENT...])");
     if (run->wait && o->no_block)
-        return refuse("--wait cannot be used with --no-block");
-    if (times && (run->times < 1 || run->times > REPLICAS_MAX)) {
-        print_error("--times must be between 1 and %d", REPLICAS_MAX);
-        return CTL_EXIT_USAGE;
-    }
+        return ctl_usage("--wait cannot be used with --no-block");
+    if (times && (run->times < 1 || run->times > REPLICAS_MAX))
+        return ctl_usage("--times must be between 1 and %d", REPLICAS_MAX);
     if (parallel && !times && !per_machine)
-        return refuse("--parallel needs --times, --all or several --machine options");
+        return ctl_usage("--parallel needs --times, --all or several --machine options");
     if (parallel && run->parallel < 1)
-        return refuse("--parallel must be at least 1");
+        return ctl_usage("--parallel must be at least 1");
     if (o->all && o->machines.count > 0)
-        return refuse("--all cannot be used with --machine");
+        return ctl_usage("--all cannot be used with --machine");
     if (per_machine && times)
-        return refuse("--times cannot be used with --all or several --machine options");
+        return ctl_usage("--times cannot be used with --all or several --machine options");
     if (per_machine && run->pipe)
-        return refuse(
+        return ctl_usage(
             "--pipe connects to one command, and cannot be used with --all or several --machine options");
     return CTL_EXIT_DONE;
 }
@@ -184,7 +176,7 @@ static int choose_pipe(struct run *run, const char **ret_why_not, struct err *er
     r = ctl_api_call(run->ctl->api, "GET", "level", NULL, 0, &level, err);
     if (r < 0 && r != -ENOENT)
         return r;
-    if (json_integer_value(json_object_get(level, "level")) < LEVEL_PIPES) {
+    if (ctl_api_number(level, "level") < LEVEL_PIPES) {
         *ret_why_not = "--pipe needs fleet 2.8.0 on all machines";
         return 0;
     }

@@ -123,8 +123,7 @@ static int add_pod_members(struct scaling *s, struct err *err)
     int r = cluster_units_init(&stored, s->ctl, s->templates.count, err);
 
     for (size_t i = 0; i < s->templates.count && r == 0; i++) {
-        const json_int_t count =
-            json_integer_value(json_object_get(json_array_get(s->changes, i), "replicas"));
+        const json_int_t count = ctl_api_number(json_array_get(s->changes, i), "replicas");
         _cleanup_(strlist_done) struct strlist names = {0};
 
         strlist_add(&names, s->templates.items[i]);
@@ -162,7 +161,7 @@ static int list_replicas(struct scaling *s, struct strlist *replicas, bool is_do
             cluster_units_add_replicas(unit, &s->unchanged);
         if (r == 0 && is_done && streq(ctl_api_text(unit, "desiredState"), "inactive"))
             print_line("%s is inactive: when started, it will have %" JSON_INTEGER_FORMAT " replicas", name,
-                       json_integer_value(json_object_get(unit, "replicas")));
+                       ctl_api_number(unit, "replicas"));
     }
     return r;
 }

@@ -67,19 +67,13 @@ static int read_assignment(const char *arg, json_t *values)
     _cleanup_(freep) char *name = equals != NULL ? xstrndup(arg, (size_t)(equals - arg)) : NULL;
     json_t *value;
 
-    if (name == NULL || name[0] == '\0') {
-        print_error("\"%s\" is not NAME=VALUE", arg);
-        return CTL_EXIT_USAGE;
-    }
-    if (json_object_get(values, name) != NULL) {
-        print_error("%s is given twice", name);
-        return CTL_EXIT_USAGE;
-    }
+    if (name == NULL || name[0] == '\0')
+        return ctl_usage("\"%s\" is not NAME=VALUE", arg);
+    if (json_object_get(values, name) != NULL)
+        return ctl_usage("%s is given twice", name);
     value = equals[1] == '\0' ? json_null() : json_string(equals + 1);
-    if (value == NULL || json_object_set_new(values, name, value) < 0) {
-        print_error("A setting is not valid UTF-8");
-        return CTL_EXIT_USAGE;
-    }
+    if (value == NULL || json_object_set_new(values, name, value) < 0)
+        return ctl_usage("A setting is not valid UTF-8");
     return CTL_EXIT_DONE;
 }
 

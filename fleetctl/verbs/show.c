@@ -94,17 +94,14 @@ int verb_show(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(cluster_units_done) struct cluster_units stored = {0};
     _cleanup_(strlist_done) struct strlist names = {0}, wanted = {0};
-    _cleanup_(json_decrefp) json_t *body = json_object(), *answers = json_object(),
-                                   *properties = json_array();
+    _cleanup_(json_decrefp) json_t *body = json_object(), *answers = json_object();
     struct err err = {0};
     int r = cluster_units_init(&stored, ctl, 0, &err), worst = CTL_EXIT_DONE;
     bool first = true;
 
     for (size_t i = 0; i < ctl->options.properties.count; i++)
         strlist_add_split(&wanted, ctl->options.properties.items[i], ',');
-    for (size_t i = 0; i < wanted.count; i++)
-        json_array_append_new(properties, json_string(wanted.items[i]));
-    json_object_set(body, "properties", properties);
+    json_object_set_new(body, "properties", ctl_api_array(&wanted));
     if (r == 0)
         r = cluster_units_resolve_all(&stored, args, CLUSTER_UNITS_PLACED, &names, &err);
     for (size_t i = 0; i < names.count && r == 0; i++) {

@@ -228,10 +228,8 @@ int verb_ssh(struct ctl *ctl, const struct strlist *args)
     _cleanup_(json_decrefp) json_t *machine = NULL;
     int code;
 
-    if (o->machine != NULL && o->units.count > 0) {
-        print_error("Both machine and unit flags provided, please specify only one.");
-        return CTL_EXIT_USAGE;
-    }
+    if (o->machine != NULL && o->units.count > 0)
+        return ctl_usage("Both machine and unit flags provided, please specify only one.");
     if (!named && args->count == 0)
         return refuse(CTL_EXIT_USAGE, "one machine or unit must be provided");
     code = find_target(ctl, named ? NULL : args->items[0], &machine);
@@ -241,16 +239,13 @@ int verb_ssh(struct ctl *ctl, const struct strlist *args)
     if (is_this_machine(ctl_api_text(machine, "id")) &&
         (o->ssh_username == NULL || o->ssh_username[0] == '\0'))
         return run_here(ctl, command);
-    if (ctl_api_text(machine, "primaryIP")[0] == '\0') {
-        print_error("Could not determine address of machine.");
-        return CTL_EXIT_FAILED;
-    }
+    if (ctl_api_text(machine, "primaryIP")[0] == '\0')
+        return ctl_error("Could not determine address of machine.");
     /* ssh would read a user and a port from it, and gives it to the shell of a ProxyCommand
      * (ssh_config(5)). */
-    if (!hostname_or_address(ctl_api_text(machine, "primaryIP"))) {
-        print_error("Failed building SSH client: the machine's reported address \"%s\" is not a valid host",
-                    ctl_api_text(machine, "primaryIP"));
-        return CTL_EXIT_FAILED;
-    }
+    if (!hostname_or_address(ctl_api_text(machine, "primaryIP")))
+        return ctl_error(
+            "Failed building SSH client: the machine's reported address \"%s\" is not a valid host",
+            ctl_api_text(machine, "primaryIP"));
     return run_there(ctl, ctl_api_text(machine, "primaryIP"), command);
 }

@@ -28,11 +28,6 @@
 
 /* ---- helpers ---- */
 
-static json_int_t number_of(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 static bool has(const json_t *object, const char *key)
 {
     return json_object_get(object, key) != NULL;
@@ -89,7 +84,7 @@ static void print_active(const json_t *unit)
                         : streq(active, "activating") ? "inactiveExitTimestamp"
                                                       : "inactiveEnterTimestamp";
     _cleanup_(freep) char *since =
-        since_text(number_of(unit, streq(active, "deactivating") ? "activeExitTimestamp" : stamp));
+        since_text(ctl_api_number(unit, streq(active, "deactivating") ? "activeExitTimestamp" : stamp));
 
     printf("     Active: %s", active[0] != '\0' ? active : "unknown");
     if (sub[0] != '\0' && !streq(sub, active))
@@ -102,7 +97,7 @@ static void print_active(const json_t *unit)
 /* Prints when a timer elapses next. */
 static void print_trigger(const json_t *unit)
 {
-    const json_int_t usec = number_of(unit, "nextElapse"), seconds = usec / 1000000,
+    const json_int_t usec = ctl_api_number(unit, "nextElapse"), seconds = usec / 1000000,
                      now = (json_int_t)(wall_ms() / 1000);
     _cleanup_(freep) char *text = moment_text(usec);
 
@@ -133,11 +128,12 @@ static void print_list(const json_t *unit, const char *key, const char *label)
 /* Prints how the main process has ended, in the terms of wait(2). */
 static void print_end(const json_t *unit)
 {
-    const json_int_t code = number_of(unit, "execMainCode"), status = number_of(unit, "execMainStatus");
+    const json_int_t code = ctl_api_number(unit, "execMainCode"),
+                     status = ctl_api_number(unit, "execMainStatus");
 
-    if (number_of(unit, "execMainPID") <= 0 || code == 0)
+    if (ctl_api_number(unit, "execMainPID") <= 0 || code == 0)
         return;
-    printf("    Process: %lld (code=%s, %s=%lld)\n", (long long)number_of(unit, "execMainPID"),
+    printf("    Process: %lld (code=%s, %s=%lld)\n", (long long)ctl_api_number(unit, "execMainPID"),
            code == 1   ? "exited"
            : code == 2 ? "killed"
            : code == 3 ? "dumped"
@@ -148,18 +144,18 @@ static void print_end(const json_t *unit)
 static void print_use(const json_t *unit)
 {
     if (has(unit, "tasks")) {
-        printf("      Tasks: %lld", (long long)number_of(unit, "tasks"));
+        printf("      Tasks: %lld", (long long)ctl_api_number(unit, "tasks"));
         if (has(unit, "tasksMax"))
-            printf(" (limit: %lld)", (long long)number_of(unit, "tasksMax"));
+            printf(" (limit: %lld)", (long long)ctl_api_number(unit, "tasksMax"));
         putchar('\n');
     }
     if (has(unit, "memory")) {
-        _cleanup_(freep) char *text = amount_bytes(number_of(unit, "memory"));
+        _cleanup_(freep) char *text = amount_bytes(ctl_api_number(unit, "memory"));
 
         printf("     Memory: %s\n", text);
     }
     if (has(unit, "cpuNSec")) {
-        _cleanup_(freep) char *text = cpu_text(number_of(unit, "cpuNSec"));
+        _cleanup_(freep) char *text = cpu_text(ctl_api_number(unit, "cpuNSec"));
 
         printf("        CPU: %s\n", text);
     }
@@ -178,10 +174,10 @@ static void print_processes(const json_t *machine, const json_t *unit)
         _cleanup_(freep) char *command = plain(process, "command");
 
         printf("             %s%lld %s\n", i + 1 < count || has(machine, "processesLeftOut") ? "├─" : "└─",
-               (long long)number_of(process, "pid"), command);
+               (long long)ctl_api_number(process, "pid"), command);
     }
     if (has(machine, "processesLeftOut"))
-        printf("             └─and %lld more\n", (long long)number_of(machine, "processesLeftOut"));
+        printf("             └─and %lld more\n", (long long)ctl_api_number(machine, "processesLeftOut"));
 }
 
 /* Returns the dot that systemctl shows. */
@@ -289,8 +285,8 @@ static void print_machine(struct ctl *ctl, const json_t *answer, const json_t *m
     print_image(answer);
     print_fleet(answer, machine);
     print_end(unit);
-    if (number_of(unit, "mainPID") > 0)
-        printf("   Main PID: %lld\n", (long long)number_of(unit, "mainPID"));
+    if (ctl_api_number(unit, "mainPID") > 0)
+        printf("   Main PID: %lld\n", (long long)ctl_api_number(unit, "mainPID"));
     if (status[0] != '\0')
         printf("     Status: \"%s\"\n", status);
     print_use(unit);
@@ -328,7 +324,7 @@ static void print_run_journal(struct ctl *ctl, const char *name, json_int_t numb
 
 static void print_moment(const char *label, const json_t *run, const char *key)
 {
-    _cleanup_(freep) char *text = moment_text(number_of(run, key) * 1000);
+    _cleanup_(freep) char *text = moment_text(ctl_api_number(run, key) * 1000);
 
     if (text[0] != '\0')
         printf("%11s: %s\n", label, text);
@@ -344,7 +340,7 @@ static void print_last_run(struct ctl *ctl, const json_t *answer, const json_t *
     utf8_make_plain(why);
     printf("%s %s\n", streq(result, "succeeded") ? "○" : "×", name);
     print_fleet(answer, NULL);
-    printf("   Last run: %lld, %s%s%s%s\n", (long long)number_of(run, "run"), result,
+    printf("   Last run: %lld, %s%s%s%s\n", (long long)ctl_api_number(run, "run"), result,
            why[0] != '\0' ? " (" : "", why, why[0] != '\0' ? ")" : "");
     printf("    Machine: %s\n", machine);
     print_moment("Planned", run, "planned");
@@ -352,18 +348,18 @@ static void print_last_run(struct ctl *ctl, const json_t *answer, const json_t *
     if (duration[0] != '\0')
         printf("   Duration: %s\n", duration);
     if (json_is_integer(json_object_get(run, "exitStatus")))
-        printf("Exit status: %lld\n", (long long)number_of(run, "exitStatus"));
-    if (number_of(run, "peakMemory") > 0) {
-        _cleanup_(freep) char *memory = amount_bytes(number_of(run, "peakMemory"));
+        printf("Exit status: %lld\n", (long long)ctl_api_number(run, "exitStatus"));
+    if (ctl_api_number(run, "peakMemory") > 0) {
+        _cleanup_(freep) char *memory = amount_bytes(ctl_api_number(run, "peakMemory"));
 
         printf("     Memory: %s (peak)\n", memory);
     }
     if (json_is_integer(json_object_get(run, "cpuUsec"))) {
-        _cleanup_(freep) char *cpu = cpu_text(number_of(run, "cpuUsec") * 1000);
+        _cleanup_(freep) char *cpu = cpu_text(ctl_api_number(run, "cpuUsec") * 1000);
 
         printf("        CPU: %s\n", cpu);
     }
-    print_run_journal(ctl, name, number_of(run, "run"));
+    print_run_journal(ctl, name, ctl_api_number(run, "run"));
 }
 
 /* ---- one unit ---- */
@@ -406,7 +402,7 @@ static void print_unit(struct ctl *ctl, const json_t *answer)
         print_machine(ctl, answer, machine);
     }
     if (has(answer, "machinesLeftOut"))
-        printf("\nand %lld more machines\n", (long long)number_of(answer, "machinesLeftOut"));
+        printf("\nand %lld more machines\n", (long long)ctl_api_number(answer, "machinesLeftOut"));
 }
 
 /* Whether all machines have answered the question about several units, which older ones do not know. */
@@ -522,10 +518,8 @@ int verb_status(struct ctl *ctl, const struct strlist *args)
     struct strlist names = {0};
     int code;
 
-    if (ctl->options.lines < 0) {
-        print_error("--lines must not be negative");
-        return CTL_EXIT_USAGE;
-    }
+    if (ctl->options.lines < 0)
+        return ctl_usage("--lines must not be negative");
     if (args->count == 0)
         return overview_print(ctl);
     code = resolve(ctl, args, &names, templates);

@@ -69,8 +69,7 @@ struct sorted {
 
 static int compare_numbers(const json_t *a, const json_t *b, const char *key)
 {
-    const json_int_t x = json_integer_value(json_object_get(a, key)),
-                     y = json_integer_value(json_object_get(b, key));
+    const json_int_t x = ctl_api_number(a, key), y = ctl_api_number(b, key);
 
     return (x < y) - (x > y);
 }

@@ -19,7 +19,7 @@ static json_int_t probe_cluster(struct ctl *ctl)
 
     if (ctl->api == NULL || ctl_api_call(ctl->api, "GET", "level", NULL, 0, &level, NULL) < 0)
         return APPLY_LEVEL_UNKNOWN;
-    return json_integer_value(json_object_get(level, "level"));
+    return ctl_api_number(level, "level");
 }
 
 /* Until the cluster has responded, a request waits only for a moment. Returns an enum ctl_exit. */

@@ -9,7 +9,7 @@
 void say_machines(const json_t *unit)
 {
     const json_t *machine;
-    const json_int_t left_out = json_integer_value(json_object_get(unit, "machinesLeftOut"));
+    const json_int_t left_out = ctl_api_number(unit, "machinesLeftOut");
     size_t i;
 
     json_array_foreach (json_object_get(unit, "machines"), i, machine) {

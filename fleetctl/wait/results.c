@@ -28,7 +28,7 @@ enum unit_result results_get(const struct ctl *ctl, const char *name, const char
     const json_t *entry = json_object_get(ctl->results, name);
 
     *ret_reason = ctl_api_text(entry, "reason");
-    return (enum unit_result)json_integer_value(json_object_get(entry, "result"));
+    return (enum unit_result)ctl_api_number(entry, "result");
 }
 
 void results_note(const struct ctl *ctl, const char *name, enum unit_result result, const char *reason)

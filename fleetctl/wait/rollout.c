@@ -34,11 +34,6 @@ struct follower {
     int code;
 };
 
-static json_int_t number(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 int rollout_worse_status(int a, int b)
 {
     const int highest = a > b ? a : b;
@@ -63,10 +58,10 @@ static void say_progress(struct follower *f, const char *name, const json_t *rol
     const enum rollout_kind kind =
         json_object_get(f->taken_back, name) != NULL ? ROLLOUT_KIND_ROLLBACK : f->kind;
     const char *waits = ctl_api_text(rollout, "waitsFor");
-    const bool is_new = kind == ROLLOUT_KIND_UPDATE && number(rollout, "revision") == 1;
+    const bool is_new = kind == ROLLOUT_KIND_UPDATE && ctl_api_number(rollout, "revision") == 1;
     _cleanup_(freep) char *line =
         xasprintf("%s: %" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT " %s%s%s", name,
-                  number(rollout, "healthyInstances"), number(rollout, "instances"),
+                  ctl_api_number(rollout, "healthyInstances"), ctl_api_number(rollout, "instances"),
                   is_new ? "healthy" : done[kind], waits[0] != '\0' ? "; " : "", waits);
 
     if (!json_is_integer(json_object_get(rollout, "instances")) ||
@@ -107,8 +102,7 @@ static void tell_more(struct follower *f, const json_t *instance, const char *ma
     const char *name = ctl_api_text(instance, "name");
     _cleanup_(json_decrefp) json_t *stored = NULL, *names = json_pack("[s]", name);
 
-    if (!failure_log_is_new(&f->log, name, machine_id) ||
-        json_is_true(json_object_get(instance, "keepsOlder")))
+    if (!failure_log_is_new(&f->log, name, machine_id) || ctl_api_flag(instance, "keepsOlder"))
         return;
     if (machine_id[0] != '\0' ||
         (ctl_api_get(f->ctl->api, "units", name, &stored, NULL) == 0 && say_unplaced(f->ctl, names) == 0))
@@ -153,7 +147,7 @@ static void tell_failing(struct follower *f, const char *name, const json_t *rol
         const bool is_global = json_array_size(instances) > 1 && streq(unit, name);
         const char *machine_id = is_global ? ctl_api_text(instance, "machineID") : "";
 
-        if (!json_is_true(json_object_get(instance, "updated")) || failure_log_has(&f->log, unit, machine_id))
+        if (!ctl_api_flag(instance, "updated") || failure_log_has(&f->log, unit, machine_id))
             continue;
         if (streq(state, "failed"))
             print_error("Unit %s: %s", unit, ctl_api_text(instance, "reason"));
@@ -178,9 +172,9 @@ static json_int_t find_healthy(const json_t *history, json_int_t before, const c
     size_t i;
 
     json_array_foreach (json_object_get(history, "revisions"), i, revision) {
-        if (number(revision, "revision") < before && json_is_true(json_object_get(revision, "healthy")) &&
+        if (ctl_api_number(revision, "revision") < before && ctl_api_flag(revision, "healthy") &&
             streq(ctl_api_text(revision, "hash"), hash) == same)
-            found = number(revision, "revision");
+            found = ctl_api_number(revision, "revision");
     }
     return found;
 }
@@ -191,7 +185,8 @@ static bool has_earlier(struct follower *f, const char *name, const json_t *roll
     _cleanup_(json_decrefp) json_t *history = NULL;
 
     return ctl_api_get(f->ctl->api, "history", name, &history, NULL) == 0 &&
-           find_healthy(history, number(rollout, "revision"), ctl_api_text(rollout, "hash"), false) > 0;
+           find_healthy(history, ctl_api_number(rollout, "revision"), ctl_api_text(rollout, "hash"), false) >
+               0;
 }
 
 /* The instances that were on no machine when they failed. The caller owns the list. */
@@ -258,7 +253,7 @@ static bool say_unreachable(const json_t *rollout)
         const char *state = ctl_api_text(instance, "state");
 
         failed |= streq(state, "failed") || streq(state, "unplaced");
-        if (!streq(state, "unheard") || json_is_true(json_object_get(instance, "updated")))
+        if (!streq(state, "unheard") || ctl_api_flag(instance, "updated"))
             continue;
         print_error("Unit %s is not updated yet: %s", ctl_api_text(instance, "name"),
                     ctl_api_text(instance, "reason"));
@@ -288,9 +283,9 @@ static json_int_t find_restored(struct ctl *ctl, const char *name, const json_t 
     if (ctl_api_get(ctl->api, "history", name, &history, NULL) < 0)
         return 0;
     json_array_foreach (json_object_get(history, "revisions"), i, revision)
-        if (number(revision, "revision") < number(rollout, "revision") &&
+        if (ctl_api_number(revision, "revision") < ctl_api_number(rollout, "revision") &&
             streq(ctl_api_text(revision, "hash"), hash))
-            found = number(revision, "revision");
+            found = ctl_api_number(revision, "revision");
     return found;
 }
 
@@ -298,7 +293,7 @@ static void say_ended(struct follower *f, const char *name, const json_t *rollou
 {
     const char *reason = ctl_api_text(rollout, "reason"), *separator = reason[0] != '\0' ? "; " : "",
                *taken_back = ctl_api_text(f->taken_back, name);
-    const json_int_t revision = number(rollout, "revision");
+    const json_int_t revision = ctl_api_number(rollout, "revision");
 
     if (taken_back[0] != '\0') {
         print_error("Unit %s: %s (now %" JSON_INTEGER_FORMAT ")%s%s", name, taken_back, revision, separator,
@@ -317,7 +312,7 @@ static void say_ended(struct follower *f, const char *name, const json_t *rollou
 static void end_rollout(struct follower *f, const char *name, const json_t *rollout)
 {
     const char *reason = ctl_api_text(rollout, "reason");
-    const bool healthy = reason[0] == '\0' || json_is_true(json_object_get(rollout, "healthy"));
+    const bool healthy = reason[0] == '\0' || ctl_api_flag(rollout, "healthy");
 
     if (streq(ctl_api_text(rollout, "state"), "paused")) {
         end_paused(f, name, rollout);
@@ -336,7 +331,7 @@ static void end_rollout(struct follower *f, const char *name, const json_t *roll
 static void follow_back(struct follower *f, const char *name, const json_t *history, const json_t *failed,
                         const json_t *newest)
 {
-    const json_int_t goal = number(failed, "revision"),
+    const json_int_t goal = ctl_api_number(failed, "revision"),
                      to = find_healthy(history, goal, ctl_api_text(newest, "hash"), true);
     const char *reason = ctl_api_text(failed, "reason");
     _cleanup_(freep) char *restored = revision_text(to);
@@ -355,7 +350,7 @@ static void follow_back(struct follower *f, const char *name, const json_t *hist
 /* The unit has a newer revision than the one that was waited for. */
 static int explain_newer(struct follower *f, const char *name, const json_t *newest, struct err *err)
 {
-    const json_int_t goal = number(f->goals, name);
+    const json_int_t goal = ctl_api_number(f->goals, name);
     _cleanup_(json_decrefp) json_t *history = NULL;
     const json_t *revision;
     size_t i;
@@ -364,13 +359,13 @@ static int explain_newer(struct follower *f, const char *name, const json_t *new
     if (r < 0)
         return r;
     json_array_foreach (json_object_get(history, "revisions"), i, revision) {
-        if (number(revision, "revision") != goal || !streq(ctl_api_text(revision, "state"), "failed"))
+        if (ctl_api_number(revision, "revision") != goal || !streq(ctl_api_text(revision, "state"), "failed"))
             continue;
         follow_back(f, name, history, revision, newest);
         return 0;
     }
     print_error("Unit %s was changed by another request (revision %" JSON_INTEGER_FORMAT "%s%s)", name,
-                number(newest, "revision"), ctl_api_text(newest, "user")[0] != '\0' ? ", by " : "",
+                ctl_api_number(newest, "revision"), ctl_api_text(newest, "user")[0] != '\0' ? ", by " : "",
                 ctl_api_text(newest, "user"));
     finish(f, name, CTL_EXIT_FAILED, "changed by another request");
     return 0;
@@ -385,9 +380,8 @@ static void end_without_need(struct follower *f, const char *name, const json_t 
     failure_log_add_need(&f->log, need);
     print_error("Rollout of %s %s: %s", name, is_paused ? "paused" : "cannot proceed",
                 ctl_api_text(need, "reason"));
-    print_error(
-        "It continues by itself when that is fixed%s.",
-        json_is_true(json_object_get(rollout, "canRollBack")) ? "; the previous revision keeps running" : "");
+    print_error("It continues by itself when that is fixed%s.",
+                ctl_api_flag(rollout, "canRollBack") ? "; the previous revision keeps running" : "");
     finish(f, name, CTL_EXIT_FAILED, ctl_api_text(need, "reason"));
 }
 
@@ -396,7 +390,7 @@ static void check_rollout(struct follower *f, const char *name, const json_t *ro
     const json_t *need = json_object_get(rollout, "need");
     const char *need_state = ctl_api_text(need, "state");
 
-    if (json_is_true(json_object_get(need, "continues")))
+    if (ctl_api_flag(need, "continues"))
         return;
     if (!streq(ctl_api_text(rollout, "state"), "running")) {
         if (need != NULL && !streq(need_state, "met"))
@@ -425,7 +419,7 @@ static int check_unit(struct follower *f, const char *name, struct err *err)
     }
     if (r < 0)
         return r;
-    if (number(rollout, "revision") != number(f->goals, name))
+    if (ctl_api_number(rollout, "revision") != ctl_api_number(f->goals, name))
         return explain_newer(f, name, rollout, err);
     check_rollout(f, name, rollout);
     return 0;

@@ -115,11 +115,6 @@ bool outcome_is_early(const struct outcome_goal *aim, const json_t *unit)
 
 /* ---- reporting ---- */
 
-static json_int_t count_of(const json_t *unit, const char *key)
-{
-    return json_integer_value(json_object_get(unit, key));
-}
-
 /* Returns where the unit is: its machine; for a global unit "3/3 machines"; or "". */
 static char *unit_legend(const struct outcome_goal *aim, const json_t *unit)
 {
@@ -127,9 +122,9 @@ static char *unit_legend(const struct outcome_goal *aim, const json_t *unit)
 
     if (machine_id[0] != '\0')
         return ctl_legend(aim->ctl, machine_id, ctl_api_text(unit, "machineIP"));
-    if (count_of(unit, "wanted") > 0)
-        return xasprintf("%" JSON_INTEGER_FORMAT "/%" JSON_INTEGER_FORMAT " machines", count_of(unit, "done"),
-                         count_of(unit, "wanted"));
+    if (ctl_api_number(unit, "wanted") > 0)
+        return xasprintf("%" JSON_INTEGER_FORMAT "/%" JSON_INTEGER_FORMAT " machines",
+                         ctl_api_number(unit, "done"), ctl_api_number(unit, "wanted"));
     return xstrdup("");
 }
 
@@ -228,12 +223,11 @@ static void say_bad(const struct outcome_goal *aim, const json_t *unit)
 /* Reports the unit's state where it is known. */
 static int say_known(const struct outcome_goal *aim, const json_t *unit, bool *ret_arrived)
 {
-    if (is_ignored(aim, unit)) {
-        print_error("Unit %s is still running: systemd started it for another unit, and the leader's fleetd "
-                    "is too old to stop it",
-                    ctl_api_text(unit, "name"));
-        return CTL_EXIT_FAILED;
-    }
+    if (is_ignored(aim, unit))
+        return ctl_error(
+            "Unit %s is still running: systemd started it for another unit, and the leader's fleetd "
+            "is too old to stop it",
+            ctl_api_text(unit, "name"));
     if (is_removed_replica(aim, unit)) {
         print_error("Unit %s was removed during the restart", ctl_api_text(unit, "name"));
         return CTL_EXIT_DONE;
@@ -243,7 +237,8 @@ static int say_known(const struct outcome_goal *aim, const json_t *unit, bool *r
         return CTL_EXIT_FAILED;
     }
     /* A start that systemd has skipped on all machines does not count. */
-    *ret_arrived = !starts(aim) || json_object_get(unit, "skipped") == NULL || count_of(unit, "done") > 0;
+    *ret_arrived =
+        !starts(aim) || json_object_get(unit, "skipped") == NULL || ctl_api_number(unit, "done") > 0;
     if (*ret_arrived && !aim->quiet)
         say_good(aim, unit);
     if (starts(aim))

@@ -153,7 +153,7 @@ static void say_waiting(struct waiter *w, json_t *reasons)
  */
 static bool has_settled(struct waiter *w, json_t *unit)
 {
-    const bool is_settled = json_is_true(json_object_get(unit, "settled"));
+    const bool is_settled = ctl_api_flag(unit, "settled");
 
     if (ctl_api_text(unit, "scheduler")[0] == '\0' || (is_settled && w->aim.what != WAIT_ELSEWHERE))
         return is_settled;
@@ -169,7 +169,7 @@ static bool has_settled(struct waiter *w, json_t *unit)
 static void allow_for_preparation(struct waiter *w, const json_t *unit)
 {
     const struct ctl_options *options = &w->aim.ctl->options;
-    const json_int_t ms = json_integer_value(json_object_get(unit, "prepareTimeoutMs"));
+    const json_int_t ms = ctl_api_number(unit, "prepareTimeoutMs");
 
     if (options->deadline_ms > 0 || options->block_attempts != 0 || ms <= (json_int_t)w->prepare_ms)
         return;
@@ -180,8 +180,8 @@ static void allow_for_preparation(struct waiter *w, const json_t *unit)
 /* A unit that waits for its Needs= is prepared only afterwards. */
 static bool is_prepared(const json_t *unit)
 {
-    return json_is_true(json_object_get(unit, "settled")) ? !streq(ctl_api_text(unit, "state"), "failed")
-                                                          : json_is_object(json_object_get(unit, "need"));
+    return ctl_api_flag(unit, "settled") ? !streq(ctl_api_text(unit, "state"), "failed")
+                                         : json_is_object(json_object_get(unit, "need"));
 }
 
 /* Reads the units of an answer: reports the settled ones, and stores the reasons of the others. Returns
