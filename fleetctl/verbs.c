@@ -103,9 +103,8 @@ const struct verb verbs[] = {
     {"help", VERBS_OWN, "[COMMAND]", "Show help", NULL, 0, 1, NULL, "", .offline = true},
     {"history", VERBS_UPDATES, "UNIT|PATTERN...", "Show the revisions and events of units",
      "Lists the latest revisions of each unit file: author, time, message and the result of the rollout. "
-     "Then lists events such as starts, stops and moves. Fields of the revisions: revision, state, created, "
-     "user, message, reason (the default), hash, digest.",
-     1, ANY, "No unit given", LIST "label", .run = verb_history},
+     "Then lists events such as starts, stops and moves. Fields of the revisions: {fields}.",
+     1, ANY, "No unit given", LIST "label", .run = verb_history, .listing = &revisions_listing},
     {"init", VERBS_CLUSTER, "", "Create a cluster with this host as first machine",
      "Run it on a host that is not in a cluster. The cluster creates its own certificate authority, whose "
      "certificates secure all traffic between machines.",
@@ -126,8 +125,8 @@ const struct verb verbs[] = {
      1, ANY, "No machine address given", "token-file deadline full", .run = verb_join},
     {"join-token", VERBS_CLUSTER, "", "Create, list or revoke join tokens",
      "Prints only the new token. The token is a secret: store it in a file that only root can read. Fields "
-     "of --list: id, state, expires, used (the default), created.",
-     0, 0, NULL, LIST "uses list revoke ttl", .run = verb_join_token},
+     "of --list: {fields}.",
+     0, 0, NULL, LIST "uses list revoke ttl", .run = verb_join_token, .listing = &join_tokens_listing},
     {"journal", VERBS_UNITS, "UNIT|PATTERN...", "Show the journal entries of units",
      "Merges the entries from all machines that have the units, sorted by time. Shows the last 10 entries by "
      "default, or with --since or --until all entries of that period.",
@@ -144,52 +143,39 @@ const struct verb verbs[] = {
      "It needs a new token to join again.",
      0, 0, NULL, "force deadline full", .run = verb_leave},
     {"list-client-certs", VERBS_CLUSTER, "", "List client certificates for the remote API",
-     "Fields: name, role, state, expires, serial (the default), issued.", 0, 0, NULL, LIST,
-     .run = verb_list_client_certs},
+     "Fields: {fields}.", 0, 0, NULL, LIST, .run = verb_list_client_certs, .listing = &client_certs_listing},
     {"list-credentials", VERBS_UNITS, "[NAME|PATTERN...]", "List credentials and the units that use them",
-     "No command shows a value. Fields: name, version, state, changed, only-on, units, outdated (the "
-     "default), user.",
-     0, ANY, NULL, LIST, .run = verb_list_credentials},
-    {"list-machines", VERBS_MACHINES, "", "List the machines of the cluster",
-     "Fields: machine, ip, metadata (the default), hostname, state, availability, address, units, version, "
-     "level, memory, othermemory, cpus, othercpus.",
-     0, ANY, NULL, LIST, .run = verb_list_machines},
+     "No command shows a value. Fields: {fields}.", 0, ANY, NULL, LIST, .run = verb_list_credentials,
+     .listing = &credentials_listing},
+    {"list-machines", VERBS_MACHINES, "", "List the machines of the cluster", "Fields: {fields}.", 0, ANY,
+     NULL, LIST, .run = verb_list_machines, .listing = &machines_listing},
     {"list-members", VERBS_MACHINES, "", "List Raft voters, non-voters and the leader",
-     "Fields: machine, hostname, role, leader, state, preference, spread (the default), address, server, "
-     "data (whether the machine has, or may get, the cluster's data and CA key). Pending membership changes "
-     "and their reasons are printed on stderr.",
-     0, 0, NULL, LIST, .run = verb_list_members},
+     "Fields: {fields}. Pending membership changes and their reasons are printed on stderr.", 0, 0, NULL,
+     LIST, .run = verb_list_members, .listing = &members_listing},
     {"list-reboots", VERBS_MACHINES, "", "List the queue of rolling reboots",
-     "The reason says why a reboot waits or has failed. Fields: machine, hostname, state, since, reason (the "
-     "default), queued, until, user.",
-     0, 0, NULL, LIST, .run = verb_list_reboots},
+     "The reason says why a reboot waits or has failed. Fields: {fields}.", 0, 0, NULL, LIST,
+     .run = verb_list_reboots, .listing = &reboots_listing},
     {"list-rollouts", VERBS_UPDATES, "[UNIT|PATTERN...]", "List rolling updates and their progress",
-     "Fields: unit, revision, state, progress, changed, reason (the default), user, message, labels.", 0, ANY,
-     NULL, LIST "label", .run = verb_list_rollouts},
+     "Fields: {fields}.", 0, ANY, NULL, LIST "label", .run = verb_list_rollouts,
+     .listing = &rollouts_listing},
     {"list-runs", VERBS_JOBS, "[UNIT|PATTERN...]", "List job runs and queued jobs",
-     "Includes the runs of services that timers start. Fields: unit, run, planned, begin, duration, machine, "
-     "result, reason (the default), end, exit, cpu, memory, invocation, hash, labels, hostname.",
-     0, ANY, NULL, LIST "label", .run = verb_list_runs},
+     "Includes the runs of services that timers start. Fields: {fields}.", 0, ANY, NULL, LIST "label",
+     .run = verb_list_runs, .listing = &runs_listing},
     {"list-services", VERBS_SERVICES, "[SERVICE|PATTERN...]", "List announced services and their addresses",
      "Lists the services that units declare with Announce=, and the addresses of the machines where they are "
-     "active. Fields: service, ports, active, addresses, units (the default), hostname, dns, address (also a "
-     "default if service_network is set).",
-     0, ANY, NULL, LIST "label", .run = verb_list_services},
-    {"list-settings", VERBS_CLUSTER, "", "List cluster settings",
-     "Fields: name, value, default, meaning (the default), limits.", 0, 0, NULL, LIST,
-     .run = verb_list_settings},
+     "active. Fields: {fields}.",
+     0, ANY, NULL, LIST "label", .run = verb_list_services, .listing = &services_listing},
+    {"list-settings", VERBS_CLUSTER, "", "List cluster settings", "Fields: {fields}.", 0, 0, NULL, LIST,
+     .run = verb_list_settings, .listing = &settings_listing},
     {"list-timers", VERBS_JOBS, "[UNIT|PATTERN...]", "List timers and when they elapse next",
-     "An argument matches the name of a timer or of the unit that it starts. Fields: unit, next, left, last, "
-     "passed, machine, activates, result, reason (the default), labels, hostname.",
-     0, ANY, NULL, LIST "label", .run = verb_list_timers},
+     "An argument matches the name of a timer or of the unit that it starts. Fields: {fields}.", 0, ANY, NULL,
+     LIST "label", .run = verb_list_timers, .listing = &timers_listing},
     {"list-unit-files", VERBS_UNITS, "[UNIT|PATTERN...]", "List stored units and their placement",
-     "Fields: unit, hash, dstate (the desired state), state, target (the default), global, desc, result, "
-     "reason, labels, hostname.",
-     0, ANY, NULL, LIST "state failed all label", .run = verb_list_unit_files},
+     "Fields: {fields}.", 0, ANY, NULL, LIST "state failed all label", .run = verb_list_unit_files,
+     .listing = &unit_files_listing},
     {"list-units", VERBS_UNITS, "[UNIT|PATTERN...]", "List units and their state on each machine",
-     "Fields: unit, machine, active, sub (the default), load, hash, result, error, labels, revision, copy, "
-     "hostname, restarts.",
-     0, ANY, NULL, LIST "state failed all label", .run = verb_list_units},
+     "Fields: {fields}.", 0, ANY, NULL, LIST "state failed all label", .run = verb_list_units,
+     .listing = &units_listing},
     {"load", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines without starting them", CREATE_DETAIL,
      1, ANY, "No units given", CREATE WAIT "label", .run = verb_load},
     {"move", VERBS_UNITS, "UNIT [MACHINE]", "Move a unit with local state to another machine",

@@ -8,6 +8,7 @@
 
 #include "base/err.h"
 #include "fleetctl/ctl.h"
+#include "fleetctl/output/listing.h"
 
 /* Carries the verb out, prints its results, and returns an enum ctl_exit. 'args' are the words after the
  * verb; their number is checked. */
@@ -25,6 +26,8 @@ enum verb_group {
     VERB_GROUP_COUNT,
 };
 
+#define VERB_FIELDS "{fields}"
+
 struct verb {
     const char *name;
     enum verb_group group;
@@ -37,6 +40,7 @@ struct verb {
     const char *options; /* A set (options.h), without the global ones. */
     bool offline;        /* The verb needs no fleetd. */
     verb_run *run;
+    const struct listing *listing; /* Its fields replace VERB_FIELDS in 'detail'; NULL: it prints no list. */
 };
 
 extern const struct verb verbs[];
@@ -120,3 +124,7 @@ verb_run verb_undrain;
 verb_run verb_unload;
 verb_run verb_verify;
 verb_run verb_version;
+
+extern const struct listing client_certs_listing, credentials_listing, join_tokens_listing, machines_listing,
+    members_listing, reboots_listing, revisions_listing, rollouts_listing, runs_listing, services_listing,
+    settings_listing, timers_listing, unit_files_listing, units_listing;

@@ -13,20 +13,6 @@
 
 #define SHORT_ID_SIZE 8
 
-LISTING_TEXT_CELL(cell_name, "name")
-LISTING_TEXT_CELL(cell_state, "state")
-LISTING_TEXT_CELL(cell_user, "user")
-
-static char *cell_version(struct ctl *ctl, const json_t *entity)
-{
-    return listing_number(entity, "version");
-}
-
-static char *cell_changed(struct ctl *ctl, const json_t *entity)
-{
-    return listing_moment(entity, "changed");
-}
-
 static bool is_lapsed(const json_t *entity, const json_t *id)
 {
     const json_t *lapsed;
@@ -91,33 +77,31 @@ static json_t *to_json(struct ctl *ctl, const json_t *entity)
     return json;
 }
 
+static bool selects_credential(const struct ctl *ctl, const struct strlist *args, const json_t *entity)
+{
+    return args->count == 0 || requirements_glob_any(args, ctl_api_text(entity, "name"));
+}
+
 static const struct listing_field fields[] = {
-    {"name", cell_name},         {"version", cell_version}, {"state", cell_state},
-    {"changed", cell_changed},   {"only-on", cell_only_on}, {"units", cell_units},
-    {"outdated", cell_outdated}, {"user", cell_user},
+    {"name", CELL_TEXT, .key = "name"},     {"version", CELL_NUMBER, .key = "version"},
+    {"state", CELL_TEXT, .key = "state"},   {"changed", CELL_TIME, .key = "changed"},
+    {"only-on", .compute = cell_only_on},   {"units", .compute = cell_units},
+    {"outdated", .compute = cell_outdated}, {"user", CELL_TEXT, .key = "user"},
 };
 
-static const struct listing credentials = {fields, ARRAY_SIZE(fields),
-                                           "name,version,state,changed,only-on,units,outdated", to_json,
-                                           "name,version,state,changed?,only-on,units,outdated"};
+const struct listing credentials_listing = {
+    LISTING_FIELDS(fields),
+    .default_fields = "name,version,state,changed,only-on,units,outdated",
+    .terminal_fields = "name,version,state,changed?,only-on,units,outdated",
+    .to_json = to_json,
+    .resource = "credentials",
+    .key = "credentials",
+    .subject = "credentials",
+    .too_old = "the leader's fleetd is too old for credentials; upgrade all hosts",
+    .selects = selects_credential,
+};
 
 int verb_list_credentials(struct ctl *ctl, const struct strlist *args)
 {
-    _cleanup_(json_decrefp) json_t *all = NULL, *chosen = json_array();
-    struct err err = {0};
-    json_t *credential;
-    size_t i;
-    int r = listing_check(ctl, &credentials);
-
-    if (r != CTL_EXIT_DONE)
-        return r;
-    r = ctl_read_all(ctl, "credentials", "credentials", true, &all, &err);
-    if (r == -ENOENT)
-        r = err_set(&err, -ENOTSUP, "the leader's fleetd is too old for credentials; upgrade all hosts");
-    if (r < 0)
-        return ctl_fail(&err, r, "Error retrieving credentials");
-    json_array_foreach (all, i, credential)
-        if (args->count == 0 || requirements_glob_any(args, ctl_api_text(credential, "name")))
-            json_array_append(chosen, credential);
-    return listing_print(ctl, &credentials, chosen);
+    return listing_show(ctl, &credentials_listing, args);
 }

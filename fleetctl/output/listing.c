@@ -3,6 +3,7 @@
 
 #include "fleetctl/output/listing.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,8 +13,103 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/labels.h"
+#include "fleetctl/output/amount.h"
 #include "fleetctl/output/table_fit.h"
 #include "fleetctl/output/terminal.h"
+
+#define HASH_SHORT 7
+
+/* ---- cells ---- */
+
+char *listing_legend(struct ctl *ctl, const char *machine_id)
+{
+    if (machine_id[0] == '\0')
+        return xstrdup("");
+    return ctl_legend(ctl, machine_id, ctl_api_text(ctl_machine(ctl, machine_id), "primaryIP"));
+}
+
+char *listing_moment(const json_t *entity, const char *key)
+{
+    json_int_t ms = ctl_api_number(entity, key);
+    time_t seconds = (time_t)(ms / 1000);
+    struct tm tm;
+    char text[64];
+
+    if (ms <= 0 || localtime_r(&seconds, &tm) == NULL ||
+        strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", &tm) == 0)
+        return xstrdup("");
+    return xstrdup(text);
+}
+
+char *listing_number(const json_t *entity, const char *key)
+{
+    const json_t *number = json_object_get(entity, key);
+
+    return json_is_integer(number) ? xasprintf("%" JSON_INTEGER_FORMAT, json_integer_value(number))
+                                   : xstrdup("");
+}
+
+const char *listing_hostname(struct ctl *ctl, const char *machine_id)
+{
+    return machine_id[0] != '\0' ? ctl_api_text(ctl_machine(ctl, machine_id), "hostname") : "";
+}
+
+char *listing_hash(const struct ctl *ctl, const char *hash)
+{
+    return xstrndup(hash, ctl->options.full ? strlen(hash) : strnlen(hash, HASH_SHORT));
+}
+
+static char *labels_cell(const json_t *entity)
+{
+    _cleanup_(json_decrefp) json_t *labels = cluster_units_labels(entity);
+    _cleanup_(strlist_done) struct strlist words = {0};
+    const char *key;
+    json_t *value;
+
+    json_object_foreach (labels, key, value)
+        strlist_take(&words, xasprintf("%s=%s", key, ctl_api_text(labels, key)));
+    strlist_sort(&words);
+    return strlist_join(&words, ",");
+}
+
+static char *make_cell(struct ctl *ctl, const struct listing_field *field, const json_t *entity)
+{
+    const char *key = field->key;
+
+    if (field->compute != NULL)
+        return field->compute(ctl, entity);
+    switch (field->kind) {
+    case CELL_TEXT: break;
+    case CELL_NUMBER: return listing_number(entity, key);
+    case CELL_TIME: return listing_moment(entity, key);
+    case CELL_BYTES: return amount_bytes_cell(entity, key);
+    case CELL_CPUS: return amount_cpus_cell(entity, key);
+    case CELL_HASH: return listing_hash(ctl, ctl_api_text(entity, key));
+    case CELL_LABELS: return labels_cell(entity);
+    case CELL_MACHINE: return listing_legend(ctl, ctl_api_text(entity, key));
+    case CELL_HOSTNAME: return xstrdup(listing_hostname(ctl, ctl_api_text(entity, key)));
+    }
+    return xstrdup(ctl_api_text(entity, key));
+}
+
+static json_t *make_json(struct ctl *ctl, const struct listing *l, const json_t *entity)
+{
+    json_t *json;
+
+    if (l->to_json != NULL)
+        return l->to_json(ctl, entity);
+    json = json_deep_copy(entity);
+    for (const struct listing_field *field = l->fields; field < l->fields + l->field_count; field++)
+        if (field->kind == CELL_LABELS) /* The API leaves out an empty object. */
+            json_object_set_new(json, field->name, cluster_units_labels(entity));
+        else if (field->kind == CELL_HOSTNAME)
+            json_object_set_new(json, field->name,
+                                json_string(listing_hostname(ctl, ctl_api_text(entity, field->key))));
+    return json;
+}
+
+/* ---- fields ---- */
 
 static const struct listing_field *find_field(const struct listing *l, const char *name, size_t size)
 {
@@ -77,6 +173,34 @@ int listing_check(const struct ctl *ctl, const struct listing *l)
     }
     return CTL_EXIT_DONE;
 }
+
+char *listing_describe(const struct listing *l)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    struct strbuf text = {0};
+    size_t default_count;
+
+    strlist_add_split(&names, l->default_fields, ',');
+    default_count = names.count;
+    if (l->help_order != NULL)
+        strlist_add_split(&names, l->help_order, ',');
+    for (size_t i = 0; i < l->field_count; i++)
+        if (!l->fields[i].is_unlisted && !strlist_has(&names, l->fields[i].name))
+            strlist_add(&names, l->fields[i].name);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct listing_field *field = find_field(l, names.items[i], strlen(names.items[i]));
+
+        assert(field != NULL);
+        strbuf_addf(&text, "%s%s", i > 0 ? ", " : "", field->name);
+        if (field->remark != NULL)
+            strbuf_addf(&text, " (%s)", field->remark);
+        if (i + 1 == default_count)
+            strbuf_add(&text, " (the default)");
+    }
+    return strbuf_take(&text);
+}
+
+/* ---- printing ---- */
 
 static void add_header(struct table *t, const char *name)
 {
@@ -184,9 +308,9 @@ void listing_rows_init(struct listing_rows *rows, const struct ctl *ctl, const s
 void listing_rows_add(struct listing_rows *rows, struct ctl *ctl, const json_t *entity)
 {
     if (rows->array != NULL)
-        json_array_append_new(rows->array, rows->listing->to_json(ctl, entity));
+        json_array_append_new(rows->array, make_json(ctl, rows->listing, entity));
     for (size_t i = 0; i < rows->table.column_count; i++) {
-        _cleanup_(freep) char *cell = rows->columns[i].cell(ctl, entity);
+        _cleanup_(freep) char *cell = make_cell(ctl, &rows->columns[i], entity);
 
         table_add(&rows->table, cell[0] != '\0' ? cell : "-");
     }
@@ -225,58 +349,56 @@ int listing_print(struct ctl *ctl, const struct listing *l, const json_t *entiti
     return CTL_EXIT_DONE;
 }
 
-char *listing_legend(struct ctl *ctl, const char *machine_id)
+/* ---- reading ---- */
+
+static int fail_to_read(const struct listing *l, int r, struct err *err)
 {
-    if (machine_id[0] == '\0')
-        return xstrdup("");
-    return ctl_legend(ctl, machine_id, ctl_api_text(ctl_machine(ctl, machine_id), "primaryIP"));
+    if (r == -ENOENT && l->too_old != NULL)
+        err_set(err, r, "%s", l->too_old);
+    return ctl_fail(err, r, "Error retrieving %s", l->subject);
 }
 
-char *listing_hostname(struct ctl *ctl, const json_t *entity)
+bool listing_selects_unit(const struct ctl *ctl, const struct strlist *args, const json_t *entity)
 {
-    const char *id = ctl_api_text(entity, "machineID");
-
-    return xstrdup(id[0] != '\0' ? ctl_api_text(ctl_machine(ctl, id), "hostname") : "");
+    return cluster_units_matches(args, ctl_api_text(entity, "name")) && cluster_units_has_labels(ctl, entity);
 }
 
-json_t *listing_add_hostname(struct ctl *ctl, json_t *object)
+int listing_read(struct ctl *ctl, const struct listing *l, const struct strlist *args, json_t **ret)
 {
-    _cleanup_(freep) char *hostname = listing_hostname(ctl, object);
+    _cleanup_(freep) char *path = labels_path(ctl, l->resource);
+    _cleanup_(json_decrefp) json_t *all = NULL;
+    struct err err = {0};
+    json_t *entity;
+    size_t i;
+    int r = listing_check(ctl, l);
 
-    json_object_set_new(object, "hostname", json_string(hostname));
-    return object;
+    if (r != CTL_EXIT_DONE)
+        return r;
+    r = ctl_read_all(ctl, path, l->key, !l->needs_leader, &all, &err);
+    if (r < 0)
+        return fail_to_read(l, r, &err);
+    *ret = json_array();
+    json_array_foreach (all, i, entity)
+        if (l->selects == NULL || l->selects(ctl, args, entity))
+            json_array_append(*ret, entity);
+    return CTL_EXIT_DONE;
 }
 
-char *listing_moment(const json_t *entity, const char *key)
+int listing_show(struct ctl *ctl, const struct listing *l, const struct strlist *args)
 {
-    json_int_t ms = ctl_api_number(entity, key);
-    time_t seconds = (time_t)(ms / 1000);
-    struct tm tm;
-    char text[64];
+    _cleanup_(json_decrefp) json_t *entities = NULL;
+    const int code = listing_read(ctl, l, args, &entities);
 
-    if (ms <= 0 || localtime_r(&seconds, &tm) == NULL ||
-        strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", &tm) == 0)
-        return xstrdup("");
-    return xstrdup(text);
+    return code == CTL_EXIT_DONE ? listing_print(ctl, l, entities) : code;
 }
 
-char *listing_number(const json_t *entity, const char *key)
+int listing_show_response(struct ctl *ctl, const struct listing *l, json_t **ret)
 {
-    const json_t *number = json_object_get(entity, key);
+    struct err err = {0};
+    int r = listing_check(ctl, l);
 
-    return json_is_integer(number) ? xasprintf("%" JSON_INTEGER_FORMAT, json_integer_value(number))
-                                   : xstrdup("");
-}
-
-char *listing_labels(struct ctl *ctl, const json_t *entity)
-{
-    _cleanup_(json_decrefp) json_t *labels = cluster_units_labels(entity);
-    _cleanup_(strlist_done) struct strlist words = {0};
-    const char *key;
-    json_t *value;
-
-    json_object_foreach (labels, key, value)
-        strlist_take(&words, xasprintf("%s=%s", key, ctl_api_text(labels, key)));
-    strlist_sort(&words);
-    return strlist_join(&words, ",");
+    if (r != CTL_EXIT_DONE)
+        return r;
+    r = ctl_read(ctl, l->resource, ret, &err);
+    return r < 0 ? fail_to_read(l, r, &err) : listing_print(ctl, l, json_object_get(*ret, l->key));
 }

@@ -5,27 +5,69 @@
 #include <jansson.h>
 #include <stddef.h>
 
+#include "base/cleanup.h"
 #include "fleetctl/ctl.h"
 #include "fleetctl/output/output.h"
 
-/* Returns the cell for 'entity', an item of the API's list. The caller owns it. "" is shown as "-". */
-typedef char *listing_cell(struct ctl *ctl, const json_t *entity);
+/* How a cell shows the member 'key' of an item of the API's list. An empty cell is printed as "-". */
+enum cell_kind {
+    CELL_TEXT,
+    CELL_NUMBER,
+    CELL_TIME, /* Milliseconds since 1970. */
+    CELL_BYTES,
+    CELL_CPUS,     /* Percent of one CPU, as a number of CPUs. */
+    CELL_HASH,     /* Shortened without --full. */
+    CELL_LABELS,   /* "app=web,tier=front"; needs no key. */
+    CELL_MACHINE,  /* A machine ID, as listing_legend(). */
+    CELL_HOSTNAME, /* A machine ID, as the host name. */
+};
 
 struct listing_field {
     const char *name;
-    listing_cell *cell;
+    enum cell_kind kind;
+    const char *key;
+    /* Replaces 'kind' and 'key'. The caller owns the text. */
+    char *(*compute)(struct ctl *ctl, const json_t *entity);
+    const char *remark; /* The help has it in parentheses after the name. */
+    bool is_unlisted;   /* The help leaves the field out. */
 };
 
 struct listing {
     const struct listing_field *fields;
     size_t field_count;
     const char *default_fields;
-    json_t *(*to_json)(struct ctl *ctl,
-                       const json_t *entity); /* Returns a new object; its keys never change. */
     /* The default on a terminal; NULL: the same as elsewhere. Fields that end in "?" are omitted if the
      * table would be too wide, the last one first. */
     const char *terminal_fields;
+    const char *help_order; /* The help names these after the default fields, and before the other rows. */
+    /* Returns a new object; its keys never change. NULL: a copy of the item, with the values of CELL_LABELS
+     * and CELL_HOSTNAME. */
+    json_t *(*to_json)(struct ctl *ctl, const json_t *entity);
+
+    const char *resource, *key; /* The items are at 'key' in the response to GET 'resource'. */
+    bool needs_leader;          /* This host's registry cannot answer instead. */
+    const char *subject;        /* For "Error retrieving SUBJECT". */
+    const char *too_old;        /* The error if fleetd lacks the resource; NULL: the general one. */
+    /* Whether the verb's arguments and options select the item; NULL: they select all. */
+    bool (*selects)(const struct ctl *ctl, const struct strlist *args, const json_t *entity);
 };
+
+#define LISTING_FIELDS(table) .fields = (table), .field_count = ARRAY_SIZE(table)
+
+/* A whole list verb: checks --fields, reads the selected items, and prints them. Returns an enum ctl_exit. */
+int listing_show(struct ctl *ctl, const struct listing *l, const struct strlist *args);
+
+/* The same without printing. The caller owns the array. */
+int listing_read(struct ctl *ctl, const struct listing *l, const struct strlist *args, json_t **ret);
+
+/* Like listing_show() for a response without pages, which has more than the items. The caller owns it. */
+int listing_show_response(struct ctl *ctl, const struct listing *l, json_t **ret);
+
+/* For 'selects': whether the item has the name of one of the units in 'args', and the labels of --label. */
+bool listing_selects_unit(const struct ctl *ctl, const struct strlist *args, const json_t *entity);
+
+/* Returns "unit, state (the default), hash" for the help. The caller owns it. */
+char *listing_describe(const struct listing *l);
 
 /* Checks --fields before anything is read. Returns CTL_EXIT_DONE, or prints an error. */
 int listing_check(const struct ctl *ctl, const struct listing *l);
@@ -58,24 +100,14 @@ void listing_print_json(const struct ctl *ctl, const json_t *value);
 /* For cells: ctl_legend(), with the address from GET /machines. "" without an id. */
 char *listing_legend(struct ctl *ctl, const char *machine_id);
 
-/* For cells: the host name of the machine at "machineID", or "". */
-char *listing_hostname(struct ctl *ctl, const json_t *entity);
+/* For cells: the machine's host name, or "". Borrowed. */
+const char *listing_hostname(struct ctl *ctl, const char *machine_id);
 
-/* Adds that as "hostname" to the object, and returns it. */
-json_t *listing_add_hostname(struct ctl *ctl, json_t *object);
+/* For cells: the hash, shortened without --full. */
+char *listing_hash(const struct ctl *ctl, const char *hash);
 
 /* For cells: the number at 'key', or "". */
 char *listing_number(const json_t *entity, const char *key);
 
-/* For cells: "app=web,tier=front". */
-char *listing_labels(struct ctl *ctl, const json_t *entity);
-
 /* For cells: the time at 'key' (milliseconds since 1970) in the local time zone, as in systemctl; or "". */
 char *listing_moment(const json_t *entity, const char *key);
-
-/* Defines a cell with the text at 'key'. */
-#define LISTING_TEXT_CELL(name, key)                         \
-    static char *name(struct ctl *ctl, const json_t *entity) \
-    {                                                        \
-        return xstrdup(ctl_api_text(entity, key));           \
-    }

@@ -21,21 +21,6 @@
 
 /* ---- list ---- */
 
-LISTING_TEXT_CELL(cell_name, "name")
-LISTING_TEXT_CELL(cell_role, "role")
-LISTING_TEXT_CELL(cell_state, "state")
-LISTING_TEXT_CELL(cell_serial, "serial")
-
-static char *cell_issued(struct ctl *ctl, const json_t *entity)
-{
-    return listing_moment(entity, "issued");
-}
-
-static char *cell_expires(struct ctl *ctl, const json_t *entity)
-{
-    return listing_moment(entity, "expires");
-}
-
 static json_t *to_json(struct ctl *ctl, const json_t *entity)
 {
     return json_pack("{s:s, s:s, s:s, s:s, s:I, s:I}", "name", ctl_api_text(entity, "name"), "role",
@@ -45,25 +30,20 @@ static json_t *to_json(struct ctl *ctl, const json_t *entity)
 }
 
 static const struct listing_field fields[] = {
-    {"name", cell_name},       {"role", cell_role},     {"state", cell_state},
-    {"expires", cell_expires}, {"serial", cell_serial}, {"issued", cell_issued},
+    {"name", CELL_TEXT, .key = "name"},     {"role", CELL_TEXT, .key = "role"},
+    {"state", CELL_TEXT, .key = "state"},   {"expires", CELL_TIME, .key = "expires"},
+    {"serial", CELL_TEXT, .key = "serial"}, {"issued", CELL_TIME, .key = "issued"},
 };
 
-static const struct listing certificates = {fields, ARRAY_SIZE(fields), "name,role,state,expires,serial",
-                                            to_json, NULL};
+const struct listing client_certs_listing = {
+    LISTING_FIELDS(fields), .default_fields = "name,role,state,expires,serial",
+    .to_json = to_json,     .resource = "client-certificates",
+    .key = "certificates",  .subject = "client certificates",
+};
 
 int verb_list_client_certs(struct ctl *ctl, const struct strlist *args)
 {
-    _cleanup_(json_decrefp) json_t *list = NULL;
-    struct err err = {0};
-    int r = listing_check(ctl, &certificates);
-
-    if (r != CTL_EXIT_DONE)
-        return r;
-    r = ctl_read_all(ctl, "client-certificates", "certificates", true, &list, &err);
-    if (r < 0)
-        return ctl_fail(&err, r, "Error retrieving client certificates");
-    return listing_print(ctl, &certificates, list);
+    return listing_show(ctl, &client_certs_listing, args);
 }
 
 /* ---- revoke ---- */

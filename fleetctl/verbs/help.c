@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
@@ -63,13 +64,25 @@ static void print_root(void)
            "environment variables: FLEETCTL_ENDPOINT, ...\n");
 }
 
+static void print_description(const struct verb *verb)
+{
+    const char *text = verb->detail != NULL ? verb->detail : verb->summary, *mark = strstr(text, VERB_FIELDS);
+    _cleanup_(freep) char *fields = NULL, *whole = NULL;
+
+    if (mark != NULL) {
+        fields = listing_describe(verb->listing);
+        text = whole = xasprintf("%.*s%s%s", (int)(mark - text), text, fields, mark + strlen(VERB_FIELDS));
+    }
+    print_wrapped(text, TAB_COLUMN, TAB_COLUMN);
+}
+
 static void print_verb(const struct verb *verb)
 {
     const size_t title_size = (size_t)printf("NAME:\n\tfleetctl %s - ", verb->name) - strlen("NAME:\n\t");
 
     print_wrapped(verb->summary, TAB_COLUMN + title_size, TAB_COLUMN);
     printf("\nUSAGE:\n\tfleetctl %s [OPTION...] %s\n\nDESCRIPTION:\n\t", verb->name, verb->args);
-    print_wrapped(verb->detail != NULL ? verb->detail : verb->summary, TAB_COLUMN, TAB_COLUMN);
+    print_description(verb);
     printf("\n");
     if (verb->options[0] != '\0') {
         printf("OPTIONS:\n");

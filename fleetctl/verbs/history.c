@@ -17,10 +17,6 @@
 #include "fleetctl/verbs.h"
 #include "units/name.h"
 
-LISTING_TEXT_CELL(cell_unit, "name")
-LISTING_TEXT_CELL(cell_state, "state")
-LISTING_TEXT_CELL(cell_message, "message")
-
 /* The API has the names of other users, and keeps "uid 0" for scripts. */
 static char *cell_user(struct ctl *ctl, const json_t *entity)
 {
@@ -29,21 +25,6 @@ static char *cell_user(struct ctl *ctl, const json_t *entity)
 
     return isatty(STDOUT_FILENO) && str_has_prefix(user, root) ? xasprintf("root on %s", user + strlen(root))
                                                                : xstrdup(user);
-}
-
-static char *cell_revision(struct ctl *ctl, const json_t *entity)
-{
-    return listing_number(entity, "revision");
-}
-
-static char *cell_created(struct ctl *ctl, const json_t *entity)
-{
-    return listing_moment(entity, "created");
-}
-
-static char *cell_changed(struct ctl *ctl, const json_t *entity)
-{
-    return listing_moment(entity, "changed");
 }
 
 static char *cell_digest(struct ctl *ctl, const json_t *entity)
@@ -59,17 +40,9 @@ static char *cell_resolved_by(struct ctl *ctl, const json_t *entity)
     json_t *machine_id;
     size_t i;
 
-    json_array_foreach (json_object_get(entity, "imageResolvedBy"), i, machine_id) {
-        _cleanup_(json_decrefp) json_t *machine = json_pack("{s:O}", "machineID", machine_id);
-
-        strlist_take(&names, listing_hostname(ctl, machine));
-    }
+    json_array_foreach (json_object_get(entity, "imageResolvedBy"), i, machine_id)
+        strlist_add(&names, listing_hostname(ctl, json_string_value(machine_id) ?: ""));
     return strlist_join(&names, ",");
-}
-
-static char *cell_hash(struct ctl *ctl, const json_t *entity)
-{
-    return xasprintf("%.*s", ctl->options.full ? 40 : 7, ctl_api_text(entity, "hash"));
 }
 
 /* Why a rollout has ended, or what it waits for. */
@@ -99,80 +72,56 @@ static char *cell_progress(struct ctl *ctl, const json_t *entity)
     return all[0] != '\0' ? xasprintf("%s/%s", healthy, all) : xstrdup("");
 }
 
-/* The API's object has the keys of this list already. */
-static json_t *to_json(struct ctl *ctl, const json_t *entity)
-{
-    return json_deep_copy(entity);
-}
-
-static json_t *rollout_to_json(struct ctl *ctl, const json_t *entity)
-{
-    json_t *json = json_deep_copy(entity);
-
-    /* The API leaves out an empty object. */
-    json_object_set_new(json, "labels", cluster_units_labels(entity));
-    return json;
-}
-
 static const struct listing_field rollout_fields[] = {
-    {"unit", cell_unit},         {"revision", cell_revision}, {"state", cell_state},
-    {"progress", cell_progress}, {"changed", cell_changed},   {"reason", cell_reason},
-    {"user", cell_user},         {"message", cell_message},   {"labels", listing_labels},
+    {"unit", CELL_TEXT, .key = "name"},       {"revision", CELL_NUMBER, .key = "revision"},
+    {"state", CELL_TEXT, .key = "state"},     {"progress", .compute = cell_progress},
+    {"changed", CELL_TIME, .key = "changed"}, {"reason", .compute = cell_reason},
+    {"user", .compute = cell_user},           {"message", CELL_TEXT, .key = "message"},
+    {"labels", .kind = CELL_LABELS},
 };
 
-static const struct listing rollouts = {rollout_fields, ARRAY_SIZE(rollout_fields),
-                                        "unit,revision,state,progress,changed,reason", rollout_to_json,
-                                        "unit,revision,state,progress,changed?,reason"};
+const struct listing rollouts_listing = {
+    LISTING_FIELDS(rollout_fields),
+    .default_fields = "unit,revision,state,progress,changed,reason",
+    .terminal_fields = "unit,revision,state,progress,changed?,reason",
+    .resource = "rollouts",
+    .key = "rollouts",
+    .subject = "rollouts",
+    .selects = listing_selects_unit,
+};
 
 static const struct listing_field history_fields[] = {
-    {"revision", cell_revision}, {"state", cell_state},     {"created", cell_created},
-    {"user", cell_user},         {"message", cell_message}, {"reason", cell_reason},
-    {"hash", cell_hash},         {"digest", cell_digest},   {"resolved-by", cell_resolved_by},
+    {"revision", CELL_NUMBER, .key = "revision"},
+    {"state", CELL_TEXT, .key = "state"},
+    {"created", CELL_TIME, .key = "created"},
+    {"user", .compute = cell_user},
+    {"message", CELL_TEXT, .key = "message"},
+    {"reason", .compute = cell_reason},
+    {"hash", CELL_HASH, .key = "hash"},
+    {"digest", .compute = cell_digest},
+    {"resolved-by", .compute = cell_resolved_by, .is_unlisted = true},
 };
 
-static const struct listing revisions = {history_fields, ARRAY_SIZE(history_fields),
-                                         "revision,state,created,user,message,reason", to_json, NULL};
-
-static char *cell_at(struct ctl *ctl, const json_t *entity)
-{
-    return listing_moment(entity, "at");
-}
-
-LISTING_TEXT_CELL(cell_event, "event")
-
-static char *cell_machine(struct ctl *ctl, const json_t *entity)
-{
-    return listing_legend(ctl, ctl_api_text(entity, "machineID"));
-}
+const struct listing revisions_listing = {
+    LISTING_FIELDS(history_fields),
+    .default_fields = "revision,state,created,user,message,reason",
+};
 
 static const struct listing_field event_fields[] = {
-    {"at", cell_at},           {"unit", cell_unit}, {"event", cell_event},
-    {"machine", cell_machine}, {"user", cell_user}, {"reason", cell_event_reason},
+    {"at", CELL_TIME, .key = "at"},       {"unit", CELL_TEXT, .key = "name"},
+    {"event", CELL_TEXT, .key = "event"}, {"machine", CELL_MACHINE, .key = "machineID"},
+    {"user", .compute = cell_user},       {"reason", .compute = cell_event_reason},
 };
 
-static const struct listing events = {event_fields, ARRAY_SIZE(event_fields),
-                                      "at,unit,event,machine,user,reason", to_json,
-                                      "at,unit,event,machine,user?,reason"};
+static const struct listing events = {
+    LISTING_FIELDS(event_fields),
+    .default_fields = "at,unit,event,machine,user,reason",
+    .terminal_fields = "at,unit,event,machine,user?,reason",
+};
 
 int verb_list_rollouts(struct ctl *ctl, const struct strlist *args)
 {
-    _cleanup_(json_decrefp) json_t *list = NULL, *wanted = json_array();
-    _cleanup_(freep) char *path = labels_path(ctl, "rollouts");
-    struct err err = {0};
-    json_t *rollout;
-    size_t i;
-    int r = listing_check(ctl, &rollouts);
-
-    if (r != CTL_EXIT_DONE)
-        return r;
-    r = ctl_read_all(ctl, path, "rollouts", true, &list, &err);
-    if (r < 0)
-        return ctl_fail(&err, r, "Error retrieving rollouts");
-    json_array_foreach (list, i, rollout)
-        if (cluster_units_matches(args, ctl_api_text(rollout, "name")) &&
-            cluster_units_has_labels(ctl, rollout))
-            json_array_append(wanted, rollout);
-    return listing_print(ctl, &rollouts, wanted);
+    return listing_show(ctl, &rollouts_listing, args);
 }
 
 /* A replica has events, but its contents are those of its template. */
@@ -194,14 +143,13 @@ static void note_template(struct ctl *ctl, const char *name)
 
 static int print_history(struct ctl *ctl, const char *name, const json_t *history)
 {
-    _cleanup_(json_decrefp) json_t *none = json_array();
     const json_t *list = json_object_get(history, "revisions"),
                  *happened = json_object_get(history, "events");
     int code;
 
     if (list == NULL)
         note_template(ctl, name);
-    code = listing_print(ctl, &revisions, list != NULL ? list : none);
+    code = listing_print(ctl, &revisions_listing, list);
     if (code != CTL_EXIT_DONE || ctl->options.fields != NULL || happened == NULL)
         return code;
     putchar('\n');
@@ -228,7 +176,8 @@ static int show_history(struct ctl *ctl, const char *name, bool several, bool fi
         size_t i;
 
         json_array_foreach (json_object_get(history, "events"), i, event)
-            listing_add_hostname(ctl, event);
+            json_object_set_new(event, "hostname",
+                                json_string(listing_hostname(ctl, ctl_api_text(event, "machineID"))));
         listing_print_json(ctl, history);
         return CTL_EXIT_DONE;
     }
@@ -259,7 +208,7 @@ int verb_history(struct ctl *ctl, const struct strlist *args)
     _cleanup_(cluster_units_done) struct cluster_units stored = {0};
     _cleanup_(strlist_done) struct strlist names = {0};
     struct err err = {0};
-    int r, worst = listing_check(ctl, &revisions);
+    int r, worst = listing_check(ctl, &revisions_listing);
 
     if (worst != CTL_EXIT_DONE)
         return worst;

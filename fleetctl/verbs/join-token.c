@@ -15,19 +15,6 @@
 
 /* ---- list ---- */
 
-LISTING_TEXT_CELL(cell_id, "id")
-LISTING_TEXT_CELL(cell_state, "state")
-
-static char *cell_created(struct ctl *ctl, const json_t *entity)
-{
-    return listing_moment(entity, "created");
-}
-
-static char *cell_expires(struct ctl *ctl, const json_t *entity)
-{
-    return listing_moment(entity, "expires");
-}
-
 static char *cell_used(struct ctl *ctl, const json_t *entity)
 {
     json_int_t used = ctl_api_number(entity, "used"), uses = ctl_api_number(entity, "uses");
@@ -44,26 +31,17 @@ static json_t *token_to_json(struct ctl *ctl, const json_t *entity)
 }
 
 static const struct listing_field fields[] = {
-    {"id", cell_id},           {"state", cell_state}, {"expires", cell_expires},
-    {"created", cell_created}, {"used", cell_used},
+    {"id", CELL_TEXT, .key = "id"},           {"state", CELL_TEXT, .key = "state"},
+    {"expires", CELL_TIME, .key = "expires"}, {"created", CELL_TIME, .key = "created"},
+    {"used", .compute = cell_used},
 };
 
-static const struct listing tokens = {fields, ARRAY_SIZE(fields), "id,state,expires,used", token_to_json,
-                                      NULL};
-
-static int list_tokens(struct ctl *ctl)
-{
-    _cleanup_(json_decrefp) json_t *all = NULL;
-    struct err err = {0};
-    int r = listing_check(ctl, &tokens);
-
-    if (r != CTL_EXIT_DONE)
-        return r;
-    r = ctl_read_all(ctl, "join-tokens", "tokens", false, &all, &err);
-    if (r < 0)
-        return ctl_fail(&err, r, "Error retrieving the join tokens");
-    return listing_print(ctl, &tokens, all);
-}
+const struct listing join_tokens_listing = {
+    LISTING_FIELDS(fields),   .default_fields = "id,state,expires,used",
+    .to_json = token_to_json, .resource = "join-tokens",
+    .key = "tokens",          .subject = "the join tokens",
+    .needs_leader = true,
+};
 
 /* ---- revoke ---- */
 
@@ -125,6 +103,6 @@ int verb_join_token(struct ctl *ctl, const struct strlist *args)
     if (o->uses < 0)
         return ctl_usage("fleetctl join-token: --uses must be at least 1");
     if (o->list)
-        return list_tokens(ctl);
+        return listing_show(ctl, &join_tokens_listing, args);
     return o->revoke != NULL ? revoke_token(ctl, o->revoke) : make_token(ctl);
 }

@@ -16,17 +16,6 @@ static char *cell_machine(struct ctl *ctl, const json_t *entity)
     return ctl_id_legend(ctl, ctl_api_text(entity, "id"), "");
 }
 
-LISTING_TEXT_CELL(cell_ip, "primaryIP")
-LISTING_TEXT_CELL(cell_hostname, "hostname")
-LISTING_TEXT_CELL(cell_state, "state")
-LISTING_TEXT_CELL(cell_address, "address")
-LISTING_TEXT_CELL(cell_version, "version")
-
-static char *cell_level(struct ctl *ctl, const json_t *entity)
-{
-    return listing_number(entity, "featureLevel");
-}
-
 static const char *availability_of(const json_t *entity)
 {
     const char *word = ctl_api_text(entity, "availability");
@@ -37,31 +26,6 @@ static const char *availability_of(const json_t *entity)
 static char *cell_availability(struct ctl *ctl, const json_t *entity)
 {
     return xstrdup(availability_of(entity));
-}
-
-static char *cell_units(struct ctl *ctl, const json_t *entity)
-{
-    return listing_number(entity, "units");
-}
-
-static char *cell_memory(struct ctl *ctl, const json_t *entity)
-{
-    return amount_bytes_cell(entity, "memory");
-}
-
-static char *cell_other_memory(struct ctl *ctl, const json_t *entity)
-{
-    return amount_bytes_cell(entity, "otherMemory");
-}
-
-static char *cell_cpus(struct ctl *ctl, const json_t *entity)
-{
-    return amount_cpus_cell(entity, "cpuPercent");
-}
-
-static char *cell_other_cpus(struct ctl *ctl, const json_t *entity)
-{
-    return amount_cpus_cell(entity, "otherCpuPercent");
 }
 
 static char *cell_metadata(struct ctl *ctl, const json_t *entity)
@@ -99,24 +63,22 @@ static json_t *machine_to_json(struct ctl *ctl, const json_t *entity)
 }
 
 static const struct listing_field machine_fields[] = {
-    {"machine", cell_machine},
-    {"ip", cell_ip},
-    {"metadata", cell_metadata},
-    {"hostname", cell_hostname},
-    {"state", cell_state},
-    {"address", cell_address},
-    {"units", cell_units},
-    {"version", cell_version},
-    {"availability", cell_availability},
-    {"level", cell_level},
-    {"memory", cell_memory},
-    {"othermemory", cell_other_memory},
-    {"cpus", cell_cpus},
-    {"othercpus", cell_other_cpus},
+    {"machine", .compute = cell_machine},           {"ip", CELL_TEXT, .key = "primaryIP"},
+    {"metadata", .compute = cell_metadata},         {"hostname", CELL_TEXT, .key = "hostname"},
+    {"state", CELL_TEXT, .key = "state"},           {"address", CELL_TEXT, .key = "address"},
+    {"units", CELL_NUMBER, .key = "units"},         {"version", CELL_TEXT, .key = "version"},
+    {"availability", .compute = cell_availability}, {"level", CELL_NUMBER, .key = "featureLevel"},
+    {"memory", CELL_BYTES, .key = "memory"},        {"othermemory", CELL_BYTES, .key = "otherMemory"},
+    {"cpus", CELL_CPUS, .key = "cpuPercent"},       {"othercpus", CELL_CPUS, .key = "otherCpuPercent"},
 };
 
-static const struct listing machines = {machine_fields, ARRAY_SIZE(machine_fields), "machine,ip,metadata",
-                                        machine_to_json, "hostname,machine?,ip,state,availability,metadata"};
+const struct listing machines_listing = {
+    LISTING_FIELDS(machine_fields),
+    .default_fields = "machine,ip,metadata",
+    .terminal_fields = "hostname,machine?,ip,state,availability,metadata",
+    .to_json = machine_to_json,
+    .help_order = "hostname,state,availability",
+};
 
 /* Prints the machines that only the mass-failure brake keeps from being lost. Every reader of the list
  * should know. */
@@ -181,7 +143,7 @@ static void say_waiting(struct ctl *ctl, const json_t *list)
  * machines. */
 static void take_out_lost(struct ctl *ctl, json_t *list)
 {
-    if (ctl->options.output != OUTPUT_TEXT || listing_shows(ctl, &machines, "state"))
+    if (ctl->options.output != OUTPUT_TEXT || listing_shows(ctl, &machines_listing, "state"))
         return;
     for (size_t i = json_array_size(list); i-- > 0;) {
         const json_t *machine = json_array_get(list, i);
@@ -201,7 +163,7 @@ int verb_list_machines(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *list = NULL;
     struct err err = {0};
-    int r = listing_check(ctl, &machines);
+    int r = listing_check(ctl, &machines_listing);
 
     if (r != CTL_EXIT_DONE)
         return r;
@@ -214,5 +176,5 @@ int verb_list_machines(struct ctl *ctl, const struct strlist *args)
     say_hung(list);
     say_waiting(ctl, list);
     take_out_lost(ctl, list);
-    return listing_print(ctl, &machines, list);
+    return listing_print(ctl, &machines_listing, list);
 }

@@ -9,10 +9,6 @@
 #include "fleetctl/verbs.h"
 #include "units/requirements.h"
 
-LISTING_TEXT_CELL(cell_service, "name")
-LISTING_TEXT_CELL(cell_dns, "dnsName")
-LISTING_TEXT_CELL(cell_address, "address")
-
 /* "http:80 dns:53/udp" */
 static char *cell_ports(struct ctl *ctl, const json_t *entity)
 {
@@ -74,24 +70,34 @@ static char *cell_units(struct ctl *ctl, const json_t *entity)
     return strbuf_take(&text);
 }
 
-static json_t *to_json(struct ctl *ctl, const json_t *entity)
-{
-    return json_deep_copy(entity);
-}
-
 static const struct listing_field fields[] = {
-    {"service", cell_service}, {"ports", cell_ports},
-    {"active", cell_active},   {"addresses", cell_addresses},
-    {"dns", cell_dns},         {"units", cell_units},
-    {"address", cell_address}, {"hostname", cell_hostnames},
+    {"service", CELL_TEXT, .key = "name"},
+    {"ports", .compute = cell_ports},
+    {"active", .compute = cell_active},
+    {"addresses", .compute = cell_addresses},
+    {"dns", CELL_TEXT, .key = "dnsName"},
+    {"units", .compute = cell_units},
+    {"address", CELL_TEXT, .key = "address", .remark = "also a default if service_network is set"},
+    {"hostname", .compute = cell_hostnames},
 };
 
-static const struct listing services = {fields, ARRAY_SIZE(fields), "service,ports,active,addresses,units",
-                                        to_json, "service,ports,active,addresses?,units"};
+const struct listing services_listing = {
+    LISTING_FIELDS(fields),
+    .default_fields = "service,ports,active,addresses,units",
+    .terminal_fields = "service,ports,active,addresses?,units",
+    .help_order = "hostname",
+    .resource = "services",
+    .key = "services",
+    .subject = "services",
+    .needs_leader = true,
+};
+
 /* For clusters with service addresses. */
-static const struct listing addressed = {fields, ARRAY_SIZE(fields),
-                                         "service,address,ports,active,addresses,units", to_json,
-                                         "service,address,ports,active,addresses?,units"};
+static const struct listing addressed = {
+    LISTING_FIELDS(fields),
+    .default_fields = "service,address,ports,active,addresses,units",
+    .terminal_fields = "service,address,ports,active,addresses?,units",
+};
 
 static size_t count_addresses(const json_t *list)
 {
@@ -105,22 +111,17 @@ static size_t count_addresses(const json_t *list)
 int verb_list_services(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *list = NULL, *wanted = json_array();
-    _cleanup_(freep) char *path = labels_path(ctl, "services");
-    struct err err = {0};
     json_t *service;
     size_t i;
-    int r = listing_check(ctl, &services);
+    int r = listing_read(ctl, &services_listing, args, &list);
 
     if (r != CTL_EXIT_DONE)
         return r;
-    r = ctl_read_all(ctl, path, "services", false, &list, &err);
-    if (r < 0)
-        return ctl_fail(&err, r, "Error retrieving services");
     json_array_foreach (list, i, service)
         if (args->count == 0 || requirements_glob_any(args, ctl_api_text(service, "name")))
             json_array_append(wanted, service);
     if (count_addresses(list) == 0)
-        return listing_print(ctl, &services, wanted);
+        return listing_print(ctl, &services_listing, wanted);
     r = listing_print(ctl, &addressed, wanted);
     if (count_addresses(wanted) < json_array_size(wanted))
         print_warning(

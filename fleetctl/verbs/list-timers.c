@@ -14,21 +14,6 @@
 #include "fleetctl/output/timestamp.h"
 #include "fleetctl/verbs.h"
 
-LISTING_TEXT_CELL(cell_unit, "name")
-LISTING_TEXT_CELL(cell_activates, "activates")
-LISTING_TEXT_CELL(cell_result, "result")
-LISTING_TEXT_CELL(cell_reason, "reason")
-
-static char *cell_next(struct ctl *ctl, const json_t *entity)
-{
-    return listing_moment(entity, "next");
-}
-
-static char *cell_last(struct ctl *ctl, const json_t *entity)
-{
-    return listing_moment(entity, "last");
-}
-
 /* The time between two moments in milliseconds; "" if one is unknown. If they are in the wrong order, the
  * machine has another clock than this one. */
 static char *span(json_int_t from, json_int_t to)
@@ -48,37 +33,36 @@ static char *cell_passed(struct ctl *ctl, const json_t *entity)
     return span(ctl_api_number(entity, "last"), (json_int_t)wall_ms());
 }
 
-static char *cell_machine(struct ctl *ctl, const json_t *entity)
+static bool selects_timer(const struct ctl *ctl, const struct strlist *args, const json_t *entity)
 {
-    return listing_legend(ctl, ctl_api_text(entity, "machineID"));
-}
-
-/* The API's object has the keys of this list already, but leaves out an empty object. */
-static json_t *to_json(struct ctl *ctl, const json_t *entity)
-{
-    json_t *json = json_deep_copy(entity);
-
-    json_object_set_new(json, "labels", cluster_units_labels(entity));
-    return listing_add_hostname(ctl, json);
+    return (cluster_units_matches(args, ctl_api_text(entity, "name")) ||
+            cluster_units_matches(args, ctl_api_text(entity, "activates"))) &&
+           cluster_units_has_labels(ctl, entity);
 }
 
 static const struct listing_field fields[] = {
-    {"unit", cell_unit},
-    {"next", cell_next},
-    {"left", cell_left},
-    {"last", cell_last},
-    {"passed", cell_passed},
-    {"machine", cell_machine},
-    {"activates", cell_activates},
-    {"result", cell_result},
-    {"reason", cell_reason},
-    {"labels", listing_labels},
-    {"hostname", listing_hostname},
+    {"unit", CELL_TEXT, .key = "name"},
+    {"next", CELL_TIME, .key = "next"},
+    {"left", .compute = cell_left},
+    {"last", CELL_TIME, .key = "last"},
+    {"passed", .compute = cell_passed},
+    {"machine", CELL_MACHINE, .key = "machineID"},
+    {"activates", CELL_TEXT, .key = "activates"},
+    {"result", CELL_TEXT, .key = "result"},
+    {"reason", CELL_TEXT, .key = "reason"},
+    {"labels", .kind = CELL_LABELS},
+    {"hostname", CELL_HOSTNAME, .key = "machineID"},
 };
 
-static const struct listing timers = {fields, ARRAY_SIZE(fields),
-                                      "unit,next,left,last,passed,machine,activates,result,reason", to_json,
-                                      "unit,next?,left,last?,passed,machine,activates?,result,reason"};
+const struct listing timers_listing = {
+    LISTING_FIELDS(fields),
+    .default_fields = "unit,next,left,last,passed,machine,activates,result,reason",
+    .terminal_fields = "unit,next?,left,last?,passed,machine,activates?,result,reason",
+    .resource = "timers",
+    .key = "timers",
+    .subject = "timers",
+    .selects = selects_timer,
+};
 
 /* The next one first, as systemctl has them, and those without a next time last. */
 static int compare_timers(const void *a, const void *b)
@@ -95,28 +79,18 @@ static int compare_timers(const void *a, const void *b)
 
 int verb_list_timers(struct ctl *ctl, const struct strlist *args)
 {
-    _cleanup_(json_decrefp) json_t *all = NULL, *chosen = json_array();
-    _cleanup_(freep) char *path = labels_path(ctl, "timers");
-    _cleanup_(freep) json_t **sorted = NULL;
-    struct err err = {0};
-    size_t i, count = 0;
-    json_t *timer;
-    int r = listing_check(ctl, &timers);
+    _cleanup_(json_decrefp) json_t *timers = NULL, *sorted = json_array();
+    const int code = listing_read(ctl, &timers_listing, args, &timers);
+    const size_t count = json_array_size(timers);
+    _cleanup_(freep) json_t **items = xcalloc(count, sizeof(json_t *));
 
-    if (r != CTL_EXIT_DONE)
-        return r;
-    r = ctl_read_all(ctl, path, "timers", true, &all, &err);
-    if (r < 0)
-        return ctl_fail(&err, r, "Error retrieving timers");
-    sorted = xcalloc(json_array_size(all), sizeof *sorted);
-    json_array_foreach (all, i, timer)
-        if ((cluster_units_matches(args, ctl_api_text(timer, "name")) ||
-             cluster_units_matches(args, ctl_api_text(timer, "activates"))) &&
-            cluster_units_has_labels(ctl, timer))
-            sorted[count++] = timer;
+    if (code != CTL_EXIT_DONE)
+        return code;
+    for (size_t i = 0; i < count; i++)
+        items[i] = json_array_get(timers, i);
     if (count > 1)
-        qsort(sorted, count, sizeof *sorted, compare_timers);
-    for (i = 0; i < count; i++)
-        json_array_append(chosen, sorted[i]);
-    return listing_print(ctl, &timers, chosen);
+        qsort(items, count, sizeof(json_t *), compare_timers);
+    for (size_t i = 0; i < count; i++)
+        json_array_append(sorted, items[i]);
+    return listing_print(ctl, &timers_listing, sorted);
 }

@@ -14,15 +14,7 @@
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/unit_report.h"
 
-#define HASH_SHORT 7
 #define STATE_LOST "machine-lost"
-
-LISTING_TEXT_CELL(cell_name, "name")
-
-static char *shorten_hash(const struct ctl *ctl, const char *hash)
-{
-    return xstrndup(hash, ctl->options.full ? strlen(hash) : strnlen(hash, HASH_SHORT));
-}
 
 /* Whether --state, --failed and --all select an item by one of its states. */
 static bool has_state(const struct ctl *ctl, const json_t *entity)
@@ -59,12 +51,6 @@ static void say_silent(struct ctl *ctl, const struct name_set *machine_ids)
             print_warning("%s is %s: its units are shown as last reported", ctl_api_text(machine, "hostname"),
                           state);
     }
-}
-
-static bool is_wanted(const struct ctl *ctl, const struct strlist *args, const json_t *entity)
-{
-    return cluster_units_matches(args, ctl_api_text(entity, "name")) && has_state(ctl, entity) &&
-           cluster_units_has_labels(ctl, entity);
 }
 
 /* Scripts expect no row for a unit on a lost machine, unless they ask for that state. */
@@ -114,7 +100,7 @@ static void gather(const json_t *items, bool is_first, void *data)
         gathered->left_out = json_array();
     }
     json_array_foreach (items, i, entity) {
-        if (!is_wanted(gathered->ctl, gathered->args, entity))
+        if (!listing_selects_unit(gathered->ctl, gathered->args, entity) || !has_state(gathered->ctl, entity))
             continue;
         if (is_left_out(gathered->ctl, entity)) {
             json_array_append(gathered->left_out, entity);
@@ -147,13 +133,6 @@ static int list(struct ctl *ctl, const struct listing *l, const struct strlist *
 
 /* ---- list-units ---- */
 
-LISTING_TEXT_CELL(cell_load, "systemdLoadState")
-LISTING_TEXT_CELL(cell_active, "systemdActiveState")
-LISTING_TEXT_CELL(cell_sub, "systemdSubState")
-LISTING_TEXT_CELL(cell_result, "result")
-LISTING_TEXT_CELL(cell_error, "error")
-LISTING_TEXT_CELL(cell_copy, "copy")
-
 static char *cell_revision(struct ctl *ctl, const json_t *entity)
 {
     const json_int_t revision = ctl_api_number(entity, "revision");
@@ -164,16 +143,6 @@ static char *cell_revision(struct ctl *ctl, const json_t *entity)
 static char *cell_restarts(struct ctl *ctl, const json_t *entity)
 {
     return xasprintf("%" JSON_INTEGER_FORMAT, ctl_api_number(entity, "restarts"));
-}
-
-static char *cell_machine(struct ctl *ctl, const json_t *entity)
-{
-    return listing_legend(ctl, ctl_api_text(entity, "machineID"));
-}
-
-static char *cell_state_hash(struct ctl *ctl, const json_t *entity)
-{
-    return shorten_hash(ctl, ctl_api_text(entity, "hash"));
 }
 
 static json_t *state_to_json(struct ctl *ctl, const json_t *entity)
@@ -195,15 +164,26 @@ static json_t *state_to_json(struct ctl *ctl, const json_t *entity)
 }
 
 static const struct listing_field state_fields[] = {
-    {"unit", cell_name},         {"load", cell_load},       {"active", cell_active},
-    {"sub", cell_sub},           {"machine", cell_machine}, {"hash", cell_state_hash},
-    {"result", cell_result},     {"error", cell_error},     {"labels", listing_labels},
-    {"revision", cell_revision}, {"copy", cell_copy},       {"hostname", listing_hostname},
-    {"restarts", cell_restarts},
+    {"unit", CELL_TEXT, .key = "name"},
+    {"load", CELL_TEXT, .key = "systemdLoadState"},
+    {"active", CELL_TEXT, .key = "systemdActiveState"},
+    {"sub", CELL_TEXT, .key = "systemdSubState"},
+    {"machine", CELL_MACHINE, .key = "machineID"},
+    {"hash", CELL_HASH, .key = "hash"},
+    {"result", CELL_TEXT, .key = "result"},
+    {"error", CELL_TEXT, .key = "error"},
+    {"labels", .kind = CELL_LABELS},
+    {"revision", .compute = cell_revision},
+    {"copy", CELL_TEXT, .key = "copy"},
+    {"hostname", CELL_HOSTNAME, .key = "machineID"},
+    {"restarts", .compute = cell_restarts},
 };
 
-static const struct listing states = {state_fields, ARRAY_SIZE(state_fields), "unit,machine,active,sub",
-                                      state_to_json, NULL};
+const struct listing units_listing = {
+    LISTING_FIELDS(state_fields),
+    .default_fields = "unit,machine,active,sub",
+    .to_json = state_to_json,
+};
 
 /* Asks only for the members that the default columns and the options need. In a large cluster, the others
  * would take most of the time. Versions before 2.10.0 ignore the parameter. */
@@ -223,23 +203,17 @@ int verb_list_units(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(freep) char *path = states_path(ctl);
 
-    return list(ctl, &states, args, path, "states");
+    return list(ctl, &units_listing, args, path, "states");
 }
 
 /* ---- list-unit-files ---- */
-
-LISTING_TEXT_CELL(cell_desired, "desiredState")
-LISTING_TEXT_CELL(cell_reason, "reason")
-
-/* How a job has ended. */
-LISTING_TEXT_CELL(cell_job_result, "result")
 
 static char *cell_file_hash(struct ctl *ctl, const json_t *entity)
 {
     char hash[UNIT_HASH_SIZE];
 
     cluster_units_hash(entity, hash);
-    return shorten_hash(ctl, hash);
+    return listing_hash(ctl, hash);
 }
 
 static char *cell_state(struct ctl *ctl, const json_t *entity)
@@ -251,7 +225,8 @@ static char *cell_target(struct ctl *ctl, const json_t *entity)
 {
     if (json_object_get(entity, "replicas") != NULL)
         return xasprintf("%" JSON_INTEGER_FORMAT " replicas", ctl_api_number(entity, "replicas"));
-    return cluster_units_is_global(entity) ? xstrdup("global") : cell_machine(ctl, entity);
+    return cluster_units_is_global(entity) ? xstrdup("global")
+                                           : listing_legend(ctl, ctl_api_text(entity, "machineID"));
 }
 
 static char *cell_global(struct ctl *ctl, const json_t *entity)
@@ -259,7 +234,7 @@ static char *cell_global(struct ctl *ctl, const json_t *entity)
     return xstrdup(cluster_units_is_global(entity) ? "true" : "false");
 }
 
-static char *description(const json_t *entity)
+static char *cell_desc(struct ctl *ctl, const json_t *entity)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = cluster_units_options(entity);
     const char *text = unit_file_get(file, "Unit", "Description");
@@ -267,15 +242,10 @@ static char *description(const json_t *entity)
     return xstrdup(text != NULL ? text : "");
 }
 
-static char *cell_desc(struct ctl *ctl, const json_t *entity)
-{
-    return description(entity);
-}
-
 static json_t *file_to_json(struct ctl *ctl, const json_t *entity)
 {
     const json_t *machine = ctl_machine(ctl, ctl_api_text(entity, "machineID"));
-    _cleanup_(freep) char *desc = description(entity);
+    _cleanup_(freep) char *desc = cell_desc(ctl, entity);
     char hash[UNIT_HASH_SIZE];
 
     cluster_units_hash(entity, hash);
@@ -290,14 +260,26 @@ static json_t *file_to_json(struct ctl *ctl, const json_t *entity)
 }
 
 static const struct listing_field file_fields[] = {
-    {"unit", cell_name},     {"hash", cell_file_hash},   {"dstate", cell_desired},
-    {"state", cell_state},   {"target", cell_target},    {"tmachine", cell_target},
-    {"global", cell_global}, {"desc", cell_desc},        {"result", cell_job_result},
-    {"reason", cell_reason}, {"labels", listing_labels}, {"hostname", listing_hostname},
+    {"unit", CELL_TEXT, .key = "name"},
+    {"hash", .compute = cell_file_hash},
+    {"dstate", CELL_TEXT, .key = "desiredState", .remark = "the desired state"},
+    {"state", .compute = cell_state},
+    {"target", .compute = cell_target},
+    {"tmachine", .compute = cell_target, .is_unlisted = true},
+    {"global", .compute = cell_global},
+    {"desc", .compute = cell_desc},
+    {"result", CELL_TEXT, .key = "result"}, /* How a job has ended. */
+    {"reason", CELL_TEXT, .key = "reason"},
+    {"labels", .kind = CELL_LABELS},
+    {"hostname", CELL_HOSTNAME, .key = "machineID"},
 };
 
-static const struct listing files = {file_fields, ARRAY_SIZE(file_fields), "unit,hash,dstate,state,target",
-                                     file_to_json, "unit,hash?,dstate,state,target"};
+const struct listing unit_files_listing = {
+    LISTING_FIELDS(file_fields),
+    .default_fields = "unit,hash,dstate,state,target",
+    .terminal_fields = "unit,hash?,dstate,state,target",
+    .to_json = file_to_json,
+};
 
 int verb_list_unit_files(struct ctl *ctl, const struct strlist *args)
 {
@@ -305,5 +287,5 @@ int verb_list_unit_files(struct ctl *ctl, const struct strlist *args)
 
     if (ctl->options.fields != NULL && strstr(ctl->options.fields, "tmachine") != NULL)
         print_warning("The \"tmachine\" field is deprecated. Use \"target\" instead");
-    return list(ctl, &files, args, path, "units");
+    return list(ctl, &unit_files_listing, args, path, "units");
 }

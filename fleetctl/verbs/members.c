@@ -31,16 +31,11 @@ static char *cell_machine(struct ctl *ctl, const json_t *entity)
                          : xstrdup(""); /* A removed machine may vote a little longer. */
 }
 
-static const char *role_of(const json_t *entity)
+static char *cell_role(struct ctl *ctl, const json_t *entity)
 {
     const char *role = ctl_api_text(entity, "role");
 
-    return streq(role, "host") ? "" : role;
-}
-
-static char *cell_role(struct ctl *ctl, const json_t *entity)
-{
-    return xstrdup(role_of(entity));
+    return xstrdup(streq(role, "host") ? "" : role);
 }
 
 static char *cell_leader(struct ctl *ctl, const json_t *entity)
@@ -76,12 +71,6 @@ static char *cell_data(struct ctl *ctl, const json_t *entity)
     return xstrdup(data_of(entity));
 }
 
-LISTING_TEXT_CELL(cell_hostname, "hostname")
-LISTING_TEXT_CELL(cell_state, "state")
-LISTING_TEXT_CELL(cell_spread, "value")
-LISTING_TEXT_CELL(cell_address, "address")
-LISTING_TEXT_CELL(cell_server, "serverID")
-
 static json_t *member_to_json(struct ctl *ctl, const json_t *entity)
 {
     return json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:s, s:s, s:s, s:s}", "machine",
@@ -93,15 +82,28 @@ static json_t *member_to_json(struct ctl *ctl, const json_t *entity)
 }
 
 static const struct listing_field fields[] = {
-    {"machine", cell_machine}, {"hostname", cell_hostname}, {"role", cell_role},
-    {"leader", cell_leader},   {"state", cell_state},       {"preference", cell_preference},
-    {"spread", cell_spread},   {"address", cell_address},   {"server", cell_server},
-    {"data", cell_data},
+    {"machine", .compute = cell_machine},
+    {"hostname", CELL_TEXT, .key = "hostname"},
+    {"role", .compute = cell_role},
+    {"leader", .compute = cell_leader},
+    {"state", CELL_TEXT, .key = "state"},
+    {"preference", .compute = cell_preference},
+    {"spread", CELL_TEXT, .key = "value"},
+    {"address", CELL_TEXT, .key = "address"},
+    {"server", CELL_TEXT, .key = "serverID"},
+    {"data", .compute = cell_data,
+     .remark = "whether the machine has, or may get, the cluster's data and CA key"},
 };
 
-static const struct listing members = {fields, ARRAY_SIZE(fields),
-                                       "machine,hostname,role,leader,state,preference,spread", member_to_json,
-                                       "hostname,role,leader,state,preference,spread?"};
+const struct listing members_listing = {
+    LISTING_FIELDS(fields),
+    .default_fields = "machine,hostname,role,leader,state,preference,spread",
+    .terminal_fields = "hostname,role,leader,state,preference,spread?",
+    .to_json = member_to_json,
+    .resource = "members",
+    .key = "members",
+    .subject = "list of members",
+};
 
 /* Explains the field "data", if it is shown. */
 static void explain_data(const struct ctl *ctl, bool promoted_only)
@@ -121,20 +123,15 @@ static void explain_data(const struct ctl *ctl, bool promoted_only)
 int verb_list_members(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *reply = NULL;
-    struct err err = {0};
-    int r = listing_check(ctl, &members);
+    const int code = listing_show_response(ctl, &members_listing, &reply);
 
-    if (r != CTL_EXIT_DONE)
-        return r;
-    r = ctl_read(ctl, "members", &reply, &err);
-    if (r < 0)
-        return ctl_fail(&err, r, "Error retrieving list of members");
-    r = listing_print(ctl, &members, json_object_get(reply, "members"));
+    if (code != CTL_EXIT_DONE)
+        return code;
     fflush(stdout);
     if (ctl_api_text(reply, "doing")[0] != '\0')
         print_error("Voters: %s", ctl_api_text(reply, "doing"));
     explain_data(ctl, streq(ctl_api_text(reply, "trusted"), "promoted"));
-    return r;
+    return CTL_EXIT_DONE;
 }
 
 /* ---- waiting ---- */

@@ -16,12 +16,7 @@
 
 #define APPLY_MS 20000u /* How long the machines may take to follow a setting. */
 #define POLL_MS  200u
-
-LISTING_TEXT_CELL(cell_name, "name")
-LISTING_TEXT_CELL(cell_value, "value")
-LISTING_TEXT_CELL(cell_default, "default")
-LISTING_TEXT_CELL(cell_limits, "limits")
-LISTING_TEXT_CELL(cell_meaning, "meaning")
+#define TOO_OLD  "the leader's fleetd is too old for cluster settings; upgrade it"
 
 static json_t *setting_to_json(struct ctl *ctl, const json_t *entity)
 {
@@ -31,33 +26,29 @@ static json_t *setting_to_json(struct ctl *ctl, const json_t *entity)
 }
 
 static const struct listing_field fields[] = {
-    {"name", cell_name},     {"value", cell_value},     {"default", cell_default},
-    {"limits", cell_limits}, {"meaning", cell_meaning},
+    {"name", CELL_TEXT, .key = "name"},       {"value", CELL_TEXT, .key = "value"},
+    {"default", CELL_TEXT, .key = "default"}, {"limits", CELL_TEXT, .key = "limits"},
+    {"meaning", CELL_TEXT, .key = "meaning"},
 };
 
-static const struct listing settings = {fields, ARRAY_SIZE(fields), "name,value,default,meaning",
-                                        setting_to_json, NULL};
+const struct listing settings_listing = {
+    LISTING_FIELDS(fields),     .default_fields = "name,value,default,meaning",
+    .to_json = setting_to_json, .resource = "settings",
+    .key = "settings",          .subject = "the cluster's settings",
+    .too_old = TOO_OLD,
+};
 
 /* Prints the error. An older fleetd, which had no settings, answers with -ENOENT. */
 static int fail(struct err *err, int code, const char *what)
 {
     if (code == -ENOENT)
-        err_set(err, code, "the leader's fleetd is too old for cluster settings; upgrade it");
+        err_set(err, code, TOO_OLD);
     return ctl_fail(err, code, "%s", what);
 }
 
 int verb_list_settings(struct ctl *ctl, const struct strlist *args)
 {
-    _cleanup_(json_decrefp) json_t *list = NULL;
-    struct err err = {0};
-    int r = listing_check(ctl, &settings);
-
-    if (r != CTL_EXIT_DONE)
-        return r;
-    r = ctl_read_all(ctl, "settings", "settings", true, &list, &err);
-    if (r < 0)
-        return fail(&err, r, "Error retrieving the cluster's settings");
-    return listing_print(ctl, &settings, list);
+    return listing_show(ctl, &settings_listing, args);
 }
 
 /* Parses NAME=VALUE, or NAME= for the default. */
