@@ -24,6 +24,27 @@
 /* How many followers, and followers of followers (MachineOf), are checked. Groups are small. */
 #define FOLLOWERS_MAX 64u
 
+/* Whether the host runs an old copy until another machine has started or prepared the unit. */
+static bool keeps_old_copy(const struct scheduler *scheduler, const struct host *host,
+                           const struct registry_unit *unit)
+{
+    return scheduler_hands_over(scheduler, host, unit) ||
+           scheduler_awaited_successor(scheduler, host, unit) != NULL;
+}
+
+/* The generation of the unit that the host should have if nothing is in the way; 0: none. */
+static uint64_t wanted_generation(const struct scheduler *scheduler, const struct host *host,
+                                  const struct registry_unit *unit)
+{
+    if (unit == NULL || host->removed)
+        return 0;
+    /* The old machine keeps the generation that this leader has assigned to it, if any. */
+    if (keeps_old_copy(scheduler, host, unit) || scheduler_finishes_run(scheduler, host, unit))
+        return host_is_assigned(host, unit->name, 0) ? host_assigned_generation(host, unit->name)
+                                                     : unit->generation;
+    return scheduler_machine_wants(scheduler, host->id, unit) ? scheduler_generation_on(host, unit) : 0;
+}
+
 /* ---- what a unit waits for ---- */
 
 const char *scheduler_awaited_peer(const struct scheduler *scheduler, const struct host *host,
@@ -111,63 +132,87 @@ const char *scheduler_awaited_conflict(const struct host *host, const struct reg
     return other;
 }
 
-static bool must_wait(struct scheduler *scheduler, struct host *host, const struct registry_unit *unit)
+void wait_reason_done(struct wait_reason *wait)
+{
+    free(wait->need);
+}
+
+/* What must happen before a unit comes to the host. */
+static struct wait_reason wait_to_arrive(const struct scheduler *scheduler, const struct host *host,
+                                         const struct registry_unit *unit)
 {
     const struct host *holder = scheduler_holder(scheduler, unit, host->id);
-    const char *follower;
+    const char *other;
 
     if (scheduler_has_open_run(scheduler, unit->name) && host_report(host, unit->name) == NULL)
-        return true; /* The job may have succeeded elsewhere. */
+        return (struct wait_reason){.kind = WAIT_RUN};
     if (holder != NULL)
-        scheduler_lease_await(scheduler, host, holder, unit);
-    if (holder != NULL || scheduler_awaited_peer(scheduler, host, unit) != NULL)
-        return true;
-    follower = scheduler_awaited_follower(scheduler, host, unit, &holder);
-    if (follower != NULL) {
-        scheduler_lease_await(scheduler, host, holder, registry_unit(scheduler->registry, follower));
-        return true;
-    }
-    if (scheduler_awaited_conflict(host, unit) == NULL)
-        return false;
-    host->conflict_waits = true;
-    return true;
+        return (struct wait_reason){.kind = WAIT_HOLDER, .unit = unit->name, .holder = holder};
+    other = scheduler_awaited_peer(scheduler, host, unit);
+    if (other != NULL)
+        return (struct wait_reason){.kind = WAIT_PEER, .unit = other};
+    other = scheduler_awaited_follower(scheduler, host, unit, &holder);
+    if (other != NULL)
+        return (struct wait_reason){.kind = WAIT_COLOCATED, .unit = other, .holder = holder};
+    other = scheduler_awaited_conflict(host, unit);
+    return (struct wait_reason){.kind = other != NULL ? WAIT_CONFLICT : WAIT_NONE, .unit = other};
+}
+
+struct wait_reason scheduler_wait_to_stop(const struct scheduler *scheduler, const struct host *host,
+                                          const char *unit)
+{
+    struct wait_reason wait = {0};
+
+    if (!host_is_assigned(host, unit, 0))
+        return wait;
+    wait.unit = scheduler_awaited_client(scheduler, host, unit);
+    if (wait.unit != NULL)
+        wait.kind = WAIT_CLIENT;
+    else if (scheduler_awaits_withdrawal(scheduler, host, unit))
+        wait.kind = WAIT_WITHDRAWAL;
+    return wait;
+}
+
+struct wait_reason scheduler_wait_to_assign(const struct scheduler *scheduler, const struct host *host,
+                                            const struct registry_unit *unit)
+{
+    const bool is_assigned = host_is_assigned(host, unit->name, 0);
+    struct wait_reason wait = {0};
+    char *need;
+
+    if (is_assigned && host_is_assigned(host, unit->name, wanted_generation(scheduler, host, unit)))
+        return wait;
+    if (((host_may_have(host, unit->name) && plan_rechecks(scheduler_recheck(scheduler, unit))) ||
+         (is_assigned && scheduler_is_at_work(scheduler, unit))) &&
+        plan_find_change(scheduler_plan(scheduler), unit->name) != NULL)
+        return (struct wait_reason){.kind = WAIT_MOVE};
+    if (!is_assigned && !keeps_old_copy(scheduler, host, unit))
+        wait = wait_to_arrive(scheduler, host, unit);
+    if (wait.kind != WAIT_NONE)
+        return wait;
+    need = scheduler_awaited_need(scheduler, host, unit);
+    if (need != NULL)
+        return (struct wait_reason){.kind = WAIT_NEED, .need = need};
+    return scheduler_wait_to_stop(scheduler, host, unit->name); /* The change stops the running copy. */
+}
+
+/* Takes over 'wait', and has the unit marked when the wait may be over. Returns false for WAIT_NONE. */
+static bool begin_wait(struct scheduler *scheduler, struct host *host, const char *unit,
+                       struct wait_reason wait)
+{
+    if (wait.kind == WAIT_HOLDER || wait.kind == WAIT_COLOCATED)
+        scheduler_lease_await(scheduler, host, wait.holder, registry_unit(scheduler->registry, wait.unit));
+    else if (wait.kind == WAIT_CONFLICT)
+        host->conflict_waits = true;
+    else if (wait.kind == WAIT_NEED || wait.kind == WAIT_CLIENT)
+        scheduler_begin_need(scheduler, unit);
+    else if (wait.kind == WAIT_WITHDRAWAL)
+        scheduler_withdraw(scheduler, host, unit);
+    wait_reason_done(&wait);
+    return wait.kind != WAIT_NONE;
 }
 
 /* ---- the units of a share ---- */
-
-/* Whether the host runs an old copy until another machine has started or prepared the unit. */
-static bool keeps_old_copy(const struct scheduler *scheduler, const struct host *host,
-                           const struct registry_unit *unit)
-{
-    return scheduler_hands_over(scheduler, host, unit) ||
-           scheduler_awaited_successor(scheduler, host, unit) != NULL;
-}
-
-/* The generation of the unit that the host should have if nothing is in the way; 0: none. */
-static uint64_t wanted_generation(const struct scheduler *scheduler, const struct host *host,
-                                  const struct registry_unit *unit)
-{
-    if (unit == NULL || host->removed)
-        return 0;
-    /* The old machine keeps the generation that this leader has assigned to it, if any. */
-    if (keeps_old_copy(scheduler, host, unit) || scheduler_finishes_run(scheduler, host, unit))
-        return host_is_assigned(host, unit->name, 0) ? host_assigned_generation(host, unit->name)
-                                                     : unit->generation;
-    return scheduler_machine_wants(scheduler, host->id, unit) ? scheduler_generation_on(host, unit) : 0;
-}
-
-/* Whether the unit waits for others to start or stop first. */
-static bool waits_for_turn(struct scheduler *scheduler, const struct host *host, const char *name,
-                           const struct registry_unit *unit)
-{
-    _cleanup_(freep) char *need = unit != NULL ? scheduler_awaited_need_text(scheduler, host, unit) : NULL;
-
-    if (need == NULL &&
-        (!host_is_assigned(host, name, 0) || scheduler_awaited_client(scheduler, host, name) == NULL))
-        return false;
-    scheduler_begin_need(scheduler, name);
-    return true;
-}
 
 /* Called before add_to_share(): new units may have to wait for those that leave. */
 static void remove_from_share(struct scheduler *scheduler, struct host *host, const char *name,
@@ -176,7 +221,7 @@ static void remove_from_share(struct scheduler *scheduler, struct host *host, co
     if (!host_is_assigned(host, name, 0))
         return;
     if (wanted_generation(scheduler, host, unit) == 0) {
-        if (waits_for_turn(scheduler, host, name, NULL) || scheduler_awaits_withdrawal(scheduler, host, name))
+        if (begin_wait(scheduler, host, name, scheduler_wait_to_stop(scheduler, host, name)))
             return;
         scheduler_end_need(scheduler, name);
         host_unassign(host, name);
@@ -194,19 +239,8 @@ static void add_to_share(struct scheduler *scheduler, struct host *host, const s
     uint64_t generation = wanted_generation(scheduler, host, unit);
     struct scheduler_part part;
 
-    if (generation == 0 || host_is_assigned(host, unit->name, generation))
-        return;
-    /* The new content is not started on a machine that it is about to leave. */
-    if (((host_may_have(host, unit->name) && plan_rechecks(scheduler_recheck(scheduler, unit))) ||
-         (host_is_assigned(host, unit->name, 0) && scheduler_is_at_work(scheduler, unit))) &&
-        plan_find_change(scheduler_plan(scheduler), unit->name) != NULL)
-        return;
-    /* A unit that was assigned once is not held back any more. */
-    if (!host_is_assigned(host, unit->name, 0) && !keeps_old_copy(scheduler, host, unit) &&
-        must_wait(scheduler, host, unit))
-        return;
-    if (waits_for_turn(scheduler, host, unit->name, unit) ||
-        scheduler_awaits_withdrawal(scheduler, host, unit->name))
+    if (generation == 0 || host_is_assigned(host, unit->name, generation) ||
+        begin_wait(scheduler, host, unit->name, scheduler_wait_to_assign(scheduler, host, unit)))
         return;
     scheduler_end_need(scheduler, unit->name);
     scheduler_part(scheduler, host->id, unit, &part);

@@ -231,7 +231,7 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
                *client = scheduler_awaited_client(scheduler, host, unit->name);
     const struct host *other;
     const char *follower = scheduler_awaited_follower(scheduler, host, unit, &other);
-    _cleanup_(freep) char *need = scheduler_awaited_need_text(scheduler, host, unit);
+    _cleanup_(freep) char *need = scheduler_awaited_need(scheduler, host, unit);
     char *silence = silence_text(scheduler, unit, host), *job;
 
     if (silence != NULL)
@@ -261,7 +261,7 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
     if (conflict != NULL)
         return xasprintf("waiting for %s to stop the conflicting unit %s", name, conflict);
     if (need != NULL)
-        return TAKE_PTR(need);
+        return scheduler_need_text(scheduler, need);
     if (client != NULL)
         return xasprintf("waiting for %s to stop first, because it needs this unit (Needs=)", client);
     if (report == NULL)

@@ -159,8 +159,8 @@ static void add_needs_of_held_back(const struct scheduler *scheduler, const stru
     scheduler_add_unfinished_jobs(scheduler, unit->name, requirements, needs);
 }
 
-char *scheduler_awaited_need_text(const struct scheduler *scheduler, const struct host *host,
-                                  const struct registry_unit *unit)
+char *scheduler_awaited_need(const struct scheduler *scheduler, const struct host *host,
+                             const struct registry_unit *unit)
 {
     _cleanup_(strlist_done) struct strlist needs = {0};
 
@@ -175,7 +175,7 @@ char *scheduler_awaited_need_text(const struct scheduler *scheduler, const struc
             scheduler_add_missing_services(scheduler, unit->requirements, 0, &needs);
         scheduler_add_awaited_jobs(scheduler, unit, &needs);
     }
-    return needs.count > 0 ? scheduler_need_text(scheduler, needs.items[0]) : NULL;
+    return needs.count > 0 ? xstrdup(needs.items[0]) : NULL;
 }
 
 /* ---- stopping ---- */

@@ -25,10 +25,10 @@ void scheduler_add_blocking_needs(const struct scheduler *scheduler, const struc
                                   struct strlist *needs);
 /* Why the service or job is not ready, for people. The caller owns the text. */
 char *scheduler_need_text(const struct scheduler *scheduler, const char *need);
-/* That text for the first need that the unit waits for before the host may start it; NULL: there is none. A
- * job in the queue has no host. */
-char *scheduler_awaited_need_text(const struct scheduler *scheduler, const struct host *host,
-                                  const struct registry_unit *unit);
+/* The first service or job that the unit waits for before the host may start it; NULL: there is none. A
+ * job in the queue has no host. The caller owns the name. */
+char *scheduler_awaited_need(const struct scheduler *scheduler, const struct host *host,
+                             const struct registry_unit *unit);
 
 /* The unit that is to be stopped before this one is on the host; NULL: none. The unit may have been
  * destroyed. */

@@ -26,26 +26,28 @@ static bool is_worth_it(const struct scheduler *scheduler, const struct host *ho
     return false;
 }
 
-bool scheduler_awaits_withdrawal(struct scheduler *scheduler, struct host *host, const char *unit)
+bool scheduler_awaits_withdrawal(const struct scheduler *scheduler, const struct host *host, const char *unit)
 {
-    const struct scheduler_report *report = host_report(host, unit);
-    struct services *services = scheduler->services;
-    uint64_t since_ms = host_withdrawn_ms(host, unit);
+    const uint64_t since_ms = host_withdrawn_ms(host, unit);
 
-    if (since_ms == 0) {
-        if (!host_is_assigned(host, unit, 0) || !copy_is_up(report) ||
-            (!is_worth_it(scheduler, host, service_unit_find(scheduler, unit)) &&
-             !is_worth_it(scheduler, host, service_pod_of(scheduler, unit))))
-            return false;
-        since_ms = scheduler->now_ms > 0 ? scheduler->now_ms : 1;
-        host_set_withdrawn(host, unit, since_ms);
+    if (since_ms != 0)
+        return scheduler->now_ms < since_ms + WITHDRAWAL_MS;
+    return copy_is_up(host_report(host, unit)) &&
+           (is_worth_it(scheduler, host, service_unit_find(scheduler, unit)) ||
+            is_worth_it(scheduler, host, service_pod_of(scheduler, unit)));
+}
+
+void scheduler_withdraw(struct scheduler *scheduler, struct host *host, const char *unit)
+{
+    struct services *services = scheduler->services;
+
+    if (host_withdrawn_ms(host, unit) == 0) {
+        host_set_withdrawn(host, unit, later_ms(scheduler->now_ms, 1));
         service_mark_served(scheduler, unit);
     }
-    if (scheduler->now_ms >= since_ms + WITHDRAWAL_MS)
-        return false;
     strlist_add(&services->withdrawn, unit);
-    services->withdrawn_due_ms = earlier_ms(services->withdrawn_due_ms, since_ms + WITHDRAWAL_MS);
-    return true;
+    services->withdrawn_due_ms =
+        earlier_ms(services->withdrawn_due_ms, host_withdrawn_ms(host, unit) + WITHDRAWAL_MS);
 }
 
 void scheduler_end_withdrawal(struct scheduler *scheduler, struct host *host, const char *unit)

@@ -263,6 +263,7 @@ struct plan_unit *facts_add_unit(const struct scheduler *scheduler, const struct
     const bool has_ended = run_once && scheduler_job_has_ended(scheduler, unit->name);
     struct copy_list copies = {0};
     struct plan_unit *facts;
+    _cleanup_(freep) char *need = run_once && !placed ? scheduler_awaited_need(scheduler, NULL, unit) : NULL;
 
     GROW(to->units, to->unit_capacity, to->facts.unit_count + 1);
     to->facts.units = to->units;
@@ -282,7 +283,7 @@ struct plan_unit *facts_add_unit(const struct scheduler *scheduler, const struct
         .target = planned_target(scheduler, unit),
         .pinned = scheduler_stays_lost(scheduler, unit),
         .launch = unit->runs.launch,
-        .awaits = run_once && !placed ? own(to, scheduler_awaited_need_text(scheduler, NULL, unit)) : NULL,
+        .awaits = need != NULL ? own(to, scheduler_need_text(scheduler, need)) : NULL,
         .recheck = scheduler_recheck(scheduler, unit),
         .has_ended = has_ended,
         .outdated = watch != NULL && watch->outdated && placed,
