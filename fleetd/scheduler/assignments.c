@@ -47,8 +47,10 @@ static uint64_t wanted_generation(const struct scheduler *scheduler, const struc
 
 /* ---- what a unit waits for ---- */
 
-const char *scheduler_awaited_peer(const struct scheduler *scheduler, const struct host *host,
-                                   const struct registry_unit *unit)
+/* The unit from its MachineOf that must be assigned to the host first, so that systemd there knows what the
+ * unit requires; NULL: none. */
+static const char *awaited_peer(const struct scheduler *scheduler, const struct host *host,
+                                const struct registry_unit *unit)
 {
     const struct strlist *peers = &unit->requirements->machine_of;
     const char *service;
@@ -103,8 +105,11 @@ static const char *awaited_below(const struct scheduler *scheduler, const struct
     return found;
 }
 
-const char *scheduler_awaited_follower(const struct scheduler *scheduler, const struct host *host,
-                                       const struct registry_unit *unit, const struct host **ret_holder)
+/* A unit that names this one in its MachineOf, is to be on the host, too, and that *ret_holder must let go of
+ * first; or such a follower of a follower. Both are assigned together, for the unit may need its follower to
+ * start, as a timer needs its service. NULL: none, or nobody knows when the holder will let go. */
+static const char *awaited_colocated(const struct scheduler *scheduler, const struct host *host,
+                                     const struct registry_unit *unit, const struct host **ret_holder)
 {
     unsigned left = FOLLOWERS_MAX;
 
@@ -116,7 +121,8 @@ const char *scheduler_awaited_follower(const struct scheduler *scheduler, const 
     return awaited_below(scheduler, host, unit->name, ret_holder, &left);
 }
 
-const char *scheduler_awaited_conflict(const struct host *host, const struct registry_unit *unit)
+/* A unit that the host still stops, and that conflicts with this one or has its port; NULL: none. */
+static const char *awaited_conflict(const struct host *host, const struct registry_unit *unit)
 {
     const char *other;
 
@@ -148,13 +154,13 @@ static struct wait_reason wait_to_arrive(const struct scheduler *scheduler, cons
         return (struct wait_reason){.kind = WAIT_RUN};
     if (holder != NULL)
         return (struct wait_reason){.kind = WAIT_HOLDER, .unit = unit->name, .holder = holder};
-    other = scheduler_awaited_peer(scheduler, host, unit);
+    other = awaited_peer(scheduler, host, unit);
     if (other != NULL)
         return (struct wait_reason){.kind = WAIT_PEER, .unit = other};
-    other = scheduler_awaited_follower(scheduler, host, unit, &holder);
+    other = awaited_colocated(scheduler, host, unit, &holder);
     if (other != NULL)
         return (struct wait_reason){.kind = WAIT_COLOCATED, .unit = other, .holder = holder};
-    other = scheduler_awaited_conflict(host, unit);
+    other = awaited_conflict(host, unit);
     return (struct wait_reason){.kind = other != NULL ? WAIT_CONFLICT : WAIT_NONE, .unit = other};
 }
 

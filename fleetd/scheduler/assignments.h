@@ -43,17 +43,3 @@ struct wait_reason scheduler_wait_to_assign(const struct scheduler *scheduler, c
                                             const struct registry_unit *unit);
 struct wait_reason scheduler_wait_to_stop(const struct scheduler *scheduler, const struct host *host,
                                           const char *unit);
-
-/* The unit from its MachineOf that must be assigned to the host first, so that systemd there knows what the
- * unit requires; NULL: none. */
-const char *scheduler_awaited_peer(const struct scheduler *scheduler, const struct host *host,
-                                   const struct registry_unit *unit);
-
-/* A unit that names this one in its MachineOf, is to be on the host, too, and that *ret_holder must let go of
- * first; or such a follower of a follower. Both are assigned together, for the unit may need its follower to
- * start, as a timer needs its service. NULL: none, or nobody knows when the holder will let go. */
-const char *scheduler_awaited_follower(const struct scheduler *scheduler, const struct host *host,
-                                       const struct registry_unit *unit, const struct host **ret_holder);
-
-/* A unit that the host still stops, and that conflicts with this one or has its port; NULL: none. */
-const char *scheduler_awaited_conflict(const struct host *host, const struct registry_unit *unit);

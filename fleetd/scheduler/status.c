@@ -53,6 +53,67 @@ static void set_report(struct scheduler_status *status, const struct scheduler_r
     status->awaits_restart = copy_awaits_restart(report);
 }
 
+/* ---- waits ---- */
+
+/* For a lost machine that may run an older copy, with OnDisconnect=keep, of a unit that has OnDisconnect=stop
+ * now. */
+static char *unchanged_copy_text(const struct scheduler *scheduler, const struct host *host)
+{
+    const char *name = scheduler_hostname(scheduler, host->id);
+
+    return xasprintf(
+        "%s was lost before OnDisconnect=stop took effect there, and may still run an older copy; the unit "
+        "waits until that machine is back (if it is off: fleetctl confirm-lost %s)",
+        name, name);
+}
+
+static char *holder_text(const struct scheduler *scheduler, const struct host *holder,
+                         const struct registry_unit *unit)
+{
+    const char *name = scheduler_hostname(scheduler, holder->id);
+    const uint64_t lease_end_ms = scheduler_lease_end_ms(scheduler, holder, unit);
+
+    if (lease_end_ms != 0 && !host_may_have(holder, unit->name))
+        return xasprintf("%s %s, and may keep running the unit for another %" PRIu64 " s", name,
+                         holder->state == MACHINE_LOST ? "is lost" : "has not connected to the leader yet",
+                         (lease_end_ms - scheduler->now_ms + 999) / 1000);
+    if (holder->state == MACHINE_LOST)
+        return unchanged_copy_text(scheduler, holder);
+    if (holder->removed)
+        return xasprintf("waiting for the removed machine %s to stop the unit", name);
+    if (scheduler_finishes_run(scheduler, holder, unit))
+        return xasprintf("waiting for its last run on %s to end", name);
+    return xasprintf("waiting for %s to stop the unit", name);
+}
+
+static char *wait_text(const struct scheduler *scheduler, const struct host *host,
+                       const struct wait_reason *wait)
+{
+    const char *name = scheduler_hostname(scheduler, host->id);
+
+    switch (wait->kind) {
+    case WAIT_NONE: break;
+    case WAIT_MOVE: return xasprintf("about to leave %s, so the change is not applied there", name);
+    case WAIT_RUN: return xstrdup("the run has ended; recording its result");
+    case WAIT_HOLDER:
+        if (wait->holder == host)
+            return xasprintf("waiting for the old copy on %s to stop", name);
+        return holder_text(scheduler, wait->holder, registry_unit(scheduler->registry, wait->unit));
+    case WAIT_PEER:
+        return xasprintf("waiting for %s to be loaded on %s first (MachineOf=)", wait->unit, name);
+    case WAIT_COLOCATED:
+        return xasprintf("waiting for %s to stop the co-located unit %s (MachineOf=)",
+                         scheduler_hostname(scheduler, wait->holder->id), wait->unit);
+    case WAIT_CONFLICT: return xasprintf("waiting for %s to stop the conflicting unit %s", name, wait->unit);
+    case WAIT_NEED: return scheduler_need_text(scheduler, wait->need);
+    case WAIT_CLIENT:
+        return xasprintf("waiting for %s to stop first, because it needs this unit (Needs=)", wait->unit);
+    case WAIT_WITHDRAWAL:
+        return xasprintf("waiting for its clients to move from %s to other instances", name);
+    }
+    return NULL;
+}
+
 /* ---- unwanted units ---- */
 
 /* A machine that has the unit, or may have it because it has not called this leader yet; NULL: none. */
@@ -81,12 +142,13 @@ static void status_unwanted(struct scheduler_status *status, const struct schedu
 {
     const struct host *host = find_holder(scheduler, unit);
     const struct scheduler_report *report;
-    const char *client;
+    struct wait_reason wait;
 
     if (host == NULL) {
         set_outcome(status, goal, xstrdup(""));
         return;
     }
+    wait = scheduler_wait_to_stop(scheduler, host, unit);
     report = host_report(host, unit);
     set_report(status, report);
     memcpy(status->machine_id, host->id, sizeof status->machine_id);
@@ -96,9 +158,8 @@ static void status_unwanted(struct scheduler_status *status, const struct schedu
         set_outcome(status, OUTCOME_WAITING,
                     xasprintf("waiting for %s to report whether it still has the unit",
                               scheduler_hostname(scheduler, host->id)));
-    else if ((client = scheduler_awaited_client(scheduler, host, unit)) != NULL)
-        set_outcome(status, OUTCOME_WAITING,
-                    xasprintf("waiting for %s to stop first, because it needs this unit (Needs=)", client));
+    else if (wait.kind != WAIT_NONE)
+        set_outcome(status, OUTCOME_WAITING, wait_text(scheduler, host, &wait));
     else {
         set_outcome(status, OUTCOME_WAITING,
                     xasprintf("stopping on %s (%s/%s)%s%s", scheduler_hostname(scheduler, host->id),
@@ -172,18 +233,6 @@ char *scheduler_failure_text(const struct scheduler *scheduler, const char *mach
     return xasprintf("%s/%s, start result \"%s\"", report->active_state, report->sub_state, report->result);
 }
 
-/* For a lost machine that may run an older copy, with OnDisconnect=keep, of a unit that has OnDisconnect=stop
- * now. */
-static char *unchanged_copy_text(const struct scheduler *scheduler, const struct host *host)
-{
-    const char *name = scheduler_hostname(scheduler, host->id);
-
-    return xasprintf(
-        "%s was lost before OnDisconnect=stop took effect there, and may still run an older copy; the unit "
-        "waits until that machine is back (if it is off: fleetctl confirm-lost %s)",
-        name, name);
-}
-
 /* Why the unit waits for its machine to be heard; NULL: it does not. */
 static char *silence_text(const struct scheduler *scheduler, const struct registry_unit *unit,
                           const struct host *host)
@@ -225,45 +274,14 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
                           bool *ret_includes_error)
 {
     const char *name = scheduler_hostname(scheduler, host->id);
-    const struct host *holder = scheduler_holder(scheduler, unit, host->id);
-    const char *peer = scheduler_awaited_peer(scheduler, host, unit),
-               *conflict = scheduler_awaited_conflict(host, unit),
-               *client = scheduler_awaited_client(scheduler, host, unit->name);
-    const struct host *other;
-    const char *follower = scheduler_awaited_follower(scheduler, host, unit, &other);
-    _cleanup_(freep) char *need = scheduler_awaited_need(scheduler, host, unit);
+    _cleanup_(wait_reason_done) struct wait_reason wait = {0};
     char *silence = silence_text(scheduler, unit, host), *job;
 
     if (silence != NULL)
         return silence;
-    if (holder == host)
-        return xasprintf("waiting for the old copy on %s to stop", name);
-    if (holder != NULL && scheduler_lease_end_ms(scheduler, holder, unit) != 0 &&
-        !host_may_have(holder, unit->name))
-        return xasprintf("%s %s, and may keep running the unit for another %" PRIu64 " s",
-                         scheduler_hostname(scheduler, holder->id),
-                         holder->state == MACHINE_LOST ? "is lost" : "has not connected to the leader yet",
-                         (scheduler_lease_end_ms(scheduler, holder, unit) - scheduler->now_ms + 999) / 1000);
-    if (holder != NULL && holder->state == MACHINE_LOST)
-        return unchanged_copy_text(scheduler, holder);
-    if (holder != NULL && holder->removed)
-        return xasprintf("waiting for the removed machine %s to stop the unit",
-                         scheduler_hostname(scheduler, holder->id));
-    if (holder != NULL && scheduler_finishes_run(scheduler, holder, unit))
-        return xasprintf("waiting for its last run on %s to end", scheduler_hostname(scheduler, holder->id));
-    if (holder != NULL)
-        return xasprintf("waiting for %s to stop the unit", scheduler_hostname(scheduler, holder->id));
-    if (peer != NULL)
-        return xasprintf("waiting for %s to be loaded on %s first (MachineOf=)", peer, name);
-    if (follower != NULL)
-        return xasprintf("waiting for %s to stop the co-located unit %s (MachineOf=)",
-                         scheduler_hostname(scheduler, other->id), follower);
-    if (conflict != NULL)
-        return xasprintf("waiting for %s to stop the conflicting unit %s", name, conflict);
-    if (need != NULL)
-        return scheduler_need_text(scheduler, need);
-    if (client != NULL)
-        return xasprintf("waiting for %s to stop first, because it needs this unit (Needs=)", client);
+    wait = scheduler_wait_to_assign(scheduler, host, unit);
+    if (wait.kind != WAIT_NONE)
+        return wait_text(scheduler, host, &wait);
     if (report == NULL)
         return xasprintf("assigned to %s; waiting for its first report", name);
     if (report->preparing[0] != '\0')

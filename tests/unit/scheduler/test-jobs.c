@@ -706,6 +706,24 @@ static void a_success_after_the_backup_counts(void **state)
     world_done(&w);
 }
 
+static void a_moved_job_says_that_it_waits_for_its_run(void **state)
+{
+    struct world w;
+
+    running(&w, JOB);
+    w.hold = true;
+    user_submits(&w, "job.service", JOB "MachineID=bbbbbbbb\n", LAUNCHED);
+    assert_string_equal(reason_of(&w, "job.service"),
+                        "about to leave host-a, so the change is not applied there");
+    held_schedule_ends(&w, true);
+    w.hold_runs = true;
+    job_ends(&w, "a", "job.service", SUCCEEDED);
+    lets_go(&w, "a", "job.service");
+    assert_false(is_assigned(&w, "b", "job.service"));
+    assert_string_equal(reason_of(&w, "job.service"), "the run has ended; recording its result");
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -742,6 +760,7 @@ int main(void)
         cmocka_unit_test(a_shutdown_moves_what_has_not_begun),
         cmocka_unit_test(only_a_machine_of_the_job_can_finish_it),
         cmocka_unit_test(a_success_after_the_backup_counts),
+        cmocka_unit_test(a_moved_job_says_that_it_waits_for_its_run),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

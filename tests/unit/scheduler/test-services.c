@@ -514,6 +514,33 @@ static void test_the_environment_has_ports(void **state)
     world_done(&w);
 }
 
+static void test_a_withdrawal_has_a_reason(void **state)
+{
+    static const char text[] = "waiting for its clients to move from host-a to other instances";
+    struct world w;
+
+    two_instances(&w);
+    user_restarts(&w, "web@1.service");
+    assert_string_equal(reason_of(&w, "web@1.service"), text);
+    user_stops(&w, "web@1.service");
+    assert_string_equal(reason_of(&w, "web@1.service"), text);
+    advance(&w, WITHDRAWAL_MS);
+    assert_string_equal(reason_of(&w, "web@1.service"), "stopping on host-a (active/running)");
+    world_done(&w);
+}
+
+static void test_an_assigned_unit_waits_for_no_service(void **state)
+{
+    struct world w;
+
+    two_instances(&w);
+    user_submits(&w, "app.service", ON_C "Needs=web\n", LAUNCHED);
+    reports(&w, "a", "web@1.service", "inactive");
+    reports(&w, "b", "web@2.service", "inactive");
+    assert_string_equal(reason_of(&w, "app.service"), "assigned to host-c; waiting for its first report");
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -539,6 +566,8 @@ int main(void)
         cmocka_unit_test(test_a_unit_needs_the_name_of_a_port),
         cmocka_unit_test(test_the_environment_has_ports),
         cmocka_unit_test(test_the_environment_follows_the_next_unit),
+        cmocka_unit_test(test_a_withdrawal_has_a_reason),
+        cmocka_unit_test(test_an_assigned_unit_waits_for_no_service),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
