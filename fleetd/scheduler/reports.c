@@ -103,7 +103,8 @@ bool report_equals(const struct scheduler_report *report, const Fleet__UnitRepor
            report->credentials_since == message->credentials_since &&
            text_equals(report->absent_credentials, message->absent_credentials, REPORT_ERROR_MAX) &&
            text_equals(report->warning, message->warning, REPORT_ERROR_MAX) &&
-           report->deferred == message->deferred &&
+           text_equals(report->last_exit, message->last_exit, REPORT_EXIT_MAX) &&
+           report->restarted_wall_ms == message->restarted_wall_ms && report->deferred == message->deferred &&
            ports_equal(&report->ports, message->ports, message->n_ports) &&
            surge_equals(report, message->surge) && report->launched == message->launched &&
            report->run == message->run && report->restarts == message->restarts &&

@@ -129,12 +129,42 @@ static void test_generations(void **state)
     assert_true(copy_is_current(&report, &unit, 5));
 }
 
+/* Also fails for a new field of the message that the leader does not keep. */
+static void test_each_field_changes_a_report(void **state)
+{
+    /* These say which stored report to replace or remove. */
+    static const char *const not_kept[] = {"name", "gone", "after_share"};
+    const Fleet__UnitReport empty = FLEET__UNIT_REPORT__INIT;
+
+    for (size_t i = 0; i < fleet__unit_report__descriptor.n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &fleet__unit_report__descriptor.fields[i];
+        _cleanup_(report_done) struct scheduler_report report = {0};
+        Fleet__UnitReport message = empty;
+        char *value = (char *)&message + field->offset;
+        const char *text = "x";
+
+        if (field->type == PROTOBUF_C_TYPE_MESSAGE || STR_INDEX(not_kept, field->name) >= 0)
+            continue;
+        if (field->type == PROTOBUF_C_TYPE_STRING)
+            memcpy(value, &text, sizeof text);
+        else
+            *value = 1;
+        report_set(&report, &empty);
+        if (report_equals(&report, &message))
+            fail_msg("a change of %s is ignored", field->name);
+        report_set(&report, &message);
+        assert_true(report_equals(&report, &message));
+        assert_false(report_equals(&report, &empty));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_all_states),
         cmocka_unit_test(test_no_report),
         cmocka_unit_test(test_generations),
+        cmocka_unit_test(test_each_field_changes_a_report),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
