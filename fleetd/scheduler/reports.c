@@ -3,12 +3,42 @@
 
 #include "fleetd/scheduler/reports.h"
 
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+
+/* A field that has the same name and type in the message and in the stored report. */
+struct field {
+    size_t reported, kept; /* Its offsets. */
+    size_t size;           /* A longer text is cut. */
+};
+
+#define OFFSETS(name) offsetof(Fleet__UnitReport, name), offsetof(struct scheduler_report, name)
+
+static const struct field texts[] = {
+    {OFFSETS(load_state), REPORT_WORD_MAX}, /* The first one owns the memory of all. */
+    {OFFSETS(active_state), REPORT_WORD_MAX}, {OFFSETS(sub_state), REPORT_WORD_MAX},
+    {OFFSETS(result), REPORT_WORD_MAX},       {OFFSETS(hash), REPORT_WORD_MAX},
+    {OFFSETS(error), REPORT_ERROR_MAX},       {OFFSETS(skipped), REPORT_ERROR_MAX},
+    {OFFSETS(preparing), REPORT_ERROR_MAX},   {OFFSETS(absent_credentials), REPORT_ERROR_MAX},
+    {OFFSETS(warning), REPORT_ERROR_MAX},     {OFFSETS(last_exit), REPORT_EXIT_MAX},
+};
+
+static const struct field numbers[] = {
+    {OFFSETS(generation), sizeof(uint64_t)},        {OFFSETS(asked), sizeof(uint64_t)},
+    {OFFSETS(deferred), sizeof(uint64_t)},          {OFFSETS(run), sizeof(uint64_t)},
+    {OFFSETS(restarted_wall_ms), sizeof(uint64_t)}, {OFFSETS(credentials_since), sizeof(uint64_t)},
+    {OFFSETS(restarts), sizeof(uint32_t)},          {OFFSETS(launched), sizeof(protobuf_c_boolean)},
+};
+
+static const char *text_at(const void *record, size_t offset)
+{
+    return *(char *const *)((const char *)record + offset);
+}
 
 void report_done(struct scheduler_report *report)
 {
@@ -91,56 +121,31 @@ bool report_equals(const struct scheduler_report *report, const Fleet__UnitRepor
 {
     const struct scheduler_run run = run_of(message);
 
-    return text_equals(report->load_state, message->load_state, REPORT_WORD_MAX) &&
-           text_equals(report->active_state, message->active_state, REPORT_WORD_MAX) &&
-           text_equals(report->sub_state, message->sub_state, REPORT_WORD_MAX) &&
-           text_equals(report->hash, message->hash, REPORT_WORD_MAX) &&
-           text_equals(report->result, message->result, REPORT_WORD_MAX) &&
-           text_equals(report->error, message->error, REPORT_ERROR_MAX) &&
-           report->generation == message->generation && report->asked == message->asked &&
-           text_equals(report->skipped, message->skipped, REPORT_ERROR_MAX) &&
-           text_equals(report->preparing, message->preparing, REPORT_ERROR_MAX) &&
-           report->credentials_since == message->credentials_since &&
-           text_equals(report->absent_credentials, message->absent_credentials, REPORT_ERROR_MAX) &&
-           text_equals(report->warning, message->warning, REPORT_ERROR_MAX) &&
-           text_equals(report->last_exit, message->last_exit, REPORT_EXIT_MAX) &&
-           report->restarted_wall_ms == message->restarted_wall_ms && report->deferred == message->deferred &&
-           ports_equal(&report->ports, message->ports, message->n_ports) &&
-           surge_equals(report, message->surge) && report->launched == message->launched &&
-           report->run == message->run && report->restarts == message->restarts &&
-           run_equals(&report->present_run, &run) && timer_equals(report, message->timer);
+    for (const struct field *f = numbers; f < numbers + ARRAY_SIZE(numbers); f++)
+        if (memcmp((const char *)report + f->kept, (const char *)message + f->reported, f->size) != 0)
+            return false;
+    for (const struct field *f = texts; f < texts + ARRAY_SIZE(texts); f++)
+        if (!text_equals(text_at(report, f->kept), text_at(message, f->reported), f->size))
+            return false;
+    return ports_equal(&report->ports, message->ports, message->n_ports) &&
+           surge_equals(report, message->surge) && run_equals(&report->present_run, &run) &&
+           timer_equals(report, message->timer);
 }
 
 /* A leader keeps a report for each unit, and most texts are empty. So they share one allocation. */
 static void keep_texts(struct scheduler_report *report, const Fleet__UnitReport *message)
 {
-    const struct {
-        char **kept;
-        const char *reported;
-        size_t max;
-    } texts[] = {
-        {&report->load_state, message->load_state, REPORT_WORD_MAX},
-        {&report->active_state, message->active_state, REPORT_WORD_MAX},
-        {&report->sub_state, message->sub_state, REPORT_WORD_MAX},
-        {&report->result, message->result, REPORT_WORD_MAX},
-        {&report->error, message->error, REPORT_ERROR_MAX},
-        {&report->skipped, message->skipped, REPORT_ERROR_MAX},
-        {&report->preparing, message->preparing, REPORT_ERROR_MAX},
-        {&report->last_exit, message->last_exit, REPORT_EXIT_MAX},
-        {&report->absent_credentials, message->absent_credentials, REPORT_ERROR_MAX},
-        {&report->warning, message->warning, REPORT_ERROR_MAX},
-        {&report->hash, message->hash, REPORT_WORD_MAX},
-    };
     size_t sizes[ARRAY_SIZE(texts)], total = 0;
     char *at;
 
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
-        sizes[i] = strnlen(texts[i].reported, texts[i].max);
+        sizes[i] = strnlen(text_at(message, texts[i].reported), texts[i].size);
         total += sizes[i] + 1;
     }
     at = xmalloc(total);
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
-        *texts[i].kept = memcpy(at, texts[i].reported, sizes[i]);
+        *(char **)((char *)report + texts[i].kept) =
+            memcpy(at, text_at(message, texts[i].reported), sizes[i]);
         at += sizes[i];
         *at++ = '\0';
     }
@@ -153,17 +158,11 @@ void report_set(struct scheduler_report *report, const Fleet__UnitReport *messag
         .parsed_active = active_state_from_string(message->active_state),
         .parsed_sub = sub_state_from_string(message->sub_state),
         .parsed_result = job_result_from_string(message->result),
-        .generation = message->generation,
-        .asked = message->asked,
-        .deferred = message->deferred,
-        .launched = message->launched,
-        .run = message->run,
-        .restarts = message->restarts,
-        .restarted_wall_ms = message->restarted_wall_ms,
-        .credentials_since = message->credentials_since,
         .present_run = run_of(message),
         .ports = ports_keep(message->ports, message->n_ports),
     };
+    for (const struct field *f = numbers; f < numbers + ARRAY_SIZE(numbers); f++)
+        memcpy((char *)report + f->kept, (const char *)message + f->reported, f->size);
     keep_texts(report, message);
     if (message->surge != NULL) {
         report->surge_hash = xstrndup(message->surge->hash, REPORT_WORD_MAX);

@@ -32,13 +32,14 @@ struct reported_ports {
 /* The machine's port for an announced one; 0: it is not known. */
 unsigned reported_port(const struct reported_ports *ports, unsigned announced);
 
-/* All texts but 'surge_hash' share one allocation, which 'load_state' owns. */
+/* A text or number with the name of a field of UnitReport has a row in reports.c. All texts but 'surge_hash'
+ * share one allocation, which 'load_state' owns. */
 struct scheduler_report {
     char *load_state, *active_state, *sub_state, *hash, *result, *error; /* Never NULL. */
     uint64_t generation;
     uint64_t asked; /* The newest generation for which the unit was started or found running; 0: that fleetd
                        is too old to report it. */
-    bool launched;
+    protobuf_c_boolean launched;
     /* The parsed 'active_state', 'sub_state' and 'result'. */
     enum active_state parsed_active : 8;
     enum sub_state parsed_sub : 8;
