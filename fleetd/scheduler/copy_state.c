@@ -37,11 +37,6 @@ bool copy_is_down(const struct scheduler_report *report)
     return copy_phase(report) == PHASE_STOPPED || copy_phase(report) == PHASE_FAILED;
 }
 
-bool copy_serves_without_reload(const struct scheduler_report *report)
-{
-    return report != NULL && report->parsed_active == ACTIVE_STATE_ACTIVE;
-}
-
 bool copy_is_launched(const struct scheduler_report *report)
 {
     return report != NULL && report->launched;
@@ -170,9 +165,10 @@ bool copy_has_ended(const struct scheduler_report *report, const struct registry
 
 /* ---- from a stored report to the next one ---- */
 
-bool copy_changes_state(const struct scheduler_report *before, const Fleet__UnitReport *now)
+bool copy_changes_phase(const struct scheduler_report *before, const Fleet__UnitReport *now)
 {
-    return before->run != now->run || !streq(before->active_state, now->active_state);
+    return before->run != now->run ||
+           copy_phase(before) != phases[active_state_from_string(now->active_state)];
 }
 
 /* systemd counts a restart while the unit is still failing, or when it is up again. The reports may skip

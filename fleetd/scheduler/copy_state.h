@@ -30,7 +30,6 @@ bool copy_serves(const struct scheduler_report *report);
 bool copy_is_up(const struct scheduler_report *report);
 bool copy_may_run(const struct scheduler_report *report);
 bool copy_is_down(const struct scheduler_report *report);
-bool copy_serves_without_reload(const struct scheduler_report *report);
 
 /* fleet has asked systemd to start the copy, and not to stop it since. */
 bool copy_is_launched(const struct scheduler_report *report);
@@ -89,8 +88,8 @@ bool copy_has_ended(const struct scheduler_report *report, const struct registry
 
 /* ---- from a stored report, which is not NULL, to the next one ---- */
 
-/* The copy has another state, or was started again. */
-bool copy_changes_state(const struct scheduler_report *before, const Fleet__UnitReport *now);
+/* The copy has another phase, or was started again. */
+bool copy_changes_phase(const struct scheduler_report *before, const Fleet__UnitReport *now);
 bool copy_has_crashed(const struct scheduler_report *before, const Fleet__UnitReport *now);
 /* The crash is the end of a process that the generation 'assigned' stops. A program may exit with an error
  * when it is told to stop, as a JVM does with 143. */

@@ -259,7 +259,7 @@ bool host_set_report(struct host *host, const struct checked_report *report, boo
         entry = report_add(host, message->name, exists, checked_report_is_stray(report));
     if (entry == NULL)
         return false;
-    if (entry->since_ms == 0 || copy_changes_state(&entry->report, message))
+    if (entry->since_ms == 0 || copy_changes_phase(&entry->report, message))
         entry->since_ms = host->heard_ms;
     report_set(&entry->report, message);
     host_outdate_unit(host, entry->unit);

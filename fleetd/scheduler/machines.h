@@ -27,7 +27,7 @@ struct host_report {
     bool triggers; /* The unit is up and starts others by itself; counted in the host's 'trigger_count'. */
     bool stray;    /* The unit was not assigned to the host (gate.h); counted in the host's 'stray_count'. */
     struct scheduler_report report;
-    uint64_t since_ms; /* When this leader first heard of this start, and of this state. */
+    uint64_t since_ms; /* When this leader first heard of this start, and of this phase. */
     UT_hash_handle hh;
 };
 
@@ -200,7 +200,7 @@ void host_remove(struct host **hosts, struct host *host);
 bool host_set_report(struct host *host, const struct checked_report *report, bool exists);
 /* NULL: there is none, or 'host' is NULL. */
 const struct scheduler_report *host_report(const struct host *host, const char *unit);
-/* Since when the unit has been reported in its present state, without another start; 0: it is not reported.
+/* Since when the unit has been reported in its present phase, without another start; 0: it is not reported.
  */
 uint64_t host_report_since_ms(const struct host *host, const char *unit);
 void host_forget_reports(struct host *host);

@@ -49,7 +49,7 @@ static void set_report(struct scheduler_status *status, const struct scheduler_r
     free(status->sub_state);
     status->active_state = xstrdup(report != NULL ? report->active_state : "");
     status->sub_state = xstrdup(report != NULL ? report->sub_state : "");
-    status->serves = copy_serves_without_reload(report);
+    status->serves = copy_serves(report);
     status->awaits_restart = copy_awaits_restart(report);
 }
 

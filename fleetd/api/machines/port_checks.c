@@ -59,7 +59,7 @@ static void add_announced(struct port_checks *checks, const struct registry_mach
                 ? scheduler_report(api_scheduler(checks->request), machine->id, units[i]->name)
                 : NULL;
 
-        if (!copy_serves_without_reload(report))
+        if (!copy_serves(report))
             continue;
         for (const struct announced_port *p = service->ports; p < service->ports + service->port_count; p++) {
             const unsigned port = service->dynamic ? reported_port(&report->ports, p->port) : p->port;

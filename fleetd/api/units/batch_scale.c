@@ -41,7 +41,7 @@ static bool old_copy_runs(const struct scheduler *scheduler, const struct regist
          copy = registry_next_copy(copy)) {
         const struct scheduler_report *report = scheduler_report(scheduler, copy->machine_id, replica->name);
 
-        if (copy->role == COPY_BEING_REPLACED && copy_serves_without_reload(report))
+        if (copy->role == COPY_BEING_REPLACED && copy_serves(report))
             return true;
     }
     return false;

@@ -14,8 +14,7 @@ static bool uses_home(const struct scheduler *scheduler, const struct registry_u
         return false;
     report = scheduler_report(scheduler, unit->target, unit->name);
     return copy_has_reached(report, unit->generation) && streq(report->hash, unit->content->hash) &&
-           (copy_serves_without_reload(report) || copy_has_run(report)) &&
-           copy_result(report) != JOB_RESULT_ERROR;
+           (copy_serves(report) || copy_has_run(report)) && copy_result(report) != JOB_RESULT_ERROR;
 }
 
 static bool add_use(const struct scheduler *scheduler, const struct registry_unit *unit, void *body)

@@ -93,7 +93,7 @@ bool instance_runs(const struct scheduler *scheduler, const struct registry_unit
     const struct host_list *holders = host_index_holders(&scheduler->index, unit->name);
 
     HOST_FOREACH (host, holders)
-        if (host->state == MACHINE_READY && copy_serves_without_reload(host_report(host, unit->name)))
+        if (host->state == MACHINE_READY && copy_serves(host_report(host, unit->name)))
             return true;
     return false;
 }

@@ -12,6 +12,10 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/scheduler/copy_state.h"
+#include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/reboots/instances.h"
+#include "fleetd/scheduler/rollouts/instance_watch.h"
+#include "tests/unit/support/scheduler-world.h"
 
 static const struct row {
     const char *active;
@@ -65,7 +69,7 @@ static void check_case(const struct row *row, const char *sub, const char *resul
                                                        : streq(result, "error") ? OUTCOME_FAILED
                                                                                 : row->after_failure);
     assert_int_equal(copy_has_ended(&report, &launched), is_done && streq(row->active, "inactive"));
-    assert_false(copy_changes_state(&report, &message));
+    assert_false(copy_changes_phase(&report, &message));
     assert_false(copy_has_crashed(&report, &message));
 }
 
@@ -158,6 +162,24 @@ static void test_each_field_changes_a_report(void **state)
     }
 }
 
+/* For reboots, for rollouts that start first, and for the budget of moves. */
+static void test_a_reloading_copy_serves_for_all(void **state)
+{
+    const struct registry_unit *unit;
+    const struct host *host;
+    struct world w;
+    uint64_t due_ms;
+
+    running_on_a(&w);
+    reports(&w, "a", "x.service", "reloading");
+    unit = registry_unit(w.registry, "x.service");
+    host = host_find(w.scheduler->hosts, unit->target);
+    assert_true(reboot_spares(w.scheduler, host, unit, HORIZON_DRAINING));
+    assert_true(instance_runs(w.scheduler, unit));
+    assert_int_equal(scheduler_unit_fate(w.scheduler, host, unit, unit->generation, &due_ms), FATE_GOOD);
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -165,6 +187,7 @@ int main(void)
         cmocka_unit_test(test_no_report),
         cmocka_unit_test(test_generations),
         cmocka_unit_test(test_each_field_changes_a_report),
+        cmocka_unit_test(test_a_reloading_copy_serves_for_all),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
