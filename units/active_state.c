@@ -18,7 +18,9 @@ enum active_state active_state_from_string(const char *word)
     };
     const int i = STR_INDEX(words, word != NULL ? word : "");
 
-    return i >= 0 ? (enum active_state)i : ACTIVE_STATE_OTHER;
+    if (i >= 0)
+        return (enum active_state)i;
+    return word != NULL && streq(word, "refreshing") ? ACTIVE_STATE_RELOADING : ACTIVE_STATE_OTHER;
 }
 
 enum sub_state sub_state_from_string(const char *word)

@@ -10,7 +10,7 @@ enum active_state {
     ACTIVE_STATE_INACTIVE,
     ACTIVE_STATE_ACTIVATING,
     ACTIVE_STATE_ACTIVE,
-    ACTIVE_STATE_RELOADING,
+    ACTIVE_STATE_RELOADING, /* Also "refreshing": systemd 257 adds a mount to the running unit. */
     ACTIVE_STATE_DEACTIVATING,
     ACTIVE_STATE_FAILED,
     ACTIVE_STATE_OTHER, /* "maintenance", and the words of newer versions of systemd. */

@@ -27,6 +27,7 @@ static const struct row {
     {"activating", PHASE_STARTING, false, true, true, OUTCOME_WAITING, OUTCOME_FAILED},
     {"active", PHASE_SERVING, true, true, true, OUTCOME_ACTIVE, OUTCOME_ACTIVE},
     {"reloading", PHASE_SERVING, true, true, true, OUTCOME_ACTIVE, OUTCOME_ACTIVE},
+    {"refreshing", PHASE_SERVING, true, true, true, OUTCOME_ACTIVE, OUTCOME_ACTIVE},
     {"deactivating", PHASE_STOPPING, false, false, true, OUTCOME_WAITING, OUTCOME_FAILED},
     {"failed", PHASE_FAILED, false, false, false, OUTCOME_FAILED, OUTCOME_FAILED},
     {"maintenance", PHASE_UNKNOWN, false, false, true, OUTCOME_WAITING, OUTCOME_FAILED},
