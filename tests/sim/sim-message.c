@@ -58,17 +58,23 @@ int sd_bus_message_new_method_call(sd_bus *bus, sd_bus_message **ret, const char
     return 0;
 }
 
-int sd_bus_message_append(sd_bus_message *m, const char *types, ...)
+int sd_bus_message_appendv(sd_bus_message *m, const char *types, va_list ap)
 {
-    va_list ap;
-
-    va_start(ap, types);
     for (const char *type = types; *type != '\0'; type++) {
         if (*type == 's' || *type == 'o')
             sim_message_add_text(m, va_arg(ap, const char *));
         else
             sim_message_add_number(m, va_arg(ap, uint32_t));
     }
+    return 0;
+}
+
+int sd_bus_message_append(sd_bus_message *m, const char *types, ...)
+{
+    va_list ap;
+
+    va_start(ap, types);
+    sd_bus_message_appendv(m, types, ap);
     va_end(ap);
     return 0;
 }

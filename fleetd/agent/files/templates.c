@@ -364,7 +364,7 @@ static void on_instances(struct systemd_call *call, sd_bus_message *m, const sd_
 
 static void list_instances(struct agent *agent, const struct strlist *patterns)
 {
-    sd_bus_message *m = systemd_new_call(agent, "ListUnitsByPatterns");
+    sd_bus_message *m = systemd_new_call(agent, "ListUnitsByPatterns", "");
 
     if (m != NULL) {
         sd_bus_message_open_container(m, 'a', "s"); /* States: any. */

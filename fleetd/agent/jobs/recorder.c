@@ -40,11 +40,8 @@ void recorder_job_removed(struct agent *agent, const char *name)
 /* With this mode, the recorder's Requires= cannot start the job again if it has ended meanwhile. */
 static void queue(struct agent *agent, const char *recorder)
 {
-    sd_bus_message *m = systemd_new_call(agent, "StartUnit");
-
-    if (m != NULL)
-        sd_bus_message_append(m, "ss", recorder, "ignore-requirements");
-    systemd_send(agent, m, systemd_ignore_reply, NULL, 0);
+    systemd_send(agent, systemd_new_call(agent, "StartUnit", "ss", recorder, "ignore-requirements"),
+                 systemd_ignore_reply, NULL, 0);
 }
 
 /* The call has no unit: a signal may end the wait before the reply, and the unit may be freed then. */
@@ -70,7 +67,7 @@ static void on_listed(struct systemd_call *call, sd_bus_message *m, const sd_bus
 
 void recorder_await(struct agent *agent, struct local_unit *unit, recorder_done *done)
 {
-    sd_bus_message *m = systemd_new_call(agent, "ListUnitsByNames");
+    sd_bus_message *m = systemd_new_call(agent, "ListUnitsByNames", "");
 
     unit->on_recorded = done;
     if (m != NULL) {

@@ -60,7 +60,7 @@ static void on_closed(struct systemd_call *call, sd_bus_message *m, const sd_bus
 
 static void close_gate(struct agent *agent, struct local_unit *unit)
 {
-    sd_bus_message *m = systemd_new_call(agent, "StartTransientUnit");
+    sd_bus_message *m = systemd_new_call(agent, "StartTransientUnit", "");
 
     unit->update.gate = ++agent->gate_count;
     unit->update.generation = unit->generation;

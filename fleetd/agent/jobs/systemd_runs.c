@@ -136,16 +136,6 @@ static void answer(struct agent *agent, struct run_question *question)
     free(question);
 }
 
-static void read_invocation(sd_bus_message *m, char ret[static RUN_INVOCATION_SIZE])
-{
-    const void *id;
-    size_t size;
-
-    if (sd_bus_message_enter_container(m, 'v', "ay") > 0 &&
-        sd_bus_message_read_array(m, 'y', &id, &size) >= 0 && size == RUN_INVOCATION_SIZE / 2)
-        id_to_hex(id, size, ret);
-}
-
 /* Whether all commands in a property such as ExecStart have run in this run, and none has failed. */
 static bool read_commands_succeeded(sd_bus_message *m)
 {
@@ -200,7 +190,7 @@ static void on_answer(struct systemd_call *call, sd_bus_message *m, const sd_bus
     if (error != NULL) /* An older systemd does not have MemoryPeak. */
         ;
     else if (index == 0)
-        read_invocation(m, run->invocation);
+        systemd_read_invocation(m, run->invocation);
     else if (index == 1 && sd_bus_message_read(m, "v", "s", &text) >= 0)
         snprintf(end->result, sizeof end->result, "%s", text);
     else if (index == 2)
@@ -276,37 +266,34 @@ static struct local_unit *find_watched(const struct agent *agent, const char *na
     return unit != NULL && unit->watch != NULL && !unit->watch->has_ended ? unit : NULL;
 }
 
+/* Counts a list of commands that have all succeeded. Any other list is an error. */
+static int count_succeeded(sd_bus_message *m, void *count)
+{
+    if (!read_commands_succeeded(m) || sd_bus_message_exit_container(m) < 0)
+        return -ECANCELED;
+    ++*(unsigned *)count;
+    return sd_bus_message_exit_container(m);
+}
+
 static void on_commands(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
 {
-    const char *name, *id = "", *result = "";
+    const char *id = "", *result = "";
     char invocation[RUN_INVOCATION_SIZE] = "";
     struct local_unit *unit;
     uint64_t cpu_ns = UINT64_MAX;
     unsigned lists = 0;
-    int r = error != NULL ? -EIO : sd_bus_message_enter_container(m, 'a', "{sv}");
+    const struct systemd_property properties[] = {
+        {"Id", &id, "s", NULL},
+        {"Result", &result, "s", NULL},
+        {"CPUUsageNSec", &cpu_ns, "t", NULL},
+        {"InvocationID", invocation, NULL, systemd_read_invocation},
+        {"ExecStart", &lists, NULL, count_succeeded},
+        {"ExecStartPost", &lists, NULL, count_succeeded},
+    };
 
-    while (r >= 0 && (r = sd_bus_message_enter_container(m, 'e', "sv")) > 0) {
-        if (sd_bus_message_read(m, "s", &name) < 0)
-            return;
-        if (streq(name, "Id") || streq(name, "Result")) {
-            r = sd_bus_message_read(m, "v", "s", streq(name, "Id") ? &id : &result);
-        } else if (streq(name, "CPUUsageNSec")) {
-            r = sd_bus_message_read(m, "v", "t", &cpu_ns);
-        } else if (streq(name, "InvocationID")) {
-            read_invocation(m, invocation);
-            r = sd_bus_message_exit_container(m);
-        } else if (streq(name, "ExecStart") || streq(name, "ExecStartPost")) {
-            if (!read_commands_succeeded(m) || sd_bus_message_exit_container(m) < 0)
-                return;
-            lists++;
-            r = sd_bus_message_exit_container(m);
-        } else {
-            r = sd_bus_message_skip(m, "v");
-        }
-        if (r >= 0)
-            r = sd_bus_message_exit_container(m);
-    }
-    unit = r == 0 && lists == 2 ? find_watched(call->agent, id) : NULL;
+    if (error != NULL || systemd_read_properties(m, properties, ARRAY_SIZE(properties)) < 0 || lists != 2)
+        return;
+    unit = find_watched(call->agent, id);
     if (unit == NULL || !streq(unit->watch->invocation, invocation))
         return;
     unit->watch->commands_succeeded = run_end_allows_success(result);
@@ -335,15 +322,10 @@ static void on_start_job(struct systemd_call *call, sd_bus_message *m, const sd_
 
 static void ask_during_cleanup(struct agent *agent, struct local_unit *unit)
 {
-    sd_bus_message *m;
-
     if (!unit->is_job || unit->watch->is_stopped || !has_option(unit, "ExecStart", NULL))
         return;
     systemd_send(agent, systemd_new_get_all(agent, unit->name, ""), on_commands, NULL, 0);
-    m = systemd_new_call(agent, "ListUnitsByNames");
-    if (m != NULL)
-        systemd_append_names(m, &unit, 1);
-    systemd_send(agent, m, on_start_job, NULL, 0);
+    systemd_send(agent, systemd_new_for_units(agent, "ListUnitsByNames", &unit, 1), on_start_job, NULL, 0);
 }
 
 /* ---- signals ---- */
@@ -558,7 +540,7 @@ static void on_identified(struct systemd_call *call, sd_bus_message *m, const sd
 
     if (error != NULL || !is_unidentified(unit))
         return; /* A signal has told it meanwhile. */
-    read_invocation(m, invocation);
+    systemd_read_invocation(m, invocation);
     unit->watch->is_doubtful = false;
     systemd_runs_note_states(call->agent, unit, invocation, 0);
 }

@@ -252,8 +252,9 @@ void agent_timer_outdated(struct agent *agent, struct local_unit *unit)
 }
 
 /* Returns the earliest of the timer's OnCalendar= times, without a random delay; 0: there is none. */
-static int read_calendar(sd_bus_message *m, uint64_t *ret_ms)
+static int read_calendar(sd_bus_message *m, void *value)
 {
+    uint64_t *ret_ms = value;
     const char *base, *spec;
     uint64_t next_us;
     int r = sd_bus_message_enter_container(m, 'v', "a(sst)");
@@ -271,51 +272,28 @@ static int read_calendar(sd_bus_message *m, uint64_t *ret_ms)
     return r >= 0 ? sd_bus_message_exit_container(m) : r;
 }
 
-struct timer_properties {
-    uint64_t due_ms, last_trigger_us, next_us;
-};
-
-static int read_timer(sd_bus_message *m, struct timer_properties *ret)
-{
-    const char *name;
-    int r = sd_bus_message_enter_container(m, 'a', "{sv}");
-
-    while (r >= 0 && (r = sd_bus_message_enter_container(m, 'e', "sv")) > 0) {
-        r = sd_bus_message_read(m, "s", &name);
-        if (r < 0)
-            return r;
-        if (streq(name, "TimersCalendar"))
-            r = read_calendar(m, &ret->due_ms);
-        else if (streq(name, "LastTriggerUSec"))
-            r = sd_bus_message_read(m, "v", "t", &ret->last_trigger_us);
-        else if (streq(name, "NextElapseUSecRealtime"))
-            r = sd_bus_message_read(m, "v", "t", &ret->next_us);
-        else
-            r = sd_bus_message_skip(m, "v");
-        if (r >= 0)
-            r = sd_bus_message_exit_container(m);
-    }
-    return r;
-}
-
 static void on_timer(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
 {
     struct agent *agent = call->agent;
     struct local_unit *unit = call->units[0];
-    struct timer_properties p = {0};
-    uint64_t next_ms, trigger_ms;
+    uint64_t due_ms = 0, last_trigger_us = 0, next_us = 0, next_ms, trigger_ms;
+    const struct systemd_property properties[] = {
+        {"TimersCalendar", &due_ms, NULL, read_calendar},
+        {"LastTriggerUSec", &last_trigger_us, "t", NULL},
+        {"NextElapseUSecRealtime", &next_us, "t", NULL},
+    };
 
     agent_unit_set_idle(agent, unit);
-    if (error != NULL || read_timer(m, &p) < 0)
+    if (error != NULL || systemd_read_properties(m, properties, ARRAY_SIZE(properties)) < 0)
         return;
-    next_ms = p.next_us == UINT64_MAX || unit->state.active != ACTIVE_STATE_ACTIVE ? 0 : p.next_us / 1000;
+    next_ms = next_us == UINT64_MAX || unit->state.active != ACTIVE_STATE_ACTIVE ? 0 : next_us / 1000;
     /* systemd forgets the trigger of a timer that was stopped. */
-    trigger_ms = p.last_trigger_us != 0 ? p.last_trigger_us / 1000 : unit->timer.signalled_ms;
+    trigger_ms = last_trigger_us != 0 ? last_trigger_us / 1000 : unit->timer.signalled_ms;
     unit->timer.signalled_ms = 0;
     if (next_due_ms(&unit->timer) == 0)
-        unit->timer.due_ms = p.due_ms; /* The timer may have run before this answer. */
+        unit->timer.due_ms = due_ms; /* The timer may have run before this answer. */
     note_trigger(agent, unit, trigger_ms);
-    unit->timer.due_ms = p.due_ms;
+    unit->timer.due_ms = due_ms;
     if (next_ms != unit->timer.next_ms)
         agent_unit_mark_unreported(agent, unit);
     unit->timer.next_ms = next_ms;

@@ -171,7 +171,6 @@ void agent_lease_kill_overdue(struct agent *agent)
     HASH_ITER (hh, agent->units, unit, tmp) {
         const uint64_t stop_ms = unit->dropin.stop_ms;
         struct agent_facts facts;
-        sd_bus_message *m;
 
         if (stop_ms == 0 || over_ms <= stop_ms + stop_ms / 10 || unit->desired != AGENT_DESIRED_ABSENT ||
             agent_unit_is_foreign(unit) || !agent->attached)
@@ -182,10 +181,8 @@ void agent_lease_kill_overdue(struct agent *agent)
         agent_unit_log(unit, LOG_WARNING,
                        "killing it: its lease ended %" PRIu64 " s ago. Was this host paused?",
                        over_ms / 1000);
-        m = systemd_new_call(agent, "KillUnit");
-        if (m != NULL)
-            sd_bus_message_append(m, "ssi", unit->name, "all", (int32_t)SIGKILL);
-        systemd_send(agent, m, systemd_ignore_reply, NULL, 0);
+        systemd_send(agent, systemd_new_call(agent, "KillUnit", "ssi", unit->name, "all", (int32_t)SIGKILL),
+                     systemd_ignore_reply, NULL, 0);
     }
 }
 

@@ -3,11 +3,13 @@
 
 #include "fleetd/agent/systemd/call.h"
 
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hex.h"
 #include "base/str.h"
 
 #define OBJECT   "/org/freedesktop/systemd1"
@@ -60,9 +62,16 @@ static sd_bus_message *new_call(struct agent *agent, const char *path, const cha
     return m;
 }
 
-sd_bus_message *systemd_new_call(struct agent *agent, const char *method)
+sd_bus_message *systemd_new_call(struct agent *agent, const char *method, const char *types, ...)
 {
-    return new_call(agent, OBJECT, MANAGER, method);
+    sd_bus_message *m = new_call(agent, OBJECT, MANAGER, method);
+    va_list ap;
+
+    va_start(ap, types);
+    if (m != NULL)
+        sd_bus_message_appendv(m, types, ap);
+    va_end(ap);
+    return m;
 }
 
 /* The caller owns the path. */
@@ -176,40 +185,26 @@ void systemd_ignore_reply(struct systemd_call *call, sd_bus_message *m, const sd
 
 sd_bus_message *systemd_new_job(struct agent *agent, const char *method, const char *unit)
 {
-    sd_bus_message *m = systemd_new_call(agent, method);
-
-    if (m != NULL)
-        sd_bus_message_append(m, "ss", unit, "replace");
-    return m;
+    return systemd_new_call(agent, method, "ss", unit, "replace");
 }
 
 void systemd_reset_failed(struct agent *agent, const char *unit)
 {
-    sd_bus_message *m = systemd_new_call(agent, "ResetFailedUnit");
-
-    if (m != NULL)
-        sd_bus_message_append(m, "s", unit);
-    systemd_send(agent, m, systemd_ignore_reply, NULL, 0);
+    systemd_send(agent, systemd_new_call(agent, "ResetFailedUnit", "s", unit), systemd_ignore_reply, NULL, 0);
 }
 
-void systemd_append_paths(sd_bus_message *m, struct agent *agent, struct local_unit *const *units,
-                          size_t count)
+sd_bus_message *systemd_new_for_units(struct agent *agent, const char *method,
+                                      struct local_unit *const *units, size_t count)
 {
-    sd_bus_message_open_container(m, 'a', "s");
-    for (size_t i = 0; i < count; i++) {
-        _cleanup_(freep) char *path = xasprintf("%s/%s", agent->directory, units[i]->name);
+    sd_bus_message *m = systemd_new_call(agent, method, "");
 
-        sd_bus_message_append(m, "s", path);
-    }
-    sd_bus_message_close_container(m);
-}
-
-void systemd_append_names(sd_bus_message *m, struct local_unit *const *units, size_t count)
-{
+    if (m == NULL)
+        return NULL;
     sd_bus_message_open_container(m, 'a', "s");
     for (size_t i = 0; i < count; i++)
         sd_bus_message_append(m, "s", units[i]->name);
     sd_bus_message_close_container(m);
+    return m;
 }
 
 void systemd_retry_alone(struct systemd_call *call, const char *verb, const sd_bus_error *error,
@@ -229,6 +224,44 @@ int systemd_read_row(sd_bus_message *m, struct systemd_row *row)
     return sd_bus_message_read(m, SYSTEMD_ROW, &row->id, &row->description, &row->load_state,
                                &row->active_state, &row->sub_state, &row->following, &row->path, &row->job_id,
                                &row->job_type, &row->job_path);
+}
+
+static int read_property(sd_bus_message *m, const struct systemd_property *properties, size_t count)
+{
+    const char *name;
+    const int r = sd_bus_message_read(m, "s", &name);
+
+    if (r < 0)
+        return r;
+    for (const struct systemd_property *p = properties; p < properties + count; p++)
+        if (streq(name, p->name))
+            return p->type != NULL ? sd_bus_message_read(m, "v", p->type, p->value) : p->read(m, p->value);
+    return sd_bus_message_skip(m, "v");
+}
+
+int systemd_read_properties(sd_bus_message *m, const struct systemd_property *properties, size_t count)
+{
+    int r = sd_bus_message_enter_container(m, 'a', "{sv}");
+
+    while (r >= 0 && (r = sd_bus_message_enter_container(m, 'e', "sv")) > 0) {
+        r = read_property(m, properties, count);
+        if (r >= 0)
+            r = sd_bus_message_exit_container(m);
+    }
+    return r;
+}
+
+int systemd_read_invocation(sd_bus_message *m, void *ret)
+{
+    const void *id;
+    size_t size = 0;
+    int r = sd_bus_message_enter_container(m, 'v', "ay");
+
+    if (r > 0)
+        r = sd_bus_message_read_array(m, 'y', &id, &size);
+    if (r >= 0 && size == AGENT_INVOCATION_SIZE / 2)
+        id_to_hex(id, size, ret);
+    return r >= 0 ? sd_bus_message_exit_container(m) : r;
 }
 
 void systemd_calls_drop(struct agent *agent)

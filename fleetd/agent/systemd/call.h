@@ -17,15 +17,16 @@ struct systemd_call {
     struct agent *agent;
     sd_bus_slot *slot;
     systemd_reply *reply;
-    struct local_unit *
-        *units; /* The units of the call; busy until the reply, if the caller has set them so. */
+    /* The units of the call; busy until the reply, if the caller has set them so. */
+    struct local_unit **units;
     size_t count;
     uint64_t tag; /* Of systemd_send_tagged(). */
     struct systemd_call *prev, *next;
 };
 
-/* New messages; NULL if one cannot be made: then the connection is being closed. */
-sd_bus_message *systemd_new_call(struct agent *agent, const char *method); /* Of systemd's Manager. */
+/* New messages; NULL if one cannot be made: then the connection is being closed. Methods are those of
+ * systemd's Manager, with arguments as for sd_bus_message_append(3). */
+sd_bus_message *systemd_new_call(struct agent *agent, const char *method, const char *types, ...);
 sd_bus_message *systemd_new_get(struct agent *agent, const char *unit, const char *property);
 sd_bus_message *systemd_new_get_service(struct agent *agent, const char *service, const char *property);
 sd_bus_message *systemd_new_get_all(struct agent *agent, const char *unit, const char *interface);
@@ -33,10 +34,9 @@ sd_bus_message *systemd_new_get_own(struct agent *agent, const char *property); 
 /* 'method' starts a job of the unit, which replaces the unit's present job. */
 sd_bus_message *systemd_new_job(struct agent *agent, const char *method, const char *unit);
 
-/* Append an array to the message: the paths of the units' files, or the units' names. */
-void systemd_append_paths(sd_bus_message *m, struct agent *agent, struct local_unit *const *units,
-                          size_t count);
-void systemd_append_names(sd_bus_message *m, struct local_unit *const *units, size_t count);
+/* The first argument is the array of the units' names. */
+sd_bus_message *systemd_new_for_units(struct agent *agent, const char *method,
+                                      struct local_unit *const *units, size_t count);
 
 /* Sends 'm', and takes it over. Does nothing if it is NULL. */
 void systemd_send(struct agent *agent, sd_bus_message *m, systemd_reply *reply,
@@ -81,3 +81,17 @@ struct systemd_row {
 
 /* Reads the next row; returns 0 behind the last one. */
 int systemd_read_row(sd_bus_message *m, struct systemd_row *row);
+
+/* A property to read from PropertiesChanged or from the reply to GetAll. */
+struct systemd_property {
+    const char *name;
+    void *value;      /* Unchanged if the message lacks the property. A text lives as long as the message. */
+    const char *type; /* A basic type of D-Bus; NULL: 'read' reads the whole variant. */
+    int (*read)(sd_bus_message *m, void *value);
+};
+
+/* Reads a dictionary "a{sv}", and skips all other properties. Stops at the first error. */
+int systemd_read_properties(sd_bus_message *m, const struct systemd_property *properties, size_t count);
+
+/* Reads the variant of an InvocationID into char[AGENT_INVOCATION_SIZE], unless the unit has none. */
+int systemd_read_invocation(sd_bus_message *m, void *ret);

@@ -42,7 +42,7 @@ static void on_subscribed(struct systemd_call *call, sd_bus_message *m, const sd
 
 static void subscribe(struct agent *agent)
 {
-    systemd_send(agent, systemd_new_call(agent, "Subscribe"), on_subscribed, NULL, 0);
+    systemd_send(agent, systemd_new_call(agent, "Subscribe", ""), on_subscribed, NULL, 0);
 }
 
 /* The order is: matches, subscription, states (attached()). A connection keeps the order of messages, so

@@ -114,17 +114,6 @@ static void send_start(struct agent *agent, struct local_unit *unit, bool restar
                  &unit, 1);
 }
 
-void systemd_read_invocation(sd_bus_message *m, char ret[static AGENT_INVOCATION_SIZE])
-{
-    const void *id;
-    size_t size;
-
-    ret[0] = '\0';
-    if (sd_bus_message_enter_container(m, 'v', "ay") > 0 &&
-        sd_bus_message_read_array(m, 'y', &id, &size) >= 0 && size == AGENT_INVOCATION_SIZE / 2)
-        id_to_hex(id, size, ret);
-}
-
 /* Receives the unit's present run, which the restart is to end. If the record says that this restart was
  * requested before, fleetd was stopped before it had the answer: another run now means that systemd had
  * accepted the request. If the run is still the same, the request is repeated, and systemd makes one
@@ -134,7 +123,7 @@ static void on_invocation(struct systemd_call *call, sd_bus_message *m, const sd
     struct agent *agent = call->agent;
     struct local_unit *unit = call->units[0];
     struct agent_record *record = &unit->record;
-    char invocation[AGENT_INVOCATION_SIZE];
+    char invocation[AGENT_INVOCATION_SIZE] = "";
     bool any_run;
 
     agent_unit_set_idle(agent, unit);

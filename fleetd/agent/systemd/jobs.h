@@ -7,6 +7,3 @@
 /* Starts the unit, or restarts it if a process of an older content may be running. */
 void systemd_start_unit(struct agent *agent, struct local_unit *unit);
 void systemd_stop_unit(struct agent *agent, struct local_unit *unit);
-
-/* Reads the reply with a unit's InvocationID; "": the unit has none. */
-void systemd_read_invocation(sd_bus_message *m, char ret[static AGENT_INVOCATION_SIZE]);

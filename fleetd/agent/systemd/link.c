@@ -41,6 +41,24 @@ static void note_unprepared(struct agent *agent, struct local_unit *unit)
         agent_unit_set_result(agent, unit, unit->generation, "error");
 }
 
+static sd_bus_message *new_for_files(struct agent *agent, const char *method, struct local_unit *const *units,
+                                     size_t count)
+{
+    sd_bus_message *m = systemd_new_call(agent, method, "");
+
+    if (m == NULL)
+        return NULL;
+    sd_bus_message_open_container(m, 'a', "s");
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", agent->directory, units[i]->name);
+
+        sd_bus_message_append(m, "s", path);
+    }
+    sd_bus_message_close_container(m);
+    sd_bus_message_append(m, "bb", true, true);
+    return m;
+}
+
 static void on_enabled(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
 {
     if (error != NULL) {
@@ -58,15 +76,9 @@ static void on_enabled(struct systemd_call *call, sd_bus_message *m, const sd_bu
 
 static void send_enable(struct agent *agent, struct local_unit *const *units, size_t count)
 {
-    sd_bus_message *m = systemd_new_call(agent, "EnableUnitFiles");
-
     for (size_t i = 0; i < count && agent->links != NULL; i++)
         agent_aliases_link(agent->links, units[i]->name, revision_file(units[i]->written));
-    if (m != NULL) {
-        systemd_append_paths(m, agent, units, count);
-        sd_bus_message_append(m, "bb", true, true);
-    }
-    systemd_send(agent, m, on_enabled, units, count);
+    systemd_send(agent, new_for_files(agent, "EnableUnitFiles", units, count), on_enabled, units, count);
 }
 
 /* As in the first fleet (tests/COMPATIBILITY.md §2.7), a unit with an [Install] section must be one that
@@ -120,31 +132,21 @@ static bool make_links(struct agent *agent, struct local_unit *const *units, siz
 
 static void send_link(struct agent *agent, struct local_unit *const *units, size_t count)
 {
-    sd_bus_message *m;
-
     /* LinkUnitFiles costs systemd about 300 system calls. Any other reply comes after the earlier ones, too.
      */
-    if (make_links(agent, units, count)) {
+    if (make_links(agent, units, count))
         systemd_send(agent, systemd_new_get_own(agent, "Version"), on_linked, units, count);
-        return;
-    }
-    m = systemd_new_call(agent, "LinkUnitFiles");
-    if (m != NULL) {
-        systemd_append_paths(m, agent, units, count);
-        sd_bus_message_append(m, "bb", true, true);
-    }
-    systemd_send(agent, m, on_linked, units, count);
+    else
+        systemd_send(agent, new_for_files(agent, "LinkUnitFiles", units, count), on_linked, units, count);
 }
 
 static void send_disable(struct agent *agent, systemd_reply *reply, struct local_unit *const *units,
                          size_t count)
 {
-    sd_bus_message *m = systemd_new_call(agent, "DisableUnitFiles");
+    sd_bus_message *m = systemd_new_for_units(agent, "DisableUnitFiles", units, count);
 
-    if (m != NULL) {
-        systemd_append_names(m, units, count);
+    if (m != NULL)
         sd_bus_message_append(m, "b", true);
-    }
     systemd_send(agent, m, reply, units, count);
 }
 
@@ -158,18 +160,14 @@ static void on_older_unit(struct systemd_call *call, sd_bus_message *m, const sd
  * that another unit still names. Then the unit's content must be checked after the link. */
 static void check_older_unit(struct agent *agent, struct local_unit *unit)
 {
-    sd_bus_message *m;
-
     if (unit->link.stale != AGENT_STALE_NO)
         return;
     if (!agent->direct) { /* The system bus would refuse so many calls. */
         unit->link.stale = AGENT_STALE_UNKNOWN;
         return;
     }
-    m = systemd_new_call(agent, "GetUnit");
-    if (m != NULL)
-        sd_bus_message_append(m, "s", unit->name);
-    systemd_send(agent, m, on_older_unit, &unit, 1); /* The answer arrives before that for the link. */
+    systemd_send(agent, systemd_new_call(agent, "GetUnit", "s", unit->name), on_older_unit, &unit,
+                 1); /* The answer arrives before that for the link. */
 }
 
 void systemd_link_units(struct agent *agent, struct local_unit **units, size_t count)
@@ -242,8 +240,6 @@ static void on_halfway_unit(struct systemd_call *call, sd_bus_message *m, const 
 
 void systemd_check_loaded(struct agent *agent, struct local_unit *unit)
 {
-    sd_bus_message *m;
-
     agent_unit_set_busy(agent, unit, true);
     if (!unit->record.halfway) {
         systemd_send(agent, systemd_new_get(agent, unit->name, "FragmentPath"), on_fragment_path, &unit, 1);
@@ -251,10 +247,7 @@ void systemd_check_loaded(struct agent *agent, struct local_unit *unit)
     }
     if (unit->state.active == ACTIVE_STATE_FAILED) /* systemd keeps a failed unit loaded. */
         systemd_reset_failed(agent, unit->name);
-    m = systemd_new_call(agent, "GetUnit");
-    if (m != NULL)
-        sd_bus_message_append(m, "s", unit->name);
-    systemd_send(agent, m, on_halfway_unit, &unit, 1);
+    systemd_send(agent, systemd_new_call(agent, "GetUnit", "s", unit->name), on_halfway_unit, &unit, 1);
 }
 
 static void on_reloaded(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
@@ -292,7 +285,7 @@ void systemd_reload(struct agent *agent, struct local_unit **units, size_t count
     for (size_t i = 0; i < count; i++)
         note_reload(agent, units[i]);
     agent->reload_asked = true;
-    systemd_send(agent, systemd_new_call(agent, "Reload"), on_reloaded, units, count);
+    systemd_send(agent, systemd_new_call(agent, "Reload", ""), on_reloaded, units, count);
 }
 
 static void send_remove(struct agent *agent, struct local_unit *const *units, size_t count);
@@ -327,7 +320,7 @@ static void reload_after_removal(struct agent *agent, struct local_unit *const *
     log_info("reloading systemd for %zu removed unit%s", count, count == 1 ? "" : "s");
     agent_units_set_busy(agent, units, count, false);
     agent->removing = true; /* Units that are removed meanwhile share the next reload. */
-    systemd_send(agent, systemd_new_call(agent, "Reload"), on_removal_loaded, units, count);
+    systemd_send(agent, systemd_new_call(agent, "Reload", ""), on_removal_loaded, units, count);
 }
 
 /* Removes the units' files and the remaining links to them. */

@@ -3,8 +3,10 @@
 
 #include "fleetd/agent/systemd/signals.h"
 
+#include <endian.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
@@ -139,64 +141,36 @@ static int on_job_removed(sd_bus_message *m, void *data, sd_bus_error *ret_error
  * message. */
 struct changes {
     const char *active, *sub;
-    enum active_state state; /* Parsed from 'active'. */
-    uint64_t run;            /* The first bytes of the InvocationID. */
-    const void *invocation;  /* AGENT_INVOCATION_SIZE / 2 bytes. */
-    uint64_t begin_us;       /* When the unit has left the state "inactive", by the wall clock. */
-    uint32_t job;            /* The id of the unit's job. */
-    int condition;           /* Whether the unit's conditions were met. */
-    uint64_t condition_us;   /* When they were tested; 0: never. */
+    enum active_state state;                /* Parsed from 'active'. */
+    char invocation[AGENT_INVOCATION_SIZE]; /* Another one for each start of the unit. */
+    uint64_t begin_us;     /* When the unit has left the state "inactive", by the wall clock. */
+    uint32_t job;          /* The id of the unit's job. */
+    int condition;         /* Whether the unit's conditions were met. */
+    uint64_t condition_us; /* When they were tested; 0: never. */
 };
 
-/* Another one for each start of a unit; empty: it was not started. */
-static int read_run(sd_bus_message *m, struct changes *ret)
+static int read_job_id(sd_bus_message *m, void *ret)
 {
-    const void *bytes;
-    size_t size;
-    int r = sd_bus_message_enter_container(m, 'v', "ay");
+    const char *path;
 
-    if (r >= 0)
-        r = sd_bus_message_read_array(m, 'y', &bytes, &size);
-    if (r >= 0 && size == AGENT_INVOCATION_SIZE / 2) {
-        memcpy(&ret->run, bytes, sizeof ret->run);
-        ret->invocation = bytes;
-    }
-    return r >= 0 ? sd_bus_message_exit_container(m) : r;
+    return sd_bus_message_read(m, "v", "(uo)", ret, &path);
 }
 
 /* Returns false if the message could not be read to its end. */
 static bool read_changes(sd_bus_message *m, struct changes *ret)
 {
-    const char *name, *job_path;
+    const struct systemd_property properties[] = {
+        {"ActiveState", &ret->active, "s", NULL},
+        {"SubState", &ret->sub, "s", NULL},
+        {"InvocationID", ret->invocation, NULL, systemd_read_invocation},
+        {"InactiveExitTimestamp", &ret->begin_us, "t", NULL},
+        {"Job", &ret->job, NULL, read_job_id},
+        {"ConditionResult", &ret->condition, "b", NULL},
+        {"ConditionTimestampMonotonic", &ret->condition_us, "t", NULL},
+    };
 
     *ret = (struct changes){0};
-    if (sd_bus_message_skip(m, "s") < 0 || sd_bus_message_enter_container(m, 'a', "{sv}") < 0)
-        return false;
-    while (sd_bus_message_enter_container(m, 'e', "sv") > 0) {
-        int r;
-
-        if (sd_bus_message_read(m, "s", &name) < 0)
-            return false;
-        if (streq(name, "ActiveState"))
-            r = sd_bus_message_read(m, "v", "s", &ret->active);
-        else if (streq(name, "SubState"))
-            r = sd_bus_message_read(m, "v", "s", &ret->sub);
-        else if (streq(name, "InvocationID"))
-            r = read_run(m, ret);
-        else if (streq(name, "InactiveExitTimestamp"))
-            r = sd_bus_message_read(m, "v", "t", &ret->begin_us);
-        else if (streq(name, "Job"))
-            r = sd_bus_message_read(m, "v", "(uo)", &ret->job, &job_path);
-        else if (streq(name, "ConditionResult"))
-            r = sd_bus_message_read(m, "v", "b", &ret->condition);
-        else if (streq(name, "ConditionTimestampMonotonic"))
-            r = sd_bus_message_read(m, "v", "t", &ret->condition_us);
-        else
-            r = sd_bus_message_skip(m, "v");
-        if (r < 0 || sd_bus_message_exit_container(m) < 0)
-            return false;
-    }
-    return true;
+    return systemd_read_properties(m, properties, ARRAY_SIZE(properties)) >= 0;
 }
 
 /* Records that systemd has skipped a start because a condition was not met: the job is "done", and nothing
@@ -239,19 +213,45 @@ static bool is_run_ahead_of_state(const struct local_unit *unit, const struct ch
            (unit->state.sub == SUB_STATE_FAILED || sub_state_is_auto_restart(unit->state.sub));
 }
 
+/* The first bytes of an InvocationID; 0 for "". */
+static uint64_t first_bytes(const char *invocation)
+{
+    char digits[2 * sizeof(uint64_t) + 1] = "";
+
+    memcpy(digits, invocation, sizeof digits - 1);
+    return htobe64(strtoull(digits, NULL, 16));
+}
+
+/* Reads PropertiesChanged up to the properties. Returns the unit's name, which the caller owns; "" if the
+ * signal must be ignored. */
+static char *read_subject(const struct agent *agent, sd_bus_message *m)
+{
+    char *name;
+
+    if (!is_from_systemd(agent, m) || sd_bus_message_skip(m, "s") < 0 ||
+        sd_bus_path_decode(sd_bus_message_get_path(m), UNIT_PATH, &name) <= 0)
+        return xstrdup("");
+    return name;
+}
+
+/* The cluster's unit of this name, unless systemd has the host's own; or NULL. */
+static struct local_unit *find_own(const struct agent *agent, const char *name)
+{
+    struct local_unit *unit = agent_find(agent, name);
+
+    return unit != NULL && !agent_unit_is_foreign(unit) ? unit : NULL;
+}
+
 static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
 {
-    _cleanup_(freep) char *name = NULL;
+    _cleanup_(freep) char *name = read_subject(data, m);
     struct agent *agent = data;
-    struct local_unit *unit;
+    const bool is_keeper = streq(name, AGENT_KEEPER_UNIT);
+    struct local_unit *unit = is_keeper ? NULL : agent_find(agent, name);
     struct changes c;
-    char invocation[AGENT_INVOCATION_SIZE] = "";
-    bool is_keeper, whole;
+    uint64_t run;
+    bool whole;
 
-    if (!is_from_systemd(agent, m) || sd_bus_path_decode(sd_bus_message_get_path(m), UNIT_PATH, &name) <= 0)
-        return 0;
-    is_keeper = streq(name, AGENT_KEEPER_UNIT);
-    unit = is_keeper ? NULL : agent_find(agent, name);
     if (!is_keeper && unit == NULL && agent->helpers.all != NULL && read_changes(m, &c) && c.active != NULL)
         helpers_note_state(agent, name, c.active);
     if (!is_keeper && (unit == NULL || agent_unit_is_foreign(unit)))
@@ -263,20 +263,17 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
         return 0;
     }
     excuse_container_stop(agent, unit, &c);
-    if (is_run_ahead_of_state(unit, &c))
-        c.run = 0;
+    run = is_run_ahead_of_state(unit, &c) ? 0 : first_bytes(c.invocation);
     agent_edit_note_start(agent, unit, c.state);
     agent_unit_set_states(agent, unit, NULL, c.active, c.sub);
-    if (c.run != 0 && c.run != unit->state.run) {
-        unit->state.run = c.run;
+    if (run != 0 && run != unit->state.run) {
+        unit->state.run = run;
         agent_unit_mark_unreported(agent, unit);
     }
     if (unit->watch != NULL) {
-        if (c.invocation != NULL)
-            id_to_hex(c.invocation, AGENT_INVOCATION_SIZE / 2, invocation);
         if (c.job != 0)
             systemd_runs_note_job(unit);
-        systemd_runs_note_states(agent, unit, invocation, c.begin_us / 1000);
+        systemd_runs_note_states(agent, unit, c.invocation, c.begin_us / 1000);
     }
     note_conditions(agent, unit, &c);
     if (c.active != NULL)
@@ -287,49 +284,23 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
     return 0;
 }
 
-/* Reads one property of PropertiesChanged. Returns false if the signal does not have it. */
-static bool read_property(sd_bus_message *m, const char *wanted, const char *type, void *ret)
-{
-    const char *name;
-
-    if (sd_bus_message_skip(m, "s") < 0 || sd_bus_message_enter_container(m, 'a', "{sv}") < 0)
-        return false;
-    while (sd_bus_message_enter_container(m, 'e', "sv") > 0 && sd_bus_message_read(m, "s", &name) >= 0) {
-        if (streq(name, wanted))
-            return sd_bus_message_read(m, "v", type, ret) >= 0;
-        if (sd_bus_message_skip(m, "v") < 0 || sd_bus_message_exit_container(m) < 0)
-            break;
-    }
-    return false;
-}
-
-/* The unit of fleet that a signal of systemd is about, or NULL. */
-static struct local_unit *signalled_unit(struct agent *agent, sd_bus_message *m)
-{
-    _cleanup_(freep) char *name = NULL;
-    struct local_unit *unit;
-
-    if (!is_from_systemd(agent, m) || sd_bus_path_decode(sd_bus_message_get_path(m), UNIT_PATH, &name) <= 0)
-        return NULL;
-    unit = agent_find(agent, name);
-    return unit != NULL && !agent_unit_is_foreign(unit) ? unit : NULL;
-}
-
 static int on_timer(sd_bus_message *m, void *data, sd_bus_error *ret_error)
 {
-    struct local_unit *unit = signalled_unit(data, m);
-    uint64_t last_us; /* 0: the timer has not run since it was started. */
+    _cleanup_(freep) char *name = read_subject(data, m);
+    struct local_unit *unit = find_own(data, name);
+    uint64_t last_us = 0; /* 0: the timer has not run since it was started. */
 
-    if (unit != NULL)
-        agent_timer_triggered(data, unit, read_property(m, "LastTriggerUSec", "t", &last_us) ? last_us : 0);
+    if (unit == NULL)
+        return 0;
+    systemd_read_properties(m, &(struct systemd_property){"LastTriggerUSec", &last_us, "t", NULL}, 1);
+    agent_timer_triggered(data, unit, last_us);
     return 0;
 }
 
 /* The properties of a service in PropertiesChanged or GetAll. Valid as long as the message. */
 struct service_changes {
-    const char *id; /* Only from GetAll. */
-    bool has_restarts;
-    uint32_t restarts;
+    const char *id;          /* Only from GetAll. */
+    uint32_t restarts;       /* UINT32_MAX: the signal does not have it. */
     const char *result;      /* NULL: the signal does not have it. */
     const char *status_text; /* The same. */
     int code, status;        /* Of the main process, as in waitid(2); 0: it has not ended. */
@@ -338,35 +309,18 @@ struct service_changes {
 
 static void read_service_changes(sd_bus_message *m, struct service_changes *ret)
 {
-    const char *name;
-    int r = 0;
+    const struct systemd_property properties[] = {
+        {"Id", &ret->id, "s", NULL},
+        {"NRestarts", &ret->restarts, "u", NULL},
+        {"Result", &ret->result, "s", NULL},
+        {"StatusText", &ret->status_text, "s", NULL},
+        {"ExecMainCode", &ret->code, "i", NULL},
+        {"ExecMainStatus", &ret->status, "i", NULL},
+        {"ExecMainExitTimestampMonotonic", &ret->exit_us, "t", NULL},
+    };
 
-    *ret = (struct service_changes){0};
-    if (sd_bus_message_enter_container(m, 'a', "{sv}") < 0)
-        return;
-    while (r >= 0 && sd_bus_message_enter_container(m, 'e', "sv") > 0 &&
-           sd_bus_message_read(m, "s", &name) >= 0) {
-        if (streq(name, "NRestarts")) {
-            r = sd_bus_message_read(m, "v", "u", &ret->restarts);
-            ret->has_restarts = r >= 0;
-        } else if (streq(name, "Result")) {
-            r = sd_bus_message_read(m, "v", "s", &ret->result);
-        } else if (streq(name, "StatusText")) {
-            r = sd_bus_message_read(m, "v", "s", &ret->status_text);
-        } else if (streq(name, "ExecMainCode")) {
-            r = sd_bus_message_read(m, "v", "i", &ret->code);
-        } else if (streq(name, "ExecMainStatus")) {
-            r = sd_bus_message_read(m, "v", "i", &ret->status);
-        } else if (streq(name, "ExecMainExitTimestampMonotonic")) {
-            r = sd_bus_message_read(m, "v", "t", &ret->exit_us);
-        } else if (streq(name, "Id")) {
-            r = sd_bus_message_read(m, "v", "s", &ret->id);
-        } else {
-            r = sd_bus_message_skip(m, "v");
-        }
-        if (r >= 0)
-            r = sd_bus_message_exit_container(m);
-    }
+    *ret = (struct service_changes){.restarts = UINT32_MAX};
+    systemd_read_properties(m, properties, ARRAY_SIZE(properties));
 }
 
 /* Whether the start of the present run has timed out in the checker, which is the last ExecStartPost=. */
@@ -420,22 +374,14 @@ static void note_exit(struct agent *agent, struct local_unit *unit, const struct
     unit->exit.text = describe_exit(unit, c);
 }
 
-static bool is_of_keeper(const struct agent *agent, sd_bus_message *m)
-{
-    _cleanup_(freep) char *name = NULL;
-
-    return is_from_systemd(agent, m) &&
-           sd_bus_path_decode(sd_bus_message_get_path(m), UNIT_PATH, &name) > 0 &&
-           streq(name, AGENT_KEEPER_UNIT);
-}
-
 static int on_service(sd_bus_message *m, void *data, sd_bus_error *ret_error)
 {
     struct agent *agent = data;
-    struct local_unit *unit = signalled_unit(agent, m);
+    _cleanup_(freep) char *name = read_subject(data, m);
+    struct local_unit *unit = find_own(agent, name);
     struct service_changes c;
 
-    if ((unit == NULL && !is_of_keeper(agent, m)) || sd_bus_message_skip(m, "s") < 0)
+    if (unit == NULL && !streq(name, AGENT_KEEPER_UNIT))
         return 0;
     read_service_changes(m, &c);
     if (unit == NULL) {
@@ -443,7 +389,7 @@ static int on_service(sd_bus_message *m, void *data, sd_bus_error *ret_error)
         return 0;
     }
     note_exit(agent, unit, &c);
-    if (!c.has_restarts || c.restarts == unit->record.restarts)
+    if (c.restarts == UINT32_MAX || c.restarts == unit->record.restarts)
         return 0;
     /* In other states the number is from before the agent began, or was reset. */
     if (c.restarts > unit->record.restarts && sub_state_is_auto_restart(unit->state.sub)) {
@@ -464,8 +410,8 @@ static void on_recalled(struct systemd_call *call, sd_bus_message *m, const sd_b
     if (error != NULL)
         return;
     read_service_changes(m, &c);
-    unit = c.id != NULL ? agent_find(call->agent, c.id) : NULL;
-    if (unit == NULL || agent_unit_is_foreign(unit))
+    unit = c.id != NULL ? find_own(call->agent, c.id) : NULL;
+    if (unit == NULL)
         return;
     note_exit(call->agent, unit, &c);
     agent_unit_mark_unreported(call->agent, unit);

@@ -136,11 +136,8 @@ static void on_checked(struct systemd_call *call, sd_bus_message *m, const sd_bu
 
 static void send_check(struct agent *agent, struct local_unit *const *units, size_t count)
 {
-    sd_bus_message *m = systemd_new_call(agent, "ListUnitsByNames");
-
-    if (m != NULL)
-        systemd_append_names(m, units, count);
-    systemd_send(agent, m, on_checked, units, count);
+    systemd_send(agent, systemd_new_for_units(agent, "ListUnitsByNames", units, count), on_checked, units,
+                 count);
 }
 
 void systemd_read_states(struct agent *agent, struct local_unit **units, size_t count)
