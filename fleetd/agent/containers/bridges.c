@@ -4,6 +4,7 @@
 #include "fleetd/agent/containers/bridges.h"
 
 #include "base/alloc.h"
+#include "base/directory.h"
 #include "fleetd/agent/containers/disk.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/ports/private_step.h"
@@ -15,11 +16,10 @@
 static bool has_only_containers(const char *bridge)
 {
     _cleanup_(freep) char *directory = xasprintf("/sys/class/net/%s/brif", bridge);
-    _cleanup_(strlist_done) struct strlist ports = {0};
+    _cleanup_(closedirp) DIR *dir = opendir(directory);
 
-    podman_directory_list(directory, &ports);
-    for (size_t i = 0; i < ports.count; i++)
-        if (!str_has_prefix(ports.items[i], "veth"))
+    DIRECTORY_FOREACH (entry, dir)
+        if (!str_has_prefix(entry->d_name, "veth"))
             return false;
     return true;
 }

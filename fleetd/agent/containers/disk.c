@@ -9,22 +9,17 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 
 char *podman_file_read(const char *directory, const char *name)
 {
-    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name), *text = NULL;
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-    struct stat status;
+    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
+    char *text = NULL;
 
-    if (fd < 0 || fstat(fd, &status) < 0)
-        return NULL;
-    if (status.st_size > (off_t)PODMAN_FILE_SIZE_MAX) {
-        errno = EFBIG;
-        return NULL;
-    }
-    text = xcalloc((size_t)status.st_size + 1, 1);
-    return read(fd, text, (size_t)status.st_size) < 0 ? NULL : TAKE_PTR(text);
+    errno =
+        -file_read_at(AT_FDCWD, path, FILE_NO_LINK | FILE_REGULAR, (size_t)PODMAN_FILE_SIZE_MAX, &text, NULL);
+    return text;
 }
 
 int podman_directory_make(const char *directory, struct err *err)
@@ -54,28 +49,15 @@ int podman_file_write(const char *directory, const char *name, const void *bytes
     return r < 0 ? err_set(err, r, "cannot write %s: %s", path, strerror(-r)) : 0;
 }
 
-void podman_directory_list(const char *directory, struct strlist *ret)
-{
-    _cleanup_(closedirp) DIR *dir = opendir(directory);
-    const struct dirent *entry;
-
-    while (dir != NULL && (entry = readdir(dir)) != NULL)
-        if (!streq(entry->d_name, ".") && !streq(entry->d_name, ".."))
-            strlist_add(ret, entry->d_name);
-}
-
 void podman_file_remove(const char *directory, const char *name)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
-    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(closedirp) DIR *dir = NULL;
 
     if (unlink(path) == 0 || errno != EISDIR)
         return;
-    podman_directory_list(path, &names);
-    for (size_t i = 0; i < names.count; i++) {
-        _cleanup_(freep) char *file = xasprintf("%s/%s", path, names.items[i]);
-
-        (void)unlink(file);
-    }
+    dir = opendir(path);
+    DIRECTORY_FOREACH (entry, dir)
+        (void)unlinkat(dirfd(dir), entry->d_name, 0);
     (void)rmdir(path);
 }

@@ -17,7 +17,5 @@ int podman_directory_make(const char *directory, struct err *err);
 int podman_file_write(const char *directory, const char *name, const void *bytes, size_t size,
                       struct err *err);
 
-void podman_directory_list(const char *directory, struct strlist *ret);
-
 /* Removes a file, or a directory that has only files. */
 void podman_file_remove(const char *directory, const char *name);

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/alloc.h"
+#include "base/directory.h"
 #include "fleetd/agent/containers/disk.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/service.h"
@@ -150,13 +151,12 @@ enum prepare_result container_generate(struct preparation *p, struct container_s
 
 void container_collect_generated(struct agent *agent, const struct strlist *used)
 {
-    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(closedirp) DIR *dir = opendir(agent->podman.directory);
 
-    podman_directory_list(agent->podman.directory, &names);
-    for (size_t i = 0; i < names.count; i++) {
-        _cleanup_(freep) char *token = xasprintf(NOTE_GENERATED "%s", names.items[i]);
+    DIRECTORY_FOREACH (entry, dir) {
+        _cleanup_(freep) char *token = xasprintf(NOTE_GENERATED "%s", entry->d_name);
 
-        if (strspn(names.items[i], "0123456789abcdef") == UNIT_HASH_SIZE - 1 && !strlist_has(used, token))
-            podman_file_remove(agent->podman.directory, names.items[i]);
+        if (strspn(entry->d_name, "0123456789abcdef") == UNIT_HASH_SIZE - 1 && !strlist_has(used, token))
+            podman_file_remove(agent->podman.directory, entry->d_name);
     }
 }

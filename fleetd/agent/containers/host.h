@@ -4,9 +4,10 @@
 
 #include <stdbool.h>
 
+#include "base/name_map.h"
+
 struct podman_task;
 struct image_pull;
-struct seen_image;
 struct owned_thing;
 struct tag_query;
 
@@ -16,7 +17,7 @@ struct agent_podman {
     char *owned_directory; /* On disk (owned.h). */
     struct podman_task *tasks;
     struct image_pull *pulls;
-    struct seen_image *seen;
+    struct name_map seen; /* Of struct image, by podman_image_key(). */
     struct owned_thing *owned;
     struct tag_query *queries;
     struct podman_task *sweep; /* The present task of sweep.c; NULL: none. */

@@ -4,6 +4,7 @@
 #include "fleetd/agent/containers/owned.h"
 
 #include "base/alloc.h"
+#include "base/directory.h"
 #include "base/log.h"
 #include "fleetd/agent/containers/disk.h"
 
@@ -44,11 +45,10 @@ static int save(const struct agent *agent, const struct owned_thing *thing, stru
 
 void owned_load(struct agent *agent)
 {
-    _cleanup_(strlist_done) struct strlist tokens = {0};
+    _cleanup_(closedirp) DIR *dir = opendir(agent->podman.owned_directory);
 
-    podman_directory_list(agent->podman.owned_directory, &tokens);
-    for (size_t i = 0; i < tokens.count; i++) {
-        const char *token = tokens.items[i];
+    DIRECTORY_FOREACH (entry, dir) {
+        const char *token = entry->d_name;
         _cleanup_(freep) char *text = podman_file_read(agent->podman.owned_directory, token);
 
         if (text != NULL && (str_has_prefix(token, OWNED_IMAGE) || str_has_prefix(token, OWNED_SECRET)))

@@ -34,57 +34,43 @@ struct image_pull {
     struct image_pull *prev, *next;
 };
 
-struct seen_image {
-    char *key; /* podman_image_key() */
-    struct image image;
-    UT_hash_handle hh;
-};
-
 /* ---- images that were seen ---- */
 
-static void seen_free(struct agent *agent, struct seen_image *seen)
+static void seen_free(struct agent *agent, struct image *seen)
 {
-    HASH_DEL(agent->podman.seen, seen);
-    image_done(&seen->image);
-    free(seen->key);
-    free(seen);
+    image_done(seen);
+    name_map_remove(&agent->podman.seen, seen);
 }
 
 static void note_seen(struct agent *agent, const struct podman_options *options, const char *local,
                       const struct image *image)
 {
     _cleanup_(freep) char *key = podman_image_key(options, local);
-    struct seen_image *seen;
+    struct image *seen;
 
     if (key == NULL)
         return;
-    HASH_FIND_STR(agent->podman.seen, key, seen);
-    if (seen != NULL || HASH_COUNT(agent->podman.seen) == SEEN_MAX)
-        seen_free(agent, seen != NULL ? seen : agent->podman.seen);
-    seen = NEW0(struct seen_image);
-    seen->key = TAKE_PTR(key);
-    image_copy(&seen->image, image);
-    HASH_ADD_KEYPTR(hh, agent->podman.seen, seen->key, strlen(seen->key), seen);
+    seen = name_map_get(&agent->podman.seen, key);
+    if (seen != NULL || name_map_count(&agent->podman.seen) == SEEN_MAX)
+        seen_free(agent, seen != NULL ? seen : name_map_first(&agent->podman.seen));
+    image_copy(NAME_MAP_ENSURE(&agent->podman.seen, key, struct image), image);
 }
 
 const struct image *image_seen(struct agent *agent, const struct podman_options *options, const char *local)
 {
     _cleanup_(freep) char *key = podman_image_key(options, local);
-    const struct seen_image *seen;
+    const struct image *seen;
 
     if (key == NULL)
         return NULL;
-    HASH_FIND_STR(agent->podman.seen, key, seen);
-    return seen != NULL && seen->image.layer != NULL && access(seen->image.layer, F_OK) == 0 ? &seen->image
-                                                                                             : NULL;
+    seen = name_map_get(&agent->podman.seen, key);
+    return seen != NULL && seen->layer != NULL && access(seen->layer, F_OK) == 0 ? seen : NULL;
 }
 
 void image_forget_seen(struct agent *agent, const char *id)
 {
-    struct seen_image *seen, *next;
-
-    HASH_ITER (hh, agent->podman.seen, seen, next)
-        if (id == NULL || streq(seen->image.id, id))
+    NAME_MAP_FOREACH (struct image, seen, &agent->podman.seen)
+        if (id == NULL || streq(seen->id, id))
             seen_free(agent, seen);
 }
 

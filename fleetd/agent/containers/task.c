@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "fleetd/agent/containers/commands.h"
 #include "fleetd/agent/containers/disk.h"
 #include "units/exec_line.h"
@@ -152,10 +153,9 @@ static bool has_helper(const struct agent *agent, const char *name)
 
 void podman_tasks_collect(struct agent *agent)
 {
-    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(closedirp) DIR *dir = opendir(agent->podman.directory);
 
-    podman_directory_list(agent->podman.directory, &names);
-    for (size_t i = 0; i < names.count; i++)
-        if (str_has_prefix(names.items[i], TASK_PREFIX) && !has_helper(agent, names.items[i]))
-            podman_file_remove(agent->podman.directory, names.items[i]);
+    DIRECTORY_FOREACH (entry, dir)
+        if (str_has_prefix(entry->d_name, TASK_PREFIX) && !has_helper(agent, entry->d_name))
+            podman_file_remove(agent->podman.directory, entry->d_name);
 }

@@ -3,10 +3,10 @@
 
 #include "fleetd/agent/credentials/credstore.h"
 
-#include <dirent.h>
 #include <errno.h>
 
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "units/credentials/uses.h"
 
 /* systemd.exec(5), LoadCredential=. The system's own credentials are not among them, because systemd hides
@@ -20,11 +20,10 @@ static const char *const directories[] = {
 static bool directory_may_have(const char *path, const char *name_or_pattern)
 {
     _cleanup_(closedirp) DIR *directory = opendir(path);
-    const struct dirent *entry;
 
     if (directory == NULL)
         return errno != ENOENT && errno != ENOTDIR;
-    while ((entry = readdir(directory)) != NULL)
+    DIRECTORY_FOREACH (entry, directory)
         if (entry->d_name[0] != '.' && credential_matches(name_or_pattern, entry->d_name))
             return true;
     return false;

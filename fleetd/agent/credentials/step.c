@@ -216,7 +216,7 @@ static void collect(struct agent *agent, const struct strlist *used)
     if (agent->credentials_directory == NULL)
         return;
     strlist_copy(&keys, used);
-    for (const struct agent_template *t = agent->templates.items; t != NULL; t = t->hh.next) {
+    NAME_MAP_FOREACH (struct agent_template, t, &agent->templates.items) {
         read_template_grants(t->wanted, &keys);
         read_template_grants(t->written, &keys);
     }
@@ -258,12 +258,11 @@ static char *write_template(struct agent *agent, const Fleet__ShareTemplate *tem
                                                 .credentials = template->credentials,
                                                 .count = template->n_credentials};
     _cleanup_(strlist_done) struct strlist tokens = {0};
-    const struct agent_template *installed;
+    const struct agent_template *installed = name_map_get(&agent->templates.items, template->name);
     struct err err = {0};
     char *text = NULL;
 
     credential_uses_read(&uses, file, template->name);
-    HASH_FIND_STR(agent->templates.items, template->name, installed);
     if (installed != NULL)
         read_template_grants(installed->written, &offer.present);
     if (accept_offer(&offer, &tokens, &err) < 0)

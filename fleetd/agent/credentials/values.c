@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/log.h"
 
@@ -48,9 +49,8 @@ static void collect_unit(const char *directory, const char *unit, const struct s
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, unit);
     _cleanup_(closedirp) DIR *files = opendir(path);
-    const struct dirent *entry;
 
-    while (files != NULL && (entry = readdir(files)) != NULL) {
+    DIRECTORY_FOREACH (entry, files) {
         _cleanup_(freep) char *key = xasprintf("%s/%s", unit, entry->d_name);
 
         if (entry->d_name[0] == '.' || strlist_sorted_has(keys, key))
@@ -64,9 +64,7 @@ static void collect_unit(const char *directory, const char *unit, const struct s
 void credential_files_collect(const char *directory, const struct strlist *keys)
 {
     _cleanup_(closedirp) DIR *units = opendir(directory);
-    const struct dirent *entry;
 
-    while (units != NULL && (entry = readdir(units)) != NULL)
-        if (!streq(entry->d_name, ".") && !streq(entry->d_name, ".."))
-            collect_unit(directory, entry->d_name, keys);
+    DIRECTORY_FOREACH (entry, units)
+        collect_unit(directory, entry->d_name, keys);
 }

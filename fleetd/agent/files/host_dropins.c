@@ -8,6 +8,8 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/file.h"
 #include "units/name.h"
 #include "units/text.h"
 
@@ -53,9 +55,8 @@ static void add_aliases(const char *directory, const char *unit, struct strlist 
 {
     _cleanup_(freep) char *template = unit_name_template(unit), *instance = unit_name_instance_of(unit);
     _cleanup_(closedirp) DIR *dir = opendir(directory);
-    const struct dirent *entry;
 
-    while (dir != NULL && (entry = readdir(dir)) != NULL) {
+    DIRECTORY_FOREACH (entry, dir) {
         char target[PATH_MAX];
         const ssize_t size = entry->d_type == DT_LNK || entry->d_type == DT_UNKNOWN
                                  ? readlinkat(dirfd(dir), entry->d_name, target, sizeof target - 1)
@@ -83,7 +84,6 @@ static int add_files(const char *directory, const char *stem, struct strlist *pa
     _cleanup_(freep) char *folder = xasprintf("%s/%s.d", directory, stem);
     _cleanup_(closedirp) DIR *dir = opendir(folder);
     const int error = errno;
-    const struct dirent *entry;
     struct stat st;
 
     /* A link may lead to a place that fleetd's sandbox hides. */
@@ -92,7 +92,7 @@ static int add_files(const char *directory, const char *stem, struct strlist *pa
         return 0;
     if (dir == NULL)
         return cannot_read(folder, err);
-    while ((entry = readdir(dir)) != NULL) {
+    DIRECTORY_FOREACH (entry, dir) {
         _cleanup_(freep) char *path = xasprintf("%s/%s", folder, entry->d_name);
 
         if (entry->d_name[0] == '.' || !str_has_suffix(entry->d_name, ".conf") || entry->d_type == DT_DIR)
@@ -203,23 +203,19 @@ static void parse(const char *text, size_t size, struct unit_file *options)
 static int read_dropin(const char *path, struct unit_file *options, struct err *err)
 {
     _cleanup_(freep) char *text = NULL;
-    _cleanup_(fclosep) FILE *file = NULL;
     struct stat st;
     size_t size;
+    int r;
 
     if (stat(path, &st) < 0)
         return cannot_read(path, err);
     if (!S_ISREG(st.st_mode)) /* A link to /dev/null only hides other files. */
         return 0;
-    if (st.st_size > UNIT_FILE_SIZE_MAX)
+    r = file_read(path, UNIT_FILE_SIZE_MAX, &text, &size);
+    if (r == -EFBIG)
         return err_set(err, -E2BIG, "%s is larger than %d bytes", path, UNIT_FILE_SIZE_MAX);
-    file = fopen(path, "re");
-    if (file == NULL)
-        return cannot_read(path, err);
-    text = xcalloc((size_t)st.st_size + 2, 1);
-    size = fread(text, 1, (size_t)st.st_size, file);
-    if (ferror(file))
-        return cannot_read(path, err);
+    if (r < 0)
+        return err_set(err, r, "cannot read %s: %s", path, strerror(-r));
     if (!str_has_prefix(text, OWN_HEADER) || strstr(last_part(path), "-fleet") == NULL)
         parse(text, size, options);
     return 0;

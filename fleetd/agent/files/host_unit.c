@@ -29,13 +29,14 @@ static bool is_mask(const char *path)
 }
 
 /* Finds the first file in the search path: the one that systemd uses. */
-static struct host_unit find(char *const *search, const char *links, const char *own, const char *name)
+static struct host_unit find(const struct strlist *search, const char *links, const char *own,
+                             const char *name)
 {
     struct host_unit host_unit = {.wins = true};
 
-    for (; *search != NULL; search++) {
-        _cleanup_(freep) char *path = xasprintf("%s/%s", *search, name);
-        bool is_ours = streq(*search, links);
+    for (size_t i = 0; i < search->count; i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", search->items[i], name);
+        bool is_ours = streq(search->items[i], links);
         struct stat st;
 
         if (lstat(path, &st) < 0 || agent_files_leads_to(AT_FDCWD, path, own)) {
@@ -63,15 +64,17 @@ static bool read_file(const char *path, struct unit_file **ret)
 }
 
 /* Whether the host enables the unit. Links in 'links' do not count: the directory is empty after a reboot. */
-static bool is_enabled(char *const *search, const char *links, const char *name)
+static bool is_enabled(const struct strlist *search, const char *links, const char *name)
 {
     bool found = false;
 
-    for (; *search != NULL && !found; search++) {
-        _cleanup_(freep) char *pattern = xasprintf("%s/*.{wants,requires,upholds}/%s", *search, name);
+    for (size_t i = 0; i < search->count && !found; i++) {
+        _cleanup_(freep) char *pattern =
+            xasprintf("%s/*.{wants,requires,upholds}/%s", search->items[i], name);
         glob_t paths = {0};
 
-        found = !streq(*search, links) && glob(pattern, GLOB_BRACE | GLOB_NOESCAPE, NULL, &paths) == 0;
+        found =
+            !streq(search->items[i], links) && glob(pattern, GLOB_BRACE | GLOB_NOESCAPE, NULL, &paths) == 0;
         globfree(&paths);
     }
     return found;
@@ -85,31 +88,15 @@ static bool is_static(const char *path)
     return read_file(path, &file) && agent_files_install(file) == AGENT_INSTALL_NONE;
 }
 
-/* Returns systemd's search path for unit files, or NULL. */
-static char **search_path(bool user)
-{
-    char **search = NULL;
-
-    return sd_path_lookup_strv(user ? SD_PATH_SYSTEMD_SEARCH_USER_UNIT : SD_PATH_SYSTEMD_SEARCH_SYSTEM_UNIT,
-                               NULL, &search) < 0
-               ? NULL
-               : search;
-}
-
-static void free_search(char **search)
-{
-    for (char **item = search; search != NULL && *item != NULL; item++)
-        free(*item);
-    free(search);
-}
-
 bool host_unit_search_path(bool user, struct strlist *ret)
 {
-    char **search = search_path(user);
+    _cleanup_(freep) char **search = NULL;
 
-    for (char **item = search; search != NULL && *item != NULL; item++)
-        strlist_add(ret, *item);
-    free_search(search);
+    if (sd_path_lookup_strv(user ? SD_PATH_SYSTEMD_SEARCH_USER_UNIT : SD_PATH_SYSTEMD_SEARCH_SYSTEM_UNIT,
+                            NULL, &search) < 0)
+        return false;
+    for (size_t i = 0; search != NULL && search[i] != NULL; i++)
+        strlist_take(ret, search[i]);
     return ret->count > 0;
 }
 
@@ -118,20 +105,19 @@ struct host_unit host_unit_find(const char *links, const char *directory, const 
     _cleanup_(freep) char *own = xasprintf("%s/%s", directory, name), *template = unit_name_template(name);
     _cleanup_(freep) char *own_template = xasprintf("%s/%s", directory, template != NULL ? template : "");
     struct host_unit host_unit = {0};
-    char **search = search_path(user);
+    _cleanup_(strlist_done) struct strlist search = {0};
 
-    if (search == NULL)
+    if (!host_unit_search_path(user, &search))
         return host_unit;
-    host_unit = find(search, links, own, name);
+    host_unit = find(&search, links, own, name);
     if (host_unit.path == NULL && template != NULL) {
-        host_unit = find(search, links, own_template, template);
+        host_unit = find(&search, links, own_template, template);
         host_unit.template = true;
         host_unit.wins = false; /* systemd prefers an instance's own file to any template. */
     }
     host_unit.used =
-        host_unit.path != NULL && (is_enabled(search, links, name) ||
+        host_unit.path != NULL && (is_enabled(&search, links, name) ||
                                    (!host_unit.wins && !host_unit.template && is_static(host_unit.path)));
-    free_search(search);
     return host_unit;
 }
 
@@ -159,18 +145,17 @@ static bool has_dropins(const char *directory, const char *name, const struct un
 bool host_unit_is_alone(const char *links, const char *directory, const char *name, bool user)
 {
     _cleanup_(freep) char *own = xasprintf("%s/%s", directory, name);
-    char **search = search_path(user);
+    _cleanup_(strlist_done) struct strlist search = {0};
     struct unit_name_parts parts;
-    bool alone = search != NULL && unit_name_split(name, &parts) >= 0;
+    bool alone = host_unit_search_path(user, &search) && unit_name_split(name, &parts) >= 0;
 
-    for (char **item = search; alone && *item != NULL; item++) {
-        _cleanup_(freep) char *path = xasprintf("%s/%s", *item, name);
+    for (size_t i = 0; alone && i < search.count; i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", search.items[i], name);
         struct stat st;
 
-        alone = !has_dropins(*item, name, &parts) &&
+        alone = !has_dropins(search.items[i], name, &parts) &&
                 (agent_files_leads_to(AT_FDCWD, path, own) || lstat(path, &st) < 0);
     }
-    free_search(search);
     return alone;
 }
 

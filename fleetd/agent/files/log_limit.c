@@ -3,7 +3,6 @@
 
 #include "fleetd/agent/files/log_limit.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -12,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/str.h"
 #include "fleetd/agent/files/unit_files.h"
 
@@ -52,10 +52,9 @@ void log_limit_set(const char *directory, const char *unit, bool off)
 static void sweep(const char *directory, time_t now)
 {
     _cleanup_(freep) char *path = xasprintf("%s/../units", directory);
-    DIR *dir = opendir(path);
-    const struct dirent *entry;
+    _cleanup_(closedirp) DIR *dir = opendir(path);
 
-    while (dir != NULL && (entry = readdir(dir)) != NULL) {
+    DIRECTORY_FOREACH (entry, dir) {
         _cleanup_(freep) char *unit = NULL;
         struct stat st;
 
@@ -66,8 +65,6 @@ static void sweep(const char *directory, time_t now)
         if (lstat(unit, &st) < 0 && agent_files_leads_to(dirfd(dir), entry->d_name, OFF))
             unlinkat(dirfd(dir), entry->d_name, 0);
     }
-    if (dir != NULL)
-        closedir(dir);
 }
 
 void log_limit_release(const char *directory, const char *unit)

@@ -21,10 +21,15 @@
 
 static struct agent_template *find(const struct agent *agent, const char *name)
 {
-    struct agent_template *template;
+    return name_map_get(&agent->templates.items, name);
+}
 
-    HASH_FIND_STR(agent->templates.items, name, template);
-    return template;
+/* The template of an instance; NULL: there is none. */
+static struct agent_template *find_for(const struct agent *agent, const char *unit)
+{
+    _cleanup_(freep) char *name = unit_name_template(unit);
+
+    return name != NULL ? find(agent, name) : NULL;
 }
 
 static void on_trees_changed(void *data)
@@ -37,31 +42,24 @@ static void on_trees_changed(void *data)
 
 static struct agent_template *get(struct agent *agent, const char *name)
 {
-    struct agent_template *template = find(agent, name);
+    struct agent_template *template = NAME_MAP_ENSURE(&agent->templates.items, name, struct agent_template);
 
-    if (template != NULL)
-        return template;
-    template = NEW0(struct agent_template);
-    template->name = xstrdup(name);
-    template->trees = (struct template_trees){.wake = on_trees_changed, .data = agent};
-    HASH_ADD_KEYPTR(hh, agent->templates.items, template->name, strlen(template->name), template);
+    template->name = name_map_name(template);
+    template->trees.wake = on_trees_changed;
+    template->trees.data = agent;
     return template;
 }
 
 static void forget(struct agent *agent, struct agent_template *template)
 {
-    HASH_DEL(agent->templates.items, template);
     agent->prepare.collect_due = true; /* Its credentials. */
     strlist_done(&template->needs);
-    if (template->trees.hashes.count > 0 && !agent->closing) {
-        agent->prepare.collect_due = true;
+    if (template->trees.hashes.count > 0)
         agent_wake(agent);
-    }
     template_trees_done(&template->trees);
-    free(template->name);
     revision_release(template->wanted);
     revision_release(template->written);
-    free(template);
+    name_map_remove(&agent->templates.items, template);
 }
 
 /* Adds to 'ret' the templates that the unit 'name' with this file needs, each once. */
@@ -120,7 +118,7 @@ int agent_want_template(struct agent *agent, const char *name, const char *text,
 
 void agent_templates_adopt_trees(struct agent *agent)
 {
-    for (struct agent_template *t = agent->templates.items; t != NULL; t = t->hh.next)
+    NAME_MAP_FOREACH (struct agent_template, t, &agent->templates.items)
         if (t->written != NULL)
             template_trees_adopt(&t->trees, agent->trees, t->written->text, t->written->size);
 }
@@ -158,15 +156,12 @@ void agent_templates_update_needs(struct agent *agent, struct local_unit *unit, 
 
 bool agent_templates_has_for(const struct agent *agent, const char *unit)
 {
-    _cleanup_(freep) char *name = unit_name_template(unit);
-
-    return name != NULL && find(agent, name) != NULL;
+    return find_for(agent, unit) != NULL;
 }
 
 void agent_templates_job_removed(struct agent *agent, const char *unit)
 {
-    _cleanup_(freep) char *name = unit_name_template(unit);
-    const struct agent_template *template = name != NULL ? find(agent, name) : NULL;
+    const struct agent_template *template = find_for(agent, unit);
 
     if (template == NULL || !template->runs)
         return;
@@ -248,7 +243,7 @@ static void undo_edit(struct agent *agent, struct agent_template *template)
 
 static void check_edited_files(struct agent *agent)
 {
-    for (struct agent_template *t = agent->templates.items; t != NULL; t = t->hh.next)
+    NAME_MAP_FOREACH (struct agent_template, t, &agent->templates.items)
         if (t->written != NULL && agent_files_compare(agent->directory_fd, t->name, t->written->text,
                                                       t->written->size, &t->file_id) != AGENT_CONTENT_SAME)
             undo_edit(agent, t);
@@ -302,8 +297,7 @@ static void end_instance(struct agent *agent, const char *instance, bool runs)
 
 static void check_instance(struct agent *agent, const char *unit, enum active_state active, bool has_job)
 {
-    _cleanup_(freep) char *name = unit_name_template(unit);
-    struct agent_template *template = name != NULL ? find(agent, name) : NULL;
+    struct agent_template *template = find_for(agent, unit);
     const bool up = !active_state_is_down(active);
 
     if (!is_made_by_systemd(agent, template, unit))
@@ -339,9 +333,7 @@ static void drop_old_trees(struct agent *agent, struct agent_template *template)
 
 static void remove_unused(struct agent *agent)
 {
-    struct agent_template *template, *next;
-
-    HASH_ITER (hh, agent->templates.items, template, next)
+    NAME_MAP_FOREACH (struct agent_template, template, &agent->templates.items)
         if (template->written != NULL && !template->needed && !template->runs)
             remove_files(agent, template);
         else if (!template->runs && has_old_trees(template))
@@ -384,7 +376,7 @@ static void ask_instances(struct agent *agent)
 
     if (agent->templates.asking)
         return;
-    for (struct agent_template *t = agent->templates.items; t != NULL; t = t->hh.next) {
+    NAME_MAP_FOREACH (struct agent_template, t, &agent->templates.items) {
         const char *behind = strchr(t->name, '@') + 1;
         char *pattern = xasprintf("%.*s*%s", (int)(behind - t->name), t->name, behind);
 
@@ -419,7 +411,7 @@ static void find_needed(struct agent *agent)
 
     for (const struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         is_unknown = is_unknown || unit->desired == AGENT_DESIRED_UNKNOWN;
-    for (struct agent_template *t = agent->templates.items; t != NULL; t = t->hh.next)
+    NAME_MAP_FOREACH (struct agent_template, t, &agent->templates.items)
         t->needed = is_unknown;
     for (const struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         mark_needed(agent, &unit->templates);
@@ -428,11 +420,10 @@ static void find_needed(struct agent *agent)
 
 static void install_and_remove(struct agent *agent)
 {
-    struct agent_template *template, *next;
     bool must_ask = false;
 
     find_needed(agent);
-    HASH_ITER (hh, agent->templates.items, template, next) {
+    NAME_MAP_FOREACH (struct agent_template, template, &agent->templates.items) {
         if (template->needed && template->manifest[0] != '\0' &&
             !template_trees_has(&template->trees, template->manifest))
             continue; /* The previous revision stays until the files are there. */
@@ -461,6 +452,6 @@ void agent_templates_step(struct agent *agent)
 
 void agent_templates_done(struct agent *agent)
 {
-    while (agent->templates.items != NULL)
-        forget(agent, agent->templates.items);
+    NAME_MAP_FOREACH (struct agent_template, template, &agent->templates.items)
+        forget(agent, template);
 }

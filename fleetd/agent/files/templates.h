@@ -7,8 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include <uthash.h>
-
+#include "base/name_map.h"
 #include "base/str.h"
 #include "fleetd/agent/files/unit_files.h"
 #include "fleetd/agent/revision.h"
@@ -19,7 +18,7 @@ struct agent;
 struct local_unit;
 
 struct agent_template {
-    char *name;
+    const char *name;
     struct revision *wanted;      /* The new revision, until it is written; then NULL. */
     struct revision *written;     /* In the template's file; NULL: it is not installed. */
     struct agent_file_id file_id; /* The file's identity when it was last found to have this content. */
@@ -30,15 +29,14 @@ struct agent_template {
     bool edit_reported; /* The journal says that the changed file cannot be written again. */
     bool refused;       /* The host has its own template, and the journal says so. */
     bool runs;          /* An instance is running: the template cannot be removed yet. */
-    UT_hash_handle hh;
 };
 
 struct agent_templates {
-    struct agent_template *items; /* uthash by name. */
-    bool changed;                 /* The set of needed templates must be computed again. */
-    bool stale;                   /* systemd may have loaded instances of older contents. */
-    bool asking;                  /* systemd is being asked for the instances. */
-    bool check_edits;             /* systemd has reloaded since the files were last compared. */
+    struct name_map items; /* Of struct agent_template. */
+    bool changed;          /* The set of needed templates must be computed again. */
+    bool stale;            /* systemd may have loaded instances of older contents. */
+    bool asking;           /* systemd is being asked for the instances. */
+    bool check_edits;      /* systemd has reloaded since the files were last compared. */
 };
 
 /* When fleetd started, this template was installed. */

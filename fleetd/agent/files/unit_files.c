@@ -3,7 +3,6 @@
 
 #include "fleetd/agent/files/unit_files.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -14,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
@@ -23,7 +23,7 @@
 
 #define TEMPORARY_PREFIX ".fleet-"
 
-static int make_directories(const char *path)
+int agent_files_make_directories(const char *path)
 {
     _cleanup_(freep) char *part = xstrdup(path);
     int r;
@@ -44,7 +44,7 @@ int agent_files_open(const char *directory, int *ret, struct err *err)
 {
     int r, fd;
 
-    r = make_directories(directory);
+    r = agent_files_make_directories(directory);
     if (r < 0)
         return err_set(err, r, "cannot create the units directory %s: %s", directory, strerror(-r));
     fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -54,48 +54,11 @@ int agent_files_open(const char *directory, int *ret, struct err *err)
     return 0;
 }
 
-static int read_all(int fd, char *text, size_t limit, size_t *ret_size)
-{
-    size_t size = 0;
-
-    while (size < limit) {
-        ssize_t n = read(fd, text + size, limit - size);
-
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return -errno;
-        if (n == 0)
-            break;
-        size += (size_t)n;
-    }
-    *ret_size = size;
-    return 0;
-}
-
-/* Reads at most UNIT_FILE_SIZE_MAX bytes. -EBADF: the file is no regular file, or is too big, so the agent
- * has not written it. */
+/* Reads at most UNIT_FILE_SIZE_MAX bytes. The agent has not written a larger file, or one that is not
+ * regular. */
 static int read_file(int directory, const char *name, char **ret_text, size_t *ret_size)
 {
-    _cleanup_(closep) int fd = openat(directory, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-    _cleanup_(freep) char *text = NULL;
-    struct stat st;
-    size_t size = 0;
-    int r;
-
-    if (fd < 0)
-        return errno == ELOOP ? -EBADF : -errno;
-    if (fstat(fd, &st) < 0)
-        return -errno;
-    if (!S_ISREG(st.st_mode) || st.st_size > UNIT_FILE_SIZE_MAX)
-        return -EBADF;
-    text = xmalloc((size_t)st.st_size + 1);
-    r = read_all(fd, text, (size_t)st.st_size, &size);
-    if (r < 0)
-        return r;
-    *ret_text = TAKE_PTR(text);
-    *ret_size = size;
-    return 0;
+    return file_read_at(directory, name, FILE_NO_LINK | FILE_REGULAR, UNIT_FILE_SIZE_MAX, ret_text, ret_size);
 }
 
 static bool is_same_time(const struct timespec *a, const struct timespec *b)
@@ -203,21 +166,14 @@ int agent_files_scan(int fd, const char *directory,
                      void (*each)(const char *name, const char *text, size_t size, void *data), void *data,
                      struct err *err)
 {
-    _cleanup_(closep) int own = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    _cleanup_(closedirp) DIR *dir = own < 0 ? NULL : fdopendir(own);
+    _cleanup_(closedirp) DIR *dir = directory_open_at(fd, ".", 0);
     _cleanup_(freep) char *first = NULL;
     size_t foreign = 0;
-    struct dirent *entry;
 
-    if (dir == NULL)
-        return err_set(err, -errno, "cannot read the units directory %s: %s", directory, strerror(errno));
-    own = -1; /* fdopendir() owns it. */
-    while (errno = 0, (entry = readdir(dir)) != NULL) {
+    DIRECTORY_FOREACH (entry, dir) {
         _cleanup_(freep) char *text = NULL;
         size_t size = 0;
 
-        if (streq(entry->d_name, ".") || streq(entry->d_name, ".."))
-            continue;
         if (str_has_prefix(entry->d_name, TEMPORARY_PREFIX)) {
             unlinkat(fd, entry->d_name, 0);
         } else if (is_our_name(entry->d_name) && read_file(fd, entry->d_name, &text, &size) >= 0) {
@@ -323,9 +279,8 @@ void agent_files_links(const char *links, const char *directory, void (*each)(co
                        void *data)
 {
     _cleanup_(closedirp) DIR *dir = opendir(links);
-    struct dirent *entry;
 
-    while (dir != NULL && (entry = readdir(dir)) != NULL) {
+    DIRECTORY_FOREACH (entry, dir) {
         _cleanup_(freep) char *path = xasprintf("%s/%s", directory, entry->d_name);
 
         if (is_our_name(entry->d_name) && agent_files_leads_to(dirfd(dir), entry->d_name, path))
@@ -368,12 +323,11 @@ void agent_files_unlink(const char *links, const char *directory, const char *na
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name),
                           *link = xasprintf("%s/%s", links, name);
     _cleanup_(closedirp) DIR *dir = NULL;
-    struct dirent *entry;
 
     if (!agent_files_leads_to(AT_FDCWD, link, path))
         return; /* The usual case: systemd has removed the unit's links. */
     dir = opendir(links);
-    while (dir != NULL && (entry = readdir(dir)) != NULL) {
+    DIRECTORY_FOREACH (entry, dir) {
         _cleanup_(freep) char *inner = xasprintf("%s/%s", entry->d_name, name);
 
         if (agent_files_leads_to(dirfd(dir), entry->d_name, path))

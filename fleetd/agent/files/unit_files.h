@@ -12,6 +12,9 @@
 #include "base/err.h"
 #include "units/file.h"
 
+/* Like "mkdir -p", with mode 0755. */
+int agent_files_make_directories(const char *path);
+
 /* Opens the directory, and creates it and its parents with mode 0755 if they are missing. The caller
  * closes *ret. */
 int agent_files_open(const char *directory, int *ret, struct err *err);

@@ -7,7 +7,6 @@
  * It is linked statically, so it also runs in the unit's RootDirectory=. */
 #include <config.h>
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <getopt.h>
@@ -24,6 +23,8 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/file.h"
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetd/agent/health/probe.h"
@@ -219,11 +220,8 @@ static void watch_liveness(struct checker *c)
 static bool read_proc(const char *pid, const char *name, char ret[static PROC_TEXT_MAX])
 {
     _cleanup_(freep) char *path = xasprintf("/proc/%s/%s", pid, name);
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    const ssize_t size = fd < 0 ? -1 : read(fd, ret, PROC_TEXT_MAX - 1);
 
-    ret[size > 0 ? size : 0] = '\0';
-    return size > 0;
+    return file_read_head(path, ret, PROC_TEXT_MAX) > 0;
 }
 
 static bool is_like_self(const char *pid, const char *name)
@@ -236,19 +234,17 @@ static bool is_like_self(const char *pid, const char *name)
 /* Ends the unit's checker, so that it does not take a slow stop for a failure. */
 static int stop_checker(void)
 {
-    DIR *proc = opendir("/proc");
-    const struct dirent *entry;
+    _cleanup_(closedirp) DIR *proc = opendir("/proc");
 
     if (proc == NULL)
         return EXIT_FAILURE;
-    while ((entry = readdir(proc)) != NULL) {
+    DIRECTORY_FOREACH (entry, proc) {
         const pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
 
         if (pid > 1 && pid != getpid() && is_like_self(entry->d_name, "comm") &&
             is_like_self(entry->d_name, "cgroup"))
             kill(pid, SIGKILL);
     }
-    closedir(proc);
     return EXIT_SUCCESS;
 }
 

@@ -3,7 +3,6 @@
 
 #include "fleetd/agent/jobs/run_files.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
@@ -22,14 +22,10 @@
 
 static bool read_at(int directory, const char *invocation, struct agent_run *ret)
 {
-    _cleanup_(closep) int fd = openat(directory, invocation, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     char text[RUN_NOTE_SIZE];
-    ssize_t size = fd < 0 ? -1 : read(fd, text, sizeof text - 1);
 
-    if (size <= 0)
-        return false;
-    text[size] = '\0';
-    return run_note_parse(text, ret) && streq(ret->invocation, invocation);
+    return file_read_head_at(directory, invocation, FILE_NO_LINK | FILE_REGULAR, text, sizeof text) > 0 &&
+           run_note_parse(text, ret) && streq(ret->invocation, invocation);
 }
 
 static void remove_leftover(int directory, const char *name)
@@ -43,15 +39,14 @@ static void remove_leftover(int directory, const char *name)
 int run_files_open(const char *directory, void (*each)(const struct agent_run *run, void *data), void *data,
                    struct err *err)
 {
-    DIR *dir = opendir(directory);
-    const struct dirent *entry;
+    _cleanup_(closedirp) DIR *dir = opendir(directory);
     struct agent_run run;
 
     if (dir == NULL && errno == ENOENT)
         return 0;
     if (dir == NULL)
         return err_set(err, -errno, "cannot open %s: %s", directory, strerror(errno));
-    while ((entry = readdir(dir)) != NULL) {
+    DIRECTORY_FOREACH (entry, dir) {
         if (str_has_suffix(entry->d_name, NEW_SUFFIX)) {
             remove_leftover(dirfd(dir), entry->d_name);
         } else if (!run_note_is_hex(entry->d_name, RUN_INVOCATION_SIZE - 1)) {
@@ -63,7 +58,6 @@ int run_files_open(const char *directory, void (*each)(const struct agent_run *r
             unlinkat(dirfd(dir), entry->d_name, 0);
         }
     }
-    closedir(dir);
     return 0;
 }
 

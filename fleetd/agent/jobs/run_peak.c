@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/systemd/call.h"
 
@@ -17,30 +18,26 @@
 #define INTERVAL_MAX_MS 1000u
 
 struct run_peak {
-    char *unit, *path;
+    char *path;
     uint64_t first_ms, next_ms;
-    UT_hash_handle hh;
 };
 
 static void peak_free(struct agent *agent, struct run_peak *peak)
 {
-    HASH_DEL(agent->runs.peaks, peak);
-    free(peak->unit);
     free(peak->path);
-    free(peak);
+    name_map_remove(&agent->runs.peaks, peak);
 }
 
 /* Returns false if the run has ended, or the kernel has no figure for it. */
 static bool sample(struct agent *agent, struct run_peak *peak)
 {
-    const struct local_unit *unit = agent_find(agent, peak->unit);
+    const struct local_unit *unit = agent_find(agent, name_map_name(peak));
     const uint64_t now = uv_now(agent->loop), tenth = (now - peak->first_ms) / 10;
-    _cleanup_(fclosep) FILE *f = fopen(peak->path, "re");
     char text[32];
     uint64_t bytes;
 
-    if (unit == NULL || unit->watch == NULL || unit->watch->has_ended || f == NULL ||
-        fgets(text, sizeof text, f) == NULL)
+    if (unit == NULL || unit->watch == NULL || unit->watch->has_ended ||
+        file_read_head(peak->path, text, sizeof text) <= 0)
         return false;
     bytes = strtoull(text, NULL, 10);
     if (bytes > unit->watch->memory_peak)
@@ -56,9 +53,8 @@ static void on_timer(uv_timer_t *timer)
     struct agent *agent = timer->data;
     const uint64_t now = uv_now(agent->loop);
     uint64_t next_ms = UINT64_MAX;
-    struct run_peak *peak, *tmp;
 
-    HASH_ITER (hh, agent->runs.peaks, peak, tmp)
+    NAME_MAP_FOREACH (struct run_peak, peak, &agent->runs.peaks)
         if (peak->next_ms < now + INTERVAL_MIN_MS && !sample(agent, peak))
             peak_free(agent, peak);
         else if (peak->next_ms < next_ms)
@@ -79,14 +75,11 @@ static void on_group(struct systemd_call *call, sd_bus_message *m, const sd_bus_
         (name = strrchr(group, '/')) == NULL)
         return;
     name += name[1] == '_' ? 2 : 1;
-    HASH_FIND_STR(agent->runs.peaks, name, peak);
-    if (peak != NULL) /* Of an earlier run. */
-        peak_free(agent, peak);
-    peak = NEW0(struct run_peak);
-    peak->unit = xstrdup(name);
+    peak = NAME_MAP_ENSURE(&agent->runs.peaks, name, struct run_peak);
+    free(peak->path); /* Of an earlier run. */
+    peak->next_ms = 0;
     peak->path = xasprintf("/sys/fs/cgroup%s/memory.peak", group);
     peak->first_ms = uv_now(agent->loop);
-    HASH_ADD_KEYPTR(hh, agent->runs.peaks, peak->unit, strlen(peak->unit), peak);
     uv_timer_start(&agent->runs.sample, on_timer, 0, 0);
 }
 
@@ -99,15 +92,13 @@ void run_peak_follow(struct agent *agent, struct local_unit *unit)
         systemd_send(agent, systemd_new_get_service(agent, unit->name, "ControlGroup"), on_group, NULL, 0);
         return;
     }
-    HASH_FIND_STR(agent->runs.peaks, unit->name, peak);
+    peak = name_map_get(&agent->runs.peaks, unit->name);
     if (peak != NULL)
         sample(agent, peak);
 }
 
 void run_peak_done(struct agent *agent)
 {
-    struct run_peak *peak, *tmp;
-
-    HASH_ITER (hh, agent->runs.peaks, peak, tmp)
+    NAME_MAP_FOREACH (struct run_peak, peak, &agent->runs.peaks)
         peak_free(agent, peak);
 }

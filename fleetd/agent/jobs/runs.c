@@ -24,13 +24,13 @@
 static struct agent_run *find_run(const struct agent *agent, const char *invocation,
                                   struct unit_runs **ret_runs)
 {
-    struct run_place *place;
+    struct unit_runs **found = name_map_get(&agent->runs.invocations, invocation),
+                     *runs = found != NULL ? *found : NULL;
 
-    HASH_FIND_STR(agent->runs.places, invocation, place);
-    *ret_runs = place != NULL ? place->runs : NULL;
-    for (size_t i = 0; place != NULL && i < place->runs->count; i++)
-        if (streq(place->runs->items[i].invocation, invocation))
-            return &place->runs->items[i];
+    *ret_runs = runs;
+    for (size_t i = 0; runs != NULL && i < runs->count; i++)
+        if (streq(runs->items[i].invocation, invocation))
+            return &runs->items[i];
     return NULL;
 }
 
@@ -49,21 +49,10 @@ static void on_sync(uv_timer_t *timer)
     strlist_done(unsynced);
 }
 
-static struct unit_runs *runs_find(const struct agent *agent, const char *unit)
-{
-    struct unit_runs *runs;
-
-    HASH_FIND_STR(agent->runs.units, unit, runs);
-    return runs;
-}
-
 static void remove_run(struct agent *agent, struct unit_runs *runs, size_t index)
 {
-    struct run_place *place;
-
-    HASH_FIND_STR(agent->runs.places, runs->items[index].invocation, place);
-    HASH_DEL(agent->runs.places, place);
-    free(place);
+    name_map_remove(&agent->runs.invocations,
+                    name_map_get(&agent->runs.invocations, runs->items[index].invocation));
     runs->count--;
     memmove(&runs->items[index], &runs->items[index + 1], (runs->count - index) * sizeof *runs->items);
 }
@@ -72,10 +61,8 @@ static void runs_free(struct agent *agent, struct unit_runs *runs)
 {
     while (runs->count > 0)
         remove_run(agent, runs, runs->count - 1);
-    HASH_DEL(agent->runs.units, runs);
-    free(runs->unit);
     free(runs->items);
-    free(runs);
+    name_map_remove(&agent->runs.units, runs);
 }
 
 /* Forgets the oldest run, but a success only if there is nothing else. */
@@ -93,30 +80,16 @@ static void drop_oldest(struct agent *agent, struct unit_runs *runs)
 /* Forgets the runs of the unit that has left this host first, if there are too many such units. */
 static void limit_left(struct agent *agent)
 {
-    struct unit_runs *runs, *tmp;
-
-    if (HASH_COUNT(agent->runs.units) <= HASH_COUNT(agent->units) + LEFT_MAX)
+    if (name_map_count(&agent->runs.units) <= HASH_COUNT(agent->units) + LEFT_MAX)
         return;
-    HASH_ITER (hh, agent->runs.units, runs, tmp) {
-        if (agent_find(agent, runs->unit) != NULL)
+    NAME_MAP_FOREACH (struct unit_runs, runs, &agent->runs.units) {
+        if (agent_find(agent, name_map_name(runs)) != NULL)
             continue;
         while (runs->count > 0)
             drop_oldest(agent, runs);
         runs_free(agent, runs);
         return;
     }
-}
-
-static struct unit_runs *runs_get(struct agent *agent, const char *unit)
-{
-    struct unit_runs *runs = runs_find(agent, unit);
-
-    if (runs != NULL)
-        return runs;
-    runs = NEW0(struct unit_runs);
-    runs->unit = xstrdup(unit);
-    HASH_ADD_KEYPTR(hh, agent->runs.units, runs->unit, strlen(runs->unit), runs);
-    return runs;
 }
 
 static void find_planned_time(const struct agent *agent, struct agent_run *run)
@@ -131,16 +104,12 @@ static void find_planned_time(const struct agent *agent, struct agent_run *run)
 static void keep(struct agent *agent, const struct agent_run *run)
 {
     struct unit_runs *runs;
-    struct run_place *place;
     size_t at;
 
     if (find_run(agent, run->invocation, &runs) != NULL)
         return;
-    runs = runs_get(agent, run->unit);
-    place = NEW0(struct run_place);
-    place->runs = runs;
-    memcpy(place->invocation, run->invocation, sizeof place->invocation);
-    HASH_ADD_STR(agent->runs.places, invocation, place);
+    runs = NAME_MAP_ENSURE(&agent->runs.units, run->unit, struct unit_runs);
+    *NAME_MAP_ENSURE(&agent->runs.invocations, run->invocation, struct unit_runs *) = runs;
     if (runs->count == RUNS_MAX)
         drop_oldest(agent, runs);
     GROW(runs->items, runs->capacity, runs->count + 1);
@@ -192,7 +161,7 @@ static bool is_success_of(const struct agent_run *run, const struct local_unit *
 /* Removes the notes of noted successes, unless the share still has this launch of the job. */
 static void tidy(struct agent *agent, struct unit_runs *runs)
 {
-    const struct local_unit *unit = agent_find(agent, runs->unit);
+    const struct local_unit *unit = agent_find(agent, name_map_name(runs));
 
     for (size_t i = runs->count; i-- > 0;) {
         const bool is_needed = unit != NULL && (unit->desired == AGENT_DESIRED_UNKNOWN ||
@@ -234,7 +203,7 @@ static bool has_succeeded(const struct unit_runs *runs, const struct local_unit 
 
 void agent_runs_update_unit(struct agent *agent, struct local_unit *unit)
 {
-    struct unit_runs *runs = agent->runs.units == NULL ? NULL : runs_find(agent, unit->name);
+    struct unit_runs *runs = name_map_get(&agent->runs.units, unit->name);
 
     unit->has_succeeded = unit->is_job && runs != NULL && has_succeeded(runs, unit);
     if (runs != NULL)
@@ -262,7 +231,7 @@ static Fleet__Run *run_message(struct unit_report *report, struct agent_run *run
 
 void agent_runs_fill_report(const struct agent *agent, struct unit_report *report)
 {
-    struct unit_runs *runs = runs_find(agent, report->message.name);
+    struct unit_runs *runs = name_map_get(&agent->runs.units, report->message.name);
 
     if (runs == NULL)
         return;
@@ -278,14 +247,12 @@ void agent_runs_fill_report(const struct agent *agent, struct unit_report *repor
 
 void agent_runs_report_left(const struct agent *agent, bool all, agent_report_handler *each, void *data)
 {
-    struct unit_runs *runs, *tmp;
-
-    HASH_ITER (hh, agent->runs.units, runs, tmp) {
+    NAME_MAP_FOREACH (struct unit_runs, runs, &agent->runs.units) {
         _cleanup_(unit_report_done) struct unit_report report = {.message = FLEET__UNIT_REPORT__INIT};
 
-        if (runs->count == 0 || (!all && !runs->unreported) || agent_find(agent, runs->unit) != NULL)
+        if (runs->count == 0 || (!all && !runs->unreported) || agent_find(agent, name_map_name(runs)) != NULL)
             continue;
-        report.message.name = runs->unit;
+        report.message.name = (char *)name_map_name(runs);
         report.message.gone = true;
         agent_runs_fill_report(agent, &report);
         each(&report.message, data);
@@ -374,9 +341,7 @@ int agent_runs_close(struct agent *agent)
 
 void agent_runs_done(struct agent *agent)
 {
-    struct unit_runs *runs, *tmp;
-
-    HASH_ITER (hh, agent->runs.units, runs, tmp)
+    NAME_MAP_FOREACH (struct unit_runs, runs, &agent->runs.units)
         runs_free(agent, runs);
     run_peak_done(agent);
     strlist_done(&agent->runs.unsynced);

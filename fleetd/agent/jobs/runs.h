@@ -11,44 +11,34 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include <uthash.h>
 #include <uv.h>
 
+#include "base/name_map.h"
 #include "base/str.h"
 #include "fleetd/agent/jobs/run_note.h"
 #include "fleetd/agent/report.h"
 
 struct local_unit;
-struct run_peak;
 struct run_work;
 
 /* The runs of one unit, which need not be on this host any more. */
 struct unit_runs {
-    char *unit;
     /* Those that the leader is yet to note, and successes whose notes are still needed; the oldest first. */
     struct agent_run *items;
     size_t count, capacity;
     bool unreported;
-    UT_hash_handle hh;
-};
-
-/* Where a run is kept. */
-struct run_place {
-    char invocation[RUN_INVOCATION_SIZE];
-    struct unit_runs *runs;
-    UT_hash_handle hh;
 };
 
 struct agent_runs {
-    char *directory; /* Of the notes; NULL: there are none. */
-    struct unit_runs *units;
-    struct run_place *places; /* By the invocation. */
+    char *directory;             /* Of the notes; NULL: there are none. */
+    struct name_map units;       /* Of struct unit_runs. */
+    struct name_map invocations; /* For each run, a pointer to the struct unit_runs that has it. */
     /* Successes since the last sync. A power cut could take away the notes of those that the leader has not
      * noted. */
     struct strlist unsynced;
-    uv_timer_t sync;        /* Fires when the leader should have noted them. */
-    struct run_peak *peaks; /* Of running jobs, by the unit (run_peak.h). */
-    uv_timer_t sample;      /* Fires when the next one is due. */
+    uv_timer_t sync;       /* Fires when the leader should have noted them. */
+    struct name_map peaks; /* Of running jobs, by the unit (run_peak.h). */
+    uv_timer_t sample;     /* Fires when the next one is due. */
     struct run_work *waiting;
     bool works; /* A thread is busy with the directory. */
 };

@@ -15,6 +15,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "fleetd/agent/files/unit_files.h"
 
 #define STAMPS "/var/lib/systemd/timers"
 
@@ -47,19 +48,6 @@ uint64_t timer_stamp_read(bool user, const char *timer, uint64_t token)
     return (uint64_t)st.st_mtim.tv_sec * 1000 + (uint64_t)st.st_mtim.tv_nsec / 1000000;
 }
 
-static int make_directories(const char *path)
-{
-    _cleanup_(freep) char *parent = xstrdup(path);
-    char *slash = strrchr(parent, '/');
-    int r = file_make_directory(path);
-
-    if (r != -ENOENT || slash == NULL || slash == parent)
-        return r;
-    *slash = '\0';
-    r = make_directories(parent);
-    return r < 0 ? r : file_make_directory(path);
-}
-
 static int write_stamp(const char *path, uint64_t token, uint64_t ms)
 {
     const struct timespec time = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000 * 1000000)};
@@ -86,7 +74,7 @@ int timer_stamp_write(bool user, const char *timer, uint64_t token, uint64_t wal
     if (directory == NULL)
         return 0;
     path = xasprintf("%s/stamp-%s", directory, timer);
-    r = make_directories(directory);
+    r = agent_files_make_directories(directory);
     if (r >= 0)
         r = write_stamp(path, token, wall_ms);
     if (r < 0)

@@ -16,6 +16,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/str.h"
 
 #define TCP_LISTEN_STATE 0x0a
@@ -129,22 +130,21 @@ static bool is_manager(const char *name)
 static bool search_below(int parent, const char *name, bool is_inside, unsigned depth,
                          struct group_search *search)
 {
-    const int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    _cleanup_(closedirp) DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
-    const struct dirent *entry;
+    _cleanup_(closedirp) DIR *dir = depth < GROUP_DEPTH_MAX ? directory_open_at(parent, name, 0) : NULL;
 
-    while (dir != NULL && depth < GROUP_DEPTH_MAX && (entry = readdir(dir)) != NULL) {
+    DIRECTORY_FOREACH (entry, dir) {
         const char *child = entry->d_name;
         /* systemd puts "_" before a name that could be one of the kernel's. */
         const bool is_service = streq(child + (child[0] == '_'), search->service),
                    counts = is_inside || is_service || is_container(child) ||
                             (search->is_roots && is_manager(child));
 
-        if (entry->d_type != DT_DIR || streq(child, ".") || streq(child, ".."))
+        if (entry->d_type != DT_DIR)
             continue;
         search->has_service = search->has_service || is_service;
-        if ((counts && entry->d_ino == search->group) || ((counts || str_has_suffix(child, ".slice")) &&
-                                                          search_below(fd, child, counts, depth + 1, search)))
+        if ((counts && entry->d_ino == search->group) ||
+            ((counts || str_has_suffix(child, ".slice")) &&
+             search_below(dirfd(dir), child, counts, depth + 1, search)))
             return true;
     }
     return false;

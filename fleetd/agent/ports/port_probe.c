@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "base/log.h"
 
 #define LOCAL_PORT_RANGE "/proc/sys/net/ipv4/ip_local_port_range"
@@ -38,11 +39,10 @@ bool port_is_free(unsigned port)
 
 void port_check_range(unsigned first, unsigned last)
 {
-    _cleanup_(fclosep) FILE *file = fopen(LOCAL_PORT_RANGE, "re");
     unsigned long low, high;
     char line[64], *rest;
 
-    if (file == NULL || fgets(line, sizeof line, file) == NULL)
+    if (file_read_head(LOCAL_PORT_RANGE, line, sizeof line) <= 0)
         return;
     low = strtoul(line, &rest, 10);
     high = strtoul(rest, NULL, 10);

@@ -3,7 +3,6 @@
 
 #include "fleetd/agent/prepare/helper_io.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -15,6 +14,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "fleetd/agent/files/unit_files.h"
 #include "fleetd/agent/prepare/helper.h"
@@ -32,17 +32,12 @@
 /* Returns NULL if the file is missing, or is no helper's. */
 static char *read_own(int directory, const char *name)
 {
-    _cleanup_(closep) int fd = openat(directory, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     _cleanup_(freep) char *text = NULL;
-    struct stat st;
 
-    if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) || st.st_size > (off_t)2 * UNIT_FILE_SIZE_MAX)
+    if (file_read_at(directory, name, FILE_NO_LINK | FILE_REGULAR, 2 * (size_t)UNIT_FILE_SIZE_MAX, &text,
+                     NULL) < 0)
         return NULL;
-    text = xcalloc((size_t)st.st_size + 1, 1);
-    if (read(fd, text, (size_t)st.st_size) != st.st_size || !str_has_prefix(text, HEADER) ||
-        strchr(text, '\n') == NULL)
-        return NULL;
-    return TAKE_PTR(text);
+    return str_has_prefix(text, HEADER) && strchr(text, '\n') != NULL ? TAKE_PTR(text) : NULL;
 }
 
 /* A link to /dev/null in the helper's own drop-in directory hides the file of that name. */
@@ -104,9 +99,8 @@ void helper_file_remove(const char *directory, const char *name)
 void helper_files_scan(const char *directory, helper_file_found *found, void *data)
 {
     _cleanup_(closedirp) DIR *dir = opendir(directory);
-    const struct dirent *entry;
 
-    while (dir != NULL && (entry = readdir(dir)) != NULL) {
+    DIRECTORY_FOREACH (entry, dir) {
         const bool has_prefix =
             str_has_prefix(entry->d_name, HELPER_PREPARE) || str_has_prefix(entry->d_name, HELPER_SURGE);
         _cleanup_(freep) char *file = has_prefix ? read_own(dirfd(dir), entry->d_name) : NULL;

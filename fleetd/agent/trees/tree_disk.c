@@ -3,7 +3,6 @@
 
 #include "fleetd/agent/trees/tree_disk.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <fts.h>
 #include <inttypes.h>
@@ -16,6 +15,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/hex.h"
 #include "base/log.h"
@@ -26,15 +26,6 @@
 #define LARGE_NAME  ".large"
 #define PART_SUFFIX ".part"
 #define READ_SIZE   ((size_t)64 * 1024)
-
-static void list_names(const char *directory, struct strlist *ret)
-{
-    _cleanup_(closedirp) DIR *dir = opendir(directory);
-    const struct dirent *entry;
-
-    while (dir != NULL && (entry = readdir(dir)) != NULL)
-        strlist_add(ret, entry->d_name);
-}
 
 /* Calls 'visit' for all entries, for a directory after those in it. Returns the first error. */
 static int walk(const char *path, int (*visit)(const char *path, bool is_directory))
@@ -167,12 +158,11 @@ int tree_disk_build(const char *directory, const char *hash, const struct manife
 
 void tree_disk_list(const char *directory, struct strlist *ret)
 {
-    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(closedirp) DIR *dir = opendir(directory);
 
-    list_names(directory, &names);
-    for (size_t i = 0; i < names.count; i++)
-        if (file_hash_is_valid(names.items[i]))
-            strlist_add(ret, names.items[i]);
+    DIRECTORY_FOREACH (entry, dir)
+        if (file_hash_is_valid(entry->d_name))
+            strlist_add(ret, entry->d_name);
 }
 
 void tree_disk_discard(const char *directory, const char *hash)
@@ -243,34 +233,34 @@ int tree_disk_end_large(const char *directory, const char *name, int fd, bool is
 static void sweep_large(const char *directory, const struct strlist *keep)
 {
     _cleanup_(freep) char *large = xasprintf("%s/" LARGE_NAME, directory);
-    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(closedirp) DIR *dir = opendir(large);
 
-    list_names(large, &names);
-    for (size_t i = 0; i < names.count; i++) {
-        _cleanup_(freep) char *path = xasprintf("%s/%s", large, names.items[i]);
+    DIRECTORY_FOREACH (entry, dir) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", large, entry->d_name),
+                              *name = xstrdup(entry->d_name);
         struct stat st;
 
-        if (str_has_suffix(names.items[i], PART_SUFFIX))
-            *strrchr(names.items[i], '.') = '\0';
-        if (lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink == 1 &&
-            !strlist_has(keep, names.items[i]))
+        if (str_has_suffix(name, PART_SUFFIX))
+            *strrchr(name, '.') = '\0';
+        if (lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink == 1 && !strlist_has(keep, name))
             unlink(path);
     }
 }
 
 void tree_disk_sweep(const char *directory, const struct strlist *keep)
 {
-    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(closedirp) DIR *dir = opendir(directory);
+    _cleanup_(strlist_done) struct strlist old = {0};
 
-    list_names(directory, &names);
+    DIRECTORY_FOREACH (entry, dir)
+        if (str_has_prefix(entry->d_name, OLD_PREFIX) || streq(entry->d_name, NEW_NAME))
+            strlist_take(&old, xasprintf("%s/%s", directory, entry->d_name));
     sync_path(directory); /* After a power cut, a tree that is half deleted must not have its name again. */
-    for (size_t i = 0; i < names.count; i++) {
-        _cleanup_(freep) char *path = xasprintf("%s/%s", directory, names.items[i]);
-        const bool is_old = str_has_prefix(names.items[i], OLD_PREFIX) || streq(names.items[i], NEW_NAME);
-        const int r = is_old ? walk(path, remove_entry) : 0;
+    for (size_t i = 0; i < old.count; i++) {
+        const int r = walk(old.items[i], remove_entry);
 
         if (r < 0)
-            log_warn("Cannot remove %s: %s", path, strerror(-r));
+            log_warn("Cannot remove %s: %s", old.items[i], strerror(-r));
     }
     sweep_large(directory, keep);
 }

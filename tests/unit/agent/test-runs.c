@@ -643,7 +643,7 @@ static void test_a_success_after_a_retry_is_seen(void **state)
             systemd_runs_job_removed(&w.agent, unit, stages[i].job);
     }
     assert_int_equal(told(&w)->result, RUN_SUCCEEDED);
-    assert_string_equal(w.agent.runs.units->items[0].invocation, "2");
+    assert_string_equal(((struct unit_runs *)name_map_first(&w.agent.runs.units))->items[0].invocation, "2");
     end(&w);
 }
 
