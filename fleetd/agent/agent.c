@@ -348,11 +348,9 @@ size_t agent_unit_count(const struct agent *agent)
 
 bool agent_is_informed(const struct agent *agent)
 {
-    struct local_unit *unit, *tmp;
-
     if (!agent->attached)
         return false;
-    HASH_ITER (hh, agent->units, unit, tmp)
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         if (!unit->state.known || systemd_runs_is_being_identified(unit))
             return false;
     return true;
@@ -529,16 +527,6 @@ static void on_closed(struct agent *agent)
         done(data);
 }
 
-static void on_handle_closed(uv_handle_t *handle)
-{
-    agent_part_closed(handle->data);
-}
-
-static void on_part_closed(void *data)
-{
-    agent_part_closed(data);
-}
-
 void agent_close(struct agent *agent, void (*done)(void *data), void *data)
 {
     assert(!agent->closing);
@@ -551,9 +539,9 @@ void agent_close(struct agent *agent, void (*done)(void *data), void *data)
     systemd_start_halfway(agent);
     agent_records_flush(&agent->records);
     agent_detach(agent);
-    uv_close((uv_handle_t *)&agent->idle, on_handle_closed);
-    uv_close((uv_handle_t *)&agent->retry, on_handle_closed);
-    bus_close(agent->bus, on_part_closed, agent);
+    uv_close((uv_handle_t *)&agent->idle, agent_handle_closed);
+    uv_close((uv_handle_t *)&agent->retry, agent_handle_closed);
+    bus_close(agent->bus, agent_part_closed, agent);
     if (agent->clock_watch != NULL)
-        clock_watch_close(agent->clock_watch, on_part_closed, agent);
+        clock_watch_close(agent->clock_watch, agent_part_closed, agent);
 }

@@ -7,7 +7,6 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/reconcile.c fleetd/agent/reconcile.h \
 	fleetd/agent/state.c fleetd/agent/state.h \
 	fleetd/agent/state_file.c fleetd/agent/state_file.h \
-	fleetd/agent/containers/bridges.c fleetd/agent/containers/bridges.h \
 	fleetd/agent/containers/commands.c fleetd/agent/containers/commands.h \
 	fleetd/agent/containers/disk.c fleetd/agent/containers/disk.h \
 	fleetd/agent/containers/generator.c fleetd/agent/containers/generator.h \
@@ -19,22 +18,20 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/containers/owned.c fleetd/agent/containers/owned.h \
 	fleetd/agent/containers/pull.c fleetd/agent/containers/pull.h \
 	fleetd/agent/containers/queries.c fleetd/agent/containers/queries.h \
-	fleetd/agent/containers/resources.c fleetd/agent/containers/resources.h \
-	fleetd/agent/containers/secrets.c fleetd/agent/containers/secrets.h \
+	fleetd/agent/containers/resources.c \
+	fleetd/agent/containers/secrets.c \
 	fleetd/agent/containers/service.c fleetd/agent/containers/service.h \
 	fleetd/agent/containers/state.c fleetd/agent/containers/state.h \
 	fleetd/agent/containers/step.c fleetd/agent/containers/step.h \
 	fleetd/agent/containers/sweep.c fleetd/agent/containers/sweep.h \
 	fleetd/agent/containers/task.c fleetd/agent/containers/task.h \
-	fleetd/agent/containers/unit_image.c fleetd/agent/containers/unit_image.h \
+	fleetd/agent/containers/unit_image.c \
 	fleetd/agent/credentials/credstore.c fleetd/agent/credentials/credstore.h \
 	fleetd/agent/credentials/grant.c fleetd/agent/credentials/grant.h \
-	fleetd/agent/credentials/step.c fleetd/agent/credentials/step.h \
+	fleetd/agent/credentials/step.c \
 	fleetd/agent/credentials/values.c fleetd/agent/credentials/values.h \
-	fleetd/agent/files/aliases.c fleetd/agent/files/aliases.h \
 	fleetd/agent/files/claim.c fleetd/agent/files/claim.h \
 	fleetd/agent/files/dropin.c fleetd/agent/files/dropin.h \
-	fleetd/agent/files/dropin_rule.c fleetd/agent/files/dropin_rule.h \
 	fleetd/agent/files/edited_files.c fleetd/agent/files/edited_files.h \
 	fleetd/agent/files/environment.c fleetd/agent/files/environment.h \
 	fleetd/agent/files/host_unit.c fleetd/agent/files/host_unit.h \
@@ -44,7 +41,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/files/templates.c fleetd/agent/files/templates.h \
 	fleetd/agent/files/unit_files.c fleetd/agent/files/unit_files.h \
 	fleetd/agent/health/probe.c fleetd/agent/health/probe.h \
-	fleetd/agent/health/status.h fleetd/agent/health/step.c fleetd/agent/health/step.h \
+	fleetd/agent/health/status.h fleetd/agent/health/step.c \
 	fleetd/agent/jobs/clock_watch.c fleetd/agent/jobs/clock_watch.h \
 	fleetd/agent/jobs/placeholder.c fleetd/agent/jobs/placeholder.h \
 	fleetd/agent/jobs/planned_time.c fleetd/agent/jobs/planned_time.h \
@@ -69,11 +66,10 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/ports/port_probe.c fleetd/agent/ports/port_probe.h \
 	fleetd/agent/ports/ports.c fleetd/agent/ports/ports.h \
 	fleetd/agent/ports/private_ports.c fleetd/agent/ports/private_ports.h \
-	fleetd/agent/ports/private_state.h \
 	fleetd/agent/ports/private_step.c fleetd/agent/ports/private_step.h \
 	fleetd/agent/ports/surge.c fleetd/agent/ports/surge.h \
 	fleetd/agent/prepare/attempt.c fleetd/agent/prepare/attempt.h \
-	fleetd/agent/prepare/command.c fleetd/agent/prepare/command.h \
+	fleetd/agent/prepare/command.c \
 	fleetd/agent/prepare/files.c fleetd/agent/prepare/files.h \
 	fleetd/agent/prepare/helper.c fleetd/agent/prepare/helper.h \
 	fleetd/agent/prepare/helper_io.c fleetd/agent/prepare/helper_io.h \
@@ -83,7 +79,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/revision.c fleetd/agent/revision.h \
 	fleetd/agent/sandbox.c fleetd/agent/sandbox.h \
 	fleetd/agent/prepare/phase.c fleetd/agent/prepare/phase.h \
-	fleetd/agent/prepare/state_check.c fleetd/agent/prepare/state_check.h \
+	fleetd/agent/prepare/state_check.c \
 	fleetd/agent/prepare/step.c fleetd/agent/prepare/step.h \
 	fleetd/agent/prepare/steps.c fleetd/agent/prepare/steps.h \
 	fleetd/agent/prepare/ties.c fleetd/agent/prepare/ties.h \
@@ -97,7 +93,6 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/systemd/journal_fields.c fleetd/agent/systemd/journal_fields.h \
 	fleetd/agent/systemd/jobs.c fleetd/agent/systemd/jobs.h \
 	fleetd/agent/systemd/link.c fleetd/agent/systemd/link.h \
-	fleetd/agent/systemd/oom.c fleetd/agent/systemd/oom.h \
 	fleetd/agent/systemd/signals.c fleetd/agent/systemd/signals.h \
 	fleetd/agent/systemd/states.c fleetd/agent/systemd/states.h \
 	fleetd/agent/systemd/unload.c fleetd/agent/systemd/unload.h \

@@ -191,9 +191,9 @@ static bool needs_other_dropin(const struct local_unit *unit)
            (unit->is_noted ? unit->generation : 0) != unit->dropin.job;
 }
 
-void agent_facts(const struct local_unit *unit, struct agent_facts *ret)
+struct agent_facts agent_facts(const struct local_unit *unit)
 {
-    *ret = (struct agent_facts){
+    return (struct agent_facts){
         .desired = unit->desired,
         .file = file_of(unit),
         .active = active_of(unit->state.active),
@@ -223,12 +223,17 @@ void agent_facts(const struct local_unit *unit, struct agent_facts *ret)
     };
 }
 
+bool agent_unit_is_up(const struct local_unit *unit)
+{
+    const struct agent_facts facts = agent_facts(unit);
+
+    return agent_facts_up(&facts);
+}
+
 bool agent_unit_restarts_now(const struct local_unit *unit)
 {
-    struct agent_facts facts;
-    enum agent_op op;
+    const struct agent_facts facts = agent_facts(unit);
+    const enum agent_op op = agent_plan_unit(&facts);
 
-    agent_facts(unit, &facts);
-    op = agent_plan_unit(&facts);
     return facts.restart && (op == AGENT_OP_START || op == AGENT_OP_RESTART);
 }

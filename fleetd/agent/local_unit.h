@@ -34,7 +34,8 @@ bool agent_unit_needs_restart(const struct local_unit *unit);
 /* Whether a restart is the unit's next operation: no newer content is to be written or loaded first. */
 bool agent_unit_restarts_now(const struct local_unit *unit);
 
-void agent_facts(const struct local_unit *unit, struct agent_facts *ret);
+struct agent_facts agent_facts(const struct local_unit *unit);
+bool agent_unit_is_up(const struct local_unit *unit); /* See agent_facts_up(). */
 
 /* Whether the leader has sent a revision that is to replace the unit's file. */
 bool agent_unit_has_new_revision(const struct local_unit *unit);

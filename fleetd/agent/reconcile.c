@@ -248,7 +248,7 @@ static bool step_once(struct agent *agent)
         prepare_review_tokens(agent, unit);
         items[count] = (struct agent_plan_item){
             .name = unit->name, .data = unit, .batch = unit->batch, .content = revision_hash(unit->written)};
-        agent_facts(unit, &items[count++].facts);
+        items[count++].facts = agent_facts(unit);
     }
     DL_FOREACH2 (agent->preparing, unit, work.preparing_next)
         if (unit->batch < preparing)
@@ -263,14 +263,12 @@ static bool step_once(struct agent *agent)
 
 static void records_flush(struct agent *agent)
 {
-    struct local_unit *unit, *tmp;
-
     if (!agent_records_is_long(&agent->records, HASH_COUNT(agent->units))) {
         agent_records_flush(&agent->records);
         return;
     }
     agent_records_begin(&agent->records);
-    HASH_ITER (hh, agent->units, unit, tmp)
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         if (unit->record.hash[0] != '\0' || unit->record.generation != 0 || unit->record.displaced)
             agent_records_note(&agent->records, unit->name, &unit->record);
     agent_records_end(&agent->records);

@@ -76,6 +76,12 @@ void agent_wake(struct agent *agent)
         uv_idle_start(&agent->idle, agent->reconcile);
 }
 
+void agent_wake_prepare(void *agent)
+{
+    ((struct agent *)agent)->prepare.changed = true;
+    agent_wake(agent);
+}
+
 void agent_unit_mark_dirty(struct agent *agent, struct local_unit *unit)
 {
     if (!unit->work.dirty) {
@@ -114,16 +120,16 @@ void agent_unit_save_record(struct agent *agent, struct local_unit *unit)
     agent_wake(agent);
 }
 
-void agent_unit_log(const struct local_unit *unit, int priority, const char *format, ...)
+void agent_log(const char *unit, int priority, const char *format, ...)
 {
-    _cleanup_(freep) char *field = xasprintf("UNIT=%s", unit->name);
+    _cleanup_(freep) char *field = xasprintf("UNIT=%s", unit);
     _cleanup_(freep) char *message = NULL;
     va_list ap;
 
     va_start(ap, format);
     message = xvasprintf(format, ap);
     va_end(ap);
-    log_message(priority, log_fields(field), "%s: %s", unit->name, message);
+    log_message(priority, log_fields(field), "%s: %s", unit, message);
 }
 
 static void set_preparing(struct agent *agent, struct local_unit *unit, bool preparing)
@@ -157,9 +163,8 @@ static void on_retry(uv_timer_t *timer);
 static void retry_arm(struct agent *agent)
 {
     uint64_t first = UINT64_MAX, now = uv_now(agent->loop);
-    struct local_unit *unit, *tmp;
 
-    HASH_ITER (hh, agent->units, unit, tmp)
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         if (unit->work.retry_at_ms != 0 && unit->work.retry_at_ms < first)
             first = unit->work.retry_at_ms;
     if (first == UINT64_MAX)
@@ -172,9 +177,8 @@ static void on_retry(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
     uint64_t now = uv_now(agent->loop);
-    struct local_unit *unit, *tmp;
 
-    HASH_ITER (hh, agent->units, unit, tmp) {
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next) {
         if (unit->work.retry_at_ms == 0 || unit->work.retry_at_ms > now)
             continue;
         unit->work.retry_at_ms = 0;
@@ -221,8 +225,8 @@ void agent_unit_fail(struct agent *agent, struct local_unit *unit, const char *v
     unit->work.retry_ms = unit->work.retry_ms == 0 ? AGENT_RETRY_MIN_MS : unit->work.retry_ms * 2;
     if (unit->work.retry_ms > AGENT_RETRY_MAX_MS)
         unit->work.retry_ms = AGENT_RETRY_MAX_MS;
-    agent_unit_log(unit, again ? LOG_DEBUG : LOG_WARNING, "%s; retrying in %" PRIu64 " s", error,
-                   unit->work.retry_ms / 1000);
+    agent_log(unit->name, again ? LOG_DEBUG : LOG_WARNING, "%s; retrying in %" PRIu64 " s", error,
+              unit->work.retry_ms / 1000);
     agent_unit_pause(agent, unit, unit->work.retry_ms);
 }
 
@@ -295,10 +299,8 @@ void agent_units_set_busy(struct agent *agent, struct local_unit *const *units, 
 
 void agent_check_all(struct agent *agent)
 {
-    struct local_unit *unit, *tmp;
-
     agent->templates.check_edits = true;
-    HASH_ITER (hh, agent->units, unit, tmp) {
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next) {
         if (unit->written == NULL && !unit->file.is_missing)
             continue; /* systemd has never seen it. */
         unit->state.known = false;
@@ -325,8 +327,15 @@ void agent_renew_directory(struct agent *agent)
     agent->directory_fd = fd;
 }
 
-void agent_part_closed(struct agent *agent)
+void agent_part_closed(void *data)
 {
+    struct agent *agent = data;
+
     if (--agent->open_parts == 0)
         agent->on_closed(agent);
+}
+
+void agent_handle_closed(uv_handle_t *handle)
+{
+    agent_part_closed(handle->data);
 }

@@ -28,7 +28,7 @@
 #include "fleetd/agent/lease/lease.h"
 #include "fleetd/agent/plan.h"
 #include "fleetd/agent/ports/port_pool.h"
-#include "fleetd/agent/ports/private_state.h"
+#include "fleetd/agent/ports/private_ports.h"
 #include "fleetd/agent/prepare/helper.h"
 #include "fleetd/agent/revision.h"
 #include "fleetd/agent/state_file.h"
@@ -348,6 +348,7 @@ void agent_unit_free(struct agent *agent, struct local_unit *unit);
 
 /* Runs reconcile.c in this loop turn. */
 void agent_wake(struct agent *agent);
+void agent_wake_prepare(void *agent); /* Also runs the prepare phase. */
 
 /* The unit's facts have changed: plan it again. */
 void agent_unit_mark_dirty(struct agent *agent, struct local_unit *unit);
@@ -388,8 +389,7 @@ void agent_unit_pause(struct agent *agent, struct local_unit *unit, uint64_t ms)
 void agent_unit_reset_retry(struct local_unit *unit);
 
 /* Logs a message about the unit, with its name and the journal field UNIT=. */
-void agent_unit_log(const struct local_unit *unit, int priority, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+void agent_log(const char *unit, int priority, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 /* systemd's states may have changed without a signal: ask for the states of all units. */
 void agent_check_all(struct agent *agent);
@@ -397,5 +397,6 @@ void agent_check_all(struct agent *agent);
 /* Makes the directory of the unit files again if somebody has removed it. */
 void agent_renew_directory(struct agent *agent);
 
-/* One part of agent_close() has ended. */
-void agent_part_closed(struct agent *agent);
+/* One part of agent_close() has ended. The 'data' is the agent. */
+void agent_part_closed(void *data);
+void agent_handle_closed(uv_handle_t *handle);

@@ -15,7 +15,6 @@
 #include "base/cleanup.h"
 #include "fleetd/agent/credentials/credstore.h"
 #include "fleetd/agent/credentials/values.h"
-#include "fleetd/agent/files/aliases.h"
 #include "fleetd/agent/files/host_dropins.h"
 #include "fleetd/agent/files/host_unit.h"
 #include "fleetd/agent/files/log_limit.h"

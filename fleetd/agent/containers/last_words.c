@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/utf8.h"
+#include "fleetd/agent/systemd/journal_fields.h"
 
 #define WORDS_MAX   300u  /* Bytes. */
 #define ENTRIES_MAX 4096u /* The most journal entries that one search reads. */
@@ -61,12 +62,7 @@ static char *read_value(sd_journal *journal, const char *field)
 /* Moves to the previous entry, if that is of this boot and not older than 'since_us'. */
 static bool step_back(sd_journal *journal, uint64_t since_us)
 {
-    sd_id128_t boot, entry_boot;
-    uint64_t time_us;
-
-    return sd_journal_previous(journal) > 0 && sd_id128_get_boot(&boot) >= 0 &&
-           sd_journal_get_monotonic_usec(journal, &time_us, &entry_boot) >= 0 &&
-           sd_id128_equal(boot, entry_boot) && time_us >= since_us;
+    return sd_journal_previous(journal) > 0 && journal_entry_is_since(journal, since_us);
 }
 
 /* Only root's entries count: any user can send these fields. */

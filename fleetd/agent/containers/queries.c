@@ -22,14 +22,6 @@ struct tag_query {
     struct tag_query *prev, *next;
 };
 
-static void wake(void *data)
-{
-    struct agent *agent = data;
-
-    agent->prepare.changed = true;
-    agent_wake(agent);
-}
-
 static void query_free(struct agent *agent, struct tag_query *query)
 {
     DL_DELETE(agent->podman.queries, query);
@@ -57,7 +49,7 @@ static struct tag_query *join(struct agent *agent, const Fleet__HostRequest *req
                                                                 .resolves = true,
                                                                 .options = &options,
                                                                 .registry_auth = request->registry_auth,
-                                                                .wake = wake,
+                                                                .wake = agent_wake_prepare,
                                                                 .data = agent});
     DL_APPEND(agent->podman.queries, query);
     return query;
@@ -76,14 +68,14 @@ void agent_resolve_tag(struct agent *agent, const Fleet__HostRequest *request)
     if (query->request_count < ARRAY_SIZE(query->requests)) /* The leader has no more at a time. */
         query->requests[query->request_count++] =
             (struct tag_request){request->id, uv_now(agent->loop) + wait_ms};
-    wake(agent);
+    agent_wake_prepare(agent);
 }
 
 void agent_forget_tag_requests(struct agent *agent)
 {
     for (struct tag_query *query = agent->podman.queries; query != NULL; query = query->next) {
         query->request_count = 0;
-        wake(agent);
+        agent_wake_prepare(agent);
     }
 }
 

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The parts of the step that give credentials to a container as Podman secrets (state.h).
+ *
+ * Each value of each unit is a secret of its own, with the driver "shell": Podman stores only a command that
+ * prints the credential's file in /run (credentials/values.h). So no secret is ever replaced, and a running
+ * container keeps its value. */
 #include <config.h>
 
-#include "fleetd/agent/containers/secrets.h"
+#include "fleetd/agent/containers/state.h"
 
 #include "base/alloc.h"
 #include "fleetd/agent/containers/owned.h"

@@ -5,11 +5,6 @@
 
 #include "base/alloc.h"
 
-void container_wake(void *preparation)
-{
-    prepare_wake(preparation);
-}
-
 void container_use(struct preparation *p, const char *kind, const char *value)
 {
     _cleanup_(freep) char *token = xasprintf("%s%s", kind, value);
@@ -25,10 +20,9 @@ enum prepare_result container_run(struct preparation *p, struct container_state 
     const char *text;
 
     if (state->task == NULL)
-        state->task = podman_task_start(p->agent, &(struct podman_order){.description = description,
-                                                                         .service = service,
-                                                                         .on_end = container_wake,
-                                                                         .data = p});
+        state->task = podman_task_start(
+            p->agent, &(struct podman_order){
+                          .description = description, .service = service, .on_end = prepare_wake, .data = p});
     result = podman_task_result(state->task, &text);
     if (result == PREPARE_WAITING)
         return prepare_wait(p, "%s", doing);

@@ -38,4 +38,20 @@ enum prepare_result container_run(struct preparation *p, struct container_state 
 /* prepare_use() for the token KIND and VALUE (notes.h). */
 void container_use(struct preparation *p, const char *kind, const char *value);
 
-void container_wake(void *preparation);
+/* ---- the parts, except that of generator.h ---- */
+
+/* Podman would create a missing volume, so a sticky unit would start without its data. */
+enum prepare_result container_check_volumes(struct preparation *p, struct container_state *state);
+
+/* Runs the services of the unit's .network and .volume files. They change nothing that exists. */
+enum prepare_result container_make_resources(struct preparation *p, struct container_state *state);
+
+enum prepare_result container_get_image(struct preparation *p, struct container_state *state);
+
+/* Sets the state's 'secrets' from the result of the step "credentials". */
+enum prepare_result container_name_secrets(struct preparation *p, struct container_state *state);
+
+/* Makes the state's 'secrets', and checks that Podman has the unit's other secrets. */
+enum prepare_result container_make_secrets(struct preparation *p, struct container_state *state);
+
+enum prepare_result container_find_bridges(struct preparation *p, struct container_state *state);

@@ -4,15 +4,11 @@
 #include "fleetd/agent/containers/step.h"
 
 #include "base/alloc.h"
-#include "fleetd/agent/containers/bridges.h"
 #include "fleetd/agent/containers/generator.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/owned.h"
 #include "fleetd/agent/containers/queries.h"
-#include "fleetd/agent/containers/resources.h"
-#include "fleetd/agent/containers/secrets.h"
 #include "fleetd/agent/containers/sweep.h"
-#include "fleetd/agent/containers/unit_image.h"
 #include "fleetd/agent/prepare/settings.h"
 #include "fleetd/agent/sandbox.h"
 

@@ -15,14 +15,6 @@
 
 static const struct podman_options host_options;
 
-static void wake(void *data)
-{
-    struct agent *agent = data;
-
-    agent->prepare.changed = true;
-    agent_wake(agent);
-}
-
 static bool is_image(const struct owned_thing *thing)
 {
     return str_has_prefix(thing->token, OWNED_IMAGE);
@@ -45,7 +37,7 @@ void sweep_collect(struct agent *agent, const struct strlist *used)
             thing->due_ms = 0;
         } else if (thing->due_ms == 0) {
             thing->due_ms = uv_now(agent->loop) + (is_image(thing) ? SWEEP_IMAGE_DELAY_MS : 1);
-            wake(agent);
+            agent_wake_prepare(agent);
         }
     }
 }
@@ -83,7 +75,7 @@ static void start(struct agent *agent, const char *description, struct unit_file
     agent->podman.sweep = podman_task_start(agent, &(struct podman_order){.description = description,
                                                                           .service = service,
                                                                           .is_removal = is_removal,
-                                                                          .on_end = wake,
+                                                                          .on_end = agent_wake_prepare,
                                                                           .data = agent});
 }
 

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The part of the step that gets the unit's image (state.h).
+ *
+ * If the image has a tag and the leader has sent no digest, the host pulls the tag, reports the digest, and
+ * waits. It runs only a digest that the leader has sent, because another host may have reported first. */
 #include <config.h>
 
-#include "fleetd/agent/containers/unit_image.h"
+#include "fleetd/agent/containers/state.h"
 
 #include <assert.h>
 
@@ -57,7 +61,7 @@ static enum prepare_result get(struct preparation *p, struct container_state *st
         return PREPARE_DONE;
     request.options = &state->options;
     request.registry_auth = p->revision.share->registry_auth;
-    request.wake = container_wake;
+    request.wake = prepare_wake;
     request.data = p;
     if (state->pull == NULL)
         state->pull = image_pull_new(p->agent, &request);

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Gives units their credentials (docs/design/credentials.md): the step of the prepare phase, and the same for
+ * templates that systemd instantiates (agent_want_shared_template()). */
 #include <config.h>
 
-#include "fleetd/agent/credentials/step.h"
+#include "fleetd/agent/prepare/steps.h"
 
 #include <errno.h>
 
@@ -56,16 +58,16 @@ static void add_absent(const struct offer *offer, struct strlist *tokens)
 {
     for (size_t i = 0; i < offer->uses->count; i++) {
         const struct credential_use *use = &offer->uses->items[i];
-        _cleanup_(freep) char *token = grant_absent(use->name), *field = xasprintf("UNIT=%s", offer->unit);
+        _cleanup_(freep) char *token = grant_absent(use->name);
 
         if (use->has_default || use->is_secret || is_offered(offer, use->name) ||
             strlist_has(tokens, token) || credstore_may_have(use->name))
             continue;
         if (!strlist_has(&offer->present, token))
-            log_message(LOG_WARNING, log_fields(field),
-                        "%s: credential %s is neither in the cluster nor in this host's credential store, so "
-                        "the unit starts without it",
-                        offer->unit, use->name);
+            agent_log(offer->unit, LOG_WARNING,
+                      "credential %s is neither in the cluster nor in this host's credential store, so "
+                      "the unit starts without it",
+                      use->name);
         strlist_take(tokens, TAKE_PTR(token));
     }
 }

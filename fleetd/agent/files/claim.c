@@ -53,11 +53,8 @@ static void refuse_beside(struct agent *agent, struct local_unit *unit, const st
 /* Whether the cluster's unit may replace the host's unit, whose state is known. */
 static bool gives_way(struct agent *agent, struct local_unit *unit, const struct host_unit *host_unit)
 {
-    struct agent_facts facts;
-    bool up;
+    const bool up = agent_unit_is_up(unit);
 
-    agent_facts(unit, &facts);
-    up = agent_facts_up(&facts);
     unit->claim.is_same = host_unit_is_same(host_unit->path, revision_file(unit->wanted));
     if (!unit->claim.is_same && (host_unit->wins || !overrides(unit)) &&
         (host_unit->used || host_unit->masked || up))

@@ -20,12 +20,10 @@ static bool is_known_content(const struct local_unit *unit)
 
 void agent_edit_log(const struct agent *agent, const char *name, const char *verb, const char *more)
 {
-    _cleanup_(freep) char *field = xasprintf("UNIT=%s", name);
-
-    log_message(LOG_WARNING, log_fields(field),
-                "%s: %s/%s was changed on this host, and is restored from the cluster%s. Change the unit "
-                "with 'fleetctl %s --replace %s', or for this host alone with 'systemctl edit %s'",
-                name, agent->directory, name, more, verb, name, name);
+    agent_log(name, LOG_WARNING,
+              "%s/%s was changed on this host, and is restored from the cluster%s. Change the unit "
+              "with 'fleetctl %s --replace %s', or for this host alone with 'systemctl edit %s'",
+              agent->directory, name, more, verb, name, name);
 }
 
 void agent_edit_log_unit(const struct agent *agent, const struct local_unit *unit, const char *more)
@@ -65,11 +63,11 @@ static int undo_dropin(struct agent *agent, struct local_unit *unit, bool *ret_m
     if (r < 0)
         return r;
     *ret_matters = true;
-    agent_unit_log(unit, LOG_WARNING,
-                   "its drop-in in %s was changed or removed on this host, and is written again, because %s "
-                   "needs it. 'systemctl edit %s' creates a drop-in of your own",
-                   agent->dropin_directory, unit->dropin.stop_ms > 0 ? "OnDisconnect=stop" : "RunOnce=yes",
-                   unit->name);
+    agent_log(unit->name, LOG_WARNING,
+              "its drop-in in %s was changed or removed on this host, and is written again, because %s "
+              "needs it. 'systemctl edit %s' creates a drop-in of your own",
+              agent->dropin_directory, unit->dropin.stop_ms > 0 ? "OnDisconnect=stop" : "RunOnce=yes",
+              unit->name);
     return 1;
 }
 
@@ -99,7 +97,7 @@ void agent_edit_check(struct agent *agent, struct local_unit *unit)
     if (!unit->edits.must_check || unit->work.busy || agent_edit_undo(agent, unit, &err) >= 0)
         return;
     if (!unit->edits.is_logged)
-        agent_unit_log(unit, LOG_WARNING, "%s", err_text(&err, -EIO));
+        agent_log(unit->name, LOG_WARNING, "%s", err_text(&err, -EIO));
     unit->edits.is_logged = true; /* Logged once; tried again after the next reload and before a start. */
     unit->edits.must_check = false;
 }

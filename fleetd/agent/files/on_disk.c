@@ -81,7 +81,7 @@ void agent_unit_renew_dropin(struct agent *agent, struct local_unit *unit)
     complete_dropin(agent, unit, &unit->dropin);
     r = agent_dropin_write(agent->dropin_directory, unit->name, &unit->dropin, &err);
     if (r < 0)
-        agent_unit_log(unit, LOG_WARNING, "%s", err_text(&err, r));
+        agent_log(unit->name, LOG_WARNING, "%s", err_text(&err, r));
     unit->link.stale = AGENT_STALE_UNKNOWN;
 }
 
@@ -106,7 +106,7 @@ void agent_unit_write_environment(struct agent *agent, struct local_unit *unit)
     else
         r = agent_environment_write(agent->dropin_directory, unit->name, variables, &err);
     if (r < 0) {
-        agent_unit_log(unit, LOG_WARNING, "%s", err_text(&err, r));
+        agent_log(unit->name, LOG_WARNING, "%s", err_text(&err, r));
         return;
     }
     unit->file.has_environment = variables != NULL;
@@ -125,9 +125,9 @@ bool agent_unit_repair(struct agent *agent, struct local_unit *unit)
     agent_renew_directory(agent);
     r = agent_files_write(agent->directory_fd, unit->name, unit->written->text, unit->written->size, false,
                           &err);
-    agent_unit_log(unit, LOG_WARNING, "%s was removed%s%s", path,
-                   r < 0 ? ", and cannot be written again: " : "",
-                   r < 0 ? err_text(&err, r) : ": it is written again");
+    agent_log(unit->name, LOG_WARNING, "%s was removed%s%s", path,
+              r < 0 ? ", and cannot be written again: " : "",
+              r < 0 ? err_text(&err, r) : ": it is written again");
     return true;
 }
 
@@ -146,11 +146,8 @@ static enum file_change change_of(const struct agent *agent, const struct local_
 /* Records whether a process of the older content keeps running when the new file is written. */
 static void note_restart(struct agent *agent, struct local_unit *unit)
 {
-    struct agent_facts facts;
-
     unit->file.change = change_of(agent, unit);
-    agent_facts(unit, &facts);
-    if (unit->file.change != FILE_CHANGE_PROCESS || !agent_facts_up(&facts) ||
+    if (unit->file.change != FILE_CHANGE_PROCESS || !agent_unit_is_up(unit) ||
         streq(unit->record.hash, unit->hash))
         return;
     if (unit->update.reload_suffices || (unit->update.spares_run && unit->update.gate != 0))
@@ -228,9 +225,8 @@ static void write_dropin(struct agent *agent, struct local_unit *unit)
         r = agent_dropin_write(agent->dropin_directory, unit->name, &wanted, &err);
     if (r < 0 && wanted.stop_ms == 0 && wanted.job > 0) {
         /* With systemd_user, the sandbox of fleetd may forbid it. */
-        agent_unit_log(unit, LOG_WARNING,
-                       "%s: its success is recorded only if fleetd is running when it ends",
-                       err_text(&err, r));
+        agent_log(unit->name, LOG_WARNING,
+                  "%s: its success is recorded only if fleetd is running when it ends", err_text(&err, r));
         unit->is_noted = false;
         unit->dropin = (struct agent_dropin){0};
         return;
@@ -267,7 +263,7 @@ static void write_one(struct agent *agent, struct local_unit *unit)
         agent_unit_fail(agent, unit, "write", err.text);
         return;
     }
-    agent_unit_log(unit, LOG_DEBUG, "written");
+    agent_log(unit->name, LOG_DEBUG, "written");
     if (was_edited(unit))
         agent_edit_log_unit(agent, unit, "; the edited version may be running until 'fleetctl restart'");
     unit->file.written_us = uv_hrtime() / 1000;
@@ -363,5 +359,5 @@ void agent_unit_removed(struct agent *agent, struct local_unit *unit)
     unit->claim.is_same = false;
     unit->record = (struct agent_record){.displaced = unit->record.displaced};
     agent_records_note(&agent->records, unit->name, unit->record.displaced ? &unit->record : NULL);
-    agent_unit_log(unit, LOG_INFO, "removed");
+    agent_log(unit->name, LOG_INFO, "removed");
 }

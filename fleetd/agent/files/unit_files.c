@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -17,7 +18,8 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "fleetd/agent/files/dropin_rule.h"
+#include "units/file.h"
+#include "units/instances.h"
 #include "units/name.h"
 #include "units/requirements.h"
 
@@ -232,6 +234,38 @@ static int write_renamed(int directory, const char *name, const char *temporary,
     return renameat(directory, temporary, directory, name) < 0 ? -errno : 0;
 }
 
+/* What fleet may add to a user's unit (docs/design/agent.md, "What fleet adds to a unit").
+ *
+ * Above all, it adds no command. Each Exec*= line runs with the unit's environment and opens the unit's
+ * output files again, also with the prefix "+". Work that needs root belongs in a unit of fleet's own.
+ * agent_files_write() applies this rule to every drop-in. That page gives the reason for each option. */
+static const char *const allowed[] = {
+    "After",    "BindsTo",     "ConditionPathExists", "Environment", "FinalKillSignal",
+    "KillMode", "SendSIGKILL", "TimeoutStopSec",      "TimeoutSec",  "Wants",
+};
+
+/* Returns -EPERM if the text of a drop-in has an option that fleet must not add, or -EINVAL if systemd might
+ * read other options in it than fleet does. */
+static int dropin_rule_check(const char *text, size_t size, struct err *err)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    int r;
+
+    /* fleet's parser and systemd's differ at these, also in comments. */
+    if (memchr(text, '\r', size) != NULL || memchr(text, '\0', size) != NULL ||
+        memmem(text, size, "\\\n", 2) != NULL || memmem(text, size, "\\ \n", 3) != NULL)
+        return err_set(err, -EINVAL, "a drop-in must not have a continued line or a control character");
+    r = unit_file_parse(text, size, &file, err);
+    if (r >= 0)
+        r = unit_file_check(file, err);
+    if (r < 0)
+        return r;
+    for (size_t i = 0; i < file->count; i++)
+        if (STR_INDEX(allowed, file->options[i].name) < 0)
+            return err_set(err, -EPERM, "fleet must not add %s= to a unit", file->options[i].name);
+    return 0;
+}
+
 int agent_files_write(int fd, const char *name, const char *text, size_t size, bool keep_time,
                       struct err *err)
 {
@@ -310,6 +344,36 @@ bool agent_files_link(const char *links, const char *directory, const char *name
         log_debug("cannot create the link %s/%s, leaving it to systemd: %s", links, name,
                   strerror(r < 0 ? -r : errno));
     return false;
+}
+
+/* The name that the unit gets for 'alias': an instance takes a template's name with its own instance. NULL:
+ * systemd refuses the alias. The caller owns it. */
+static char *alias_name(const char *name, const char *alias)
+{
+    struct unit_name_parts own, other;
+
+    if (unit_name_check(alias, NULL) < 0 || unit_name_split(name, &own) < 0 ||
+        unit_name_split(alias, &other) < 0 || !streq(own.suffix, other.suffix) || own.has_at != other.has_at)
+        return NULL;
+    if (!unit_name_is_template(alias))
+        return xstrdup(alias);
+    return xasprintf("%.*s%s", (int)other.name_size, alias, own.instance);
+}
+
+void agent_aliases_link(const char *links, const char *name, const struct unit_file *file)
+{
+    _cleanup_(strlist_done) struct strlist aliases = {0};
+    _cleanup_(freep) char *target = xasprintf("%s/%s", links, name);
+
+    if (file != NULL)
+        instances_find_aliases(file, name, &aliases);
+    for (size_t i = 0; i < aliases.count; i++) {
+        _cleanup_(freep) char *alias = alias_name(name, aliases.items[i]),
+                              *link = alias != NULL ? xasprintf("%s/%s", links, alias) : NULL;
+
+        if (link != NULL && symlink(target, link) < 0 && errno != EEXIST)
+            log_debug("cannot create the link %s, leaving it to systemd: %s", link, strerror(errno));
+    }
 }
 
 static bool holds_links(const char *directory)

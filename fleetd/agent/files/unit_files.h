@@ -33,7 +33,7 @@ int agent_files_scan(int fd, const char *directory,
                      struct err *err);
 
 /* Writes the file, with a later mtime than the file it replaces; with 'keep_time' the mtime stays the
- * same. systemd compares mtimes to see whether it needs a reload. A drop-in must follow dropin_rule.h. */
+ * same. systemd compares mtimes to see whether it needs a reload. A drop-in may have only a few options. */
 int agent_files_write(int fd, const char *name, const char *text, size_t size, bool keep_time,
                       struct err *err);
 
@@ -72,6 +72,12 @@ void agent_files_links(const char *links, const char *directory, void (*each)(co
 /* Creates a link in 'links' to the unit's file in 'directory'. If the name is taken, nothing happens:
  * LinkUnitFiles decides about it. Returns whether it has created the link. */
 bool agent_files_link(const char *links, const char *directory, const char *name);
+
+/* The links for a unit's Alias=. systemd would point them at the unit's file, which is outside of its search
+ * path. It would then load each alias as a unit of its own, and could start a second copy.
+ * Creates the links in 'links', pointing at the unit's own link there. Call it before the unit is enabled,
+ * which keeps them. A link that cannot be created is left to systemd. */
+void agent_aliases_link(const char *links, const char *name, const struct unit_file *file);
 
 /* Makes systemd search the open directory for new unit files, which it does when the directory has another
  * mtime. The kernel's own timestamps are too coarse for two changes in a row. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Adds the health checker (checker.c) to the written unit. Pure. */
 #include <config.h>
 
-#include "fleetd/agent/health/step.h"
+#include "fleetd/agent/prepare/steps.h"
 
 #include "base/cleanup.h"
 #include "fleetd/agent/prepare/settings.h"

@@ -97,7 +97,7 @@ void placeholder_update_job(const struct agent *agent, struct local_unit *job)
     r = skip ? agent_files_write(fd, ENDED_FILE, ENDED_TEXT, strlen(ENDED_TEXT), false, &err)
              : agent_files_remove(fd, ENDED_FILE, &err);
     if (r < 0)
-        agent_unit_log(job, LOG_WARNING, "%s", err_text(&err, r));
+        agent_log(job->name, LOG_WARNING, "%s", err_text(&err, r));
     else if (job->link.stale == AGENT_STALE_NO)
         job->link.stale = AGENT_STALE_UNKNOWN;
 }

@@ -11,9 +11,7 @@
 /* The job that waits for this recorder; NULL: none. */
 static struct local_unit *find_waiting(const struct agent *agent, const char *recorder)
 {
-    struct local_unit *unit, *tmp;
-
-    HASH_ITER (hh, agent->units, unit, tmp)
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         if (unit->on_recorded != NULL && streq(recorder_name(unit->name).text, recorder))
             return unit;
     return NULL;

@@ -16,22 +16,13 @@ enum deed { DEED_WRITE, DEED_SYNC, DEED_REMOVE };
 struct run_work {
     uv_work_t work;
     struct agent *agent;
-    char *directory;
+    const char *directory; /* The agent's, which waits for the thread before it closes. */
     struct run_deed {
         enum deed deed;
         struct agent_run run; /* DEED_WRITE: the whole run; otherwise only its invocation. */
     } * deeds;
     size_t count, capacity;
 };
-
-static void work_free(struct run_work *work)
-{
-    if (work == NULL)
-        return;
-    free(work->directory);
-    free(work->deeds);
-    free(work);
-}
 
 static void on_work(uv_work_t *request)
 {
@@ -61,7 +52,8 @@ static void on_work_done(uv_work_t *request, int status)
     struct run_work *work = request->data;
     struct agent *agent = work->agent;
 
-    work_free(work);
+    free(work->deeds);
+    free(work);
     agent->runs.works = false;
     if (agent->runs.waiting != NULL)
         work_start(agent);
@@ -89,7 +81,7 @@ static void add(struct agent *agent, enum deed deed, const struct agent_run *run
     if (work == NULL) {
         work = agent->runs.waiting = NEW0(struct run_work);
         work->agent = agent;
-        work->directory = xstrdup(agent->runs.directory);
+        work->directory = agent->runs.directory;
     }
     GROW(work->deeds, work->capacity, work->count + 1);
     work->deeds[work->count++] = (struct run_deed){.deed = deed, .run = *run};

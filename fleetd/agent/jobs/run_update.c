@@ -52,8 +52,8 @@ static void on_closed(struct systemd_call *call, sd_bus_message *m, const sd_bus
 
     agent_unit_set_idle(call->agent, unit);
     if (error != NULL)
-        agent_unit_log(unit, LOG_WARNING, "cannot hold its next run for the new revision: %s",
-                       systemd_error_text(error));
+        agent_log(unit->name, LOG_WARNING, "cannot hold its next run for the new revision: %s",
+                  systemd_error_text(error));
     else if (sd_bus_message_read(m, "o", &job) <= 0)
         unit->update.gate = 0;
 }
@@ -139,6 +139,6 @@ void run_update_review(struct agent *agent, struct local_unit *unit)
                     (unit->is_job || unit->watch->has_timer || unit->desired == AGENT_DESIRED_LOADED);
     if (!update->waits || was_waiting)
         return;
-    agent_unit_log(unit, LOG_INFO, "its new revision waits for the end of the present run");
+    agent_log(unit->name, LOG_INFO, "its new revision waits for the end of the present run");
     agent_unit_mark_unreported(agent, unit);
 }

@@ -130,15 +130,13 @@ void agent_runs_add(struct agent *agent, const struct agent_run *run, bool is_on
     struct local_unit *unit = agent_find(agent, run->unit);
     struct unit_runs *runs;
 
-    _cleanup_(freep) char *field = xasprintf("UNIT=%s", run->unit);
-
     /* An earlier fleetd may have told it. */
     if (run->result != RUN_SUCCEEDED && find_run(agent, run->invocation, &runs) == NULL)
-        log_message(LOG_INFO, log_fields(field), "%s: its run %s: %s", run->unit,
-                    run->result == RUN_INTERRUPTED ? "was interrupted"
-                    : run->result == RUN_EXPIRED   ? "has expired"
-                                                   : "has failed",
-                    run->reason);
+        agent_log(run->unit, LOG_INFO, "its run %s: %s",
+                  run->result == RUN_INTERRUPTED ? "was interrupted"
+                  : run->result == RUN_EXPIRED   ? "has expired"
+                                                 : "has failed",
+                  run->reason);
     keep(agent, run);
     limit_left(agent);
     if (!is_on_disk)
@@ -317,11 +315,6 @@ bool agent_runs_add_missed_success(struct agent *agent, const struct local_unit 
     return true;
 }
 
-static void on_timer_closed(uv_handle_t *handle)
-{
-    agent_part_closed(handle->data);
-}
-
 void agent_runs_start(struct agent *agent)
 {
     uv_timer_init(agent->loop, &agent->runs.sync);
@@ -334,8 +327,8 @@ void agent_runs_start(struct agent *agent)
 
 int agent_runs_close(struct agent *agent)
 {
-    uv_close((uv_handle_t *)&agent->runs.sync, on_timer_closed);
-    uv_close((uv_handle_t *)&agent->runs.sample, on_timer_closed);
+    uv_close((uv_handle_t *)&agent->runs.sync, agent_handle_closed);
+    uv_close((uv_handle_t *)&agent->runs.sample, agent_handle_closed);
     return 2 + run_disk_is_busy(agent);
 }
 

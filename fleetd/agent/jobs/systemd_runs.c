@@ -96,11 +96,11 @@ static struct agent_run new_run(const struct agent *agent, struct local_unit *un
     return run;
 }
 
-static void add_interrupted(struct agent *agent, struct local_unit *unit, const char *reason)
+static void add_run(struct agent *agent, struct local_unit *unit, enum run_result result, const char *reason)
 {
     struct agent_run run = new_run(agent, unit);
 
-    run.result = RUN_INTERRUPTED;
+    run.result = result;
     snprintf(run.reason, sizeof run.reason, "%s", reason);
     agent_runs_add(agent, &run, false);
 }
@@ -226,9 +226,8 @@ static void ask(struct agent *agent, struct local_unit *unit)
 void systemd_runs_drop(struct agent *agent)
 {
     struct run_question *question;
-    struct local_unit *unit, *tmp;
 
-    HASH_ITER (hh, agent->units, unit, tmp)
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         if (!agent->closing) /* Otherwise the next fleetd finds the recorder's note. */
             recorder_end_wait(agent, unit);
     while ((question = agent->run_questions) != NULL) {
@@ -364,24 +363,12 @@ static bool add_noted(struct agent *agent, const struct local_unit *unit)
 
 static void add_success(struct agent *agent, struct local_unit *unit)
 {
-    struct agent_run run = new_run(agent, unit);
-
-    run.result = RUN_SUCCEEDED;
     /* fleet-job-done has not noted it, for example because the disk is full; or there was nothing to do. */
     if (agent_dropin_notes(&unit->dropin) && !unit->watch->has_started && !unit->watch->has_succeeded &&
-        has_option(unit, "ExecCondition", NULL)) {
-        run.result = RUN_FAILED;
-        snprintf(run.reason, sizeof run.reason, "its ExecCondition= was not met");
-    }
-    agent_runs_add(agent, &run, false);
-}
-
-static void add_earlier_success(struct agent *agent, struct local_unit *unit)
-{
-    struct agent_run run = new_run(agent, unit);
-
-    run.result = RUN_SUCCEEDED;
-    agent_runs_add(agent, &run, false);
+        has_option(unit, "ExecCondition", NULL))
+        add_run(agent, unit, RUN_FAILED, "its ExecCondition= was not met");
+    else
+        add_run(agent, unit, RUN_SUCCEEDED, "");
 }
 
 static void on_recorded(struct agent *agent, struct local_unit *unit)
@@ -410,9 +397,8 @@ static void end_run(struct agent *agent, struct local_unit *unit, const char *jo
     if (watch->has_succeeded) /* The recorder may still replace the note. */
         await_note(agent, unit);
     else if (watch->is_stopped || (watch->is_retried && streq(job_result, "done")))
-        add_interrupted(agent, unit,
-                        unit->job.type == AGENT_JOB_STOP ? "fleet has stopped it"
-                                                         : "it was stopped on its machine");
+        add_run(agent, unit, RUN_INTERRUPTED,
+                unit->job.type == AGENT_JOB_STOP ? "fleet has stopped it" : "it was stopped on its machine");
     else if (unit->state.active == ACTIVE_STATE_FAILED)
         ask(agent, unit);
     else if (agent_dropin_notes(&unit->dropin))
@@ -440,7 +426,7 @@ static void begin_next_run(struct agent *agent, struct local_unit *unit)
         on_recorded(agent, unit);
     if (watch->has_begun && !watch->has_ended && !watch->is_retried && !add_noted(agent, unit) &&
         watch->was_up)
-        add_interrupted(agent, unit, "it was restarted");
+        add_run(agent, unit, RUN_INTERRUPTED, "it was restarted");
     *watch = (struct run_watch){.is_oneshot = watch->is_oneshot,
                                 .has_timer = watch->has_timer,
                                 .restarts_always = watch->restarts_always,
@@ -634,9 +620,9 @@ static void add_missed(struct agent *agent, struct local_unit *unit)
     else if (unit->state.active == ACTIVE_STATE_FAILED)
         ask(agent, unit);
     else if (watch->was_unrecorded)
-        add_earlier_success(agent, unit);
+        add_run(agent, unit, RUN_SUCCEEDED, "");
     else
-        add_interrupted(agent, unit, "it was stopped while fleetd was not running");
+        add_run(agent, unit, RUN_INTERRUPTED, "it was stopped while fleetd was not running");
 }
 
 void systemd_runs_continue(struct local_unit *unit, uint64_t generation)

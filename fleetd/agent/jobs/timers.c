@@ -102,9 +102,9 @@ void agent_timer_want(struct agent *agent, struct local_unit *unit, const struct
 static void hold(struct agent *agent, struct local_unit *unit, uint64_t until_ms, uint64_t now)
 {
     if (unit->timer.held_ms != until_ms) {
-        agent_unit_log(unit, LOG_NOTICE,
-                       "this host's clock is before the timer's last run: it starts in %" PRIu64 " s",
-                       (until_ms - now + 999) / 1000);
+        agent_log(unit->name, LOG_NOTICE,
+                  "this host's clock is before the timer's last run: it starts in %" PRIu64 " s",
+                  (until_ms - now + 999) / 1000);
         unit->timer.held_ms = until_ms;
         agent_unit_mark_unreported(agent, unit);
     }
@@ -116,7 +116,7 @@ static void set_stamp(struct agent *agent, struct local_unit *unit, uint64_t ms)
     struct err err = {0};
 
     if (timer_stamp_write(agent->user, unit->name, unit->token, ms, &err) < 0)
-        agent_unit_log(unit, LOG_WARNING, "%s", err.text);
+        agent_log(unit->name, LOG_WARNING, "%s", err.text);
 }
 
 /* Whether the unit that the timer starts is about to be loaded for a new generation. The agent stops it then,
@@ -127,7 +127,7 @@ static bool is_being_loaded(const struct local_unit *unit)
 
     if (unit == NULL || unit->error.text != NULL || unit->update.waits)
         return false;
-    agent_facts(unit, &facts);
+    facts = agent_facts(unit);
     return facts.desired == AGENT_DESIRED_LOADED && !facts.done;
 }
 
@@ -183,7 +183,7 @@ static void restart_if_ahead(struct agent *agent, struct local_unit *unit)
          timer->cluster.planned_ms <= now) ||
         !options_of(unit).has_calendar)
         return;
-    agent_unit_log(unit, LOG_NOTICE, "this host's clock was set back to a time before the timer's last run");
+    agent_log(unit->name, LOG_NOTICE, "this host's clock was set back to a time before the timer's last run");
     unit->timer.ahead = true;
     unit->record.restart = true;
     unit->record.restarting = 0; /* It is another restart than the one before. */
@@ -194,9 +194,8 @@ static void restart_if_ahead(struct agent *agent, struct local_unit *unit)
 void agent_timers_clock_set(void *data)
 {
     struct agent *agent = data;
-    struct local_unit *unit, *tmp;
 
-    HASH_ITER (hh, agent->units, unit, tmp) {
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next) {
         if (!is_timer(unit))
             continue;
         restart_if_ahead(agent, unit);

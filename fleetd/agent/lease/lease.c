@@ -97,7 +97,7 @@ static void set_lapsed(struct agent *agent, struct local_unit *unit, bool lapsed
                 ? xstrdup("stopped: there was no contact to the leader, and the lease has ended")
                 : xasprintf("stopped: no contact to the leader for %" PRIu64 " s, and the lease has ended",
                             (now_ms() - lease->granted_sent_ms) / 1000);
-    agent_unit_log(unit, LOG_WARNING, "%s", error);
+    agent_log(unit->name, LOG_WARNING, "%s", error);
     agent_unit_set_error(agent, unit, error);
 }
 
@@ -136,7 +136,7 @@ void agent_lease_update_unit(struct agent *agent, struct local_unit *unit)
         set_lapsed(agent, unit, false);
         return;
     }
-    agent_facts(unit, &facts);
+    facts = agent_facts(unit);
     /* Record this, also for the next fleetd: when the unit is down, the keeper may be running again for a
      * unit that stopped sooner. */
     if (facts.known && facts.active == AGENT_ACTIVE_DEACTIVATING && has_ended(&agent->lease))
@@ -153,9 +153,7 @@ void agent_lease_update_unit(struct agent *agent, struct local_unit *unit)
 
 static void touch_all(struct agent *agent)
 {
-    struct local_unit *unit, *tmp;
-
-    HASH_ITER (hh, agent->units, unit, tmp)
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         if (agent_lease_applies(unit) && (unit->lease.is_missing || unit->lease.has_ended))
             agent_unit_mark_dirty(agent, unit);
 }
@@ -165,22 +163,18 @@ static void touch_all(struct agent *agent)
 void agent_lease_kill_overdue(struct agent *agent)
 {
     const uint64_t over_ms = agent->lease.over_ms;
-    struct local_unit *unit, *tmp;
 
     agent->lease.over_ms = 0;
-    HASH_ITER (hh, agent->units, unit, tmp) {
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next) {
         const uint64_t stop_ms = unit->dropin.stop_ms;
-        struct agent_facts facts;
 
         if (stop_ms == 0 || over_ms <= stop_ms + stop_ms / 10 || unit->desired != AGENT_DESIRED_ABSENT ||
             agent_unit_is_foreign(unit) || !agent->attached)
             continue;
-        agent_facts(unit, &facts);
-        if (!agent_facts_up(&facts))
+        if (!agent_unit_is_up(unit))
             continue;
-        agent_unit_log(unit, LOG_WARNING,
-                       "killing it: its lease ended %" PRIu64 " s ago. Was this host paused?",
-                       over_ms / 1000);
+        agent_log(unit->name, LOG_WARNING,
+                  "killing it: its lease ended %" PRIu64 " s ago. Was this host paused?", over_ms / 1000);
         systemd_send(agent, systemd_new_call(agent, "KillUnit", "ssi", unit->name, "all", (int32_t)SIGKILL),
                      systemd_ignore_reply, NULL, 0);
     }
@@ -235,9 +229,7 @@ void agent_lease_check_keeper(struct agent *agent)
 
 bool agent_lease_has_bound(const struct agent *agent)
 {
-    struct local_unit *unit, *tmp;
-
-    HASH_ITER (hh, agent->units, unit, tmp)
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         if (unit->dropin.stop_ms > 0)
             return true;
     return false;
@@ -246,9 +238,7 @@ bool agent_lease_has_bound(const struct agent *agent)
 /* A unit that is being prepared counts, so that it has its lease when it is ready to start. */
 bool agent_wants_lease(const struct agent *agent)
 {
-    struct local_unit *unit, *tmp;
-
-    HASH_ITER (hh, agent->units, unit, tmp)
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         if ((agent_lease_applies(unit) && unit->desired != AGENT_DESIRED_ABSENT) ||
             (unit->pending != NULL && unit->pending->assignment.stop_ms > 0))
             return true;

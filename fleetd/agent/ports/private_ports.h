@@ -4,6 +4,7 @@
  * answer. */
 #pragma once
 
+#include "base/name_set.h"
 #include "fleetd/agent/agent.h"
 #include "protocol/fleet.pb-c.h"
 
@@ -12,6 +13,23 @@
 #define PRIVATE_CHECKED "checked"
 /* A revision that is prepared ahead closes no port yet, but needs a host that can. */
 #define PRIVATE_AHEAD "ahead"
+
+/* A part of struct agent. */
+struct private_ports {
+    const char *directory, *status_directory; /* Borrowed. NULL: this host cannot close ports. */
+    bool is_known, enabled;                   /* The cluster's setting, once a leader has told it. */
+    struct name_set entries;                  /* The step's tokens that are in use, or may be. */
+    struct name_set machines;                 /* Their addresses. */
+    uint64_t machines_digest;
+
+    bool is_outdated;    /* The list must be written again. */
+    char *version;       /* The first line of the list; NULL: there is no list. */
+    bool has_entries;    /* The list has more than this line. */
+    bool is_confirmed;   /* fleet-ports has applied the list. */
+    uint64_t since_ms;   /* Since when it has not. */
+    uint64_t started_ms; /* When the agent has last started fleet-ports; 0: never. */
+    char *error;         /* Why it cannot apply the list; NULL: no reason is known. */
+};
 
 void private_ports_start(struct agent *agent, const struct agent_config *config);
 void private_ports_close(struct agent *agent);

@@ -62,8 +62,7 @@ static void on_change(void *data)
 
     if (surge->preparation != NULL)
         prepare_wake(surge->preparation);
-    surge->agent->prepare.changed = true;
-    agent_wake(surge->agent);
+    agent_wake_prepare(surge->agent);
 }
 
 static void set_state(struct surge *surge, enum surge_state state, uint64_t ms)
@@ -277,7 +276,7 @@ static enum prepare_result start(struct preparation *p, struct unit_settings *se
     *state = surge_new(p->agent, p->unit, p->revision.hash, text, &tokens);
     p->unit->surge->preparation = p;
     p->unit->surge->has_outside_sockets = sandbox_has_outside_sockets(settings->file);
-    agent_unit_log(p->unit, LOG_INFO, "starting a surge copy of its new revision");
+    agent_log(p->unit->name, LOG_INFO, "starting a surge copy of its new revision");
     return prepare_wait(p, "starting a surge copy");
 }
 
@@ -303,9 +302,9 @@ static enum prepare_result begin(struct preparation *p, void **state)
         return result;
     if (settings.present != NULL &&
         helper_unit_surge_takes_directories(p->name, settings.present, settings.file)) {
-        agent_unit_log(p->unit, LOG_WARNING,
-                       "restarting it without a surge copy, which would run as another user and take over "
-                       "its directories");
+        agent_log(p->unit->name, LOG_WARNING,
+                  "restarting it without a surge copy, which would run as another user and take over "
+                  "its directories");
         return PREPARE_DONE;
     }
     if (p->unit->surge != NULL)

@@ -102,36 +102,27 @@ static void rewind_steps(struct preparation *p)
         if (!strlist_has(&p->earlier_tokens, p->tokens.items[i]))
             strlist_add(&p->earlier_tokens, p->tokens.items[i]);
     strlist_done(&p->tokens);
-    p->tokens = (struct strlist){0};
     written_unit_done(&p->written);
     free(TAKE_PTR(p->text));
     prepare_wake(p);
 }
 
-static void log_about(const struct preparation *p, int priority, const char *text)
-{
-    _cleanup_(freep) char *field = xasprintf("UNIT=%s", p->name);
-
-    log_message(priority, log_fields(field), "%s: %s", p->name, text);
-}
-
 static void end_with_failure(struct preparation *p)
 {
-    _cleanup_(freep) char *text = NULL;
     const bool is_first = p->retry_ms == 0;
 
     release_steps(p);
     if (prepare_is_attempt_of_job(p)) {
         p->deadline_ms = UINT64_MAX;
-        log_about(p, LOG_WARNING, p->failure);
+        agent_log(p->name, LOG_WARNING, "%s", p->failure);
         return;
     }
     p->retry_ms = is_first ? PREPARE_RETRY_MIN_MS : 2 * p->retry_ms;
     if (p->retry_ms > PREPARE_RETRY_MAX_MS)
         p->retry_ms = PREPARE_RETRY_MAX_MS;
     p->deadline_ms = uv_now(p->agent->loop) + p->retry_ms;
-    text = xasprintf("%s; retrying in %" PRIu64 " s", p->failure, p->retry_ms / 1000);
-    log_about(p, is_first ? LOG_WARNING : LOG_INFO, text);
+    agent_log(p->name, is_first ? LOG_WARNING : LOG_INFO, "%s; retrying in %" PRIu64 " s", p->failure,
+              p->retry_ms / 1000);
 }
 
 static enum prepare_result run_steps(struct preparation *p)
@@ -178,7 +169,7 @@ static void attempt(struct preparation *p)
         end_with_failure(p);
     } else {
         if (p->progress != NULL || p->failure != NULL)
-            log_about(p, LOG_INFO, "its revision is prepared");
+            agent_log(p->name, LOG_INFO, "its revision is prepared");
         free(TAKE_PTR(p->failure));
     }
     free(TAKE_PTR(p->progress));

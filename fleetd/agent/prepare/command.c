@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The step for ExecPrepare=. The commands run once on each machine for each revision, in a helper. */
 #include <config.h>
 
-#include "fleetd/agent/prepare/command.h"
+#include "fleetd/agent/prepare/steps.h"
 
 #include <stdlib.h>
 
@@ -24,11 +25,6 @@ static bool applies(const struct assigned_revision *revision)
     return revision->requirements->prepare.commands.count > 0;
 }
 
-static void on_change(void *data)
-{
-    prepare_wake(data);
-}
-
 static enum prepare_result start_group(struct preparation *p, struct command_state *state)
 {
     _cleanup_(freep) char *name = prepare_helper_name(HELPER_PREPARE, p->name), *text = NULL, *service = NULL;
@@ -47,7 +43,7 @@ static enum prepare_result start_group(struct preparation *p, struct command_sta
     /* Only the helper of the same revision and group is adopted. */
     text =
         xasprintf("%s# revision=%s command=%zu\n%s", settings.masks, p->revision.hash, state->next, service);
-    state->helper = helper_start(p->agent, name, text, &p->tokens, on_change, p);
+    state->helper = helper_start(p->agent, name, text, &p->tokens, prepare_wake, p);
     state->next += commands.count;
     state->is_confined = !exec_line_is_privileged(commands.items[0]) && sandbox_confines(settings.file);
     return prepare_wait(p, "running ExecPrepare=");

@@ -27,18 +27,14 @@ static bool applies(const struct assigned_revision *revision)
     return manifest_of_unit(revision->file) != NULL || instances.count > 0;
 }
 
-static void wake(void *data)
-{
-    prepare_wake(data);
-}
-
 static struct files_state *request_all(struct preparation *p, const struct strlist *hashes)
 {
     struct files_state *state = NEW0(struct files_state);
 
     state->requests = xcalloc(hashes->count, sizeof(struct tree_request *));
     for (; state->count < hashes->count; state->count++)
-        state->requests[state->count] = trees_request(p->agent->trees, hashes->items[state->count], wake, p);
+        state->requests[state->count] =
+            trees_request(p->agent->trees, hashes->items[state->count], prepare_wake, p);
     return state;
 }
 

@@ -45,8 +45,7 @@ static void keep_without_request(struct preparation *p)
     if (p->request != 0)
         p->expires_ms = uv_now(p->agent->loop) + PREPARE_KEEP_MS;
     p->request = 0;
-    p->agent->prepare.changed = true;
-    agent_wake(p->agent);
+    agent_wake_prepare(p->agent);
 }
 
 void prepare_ahead(struct agent *agent, const struct agent_unit *wanted)
@@ -303,10 +302,7 @@ static void release_assignment(struct preparation *p, prepare_apply *apply)
 
 static void on_timer(uv_timer_t *timer)
 {
-    struct agent *agent = timer->data;
-
-    agent->prepare.changed = true;
-    agent_wake(agent);
+    agent_wake_prepare(timer->data);
 }
 
 /* Returns when something is due next. */
@@ -400,11 +396,6 @@ void prepare_start(struct agent *agent)
     surges_adopt(agent);
 }
 
-static void on_timer_closed(uv_handle_t *handle)
-{
-    agent_part_closed(handle->data);
-}
-
 int prepare_close(struct agent *agent)
 {
     HASH_CLEAR(hh, agent->prepare.ahead);
@@ -418,6 +409,6 @@ int prepare_close(struct agent *agent)
     surges_close(agent);
     containers_close(agent);
     private_ports_close(agent);
-    uv_close((uv_handle_t *)&agent->prepare.timer, on_timer_closed);
+    uv_close((uv_handle_t *)&agent->prepare.timer, agent_handle_closed);
     return 1 + helpers_close(agent);
 }

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The step that keeps a sticky unit from starting without its state. systemd would create the missing
+ * directory, and the unit would begin with no data (docs/design/local-state.md). */
 #include <config.h>
 
-#include "fleetd/agent/prepare/state_check.h"
+#include "fleetd/agent/prepare/steps.h"
 
 #include <errno.h>
 #include <sys/stat.h>

@@ -12,8 +12,7 @@
 void prepare_mark_unreported(struct preparation *p)
 {
     p->unreported = true;
-    p->agent->prepare.changed = true;
-    agent_wake(p->agent);
+    agent_wake_prepare(p->agent);
     if (p->unit != NULL && (!p->is_carried_out || !revision_has_hash(p->unit->written, p->revision.hash)))
         agent_unit_mark_unreported(p->agent, p->unit);
 }
@@ -64,10 +63,12 @@ enum prepare_result prepare_fail(struct preparation *p, const char *format, ...)
     return PREPARE_FAILED;
 }
 
-void prepare_wake(struct preparation *p)
+void prepare_wake(void *preparation)
 {
-    p->woken = p->agent->prepare.changed = true;
-    agent_wake(p->agent);
+    struct preparation *p = preparation;
+
+    p->woken = true;
+    agent_wake_prepare(p->agent);
 }
 
 void prepare_wake_in(struct preparation *p, uint64_t ms)

@@ -107,7 +107,7 @@ enum prepare_result prepare_wait_unlimited(struct preparation *p, const char *fo
     __attribute__((format(printf, 2, 3)));
 
 /* Has the waiting step called again from the loop: now, or after 'ms' at the latest. */
-void prepare_wake(struct preparation *p);
+void prepare_wake(void *preparation);
 void prepare_wake_in(struct preparation *p, uint64_t ms);
 
 /* Within prepare(): the revision needs the thing that 'token', a single word, names. Call it before the thing

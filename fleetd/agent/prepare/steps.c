@@ -5,14 +5,10 @@
 
 #include "base/cleanup.h"
 #include "fleetd/agent/containers/step.h"
-#include "fleetd/agent/credentials/step.h"
-#include "fleetd/agent/health/step.h"
 #include "fleetd/agent/ports/ports.h"
 #include "fleetd/agent/ports/private_step.h"
 #include "fleetd/agent/ports/surge.h"
-#include "fleetd/agent/prepare/command.h"
 #include "fleetd/agent/prepare/files.h"
-#include "fleetd/agent/prepare/state_check.h"
 
 /* ExecPrepare= comes after the steps whose results it may use, and before the pull, for which it may log
  * in or build the image. Ports are closed as late as possible, because the previous revision may publish

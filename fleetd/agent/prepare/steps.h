@@ -6,3 +6,9 @@
 
 /* In the order in which they run; NULL after the last one. */
 const struct prepare_step *prepare_step_at(size_t index);
+
+/* The steps that have no other interface. */
+extern const struct prepare_step state_check_step;         /* prepare/state_check.c */
+extern const struct prepare_step prepare_credentials_step; /* credentials/step.c */
+extern const struct prepare_step health_step;              /* health/step.c */
+extern const struct prepare_step prepare_command_step;     /* prepare/command.c */

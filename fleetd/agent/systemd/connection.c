@@ -77,9 +77,7 @@ void agent_detach(struct agent *agent)
 
 static void lost(struct agent *agent, const char *why)
 {
-    struct local_unit *unit, *tmp;
-
-    HASH_ITER (hh, agent->units, unit, tmp) {
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next) {
         agent_unit_set_idle(agent, unit);
         systemd_runs_doubt(unit);
         unit->job.type = AGENT_JOB_NONE;

@@ -6,17 +6,19 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include <systemd/sd-id128.h>
 #include <systemd/sd-journal.h>
+#include <systemd/sd-messages.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/hex.h"
 #include "base/str.h"
 #include "fleetd/agent/containers/last_words.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/systemd/journal_fields.h"
-#include "fleetd/agent/systemd/oom.h"
 
 /* journald has read systemd's messages after this time at the latest. */
 #define WAIT_US UINT64_C(300000)
@@ -145,6 +147,61 @@ static void add_last_words(sd_journal *journal, struct question *q)
         q->reason = xasprintf("%.*s; %s", (int)(strlen(reason) - str_has_suffix(reason, ".")), reason, words);
     else if (words != NULL)
         q->reason = TAKE_PTR(words);
+}
+
+/* Recognizes a service that the OOM killer has ended. With OOMPolicy=stop or kill, systemd's result is
+ * "oom-kill". With OOMPolicy=continue, which is the default of containers, the result is that of any other
+ * SIGKILL. Then only a message of systemd in the journal tells the two apart. */
+
+static bool field_begins(sd_journal *journal, const char *field, const char *prefix)
+{
+    _cleanup_(freep) char *value = journal_field_text(journal, field, REASON_MAX);
+
+    return value != NULL && str_has_prefix(value, prefix);
+}
+
+/* Only root's entries count: any user can send these fields. */
+static bool seek_exit(sd_journal *journal, const char *unit, uint64_t since_us)
+{
+    _cleanup_(freep) char *about = xasprintf("UNIT=%s", unit);
+    const char *const matches[] = {about, "_UID=0", "MESSAGE_ID=" SD_MESSAGE_UNIT_OUT_OF_MEMORY_STR,
+                                   "MESSAGE_ID=" SD_MESSAGE_UNIT_PROCESS_EXIT_STR};
+    sd_id128_t boot;
+
+    sd_journal_flush_matches(journal);
+    for (size_t i = 0; i < ARRAY_SIZE(matches); i++)
+        if (sd_journal_add_match(journal, matches[i], 0) < 0)
+            return false;
+    return sd_id128_get_boot(&boot) >= 0 && sd_journal_seek_monotonic_usec(journal, boot, since_us) >= 0;
+}
+
+/* Whether systemd has logged an OOM kill in this run of the unit since 'since_us'. 'run' has the first bytes
+ * of the InvocationID; 0: any run. Blocks until the journal has the exit of the main process, or until
+ * 'deadline_us'. Times are CLOCK_MONOTONIC. Changes the journal's matches.
+ * systemd checks for an OOM kill before it logs the exit of a process. */
+static bool oom_is_logged(sd_journal *journal, const char *unit, uint64_t run, uint64_t since_us,
+                          uint64_t deadline_us)
+{
+    char invocation[2 * sizeof run + 1] = "";
+    bool has_exited = false;
+    uint64_t now_us;
+
+    if (run != 0)
+        id_to_hex((const uint8_t *)&run, sizeof run, invocation);
+    if (!seek_exit(journal, unit, since_us))
+        return false;
+    do {
+        while (sd_journal_next(journal) > 0) {
+            if (!journal_entry_is_since(journal, since_us) ||
+                !field_begins(journal, "INVOCATION_ID", invocation))
+                continue;
+            if (field_begins(journal, "MESSAGE_ID", SD_MESSAGE_UNIT_OUT_OF_MEMORY_STR))
+                return true;
+            has_exited = true;
+        }
+        now_us = uv_hrtime() / 1000;
+    } while (!has_exited && now_us < deadline_us && sd_journal_wait(journal, deadline_us - now_us) >= 0);
+    return false;
 }
 
 static void on_work(uv_work_t *work)

@@ -108,8 +108,8 @@ static void send_start(struct agent *agent, struct local_unit *unit, bool restar
     note_first_start(agent, unit, restart);
     unit->job.signalled = false;
     unit->job.asked_us = uv_hrtime() / 1000;
-    agent_unit_log(unit, LOG_INFO, "%s (generation %" PRIu64 ")", restart ? "restarting" : "starting",
-                   unit->job.generation);
+    agent_log(unit->name, LOG_INFO, "%s (generation %" PRIu64 ")", restart ? "restarting" : "starting",
+              unit->job.generation);
     systemd_send(agent, systemd_new_job(agent, restart ? "RestartUnit" : "StartUnit", unit->name), on_started,
                  &unit, 1);
 }
@@ -189,7 +189,7 @@ static void send_stop(struct agent *agent, struct local_unit *unit)
     unit->record.launched = false;
     agent_unit_save_record(agent, unit);
     agent_records_flush(&agent->records);
-    agent_unit_log(unit, LOG_INFO, "stopping");
+    agent_log(unit->name, LOG_INFO, "stopping");
     systemd_send(agent, systemd_new_job(agent, "StopUnit", unit->name), on_stopped, &unit, 1);
 }
 
@@ -229,9 +229,8 @@ void systemd_stop_unit(struct agent *agent, struct local_unit *unit)
 
 void systemd_start_unit(struct agent *agent, struct local_unit *unit)
 {
-    struct agent_facts facts;
+    const struct agent_facts facts = agent_facts(unit);
 
-    agent_facts(unit, &facts);
     if (!facts.restart || facts.start_suffices || (facts.halfway && !agent_facts_up(&facts))) {
         send_start(agent, unit, false);
         return;

@@ -9,7 +9,6 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "fleetd/agent/files/aliases.h"
 #include "fleetd/agent/files/host_unit.h"
 #include "fleetd/agent/files/on_disk.h"
 #include "fleetd/agent/local_unit.h"
@@ -295,7 +294,7 @@ static void start_displaced_unit(struct agent *agent, struct local_unit *unit)
 {
     if (!unit->record.displaced || unit->written != NULL)
         return;
-    agent_unit_log(unit, LOG_NOTICE, "the host's own unit of this name is started again");
+    agent_log(unit->name, LOG_NOTICE, "the host's own unit of this name is started again");
     systemd_send(agent, systemd_new_job(agent, "StartUnit", unit->name), systemd_ignore_reply, NULL, 0);
     unit->record.displaced = false;
     agent_records_note(&agent->records, unit->name, NULL);
@@ -308,8 +307,8 @@ static void on_removal_loaded(struct systemd_call *call, sd_bus_message *m, cons
         agent_unit_set_idle(call->agent, call->units[i]);
         start_displaced_unit(call->agent, call->units[i]);
         if (error != NULL)
-            agent_unit_log(call->units[i], LOG_WARNING, "systemd still depends on it: %s",
-                           systemd_error_text(error));
+            agent_log(call->units[i]->name, LOG_WARNING, "systemd still depends on it: %s",
+                      systemd_error_text(error));
     }
 }
 
@@ -355,9 +354,9 @@ static void on_disabled(struct systemd_call *call, sd_bus_message *m, const sd_b
      * this unit. agent_unit_removed() removes the links instead. */
     if (error != NULL && call->count == 1 && !is_done &&
         call->units[0]->work.retry_ms >= DISABLE_RETRY_LIMIT_MS) {
-        agent_unit_log(call->units[0], LOG_WARNING,
-                       "systemd cannot disable it: %s; its links are removed without it",
-                       systemd_error_text(error));
+        agent_log(call->units[0]->name, LOG_WARNING,
+                  "systemd cannot disable it: %s; its links are removed without it",
+                  systemd_error_text(error));
         is_done = true;
     }
 
@@ -391,7 +390,7 @@ static bool awaits_timer(const struct agent *agent, const struct local_unit *uni
         if (timer == unit || timer->desired != AGENT_DESIRED_ABSENT ||
             !streq(timer->timer.starts, unit->name))
             continue;
-        agent_facts(timer, &facts);
+        facts = agent_facts(timer);
         if (facts.file != AGENT_FILE_NONE && (!facts.known || agent_facts_up(&facts)))
             return true;
     }

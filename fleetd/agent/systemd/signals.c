@@ -92,7 +92,7 @@ static void start_job_removed(struct agent *agent, struct local_unit *unit, cons
         error = keeper != NULL ? xstrdup(keeper) : start_error(result);
         if (streq(result, "assert"))
             error = with_assertions(unit, error);
-        agent_unit_log(unit, LOG_WARNING, "%s", error);
+        agent_log(unit->name, LOG_WARNING, "%s", error);
         agent_unit_set_error(agent, unit, error);
         if (streq(result, "failed"))
             unit->error.kind = AGENT_ERROR_UNEXPLAINED;

@@ -216,7 +216,7 @@ void systemd_unload_unit(struct agent *agent, struct local_unit *unit)
     agent_unit_save_record(agent, unit);
     agent_records_flush(&agent->records);
     agent_unit_set_busy(agent, unit, false);
-    agent_unit_log(unit, LOG_INFO, "stopping, to start its new revision");
+    agent_log(unit->name, LOG_INFO, "stopping, to start its new revision");
     systemd_send(agent, systemd_new_job(agent, "StopUnit", unit->name), on_unloading, &unit, 1);
 }
 
@@ -227,10 +227,7 @@ void systemd_unload_unit(struct agent *agent, struct local_unit *unit)
  * from now on, only the run that was stopped counts as outdated. */
 static const char *prepare_last_start(struct agent *agent, struct local_unit *unit)
 {
-    struct agent_facts facts;
-
-    agent_facts(unit, &facts);
-    if (unit->record.invocation[0] != '\0' || agent_facts_up(&facts))
+    if (unit->record.invocation[0] != '\0' || agent_unit_is_up(unit))
         return "StartUnit"; /* If it is up, somebody else has started it, perhaps before the reload. */
     memcpy(unit->record.invocation, unit->job.ending_invocation, sizeof unit->record.invocation);
     agent_unit_save_record(agent, unit);
@@ -240,9 +237,7 @@ static const char *prepare_last_start(struct agent *agent, struct local_unit *un
 
 void systemd_start_halfway(struct agent *agent)
 {
-    struct local_unit *unit, *tmp;
-
-    HASH_ITER (hh, agent->units, unit, tmp) {
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next) {
         const char *method;
 
         if (!agent->attached || !unit->record.halfway || unit->stop_ms > 0 || unit->dropin.stop_ms > 0)

@@ -90,7 +90,7 @@ static enum agent_op looks_after_a_reload(struct world *w)
 
     w->unit->edits.must_check = true;
     agent_edit_check(&w->agent, w->unit);
-    agent_facts(w->unit, &facts);
+    facts = agent_facts(w->unit);
     return agent_plan_unit(&facts);
 }
 

@@ -268,7 +268,7 @@ static void test_stopped_by_the_end_of_the_lease_it_is_started_again(void **stat
     state_is(w, "inactive");
     assert_true(w->unit->lease.has_ended && w->unit->lease.is_missing);
     assert_non_null(strstr(w->unit->error.text, "stopped: no contact to the leader"));
-    agent_facts(w->unit, &facts);
+    facts = agent_facts(w->unit);
     assert_false(facts.asked || facts.done);
     is_granted(w, beats(w));
     assert_true(may_start(w));
@@ -411,7 +411,7 @@ static void test_stopped_by_the_end_of_the_lease_it_needs_none_any_more(void **s
     assert_true(w->unit->lease.has_ended);
     w->unit->stop_ms = 0; /* From now on OnDisconnect=keep. */
     agent_lease_update_unit(&w->agent, w->unit);
-    agent_facts(w->unit, &facts);
+    facts = agent_facts(w->unit);
     assert_false(facts.asked || facts.done || facts.no_lease);
 }
 

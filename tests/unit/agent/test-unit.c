@@ -138,10 +138,10 @@ static void test_what_we_have_stopped_is_started_again(void **state)
     strcpy(w->unit->record.result, "done");
     agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
     w->unit->record.launched = true; /* An operator has stopped it. */
-    agent_facts(w->unit, &facts);
+    facts = agent_facts(w->unit);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
     w->unit->record.launched = false; /* The agent has stopped it. */
-    agent_facts(w->unit, &facts);
+    facts = agent_facts(w->unit);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_START);
 }
 
@@ -149,7 +149,7 @@ static enum agent_op next(const struct world *w)
 {
     struct agent_facts facts;
 
-    agent_facts(w->unit, &facts);
+    facts = agent_facts(w->unit);
     return agent_plan_unit(&facts);
 }
 
@@ -228,13 +228,13 @@ static void test_a_pause_does_not_hide_its_state(void **state)
     struct agent_facts facts;
 
     w->unit->work.retry_at_ms = 1;
-    agent_facts(w->unit, &facts);
+    facts = agent_facts(w->unit);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
     agent_check_all(&w->agent); /* Like after a reload. */
-    agent_facts(w->unit, &facts);
+    facts = agent_facts(w->unit);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_CHECK);
     w->unit->state.outdated = false; /* systemd was asked, and has not answered: this is repeated later. */
-    agent_facts(w->unit, &facts);
+    facts = agent_facts(w->unit);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
 }
 
@@ -248,11 +248,11 @@ static void test_a_loaded_unit_recovers_from_an_error(void **state)
     w->unit->record.generation = w->unit->generation;
     strcpy(w->unit->record.result, "error");
     agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
-    agent_facts(w->unit, &facts);
+    facts = agent_facts(w->unit);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_SETTLE);
     agent_unit_set_states(&w->agent, w->unit, "bad-setting", NULL,
                           NULL); /* Another attempt would fail again. */
-    agent_facts(w->unit, &facts);
+    facts = agent_facts(w->unit);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
 }
 
@@ -308,14 +308,14 @@ static void test_a_failed_run_that_nobody_has_told_is_told(void **state)
     unit->watch = NEW0(struct run_watch);
     strcpy(unit->record.result, "failed");
     agent_unit_set_states(&w->agent, unit, NULL, "failed", NULL);
-    agent_facts(unit, &facts);
+    facts = agent_facts(unit);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_SETTLE);
     unit->job.type = AGENT_JOB_STOP; /* Its end is yet to tell how the run ended. */
-    agent_facts(unit, &facts);
+    facts = agent_facts(unit);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
     unit->job.type = AGENT_JOB_NONE;
     unit->watch->has_ended = true;
-    agent_facts(unit, &facts);
+    facts = agent_facts(unit);
     assert_int_equal(agent_plan_unit(&facts), AGENT_OP_NONE);
 }
 
