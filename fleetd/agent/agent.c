@@ -23,7 +23,6 @@
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/ports/private_ports.h"
 #include "fleetd/agent/prepare/phase.h"
-#include "fleetd/agent/prepare/written_unit.h"
 #include "fleetd/agent/reconcile.h"
 #include "fleetd/agent/systemd/connection.h"
 #include "fleetd/agent/systemd/failure_reason.h"

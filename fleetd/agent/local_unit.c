@@ -5,17 +5,11 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/alloc.h"
-#include "base/cleanup.h"
-#include "base/log.h"
 #include "base/str.h"
-#include "fleetd/agent/files/log_limit.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/prepare/tokens.h"
 #include "fleetd/agent/systemd/failure_reason.h"
-#include "units/environment.h"
 #include "units/name.h"
 #include "units/restart.h"
 

@@ -3,20 +3,15 @@
 
 #include "fleetd/agent/reconcile.h"
 
-#include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/log.h"
 #include "base/str.h"
-#include "files/on_disk.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/credentials/grant.h"
-#include "fleetd/agent/files/claim.h"
 #include "fleetd/agent/files/edited_files.h"
+#include "fleetd/agent/files/on_disk.h"
 #include "fleetd/agent/jobs/placeholder.h"
 #include "fleetd/agent/jobs/run_update.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
@@ -34,7 +29,6 @@
 #include "fleetd/agent/systemd/link.h"
 #include "fleetd/agent/systemd/states.h"
 #include "fleetd/agent/systemd/unload.h"
-#include "units/requirements.h"
 
 /* ---- operations ---- */
 

@@ -6,7 +6,6 @@
 
 #include "base/alloc.h"
 #include "base/directory.h"
-#include "fleetd/agent/containers/disk.h"
 #include "fleetd/agent/containers/generator.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/service.h"

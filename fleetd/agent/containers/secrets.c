@@ -11,7 +11,6 @@
 #include "base/alloc.h"
 #include "fleetd/agent/containers/owned.h"
 #include "fleetd/agent/credentials/grant.h"
-#include "fleetd/agent/prepare/tokens.h"
 
 /* Podman wants some bytes to store, and the driver ignores them. */
 #define NO_VALUE "/proc/version"

@@ -5,10 +5,7 @@
 
 #include <errno.h>
 
-#include "base/alloc.h"
-#include "base/cleanup.h"
 #include "base/log.h"
-#include "base/str.h"
 
 /* Whether the file's content is the one that the cluster stores. Before the leader has sent a desired
  * state, that is the content that systemd has loaded. */

@@ -4,7 +4,6 @@
 #include "fleetd/agent/files/templates.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

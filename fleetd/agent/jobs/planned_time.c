@@ -3,7 +3,6 @@
 
 #include "fleetd/agent/jobs/planned_time.h"
 
-#include "base/alloc.h"
 #include "base/str.h"
 
 /* A unit that begins later was not started by the timer, but by a person, for example. */

@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/str.h"
-
 #define HEADER "fleet-run 1 "
 
 bool run_note_is_hex(const char *text, size_t digits)

@@ -3,12 +3,10 @@
 
 #include "fleetd/agent/jobs/run_peak.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/cleanup.h"
 #include "base/file.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/systemd/call.h"

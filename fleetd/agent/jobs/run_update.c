@@ -4,8 +4,6 @@
 #include "fleetd/agent/jobs/run_update.h"
 
 #include <inttypes.h>
-#include <signal.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/alloc.h"

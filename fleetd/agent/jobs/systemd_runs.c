@@ -11,7 +11,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/hex.h"
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetd/agent/jobs/planned_time.h"

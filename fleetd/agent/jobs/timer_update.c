@@ -3,8 +3,6 @@
 
 #include "fleetd/agent/jobs/timer_update.h"
 
-#include <stdlib.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/agent/local_unit.h"

@@ -6,7 +6,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/str.h"

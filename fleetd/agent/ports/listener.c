@@ -3,7 +3,6 @@
 
 #include "fleetd/agent/ports/listener.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <linux/inet_diag.h>
 #include <linux/magic.h>

@@ -3,7 +3,6 @@
 
 #include "fleetd/agent/ports/port_map.h"
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "units/text.h"
 

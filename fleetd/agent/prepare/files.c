@@ -7,7 +7,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/agent/prepare/tokens.h"
 #include "fleetd/agent/trees/trees.h"
 #include "units/files/manifest.h"
 #include "units/instances.h"

@@ -4,7 +4,6 @@
 #include "fleetd/agent/prepare/helper_unit.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"

@@ -3,8 +3,6 @@
 
 #include "fleetd/agent/prepare/phase.h"
 
-#include <stdlib.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/agent/containers/step.h"

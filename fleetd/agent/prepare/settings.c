@@ -3,7 +3,6 @@
 
 #include "fleetd/agent/prepare/settings.h"
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/agent/files/host_dropins.h"
 #include "fleetd/agent/files/host_unit.h"

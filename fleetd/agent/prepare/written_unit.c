@@ -3,7 +3,6 @@
 
 #include "fleetd/agent/prepare/written_unit.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"

@@ -6,13 +6,11 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/hex.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/systemd/call.h"
-#include "units/name.h"
 
 /* Sets the load state that follows from a refused start. */
 static void note_refusal(struct agent *agent, struct local_unit *unit, const sd_bus_error *error)

@@ -5,13 +5,11 @@
 
 #include <endian.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/hex.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "base/times.h"

@@ -13,7 +13,6 @@
 #include "fleetd/agent/files/host_unit.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/systemd/call.h"
-#include "fleetd/agent/systemd/jobs.h"
 #include "units/name.h"
 #include "units/requirements.h"
 
