@@ -32,7 +32,8 @@
 
 /* ---- the desired state ---- */
 
-bool agent_has(const struct agent *agent, const char *name, const char *hash)
+/* Whether this host has the unit's revision 'hash', so that the text need not be sent again. */
+static bool has_text(const struct agent *agent, const char *name, const char *hash)
 {
     const struct local_unit *unit = agent_find(agent, name);
 
@@ -41,28 +42,30 @@ bool agent_has(const struct agent *agent, const char *name, const char *hash)
 }
 
 /* Checks a unit from the leader. Its name becomes a file name and an argument for systemd. */
-static int check_wanted(const struct agent *agent, const struct agent_unit *wanted, struct err *err)
+static int check_wanted(const struct agent *agent, const Fleet__ShareUnit *wanted, struct err *err)
 {
     char hash[UNIT_HASH_SIZE];
     int r;
 
+    if (wanted->desired != FLEET__DESIRED_STATE__DESIRED_LOADED && !assignment_launches(wanted))
+        return -EINVAL;
     r = unit_name_check_stored(wanted->name, err);
     if (r < 0)
         return err_prefix(err, r, "unit %s", wanted->name);
     if (unit_name_is_template(wanted->name))
         return err_set(err, -EINVAL, "unit %s is a template: only its instances can be loaded", wanted->name);
-    for (size_t i = 0; i < wanted->job_count; i++)
+    for (size_t i = 0; i < wanted->n_jobs; i++)
         if (unit_name_check(wanted->jobs[i], NULL) < 0 || unit_name_is_template(wanted->jobs[i]) ||
             !str_has_suffix(wanted->jobs[i], ".service"))
             return err_set(err, -EINVAL, "unit %s names an invalid job", wanted->name);
-    if (wanted->text == NULL)
-        return agent_has(agent, wanted->name, wanted->hash)
+    if (wanted->text.len == 0)
+        return has_text(agent, wanted->name, wanted->hash)
                    ? 0
                    : err_set(err, -ENODATA, "the unit file of %s is not on this host", wanted->name);
-    if (wanted->text_size > UNIT_FILE_SIZE_MAX)
-        return err_set(err, -E2BIG, "unit %s is %zu bytes, the limit is %d", wanted->name, wanted->text_size,
+    if (wanted->text.len > UNIT_FILE_SIZE_MAX)
+        return err_set(err, -E2BIG, "unit %s is %zu bytes, the limit is %d", wanted->name, wanted->text.len,
                        UNIT_FILE_SIZE_MAX);
-    unit_hash(wanted->text, wanted->text_size, hash);
+    unit_hash((const char *)wanted->text.data, wanted->text.len, hash);
     if (!streq(hash, wanted->hash))
         return err_set(err, -EINVAL, "the unit file of %s does not match its hash", wanted->name);
     return 0;
@@ -94,26 +97,24 @@ static void unassign(struct agent *agent, struct local_unit *unit)
     want_absent(agent, unit);
 }
 
-static enum agent_desired desired_of(enum unit_state desired)
+static enum agent_desired desired_of(const Fleet__ShareUnit *wanted)
 {
-    return desired == UNIT_STATE_LAUNCHED ? AGENT_DESIRED_LAUNCHED
-           : desired == UNIT_STATE_LOADED ? AGENT_DESIRED_LOADED
-                                          : AGENT_DESIRED_ABSENT;
+    return assignment_launches(wanted) ? AGENT_DESIRED_LAUNCHED : AGENT_DESIRED_LOADED;
 }
 
 /* An equal hash is not enough: the steps of the prepare phase can add different lines to a stored text. */
-static bool is_wanted_already(const struct local_unit *unit, const struct agent_unit *wanted,
+static bool is_wanted_already(const struct local_unit *unit, const Fleet__ShareUnit *wanted,
                               const struct revision *revision)
 {
     if (revision != NULL && revision != (unit->wanted != NULL ? unit->wanted : unit->written))
         return false;
-    return unit->desired == desired_of(wanted->desired) && unit->generation == wanted->generation &&
+    return unit->desired == desired_of(wanted) && unit->generation == wanted->generation &&
            unit->is_job == wanted->job && unit->launch == wanted->launch && streq(unit->hash, wanted->hash);
 }
 
 static void want_environment(struct agent *agent, struct local_unit *unit, const char *text)
 {
-    const bool none = text == NULL || text[0] == '\0' || !str_has_suffix(unit->name, ".service");
+    const bool none = text[0] == '\0' || !str_has_suffix(unit->name, ".service");
 
     free(unit->environment);
     unit->environment = none ? NULL : xstrdup(text);
@@ -123,10 +124,9 @@ static void want_environment(struct agent *agent, struct local_unit *unit, const
     agent_unit_mark_dirty(agent, unit);
 }
 
-static void want_one(struct agent *agent, const struct agent_unit *wanted)
+static void want_one(struct agent *agent, const Fleet__ShareUnit *wanted)
 {
-    _cleanup_(revision_releasep) struct revision *revision =
-        revision_get(&agent->revisions, wanted->hash, wanted->text, wanted->text_size);
+    _cleanup_(revision_releasep) struct revision *revision = assignment_revision(agent, wanted);
     struct local_unit *unit = agent_find(agent, wanted->name);
 
     if (unit == NULL)
@@ -136,18 +136,14 @@ static void want_one(struct agent *agent, const struct agent_unit *wanted)
     unit->stop_ms = wanted->stop_ms;
     unit->named_batch = agent->batch;
     strlist_done(&unit->jobs);
-    for (size_t i = 0; i < wanted->job_count; i++) {
+    for (size_t i = 0; i < wanted->n_jobs; i++) {
         struct local_unit *job = agent_find(agent, wanted->jobs[i]);
 
         strlist_add(&unit->jobs, wanted->jobs[i]);
         if (job != NULL && job->has_succeeded)
             agent_unit_mark_dirty(agent, job); /* For placeholder_update_job(). */
     }
-    if (desired_of(wanted->desired) == AGENT_DESIRED_ABSENT) {
-        want_absent(agent, unit);
-        return;
-    }
-    if (unit->environment != NULL || unit->file.has_environment || wanted->environment != NULL)
+    if (unit->environment != NULL || unit->file.has_environment || wanted->environment[0] != '\0')
         want_environment(agent, unit, wanted->environment);
     if (is_wanted_already(unit, wanted, revision))
         return;
@@ -157,7 +153,7 @@ static void want_one(struct agent *agent, const struct agent_unit *wanted)
         unit->wanted = TAKE_PTR(revision);
     memcpy(unit->hash, wanted->hash, sizeof unit->hash);
     agent_templates_update_needs(agent, unit, false);
-    unit->desired = desired_of(wanted->desired);
+    unit->desired = desired_of(wanted);
     if (unit->desired != AGENT_DESIRED_LAUNCHED)
         agent_unit_leave_stopped(agent, unit);
     unit->generation = wanted->generation;
@@ -181,7 +177,7 @@ static void want_placeholders(struct agent *agent)
 
     placeholder_add_names(agent, &names);
     for (size_t i = 0; i < names.count; i++) {
-        const struct agent_unit placeholder = placeholder_assignment(names.items[i]);
+        const Fleet__ShareUnit placeholder = placeholder_assignment(names.items[i]);
 
         want_one(agent, &placeholder);
     }
@@ -207,7 +203,7 @@ static void on_reconcile(uv_idle_t *idle)
     for (const struct local_unit *unit = agent->dirty; unit != NULL && agent->timers != NULL;
          unit = unit->work.dirty_next)
         if (placeholder_must_replace(agent, unit)) {
-            const struct agent_unit placeholder = placeholder_assignment(unit->name);
+            const Fleet__ShareUnit placeholder = placeholder_assignment(unit->name);
 
             want_one(agent, &placeholder);
         }
@@ -219,7 +215,7 @@ static void on_reconcile(uv_idle_t *idle)
         agent_wake(agent);
 }
 
-int agent_want(struct agent *agent, const struct agent_unit *wanted, size_t wanted_count,
+int agent_want(struct agent *agent, const Fleet__ShareUnit *wanted, size_t wanted_count,
                const char *const *removed, size_t removed_count, bool complete, struct err *err)
 {
     struct local_unit *unit, *tmp;
@@ -249,7 +245,7 @@ int agent_want(struct agent *agent, const struct agent_unit *wanted, size_t want
     return 0;
 }
 
-int agent_prepare(struct agent *agent, const struct agent_unit *wanted, struct err *err)
+int agent_prepare(struct agent *agent, const Fleet__ShareUnit *wanted, struct err *err)
 {
     const int r = check_wanted(agent, wanted, err);
 

@@ -25,32 +25,6 @@ struct agent_timer {
     uint64_t planned_ms, triggered_ms;
 };
 
-/* One unit of this host's share. agent_want() copies the strings. */
-struct agent_unit {
-    const char *name;
-    const char *hash; /* The hash of 'text', 40 hex digits. */
-    /* The unit's file; NULL if the agent has this content already (agent_has()). */
-    const char *text;
-    size_t text_size;
-    enum unit_state desired; /* Loaded or launched. */
-    uint64_t generation;     /* Grows with every change of the unit. */
-    uint64_t token;          /* Fencing token: grows with every placement. */
-    /* Restart the unit once if it was started for an older generation than this; 0: never. */
-    uint64_t restart;
-    /* With OnDisconnect=stop: the time that a stop may take. With OnDisconnect=keep: 0. */
-    uint64_t stop_ms;
-    bool job;        /* RunOnce=yes: its success is noted, and it is not started again for the same launch. */
-    uint64_t launch; /* The generation since which the cluster wants a new run. */
-    /* Of a loaded unit: the generation of the last request to stop it. 0: each new generation is one. */
-    uint64_t stop;
-    struct agent_timer timer; /* Of a timer: from where it goes on. */
-    uint64_t calendar_ms;     /* Of a timer: when its OnCalendar= was last changed; 0: never. */
-    const char *environment;  /* Of a service: further variables, a line for each; "": none. */
-    char *const *jobs;        /* The jobs in its Requires= and Wants= (jobs/placeholder.h). */
-    size_t job_count;
-    const Fleet__ShareUnit *share; /* For the steps of the prepare phase; may be NULL. */
-};
-
 /* The ports of this host on which a copy of a unit with DynamicPort=yes serves its announced ones. */
 struct agent_ports {
     struct agent_port {
@@ -104,12 +78,12 @@ int agent_new(uv_loop_t *loop, const struct agent_config *config, const struct a
 struct trees;
 void agent_set_trees(struct agent *agent, struct trees *trees);
 
-/* Changes the share. 'wanted' are new or changed units, 'removed' are names that are no longer desired.
- * 'complete': 'wanted' is the whole share, and the agent removes all other units that it has. Calls in the
- * same loop turn are carried out together. On an error nothing of the call takes effect: -ENODATA, a unit
- * came without its text and the agent does not have it; -EINVAL, a name is invalid or a template's, or a
- * text does not match its hash; -E2BIG, a text is too long. */
-int agent_want(struct agent *agent, const struct agent_unit *wanted, size_t wanted_count,
+/* Changes the share. 'wanted' are new or changed units, which are borrowed; 'removed' are names that are no
+ * longer desired. 'complete': 'wanted' is the whole share, and the agent removes all other units that it has.
+ * Calls in the same loop turn are carried out together. On an error nothing of the call takes effect:
+ * -ENODATA, a unit came without its text and the agent does not have it; -EINVAL, a desired state is invalid,
+ * a name is invalid or a template's, or a text does not match its hash; -E2BIG, a text is too long. */
+int agent_want(struct agent *agent, const Fleet__ShareUnit *wanted, size_t wanted_count,
                const char *const *removed, size_t removed_count, bool complete, struct err *err);
 
 /* The range of new dynamic ports. Call it before the first agent_want(). */
@@ -117,7 +91,7 @@ void agent_set_ports(struct agent *agent, unsigned first, unsigned last);
 
 /* Prepares a revision ahead of its assignment (docs/design/prepare.md). Its 'generation' is the number of the
  * request, which replaces an earlier one for the unit. Fails like agent_want(). */
-int agent_prepare(struct agent *agent, const struct agent_unit *wanted, struct err *err);
+int agent_prepare(struct agent *agent, const Fleet__ShareUnit *wanted, struct err *err);
 void agent_cancel_preparation(struct agent *agent, const char *name);
 
 /* Pulls the image of a request HOST_QUESTION_PULL. on_tag() is called once, perhaps inside this call. */
@@ -132,9 +106,6 @@ int agent_want_template(struct agent *agent, const char *name, const char *text,
 
 /* The same for a template of a share, which may have credentials. */
 int agent_want_shared_template(struct agent *agent, const Fleet__ShareTemplate *message, struct err *err);
-
-/* Whether this host has the unit with the content of 'hash', so that the text need not be sent again. */
-bool agent_has(const struct agent *agent, const char *name, const char *hash);
 
 /* The leader has noted the run with this InvocationID, which is not reported again. */
 void agent_run_noted(struct agent *agent, const char *invocation);

@@ -16,6 +16,13 @@
 #include "base/log.h"
 #include "base/str.h"
 
+struct revision *assignment_revision(struct agent *agent, const Fleet__ShareUnit *assignment)
+{
+    const char *text = assignment->text.len > 0 ? (const char *)assignment->text.data : NULL;
+
+    return revision_get(&agent->revisions, assignment->hash, text, assignment->text.len);
+}
+
 struct local_unit *agent_find(const struct agent *agent, const char *name)
 {
     struct local_unit *unit;

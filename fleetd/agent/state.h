@@ -240,7 +240,7 @@ struct local_unit {
     bool is_noted;        /* The job's drop-in has its success noted (dropin.h). */
     bool has_succeeded;   /* The job has succeeded for this launch: it is not started again. */
     char *environment;    /* The variables that the leader has sent; NULL: none. */
-    struct strlist jobs;  /* As in struct agent_unit. */
+    struct strlist jobs;  /* The jobs in its Requires= and Wants= (jobs/placeholder.h). */
 
     struct preparation *pending; /* The assignment that waits to become the desired state; NULL: none. */
     struct surge *surge;         /* Its surge copy (ports/surge.h); NULL: none. */
@@ -341,6 +341,15 @@ struct agent {
     /* One call of each kind at a time. Units that need another one wait and share the next. */
     bool linking, removing, checking, reload_asked;
 };
+
+/* Otherwise the unit is only to be loaded. */
+static inline bool assignment_launches(const Fleet__ShareUnit *assignment)
+{
+    return assignment->desired == FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
+}
+
+/* A new reference; NULL if the leader has left the text out. */
+struct revision *assignment_revision(struct agent *agent, const Fleet__ShareUnit *assignment);
 
 struct local_unit *agent_find(const struct agent *agent, const char *name);
 struct local_unit *agent_unit_new(struct agent *agent, const char *name);

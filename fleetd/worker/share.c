@@ -22,36 +22,6 @@ void share_clear(struct share_buffer *share)
     *share = (struct share_buffer){0};
 }
 
-static int want_unit(const Fleet__ShareUnit *message, struct agent_unit *ret)
-{
-    if (message->desired != FLEET__DESIRED_STATE__DESIRED_LOADED &&
-        message->desired != FLEET__DESIRED_STATE__DESIRED_LAUNCHED)
-        return -EINVAL;
-    *ret = (struct agent_unit){
-        .name = message->name,
-        .hash = message->hash,
-        .text = message->text.len > 0 ? (const char *)message->text.data : NULL,
-        .text_size = message->text.len,
-        .desired = message->desired == FLEET__DESIRED_STATE__DESIRED_LAUNCHED ? UNIT_STATE_LAUNCHED
-                                                                              : UNIT_STATE_LOADED,
-        .generation = message->generation,
-        .token = message->token,
-        .restart = message->restart,
-        .stop_ms = message->stop_ms,
-        .job = message->job,
-        .launch = message->launch,
-        .jobs = message->jobs,
-        .job_count = message->n_jobs,
-        .stop = message->stop,
-        .calendar_ms = message->calendar_wall_ms,
-        .environment = message->environment[0] != '\0' ? message->environment : NULL,
-        .share = message,
-    };
-    if (message->timer != NULL)
-        ret->timer = (struct agent_timer){message->timer->planned_wall_ms, message->timer->triggered_wall_ms};
-    return 0;
-}
-
 /* After the assignments, which take over what was prepared for them. */
 static int prepare_ahead(struct worker *worker, const Fleet__Share *piece, struct err *err)
 {
@@ -59,20 +29,15 @@ static int prepare_ahead(struct worker *worker, const Fleet__Share *piece, struc
 
     for (size_t i = 0; i < piece->n_prepare_cancelled; i++)
         agent_cancel_preparation(worker->agent, piece->prepare_cancelled[i]);
-    for (size_t i = 0; i < piece->n_prepare && r >= 0; i++) {
-        struct agent_unit wanted;
-
-        r = want_unit(piece->prepare[i], &wanted);
-        if (r >= 0)
-            r = agent_prepare(worker->agent, &wanted, err);
-    }
+    for (size_t i = 0; i < piece->n_prepare && r >= 0; i++)
+        r = agent_prepare(worker->agent, piece->prepare[i], err);
     return r;
 }
 
 /* Gives the whole share to the agent in one call, because its units belong together. */
 static int carry_out_share(struct worker *worker, const struct share_buffer *share)
 {
-    _cleanup_(freep) struct agent_unit *wanted = NULL;
+    _cleanup_(freep) Fleet__ShareUnit *wanted = NULL;
     _cleanup_(freep) const char **removed = NULL;
     size_t wanted_count = 0, removed_count = 0;
     bool complete = false;
@@ -90,8 +55,8 @@ static int carry_out_share(struct worker *worker, const struct share_buffer *sha
     for (size_t i = 0; i < share->count && r >= 0; i++) {
         for (size_t j = 0; j < share->pieces[i]->n_templates && r >= 0; j++)
             r = agent_want_shared_template(worker->agent, share->pieces[i]->templates[j], &err);
-        for (size_t j = 0; j < share->pieces[i]->n_units && r >= 0; j++)
-            r = want_unit(share->pieces[i]->units[j], &wanted[wanted_count++]);
+        for (size_t j = 0; j < share->pieces[i]->n_units; j++)
+            wanted[wanted_count++] = *share->pieces[i]->units[j];
         for (size_t j = 0; j < share->pieces[i]->n_removed; j++)
             removed[removed_count++] = share->pieces[i]->removed[j];
     }

@@ -41,25 +41,25 @@ int container_read_generated(const struct preparation *p, const struct container
 static int make_input(const struct preparation *p, const struct container_state *state,
                       struct generator_input *ret, struct err *err)
 {
-    const struct quadlet *quadlet = p->revision.requirements->quadlet;
+    const struct quadlet *quadlet = p->requirements->quadlet;
     _cleanup_(freep) struct unit_file **companions =
         xcalloc(quadlet->companion_count, sizeof(struct unit_file *));
     _cleanup_(strlist_done) struct strlist hosts = {0};
     const struct input_request request = {
         .unit = p->name,
-        .file = p->revision.file,
-        .requirements = p->revision.requirements,
+        .file = p->file,
+        .requirements = p->requirements,
         .companions = companions,
         .podman_version = p->agent->podman.version,
         .image = state->image_name,
-        .variables = p->assignment.environment,
+        .variables = p->assignment->environment,
         .hosts = &hosts,
         .secrets = &state->secrets,
     };
     int r = 0;
 
-    for (size_t i = 0; i < p->revision.share->n_needed_hosts; i++)
-        strlist_add(&hosts, p->revision.share->needed_hosts[i]);
+    for (size_t i = 0; i < p->assignment->n_needed_hosts; i++)
+        strlist_add(&hosts, p->assignment->needed_hosts[i]);
     for (size_t i = 0; i < quadlet->companion_count && r >= 0; i++) {
         const char *name = quadlet->companions[i].file;
 
@@ -104,8 +104,7 @@ static enum prepare_result run_generator(struct preparation *p, struct container
                           *path = exec_line_quote(directory, false),
                           *command = xasprintf(":" QUADLET_GENERATOR " -no-kmsg-log %s", path),
                           *what = xasprintf("translate %s with Podman %s",
-                                            p->revision.requirements->quadlet->file_name,
-                                            p->agent->podman.version);
+                                            p->requirements->quadlet->file_name, p->agent->podman.version);
     enum prepare_result result;
     struct err err = {0};
 
@@ -145,7 +144,7 @@ enum prepare_result container_generate(struct preparation *p, struct container_s
         podman_file_remove(directory, DONE_FILE);
         return prepare_fail(p, "Podman %s has generated no service: %s", p->agent->podman.version, err.text);
     }
-    state->service = container_service(generated, p->revision.file, &state->input);
+    state->service = container_service(generated, p->file, &state->input);
     return PREPARE_DONE;
 }
 

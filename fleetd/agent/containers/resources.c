@@ -14,7 +14,7 @@
 
 enum prepare_result container_check_volumes(struct preparation *p, struct container_state *state)
 {
-    const Fleet__ShareUnit *share = p->revision.share;
+    const Fleet__ShareUnit *share = p->assignment;
     _cleanup_(unit_file_freep) struct unit_file *service = podman_service_new(&state->options);
     _cleanup_(strlist_done) struct strlist wanted = {0}, present = {0};
     enum prepare_result result;

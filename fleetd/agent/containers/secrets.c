@@ -37,7 +37,7 @@ static char *secret_of(const char *key)
 
 enum prepare_result container_name_secrets(struct preparation *p, struct container_state *state)
 {
-    const struct strlist *names = &p->revision.requirements->quadlet->secrets;
+    const struct strlist *names = &p->requirements->quadlet->secrets;
 
     strlist_done(&state->secrets);
     for (size_t i = 0; i < names->count; i++) {
@@ -65,7 +65,7 @@ static void add_creation(struct unit_file *service, const struct podman_options 
 
 enum prepare_result container_make_secrets(struct preparation *p, struct container_state *state)
 {
-    const struct strlist *names = &p->revision.requirements->quadlet->secrets;
+    const struct strlist *names = &p->requirements->quadlet->secrets;
     _cleanup_(unit_file_freep) struct unit_file *service = podman_service_new(&state->options);
     enum prepare_result result;
     struct err err = {0};

@@ -12,9 +12,9 @@
 #include "fleetd/agent/prepare/settings.h"
 #include "fleetd/agent/sandbox.h"
 
-static bool applies(const struct assigned_revision *revision)
+static bool applies(const struct preparation *p)
 {
-    return revision->requirements->quadlet != NULL;
+    return p->requirements->quadlet != NULL;
 }
 
 static bool may_read_environment_files(const struct preparation *p)
@@ -29,7 +29,7 @@ static struct container_state *state_new(const struct preparation *p)
 {
     struct container_state *state = NEW0(struct container_state);
 
-    podman_options_read(&state->options, p->revision.file, p->name, p->written.directory);
+    podman_options_read(&state->options, p->file, p->name, p->written.directory);
     if (state->options.environment_files.count > 0 && !may_read_environment_files(p))
         strlist_done(&state->options.environment_files);
     return state;
@@ -43,7 +43,7 @@ static enum prepare_result prepare(struct preparation *p, void **state)
     };
     enum prepare_result result = PREPARE_DONE;
 
-    if (p->agent->podman.version[0] == '\0' || p->revision.share == NULL)
+    if (p->agent->podman.version[0] == '\0')
         return prepare_fail(p, "this host has no " QUADLET_GENERATOR ": install Podman 4.4 or later");
     if (*state == NULL)
         *state = state_new(p);

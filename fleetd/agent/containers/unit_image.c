@@ -19,7 +19,7 @@ static char *present_image(const struct preparation *p)
     const struct local_unit *unit = agent_find(p->agent, p->name);
     _cleanup_(strlist_done) struct strlist ids = {0};
 
-    if (unit != NULL && revision_has_hash(unit->written, p->revision.hash))
+    if (unit != NULL && revision_has_hash(unit->written, p->assignment->hash))
         written_unit_select(&unit->written->tokens, CONTAINER_STEP ":" OWNED_IMAGE, &ids);
     return ids.count > 0 ? xstrdup(ids.items[0]) : NULL;
 }
@@ -32,7 +32,7 @@ static const struct image *find_seen(const struct preparation *p, const struct p
     const struct local_unit *unit = agent_find(p->agent, p->name);
     const bool is_on_host = unit != NULL && unit->written != NULL;
 
-    if (local == NULL || (is_on_host && (!revision_has_hash(unit->written, p->revision.hash) ||
+    if (local == NULL || (is_on_host && (!revision_has_hash(unit->written, p->assignment->hash) ||
                                          unit->state.active == ACTIVE_STATE_FAILED ||
                                          unit->state.active == ACTIVE_STATE_ACTIVATING)))
         return NULL;
@@ -60,7 +60,7 @@ static enum prepare_result get(struct preparation *p, struct container_state *st
     if (state->image.id[0] != '\0')
         return PREPARE_DONE;
     request.options = &state->options;
-    request.registry_auth = p->revision.share->registry_auth;
+    request.registry_auth = p->assignment->registry_auth;
     request.wake = prepare_wake;
     request.data = p;
     if (state->pull == NULL)
@@ -119,8 +119,8 @@ static enum prepare_result load_archive(struct preparation *p, struct container_
 
 static enum prepare_result get_by_kind(struct preparation *p, struct container_state *state)
 {
-    const struct quadlet *quadlet = p->revision.requirements->quadlet;
-    const char *image = quadlet->image, *digest = p->revision.share->image_digest;
+    const struct quadlet *quadlet = p->requirements->quadlet;
+    const char *image = quadlet->image, *digest = p->assignment->image_digest;
 
     switch (quadlet->image_kind) {
     case QUADLET_IMAGE_NONE: break;
@@ -137,7 +137,7 @@ static enum prepare_result get_by_kind(struct preparation *p, struct container_s
 
 enum prepare_result container_get_image(struct preparation *p, struct container_state *state)
 {
-    const Fleet__ShareUnit *share = p->revision.share;
+    const Fleet__ShareUnit *share = p->assignment;
     _cleanup_(strlist_done) struct strlist uncovered = {0};
     enum prepare_result result;
 
@@ -149,9 +149,8 @@ enum prepare_result container_get_image(struct preparation *p, struct container_
     if (result != PREPARE_DONE || state->image.id[0] == '\0')
         return result;
     container_use(p, OWNED_IMAGE, state->image.id);
-    if (!p->revision.requirements->job.ends)
-        image_uncovered_volumes(&state->image, p->revision.requirements->quadlet, p->revision.file,
-                                &uncovered);
+    if (!p->requirements->job.ends)
+        image_uncovered_volumes(&state->image, p->requirements->quadlet, p->file, &uncovered);
     for (size_t i = 0; i < uncovered.count && i < NOTES_MAX; i++) {
         _cleanup_(freep) char *note = container_note(NOTE_UNCOVERED, uncovered.items[i]);
 

@@ -100,24 +100,24 @@ static int accept_offer(const struct offer *offer, struct strlist *tokens, struc
 
 /* ---- the step ---- */
 
-static bool applies(const struct assigned_revision *revision)
+static bool applies(const struct preparation *p)
 {
-    return revision->share != NULL && revision->requirements->credentials.count > 0;
+    return p->requirements->credentials.count > 0;
 }
 
 static bool has_revision(const struct preparation *p)
 {
-    return p->unit != NULL && revision_has_hash(p->unit->written, p->revision.hash);
+    return p->unit != NULL && revision_has_hash(p->unit->written, p->assignment->hash);
 }
 
 /* Whether the assignment leaves a started unit alone, so that it keeps the values that it has. */
 static bool goes_on(const struct preparation *p)
 {
-    const Fleet__ShareUnit *share = p->revision.share;
+    const Fleet__ShareUnit *share = p->assignment;
     const struct local_unit *unit = p->unit;
 
-    if (!has_revision(p) || share->desired != FLEET__DESIRED_STATE__DESIRED_LAUNCHED ||
-        !unit->record.launched || unit->record.asked < share->restart)
+    if (!has_revision(p) || !assignment_launches(share) || !unit->record.launched ||
+        unit->record.asked < share->restart)
         return false;
     return unit->record.asked == share->generation || !unit->state.known || !agent_unit_is_down(unit);
 }
@@ -135,7 +135,7 @@ static bool has_all_files(const struct offer *offer)
  * not wait, because systemd can start it at any time: its file must lose a revoked value now. */
 static const Fleet__ShareCredential *find_awaited(const struct preparation *p, const struct offer *offer)
 {
-    if (has_revision(p) && p->revision.share->desired == FLEET__DESIRED_STATE__DESIRED_LOADED)
+    if (has_revision(p) && !assignment_launches(p->assignment))
         return NULL;
     for (size_t i = 0; i < offer->count; i++) {
         const enum credential_state state = state_of(offer->credentials[i]);
@@ -172,10 +172,10 @@ static enum prepare_result take_values(struct preparation *p, const struct offer
 static enum prepare_result prepare(struct preparation *p, void **state)
 {
     _cleanup_(offer_done) struct offer offer = {.directory = p->agent->credentials_directory,
-                                                .unit = p->revision.name,
-                                                .uses = &p->revision.requirements->credentials,
-                                                .credentials = p->revision.share->credentials,
-                                                .count = p->revision.share->n_credentials};
+                                                .unit = p->name,
+                                                .uses = &p->requirements->credentials,
+                                                .credentials = p->assignment->credentials,
+                                                .count = p->assignment->n_credentials};
     struct strlist *tokens = NEW0(struct strlist);
     enum prepare_result result = PREPARE_DONE;
 
@@ -195,7 +195,7 @@ static enum prepare_result prepare(struct preparation *p, void **state)
 
 static void write_lines(const struct preparation *p, const void *state, struct written_unit *unit)
 {
-    grant_write(state, &p->revision.requirements->credentials, p->agent->credentials_directory, unit);
+    grant_write(state, &p->requirements->credentials, p->agent->credentials_directory, unit);
 }
 
 /* 'template' may be NULL. Its own header comes before that of the written unit. */

@@ -148,8 +148,8 @@ void agent_templates_update_needs(struct agent *agent, struct local_unit *unit, 
         add_needs(unit->name, revision_file(unit->written), &unit->templates);
     }
     add_needs(unit->name, revision_file(unit->wanted), &unit->templates);
-    if (unit->pending != NULL && unit->pending->revision.text != NULL)
-        add_needs(unit->name, unit->pending->revision.file, &unit->templates);
+    if (unit->pending != NULL && unit->pending->assignment->text.len > 0)
+        add_needs(unit->name, unit->pending->file, &unit->templates);
     agent->templates.changed = agent->templates.changed || had || unit->templates.count > 0;
 }
 

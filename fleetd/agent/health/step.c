@@ -22,15 +22,15 @@ static bool is_set(const struct unit_file *file, const char *name)
     return option(file, name)[0] != '\0';
 }
 
-static bool applies(const struct assigned_revision *revision)
+static bool applies(const struct preparation *p)
 {
-    return health_is_checked(&revision->requirements->health);
+    return health_is_checked(&p->requirements->health);
 }
 
 /* The cluster refuses this option in the unit file, but does not see the host's drop-ins. */
 static enum prepare_result prepare(struct preparation *p, void **state)
 {
-    const bool has_command = p->revision.requirements->health.command != NULL;
+    const bool has_command = p->requirements->health.command != NULL;
     _cleanup_(unit_file_freep) struct unit_file *settings =
         has_command && !p->is_carried_out ? settings_peek(p) : NULL;
 
@@ -44,10 +44,10 @@ static enum prepare_result prepare(struct preparation *p, void **state)
 /* A check of a fixed port may be meant for another unit, such as a socket or a backend. */
 static bool checks_own_port(const struct preparation *p)
 {
-    const char *url = p->revision.requirements->health.url;
+    const char *url = p->requirements->health.url;
     _cleanup_(unit_file_freep) struct unit_file *settings = NULL;
 
-    if (!p->revision.requirements->service.dynamic || url == NULL ||
+    if (!p->requirements->service.dynamic || url == NULL ||
         (strstr(url, ":$PORT") == NULL && strstr(url, ":${PORT") == NULL))
         return false;
     settings = settings_peek(p);
@@ -69,8 +69,8 @@ static const char *make_checker_reachable(const struct unit_file *file, struct w
 
 static void write_unit(const struct preparation *p, const void *state, struct written_unit *unit)
 {
-    const struct unit_file *file = p->revision.file;
-    _cleanup_(freep) char *arguments = health_arguments(&p->revision.requirements->health);
+    const struct unit_file *file = p->file;
+    _cleanup_(freep) char *arguments = health_arguments(&p->requirements->health);
     const char *checker = make_checker_reachable(file, unit), *mode = option(file, "KillMode");
     const bool spares_checker = streq(mode, "process") || streq(mode, "none");
 
@@ -79,7 +79,7 @@ static void write_unit(const struct preparation *p, const void *state, struct wr
                      arguments);
     written_unit_add(unit, "Service", "NotifyAccess", "all");
     /* Usually the checker gets SIGTERM as the first step of a stop. */
-    if (spares_checker || p->revision.requirements->quadlet != NULL || streq(mode, "mixed") ||
+    if (spares_checker || p->requirements->quadlet != NULL || streq(mode, "mixed") ||
         is_set(file, "ExecStop") || is_set(file, "KillSignal") || is_set(file, "RestartKillSignal"))
         written_unit_add_default(unit, "Service", "ExecStop", "-%s --stop", checker);
     if (!is_set(file, "WatchdogSec"))

@@ -102,14 +102,14 @@ void placeholder_update_job(const struct agent *agent, struct local_unit *job)
         job->link.stale = AGENT_STALE_UNKNOWN;
 }
 
-struct agent_unit placeholder_assignment(const char *name)
+Fleet__ShareUnit placeholder_assignment(const char *name)
 {
-    return (struct agent_unit){
-        .name = name,
-        .hash = HASH,
-        .text = TEXT,
-        .text_size = sizeof TEXT - 1,
-        .desired = UNIT_STATE_LOADED,
-        .generation = 1, /* Lower than any generation of the job itself. */
-    };
+    Fleet__ShareUnit assignment = FLEET__SHARE_UNIT__INIT;
+
+    assignment.name = (char *)name;
+    assignment.hash = HASH;
+    assignment.text = (ProtobufCBinaryData){sizeof TEXT - 1, (uint8_t *)TEXT};
+    assignment.desired = FLEET__DESIRED_STATE__DESIRED_LOADED;
+    assignment.generation = 1; /* Lower than any generation of the job itself. */
+    return assignment;
 }

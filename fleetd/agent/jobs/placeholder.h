@@ -25,4 +25,4 @@ bool placeholder_must_replace(const struct agent *agent, const struct local_unit
 void placeholder_update_job(const struct agent *agent, struct local_unit *job);
 
 /* The assignment that loads the placeholder of this name. It borrows 'name'. */
-struct agent_unit placeholder_assignment(const char *name);
+Fleet__ShareUnit placeholder_assignment(const char *name);

@@ -75,17 +75,21 @@ static void set_seen(struct agent *agent, struct local_unit *unit, const struct 
         agent_unit_mark_unreported(agent, service);
 }
 
-void agent_timer_want(struct agent *agent, struct local_unit *unit, const struct agent_unit *wanted)
+void agent_timer_want(struct agent *agent, struct local_unit *unit, const Fleet__ShareUnit *wanted)
 {
+    const Fleet__TimerRun *run = wanted->timer;
+    const struct agent_timer cluster =
+        run != NULL ? (struct agent_timer){run->planned_wall_ms, run->triggered_wall_ms}
+                    : (struct agent_timer){0};
     struct unit_timer *timer = &unit->timer;
     struct local_unit *service = service_of(agent, unit);
 
     if (!is_timer(unit))
         return;
-    if (service != NULL && wanted->timer.planned_ms > last_run(timer)->planned_ms)
+    if (service != NULL && cluster.planned_ms > last_run(timer)->planned_ms)
         agent_unit_mark_unreported(agent, service); /* Its run may have a planned time now. */
-    timer->cluster = wanted->timer;
-    timer->calendar_ms = wanted->calendar_ms;
+    timer->cluster = cluster;
+    timer->calendar_ms = wanted->calendar_wall_ms;
     if (unit->generation != wanted->generation) /* The start is tried at once, if one is wanted. */
         timer->held_ms = 0;
     /* The cluster may have forgotten a run, so that it is repeated, or one by a wrong clock. */

@@ -11,7 +11,7 @@
 #include "fleetd/agent/state.h"
 
 /* The leader has sent the unit, which still has its older token. */
-void agent_timer_want(struct agent *agent, struct local_unit *unit, const struct agent_unit *wanted);
+void agent_timer_want(struct agent *agent, struct local_unit *unit, const Fleet__ShareUnit *wanted);
 
 /* The unit's file has a new content. */
 void agent_timer_new_content(struct agent *agent, struct local_unit *unit);

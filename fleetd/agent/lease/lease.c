@@ -240,7 +240,7 @@ bool agent_wants_lease(const struct agent *agent)
 {
     for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         if ((agent_lease_applies(unit) && unit->desired != AGENT_DESIRED_ABSENT) ||
-            (unit->pending != NULL && unit->pending->assignment.stop_ms > 0))
+            (unit->pending != NULL && unit->pending->assignment->stop_ms > 0))
             return true;
     return false;
 }

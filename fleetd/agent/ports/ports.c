@@ -41,7 +41,7 @@ static unsigned take_port(struct agent *agent)
 
 enum prepare_result ports_complete(struct preparation *p, struct agent_ports *map)
 {
-    const struct service_rules *rules = &p->revision.requirements->service;
+    const struct service_rules *rules = &p->requirements->service;
 
     for (size_t i = 0; i < rules->port_count; i++) {
         const unsigned announced = rules->ports[i].port;
@@ -63,9 +63,9 @@ enum prepare_result ports_complete(struct preparation *p, struct agent_ports *ma
 
 /* ---- the step ---- */
 
-static bool applies(const struct assigned_revision *revision)
+static bool applies(const struct preparation *p)
 {
-    return revision->requirements->service.dynamic && str_has_suffix(revision->name, ".service");
+    return p->requirements->service.dynamic && str_has_suffix(p->name, ".service");
 }
 
 /* The ports that the unit has. Before a new start, it gives up those that another program has taken. */
@@ -104,7 +104,7 @@ static void release(struct preparation *p, void *state)
 
 static void write_variables(const struct preparation *p, const void *state, struct written_unit *unit)
 {
-    port_map_write(state, &p->revision.requirements->service, unit);
+    port_map_write(state, &p->requirements->service, unit);
 }
 
 static void collect(struct agent *agent, const struct strlist *used)

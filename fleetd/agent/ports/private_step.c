@@ -43,7 +43,7 @@ static bool owns_socket(const struct preparation *p, const struct announced_port
     const struct unit_file *file = revision_file(unit->written);
     _cleanup_(requirements_freep) struct requirements *present = NULL;
 
-    if (p->revision.requirements->service.dynamic || port_is_free(port->port))
+    if (p->requirements->service.dynamic || port_is_free(port->port))
         return true;
     if (file == NULL)
         return false;
@@ -56,7 +56,7 @@ static bool owns_socket(const struct preparation *p, const struct announced_port
 /* Returns whether the revision has a private port. */
 static bool use_ports(struct preparation *p, const struct agent_ports *map)
 {
-    const struct service_rules *rules = &p->revision.requirements->service;
+    const struct service_rules *rules = &p->requirements->service;
     bool has_any = false;
 
     for (size_t i = 0; i < rules->port_count; i++) {
@@ -95,9 +95,9 @@ enum prepare_result private_step_close(struct preparation *p, const struct agent
     return prepare_wait(p, "closing its announced ports");
 }
 
-static bool applies(const struct assigned_revision *revision)
+static bool applies(const struct preparation *p)
 {
-    return revision->requirements->quadlet != NULL && revision->requirements->service.port_count > 0;
+    return p->requirements->quadlet != NULL && p->requirements->service.port_count > 0;
 }
 
 static enum prepare_result prepare(struct preparation *p, void **state)

@@ -213,15 +213,15 @@ void surge_fill_report(const struct local_unit *unit, struct unit_report *report
 
 /* ---- the step ---- */
 
-static bool applies(const struct assigned_revision *revision)
+static bool applies(const struct preparation *p)
 {
-    const struct requirements *r = revision->requirements;
+    const struct requirements *r = p->requirements;
 
     /* A copy of a pod would have no containers. */
     if (r->quadlet != NULL && r->quadlet->kind == QUADLET_POD)
         return false;
-    return prepare_ports_step.applies(revision) && r->update.start_first && !r->job.ends &&
-           !placement_keeps_apart(&r->placement) && !requirements_glob_any(&r->conflicts, revision->name);
+    return prepare_ports_step.applies(p) && r->update.start_first && !r->job.ends &&
+           !placement_keeps_apart(&r->placement) && !requirements_glob_any(&r->conflicts, p->name);
 }
 
 /* Whether the assignment will restart a unit that serves clients now, and that may run twice. */
@@ -233,8 +233,8 @@ static bool interrupts_service(const struct preparation *p, const struct unit_fi
     if (present == NULL || unit->state.active != ACTIVE_STATE_ACTIVE || unit->job.type != AGENT_JOB_NONE ||
         unit->dropin.stop_ms > 0)
         return false;
-    return unit->record.restart || p->assignment.restart > unit->record.asked ||
-           (!revision_has_hash(unit->written, p->revision.hash) &&
+    return unit->record.restart || p->assignment->restart > unit->record.asked ||
+           (!revision_has_hash(unit->written, p->assignment->hash) &&
             unit_difference(present, written) == UNIT_DIFFERS_INSIDE);
 }
 
@@ -258,7 +258,7 @@ static enum prepare_result start(struct preparation *p, struct unit_settings *se
     if (result == PREPARE_DONE)
         result = private_step_close(p, &p->surge_ports);
     strlist_copy(&tokens, &p->tokens);
-    strlist_take(&tokens, xasprintf(REVISION_TOKEN "%s", p->revision.hash));
+    strlist_take(&tokens, xasprintf(REVISION_TOKEN "%s", p->assignment->hash));
     while (p->tokens.count > own_count) {
         _cleanup_(freep) char *token = p->tokens.items[--p->tokens.count];
 
@@ -267,13 +267,13 @@ static enum prepare_result start(struct preparation *p, struct unit_settings *se
     }
     if (result != PREPARE_DONE)
         return result;
-    port_map_write(&p->surge_ports, &p->revision.requirements->service, &variables);
+    port_map_write(&p->surge_ports, &p->requirements->service, &variables);
     p->surge_ports.count = 0;
-    if (p->revision.requirements->quadlet != NULL)
+    if (p->requirements->quadlet != NULL)
         container_rename_surge(settings->file);
-    service = helper_unit_for_surge(p->name, settings->file, p->assignment.environment, variables.added);
+    service = helper_unit_for_surge(p->name, settings->file, p->assignment->environment, variables.added);
     text = xasprintf("%s%s", settings->masks, service);
-    *state = surge_new(p->agent, p->unit, p->revision.hash, text, &tokens);
+    *state = surge_new(p->agent, p->unit, p->assignment->hash, text, &tokens);
     p->unit->surge->preparation = p;
     p->unit->surge->has_outside_sockets = sandbox_has_outside_sockets(settings->file);
     agent_log(p->unit->name, LOG_INFO, "starting a surge copy of its new revision");
@@ -288,7 +288,7 @@ static enum prepare_result begin(struct preparation *p, void **state)
     struct err err = {0};
     int r;
 
-    if (p->unit == NULL || p->is_carried_out || p->assignment.desired != UNIT_STATE_LAUNCHED ||
+    if (p->unit == NULL || p->is_carried_out || !assignment_launches(p->assignment) ||
         p->unit->desired == AGENT_DESIRED_ABSENT || p->unit->desired == AGENT_DESIRED_LOADED)
         return PREPARE_DONE;
     r = render(p, &written, &err);
@@ -330,12 +330,12 @@ static void release(struct preparation *p, void *state)
 
 static enum prepare_result prepare(struct preparation *p, void **state)
 {
-    const struct requirements *requirements = p->revision.requirements;
+    const struct requirements *requirements = p->requirements;
     struct surge *surge = *state;
     bool is_listening;
     unsigned stolen;
 
-    if (surge != NULL && (p->unit == NULL || p->assignment.desired != UNIT_STATE_LAUNCHED))
+    if (surge != NULL && (p->unit == NULL || !assignment_launches(p->assignment)))
         release(p, TAKE_PTR(*state));
     if (*state == NULL)
         return begin(p, state);

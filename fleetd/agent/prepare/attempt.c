@@ -13,64 +13,22 @@
 #include "fleetd/agent/prepare/steps.h"
 #include "protocol/decode.h"
 
-/* ---- the assignment ---- */
-
-static struct agent_unit assignment_copy(const struct agent_unit *wanted)
+static bool applies(const struct prepare_step *step, const struct preparation *p)
 {
-    struct agent_unit copy = *wanted;
-    char **jobs = xcalloc(wanted->job_count, sizeof *jobs);
-
-    for (size_t i = 0; i < wanted->job_count; i++)
-        jobs[i] = xstrdup(wanted->jobs[i]);
-    copy.jobs = jobs;
-    copy.name = xstrdup(wanted->name);
-    copy.hash = xstrdup(wanted->hash);
-    copy.text = wanted->text != NULL ? xstrndup(wanted->text, wanted->text_size) : NULL;
-    copy.environment = xstrdup(wanted->environment);
-    copy.share = wanted->share != NULL ? decode_copy(wanted->share) : NULL;
-    return copy;
+    return p->assignment->text.len > 0 && step->applies(p);
 }
 
-static void assignment_done(struct agent_unit *copy)
-{
-    for (size_t i = 0; i < copy->job_count; i++)
-        free(copy->jobs[i]);
-    free((void *)copy->jobs);
-    free((void *)copy->name);
-    free((void *)copy->hash);
-    free((void *)copy->text);
-    free((void *)copy->environment);
-    if (copy->share != NULL)
-        decode_free((void *)copy->share);
-}
-
-static void revision_point_to(struct assigned_revision *revision, const struct agent_unit *assignment)
-{
-    revision->name = assignment->name;
-    revision->hash = assignment->hash;
-    revision->text = assignment->text;
-    revision->text_size = assignment->text_size;
-    revision->share = assignment->share;
-}
-
-static bool applies(const struct prepare_step *step, const struct assigned_revision *revision)
-{
-    return revision->text != NULL && step->applies(revision);
-}
-
-bool preparation_is_needed(const struct agent_unit *wanted, const struct unit_file *file)
+bool preparation_is_needed(const Fleet__ShareUnit *wanted, const struct unit_file *file)
 {
     _cleanup_(requirements_freep) struct requirements *requirements = NULL;
     const struct prepare_step *step;
-    struct assigned_revision revision;
+    struct preparation p = {.name = wanted->name, .assignment = (Fleet__ShareUnit *)wanted, .file = file};
 
     if (file == NULL)
         return false;
-    requirements = requirements_new(file, wanted->name);
-    revision = (struct assigned_revision){.file = file, .requirements = requirements};
-    revision_point_to(&revision, wanted);
+    p.requirements = requirements = requirements_new(file, wanted->name);
     for (size_t i = 0; (step = prepare_step_at(i)) != NULL; i++)
-        if (applies(step, &revision))
+        if (applies(step, &p))
             return true;
     return false;
 }
@@ -93,7 +51,7 @@ static void release_steps(struct preparation *p)
 static void rewind_steps(struct preparation *p)
 {
     if (p->result != PREPARE_WAITING || p->deadline_ms == 0)
-        p->deadline_ms = uv_now(p->agent->loop) + prepare_timeout_ms(&p->revision.requirements->prepare);
+        p->deadline_ms = uv_now(p->agent->loop) + prepare_timeout_ms(&p->requirements->prepare);
     p->result = PREPARE_WAITING;
     p->step = 0;
     p->dropins.is_answered = false;
@@ -134,7 +92,7 @@ static enum prepare_result run_steps(struct preparation *p)
     for (; (step = prepare_step_at(p->step)) != NULL; p->step++) {
         enum prepare_result result = PREPARE_DONE;
 
-        if (!applies(step, &p->revision))
+        if (!applies(step, p))
             continue;
         p->step_name = step->name;
         if (step->prepare != NULL)
@@ -144,14 +102,14 @@ static enum prepare_result run_steps(struct preparation *p)
         if (step->write != NULL)
             step->write(p, p->states[p->step], &p->written);
     }
-    r = p->revision.text != NULL ? prepare_render(p, &p->text, &err) : 0;
+    r = p->assignment->text.len > 0 ? prepare_render(p, &p->text, &err) : 0;
     return r < 0 ? prepare_fail(p, "%s", err_text(&err, r)) : PREPARE_DONE;
 }
 
 static void attempt(struct preparation *p)
 {
     const uint64_t now_ms = uv_now(p->agent->loop),
-                   timeout_ms = prepare_timeout_ms(&p->revision.requirements->prepare);
+                   timeout_ms = prepare_timeout_ms(&p->requirements->prepare);
 
     if (p->unlimited)
         p->deadline_ms = now_ms + timeout_ms;
@@ -199,17 +157,17 @@ uint64_t preparation_advance(struct preparation *p)
 /* ---- begin and end ---- */
 
 /* Without a text, the unit's present file tells which units it is tied to. */
-static struct revision *find_revision(struct agent *agent, const struct agent_unit *wanted)
+static struct revision *find_revision(struct agent *agent, const Fleet__ShareUnit *wanted)
 {
     const struct local_unit *unit = agent_find(agent, wanted->name);
 
-    if (wanted->text == NULL && unit != NULL && unit->written != NULL &&
+    if (wanted->text.len == 0 && unit != NULL && unit->written != NULL &&
         streq(unit->written->hash, wanted->hash))
         return revision_get(&agent->revisions, wanted->hash, unit->written->text, unit->written->size);
-    return revision_get(&agent->revisions, wanted->hash, wanted->text, wanted->text_size);
+    return assignment_revision(agent, wanted);
 }
 
-struct preparation *preparation_new(struct agent *agent, const struct agent_unit *wanted)
+struct preparation *preparation_new(struct agent *agent, const Fleet__ShareUnit *wanted)
 {
     _cleanup_(revision_releasep) struct revision *stored = find_revision(agent, wanted);
     const struct unit_file *file = revision_file(stored);
@@ -221,29 +179,26 @@ struct preparation *preparation_new(struct agent *agent, const struct agent_unit
     p->agent = agent;
     p->stored = TAKE_PTR(stored);
     p->name = xstrdup(wanted->name);
-    p->assignment = assignment_copy(wanted);
-    p->revision =
-        (struct assigned_revision){.file = file, .requirements = requirements_new(file, wanted->name)};
-    revision_point_to(&p->revision, &p->assignment);
+    p->assignment = decode_copy(wanted);
+    p->file = file;
+    p->requirements = requirements_new(file, wanted->name);
     fleet__image_digest__init(&p->resolved);
-    p->resolved.hash = xstrdup(wanted->hash);
+    p->resolved.hash = p->assignment->hash;
     p->resolved.digest = p->digest;
     DL_APPEND(agent->prepare.all, p);
     rewind_steps(p);
     return p;
 }
 
-void preparation_renew(struct preparation *p, const struct agent_unit *wanted, bool is_new)
+void preparation_renew(struct preparation *p, const Fleet__ShareUnit *wanted, bool is_new)
 {
-    struct agent_unit merged = *wanted, old = p->assignment;
+    Fleet__ShareUnit merged = *wanted, *old = p->assignment;
 
-    if (merged.text == NULL) {
-        merged.text = old.text;
-        merged.text_size = old.text_size;
-    }
-    p->assignment = assignment_copy(&merged);
-    revision_point_to(&p->revision, &p->assignment);
-    assignment_done(&old);
+    if (merged.text.len == 0)
+        merged.text = old->text;
+    p->assignment = decode_copy(&merged);
+    p->resolved.hash = p->assignment->hash;
+    decode_free(old);
     if (is_new) {
         free(TAKE_PTR(p->failure));
         p->retry_ms = 0;
@@ -262,15 +217,14 @@ void preparation_free(struct preparation *p)
     agent->prepare.collect_due =
         agent->prepare.collect_due || p->tokens.count > 0 || p->earlier_tokens.count > 0;
     agent_wake(agent);
-    requirements_free((struct requirements *)p->revision.requirements);
+    requirements_free(p->requirements);
     revision_release(p->stored);
-    assignment_done(&p->assignment);
+    decode_free(p->assignment);
     written_unit_done(&p->written);
     strlist_done(&p->tokens);
     strlist_done(&p->earlier_tokens);
     strlist_done(&p->dropins.paths);
     free(p->name);
-    free(p->resolved.hash);
     free(p->progress);
     free(p->failure);
     free(p->text);

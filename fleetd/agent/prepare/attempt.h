@@ -13,15 +13,15 @@
 #define PREPARE_RETRY_MAX_MS 300000u
 
 /* Whether a step applies to the assignment. 'file' has the options of its text, or is NULL. */
-bool preparation_is_needed(const struct agent_unit *wanted, const struct unit_file *file);
+bool preparation_is_needed(const Fleet__ShareUnit *wanted, const struct unit_file *file);
 
 /* Returns NULL if the unit file cannot be parsed: systemd reports what is wrong with it. */
-struct preparation *preparation_new(struct agent *agent, const struct agent_unit *wanted);
+struct preparation *preparation_new(struct agent *agent, const Fleet__ShareUnit *wanted);
 void preparation_free(struct preparation *p);
 
 /* The leader has sent the same revision again: runs the steps again, also after a failure. 'is_new': it is
  * a new request, so that failure does not count any more. */
-void preparation_renew(struct preparation *p, const struct agent_unit *wanted, bool is_new);
+void preparation_renew(struct preparation *p, const Fleet__ShareUnit *wanted, bool is_new);
 
 /* Does what is due. Returns when more is due at the latest; UINT64_MAX: never. */
 uint64_t preparation_advance(struct preparation *p);

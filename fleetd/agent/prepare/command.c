@@ -20,9 +20,9 @@ struct command_state {
     bool is_confined;      /* The present group runs in a sandbox. */
 };
 
-static bool applies(const struct assigned_revision *revision)
+static bool applies(const struct preparation *p)
 {
-    return revision->requirements->prepare.commands.count > 0;
+    return p->requirements->prepare.commands.count > 0;
 }
 
 static enum prepare_result start_group(struct preparation *p, struct command_state *state)
@@ -37,12 +37,12 @@ static enum prepare_result start_group(struct preparation *p, struct command_sta
     helper_unit_find_commands(settings.file, state->next, &commands);
     if (commands.count == 0)
         return prepare_fail(p, "its ExecPrepare= is missing in the written unit");
-    service = helper_unit_for_commands(p->name, settings.file, &commands, p->assignment.environment,
+    service = helper_unit_for_commands(p->name, settings.file, &commands, p->assignment->environment,
                                        settings.present == NULL ||
                                            helper_unit_keeps_user(settings.present, settings.file));
     /* Only the helper of the same revision and group is adopted. */
-    text =
-        xasprintf("%s# revision=%s command=%zu\n%s", settings.masks, p->revision.hash, state->next, service);
+    text = xasprintf("%s# revision=%s command=%zu\n%s", settings.masks, p->assignment->hash, state->next,
+                     service);
     state->helper = helper_start(p->agent, name, text, &p->tokens, prepare_wake, p);
     state->next += commands.count;
     state->is_confined = !exec_line_is_privileged(commands.items[0]) && sandbox_confines(settings.file);
@@ -56,7 +56,8 @@ static enum prepare_result prepare(struct preparation *p, void **data)
 
     if (state == NULL) {
         if (unit != NULL &&
-            (revision_has_hash(unit->written, p->revision.hash) || streq(unit->hash, p->revision.hash)) &&
+            (revision_has_hash(unit->written, p->assignment->hash) ||
+             streq(unit->hash, p->assignment->hash)) &&
             unit->desired != AGENT_DESIRED_ABSENT)
             return PREPARE_DONE;
         *data = state = NEW0(struct command_state);
@@ -64,8 +65,7 @@ static enum prepare_result prepare(struct preparation *p, void **data)
     if (state->helper != NULL && state->helper->state == HELPER_UP)
         helper_stop(p->agent, TAKE_PTR(state->helper));
     if (state->helper == NULL)
-        return state->next < p->revision.requirements->prepare.commands.count ? start_group(p, state)
-                                                                              : PREPARE_DONE;
+        return state->next < p->requirements->prepare.commands.count ? start_group(p, state) : PREPARE_DONE;
     if (state->helper->state == HELPER_FAILED)
         return prepare_fail(p, "ExecPrepare= failed%s: %s",
                             state->is_confined ? " in the unit's sandbox (a + before the command lifts it)"

@@ -18,12 +18,12 @@ struct files_state {
     size_t count;
 };
 
-static bool applies(const struct assigned_revision *revision)
+static bool applies(const struct preparation *p)
 {
     _cleanup_(strlist_done) struct strlist instances = {0};
 
-    instances_find(revision->file, revision->name, &instances);
-    return manifest_of_unit(revision->file) != NULL || instances.count > 0;
+    instances_find(p->file, p->name, &instances);
+    return manifest_of_unit(p->file) != NULL || instances.count > 0;
 }
 
 static struct files_state *request_all(struct preparation *p, const struct strlist *hashes)
@@ -54,17 +54,16 @@ static enum prepare_result check_all(struct preparation *p, const struct files_s
 
 static enum prepare_result prepare(struct preparation *p, void **state)
 {
-    const struct assigned_revision *revision = &p->revision;
     _cleanup_(strlist_done) struct strlist hashes = {0};
     char hash[FILE_HASH_SIZE];
 
-    if (manifest_of_text(revision->text, revision->text_size, hash)) {
+    if (manifest_of_text((const char *)p->assignment->text.data, p->assignment->text.len, hash)) {
         prepare_use(p, hash);
         strlist_add(&hashes, hash);
     }
     if (*state != NULL)
         return check_all(p, *state);
-    agent_templates_add_manifests(p->agent, revision->name, revision->file, &hashes);
+    agent_templates_add_manifests(p->agent, p->name, p->file, &hashes);
     if (hashes.count > 0 && p->agent->trees == NULL)
         return prepare_fail(p, "this machine takes no units with files");
     *state = request_all(p, &hashes);
@@ -86,7 +85,7 @@ static void write_directory(const struct preparation *p, const void *state, stru
     _cleanup_(freep) char *directory = NULL;
     char hash[FILE_HASH_SIZE];
 
-    if (!manifest_of_text(p->revision.text, p->revision.text_size, hash))
+    if (!manifest_of_text((const char *)p->assignment->text.data, p->assignment->text.len, hash))
         return;
     directory = trees_path(p->agent->trees, hash);
     written_unit_set_directory(unit, directory);

@@ -24,9 +24,9 @@ static struct preparation *find_ahead(const struct agent *agent, const char *nam
     return p;
 }
 
-static bool has_revision(const struct preparation *p, const struct agent_unit *wanted)
+static bool has_revision(const struct preparation *p, const Fleet__ShareUnit *wanted)
 {
-    return p != NULL && streq(p->revision.hash, wanted->hash);
+    return p != NULL && streq(p->assignment->hash, wanted->hash);
 }
 
 static void drop_ahead(struct preparation *p)
@@ -46,7 +46,7 @@ static void keep_without_request(struct preparation *p)
     agent_wake_prepare(p->agent);
 }
 
-void prepare_ahead(struct agent *agent, const struct agent_unit *wanted)
+void prepare_ahead(struct agent *agent, const Fleet__ShareUnit *wanted)
 {
     const struct local_unit *unit = agent_find(agent, wanted->name);
     struct preparation *p = find_ahead(agent, wanted->name);
@@ -60,7 +60,7 @@ void prepare_ahead(struct agent *agent, const struct agent_unit *wanted)
     else if (p->unit == NULL)
         preparation_renew(p, wanted, true);
     else if (p->result == PREPARE_FAILED)
-        preparation_renew(p, &p->assignment, true);
+        preparation_renew(p, p->assignment, true);
     if (p == NULL)
         return;
     if (!p->is_ahead)
@@ -132,11 +132,11 @@ void prepare_cancel(struct local_unit *unit)
 }
 
 /* Whether the unit has this revision, and the assignment starts nothing. */
-static bool starts_nothing(const struct local_unit *unit, const struct agent_unit *wanted)
+static bool starts_nothing(const struct local_unit *unit, const Fleet__ShareUnit *wanted)
 {
     if (unit == NULL || !revision_has_hash(unit->written, wanted->hash))
         return false;
-    if (wanted->desired != UNIT_STATE_LAUNCHED)
+    if (!assignment_launches(wanted))
         return true;
     if (unit->desired == AGENT_DESIRED_UNKNOWN)
         return unit->record.launched && unit->record.asked == wanted->generation;
@@ -144,12 +144,12 @@ static bool starts_nothing(const struct local_unit *unit, const struct agent_uni
 }
 
 /* The assignment, but with the revision that the unit has. */
-static struct agent_unit with_present_revision(const struct local_unit *unit, const struct agent_unit *wanted)
+static Fleet__ShareUnit with_present_revision(const struct local_unit *unit, const Fleet__ShareUnit *wanted)
 {
-    struct agent_unit present = *wanted;
+    Fleet__ShareUnit present = *wanted;
 
-    present.hash = revision_hash(unit->written);
-    present.text = NULL;
+    present.hash = (char *)revision_hash(unit->written);
+    present.text.len = 0;
     present.stop_ms = unit->dropin.stop_ms;
     present.job = unit->dropin.job > 0;
     return present;
@@ -157,14 +157,14 @@ static struct agent_unit with_present_revision(const struct local_unit *unit, co
 
 /* What happens to the previous revision while the assignment waits. A stop does not wait. A unit under a
  * lease needs a desired state, to be started again under the next lease. */
-static void tend_previous(struct local_unit *unit, const struct agent_unit *wanted, prepare_apply *apply)
+static void tend_previous(struct local_unit *unit, const Fleet__ShareUnit *wanted, prepare_apply *apply)
 {
-    struct agent_unit present = with_present_revision(unit, wanted);
+    Fleet__ShareUnit present = with_present_revision(unit, wanted);
     struct agent *agent = unit->pending->agent;
 
     if (unit->written == NULL || placeholder_is(unit) || unit->desired == AGENT_DESIRED_ABSENT)
         return;
-    if (wanted->desired == UNIT_STATE_LOADED) {
+    if (!assignment_launches(wanted)) {
         if (wanted->stop == 0 || wanted->stop > unit->record.generation)
             apply(agent, &present);
     } else if (unit->desired == AGENT_DESIRED_UNKNOWN && unit->record.kept && !present.job) {
@@ -177,16 +177,16 @@ static void tend_previous(struct local_unit *unit, const struct agent_unit *want
 
 /* Finds or makes the preparation for the assignment. NULL: its unit file cannot be parsed. */
 static struct preparation *take_preparation(struct agent *agent, struct local_unit *unit,
-                                            const struct agent_unit *wanted)
+                                            const Fleet__ShareUnit *wanted)
 {
     struct preparation *p = unit->pending, *ahead;
 
     if (has_revision(p, wanted)) {
-        const bool is_new = p->assignment.generation != wanted->generation;
+        const bool is_new = p->assignment->generation != wanted->generation;
 
         if (is_new) {
-            p->is_carried_out = wanted->desired == UNIT_STATE_LOADED && wanted->stop == wanted->generation &&
-                                (p->is_carried_out || p->assignment.desired == UNIT_STATE_LAUNCHED);
+            p->is_carried_out = !assignment_launches(wanted) && wanted->stop == wanted->generation &&
+                                (p->is_carried_out || assignment_launches(p->assignment));
             p->batch = agent->batch;
         }
         preparation_renew(p, wanted, is_new);
@@ -206,7 +206,7 @@ static struct preparation *take_preparation(struct agent *agent, struct local_un
     return p;
 }
 
-static void hold(struct agent *agent, const struct agent_unit *wanted, prepare_apply *apply)
+static void hold(struct agent *agent, const Fleet__ShareUnit *wanted, prepare_apply *apply)
 {
     struct local_unit *unit = agent_find(agent, wanted->name);
     const bool is_carried_out = starts_nothing(unit, wanted);
@@ -220,9 +220,9 @@ static void hold(struct agent *agent, const struct agent_unit *wanted, prepare_a
     if (p == NULL) {
         apply(agent, wanted);
     } else if (is_carried_out) { /* The steps only check that all is still there. */
-        struct agent_unit present = *wanted;
+        Fleet__ShareUnit present = *wanted;
 
-        present.text = NULL;
+        present.text.len = 0;
         p->is_carried_out = true;
         apply(agent, &present);
     } else {
@@ -240,7 +240,7 @@ static bool holds_any(const struct agent *agent)
 
 /* While any assignment waits, others pass through the phase, too, because they may be tied to it. Those that
  * are not leave it in the same turn of the loop. */
-void prepare_accept(struct agent *agent, const struct agent_unit *wanted, size_t count, prepare_apply *apply)
+void prepare_accept(struct agent *agent, const Fleet__ShareUnit *wanted, size_t count, prepare_apply *apply)
 {
     _cleanup_(freep) bool *has_steps = xcalloc(count, sizeof *has_steps);
     /* These references keep the parsed texts until the units have them. */
@@ -248,9 +248,8 @@ void prepare_accept(struct agent *agent, const struct agent_unit *wanted, size_t
     bool may_be_tied;
 
     for (size_t i = 0; i < count; i++) {
-        stored[i] = revision_get(&agent->revisions, wanted[i].hash, wanted[i].text, wanted[i].text_size);
-        has_steps[i] = wanted[i].desired != UNIT_STATE_INACTIVE &&
-                       preparation_is_needed(&wanted[i], revision_file(stored[i]));
+        stored[i] = assignment_revision(agent, &wanted[i]);
+        has_steps[i] = preparation_is_needed(&wanted[i], revision_file(stored[i]));
         if (has_steps[i])
             hold(agent, &wanted[i], apply);
     }
@@ -260,7 +259,7 @@ void prepare_accept(struct agent *agent, const struct agent_unit *wanted, size_t
 
         if (has_steps[i])
             continue;
-        if (may_be_tied && wanted[i].desired != UNIT_STATE_INACTIVE && !starts_nothing(unit, &wanted[i])) {
+        if (may_be_tied && !starts_nothing(unit, &wanted[i])) {
             hold(agent, &wanted[i], apply);
             continue;
         }
@@ -281,12 +280,11 @@ static bool is_ready(const struct preparation *p)
  * may start it (lease/lease.c). */
 static void release_assignment(struct preparation *p, prepare_apply *apply)
 {
-    struct agent_unit assignment = p->assignment;
+    Fleet__ShareUnit assignment = *p->assignment;
     struct local_unit *unit = p->unit;
     const uint64_t named_batch = unit->named_batch;
 
-    assignment.text = p->text;
-    assignment.text_size = p->text != NULL ? strlen(p->text) : 0;
+    assignment.text = (ProtobufCBinaryData){p->text != NULL ? strlen(p->text) : 0, (uint8_t *)p->text};
     if (!p->is_carried_out && unit->record.generation == assignment.generation &&
         !streq(unit->record.hash, assignment.hash)) /* Only its stop was carried out. */
         unit->record.generation--;

@@ -11,7 +11,7 @@
 #define PREPARE_KEEP_MS 60000u
 
 /* Makes an assignment the unit's desired state. */
-typedef void prepare_apply(struct agent *agent, const struct agent_unit *assignment);
+typedef void prepare_apply(struct agent *agent, const Fleet__ShareUnit *assignment);
 
 void prepare_start(struct agent *agent);
 /* Cancels all preparations, but leaves their temporary services running for the next fleetd. Returns the
@@ -19,7 +19,7 @@ void prepare_start(struct agent *agent);
 int prepare_close(struct agent *agent);
 
 /* Takes the assignments of one batch, and applies those that need not wait. */
-void prepare_accept(struct agent *agent, const struct agent_unit *wanted, size_t count, prepare_apply *apply);
+void prepare_accept(struct agent *agent, const Fleet__ShareUnit *wanted, size_t count, prepare_apply *apply);
 
 /* The unit is no longer assigned. */
 void prepare_cancel(struct local_unit *unit);
@@ -28,7 +28,7 @@ void prepare_cancel(struct local_unit *unit);
 void prepare_note_complete(struct agent *agent);
 
 /* A request to prepare a revision ahead, and its end. */
-void prepare_ahead(struct agent *agent, const struct agent_unit *wanted);
+void prepare_ahead(struct agent *agent, const Fleet__ShareUnit *wanted);
 void prepare_end_ahead(struct agent *agent, const char *name);
 
 /* Runs the steps that are due, and applies the assignments that are ready as one new batch. Returns whether

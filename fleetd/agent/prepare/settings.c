@@ -154,7 +154,7 @@ struct unit_file *settings_peek(const struct preparation *p)
     _cleanup_(host_dropins_done) struct host_dropins dropins = {0};
     struct unit_file *file = unit_file_new();
 
-    add_options(file, p->revision.file);
+    add_options(file, p->file);
     read_dropins(p, file, &dropins, NULL);
     if (dropins.options != NULL)
         add_options(file, dropins.options);

@@ -12,9 +12,9 @@
 #include "base/cleanup.h"
 #include "units/quadlet/quadlet.h"
 
-static bool applies(const struct assigned_revision *revision)
+static bool applies(const struct preparation *p)
 {
-    return revision->share != NULL && revision->share->n_state_directories > 0;
+    return p->assignment->n_state_directories > 0;
 }
 
 /* The errno of a look at the directory; 0: it exists. */
@@ -28,7 +28,7 @@ static int look_for(const char *root, const char *directory)
 
 static enum prepare_result check(struct preparation *p, void **state)
 {
-    const Fleet__ShareUnit *share = p->revision.share;
+    const Fleet__ShareUnit *share = p->assignment;
 
     for (size_t i = 0; i < share->n_state_directories && !p->agent->user; i++) {
         const char *directory = share->state_directories[i];
@@ -40,7 +40,7 @@ static enum prepare_result check(struct preparation *p, void **state)
                                 "its state is missing: " STATE_ROOT
                                 "%s does not exist; restore it, or start without it: "
                                 "fleetctl move %s --empty",
-                                directory, p->revision.name);
+                                directory, p->name);
     }
     return PREPARE_DONE;
 }
@@ -48,7 +48,7 @@ static enum prepare_result check(struct preparation *p, void **state)
 /* fleetd cannot see below a directory that is closed to it. There systemd checks at each start. */
 static void write_assertions(const struct preparation *p, const void *state, struct written_unit *unit)
 {
-    const Fleet__ShareUnit *share = p->revision.share;
+    const Fleet__ShareUnit *share = p->assignment;
 
     for (size_t i = 0; i < share->n_state_directories && !p->agent->user; i++) {
         const char *directory = share->state_directories[i];

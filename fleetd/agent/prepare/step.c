@@ -13,7 +13,7 @@ void prepare_mark_unreported(struct preparation *p)
 {
     p->unreported = true;
     agent_wake_prepare(p->agent);
-    if (p->unit != NULL && (!p->is_carried_out || !revision_has_hash(p->unit->written, p->revision.hash)))
+    if (p->unit != NULL && (!p->is_carried_out || !revision_has_hash(p->unit->written, p->assignment->hash)))
         agent_unit_mark_unreported(p->agent, p->unit);
 }
 
@@ -97,12 +97,13 @@ void prepare_set_digest(struct preparation *p, const char *digest)
 
 int prepare_render(const struct preparation *p, char **ret, struct err *err)
 {
-    return written_unit_render(&p->written, p->revision.text, p->revision.text_size, &p->tokens, ret, err);
+    return written_unit_render(&p->written, (const char *)p->assignment->text.data, p->assignment->text.len,
+                               &p->tokens, ret, err);
 }
 
 bool prepare_is_attempt_of_job(const struct preparation *p)
 {
-    return p->unit != NULL && p->assignment.job && p->assignment.desired == UNIT_STATE_LAUNCHED;
+    return p->unit != NULL && p->assignment->job && assignment_launches(p->assignment);
 }
 
 /* The report keeps the hash and the states of the previous revision. */
@@ -121,19 +122,19 @@ void prepare_fill_report(const struct local_unit *unit, Fleet__UnitReport *repor
         return;
     /* It is to be stopped, and has never run. If the next attempt fails, too, it cannot be loaded. */
     if (p->is_carried_out && p->failure == NULL) {
-        report->generation = p->assignment.generation;
+        report->generation = p->assignment->generation;
         report->result = "done";
         return;
     }
     failure = p->failure != NULL ? p->failure : p->tie_failed ? p->tie : NULL;
     if (failure != NULL) {
-        report->generation = p->assignment.generation;
+        report->generation = p->assignment->generation;
         report->result = prepare_is_attempt_of_job(p) ? "failed" : "error";
         report->error = failure;
         return;
     }
-    if (report->generation >= p->assignment.generation) /* Only its stop was carried out. */
-        report->generation = p->assignment.generation - 1;
+    if (report->generation >= p->assignment->generation) /* Only its stop was carried out. */
+        report->generation = p->assignment->generation - 1;
     report->preparing = p->progress != NULL ? p->progress : p->tie != NULL ? p->tie : "";
     if (p->unlimited &&
         p->progress != NULL) /* No deadline ends this wait, so the leader must not take it for progress. */

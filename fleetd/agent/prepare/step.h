@@ -13,16 +13,6 @@
 
 #define PREPARE_STEPS_MAX 10
 
-/* One revision of one unit, as the leader has sent it. */
-struct assigned_revision {
-    const char *name, *hash;
-    const char *text; /* The stored unit file; NULL if the leader has left it out. Then no step applies. */
-    size_t text_size;
-    const struct unit_file *file;
-    const struct requirements *requirements; /* Read with the unit's name. */
-    const Fleet__ShareUnit *share;           /* NULL: the assignment came without a message. */
-};
-
 enum prepare_result {
     PREPARE_WAITING,
     PREPARE_DONE,
@@ -36,19 +26,21 @@ struct dropin_query {
     struct strlist paths;
 };
 
-/* Steps read the first five fields. The rest belongs to phase.c. */
+/* Steps read the first group of fields. The rest belongs to phase.c. */
 struct preparation {
     struct agent *agent;
-    struct assigned_revision
-        revision;            /* Replaced when the leader sends it again: steps keep no pointer into it. */
+    char *name;
+    /* Replaced when the leader sends it again: steps keep no pointer into it. No step applies if the leader
+     * has left out its text. */
+    Fleet__ShareUnit *assignment;
+    const struct unit_file *file;
+    struct requirements *requirements; /* Read with the unit's name. */
     struct local_unit *unit; /* The unit whose assignment waits for it; NULL: it is only prepared ahead. */
     struct written_unit written;    /* The additions of the steps that are done. */
     struct agent_ports surge_ports; /* Chosen for a surge copy that has not started yet. */
 
-    char *name;
-    struct revision *stored;      /* Owns the options of 'revision'. */
-    struct agent_unit assignment; /* A copy that owns its strings. */
-    uint64_t batch;               /* That brought the assignment. */
+    struct revision *stored; /* Owns 'file'. */
+    uint64_t batch;          /* That brought the assignment. */
     bool is_carried_out; /* The assignment did not wait: the unit has this revision, or is only stopped. */
 
     bool is_ahead;       /* It is in the table of revisions that are prepared ahead. */
@@ -85,7 +77,8 @@ struct preparation {
 
 struct prepare_step {
     const char *name; /* One word. */
-    bool (*applies)(const struct assigned_revision *revision);
+    /* May read only the name, the assignment, the file and the requirements. */
+    bool (*applies)(const struct preparation *p);
     /* The following members may be NULL. */
     /* Begins or continues the work. '*state' belongs to the step, and is NULL at first. */
     enum prepare_result (*prepare)(struct preparation *p, void **state);

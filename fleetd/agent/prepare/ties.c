@@ -60,23 +60,23 @@ static bool review_list(struct preparation *p, const struct strlist *names, bool
 }
 
 /* The service of a socket or path unit; NULL: the unit is none. The caller owns the name. */
-static char *activated_service(const struct assigned_revision *revision)
+static char *activated_service(const struct preparation *p)
 {
-    const bool is_socket = str_has_suffix(revision->name, ".socket");
+    const bool is_socket = str_has_suffix(p->name, ".socket");
     const char *named;
 
-    if (!is_socket && !str_has_suffix(revision->name, ".path"))
+    if (!is_socket && !str_has_suffix(p->name, ".path"))
         return NULL;
-    named = unit_file_get(revision->file, is_socket ? "Socket" : "Path", is_socket ? "Service" : "Unit");
+    named = unit_file_get(p->file, is_socket ? "Socket" : "Path", is_socket ? "Service" : "Unit");
     if (named != NULL)
-        return unit_name_expand(revision->name, named);
-    return xasprintf("%.*s.service", (int)(strrchr(revision->name, '.') - revision->name), revision->name);
+        return unit_name_expand(p->name, named);
+    return xasprintf("%.*s.service", (int)(strrchr(p->name, '.') - p->name), p->name);
 }
 
 static bool review_unit(struct preparation *p)
 {
-    const struct requirements *requirements = p->revision.requirements;
-    _cleanup_(freep) char *service = activated_service(&p->revision);
+    const struct requirements *requirements = p->requirements;
+    _cleanup_(freep) char *service = activated_service(p);
     bool changed = review_pair(p, requirements->timer_starts, false);
 
     changed = review_pair(p, service, false) || changed;

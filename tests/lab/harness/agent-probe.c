@@ -31,7 +31,7 @@ static struct probe {
     uv_pipe_t in;
     struct agent *agent;
     struct strbuf input;
-    struct agent_unit *units;
+    Fleet__ShareUnit *units;
     struct wanted *owned;
     size_t count, capacity, owned_capacity;
     struct strlist removed;
@@ -86,11 +86,13 @@ static void want(const char *name, const char *path, const char *desired, uint64
         w->text = read_text(path, &size);
         unit_hash(w->text, size, w->hash);
     }
-    probe.units[probe.count++] = (struct agent_unit){
+    probe.units[probe.count++] = (Fleet__ShareUnit){
+        .base = PROTOBUF_C_MESSAGE_INIT(&fleet__share_unit__descriptor),
+        .environment = "",
         .name = w->name,
-        .text = w->text,
-        .text_size = size,
-        .desired = streq(desired, "launched") ? UNIT_STATE_LAUNCHED : UNIT_STATE_LOADED,
+        .text = {size, (uint8_t *)w->text},
+        .desired = streq(desired, "launched") ? FLEET__DESIRED_STATE__DESIRED_LAUNCHED
+                                              : FLEET__DESIRED_STATE__DESIRED_LOADED,
         .generation = generation,
         .restart = restart,
     };

@@ -145,7 +145,7 @@ static void end_prepare_phase(struct world *w)
 }
 
 /* What the agent does for the lease when an assignment becomes the desired state. */
-static void apply(struct agent *agent, const struct agent_unit *assignment)
+static void apply(struct agent *agent, const Fleet__ShareUnit *assignment)
 {
     agent_find(agent, assignment->name)->named_batch = agent->batch;
 }
@@ -153,13 +153,14 @@ static void apply(struct agent *agent, const struct agent_unit *assignment)
 static void test_the_end_of_a_preparation_does_not_name_it(void **state)
 {
     static const char text[] = "[Service]\nExecStart=/x\n[X-Fleet]\nHealthCheck=tcp://localhost:1\n";
-    const struct agent_unit wanted = {.name = "x.service",
-                                      .hash = HASH,
-                                      .text = text,
-                                      .text_size = strlen(text),
-                                      .desired = UNIT_STATE_LAUNCHED,
-                                      .generation = 2,
-                                      .stop_ms = 1000};
+    const Fleet__ShareUnit wanted = {.base = PROTOBUF_C_MESSAGE_INIT(&fleet__share_unit__descriptor),
+                                     .environment = "",
+                                     .name = "x.service",
+                                     .hash = HASH,
+                                     .text = {strlen(text), (uint8_t *)text},
+                                     .desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED,
+                                     .generation = 2,
+                                     .stop_ms = 1000};
     struct world *w = *state;
     uv_loop_t loop;
 

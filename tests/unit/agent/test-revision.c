@@ -16,7 +16,7 @@
 #define FIRST  "[Service]\nType=oneshot\nExecStart=/first\n"
 #define SECOND "[Service]\nType=oneshot\nExecStart=/second\n"
 
-static const char *const names[] = {"revision@1.service", "revision@2.service", "revision@3.service"};
+static char *const names[] = {"revision@1.service", "revision@2.service", "revision@3.service"};
 
 struct bus *bus_new(uv_loop_t *loop, enum bus_kind kind, const struct bus_callbacks *callbacks, void *data)
 {
@@ -43,17 +43,18 @@ static void ignore_report(const Fleet__UnitReport *report, void *data)
 /* Assigns all instances, and lets the agent write and report them. */
 static void assign(struct agent *agent, const char *text, uint64_t generation)
 {
-    struct agent_unit wanted[ARRAY_SIZE(names)];
+    Fleet__ShareUnit wanted[ARRAY_SIZE(names)];
     char hash[UNIT_HASH_SIZE];
 
     unit_hash(text, strlen(text), hash);
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        wanted[i] = (struct agent_unit){.name = names[i],
-                                        .hash = hash,
-                                        .text = text,
-                                        .text_size = strlen(text),
-                                        .desired = UNIT_STATE_LAUNCHED,
-                                        .generation = generation};
+        wanted[i] = (Fleet__ShareUnit){.base = PROTOBUF_C_MESSAGE_INIT(&fleet__share_unit__descriptor),
+                                       .environment = "",
+                                       .name = names[i],
+                                       .hash = hash,
+                                       .text = {strlen(text), (uint8_t *)text},
+                                       .desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED,
+                                       .generation = generation};
     assert_int_equal(agent_want(agent, wanted, ARRAY_SIZE(wanted), NULL, 0, true, NULL), 0);
     uv_run(agent->loop, UV_RUN_NOWAIT);
     assert_int_equal(HASH_COUNT(agent->revisions.by_text), 1);
