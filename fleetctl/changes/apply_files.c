@@ -124,23 +124,20 @@ static int read_unit(struct reader *rd, const char *path, struct apply_file *fil
 
     if (r == 0) {
         find_links(rd, path, file->name, &file->links);
-        r = dropin_files_read_unit(path, file->name, &file->links, &file->local, err);
+        r = files_read_unit(rd->ctl, path, file->name, &file->links, &file->local, err);
     }
-    if (r == -ENOENT) {
+    if (file->local == NULL && r == -ENOENT) {
         _cleanup_(freep) char *misnamed = local_file_misnamed(path);
 
         return err_set(err, r, "%s: %s%s", path, strerror(ENOENT), misnamed);
     }
-    if (r < 0)
+    if (file->local == NULL)
         return err_prefix(err, r, "%s", path);
     for (size_t i = 0; i < file->local->directories.count; i++)
         mark_used(rd, file->local->directories.items[i]);
-    r = files_attach(rd->ctl, file->local, file->name, err);
     mark_files_used(rd, &file->local->tree);
     for (size_t i = 0; i < file->local->companion_paths.count; i++)
         mark_used(rd, file->local->companion_paths.items[i]);
-    if (r == 0)
-        r = local_file_check(file->local, file->name, err);
     return r < 0 ? err_prefix(err, r, "%s%s", path, file->local->parts.count > 0 ? " with its drop-ins" : "")
                  : 0;
 }
@@ -236,14 +233,12 @@ static int add_folder_name(struct apply_files *files, const char *path, struct e
 static bool is_replica(const char *template_path, const char *template, const char *instance)
 {
     _cleanup_(local_file_freep) struct local_file *local = NULL;
-    _cleanup_(requirements_freep) struct requirements *r = NULL;
     struct unit_name_parts parts;
 
     if (unit_name_split(instance, &parts) < 0 || strspn(parts.instance, "0123456789") < parts.instance_size ||
         dropin_files_read_unit(template_path, template, NULL, &local, NULL) < 0)
         return false;
-    r = requirements_new(local->file, NULL);
-    return r->has_replicas;
+    return local_file_has_replicas(local);
 }
 
 /* An instance that has drop-ins, but only its template's file, needs a unit of its own. 'path' is that of an
@@ -337,12 +332,10 @@ static bool has_unit_files(const char *directory)
 static bool is_part_of_unit(const char *directory)
 {
     _cleanup_(freep) char *copy = xstrdup(directory), *stem = NULL;
-    const char *slash;
 
     if (str_has_suffix(copy, "/"))
         copy[strlen(copy) - 1] = '\0';
-    slash = strrchr(copy, '/');
-    stem = dropin_stem_of(slash != NULL ? slash + 1 : copy);
+    stem = dropin_stem_of(local_file_name(copy));
     return stem != NULL && (strchr(stem, '.') != NULL || !has_unit_files(directory));
 }
 

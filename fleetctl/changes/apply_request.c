@@ -53,9 +53,7 @@ static int read_options(const struct ctl_options *o, json_t *more)
 /* The state of a new unit. A template without replicas cannot be started. */
 static const char *state_of(const struct apply_file *file)
 {
-    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file->local->file, NULL);
-
-    if (unit_name_is_template(file->name) && !r->has_replicas)
+    if (unit_name_is_template(file->name) && !local_file_has_replicas(file->local))
         return "";
     if (file->start.starter != NULL)
         return "loaded";

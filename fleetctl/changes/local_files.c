@@ -87,6 +87,13 @@ int local_file_check(const struct local_file *s, const char *name, struct err *e
     return r < 0 ? r : unit_check(name, file, err);
 }
 
+bool local_file_has_replicas(const struct local_file *s)
+{
+    _cleanup_(requirements_freep) struct requirements *r = requirements_new(s->file, NULL);
+
+    return r->has_replicas;
+}
+
 void local_file_update_hash(struct local_file *s)
 {
     size_t size;

@@ -46,6 +46,9 @@ void local_file_warn(const struct local_file *s, const char *subject, const char
 void local_file_print_warnings(const struct local_file *s, const struct unit_warnings *warnings,
                                const char *subject, json_t *said);
 
+/* Whether the file has Replicas=. */
+bool local_file_has_replicas(const struct local_file *s);
+
 void local_file_free(struct local_file *s);
 DEFINE_FREEP(struct local_file, local_file)
 

@@ -56,25 +56,11 @@ static void __attribute__((format(printf, 2, 3))) say(struct strlist *lines, con
 static int read_source(struct ctl *ctl, const char *path, const char *name, struct local_file **ret,
                        struct err *err)
 {
-    _cleanup_(local_file_freep) struct local_file *source = NULL;
-    int r = dropin_files_read_unit(path, name, NULL, &source, err);
+    const int r = files_read_unit(ctl, path, name, NULL, ret, err);
 
-    if (r < 0)
+    if (*ret == NULL)
         return r == -ENOENT ? 0 : err_prefix(err, r, "failed getting Unit(%s) from file", path);
-    r = files_attach(ctl, source, name, err);
-    if (r == 0)
-        r = local_file_check(source, name, err);
-    if (r < 0)
-        return err_prefix(err, r, "%s", path);
-    *ret = TAKE_PTR(source);
-    return 0;
-}
-
-static bool file_has_replicas(const struct unit_file *file)
-{
-    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, NULL);
-
-    return r->has_replicas;
+    return r < 0 ? err_prefix(err, r, "%s", path) : 0;
 }
 
 static int refuse_template(const char *name, struct err *err)
@@ -97,13 +83,8 @@ static int read_template(struct ctl *ctl, struct unit_plan_item *item, struct er
     r = dropin_files_read_unit(item->template_path, item->name, NULL, &own, err);
     if (r < 0 || own->directories.count == item->local_template->directories.count)
         return r;
-    r = files_attach(ctl, own, item->name, err);
-    if (r == 0)
-        r = local_file_check(own, item->name, err);
-    if (r < 0)
-        return err_prefix(err, r, "%s", item->path);
-    item->local = TAKE_PTR(own);
-    return 0;
+    r = files_read_unit(ctl, item->template_path, item->name, NULL, &item->local, err);
+    return r < 0 ? err_prefix(err, r, "%s", item->path) : 0;
 }
 
 static int read_item(const struct unit_plan *c, struct unit_plan_item *item, struct err *err)
@@ -145,16 +126,6 @@ static const struct unit_plan_item *find_item(const struct unit_plan *c, const c
     return NULL;
 }
 
-/* A local Quadlet file says which unit it is. Without one, the cluster knows. */
-static char *name_of(struct ctl *ctl, const char *arg, const char *path)
-{
-    _cleanup_(freep) char *template = local_names_template_path(path);
-
-    return access(path, F_OK) == 0 || (template != NULL && access(template, F_OK) == 0)
-               ? local_names_unit(path)
-               : stored_names_unit(ctl, arg);
-}
-
 /* Adds the unit that 'arg' names, unless it is there already. */
 static int add_item(struct unit_plan *c, const char *arg, struct err *err)
 {
@@ -166,7 +137,9 @@ static int add_item(struct unit_plan *c, const char *arg, struct err *err)
         item_done(&item);
         return r < 0 ? err_prefix(err, r, "%s", arg) : 0;
     }
-    item.name = name_of(c->ctl, arg, item.path);
+    /* A local Quadlet file says which unit it is. Without one, the cluster knows. */
+    item.name =
+        local_names_has_file(item.path) ? local_names_unit(item.path) : stored_names_unit(c->ctl, arg);
     same = find_item(c, item.name);
     if (same != NULL) {
         if (!streq(same->path, item.path))
@@ -441,13 +414,13 @@ static int plan_item(struct unit_plan *c, struct unit_plan_item *item, struct er
     if (r < 0)
         return err_prefix(err, r, "error retrieving Unit(%s) from Registry", item->name);
     if (unit == NULL && c->desired != UNIT_STATE_INACTIVE && unit_name_is_template(item->name) &&
-        source != NULL && !file_has_replicas(source->file))
+        source != NULL && !local_file_has_replicas(source))
         return refuse_template(item->name, err);
     if (unit == NULL)
         return plan_new(c, item, err);
     if (c->desired != UNIT_STATE_INACTIVE && unit_name_is_template(item->name) &&
         json_object_get(unit, "replicas") == NULL &&
-        !(c->ctl->options.replace && source != NULL && file_has_replicas(source->file)))
+        !(c->ctl->options.replace && source != NULL && local_file_has_replicas(source)))
         return refuse_template(item->name, err);
     cluster_units_hash(unit, hash);
     if (c->ctl->options.replace)

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/files/tree_checks.h"
 #include "fleetctl/quadlet/companions.h"
 #include "fleetctl/quadlet/local_names.h"
@@ -36,7 +37,7 @@ static bool is_accepted_without_files(struct ctl_api *api, const char *name)
            is_stored_without_files(api, template);
 }
 
-int files_attach(struct ctl *ctl, struct local_file *unit, const char *name, struct err *err)
+static int attach(struct ctl *ctl, struct local_file *unit, const char *name, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *texts = json_object();
     struct err why = {0};
@@ -60,4 +61,14 @@ int files_attach(struct ctl *ctl, struct local_file *unit, const char *name, str
     unit_warnings_add(&unit->notes, 0, xstrdup("it is sent without files, as before version 2.9.0"),
                       xstrdup(why.text));
     return 0;
+}
+
+int files_read_unit(struct ctl *ctl, const char *path, const char *name, const struct strlist *links,
+                    struct local_file **ret, struct err *err)
+{
+    int r = dropin_files_read_unit(path, name, links, ret, err);
+
+    if (r == 0)
+        r = attach(ctl, *ret, name, err);
+    return r == 0 ? local_file_check(*ret, name, err) : r;
 }

@@ -37,7 +37,7 @@ char *local_names_template_path(const char *path)
     return template != NULL ? local_file_template_path(path, template) : NULL;
 }
 
-static bool has_file_or_template(const char *path)
+bool local_names_has_file(const char *path)
 {
     _cleanup_(freep) char *template = local_names_template_path(path);
 
@@ -48,13 +48,13 @@ char *local_names_path(const char *arg)
 {
     _cleanup_(freep) char *path = unit_name_mangle_path(arg), *container = NULL;
 
-    if (!str_has_suffix(path, ".service") || has_file_or_template(path))
+    if (!str_has_suffix(path, ".service") || local_names_has_file(path))
         return TAKE_PTR(path);
     if (quadlet_is_scheduled(quadlet_kind_of(arg)) ||
         ((quadlet_kind_of(arg) != QUADLET_NONE || is_compose_file(arg)) && exists(arg)))
         return xstrdup(arg);
     container = container_path(path);
-    return has_file_or_template(container) ? TAKE_PTR(container) : TAKE_PTR(path);
+    return local_names_has_file(container) ? TAKE_PTR(container) : TAKE_PTR(path);
 }
 
 char *local_names_unit(const char *path)

@@ -25,3 +25,6 @@ int local_names_check(const char *path, struct err *err);
 
 /* Where the file at 'path' names a Quadlet file as a unit (MachineOf=db.container), writes its service. */
 void local_names_translate(struct unit_file *file, const char *path);
+
+/* Whether the file exists, or that of its template. */
+bool local_names_has_file(const char *path);

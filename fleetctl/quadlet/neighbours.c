@@ -103,13 +103,6 @@ static void check_required(const struct apply_files *files, const struct apply_f
     }
 }
 
-static bool has_replicas(const struct apply_file *template)
-{
-    _cleanup_(requirements_freep) struct requirements *r = requirements_new(template->local->file, NULL);
-
-    return r->has_replicas;
-}
-
 /* A template is read as its first instance. */
 static bool uses_discovery(const struct apply_file *file)
 {
@@ -130,7 +123,7 @@ static void check_instances(const struct apply_files *files, const struct apply_
         const struct apply_file *template = apply_files_find(files, name);
 
         if (template != NULL && quadlet_stored_name(template->local->file) != NULL &&
-            !has_replicas(template) && apply_files_find(files, instances.items[i]) == NULL)
+            !local_file_has_replicas(template->local) && apply_files_find(files, instances.items[i]) == NULL)
             print_warning("%s: systemd cannot make %s from %s: add that instance as a link to the template",
                           file->local->path, instances.items[i], local_file_name(template->local->path));
     }

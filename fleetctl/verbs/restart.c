@@ -91,10 +91,9 @@ static void compare_file(struct restart *m, const char *path, const json_t *unit
     _cleanup_(freep) char *template_path = local_names_template_path(path);
     _cleanup_(local_file_freep) struct local_file *source = NULL;
 
-    if (dropin_files_read_unit(path, name, NULL, &source, NULL) == -ENOENT && template_path != NULL)
-        dropin_files_read_unit(template_path, name, NULL, &source, NULL);
-    if (source != NULL)
-        files_attach(m->ctl, source, name, NULL);
+    if (files_read_unit(m->ctl, path, name, NULL, &source, NULL) == -ENOENT && source == NULL &&
+        template_path != NULL)
+        files_read_unit(m->ctl, template_path, name, NULL, &source, NULL);
     if (source == NULL || cluster_units_has_hash(unit, source->hash) ||
         strlist_has(&m->changed, source->path))
         return;
