@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/parse.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/missing_needs.h"
 #include "fleetctl/files/upload.h"
@@ -28,8 +29,7 @@
 /* The members of the request besides the units. */
 static int read_options(const struct ctl_options *o, json_t *more)
 {
-    char *end;
-    unsigned long long index;
+    uint64_t index;
 
     if (o->message != NULL)
         json_object_set_new(more, "message", json_string(o->message));
@@ -39,9 +39,7 @@ static int read_options(const struct ctl_options *o, json_t *more)
         json_object_set_new(more, "prune", json_true());
     if (o->if_unchanged == NULL)
         return 0;
-    errno = 0;
-    index = strtoull(o->if_unchanged, &end, 10);
-    if (o->if_unchanged[0] < '0' || o->if_unchanged[0] > '9' || *end != '\0' || errno != 0) {
+    if (parse_uint64(o->if_unchanged, 0, UINT64_MAX, &index) < 0) {
         print_error("fleetctl apply: --if-unchanged: \"%s\" is not an index printed by --dry-run",
                     o->if_unchanged);
         return -EINVAL;

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/alloc.h"
+#include "base/directory.h"
 #include "fleetctl/changes/unit_like.h"
 #include "units/directory/dropins.h"
 #include "units/instances.h"
@@ -18,15 +19,13 @@
 
 int dropin_files_list(const char *directory, struct strlist *ret)
 {
-    DIR *dir = opendir(directory);
-    const struct dirent *entry;
+    _cleanup_(closedirp) DIR *dir = opendir(directory);
 
     if (dir == NULL)
         return -errno;
-    while ((entry = readdir(dir)) != NULL)
+    DIRECTORY_FOREACH (entry, dir)
         if (entry->d_name[0] != '.' && entry->d_name[0] != '#' && !str_has_suffix(entry->d_name, "~"))
             strlist_add(ret, entry->d_name);
-    closedir(dir);
     strlist_sort(ret);
     return 0;
 }

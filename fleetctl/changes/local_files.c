@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 
 #include "base/alloc.h"
+#include "base/file.h"
 #include "base/str.h"
 #include "fleetctl/changes/linked_files.h"
 #include "fleetctl/output/output.h"
@@ -36,22 +37,16 @@ void local_file_free(struct local_file *s)
 /* Reads at most one byte more than the limit, which shows that a file is too large. */
 static int read_text(const char *path, char **ret, size_t *ret_size, struct err *err)
 {
+    _cleanup_(freep) char *text = xmalloc(UNIT_FILE_SIZE_MAX + 1);
     _cleanup_(closep) int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC); /* A FIFO would block. */
-    _cleanup_(fclosep) FILE *f = NULL;
-    _cleanup_(freep) char *text = NULL;
-    size_t size;
+    const ssize_t size = fd < 0 ? -errno : file_read_all(fd, text, UNIT_FILE_SIZE_MAX + 1);
 
-    if (fd < 0 && (errno == ENOENT || errno == ENOTDIR))
+    if (size == -ENOENT || size == -ENOTDIR)
         return -ENOENT;
-    if (fd < 0 || (f = fdopen(fd, "r")) == NULL)
-        return err_set(err, -EIO, "%s", strerror(errno));
-    (void)TAKE_FD(fd); /* 'f' owns it now. */
-    text = xmalloc(UNIT_FILE_SIZE_MAX + 1);
-    size = fread(text, 1, UNIT_FILE_SIZE_MAX + 1, f);
-    if (ferror(f))
-        return err_set(err, -EIO, "%s", strerror(errno));
+    if (size < 0)
+        return err_set(err, -EIO, "%s", strerror((int)-size));
     *ret = TAKE_PTR(text);
-    *ret_size = size;
+    *ret_size = (size_t)size;
     return 0;
 }
 

@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "base/str.h"
 #include "units/name.h"
 
@@ -36,15 +37,12 @@ const char *unit_like_type(const char *name)
 /* Reads the beginning of a file without NUL bytes and byte order marks, so that UTF-16 reads like ASCII. */
 static void read_head(const char *path, char text[static HEAD_SIZE])
 {
-    _cleanup_(closep) int fd = -EBADF;
     ssize_t size = 0;
     size_t kept = 0;
     struct stat st;
 
     if (stat(path, &st) == 0 && S_ISREG(st.st_mode))
-        fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    if (fd >= 0)
-        size = read(fd, text, HEAD_SIZE - 1);
+        size = file_read_head_at(AT_FDCWD, path, FILE_REGULAR, text, HEAD_SIZE);
     for (ssize_t i = 0; i < size; i++)
         if (text[i] != '\0' && (kept > 0 || (unsigned char)text[i] < 0x80))
             text[kept++] = text[i];

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "base/str.h"
 #include "fleetctl/client/endpoint.h"
 
@@ -15,10 +16,9 @@
 
 static bool parse_port(const char *text, uint16_t *ret)
 {
-    const size_t size = strlen(text);
-    const unsigned long port = strtoul(text, NULL, 10);
+    unsigned port;
 
-    if (size == 0 || size > 5 || strspn(text, "0123456789") != size || port > UINT16_MAX)
+    if (strlen(text) > 5 || parse_unsigned(text, 0, UINT16_MAX, &port) < 0)
         return false;
     *ret = (uint16_t)port;
     return true;

@@ -12,15 +12,9 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/str.h"
+#include "fleetctl/changes/local_files.h"
 
 #define CURSOR_SIZE_MAX 128
-
-static const char *name_of(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-
-    return slash != NULL ? slash + 1 : path;
-}
 
 static int read_cursor(struct cursor_file *file, struct err *err)
 {
@@ -49,9 +43,10 @@ int cursor_file_open(struct cursor_file *file, const char *path, struct err *err
     *file = (struct cursor_file){.path = path, .directory_fd = -1, .saved = xstrdup("")};
     if (path == NULL)
         return 0;
-    if (name_of(path)[0] == '\0')
+    if (local_file_name(path)[0] == '\0')
         return err_set(err, -EINVAL, "--cursor-file needs the name of a file");
-    directory = name_of(path) > path ? xstrndup(path, (size_t)(name_of(path) - path)) : xstrdup(".");
+    directory =
+        local_file_name(path) > path ? xstrndup(path, (size_t)(local_file_name(path) - path)) : xstrdup(".");
     file->directory_fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (file->directory_fd < 0 || access(directory, W_OK) < 0)
         return err_set(err, -errno, "cannot write the cursor file %s: %s", path, strerror(errno));
@@ -72,7 +67,7 @@ int cursor_file_save(struct cursor_file *file, const char *cursor, struct err *e
     if (file->path == NULL || streq(file->saved, cursor))
         return 0;
     line = xasprintf("%s\n", cursor);
-    r = file_replace(file->directory_fd, name_of(file->path), line, strlen(line), 0644);
+    r = file_replace(file->directory_fd, local_file_name(file->path), line, strlen(line), 0644);
     if (r < 0)
         return err_set(err, r, "cannot write the cursor file %s: %s", file->path, strerror(-r));
     free(file->saved);

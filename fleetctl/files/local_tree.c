@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/hex.h"
 #include "units/files/named_paths.h"
 
@@ -156,9 +157,8 @@ static int visit_directory(struct walk *walk, const char *path, const char *real
         return err_set(err, -EINVAL, "%s", strerror(errno));
     if (leads_upwards(walk->tree, path, real))
         return err_set(err, -EINVAL, "it is a link to a directory that contains it");
-    while (paths.count <= MANIFEST_ENTRIES_MAX && (errno = 0, entry = readdir(dir)) != NULL)
-        if (!streq(entry->d_name, ".") && !streq(entry->d_name, ".."))
-            strlist_take(&paths, xasprintf("%s/%s", path, entry->d_name));
+    while (paths.count <= MANIFEST_ENTRIES_MAX && (entry = directory_next(dir)) != NULL)
+        strlist_take(&paths, xasprintf("%s/%s", path, entry->d_name));
     if (paths.count <= MANIFEST_ENTRIES_MAX && errno != 0)
         return err_set(err, -EINVAL, "%s", strerror(errno));
     strlist_sort(&paths);

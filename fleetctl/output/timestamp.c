@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "base/str.h"
 #include "base/times.h"
 
@@ -63,18 +64,12 @@ static uint64_t read_fraction(const char **text)
 /* Parses "@1395716396.25". */
 static int parse_epoch(const char *text, uint64_t *ret_usec)
 {
-    char *end;
-    const char *rest;
-    unsigned long long seconds;
+    uint64_t seconds;
 
-    if (!isdigit((unsigned char)text[0]) || strlen(text) > 20)
+    if (strlen(text) > 20 || parse_uint64_prefix(&text, 0, INT64_MAX / USEC, &seconds) < 0)
         return -EINVAL;
-    seconds = strtoull(text, &end, 10);
-    if (seconds > INT64_MAX / USEC)
-        return -EINVAL;
-    rest = end;
-    *ret_usec = seconds * USEC + read_fraction(&rest);
-    return *rest == '\0' ? 0 : -EINVAL;
+    *ret_usec = seconds * USEC + read_fraction(&text);
+    return *text == '\0' ? 0 : -EINVAL;
 }
 
 /* Parses a date, "today", "yesterday" or "tomorrow". Returns the text behind it, or NULL for another text. */

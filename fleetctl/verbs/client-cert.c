@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
@@ -95,29 +96,17 @@ static int target_open(const struct ctl_options *o, const char *name, struct tar
     return 0;
 }
 
-static int write_all(int fd, const void *bytes, size_t size)
-{
-    for (size_t done = 0; done < size;) {
-        ssize_t n = write(fd, (const char *)bytes + done, size - done);
-
-        if (n < 0 && errno != EINTR)
-            return -errno;
-        done += n > 0 ? (size_t)n : 0;
-    }
-    return 0;
-}
-
 static int target_write(struct target *target, const struct pki_blob *key, const json_t *reply,
                         struct err *err)
 {
     const char *certificate = ctl_api_text(reply, "certificate"),
                *authorities = ctl_api_text(reply, "authorities");
-    int r = write_all(target->fd, key->data, key->size);
+    int r = file_write_all(target->fd, key->data, key->size);
 
     if (r >= 0)
-        r = write_all(target->fd, certificate, strlen(certificate));
+        r = file_write_all(target->fd, certificate, strlen(certificate));
     if (r >= 0)
-        r = write_all(target->fd, authorities, strlen(authorities));
+        r = file_write_all(target->fd, authorities, strlen(authorities));
     if (r >= 0 && target->path != NULL && fsync(target->fd) < 0)
         r = -errno;
     if (r < 0)

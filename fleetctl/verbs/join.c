@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "fleetctl/check_host/member.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
@@ -62,16 +63,11 @@ static int read_token(const char *path, char token[TOKEN_FILE_MAX], struct err *
 {
     bool is_stdin = streq(path, "-");
     _cleanup_(closep) int fd = is_stdin ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC);
-    size_t size = 0;
-    ssize_t got = fd < 0 ? -1 : 1;
+    const ssize_t size = fd < 0 ? -errno : file_read_all(fd, token, TOKEN_FILE_MAX - 1);
 
-    while (got > 0 && size < TOKEN_FILE_MAX - 1) {
-        got = read(fd, token + size, TOKEN_FILE_MAX - 1 - size);
-        size += got > 0 ? (size_t)got : 0;
-    }
-    if (got < 0)
-        return err_set(err, -errno, "cannot read the token from %s: %s", is_stdin ? "standard input" : path,
-                       strerror(errno));
+    if (size < 0)
+        return err_set(err, (int)size, "cannot read the token from %s: %s",
+                       is_stdin ? "standard input" : path, strerror((int)-size));
     token[size] = '\0';
     token[strcspn(token, "\r\n")] = '\0';
     if (token[0] == '\0')

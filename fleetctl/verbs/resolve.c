@@ -15,6 +15,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "dns/client/lookup.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
@@ -61,19 +62,11 @@ static int ask_host(const char *name)
 }
 
 /* A file that cannot be read counts as empty. */
-static void read_config(const char *path, char text[CONFIG_MAX])
-{
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    const ssize_t size = fd >= 0 ? read(fd, text, CONFIG_MAX - 1) : 0;
-
-    text[size > 0 ? size : 0] = '\0';
-}
-
 static enum name_source find_source(void)
 {
     char nsswitch[CONFIG_MAX];
 
-    read_config(NSSWITCH, nsswitch);
+    file_read_head(NSSWITCH, nsswitch, sizeof nsswitch);
     return name_source_of(nsswitch, access(INTERFACE, F_OK) == 0);
 }
 
@@ -81,8 +74,8 @@ static bool uses_resolved(void)
 {
     char nsswitch[CONFIG_MAX], resolv_conf[CONFIG_MAX];
 
-    read_config(NSSWITCH, nsswitch);
-    read_config(_PATH_RESCONF, resolv_conf);
+    file_read_head(NSSWITCH, nsswitch, sizeof nsswitch);
+    file_read_head(_PATH_RESCONF, resolv_conf, sizeof resolv_conf);
     return name_source_uses_resolved(nsswitch, resolv_conf);
 }
 

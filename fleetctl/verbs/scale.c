@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
@@ -79,19 +80,15 @@ static int read_goal(struct scaling *s, const char *arg, struct err *err)
 {
     const char *equals = strrchr(arg, '=');
     _cleanup_(freep) char *word = NULL, *name = NULL;
-    json_int_t count = 0;
-    char *end = NULL;
+    uint64_t count;
 
-    errno = 0;
-    if (equals != NULL && equals[1] >= '0' && equals[1] <= '9')
-        count = strtoll(equals + 1, &end, 10);
-    if (end == NULL || *end != '\0' || errno != 0)
+    if (equals == NULL || parse_uint64(equals + 1, 0, INT64_MAX, &count) < 0)
         return err_set(err, -EINVAL, "\"%s\" is not NAME@=NUMBER, such as web@=5", arg);
     word = xstrndup(arg, (size_t)(equals - arg));
     if (cluster_units_is_pattern(word))
-        return add_matches(s, word, count, err);
+        return add_matches(s, word, (json_int_t)count, err);
     name = stored_names_unit(s->ctl, word);
-    return add_goal(s, name, count, err);
+    return add_goal(s, name, (json_int_t)count, err);
 }
 
 /* Alone, a container of a pod would get replicas without a pod, or leave pods incomplete. */

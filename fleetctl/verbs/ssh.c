@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "base/hostname.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/client/ssh.h"
@@ -155,11 +156,9 @@ static char *command_of(const struct strlist *args, size_t first)
 
 static bool is_this_machine(const char *id)
 {
-    _cleanup_(fclosep) FILE *f = fopen(ID_FILE, "re");
-    char own[ID_SIZE_MAX] = "";
+    char own[ID_SIZE_MAX];
 
-    if (f == NULL || fgets(own, sizeof own, f) == NULL)
-        return false;
+    file_read_head(ID_FILE, own, sizeof own);
     own[strcspn(own, " \t\n")] = '\0';
     return own[0] != '\0' && streq(own, id);
 }
