@@ -8,6 +8,8 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetctl/client/api.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/output/output.h"
 
 int machine_find(const json_t *machines, const char *word, const json_t **ret, struct err *err)
 {
@@ -35,16 +37,13 @@ int machine_find(const json_t *machines, const char *word, const json_t **ret, s
 
 static int add_machine(const json_t *machines, const char *word, json_t *ids, struct err *err)
 {
-    const json_t *machine, *id;
-    size_t i;
+    const json_t *machine;
     int r = machine_find(machines, word, &machine, err);
 
     if (r < 0)
         return r;
-    json_array_foreach (ids, i, id)
-        if (json_equal(id, json_object_get(machine, "id")))
-            return 0; /* It was named twice. */
-    json_array_append(ids, json_object_get(machine, "id"));
+    if (!ctl_api_contains(ids, json_object_get(machine, "id"))) /* It may be named twice. */
+        json_array_append(ids, json_object_get(machine, "id"));
     return 0;
 }
 
@@ -64,4 +63,17 @@ int machine_read_ids(struct ctl *ctl, const struct strlist *args, json_t *ids)
         }
     }
     return CTL_EXIT_DONE;
+}
+
+void machine_print_each(struct ctl *ctl, const json_t *ids, const char *what)
+{
+    const json_t *id;
+    size_t i;
+
+    json_array_foreach (ids, i, id) {
+        _cleanup_(freep) char *legend = listing_legend(ctl, json_string_value(id));
+
+        print_line("Machine %s %s", legend, what);
+    }
+    fflush(stdout);
 }

@@ -15,3 +15,6 @@ int machine_find(const json_t *machines, const char *word, const json_t **ret, s
 /* Adds the ids of the machines that 'args' name to the array 'ids'. All must exist: a typing error must
  * not change half of the machines. Returns an enum ctl_exit. */
 int machine_read_ids(struct ctl *ctl, const struct strlist *args, json_t *ids);
+
+/* Prints "Machine NAME WHAT" for each id in the array. */
+void machine_print_each(struct ctl *ctl, const json_t *ids, const char *what);

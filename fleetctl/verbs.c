@@ -306,7 +306,7 @@ const struct verb verbs[] = {
     {"uncordon", VERBS_MACHINES, "MACHINE...", "Allow new units on cordoned machines", NULL, 1, ANY,
      "No machines given", "full", .run = verb_uncordon},
     {"undrain", VERBS_MACHINES, "MACHINE...", "Allow new units on drained machines (like uncordon)", NULL, 1,
-     ANY, "No machines given", "full", .run = verb_undrain},
+     ANY, "No machines given", "full", .run = verb_uncordon},
     {"unload", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from their machines", NULL, 1, ANY,
      "No units given", WAIT "label", .run = verb_unload},
     {"verify", VERBS_UNITS, "FILE|DIR...", "Check unit files",

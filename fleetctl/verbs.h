@@ -120,7 +120,6 @@ verb_run verb_top;
 verb_run verb_transfer_leadership;
 verb_run verb_try_restart;
 verb_run verb_uncordon;
-verb_run verb_undrain;
 verb_run verb_unload;
 verb_run verb_verify;
 verb_run verb_version;

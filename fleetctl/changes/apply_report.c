@@ -40,13 +40,11 @@ static json_t *unit_json(const struct ctl *ctl, const json_t *unit)
 
 static void add_units(json_t *report, const struct ctl *ctl, const struct change_request *change)
 {
-    _cleanup_(json_decrefp) json_t *named = json_object();
+    _cleanup_(json_decrefp) json_t *named = ctl_api_index(change->replies, "name");
     bool changed = false;
     json_t *unit;
     size_t i;
 
-    json_array_foreach (change->replies, i, unit)
-        json_object_set(named, ctl_api_text(unit, "name"), unit);
     results_sum_up(ctl, named);
     json_array_foreach (change->replies, i, unit) {
         json_array_append_new(json_object_get(report, "units"), unit_json(ctl, unit));

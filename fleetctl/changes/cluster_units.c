@@ -20,16 +20,13 @@ static int read_list(struct cluster_units *s, struct err *err)
 {
     _cleanup_(freep) char *path = labels_path(s->ctl, "units");
     _cleanup_(json_decrefp) json_t *list = NULL;
-    json_t *unit;
-    size_t i;
     int r;
 
     r = ctl_read_all(s->ctl, path, "units", false, &list, err);
     if (r < 0)
         return r;
-    json_object_clear(s->units);
-    json_array_foreach (list, i, unit)
-        json_object_set(s->units, ctl_api_text(unit, "name"), unit);
+    json_decref(s->units);
+    s->units = ctl_api_index(list, "name");
     s->listed = true;
     return 0;
 }
@@ -140,7 +137,6 @@ char *cluster_units_find_aliased(struct ctl *ctl, const char *alias)
 
 void cluster_units_say_missing(struct ctl *ctl, const char *name)
 {
-
     _cleanup_(json_decrefp) json_t *history = NULL;
     _cleanup_(freep) char *template = find_template(ctl, name);
 
@@ -355,18 +351,30 @@ bool cluster_units_has_hash(const json_t *unit, const char *hash)
     return streq(own, hash);
 }
 
-bool cluster_units_is_global(const json_t *unit)
+struct requirements *cluster_units_requirements(const json_t *unit, const char *name)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = cluster_units_options(unit);
-    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, NULL);
+
+    return requirements_new(file, name);
+}
+
+bool cluster_units_is_global(const json_t *unit)
+{
+    _cleanup_(requirements_freep) struct requirements *r = cluster_units_requirements(unit, NULL);
 
     return r->global;
+}
+
+bool cluster_units_is_job(const json_t *unit)
+{
+    _cleanup_(requirements_freep) struct requirements *r = cluster_units_requirements(unit, NULL);
+
+    return r->job.run_once;
 }
 
 json_t *cluster_units_labels(const json_t *entity)
 {
     const json_t *sent = json_object_get(entity, "labels");
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     _cleanup_(requirements_freep) struct requirements *r = NULL;
     const struct label_list *labels;
     json_t *object;
@@ -374,8 +382,7 @@ json_t *cluster_units_labels(const json_t *entity)
     if (json_object_get(entity, "options") == NULL)
         return json_is_object(sent) ? json_deep_copy(sent) : json_object();
     /* An older server sends a unit's labels only as an option. */
-    file = cluster_units_options(entity);
-    r = requirements_new(file, ctl_api_text(entity, "name"));
+    r = cluster_units_requirements(entity, ctl_api_text(entity, "name"));
     labels = &r->placement.labels;
     object = json_object();
     for (size_t i = 0; i < labels->count; i++)

@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "fleetctl/ctl.h"
 #include "units/file.h"
+#include "units/requirements.h"
 
 #define STORED_SINGLE_MAX 8 /* For more names, one list is cheaper than single requests. */
 
@@ -90,7 +91,10 @@ void cluster_units_hash(const json_t *unit, char ret[static UNIT_HASH_SIZE]);
  * count. */
 bool cluster_units_has_hash(const json_t *unit, const char *hash);
 
+/* requirements_new() for the options of a unit entity. */
+struct requirements *cluster_units_requirements(const json_t *unit, const char *name);
 bool cluster_units_is_global(const json_t *unit);
+bool cluster_units_is_job(const json_t *unit);
 
 /* Returns the labels of an item of a list (a unit, a state or a rollout) as a new object. */
 json_t *cluster_units_labels(const json_t *entity);

@@ -40,14 +40,6 @@ static int find_timers(const struct cluster_units *stored, json_t *to, struct er
     return 0;
 }
 
-static bool is_job(const json_t *unit)
-{
-    _cleanup_(unit_file_freep) struct unit_file *file = cluster_units_options(unit);
-    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, NULL);
-
-    return r->job.run_once;
-}
-
 /* 'timer' starts the unit; NULL: none does. */
 static bool skips(enum pattern_verb verb, const json_t *unit, const char *timer, struct strlist *to_load)
 {
@@ -63,7 +55,7 @@ static bool skips(enum pattern_verb verb, const json_t *unit, const char *timer,
         print_error("Skipping job %s: it has finished (%s; to run it again: fleetctl start %s)", name, result,
                     name);
     } else if (streq(state, "launched") && (verb == PATTERN_RESTART || unit_name_is_template(name)) &&
-               verb != PATTERN_LOAD && is_job(unit)) {
+               verb != PATTERN_LOAD && cluster_units_is_job(unit)) {
         /* A start of a template would run its finished replicas again. */
         print_error("Skipping job %s: it was started already (to run it again: fleetctl restart %s)", name,
                     name);

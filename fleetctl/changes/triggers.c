@@ -36,14 +36,9 @@ static const json_t *triggers_of(const json_t *machine)
 
 static bool is_active_on(const json_t *answers, const char *name, const char *machine_id)
 {
-    const json_t *machine;
-    size_t i;
+    const json_t *machine = ctl_api_find(machines_of(answers, name), "machineID", machine_id);
 
-    json_array_foreach (machines_of(answers, name), i, machine) {
-        if (streq(ctl_api_text(machine, "machineID"), machine_id))
-            return streq(ctl_api_text(json_object_get(machine, "unit"), "activeState"), "active");
-    }
-    return false;
+    return streq(ctl_api_text(json_object_get(machine, "unit"), "activeState"), "active");
 }
 
 /* Finds the triggers that the same command has not stopped. */

@@ -721,3 +721,42 @@ json_t *ctl_api_array(const struct strlist *texts)
         json_array_append_new(array, json_string(texts->items[i]));
     return array;
 }
+
+uint64_t ctl_api_count(const json_t *object, const char *key)
+{
+    const json_int_t count = ctl_api_number(object, key);
+
+    return count > 0 ? (uint64_t)count : 0;
+}
+
+const json_t *ctl_api_find(const json_t *list, const char *key, const char *text)
+{
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach (list, i, item)
+        if (streq(ctl_api_text(item, key), text))
+            return item;
+    return NULL;
+}
+
+bool ctl_api_contains(const json_t *list, const json_t *value)
+{
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach (list, i, item)
+        if (json_equal(item, value))
+            return true;
+    return false;
+}
+
+json_t *ctl_api_index(const json_t *list, const char *key)
+{
+    json_t *index = json_object(), *item;
+    size_t i;
+
+    json_array_foreach (list, i, item)
+        json_object_set(index, ctl_api_text(item, key), item);
+    return index;
+}

@@ -97,5 +97,17 @@ const char *ctl_api_text(const json_t *object, const char *key);
 json_int_t ctl_api_number(const json_t *object, const char *key);
 bool ctl_api_flag(const json_t *object, const char *key);
 
+/* Like ctl_api_number(), but a negative number counts as 0. */
+uint64_t ctl_api_count(const json_t *object, const char *key);
+
+/* Returns the first object in the array 'list' that has 'text' at 'key', or NULL. Borrowed. */
+const json_t *ctl_api_find(const json_t *list, const char *key, const char *text);
+
+/* Whether the array 'list' has an item that equals 'value'. */
+bool ctl_api_contains(const json_t *list, const json_t *value);
+
+/* Returns a new object that has the objects of the array 'list' by their texts at 'key'. */
+json_t *ctl_api_index(const json_t *list, const char *key);
+
 /* Returns a new array of the texts. */
 json_t *ctl_api_array(const struct strlist *texts);

@@ -13,17 +13,6 @@
 
 #define SHORT_ID_SIZE 8
 
-static bool is_lapsed(const json_t *entity, const json_t *id)
-{
-    const json_t *lapsed;
-    size_t i;
-
-    json_array_foreach (json_object_get(entity, "lapsed"), i, lapsed)
-        if (json_equal(lapsed, id))
-            return true;
-    return false;
-}
-
 /* A lapsed entry has no host name, because that is now the name of another installation. */
 static char *cell_only_on(struct ctl *ctl, const json_t *entity)
 {
@@ -34,7 +23,7 @@ static char *cell_only_on(struct ctl *ctl, const json_t *entity)
     json_array_foreach (json_object_get(entity, "onlyOn"), i, id) {
         const char *whole = json_string_value(id), *comma = i > 0 ? "," : "";
 
-        if (whole != NULL && is_lapsed(entity, id))
+        if (whole != NULL && ctl_api_contains(json_object_get(entity, "lapsed"), id))
             strbuf_addf(&text, "%s%.*s(lapsed)", comma,
                         ctl->options.full ? (int)strlen(whole) : SHORT_ID_SIZE, whole);
         else if (whole != NULL)

@@ -124,20 +124,6 @@ json_t *overview_count_units(const struct overview *o)
 
 /* ---- templates ---- */
 
-static struct requirements *requirements_of(const json_t *unit)
-{
-    _cleanup_(unit_file_freep) struct unit_file *file = cluster_units_options(unit);
-
-    return requirements_new(file, NULL);
-}
-
-bool overview_is_job(const json_t *unit)
-{
-    _cleanup_(requirements_freep) struct requirements *r = requirements_of(unit);
-
-    return r->job.run_once;
-}
-
 bool overview_lacks_machine(const json_t *unit)
 {
     return !streq(ctl_api_text(unit, "desiredState"), "inactive") &&
@@ -185,7 +171,7 @@ static json_t *row_of(json_t *rows, const char *template)
  */
 static void count_instance(const json_t *unit, const json_t *copies, json_t *rows)
 {
-    _cleanup_(requirements_freep) struct requirements *r = requirements_of(unit);
+    _cleanup_(requirements_freep) struct requirements *r = cluster_units_requirements(unit, NULL);
     _cleanup_(freep) char *template = unit_name_template(ctl_api_text(unit, "name"));
     const json_int_t active =
         ctl_api_number(copies, "active") + (r->job.ends ? ctl_api_number(copies, "finished") : 0);
@@ -210,7 +196,7 @@ json_t *overview_count_instances(const struct overview *o)
             continue;
         if (unit_name_is_instance(name))
             count_instance(item, json_object_get(copies, name), rows);
-        else if (unit_name_is_template(name) && !overview_is_job(item))
+        else if (unit_name_is_template(name) && !cluster_units_is_job(item))
             row_of(rows, name);
     }
     json_object_foreach (rows, key, item)

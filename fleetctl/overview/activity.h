@@ -12,6 +12,5 @@ json_t *overview_count_units(const struct overview *o);
 json_t *overview_count_instances(const struct overview *o);
 
 /* Whether the item of GET /units is a job (RunOnce=yes). */
-bool overview_is_job(const json_t *unit);
 /* Whether that item is to be on a machine, and has none. */
 bool overview_lacks_machine(const json_t *unit);

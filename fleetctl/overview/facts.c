@@ -12,16 +12,6 @@ void overview_done(struct overview *o)
     *o = (struct overview){0};
 }
 
-static json_t *index_by(const json_t *list, const char *key)
-{
-    json_t *index = json_object(), *item;
-    size_t i;
-
-    json_array_foreach (list, i, item)
-        json_object_set(index, ctl_api_text(item, key), item);
-    return index;
-}
-
 int overview_read_lists(struct ctl *ctl, struct overview *o, struct err *err)
 {
     int r;
@@ -37,8 +27,8 @@ int overview_read_lists(struct ctl *ctl, struct overview *o, struct err *err)
         r = ctl_read(ctl, "members", &o->members, err);
     if (r < 0)
         return r;
-    o->by_name = index_by(o->units, "name");
-    o->by_id = index_by(o->machines, "id");
+    o->by_name = ctl_api_index(o->units, "name");
+    o->by_id = ctl_api_index(o->machines, "id");
     return 0;
 }
 

@@ -4,6 +4,7 @@
 #include "fleetctl/overview/older_leader.h"
 
 #include "base/alloc.h"
+#include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/overview/activity.h"
 #include "fleetctl/wait/unit_report.h"
@@ -62,7 +63,7 @@ static void find_in_unit(const struct overview *o, const json_t *unit)
         add(o, "run-failed", name, "", " has failed", reason);
     else if (streq(need_state, "absent") || streq(need_state, "failed"))
         add(o, "unit-waiting", name, "", " is stuck", ctl_api_text(need, "reason"));
-    else if (need == NULL && reason[0] != '\0' && overview_lacks_machine(unit) && !overview_is_job(unit))
+    else if (need == NULL && reason[0] != '\0' && overview_lacks_machine(unit) && !cluster_units_is_job(unit))
         add(o, "unit-unplaced", name, "", " has no machine", reason);
 }
 

@@ -4,6 +4,7 @@
 #include "fleetctl/overview/problems.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/alloc.h"
@@ -14,13 +15,6 @@
 #include "protocol/api_reasons.h"
 
 #define SUMMARIES_MAX 3u
-
-static size_t count_of(const json_t *object, const char *key)
-{
-    const json_int_t count = ctl_api_number(object, key);
-
-    return count > 0 ? (size_t)count : 0;
-}
 
 static const json_t *list_of(const struct overview *o)
 {
@@ -58,7 +52,7 @@ char *overview_summary(const struct overview *o)
 {
     _cleanup_(strlist_done) struct strlist shown = {0};
     _cleanup_(freep) char *text = NULL;
-    size_t i, more = count_of(o->problems, "leftOut");
+    size_t i, more = ctl_api_count(o->problems, "leftOut");
     const json_t *problem;
 
     json_array_foreach (list_of(o), i, problem) {
@@ -76,7 +70,7 @@ char *overview_summary(const struct overview *o)
 void overview_print_state(const struct overview *o)
 {
     _cleanup_(freep) char *summary = overview_summary(o);
-    const size_t warnings = count_of(o->problems, "warnings");
+    const size_t warnings = ctl_api_count(o->problems, "warnings");
 
     print_line("%s cluster", overview_is_running(o) ? "●" : "×");
     if (!overview_is_running(o))
@@ -96,8 +90,9 @@ static void print_affected(const json_t *problem)
     json_array_foreach (names, i, name)
         if (json_is_string(name))
             strbuf_addf(&line, "%s%s", i > 0 ? ", " : "", json_string_value(name));
-    if (line.size > 0 && count_of(problem, "affectedCount") > json_array_size(names))
-        strbuf_addf(&line, " and %zu more", count_of(problem, "affectedCount") - json_array_size(names));
+    if (line.size > 0 && ctl_api_count(problem, "affectedCount") > json_array_size(names))
+        strbuf_addf(&line, " and %" PRIu64 " more",
+                    ctl_api_count(problem, "affectedCount") - json_array_size(names));
     if (line.size > 0)
         print_line("%13saffected units: %s", "", line.text);
 }
@@ -106,7 +101,7 @@ static void print_problem(const json_t *problem)
 {
     const char *hostname = ctl_api_text(problem, "hostname");
     const bool on_machine = ctl_api_text(problem, "unit")[0] != '\0' && hostname[0] != '\0';
-    const uint64_t since_ms = count_of(problem, "since"), now = wall_ms();
+    const uint64_t since_ms = ctl_api_count(problem, "since"), now = wall_ms();
     _cleanup_(freep) char *span = moment_span(now > since_ms ? (now - since_ms) / 1000 : 0);
 
     print_line("%11s: %s%s%s: %s", streq(ctl_api_text(problem, "severity"), "error") ? "Error" : "Warning",
@@ -124,6 +119,6 @@ void overview_print_problems(const struct overview *o)
 
     json_array_foreach (list_of(o), i, problem)
         print_problem(problem);
-    if (count_of(o->problems, "leftOut") > 0)
-        print_line("%13sand %zu more problems", "", count_of(o->problems, "leftOut"));
+    if (ctl_api_count(o->problems, "leftOut") > 0)
+        print_line("%13sand %" PRIu64 " more problems", "", ctl_api_count(o->problems, "leftOut"));
 }

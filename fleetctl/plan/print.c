@@ -49,13 +49,7 @@ static bool print_files(const json_t *plan)
 
 static bool is_drained(const json_t *plan, const json_t *entry)
 {
-    const json_t *id;
-    size_t i;
-
-    json_array_foreach (json_object_get(plan, "drained"), i, id)
-        if (json_equal(id, json_object_get(entry, "from")))
-            return true;
-    return false;
+    return ctl_api_contains(json_object_get(plan, "drained"), json_object_get(entry, "from"));
 }
 
 static void print_entry(struct ctl *ctl, const json_t *plan, const json_t *entry, const char *list,

@@ -118,13 +118,9 @@ static int wait_for_end(struct following *f, struct err *err)
 
 static bool is_settling(const json_t *queue, const char *machine_id)
 {
-    const json_t *entry;
-    size_t i;
+    const json_t *entry = ctl_api_find(json_object_get(queue, "reboots"), "machineID", machine_id);
 
-    json_array_foreach (json_object_get(queue, "reboots"), i, entry)
-        if (streq(ctl_api_text(entry, "machineID"), machine_id))
-            return streq(ctl_api_text(entry, "state"), "settling");
-    return false;
+    return streq(ctl_api_text(entry, "state"), "settling");
 }
 
 int reboots_await_settling(struct ctl *ctl, const char *machine_id, struct err *err)

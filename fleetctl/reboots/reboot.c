@@ -154,12 +154,10 @@ static int refuse_downtime(struct ctl *ctl, json_t *body, const struct err *refu
 /* Adds the host names of the answer's machines. 'state': only of those whose entry has it; NULL: of all. */
 static void add_names(struct ctl *ctl, const json_t *answer, const char *state, struct strlist *names)
 {
-    _cleanup_(json_decrefp) json_t *entries = json_object();
+    _cleanup_(json_decrefp) json_t *entries = ctl_api_index(json_object_get(answer, "reboots"), "machineID");
     json_t *item;
     size_t i;
 
-    json_array_foreach (json_object_get(answer, "reboots"), i, item)
-        json_object_set(entries, ctl_api_text(item, "machineID"), item);
     json_array_foreach (json_object_get(answer, "machines"), i, item) {
         const char *id = json_is_string(item) ? json_string_value(item) : "";
         const json_t *entry = json_object_get(entries, id);

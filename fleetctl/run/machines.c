@@ -85,14 +85,10 @@ int run_machines_choose(struct ctl *ctl, const char *probe, const struct unit_fi
 
 static bool is_lost(const json_t *machines, const char *id)
 {
-    const json_t *machine;
-    size_t i;
+    const json_t *machine = ctl_api_find(machines, "id", id);
+    const char *state = ctl_api_text(machine, "state");
 
-    json_array_foreach (machines, i, machine)
-        if (streq(ctl_api_text(machine, "id"), id))
-            return streq(ctl_api_text(machine, "state"), "lost") ||
-                   streq(ctl_api_text(machine, "state"), "missing");
-    return true;
+    return machine == NULL || streq(state, "lost") || streq(state, "missing");
 }
 
 void run_machines_find_lost(struct ctl *ctl, const struct strlist *jobs, struct strlist *lost)

@@ -80,11 +80,6 @@ static bool has_unsent(const struct run_pipe *pipe)
     return pipe->input.bytes.size > 0 || run_source_is_ready(&pipe->input);
 }
 
-static uint64_t count_of(const json_t *object, const char *key)
-{
-    return (uint64_t)MAX(ctl_api_number(object, key), 0);
-}
-
 /* ---- the request ---- */
 
 static void set_count(json_t *body, const char *key, uint64_t count)
@@ -175,15 +170,16 @@ static int check_run(const struct run_pipe *pipe, const json_t *reply, const jso
 static int take_streams(struct run_pipe *pipe, const json_t *reply, const struct strbuf *bytes,
                         struct err *err)
 {
-    const size_t output_size = count_of(reply, "outputBytes"), error_size = count_of(reply, "errorBytes");
+    const size_t output_size = ctl_api_count(reply, "outputBytes"),
+                 error_size = ctl_api_count(reply, "errorBytes");
     const bool last = pipe->ended != NULL && !ctl_api_flag(reply, "more");
 
     if (json_object_get(reply, "inputOffset") == NULL || ctl_api_flag(reply, "absent"))
         return 0; /* The relay has not replied. */
     if (output_size > bytes->size || error_size != bytes->size - output_size ||
-        !run_source_confirm(&pipe->input, count_of(reply, "inputOffset")))
+        !run_source_confirm(&pipe->input, ctl_api_count(reply, "inputOffset")))
         return err_set(err, -EBADMSG, "the response from %s does not continue the streams", pipe->hostname);
-    pipe->input_space = count_of(reply, "inputSpace");
+    pipe->input_space = ctl_api_count(reply, "inputSpace");
     run_sink_add(&pipe->output, bytes->text, output_size, last);
     run_sink_add(&pipe->error, bytes->text + output_size, error_size, last);
     return 0;
@@ -265,7 +261,7 @@ int run_pipe_exchange(struct run_pipe *pipe, json_t *body, uint64_t wait_ms, jso
     if (had_key)
         bytes.size = describe_streams(pipe, body, wait_ms);
     bytes.data = pipe->input.bytes.text;
-    wait_ms = count_of(body, "waitMs");
+    wait_ms = ctl_api_count(body, "waitMs");
     begin_ms = now_ms();
     r = ctl_api_exchange(pipe->api, "pipe", body, &bytes, wait_ms + ANSWER_MS, &reply, err);
     if (r == 0)

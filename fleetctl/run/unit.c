@@ -4,7 +4,6 @@
 #include "fleetctl/run/unit.h"
 
 #include <errno.h>
-#include <nettle/base64.h>
 #include <poll.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,6 +14,7 @@
 #include "fleetctl/changes/local_files.h"
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
+#include "protocol/base64.h"
 #include "protocol/pipe.h"
 #include "units/exec_line.h"
 #include "units/options.h"
@@ -55,12 +55,7 @@ int run_unit_read_input(int fd, char **ret, struct err *err)
                        "the standard input has more than %d KiB, the limit for a unit file. Use --pipe, or "
                        "put it where the machines can read it and add -p StandardInput=file:/PATH",
                        INPUT_MAX / 1024);
-    *ret = NULL;
-    if (size > 0) {
-        *ret = xmalloc(BASE64_ENCODE_RAW_LENGTH(size) + 1);
-        base64_encode_raw(*ret, size, (const uint8_t *)bytes);
-        (*ret)[BASE64_ENCODE_RAW_LENGTH(size)] = '\0';
-    }
+    *ret = size > 0 ? base64_from_bytes(bytes, size) : NULL;
     return 0;
 }
 

@@ -30,13 +30,6 @@ static const char *unfinished; /* Removed if a signal ends the program. */
 
 /* ---- the download ---- */
 
-static uint64_t count_of(const json_t *object, const char *key)
-{
-    json_int_t n = ctl_api_number(object, key);
-
-    return n > 0 ? (uint64_t)n : 0;
-}
-
 static bool read_text(const json_t *answer, const char *key, char *to)
 {
     const char *text = ctl_api_text(answer, key);
@@ -47,11 +40,11 @@ static bool read_text(const json_t *answer, const char *key, char *to)
 
 static int read_header(const json_t *answer, struct backup_header *ret, struct err *err)
 {
-    struct backup_header header = {.changes = count_of(answer, "changes"),
-                                   .units = count_of(answer, "units"),
-                                   .contents = count_of(answer, "contents"),
-                                   .machines = count_of(answer, "machines"),
-                                   .size = count_of(answer, "size")};
+    struct backup_header header = {.changes = ctl_api_count(answer, "changes"),
+                                   .units = ctl_api_count(answer, "units"),
+                                   .contents = ctl_api_count(answer, "contents"),
+                                   .machines = ctl_api_count(answer, "machines"),
+                                   .size = ctl_api_count(answer, "size")};
     bool ok = read_text(answer, "cluster", header.cluster) && read_text(answer, "made", header.made) &&
               read_text(answer, "version", header.version) && read_text(answer, "host", header.host);
 
@@ -91,7 +84,7 @@ static int fetch_piece(struct ctl *ctl, const char *id, uint64_t offset, struct 
         return r;
     text = answer != NULL ? ctl_api_text(answer, "data") : "";
     bytes = xmalloc(BASE64_DECODE_LENGTH(strlen(text)) + 1);
-    if (decode(text, bytes, &size) < 0 || size == 0 || count_of(answer, "offset") != offset)
+    if (decode(text, bytes, &size) < 0 || size == 0 || ctl_api_count(answer, "offset") != offset)
         return err_set(err, -EBADMSG, "fleetd's response is invalid");
     r = backup_add(writer, bytes, size);
     if (r == -EFBIG)
@@ -105,14 +98,14 @@ static int fetch_piece(struct ctl *ctl, const char *id, uint64_t offset, struct 
 static void name_left_out(const json_t *answer)
 {
     const json_t *files = json_object_get(answer, "filesLeftOut"), *file;
-    const uint64_t count = count_of(answer, "filesLeftOutCount");
+    const uint64_t count = ctl_api_count(answer, "filesLeftOutCount");
     size_t i;
 
     if (count == 0)
         return;
     print_error("The backup leaves out the file store. After a restore, apply the units again to upload:");
     json_array_foreach (files, i, file) {
-        _cleanup_(freep) char *size = size_format(count_of(file, "size"));
+        _cleanup_(freep) char *size = size_format(ctl_api_count(file, "size"));
 
         print_error("  %s: %s (%s)", ctl_api_text(file, "unit"), ctl_api_text(file, "path"), size);
     }
@@ -122,13 +115,13 @@ static void name_left_out(const json_t *answer)
 
 static void say_credentials(const json_t *answer)
 {
-    if (count_of(answer, "credentials") > 0)
+    if (ctl_api_count(answer, "credentials") > 0)
         print_warning("the backup has the unencrypted values of all credentials (%" PRIu64 ")",
-                      count_of(answer, "credentials"));
-    if (count_of(answer, "credentialsLeftOut") > 0)
+                      ctl_api_count(answer, "credentials"));
+    if (ctl_api_count(answer, "credentialsLeftOut") > 0)
         print_error("The values of credentials (%" PRIu64 ") are left out: "
                     "after a restore, set them again (to include them: --with-credentials)",
-                    count_of(answer, "credentialsLeftOut"));
+                    ctl_api_count(answer, "credentialsLeftOut"));
 }
 
 /* Writes the whole backup to 'fd', from its present position. Fails with -ENOENT if the leader has

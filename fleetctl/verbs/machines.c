@@ -19,26 +19,6 @@
 /* How long a drain lets running jobs go on, if it is not told. */
 #define JOBS_DEFAULT_MS 3600000u
 
-static char *legend_of(struct ctl *ctl, const char *id)
-{
-    const json_t *machine = ctl_machine(ctl, id);
-
-    return ctl_legend(ctl, id, machine != NULL ? ctl_api_text(machine, "primaryIP") : "");
-}
-
-static void say_each(struct ctl *ctl, const json_t *ids, const char *what)
-{
-    const json_t *id;
-    size_t i;
-
-    json_array_foreach (ids, i, id) {
-        _cleanup_(freep) char *legend = legend_of(ctl, json_string_value(id));
-
-        print_line("Machine %s %s", legend, what);
-    }
-    fflush(stdout);
-}
-
 /* Sets the machines' availability. *ret has the names of the units that are placed on them. 'ret_jobs' may be
  * NULL: whether jobs run there. */
 static int set_availability(struct ctl *ctl, json_t *ids, const char *availability, struct strlist *ret,
@@ -73,7 +53,7 @@ static int change(struct ctl *ctl, const struct strlist *args, const char *avail
     if (code == CTL_EXIT_DONE)
         code = set_availability(ctl, ids, availability, &units, NULL);
     if (code == CTL_EXIT_DONE)
-        say_each(ctl, ids, what);
+        machine_print_each(ctl, ids, what);
     return code;
 }
 
@@ -91,11 +71,6 @@ int verb_uncordon(struct ctl *ctl, const struct strlist *args)
     return code;
 }
 
-int verb_undrain(struct ctl *ctl, const struct strlist *args)
-{
-    return verb_uncordon(ctl, args);
-}
-
 int verb_drain(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *ids = json_array();
@@ -110,7 +85,7 @@ int verb_drain(struct ctl *ctl, const struct strlist *args)
     if (code != CTL_EXIT_DONE)
         return code;
     if (ctl->options.no_block) {
-        say_each(ctl, ids, "is being drained");
+        machine_print_each(ctl, ids, "is being drained");
         return CTL_EXIT_DONE;
     }
     if (jobs_run) /* Then they leave, which takes as long as for any other unit. */
@@ -118,7 +93,7 @@ int verb_drain(struct ctl *ctl, const struct strlist *args)
             (ctl->options.deadline_ms > 0 ? ctl->options.deadline_ms : JOBS_DEFAULT_MS) + WAIT_DEFAULT_MS;
     code = units.count > 0 ? wait_until_elsewhere(ctl, &units, ids) : CTL_EXIT_DONE;
     if (code == CTL_EXIT_DONE)
-        say_each(ctl, ids, "drained");
+        machine_print_each(ctl, ids, "drained");
     return code;
 }
 
@@ -134,7 +109,7 @@ int verb_confirm_lost(struct ctl *ctl, const struct strlist *args)
     r = ctl_api_call(ctl->api, "POST", "confirm-lost", body, 0, NULL, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error confirming that machines are lost");
-    say_each(ctl, ids, "is marked as lost: its units are rescheduled");
+    machine_print_each(ctl, ids, "is marked as lost: its units are rescheduled");
     for (size_t i = 0; i < json_array_size(ids); i++)
         stranded_print(ctl, json_string_value(json_array_get(ids, i)));
     return CTL_EXIT_DONE;
@@ -151,7 +126,7 @@ int verb_remove_machine(struct ctl *ctl, const struct strlist *args)
     if (code != CTL_EXIT_DONE)
         return code;
     json_array_foreach (ids, i, id) {
-        _cleanup_(freep) char *legend = legend_of(ctl, json_string_value(id));
+        _cleanup_(freep) char *legend = listing_legend(ctl, json_string_value(id));
         _cleanup_(freep) char *path =
             xasprintf("machines/%s%s", json_string_value(id), ctl->options.force ? "?force=yes" : "");
         struct err err = {0};

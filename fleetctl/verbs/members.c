@@ -143,17 +143,6 @@ struct goal {
     const char *from;
 };
 
-static bool has_role(const json_t *list, const char *id, const char *role)
-{
-    const json_t *member;
-    size_t i;
-
-    json_array_foreach (list, i, member)
-        if (streq(ctl_api_text(member, "machineID"), id))
-            return streq(ctl_api_text(member, "role"), role);
-    return false;
-}
-
 /* Returns the leader's machine id; "": unknown. Borrowed. */
 static const char *leader_of(const json_t *list)
 {
@@ -175,7 +164,7 @@ static bool is_reached(const struct goal *goal, const json_t *list)
     if (goal->role == NULL)
         return leader[0] != '\0' && !streq(leader, goal->from);
     json_array_foreach (goal->ids, i, id)
-        if (!has_role(list, json_string_value(id), goal->role))
+        if (!streq(ctl_api_text(ctl_api_find(list, "machineID", json_string_value(id)), "role"), goal->role))
             return false;
     return true;
 }
@@ -232,21 +221,6 @@ int members_retire(struct ctl *ctl, const char *machine_id, bool leaves, uint64_
 
 /* ---- promote, demote ---- */
 
-static void say_each(struct ctl *ctl, const json_t *ids, const char *what)
-{
-    const json_t *id;
-    size_t i;
-
-    json_array_foreach (ids, i, id) {
-        const json_t *machine = ctl_machine(ctl, json_string_value(id));
-        _cleanup_(freep) char *legend =
-            ctl_legend(ctl, json_string_value(id), machine != NULL ? ctl_api_text(machine, "primaryIP") : "");
-
-        print_line("Machine %s %s", legend, what);
-    }
-    fflush(stdout);
-}
-
 static int set_preference(struct ctl *ctl, const struct strlist *args, const char *preference,
                           const char *role, const char *what)
 {
@@ -269,7 +243,7 @@ static int set_preference(struct ctl *ctl, const struct strlist *args, const cha
         code = wait_until(ctl, &goal,
                           ctl->options.deadline_ms > 0 ? ctl->options.deadline_ms : WAIT_DEFAULT_MS, &reply);
     if (code == CTL_EXIT_DONE)
-        say_each(ctl, ids, what);
+        machine_print_each(ctl, ids, what);
     return code;
 }
 
@@ -291,7 +265,7 @@ static int say_leader(struct ctl *ctl, const char *id, const char *how)
 {
     _cleanup_(json_decrefp) json_t *ids = json_pack("[s]", id);
 
-    say_each(ctl, ids, how);
+    machine_print_each(ctl, ids, how);
     return CTL_EXIT_DONE;
 }
 

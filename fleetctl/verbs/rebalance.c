@@ -118,14 +118,7 @@ static int wait_for_obstacle(struct rebalancing *b, const char *obstacle, struct
 
 static bool was_moved(const struct rebalancing *b, const json_t *move)
 {
-    const json_t *other;
-    size_t i;
-
-    json_array_foreach (b->made, i, other) {
-        if (streq(ctl_api_text(other, "unit"), ctl_api_text(move, "unit")))
-            return true;
-    }
-    return false;
+    return ctl_api_find(b->made, "unit", ctl_api_text(move, "unit")) != NULL;
 }
 
 /* Sets b->asked to the next move. It stays NULL if the next try may find one, and is JSON's null if there is

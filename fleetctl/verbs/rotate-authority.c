@@ -45,14 +45,9 @@ static char *awaited(struct ctl *ctl, const json_t *authority)
 
 static char *date_of(const json_t *object, const char *key)
 {
-    time_t seconds = (time_t)(ctl_api_number(object, key) / 1000);
-    struct tm tm;
-    char text[64];
+    _cleanup_(freep) char *text = listing_moment(object, key);
 
-    if (seconds <= 0 || localtime_r(&seconds, &tm) == NULL ||
-        strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", &tm) == 0)
-        return xstrdup("-");
-    return xstrdup(text);
+    return xstrdup(text[0] != '\0' ? text : "-");
 }
 
 static void print_status(struct ctl *ctl, const json_t *authority)

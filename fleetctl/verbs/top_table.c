@@ -4,6 +4,7 @@
 #include "fleetctl/verbs/top_table.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -241,11 +242,6 @@ static void add_table(struct strbuf *b, const struct column *columns, size_t col
     strlist_done(&cells);
 }
 
-static size_t smaller(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
 char *top_text(const json_t *rows, bool legend, size_t lines)
 {
     const json_t *machines = json_object_get(rows, "machines"), *units = json_object_get(rows, "units");
@@ -258,8 +254,8 @@ char *top_text(const json_t *rows, bool legend, size_t lines)
         /* Machines may take a third, and what the units leave. */
         const size_t third = room / 3 > 0 ? room / 3 : 1, left = unit_count < room ? room - unit_count : 0;
 
-        machine_count = smaller(machine_count, third > left ? third : left);
-        unit_count = smaller(unit_count, room - machine_count);
+        machine_count = MIN(machine_count, third > left ? third : left);
+        unit_count = MIN(unit_count, room - machine_count);
     }
     add_table(&b, machine_columns, ARRAY_SIZE(machine_columns), machines, legend, machine_count);
     if (machine_count < json_array_size(machines))

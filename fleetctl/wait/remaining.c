@@ -24,14 +24,12 @@ bool remaining_are_down(const struct ctl *ctl)
 static uint64_t watch_ms_of(struct ctl *ctl, const char *name)
 {
     _cleanup_(json_decrefp) json_t *unit = NULL;
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     _cleanup_(requirements_freep) struct requirements *r = NULL;
     struct err err = {0};
 
     if (ctl_api_get(ctl->api, "units", name, &unit, &err) < 0)
         return UPDATE_WATCH_DEFAULT_MS;
-    file = cluster_units_options(unit);
-    r = requirements_new(file, name);
+    r = cluster_units_requirements(unit, name);
     return r->update.watch_ms;
 }
 

@@ -36,15 +36,9 @@ static bool ends_what_runs(const struct outcome_goal *aim)
            aim->what == WAIT_RESTART;
 }
 
-static bool has_left(const json_t *leaving, const char *machine_id)
+static bool has_left(const json_t *leaving, const json_t *unit)
 {
-    const json_t *id;
-    size_t i;
-
-    json_array_foreach (leaving, i, id)
-        if (streq(json_string_value(id), machine_id))
-            return false;
-    return true;
+    return !ctl_api_contains(leaving, json_object_get(unit, "machineID"));
 }
 
 static bool is_up(const json_t *unit)
@@ -92,9 +86,7 @@ static bool is_good(const struct outcome_goal *aim, const json_t *unit)
         return streq(state, "loaded") || streq(state, "inactive") || streq(state, "unplaced");
     case WAIT_UNLOAD: return streq(state, "inactive") || streq(state, "gone") || is_over(unit);
     case WAIT_DESTROY: return streq(state, "gone");
-    case WAIT_ELSEWHERE:
-        return is_over(unit) ||
-               (has_left(aim->leaving, ctl_api_text(unit, "machineID")) && !streq(state, "failed"));
+    case WAIT_ELSEWHERE: return is_over(unit) || (has_left(aim->leaving, unit) && !streq(state, "failed"));
     }
     return false;
 }
@@ -205,8 +197,7 @@ static void say_bad(const struct outcome_goal *aim, const json_t *unit)
         say_fits_on_no_machine(unit);
         return;
     }
-    if (aim->what == WAIT_ELSEWHERE && streq(state, "failed") &&
-        !has_left(aim->leaving, ctl_api_text(unit, "machineID")))
+    if (aim->what == WAIT_ELSEWHERE && streq(state, "failed") && !has_left(aim->leaving, unit))
         print_error("Unit %s stays on %s: it fits on no other machine (fleetctl explain %s)%s%s%s", name,
                     legend, name, reason[0] != '\0' ? "; " : "", reason, hint);
     else if (streq(state, "failed"))

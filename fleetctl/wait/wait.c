@@ -188,12 +188,11 @@ static bool is_prepared(const json_t *unit)
  * the number of settled ones. */
 static size_t take_answer(struct waiter *w, const json_t *reply)
 {
-    _cleanup_(json_decrefp) json_t *by_name = json_object(), *reasons = json_object();
+    _cleanup_(json_decrefp) json_t *by_name = ctl_api_index(json_object_get(reply, "units"), "name"),
+                                   *reasons = json_object();
     size_t i, settled = 0;
     json_t *unit;
 
-    json_array_foreach (json_object_get(reply, "units"), i, unit)
-        json_object_set(by_name, ctl_api_text(unit, "name"), unit);
     for (i = 0; i < w->left.count; i++) {
         const char *name = w->left.items[i];
         bool is_settled;
