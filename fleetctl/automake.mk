@@ -30,11 +30,8 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/files/progress.c fleetctl/files/progress.h \
 	fleetctl/files/store_upload.c fleetctl/files/store_upload.h \
 	fleetctl/files/stored.c fleetctl/files/stored.h \
-	fleetctl/files/text_diff.c fleetctl/files/text_diff.h \
 	fleetctl/files/unit_diff.c fleetctl/files/unit_diff.h \
 	fleetctl/files/upload.c fleetctl/files/upload.h \
-	fleetctl/homes/move.c \
-	fleetctl/homes/stranded.c fleetctl/homes/stranded.h \
 	fleetctl/journal_reader.c fleetctl/journal_reader.h \
 	fleetctl/labels.c fleetctl/labels.h \
 	fleetctl/priorities.c fleetctl/priorities.h \
@@ -56,7 +53,6 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/changes/cluster_units.c fleetctl/changes/cluster_units.h \
 	fleetctl/changes/dropin_files.c fleetctl/changes/dropin_files.h \
 	fleetctl/changes/file_warnings.c fleetctl/changes/file_warnings.h \
-	fleetctl/changes/linked_files.c fleetctl/changes/linked_files.h \
 	fleetctl/changes/local_files.c fleetctl/changes/local_files.h \
 	fleetctl/changes/missing_needs.c fleetctl/changes/missing_needs.h \
 	fleetctl/changes/pattern_jobs.c fleetctl/changes/pattern_jobs.h \
@@ -75,7 +71,6 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/output/job_run.c fleetctl/output/job_run.h \
 	fleetctl/output/journal_line.c fleetctl/output/journal_line.h \
 	fleetctl/output/listing.c fleetctl/output/listing.h \
-	fleetctl/output/generated_units.c fleetctl/output/generated_units.h \
 	fleetctl/output/output.c fleetctl/output/output.h \
 	fleetctl/output/table_fit.c fleetctl/output/table_fit.h \
 	fleetctl/output/terminal.c fleetctl/output/terminal.h \
@@ -120,7 +115,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/list-units.c \
 	fleetctl/verbs/machines.c \
 	fleetctl/verbs/members.c fleetctl/verbs/members.h \
-	fleetctl/verbs/name_source.c fleetctl/verbs/name_source.h \
+	fleetctl/verbs/move.c \
 	fleetctl/verbs/order.c \
 	fleetctl/verbs/rebalance.c \
 	fleetctl/verbs/rebalance_hint.c fleetctl/verbs/rebalance_hint.h \
@@ -139,11 +134,8 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/top.c \
 	fleetctl/verbs/top_table.c fleetctl/verbs/top_table.h \
 	fleetctl/verbs/verify.c \
-	fleetctl/verbs/version.c \
 	fleetctl/wait/failure_log.c fleetctl/wait/failure_log.h \
-	fleetctl/wait/fits_on_no_machine.c fleetctl/wait/fits_on_no_machine.h \
 	fleetctl/wait/interrupt.c fleetctl/wait/interrupt.h \
-	fleetctl/wait/pause.c fleetctl/wait/pause.h \
 	fleetctl/wait/remaining.c fleetctl/wait/remaining.h \
 	fleetctl/wait/results.c fleetctl/wait/results.h \
 	fleetctl/wait/retry.c fleetctl/wait/retry.h \

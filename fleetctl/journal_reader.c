@@ -16,7 +16,6 @@
 #include "fleetctl/output/journal_line.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/timestamp.h"
-#include "fleetctl/wait/pause.h"
 #include "fleetctl/wait/retry.h"
 #include "protocol/limits.h"
 

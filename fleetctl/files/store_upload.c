@@ -17,7 +17,6 @@
 #include "base/times.h"
 #include "fleetctl/files/progress.h"
 #include "fleetctl/output/output.h"
-#include "fleetctl/wait/pause.h"
 #include "fleetctl/wait/retry.h"
 #include "protocol/api_reasons.h"
 #include "units/files/manifest.h"

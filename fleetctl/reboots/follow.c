@@ -12,7 +12,6 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs/rebalance_hint.h"
 #include "fleetctl/wait/interrupt.h"
-#include "fleetctl/wait/pause.h"
 #include "fleetctl/wait/retry.h"
 
 #define POLL_MS  500u

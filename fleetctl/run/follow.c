@@ -18,7 +18,6 @@
 #include "fleetctl/run/machines.h"
 #include "fleetctl/run/output.h"
 #include "fleetctl/wait/interrupt.h"
-#include "fleetctl/wait/pause.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/wait.h"
 #include "protocol/api_reasons.h"

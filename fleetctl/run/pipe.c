@@ -9,7 +9,7 @@
 #include "base/alloc.h"
 #include "base/times.h"
 #include "fleetctl/run/streams.h"
-#include "fleetctl/wait/pause.h"
+#include "fleetctl/wait/retry.h"
 #include "protocol/limits.h"
 #include "protocol/pipe.h"
 

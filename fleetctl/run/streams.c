@@ -14,7 +14,7 @@
 
 #include "base/times.h"
 #include "fleetctl/run/output.h"
-#include "fleetctl/wait/pause.h"
+#include "fleetctl/wait/retry.h"
 #include "protocol/pipe.h"
 
 #define READ_SIZE ((size_t)64 * 1024)

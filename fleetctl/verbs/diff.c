@@ -6,7 +6,6 @@
 #include "base/cleanup.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/cluster_units.h"
-#include "fleetctl/files/text_diff.h"
 #include "fleetctl/files/unit_diff.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/revisions.h"

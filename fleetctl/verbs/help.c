@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* help and version. */
 #include <config.h>
 
 #include <stdio.h>
@@ -106,5 +107,11 @@ int verb_help(struct ctl *ctl, const struct strlist *args)
     if (verb == NULL)
         return ctl_usage("Unknown help topic [`%s`]. (fleetctl help lists the commands)", args->items[0]);
     print_verb(verb);
+    return CTL_EXIT_DONE;
+}
+
+int verb_version(struct ctl *ctl, const struct strlist *args)
+{
+    printf("fleetctl version %s\n", PACKAGE_VERSION);
     return CTL_EXIT_DONE;
 }

@@ -8,7 +8,6 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/changes/change.h"
-#include "fleetctl/homes/stranded.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/plan/plan.h"
@@ -97,6 +96,30 @@ int verb_drain(struct ctl *ctl, const struct strlist *args)
     return code;
 }
 
+/* Prints the command for each sticky unit whose home is this lost or removed machine. Prints nothing if the
+ * cluster cannot tell. */
+static void print_stranded(struct ctl *ctl, const char *machine_id)
+{
+    _cleanup_(freep) char *escaped = ctl_api_escape(machine_id),
+                          *path = xasprintf("homes?machineID=%s", escaped);
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    struct err err = {0};
+    const json_t *home;
+    json_int_t left_out;
+    size_t i;
+
+    if (ctl_api_call(ctl->api, "GET", path, NULL, 0, &reply, &err) < 0)
+        return;
+    json_array_foreach (json_object_get(reply, "homes"), i, home)
+        if (!ctl_api_flag(home, "destroyed"))
+            print_error(
+                "%s has its state on %s, and starts nowhere else until you run: fleetctl move %s --empty",
+                ctl_api_text(home, "unit"), ctl_api_text(home, "hostname"), ctl_api_text(home, "unit"));
+    left_out = ctl_api_number(reply, "leftOut");
+    if (left_out > 0)
+        print_error("%" JSON_INTEGER_FORMAT " more units have their home there", left_out);
+}
+
 int verb_confirm_lost(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *ids = json_array(), *body = NULL;
@@ -111,7 +134,7 @@ int verb_confirm_lost(struct ctl *ctl, const struct strlist *args)
         return ctl_fail(&err, r, "Error confirming that machines are lost");
     machine_print_each(ctl, ids, "is marked as lost: its units are rescheduled");
     for (size_t i = 0; i < json_array_size(ids); i++)
-        stranded_print(ctl, json_string_value(json_array_get(ids, i)));
+        print_stranded(ctl, json_string_value(json_array_get(ids, i)));
     return CTL_EXIT_DONE;
 }
 
@@ -138,7 +161,7 @@ int verb_remove_machine(struct ctl *ctl, const struct strlist *args)
         }
         print_line("Machine %s removed", legend);
         fflush(stdout);
-        stranded_print(ctl, json_string_value(id));
+        print_stranded(ctl, json_string_value(id));
     }
     return code;
 }

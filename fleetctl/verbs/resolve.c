@@ -16,11 +16,11 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/str.h"
 #include "dns/client/lookup.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
-#include "fleetctl/verbs/name_source.h"
 #include "units/name.h"
 
 #define SRV_FIXED_SIZE 6 /* Priority, weight and port, in front of the target. */
@@ -30,6 +30,66 @@
 #define INTERFACE      "/sys/class/net/fleet0" /* Of data/fleet-resolver. */
 #define RESOLVED       "/run/systemd/resolve/io.systemd.Resolve"
 #define MODULE_NEEDED  "\"fleet [!UNAVAIL=return]\" in front of \"dns\" in the line \"hosts:\" of " NSSWITCH
+
+/* ---- the source of names ---- */
+
+/* How programs of this host find the names of services (docs/guide/service-discovery.md). */
+enum name_source {
+    NAME_SOURCE_MODULE,   /* libnss_fleet.so.2, by /etc/nsswitch.conf. */
+    NAME_SOURCE_RESOLVED, /* systemd-resolved, which asks fleet-dns. */
+    NAME_SOURCE_OTHER,    /* A DNS server that an administrator has set up; or nothing. */
+};
+
+/* Returns the sources of the line "hosts:" in their order. */
+static void read_hosts(const char *nsswitch, struct strlist *ret)
+{
+    static const char key[] = "hosts:";
+    struct strlist lines = {0};
+
+    strlist_add_split(&lines, nsswitch, '\n');
+    for (size_t i = 0; i < lines.count; i++) {
+        char *line = lines.items[i];
+
+        line[strcspn(line, "#")] = '\0';
+        for (char *c = line; *c != '\0'; c++)
+            *c = *c == '\t' ? ' ' : *c;
+        if (str_has_prefix(line, key))
+            strlist_add_split(ret, line + sizeof key - 1, ' ');
+    }
+    strlist_done(&lines);
+}
+
+/* 'nsswitch': the text of nsswitch.conf(5). 'has_interface': fleet-resolver has made its interface for
+ * resolved. */
+static enum name_source name_source_of(const char *nsswitch, bool has_interface)
+{
+    enum name_source source = has_interface ? NAME_SOURCE_RESOLVED : NAME_SOURCE_OTHER;
+    struct strlist sources = {0};
+
+    read_hosts(nsswitch, &sources);
+    for (size_t i = 0; i < sources.count; i++) {
+        if (streq(sources.items[i], "fleet"))
+            source = NAME_SOURCE_MODULE;
+        if (streq(sources.items[i], "fleet") || streq(sources.items[i], "resolve") ||
+            streq(sources.items[i], "dns"))
+            break;
+    }
+    strlist_done(&sources);
+    return source;
+}
+
+/* Whether programs query systemd-resolved, by the texts of nsswitch.conf(5) and resolv.conf(5). */
+static bool name_source_uses_resolved(const char *nsswitch, const char *resolv_conf)
+{
+    _cleanup_(strlist_done) struct strlist sources = {0}, lines = {0};
+
+    read_hosts(nsswitch, &sources);
+    strlist_add_split(&lines, resolv_conf, '\n');
+    for (size_t i = 0; i < lines.count; i++)
+        if (str_has_prefix(lines.items[i], "nameserver") && strstr(lines.items[i], "127.0.0.53") != NULL)
+            return true;
+    return strlist_has(&sources, "resolve");
+}
 
 /* ---- as programs do ---- */
 

@@ -12,7 +12,7 @@
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
-#include "fleetctl/wait/pause.h"
+#include "fleetctl/wait/retry.h"
 
 #define APPLY_MS 20000u /* How long the machines may take to follow a setting. */
 #define POLL_MS  200u

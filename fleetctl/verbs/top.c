@@ -16,7 +16,7 @@
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/top_table.h"
 #include "fleetctl/wait/interrupt.h"
-#include "fleetctl/wait/pause.h"
+#include "fleetctl/wait/retry.h"
 
 #define DELAY_MS 3000u /* As top(1). */
 #define KEYS     "Keys: P CPU, M memory, T time, N name, R reverse, q quit"

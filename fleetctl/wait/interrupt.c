@@ -6,7 +6,7 @@
 #include <sys/signalfd.h>
 
 #include "base/cleanup.h"
-#include "fleetctl/wait/pause.h"
+#include "fleetctl/wait/retry.h"
 
 static sigset_t only_interrupt(void)
 {

@@ -7,7 +7,7 @@
 #include "base/times.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
-#include "fleetctl/wait/pause.h"
+#include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/wait.h"
 #include "protocol/api_reasons.h"
 #include "units/requirements.h"

@@ -33,3 +33,7 @@ void retry_reset(struct retry *retry);
 
 /* The time since the first retry_wait(); 0 before it. */
 uint64_t retry_elapsed_ms(const struct retry *retry);
+
+/* The one way for fleetctl to sleep. Returns -EINTR after Ctrl-C, if interrupt_begin() keeps that from ending
+ * the process. */
+int pause_ms(uint64_t ms);

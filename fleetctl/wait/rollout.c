@@ -14,7 +14,6 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/failure_log.h"
 #include "fleetctl/wait/interrupt.h"
-#include "fleetctl/wait/pause.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/unit_outcome.h"

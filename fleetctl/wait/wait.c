@@ -11,7 +11,6 @@
 #include "base/times.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/interrupt.h"
-#include "fleetctl/wait/pause.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/unit_outcome.h"
