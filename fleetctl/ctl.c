@@ -168,14 +168,12 @@ const json_t *ctl_machine(struct ctl *ctl, const char *machine_id)
 {
     if (ctl->machines == NULL) {
         _cleanup_(json_decrefp) json_t *list = NULL;
-        const json_t *machine;
-        size_t i;
 
         ctl->machines = json_object();
         ctl->hostnames = json_object();
         /* If this fails, only addresses are missing: the list itself was read. */
         if (ctl_read_all(ctl, "machines?lost=yes", "machines", true, &list, NULL) == 0)
-            json_array_foreach (list, i, machine)
+            JSON_FOREACH (machine, list)
                 add_machine(ctl, machine);
     }
     return json_object_get(ctl->machines, machine_id);

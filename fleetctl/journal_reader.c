@@ -110,16 +110,14 @@ static int call(struct journal *j, size_t lines, uint64_t wait_ms, json_t **ret,
  * ones. */
 static void note_safe(struct journal *j, const json_t *reply)
 {
-    const json_t *machine, *entry;
     uint64_t safe = UINT64_MAX;
-    size_t i, k;
 
-    json_array_foreach (json_object_get(reply, "machines"), i, machine) {
+    JSON_FOREACH (machine, json_object_get(reply, "machines")) {
         uint64_t last = j->safe_usec;
 
         if (!ctl_api_flag(machine, "more"))
             continue;
-        json_array_foreach (json_object_get(reply, "entries"), k, entry)
+        JSON_FOREACH (entry, json_object_get(reply, "entries"))
             if (streq(ctl_api_text(entry, "_MACHINE_ID"), ctl_api_text(machine, "machineID")))
                 last = journal_line_usec(entry);
         if (last < safe)
@@ -142,11 +140,8 @@ static void note_searched(const json_t *machine)
  * search. */
 static void note_machines(struct journal *j, const json_t *reply)
 {
-    const json_t *machine;
-    size_t i;
-
     j->machines = j->reached = 0;
-    json_array_foreach (json_object_get(reply, "machines"), i, machine) {
+    JSON_FOREACH (machine, json_object_get(reply, "machines")) {
         const char *id = ctl_api_text(machine, "machineID"), *error = ctl_api_text(machine, "error");
 
         j->machines++;
@@ -334,16 +329,13 @@ static int follow(struct journal *j, struct err *err)
 /* Names the past machines whose entries are missing, unless the last 'lines' entries are all newer. */
 static void say_not_asked(const struct journal *j, size_t lines)
 {
-    const json_t *machine, *entry;
-    size_t i, k;
-
-    json_array_foreach (j->not_asked, i, machine) {
+    JSON_FOREACH (machine, j->not_asked) {
         const json_int_t until_usec = ctl_api_number(machine, "until") * 1000;
         const char *id = ctl_api_text(machine, "machineID"), *hostname = ctl_api_text(machine, "hostname");
         _cleanup_(freep) char *until = moment_text(until_usec);
         size_t newer = 0;
 
-        json_array_foreach (j->held, k, entry)
+        JSON_FOREACH (entry, j->held)
             newer += until_usec > 0 && journal_line_usec(entry) > (uint64_t)until_usec;
         if (newer < lines)
             print_error("Unit %s was on %s%s%s; its entries there are not shown: %s",
@@ -355,10 +347,7 @@ static void say_not_asked(const struct journal *j, size_t lines)
 /* Whether a machine of a named unit could not be read. Those of removed replicas do not count. */
 static bool lacks_past_machine(const struct journal *j)
 {
-    const json_t *machine;
-    size_t i;
-
-    json_array_foreach (j->not_asked, i, machine)
+    JSON_FOREACH (machine, j->not_asked)
         if (strlist_has(j->units, ctl_api_text(machine, "name")))
             return true;
     return false;

@@ -13,10 +13,10 @@
 
 int machine_find(const json_t *machines, const char *word, const json_t **ret, struct err *err)
 {
-    const json_t *machine, *is = NULL, *begins = NULL;
-    size_t i, is_count = 0, begins_count = 0;
+    const json_t *is = NULL, *begins = NULL;
+    size_t is_count = 0, begins_count = 0;
 
-    json_array_foreach (machines, i, machine) {
+    JSON_FOREACH (machine, machines) {
         const char *id = ctl_api_text(machine, "id");
 
         if (streq(id, word) || (word[0] != '\0' && streq(ctl_api_text(machine, "hostname"), word))) {
@@ -67,10 +67,7 @@ int machine_read_ids(struct ctl *ctl, const struct strlist *args, json_t *ids)
 
 void machine_print_each(struct ctl *ctl, const json_t *ids, const char *what)
 {
-    const json_t *id;
-    size_t i;
-
-    json_array_foreach (ids, i, id) {
+    JSON_FOREACH (id, ids) {
         _cleanup_(freep) char *legend = listing_legend(ctl, json_string_value(id));
 
         print_line("Machine %s %s", legend, what);

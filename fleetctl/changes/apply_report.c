@@ -42,11 +42,9 @@ static void add_units(json_t *report, const struct ctl *ctl, const struct change
 {
     _cleanup_(json_decrefp) json_t *named = ctl_api_index(change->replies, "name");
     bool changed = false;
-    json_t *unit;
-    size_t i;
 
     results_sum_up(ctl, named);
-    json_array_foreach (change->replies, i, unit) {
+    JSON_FOREACH (unit, change->replies) {
         json_array_append_new(json_object_get(report, "units"), unit_json(ctl, unit));
         changed = changed || !streq(action_of(unit), "unchanged");
     }

@@ -172,11 +172,8 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
 
 void apply_request_print_warnings(struct apply_request *request, const json_t *replies)
 {
-    const json_t *unit, *warning;
-    size_t i, j;
-
-    json_array_foreach (replies, i, unit)
-        json_array_foreach (json_object_get(unit, "warnings"), j, warning) {
+    JSON_FOREACH (unit, replies)
+        JSON_FOREACH (warning, json_object_get(unit, "warnings")) {
             const char *text = json_string_value(warning);
             _cleanup_(freep) char *line =
                 text != NULL ? xasprintf("%s: %s", ctl_api_text(unit, "name"), text) : NULL;
@@ -271,8 +268,6 @@ bool apply_request_print_unplaced(const struct apply_request *request, const jso
 void apply_request_preview(struct apply_request *request, struct ctl *ctl, json_int_t level)
 {
     struct err err = {0};
-    const json_t *unit;
-    size_t i;
     int r = apply_request_prepare(request, ctl, level, &err);
 
     if (r == -EPROTO || ctl->stale)
@@ -281,6 +276,6 @@ void apply_request_preview(struct apply_request *request, struct ctl *ctl, json_
         r = apply_request_send(request, ctl, true, &err);
     if (r < 0)
         print_warning("a dry run of apply fails: %s", err_text(&err, r));
-    json_array_foreach (request->change.replies, i, unit)
+    JSON_FOREACH (unit, request->change.replies)
         apply_request_print_unplaced(request, unit);
 }

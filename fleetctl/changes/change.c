@@ -78,10 +78,7 @@ int change_send(struct ctl_api *api, struct change_request *c, struct err *err)
 
 void change_collect(const json_t *replies, const char *key, json_t *ret)
 {
-    const json_t *unit;
-    size_t i;
-
-    json_array_foreach (replies, i, unit)
+    JSON_FOREACH (unit, replies)
         if (json_is_integer(json_object_get(unit, key)))
             json_object_set(ret, ctl_api_text(unit, "name"), json_object_get(unit, key));
 }

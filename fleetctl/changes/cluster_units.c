@@ -237,10 +237,7 @@ bool cluster_units_matches(const struct strlist *args, const char *name)
 
 bool cluster_units_add_replicas(const json_t *template, struct strlist *names)
 {
-    const json_t *name;
-    size_t i;
-
-    json_array_foreach (json_object_get(template, "replicaUnits"), i, name)
+    JSON_FOREACH (name, json_object_get(template, "replicaUnits"))
         if (json_is_string(name) && !strlist_has(names, json_string_value(name)))
             strlist_add(names, json_string_value(name));
     return json_object_get(template, "replicas") != NULL;
@@ -298,10 +295,8 @@ int cluster_units_expand_templates(struct cluster_units *s, struct strlist *name
 struct unit_file *cluster_units_options(const json_t *unit)
 {
     struct unit_file *file = unit_file_new();
-    const json_t *option;
-    size_t i;
 
-    json_array_foreach (json_object_get(unit, "options"), i, option)
+    JSON_FOREACH (option, json_object_get(unit, "options"))
         unit_file_add(file, ctl_api_text(option, "section"), ctl_api_text(option, "name"),
                       ctl_api_text(option, "value"));
     return file;

@@ -94,7 +94,7 @@ bool cluster_units_has_hash(const json_t *unit, const char *hash);
 /* requirements_new() for the options of a unit entity. */
 struct requirements *cluster_units_requirements(const json_t *unit, const char *name);
 bool cluster_units_is_global(const json_t *unit);
-bool cluster_units_is_job(const json_t *unit);
+bool cluster_units_is_job(const json_t *unit); /* RunOnce=yes */
 
 /* Returns the labels of an item of a list (a unit, a state or a rollout) as a new object. */
 json_t *cluster_units_labels(const json_t *entity);

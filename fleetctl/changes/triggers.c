@@ -44,12 +44,9 @@ static bool is_active_on(const json_t *answers, const char *name, const char *ma
 /* Finds the triggers that the same command has not stopped. */
 static void find_triggers(const json_t *answers, const struct strlist *stopped, struct strlist *triggers)
 {
-    const json_t *machine, *trigger;
-    size_t j, k;
-
     for (size_t i = 0; i < stopped->count; i++)
-        json_array_foreach (machines_of(answers, stopped->items[i]), j, machine)
-            json_array_foreach (triggers_of(machine), k, trigger) {
+        JSON_FOREACH (machine, machines_of(answers, stopped->items[i]))
+            JSON_FOREACH (trigger, triggers_of(machine)) {
                 const char *name = json_string_value(trigger);
 
                 if (name != NULL && !strlist_has(stopped, name) && !strlist_has(triggers, name))
@@ -60,11 +57,9 @@ static void find_triggers(const json_t *answers, const struct strlist *stopped, 
 static void warn(const json_t *answers, const json_t *triggers, const char *name)
 {
     _cleanup_(strlist_done) struct strlist said = {0};
-    const json_t *machine, *trigger;
-    size_t i, k;
 
-    json_array_foreach (machines_of(answers, name), i, machine)
-        json_array_foreach (triggers_of(machine), k, trigger) {
+    JSON_FOREACH (machine, machines_of(answers, name))
+        JSON_FOREACH (trigger, triggers_of(machine)) {
             const char *by = json_string_value(trigger);
 
             if (by == NULL || strlist_has(&said, by) ||

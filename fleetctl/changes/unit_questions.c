@@ -31,8 +31,6 @@ int unit_questions_send(struct ctl *ctl, const char *path, json_t *body, const s
 {
     _cleanup_(json_decrefp) json_t *reply = NULL;
     struct err why = {0};
-    json_t *item;
-    size_t i;
     int r;
 
     if (json_object_get(answers, names->items[start]) != NULL)
@@ -44,9 +42,9 @@ int unit_questions_send(struct ctl *ctl, const char *path, json_t *body, const s
                        "fleetd on this machine or on the leader is too old for this command; upgrade it");
     if (r < 0)
         return err_set(err, r, "%s", err_text(&why, r));
-    json_array_foreach (json_object_get(reply, "units"), i, item)
+    JSON_FOREACH (item, json_object_get(reply, "units"))
         json_object_set(answers, ctl_api_text(item, "name"), item);
-    json_array_foreach (json_object_get(reply, "unknown"), i, item)
+    JSON_FOREACH (item, json_object_get(reply, "unknown"))
         json_object_set_new(answers, json_string_value(item) != NULL ? json_string_value(item) : "",
                             json_null());
     if (json_object_get(answers, names->items[start]) == NULL)

@@ -20,10 +20,8 @@ static void print_checks(const json_t *checks)
 {
     const size_t unfit = count_state(checks, CHECK_UNFIT), warnings = count_state(checks, CHECK_WARNING),
                  unchecked = count_state(checks, CHECK_UNCHECKED);
-    const json_t *check;
-    size_t i;
 
-    json_array_foreach (checks, i, check) {
+    JSON_FOREACH (check, checks) {
         print_line("%-10s%-16s%s", ctl_api_text(check, "state"), ctl_api_text(check, "name"),
                    ctl_api_text(check, "message"));
         if (ctl_api_text(check, "remedy")[0] != '\0')

@@ -276,10 +276,7 @@ static json_t *check_names(const struct host_facts *f)
 /* The first port with this purpose whose result is 'result'; NULL: there is none. */
 static const json_t *find_port(const struct host_facts *f, const char *purpose, const char *result)
 {
-    const json_t *port;
-    size_t i;
-
-    json_array_foreach (json_object_get(f->ports, "ports"), i, port)
+    JSON_FOREACH (port, json_object_get(f->ports, "ports"))
         if (streq(ctl_api_text(port, "purpose"), purpose) && streq(ctl_api_text(port, "result"), result))
             return port;
     return NULL;
@@ -460,13 +457,10 @@ static struct passage_result pass_bridge(const struct host_facts *f, const char 
  * so another machine finds the port open. A container without a network of its own has no rules. */
 static unsigned find_unforwarded_port(const struct host_facts *f)
 {
-    const json_t *container, *published;
-    size_t i, k;
-
-    json_array_foreach (f->containers, i, container) {
+    JSON_FOREACH (container, f->containers) {
         if (json_array_size(json_object_get(container, "Networks")) == 0)
             continue;
-        json_array_foreach (json_object_get(container, "Ports"), k, published) {
+        JSON_FOREACH (published, json_object_get(container, "Ports")) {
             const unsigned port = (unsigned)ctl_api_number(published, "host_port");
 
             if (port != 0 && firewall_lacks_translation(&f->firewall, port))

@@ -731,10 +731,7 @@ uint64_t ctl_api_count(const json_t *object, const char *key)
 
 const json_t *ctl_api_find(const json_t *list, const char *key, const char *text)
 {
-    const json_t *item;
-    size_t i;
-
-    json_array_foreach (list, i, item)
+    JSON_FOREACH (item, list)
         if (streq(ctl_api_text(item, key), text))
             return item;
     return NULL;
@@ -742,10 +739,7 @@ const json_t *ctl_api_find(const json_t *list, const char *key, const char *text
 
 bool ctl_api_contains(const json_t *list, const json_t *value)
 {
-    const json_t *item;
-    size_t i;
-
-    json_array_foreach (list, i, item)
+    JSON_FOREACH (item, list)
         if (json_equal(item, value))
             return true;
     return false;
@@ -753,10 +747,9 @@ bool ctl_api_contains(const json_t *list, const json_t *value)
 
 json_t *ctl_api_index(const json_t *list, const char *key)
 {
-    json_t *index = json_object(), *item;
-    size_t i;
+    json_t *index = json_object();
 
-    json_array_foreach (list, i, item)
+    JSON_FOREACH (item, list)
         json_object_set(index, ctl_api_text(item, key), item);
     return index;
 }

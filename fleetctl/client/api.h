@@ -111,3 +111,10 @@ json_t *ctl_api_index(const json_t *list, const char *key);
 
 /* Returns a new array of the texts. */
 json_t *ctl_api_array(const struct strlist *texts);
+
+/* Like json_array_foreach(), but declares 'item', and needs no index. The outer loop runs once. */
+/* NOLINTBEGIN(bugprone-macro-parentheses): 'item' is a declarator. */
+#define JSON_FOREACH(item, array)                                      \
+    for (size_t item##_index = 0; item##_index == 0; item##_index = 1) \
+        for (json_t * item; (item = json_array_get(array, item##_index)) != NULL; item##_index++)
+/* NOLINTEND(bugprone-macro-parentheses) */

@@ -77,10 +77,8 @@ static void print_outcome(const json_t *answer)
 {
     const char *name = ctl_api_text(answer, "name");
     const json_int_t version = ctl_api_number(answer, "version");
-    const json_t *warning;
-    size_t i;
 
-    json_array_foreach (json_object_get(answer, "warnings"), i, warning)
+    JSON_FOREACH (warning, json_object_get(answer, "warnings"))
         if (json_is_string(warning))
             print_warning("%s", json_string_value(warning));
     if (ctl_api_flag(answer, "valueChanged"))
@@ -96,11 +94,9 @@ static void print_outcome(const json_t *answer)
 static int follow(struct ctl *ctl, const json_t *answer)
 {
     _cleanup_(json_decrefp) json_t *revisions = json_object();
-    const json_t *unit;
-    size_t i;
 
     print_outcome(answer);
-    json_array_foreach (json_object_get(answer, "units"), i, unit) {
+    JSON_FOREACH (unit, json_object_get(answer, "units")) {
         const char *name = ctl_api_text(unit, "name");
         json_t *revision = json_object_get(unit, "revision");
 

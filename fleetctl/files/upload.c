@@ -39,11 +39,9 @@ static int refuse_old_cluster(const struct local_file *unit, struct err *err)
 static int ask(struct upload *upload, json_t *hashes, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *body = json_pack("{s:O}", "hashes", hashes), *reply = NULL;
-    const json_t *hash;
-    size_t i;
     const int r = ctl_api_call(upload->ctl->api, "POST", "missing-files", body, 0, &reply, err);
 
-    json_array_foreach (json_object_get(reply, "missing"), i, hash)
+    JSON_FOREACH (hash, json_object_get(reply, "missing"))
         json_object_set_new(upload->missing, json_string_value(hash), json_true());
     json_array_clear(hashes);
     return r;

@@ -338,11 +338,9 @@ void listing_rows_done(struct listing_rows *rows)
 int listing_print(struct ctl *ctl, const struct listing *l, const json_t *entities)
 {
     struct listing_rows rows;
-    const json_t *entity;
-    size_t i;
 
     listing_rows_init(&rows, ctl, l);
-    json_array_foreach (entities, i, entity)
+    JSON_FOREACH (entity, entities)
         listing_rows_add(&rows, ctl, entity);
     listing_rows_print(&rows, ctl);
     listing_rows_done(&rows);
@@ -368,8 +366,6 @@ int listing_read(struct ctl *ctl, const struct listing *l, const struct strlist 
     _cleanup_(freep) char *path = labels_path(ctl, l->resource);
     _cleanup_(json_decrefp) json_t *all = NULL;
     struct err err = {0};
-    json_t *entity;
-    size_t i;
     int r = listing_check(ctl, l);
 
     if (r != CTL_EXIT_DONE)
@@ -378,7 +374,7 @@ int listing_read(struct ctl *ctl, const struct listing *l, const struct strlist 
     if (r < 0)
         return fail_to_read(l, r, &err);
     *ret = json_array();
-    json_array_foreach (all, i, entity)
+    JSON_FOREACH (entity, all)
         if (l->selects == NULL || l->selects(ctl, args, entity))
             json_array_append(*ret, entity);
     return CTL_EXIT_DONE;

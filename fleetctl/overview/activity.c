@@ -45,13 +45,11 @@ static bool is_current(const struct overview *o, const json_t *state)
 static json_t *collect_failures(const struct overview *o)
 {
     json_t *names;
-    const json_t *problem;
-    size_t i;
 
     if (!ctl_api_flag(o->problems, "settled") || ctl_api_number(o->problems, "leftOut") > 0)
         return NULL;
     names = json_object();
-    json_array_foreach (json_object_get(o->problems, "problems"), i, problem)
+    JSON_FOREACH (problem, json_object_get(o->problems, "problems"))
         if (streq(ctl_api_text(problem, "kind"), "unit-failed") ||
             streq(ctl_api_text(problem, "kind"), "run-failed"))
             json_object_set_new(names, ctl_api_text(problem, "unit"), json_true());
@@ -76,10 +74,8 @@ static json_t *collect_activities(const struct overview *o)
 {
     _cleanup_(json_decrefp) json_t *failures = collect_failures(o);
     json_t *activities = json_object();
-    const json_t *item;
-    size_t i;
 
-    json_array_foreach (o->states, i, item) {
+    JSON_FOREACH (item, o->states) {
         const json_t *old = json_object_get(activities, ctl_api_text(item, "name"));
         const enum activity now = judged_activity(o, failures, item),
                             before = (enum activity)json_integer_value(old);
@@ -140,10 +136,8 @@ static void add_to(json_t *object, const char *key, json_int_t count)
 static json_t *count_copies(const struct overview *o)
 {
     json_t *copies = json_object();
-    const json_t *state;
-    size_t i;
 
-    json_array_foreach (o->states, i, state) {
+    JSON_FOREACH (state, o->states) {
         const char *name = ctl_api_text(state, "name"), *active = ctl_api_text(state, "systemdActiveState");
 
         if (!unit_name_is_instance(name) || !is_current(o, state) ||

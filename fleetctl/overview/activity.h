@@ -11,6 +11,5 @@ json_t *overview_count_units(const struct overview *o);
  * replicas, but not those of jobs. */
 json_t *overview_count_instances(const struct overview *o);
 
-/* Whether the item of GET /units is a job (RunOnce=yes). */
-/* Whether that item is to be on a machine, and has none. */
+/* Whether the item of GET /units is to be on a machine, and has none. */
 bool overview_lacks_machine(const json_t *unit);

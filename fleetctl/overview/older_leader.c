@@ -87,8 +87,7 @@ static int find_in_authority(struct ctl *ctl, const struct overview *o)
 
 int older_leader_find_problems(struct ctl *ctl, struct overview *o, struct err *err)
 {
-    const json_t *item;
-    size_t i, errors;
+    size_t errors;
     int r = overview_read_lists(ctl, o, err);
 
     if (r < 0)
@@ -96,11 +95,11 @@ int older_leader_find_problems(struct ctl *ctl, struct overview *o, struct err *
     o->problems = json_pack("{s:[],s:i,s:b}", "problems", "leftOut", 0, "settled", true);
     if (ctl->stale)
         add(o, "no-leader", "", "", "no leader", "this host reaches none");
-    json_array_foreach (o->machines, i, item)
+    JSON_FOREACH (item, o->machines)
         find_in_machine(o, item);
-    json_array_foreach (o->states, i, item)
+    JSON_FOREACH (item, o->states)
         find_in_state(o, item);
-    json_array_foreach (o->units, i, item)
+    JSON_FOREACH (item, o->units)
         find_in_unit(o, item);
     errors = json_array_size(json_object_get(o->problems, "problems"));
     json_object_set_new(o->problems, "state", json_string(errors > 0 ? "degraded" : "running"));

@@ -37,14 +37,11 @@ static void print_rows(const char *label, const struct strlist *rows, size_t max
 /* Whether the machine has or runs a unit that a drain moves. */
 static bool has_movable_units(const struct overview *o, const char *machine_id)
 {
-    const json_t *item;
-    size_t i;
-
-    json_array_foreach (o->units, i, item)
+    JSON_FOREACH (item, o->units)
         if (streq(ctl_api_text(item, "machineID"), machine_id) &&
             !streq(ctl_api_text(item, "desiredState"), "inactive"))
             return true;
-    json_array_foreach (o->states, i, item)
+    JSON_FOREACH (item, o->states)
         if (streq(ctl_api_text(item, "machineID"), machine_id) &&
             streq(ctl_api_text(item, "systemdActiveState"), "active") &&
             !cluster_units_is_global(json_object_get(o->by_name, ctl_api_text(item, "name"))))
@@ -67,10 +64,7 @@ static const char *const machine_words[] = {"lost",    "missing",  "hung",     "
 
 static void find_machines(const struct overview *o, const char *word, struct strlist *names)
 {
-    const json_t *machine;
-    size_t i;
-
-    json_array_foreach (o->machines, i, machine)
+    JSON_FOREACH (machine, o->machines)
         if (machine_is(o, machine, word))
             strlist_add(names, ctl_api_text(machine, "hostname"));
 }
@@ -120,10 +114,8 @@ static void voters_done(struct voters *voters)
 static struct voters find_voters(const struct overview *o)
 {
     struct voters voters = {.leader = ""};
-    const json_t *member;
-    size_t i;
 
-    json_array_foreach (json_object_get(o->members, "members"), i, member) {
+    JSON_FOREACH (member, json_object_get(o->members, "members")) {
         const char *state = ctl_api_text(member, "state"), *hostname = ctl_api_text(member, "hostname");
 
         if (ctl_api_flag(member, "leader"))
@@ -177,10 +169,8 @@ static void print_templates(const struct overview *o)
 {
     _cleanup_(json_decrefp) json_t *templates = overview_count_instances(o);
     _cleanup_(strlist_done) struct strlist rows = {0};
-    const json_t *item;
-    size_t i;
 
-    json_array_foreach (templates, i, item)
+    JSON_FOREACH (item, templates)
         strlist_take(&rows, xasprintf("%s: %" JSON_INTEGER_FORMAT " of %" JSON_INTEGER_FORMAT " active",
                                       ctl_api_text(item, "name"), ctl_api_number(item, "active"),
                                       ctl_api_number(item, "wanted")));
@@ -191,10 +181,8 @@ static void print_templates(const struct overview *o)
 static json_t *restarted_json(const struct overview *o)
 {
     json_t *list = json_array();
-    const json_t *state;
-    size_t i;
 
-    json_array_foreach (o->states, i, state) {
+    JSON_FOREACH (state, o->states) {
         const char *id = ctl_api_text(state, "machineID");
         json_t *ago = json_object_get(state, "restartedSecondsAgo");
 
@@ -211,10 +199,8 @@ static void print_restarted(const struct overview *o)
 {
     _cleanup_(json_decrefp) json_t *list = restarted_json(o);
     _cleanup_(strlist_done) struct strlist rows = {0};
-    const json_t *item;
-    size_t i;
 
-    json_array_foreach (list, i, item)
+    JSON_FOREACH (item, list)
         strlist_take(&rows, xasprintf("%s on %s, %" JSON_INTEGER_FORMAT " time%s, last %" JSON_INTEGER_FORMAT
                                       "s ago",
                                       ctl_api_text(item, "unit"), ctl_api_text(item, "hostname"),
@@ -229,12 +215,10 @@ static void print_waiting(const struct overview *o)
 {
     _cleanup_(json_decrefp) json_t *troubled = json_object();
     _cleanup_(strlist_done) struct strlist rows = {0};
-    const json_t *item;
-    size_t i;
 
-    json_array_foreach (json_object_get(o->problems, "problems"), i, item)
+    JSON_FOREACH (item, json_object_get(o->problems, "problems"))
         json_object_set_new(troubled, ctl_api_text(item, "unit"), json_true());
-    json_array_foreach (o->units, i, item) {
+    JSON_FOREACH (item, o->units) {
         const char *name = ctl_api_text(item, "name"), *reason = ctl_api_text(item, "reason");
 
         if (json_object_get(item, "need") != NULL)
@@ -251,10 +235,8 @@ static void print_in_progress(const struct overview *o)
 {
     _cleanup_(strlist_done) struct strlist rows = {0};
     const char *doing = ctl_api_text(o->members, "doing");
-    const json_t *state;
-    size_t i;
 
-    json_array_foreach (o->states, i, state) {
+    JSON_FOREACH (state, o->states) {
         const char *active = ctl_api_text(state, "systemdActiveState");
 
         if (streq(active, "activating") || streq(active, "deactivating") || streq(active, "reloading"))
@@ -296,12 +278,10 @@ static void print_rollouts(struct ctl *ctl)
 {
     _cleanup_(strlist_done) struct strlist rows = {0};
     _cleanup_(json_decrefp) json_t *list = NULL;
-    const json_t *rollout;
-    size_t i;
 
     if (ctl_read_all(ctl, "rollouts", "rollouts", true, &list, NULL) < 0)
         return;
-    json_array_foreach (list, i, rollout) {
+    JSON_FOREACH (rollout, list) {
         const char *state = ctl_api_text(rollout, "state");
 
         if (streq(state, "running") || streq(state, "paused"))

@@ -52,10 +52,9 @@ char *overview_summary(const struct overview *o)
 {
     _cleanup_(strlist_done) struct strlist shown = {0};
     _cleanup_(freep) char *text = NULL;
-    size_t i, more = ctl_api_count(o->problems, "leftOut");
-    const json_t *problem;
+    size_t more = ctl_api_count(o->problems, "leftOut");
 
-    json_array_foreach (list_of(o), i, problem) {
+    JSON_FOREACH (problem, list_of(o)) {
         if (strlist_has(&shown, ctl_api_text(problem, "summary")))
             continue;
         if (shown.count < SUMMARIES_MAX)
@@ -114,10 +113,7 @@ static void print_problem(const json_t *problem)
 
 void overview_print_problems(const struct overview *o)
 {
-    const json_t *problem;
-    size_t i;
-
-    json_array_foreach (list_of(o), i, problem)
+    JSON_FOREACH (problem, list_of(o))
         print_problem(problem);
     if (ctl_api_count(o->problems, "leftOut") > 0)
         print_line("%13sand %" PRIu64 " more problems", "", ctl_api_count(o->problems, "leftOut"));

@@ -31,10 +31,8 @@ json_int_t plan_count(const json_t *plan, const char *list)
 static bool print_files(const json_t *plan)
 {
     bool changes = false;
-    const json_t *unit;
-    size_t i;
 
-    json_array_foreach (json_object_get(plan, "units"), i, unit) {
+    JSON_FOREACH (unit, json_object_get(plan, "units")) {
         const char *action = ctl_api_text(unit, "action");
 
         if (streq(action, "unchanged"))
@@ -71,11 +69,10 @@ static void print_entry(struct ctl *ctl, const json_t *plan, const json_t *entry
 /* Returns the size of the list. */
 static json_int_t print_list(struct ctl *ctl, const json_t *plan, const char *list, const char *words)
 {
-    const json_t *entries = json_object_get(plan, list), *entry;
+    const json_t *entries = json_object_get(plan, list);
     const json_int_t count = plan_count(plan, list), listed = (json_int_t)json_array_size(entries);
-    size_t i;
 
-    json_array_foreach (entries, i, entry)
+    JSON_FOREACH (entry, entries)
         print_entry(ctl, plan, entry, list, words);
     if (count > listed)
         print_line("... and %" JSON_INTEGER_FORMAT " more", count - listed);
@@ -124,15 +121,13 @@ static void print_unreserved(struct ctl *ctl, const json_t *unreserved)
                      unmeasured = ctl_api_number(unreserved, "unmeasured");
     _cleanup_(freep) char *note =
         unmeasured > 0 ? xasprintf(" (%" JSON_INTEGER_FORMAT " not measured)", unmeasured) : xstrdup("");
-    const json_t *machine;
-    size_t i;
 
     if (count > 0)
         print_line("The plan places %" JSON_INTEGER_FORMAT
                    " unit%s without checking for free memory, because %s no ReserveMemory=%s",
                    count, count == 1 ? "" : "s", count == 1 ? "it has" : "they have", note);
     fflush(stdout);
-    json_array_foreach (json_object_get(unreserved, "overfilled"), i, machine) {
+    JSON_FOREACH (machine, json_object_get(unreserved, "overfilled")) {
         _cleanup_(freep) char *needed = amount_bytes_cell(machine, "neededMemory"),
                               *memory = amount_bytes_cell(machine, "memory");
 

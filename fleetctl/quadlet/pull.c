@@ -51,11 +51,8 @@ static bool serves_all_units(const json_t *reply)
 
 static void set_digest(struct unit_file *file, const json_t *reply)
 {
-    const json_t *machine_id;
-    size_t i;
-
     quadlet_set_digest(file, ctl_api_text(reply, "digest"));
-    json_array_foreach (json_object_get(reply, "resolvedBy"), i, machine_id)
+    JSON_FOREACH (machine_id, json_object_get(reply, "resolvedBy"))
         if (json_is_string(machine_id))
             unit_file_add(file, QUADLET_SECTION, QUADLET_RESOLVER_OPTION, json_string_value(machine_id));
 }

@@ -16,12 +16,10 @@ static char *find_renamed(struct ctl *ctl, const char *file)
     _cleanup_(freep) char *template = unit_name_template(file), *instance = unit_name_instance_of(file);
     _cleanup_(json_decrefp) json_t *units = NULL;
     struct err err = {0};
-    const json_t *unit;
-    size_t i;
 
     if (ctl_read_all(ctl, "units", "units", false, &units, &err) < 0)
         return NULL;
-    json_array_foreach (units, i, unit) {
+    JSON_FOREACH (unit, units) {
         const char *own = ctl_api_text(unit, "quadletFile");
 
         if (streq(own, file) || (template != NULL && streq(own, template)))

@@ -52,11 +52,10 @@ static void say(struct following *f, json_t *entry)
 static void look(struct following *f)
 {
     const bool is_quiet = now_ms() >= f->said_ms + QUIET_MS;
-    json_t *entry, *first_queued = NULL;
-    size_t i;
+    json_t *first_queued = NULL;
 
     f->open = f->done = f->queued = 0;
-    json_array_foreach (json_object_get(f->queue, "reboots"), i, entry) {
+    JSON_FOREACH (entry, json_object_get(f->queue, "reboots")) {
         const json_t *said = json_object_get(f->said, ctl_api_text(entry, "machineID"));
         const char *state = ctl_api_text(entry, "state");
         const bool is_queued = streq(state, "queued");
@@ -137,8 +136,6 @@ int reboots_await_settling(struct ctl *ctl, const char *machine_id, struct err *
 static int report_end(struct following *f)
 {
     const size_t count = json_object_size(f->said);
-    const json_t *entry;
-    size_t i;
 
     if (f->ctl->options.output != OUTPUT_TEXT)
         listing_print_json(f->ctl, f->queue);
@@ -149,7 +146,7 @@ static int report_end(struct following *f)
         rebalance_hint(f->ctl);
         return CTL_EXIT_DONE;
     }
-    json_array_foreach (json_object_get(f->queue, "reboots"), i, entry)
+    JSON_FOREACH (entry, json_object_get(f->queue, "reboots"))
         if (ctl_api_flag(entry, "halts"))
             print_error("The reboot of %s has failed: %s", ctl_api_text(entry, "hostname"),
                         ctl_api_text(entry, "reason"));
@@ -164,11 +161,9 @@ int reboots_follow(struct ctl *ctl, json_t *answer)
         .ctl = ctl, .queue = json_incref(answer), .said = json_object(), .said_ms = now_ms()};
     struct interrupt interrupt;
     struct err err = {0};
-    const json_t *id;
-    size_t i;
     int r, code;
 
-    json_array_foreach (json_object_get(answer, "machines"), i, id)
+    JSON_FOREACH (id, json_object_get(answer, "machines"))
         json_object_set_new(f.said, json_string_value(id), json_null());
     interrupt_begin(&interrupt, ctl->api);
     r = wait_for_end(&f, &err);

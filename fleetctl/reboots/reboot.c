@@ -107,10 +107,7 @@ static int post_when_settled(struct ctl *ctl, const json_t *body, json_t **ret, 
 
 static void say_stops(const json_t *answer, bool all)
 {
-    const json_t *stop;
-    size_t i;
-
-    json_array_foreach (json_object_get(answer, "stops"), i, stop) {
+    JSON_FOREACH (stop, json_object_get(answer, "stops")) {
         const char *unit = ctl_api_text(stop, "unit"), *host = ctl_api_text(stop, "hostname");
         const char *reason = ctl_api_text(stop, "reason");
 
@@ -126,11 +123,9 @@ static void say_stops(const json_t *answer, bool all)
 static void say_notes(struct ctl *ctl, const json_t *answer)
 {
     const json_int_t unchecked = ctl_api_number(answer, "unchecked");
-    const json_t *machine;
-    size_t i;
 
     say_stops(answer, ctl->options.dry_run);
-    json_array_foreach (json_object_get(answer, "leftOut"), i, machine)
+    JSON_FOREACH (machine, json_object_get(answer, "leftOut"))
         print_error("%s is left out: %s", ctl_api_text(machine, "hostname"), ctl_api_text(machine, "reason"));
     if (unchecked > 0)
         print_error("The units of %" JSON_INTEGER_FORMAT " machine%s are checked only at %s turn.", unchecked,
@@ -155,10 +150,8 @@ static int refuse_downtime(struct ctl *ctl, json_t *body, const struct err *refu
 static void add_names(struct ctl *ctl, const json_t *answer, const char *state, struct strlist *names)
 {
     _cleanup_(json_decrefp) json_t *entries = ctl_api_index(json_object_get(answer, "reboots"), "machineID");
-    json_t *item;
-    size_t i;
 
-    json_array_foreach (json_object_get(answer, "machines"), i, item) {
+    JSON_FOREACH (item, json_object_get(answer, "machines")) {
         const char *id = json_is_string(item) ? json_string_value(item) : "";
         const json_t *entry = json_object_get(entries, id);
 
@@ -213,10 +206,9 @@ static void warn_of_own_host(struct ctl *ctl, const json_t *answer)
 /* The exit status of a request whose machines are queued or done. */
 static int exit_for_left_out(const json_t *answer)
 {
-    const json_t *machine;
-    size_t i, count = 0;
+    size_t count = 0;
 
-    json_array_foreach (json_object_get(answer, "leftOut"), i, machine)
+    JSON_FOREACH (machine, json_object_get(answer, "leftOut"))
         count += ctl_api_flag(machine, "unknown");
     if (count == 0)
         return CTL_EXIT_DONE;

@@ -276,14 +276,12 @@ static bool is_before_journal(const struct follow *f, const json_t *run)
 static void take_end(struct follow *f, const json_t *reply, const json_t *unit)
 {
     const char *id = ctl_api_text(last_run(unit), "machineID");
-    const json_t *machine;
-    size_t i;
 
     if (id[0] == '\0' || ctl_api_text(unit, "result")[0] == '\0') {
         take_ended(f, unit, true);
         return;
     }
-    json_array_foreach (json_object_get(reply, "machines"), i, machine) {
+    JSON_FOREACH (machine, json_object_get(reply, "machines")) {
         const bool has_answered = ctl_api_text(machine, "error")[0] == '\0';
 
         if (!streq(ctl_api_text(machine, "machineID"), id))
@@ -364,17 +362,15 @@ static void print_entry(const struct follow *f, const json_t *entry)
 static void take_answer(struct follow *f, const json_t *reply)
 {
     const bool more = ctl_api_flag(reply, "more");
-    const json_t *item;
-    size_t i;
 
-    json_array_foreach (json_object_get(reply, "entries"), i, item)
+    JSON_FOREACH (item, json_object_get(reply, "entries"))
         print_entry(f, item);
     fflush(stdout);
-    json_array_foreach (json_object_get(reply, "machines"), i, item) {
+    JSON_FOREACH (item, json_object_get(reply, "machines")) {
         say_silent(f, item);
         take_gaps(f, item);
     }
-    json_array_foreach (json_object_get(reply, "units"), i, item) {
+    JSON_FOREACH (item, json_object_get(reply, "units")) {
         say_interrupted(f, item);
         if (!ctl_api_flag(item, "ended"))
             say_waiting(f, item);

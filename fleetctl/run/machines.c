@@ -61,13 +61,12 @@ int run_machines_choose(struct ctl *ctl, const char *probe, const struct unit_fi
                         size_t *ret_missed, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *answer = NULL;
-    const json_t *verdict;
-    size_t i, missed = 0;
+    size_t missed = 0;
     const int r = explain(ctl, probe, file, &answer, err);
 
     if (r < 0)
         return r;
-    json_array_foreach (json_object_get(answer, "machines"), i, verdict) {
+    JSON_FOREACH (verdict, json_object_get(answer, "machines")) {
         const char *reason = ctl_api_text(verdict, "reason");
 
         if (reason[0] == '\0') {

@@ -148,12 +148,10 @@ static int check_run(const struct run_pipe *pipe, const json_t *reply, const jso
 {
     const bool ended = ctl_api_flag(unit, "ended");
     const char *machine_id = ctl_api_text(unit, "machineID");
-    const json_t *run;
-    size_t i;
 
     if (ended && ctl_api_text(unit, "result")[0] == '\0')
         return 0; /* It was stopped or destroyed, which the caller reports. */
-    json_array_foreach (json_object_get(unit, "runs"), i, run)
+    JSON_FOREACH (run, json_object_get(unit, "runs"))
         if (ctl_api_number(run, "run") > pipe->earlier_runs &&
             streq(ctl_api_text(run, "result"), "interrupted"))
             return err_set(err, -ECONNRESET, "the command was interrupted on %s: %s", pipe->hostname,

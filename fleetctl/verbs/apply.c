@@ -95,10 +95,8 @@ static bool print_trouble(const struct ctl *ctl, const json_t *unit)
 static int print_plan(const struct ctl *ctl, const struct apply_request *request)
 {
     bool good = true;
-    const json_t *unit;
-    size_t i;
 
-    json_array_foreach (request->change.replies, i, unit) {
+    JSON_FOREACH (unit, request->change.replies) {
         const char *action = ctl_api_text(unit, "action"), *state = ctl_api_text(unit, "desiredState");
 
         if (!ctl_api_flag(unit, "destroyed"))
@@ -125,12 +123,10 @@ static int announce_pruned(struct ctl *ctl, const struct change_request *c, json
 {
     _cleanup_(json_decrefp) json_t *replies = json_array();
     struct change_request dry = {.units = c->units, .more = c->more, .dry_run = true, .replies = replies};
-    json_t *unit;
-    size_t i;
     int r;
 
     r = change_send(ctl->api, &dry, err);
-    json_array_foreach (replies, i, unit)
+    JSON_FOREACH (unit, replies)
         if (ctl_api_flag(unit, "destroyed")) {
             print_line("Pruning unit %s: its file is no longer in the directory", ctl_api_text(unit, "name"));
             json_array_append(pruned, unit);
@@ -190,10 +186,8 @@ static int sort_replies(const struct ctl *ctl, const struct apply_files *files, 
                         json_t *revisions, struct strlist *started, struct strlist *destroyed)
 {
     bool good = true;
-    const json_t *unit;
-    size_t i;
 
-    json_array_foreach (replies, i, unit) {
+    JSON_FOREACH (unit, replies) {
         const char *name = ctl_api_text(unit, "name"), *action = ctl_api_text(unit, "action"),
                    *state = ctl_api_text(unit, "desiredState");
         json_t *revision = json_object_get(unit, "revision");
@@ -246,10 +240,8 @@ static int report_removed(const struct ctl *ctl, const struct apply_files *files
                           struct strlist *started)
 {
     int code = CTL_EXIT_DONE;
-    const json_t *unit;
-    size_t i;
 
-    json_array_foreach (replies, i, unit) {
+    JSON_FOREACH (unit, replies) {
         const char *name = ctl_api_text(unit, "name");
 
         if (json_object_get(unit, "generation") != NULL || !is_repeated_job(files, unit))
@@ -267,11 +259,9 @@ static int await_loaded(struct ctl *ctl, const struct apply_files *files, const 
 {
     _cleanup_(strlist_done) struct strlist names = {0};
     struct err err = {0};
-    const json_t *unit;
-    size_t i;
     int r;
 
-    json_array_foreach (replies, i, unit) {
+    JSON_FOREACH (unit, replies) {
         const struct apply_file *file = apply_files_find(files, ctl_api_text(unit, "name"));
         _cleanup_(requirements_freep) struct requirements *requirements = NULL;
 

@@ -97,14 +97,13 @@ static int fetch_piece(struct ctl *ctl, const char *id, uint64_t offset, struct 
 
 static void name_left_out(const json_t *answer)
 {
-    const json_t *files = json_object_get(answer, "filesLeftOut"), *file;
+    const json_t *files = json_object_get(answer, "filesLeftOut");
     const uint64_t count = ctl_api_count(answer, "filesLeftOutCount");
-    size_t i;
 
     if (count == 0)
         return;
     print_error("The backup leaves out the file store. After a restore, apply the units again to upload:");
-    json_array_foreach (files, i, file) {
+    JSON_FOREACH (file, files) {
         _cleanup_(freep) char *size = size_format(ctl_api_count(file, "size"));
 
         print_error("  %s: %s (%s)", ctl_api_text(file, "unit"), ctl_api_text(file, "path"), size);

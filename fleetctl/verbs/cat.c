@@ -69,11 +69,10 @@ static int print_file(struct ctl *ctl, const char *name, struct unit_sections *p
 
 static int print_generated_unit(const char *name, const json_t *answer, struct unit_sections *printed)
 {
-    const json_t *machines = json_object_get(answer, "machines"), *machine;
+    const json_t *machines = json_object_get(answer, "machines");
     int code = unit_questions_check_answer(name, answer);
-    size_t i;
 
-    json_array_foreach (machines, i, machine) {
+    JSON_FOREACH (machine, machines) {
         const json_t *properties = json_object_get(machine, "properties");
         const char *hostname = ctl_api_text(machine, "hostname"), *error = ctl_api_text(machine, "error");
 

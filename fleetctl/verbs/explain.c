@@ -24,12 +24,10 @@ static char *place_text(struct ctl *ctl, const json_t *answer)
 {
     const char *target = ctl_api_text(answer, "target");
     _cleanup_(freep) char *legend = listing_legend(ctl, target);
-    const json_t *machine;
-    size_t i;
 
     if (target[0] != '\0')
         return xasprintf("on %s", legend);
-    json_array_foreach (json_object_get(answer, "machines"), i, machine)
+    JSON_FOREACH (machine, json_object_get(answer, "machines"))
         if (is_wanted(answer, machine))
             return xstrdup("global");
     return xstrdup("not on any machine");
@@ -37,10 +35,7 @@ static char *place_text(struct ctl *ctl, const json_t *answer)
 
 static bool any_has(const json_t *machines, const char *key)
 {
-    const json_t *machine;
-    size_t i;
-
-    json_array_foreach (machines, i, machine) {
+    JSON_FOREACH (machine, machines) {
         if (json_object_get(machine, key) != NULL)
             return true;
     }
@@ -53,10 +48,9 @@ static void print_machines(struct ctl *ctl, const json_t *answer)
     static const struct {
         const char *title, *key;
     } numbers[] = {{"UNITS", "units"}, {"INSTANCES", "instances"}, {"RESERVED%", "reservedPercent"}};
-    const json_t *machines = json_object_get(answer, "machines"), *machine;
+    const json_t *machines = json_object_get(answer, "machines");
     bool shown[] = {true, any_has(machines, "instances"), any_has(machines, "reservedPercent")};
     struct table t = {.column_count = 4 + shown[1] + shown[2]};
-    size_t i;
 
     table_add(&t, "MACHINE");
     table_add(&t, "HOSTNAME");
@@ -64,7 +58,7 @@ static void print_machines(struct ctl *ctl, const json_t *answer)
         if (shown[j])
             table_add(&t, numbers[j].title);
     table_add(&t, "REASON");
-    json_array_foreach (machines, i, machine) {
+    JSON_FOREACH (machine, machines) {
         const char *id = ctl_api_text(machine, "machineID"), *why = ctl_api_text(machine, "reason");
         _cleanup_(freep) char *short_id = ctl_id_legend(ctl, id, "");
 

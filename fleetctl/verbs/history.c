@@ -37,10 +37,8 @@ static char *cell_digest(struct ctl *ctl, const json_t *entity)
 static char *cell_resolved_by(struct ctl *ctl, const json_t *entity)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
-    json_t *machine_id;
-    size_t i;
 
-    json_array_foreach (json_object_get(entity, "imageResolvedBy"), i, machine_id)
+    JSON_FOREACH (machine_id, json_object_get(entity, "imageResolvedBy"))
         strlist_add(&names, listing_hostname(ctl, json_string_value(machine_id) ?: ""));
     return strlist_join(&names, ",");
 }
@@ -172,10 +170,7 @@ static int show_history(struct ctl *ctl, const char *name, bool several, bool fi
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving the history of %s", name);
     if (ctl->options.output != OUTPUT_TEXT) {
-        json_t *event;
-        size_t i;
-
-        json_array_foreach (json_object_get(history, "events"), i, event)
+        JSON_FOREACH (event, json_object_get(history, "events"))
             json_object_set_new(event, "hostname",
                                 json_string(listing_hostname(ctl, ctl_api_text(event, "machineID"))));
         listing_print_json(ctl, history);

@@ -51,16 +51,14 @@ static bool is_silent(const json_t *machine)
 /* Stores an answer of POST /wait. Returns whether a machine has still to call a new leader. */
 static bool take_unheard(struct question *q, const json_t *answer)
 {
-    const json_t *unit, *machine;
     bool is_early = false;
-    size_t i, j;
 
-    json_array_foreach (json_object_get(answer, "units"), i, unit) {
+    JSON_FOREACH (unit, json_object_get(answer, "units")) {
         json_t *machines = json_object();
 
-        json_array_foreach (json_object_get(unit, "unheard"), j, machine) {
+        JSON_FOREACH (machine, json_object_get(unit, "unheard")) {
             if (is_silent(machine))
-                json_object_set(machines, ctl_api_text(machine, "machineID"), (json_t *)machine);
+                json_object_set(machines, ctl_api_text(machine, "machineID"), machine);
             is_early |= streq(ctl_api_text(machine, "machineState"), "expected");
         }
         json_object_set_new(q->unheard, ctl_api_text(unit, "name"), machines);
@@ -121,13 +119,11 @@ static int read_states(struct question *q, const char *name, struct err *err)
     _cleanup_(freep) char *escaped = name != NULL ? ctl_api_escape(name) : NULL;
     _cleanup_(freep) char *path = name != NULL ? xasprintf("state?unitName=%s", escaped) : xstrdup("state");
     _cleanup_(json_decrefp) json_t *list = NULL;
-    const json_t *state;
-    size_t i;
     int r = ctl_read_all(q->ctl, path, "states", true, &list, err);
 
     if (r < 0)
         return r;
-    json_array_foreach (list, i, state) {
+    JSON_FOREACH (state, list) {
         const char *unit = ctl_api_text(state, "name"), *active = ctl_api_text(state, "systemdActiveState");
         const char *word = streq(active, "inactive") && unit_report_has_failed(state) ? "failed" : active;
         const json_t *old = json_object_get(q->states, unit);

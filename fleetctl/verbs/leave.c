@@ -53,14 +53,12 @@ static int drain(struct ctl *ctl, const char *machine)
         json_t *ids = json_pack("[s]", machine),
                *body = json_pack("{s:O, s:s}", "machines", ids, "availability", "draining"), *reply = NULL;
     _cleanup_(strlist_done) struct strlist units = {0};
-    const json_t *name;
     struct err err = {0};
-    size_t i;
     int r = ctl_api_call(ctl->api, "POST", "availability", body, 0, &reply, &err);
 
     if (r < 0)
         return ctl_fail(&err, r, "Error draining this host");
-    json_array_foreach (json_object_get(reply, "units"), i, name)
+    JSON_FOREACH (name, json_object_get(reply, "units"))
         strlist_add(&units, json_string_value(name) != NULL ? json_string_value(name) : "");
     return units.count > 0 ? wait_until_elsewhere(ctl, &units, ids) : CTL_EXIT_DONE;
 }

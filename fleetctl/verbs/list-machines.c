@@ -84,10 +84,9 @@ const struct listing machines_listing = {
  * should know. */
 static void say_missing(const json_t *list)
 {
-    const json_t *machine;
-    size_t missing = 0, i;
+    size_t missing = 0;
 
-    json_array_foreach (list, i, machine)
+    JSON_FOREACH (machine, list)
         missing += streq(ctl_api_text(machine, "state"), "missing");
     if (missing > 0)
         print_warning(
@@ -99,10 +98,7 @@ static void say_missing(const json_t *list)
 /* Prints the hung machines. They are in the list, but their units are not supervised. */
 static void say_hung(const json_t *list)
 {
-    const json_t *machine;
-    size_t i;
-
-    json_array_foreach (list, i, machine)
+    JSON_FOREACH (machine, list)
         if (streq(ctl_api_text(machine, "state"), "hung"))
             print_error("fleetd does not respond on %s, but the host is up: its units keep running, and are "
                         "not rescheduled unless the host goes down (run there: systemctl status fleetd)",
@@ -119,20 +115,19 @@ static void say_waiting(struct ctl *ctl, const json_t *list)
 {
     _cleanup_(json_decrefp) json_t *level = NULL;
     _cleanup_(strbuf_done) struct strbuf behind = {0};
-    const json_t *machine, *row;
     json_int_t newest = 0;
     struct err err = {0};
-    size_t i, count = 0;
+    size_t count = 0;
 
-    json_array_foreach (list, i, machine)
+    JSON_FOREACH (machine, list)
         newest = level_of(machine) > newest ? level_of(machine) : newest;
-    json_array_foreach (list, i, machine)
+    JSON_FOREACH (machine, list)
         if (level_of(machine) < newest)
             strbuf_addf(&behind, "%s%s (%s)", count++ > 0 ? ", " : "", ctl_api_text(machine, "hostname"),
                         ctl_api_text(machine, "version"));
     if (count == 0 || ctl_read(ctl, "level", &level, &err) < 0) /* The leader may have the old version. */
         return;
-    json_array_foreach (json_object_get(level, "waits"), i, row)
+    JSON_FOREACH (row, json_object_get(level, "waits"))
         print_error("The features of fleet %s are unavailable until %s %s upgraded: %s",
                     ctl_api_text(row, "version"), behind.text, count == 1 ? "is" : "are",
                     ctl_api_text(row, "features"));

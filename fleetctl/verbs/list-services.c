@@ -35,11 +35,9 @@ static char *cell_active(struct ctl *ctl, const json_t *entity)
 static char *cell_addresses(struct ctl *ctl, const json_t *entity)
 {
     _cleanup_(strlist_done) struct strlist seen = {0};
-    json_t *instance, *address;
-    size_t i, j;
 
-    json_array_foreach (json_object_get(entity, "instances"), i, instance)
-        json_array_foreach (json_object_get(instance, "addresses"), j, address)
+    JSON_FOREACH (instance, json_object_get(entity, "instances"))
+        JSON_FOREACH (address, json_object_get(instance, "addresses"))
             if (!strlist_has(&seen, json_string_value(address)))
                 strlist_add(&seen, json_string_value(address));
     return strlist_join(&seen, " ");
@@ -49,10 +47,8 @@ static char *cell_addresses(struct ctl *ctl, const json_t *entity)
 static char *cell_hostnames(struct ctl *ctl, const json_t *entity)
 {
     _cleanup_(strlist_done) struct strlist seen = {0};
-    json_t *instance;
-    size_t i;
 
-    json_array_foreach (json_object_get(entity, "instances"), i, instance)
+    JSON_FOREACH (instance, json_object_get(entity, "instances"))
         if (!strlist_has(&seen, ctl_api_text(instance, "hostname")))
             strlist_add(&seen, ctl_api_text(instance, "hostname"));
     return strlist_join(&seen, " ");
@@ -111,13 +107,11 @@ static size_t count_addresses(const json_t *list)
 int verb_list_services(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *list = NULL, *wanted = json_array();
-    json_t *service;
-    size_t i;
     int r = listing_read(ctl, &services_listing, args, &list);
 
     if (r != CTL_EXIT_DONE)
         return r;
-    json_array_foreach (list, i, service)
+    JSON_FOREACH (service, list)
         if (args->count == 0 || requirements_glob_any(args, ctl_api_text(service, "name")))
             json_array_append(wanted, service);
     if (count_addresses(list) == 0)

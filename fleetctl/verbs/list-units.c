@@ -91,15 +91,13 @@ static void gathered_done(struct gathered *gathered)
 static void gather(const json_t *items, bool is_first, void *data)
 {
     struct gathered *gathered = data;
-    json_t *entity;
-    size_t i;
 
     if (is_first) {
         gathered_done(gathered);
         listing_rows_init(&gathered->rows, gathered->ctl, gathered->rows.listing);
         gathered->left_out = json_array();
     }
-    json_array_foreach (items, i, entity) {
+    JSON_FOREACH (entity, items) {
         if (!listing_selects_unit(gathered->ctl, gathered->args, entity) || !has_state(gathered->ctl, entity))
             continue;
         if (is_left_out(gathered->ctl, entity)) {

@@ -26,9 +26,7 @@ static int set_availability(struct ctl *ctl, json_t *ids, const char *availabili
     _cleanup_(json_decrefp) json_t *body =
         json_pack("{s:O, s:s}", "machines", ids, "availability", availability);
     _cleanup_(json_decrefp) json_t *reply = NULL;
-    const json_t *name;
     struct err err = {0};
-    size_t i;
     int r;
 
     if (ctl->options.deadline_ms > 0)
@@ -38,7 +36,7 @@ static int set_availability(struct ctl *ctl, json_t *ids, const char *availabili
         return ctl_fail(&err, r, "Error changing the machines' availability");
     if (ret_jobs != NULL)
         *ret_jobs = json_array_size(json_object_get(reply, "runningJobs")) > 0;
-    json_array_foreach (json_object_get(reply, "units"), i, name)
+    JSON_FOREACH (name, json_object_get(reply, "units"))
         strlist_add(ret, json_string_value(name) != NULL ? json_string_value(name) : "");
     return CTL_EXIT_DONE;
 }
@@ -104,13 +102,11 @@ static void print_stranded(struct ctl *ctl, const char *machine_id)
                           *path = xasprintf("homes?machineID=%s", escaped);
     _cleanup_(json_decrefp) json_t *reply = NULL;
     struct err err = {0};
-    const json_t *home;
     json_int_t left_out;
-    size_t i;
 
     if (ctl_api_call(ctl->api, "GET", path, NULL, 0, &reply, &err) < 0)
         return;
-    json_array_foreach (json_object_get(reply, "homes"), i, home)
+    JSON_FOREACH (home, json_object_get(reply, "homes"))
         if (!ctl_api_flag(home, "destroyed"))
             print_error(
                 "%s has its state on %s, and starts nowhere else until you run: fleetctl move %s --empty",
@@ -142,13 +138,11 @@ int verb_confirm_lost(struct ctl *ctl, const struct strlist *args)
 int verb_remove_machine(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *ids = json_array();
-    const json_t *id;
-    size_t i;
     int code = machine_read_ids(ctl, args, ids);
 
     if (code != CTL_EXIT_DONE)
         return code;
-    json_array_foreach (ids, i, id) {
+    JSON_FOREACH (id, ids) {
         _cleanup_(freep) char *legend = listing_legend(ctl, json_string_value(id));
         _cleanup_(freep) char *path =
             xasprintf("machines/%s%s", json_string_value(id), ctl->options.force ? "?force=yes" : "");

@@ -146,10 +146,7 @@ struct goal {
 /* Returns the leader's machine id; "": unknown. Borrowed. */
 static const char *leader_of(const json_t *list)
 {
-    const json_t *member;
-    size_t i;
-
-    json_array_foreach (list, i, member)
+    JSON_FOREACH (member, list)
         if (ctl_api_flag(member, "leader"))
             return ctl_api_text(member, "machineID");
     return "";
@@ -158,12 +155,10 @@ static const char *leader_of(const json_t *list)
 static bool is_reached(const struct goal *goal, const json_t *list)
 {
     const char *leader = leader_of(list);
-    const json_t *id;
-    size_t i;
 
     if (goal->role == NULL)
         return leader[0] != '\0' && !streq(leader, goal->from);
-    json_array_foreach (goal->ids, i, id)
+    JSON_FOREACH (id, goal->ids)
         if (!streq(ctl_api_text(ctl_api_find(list, "machineID", json_string_value(id)), "role"), goal->role))
             return false;
     return true;

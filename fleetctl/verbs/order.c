@@ -21,11 +21,10 @@
 /* Prints what has failed, and on which machine. */
 static int check_answer(struct ctl *ctl, const char *name, const json_t *answer, const char *order)
 {
-    const json_t *machines = json_object_get(answer, "machines"), *machine;
+    const json_t *machines = json_object_get(answer, "machines");
     int code = unit_questions_check_answer(name, answer);
-    size_t i;
 
-    json_array_foreach (machines, i, machine) {
+    JSON_FOREACH (machine, machines) {
         const char *error = ctl_api_text(machine, "error");
         _cleanup_(freep) char *legend =
             ctl_id_legend(ctl, ctl_api_text(machine, "machineID"), ctl_api_text(machine, "machineIP"));

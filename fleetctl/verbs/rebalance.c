@@ -73,9 +73,8 @@ static int read_plan(struct ctl *ctl, size_t max, json_t **ret, struct err *err)
 static int show_plan(struct ctl *ctl)
 {
     _cleanup_(json_decrefp) json_t *plan = NULL;
-    const json_t *moves, *move;
+    const json_t *moves;
     struct err err = {0};
-    size_t i;
     int r = read_plan(ctl, (size_t)ctl->options.max_moves, &plan, &err);
 
     if (r < 0)
@@ -86,7 +85,7 @@ static int show_plan(struct ctl *ctl)
         if (json_array_size(moves) == 0 && ctl->options.output == OUTPUT_TEXT)
             return CTL_EXIT_DONE;
     }
-    json_array_foreach (moves, i, move)
+    JSON_FOREACH (move, moves)
         say_move(ctl, move, "would move");
     say_end(ctl, moves, "would move",
             ctl->options.max_moves == 0 && ctl_api_flag(plan, "more") ? "At least " : "");

@@ -34,11 +34,9 @@ static void add_choice(struct ctl *ctl, char *arg, enum step step, const json_t 
                        struct strlist *names)
 {
     const struct strlist args = {.items = &arg, .count = 1};
-    const json_t *rollout;
     bool found = false;
-    size_t i;
 
-    json_array_foreach (rollouts, i, rollout) {
+    JSON_FOREACH (rollout, rollouts) {
         const char *name = ctl_api_text(rollout, "name");
 
         if (!cluster_units_matches(&args, name) || !cluster_units_has_labels(ctl, rollout) ||
@@ -118,8 +116,6 @@ static int change(struct ctl *ctl, const struct strlist *names, enum step step)
         json_t *body = json_pack("{s:o, s:s}", "units", ctl_api_array(names), "action", step_words[step]),
                *reply = NULL;
     struct err err = {0};
-    const json_t *warning;
-    size_t i;
     int r;
 
     if (ctl->options.message != NULL)
@@ -129,7 +125,7 @@ static int change(struct ctl *ctl, const struct strlist *names, enum step step)
     if (step == ROLLBACK)
         json_object_set_new(body, "warnings", json_true());
     r = ctl_api_call(ctl->api, "POST", "rollouts", body, 0, &reply, &err);
-    json_array_foreach (json_object_get(reply, "warnings"), i, warning)
+    JSON_FOREACH (warning, json_object_get(reply, "warnings"))
         if (json_is_string(warning))
             print_warning("%s", json_string_value(warning));
     if (r == 0)

@@ -120,12 +120,10 @@ static int add_machine_jobs(struct run *run, json_t *ids, struct err *err)
 {
     const int stem_size = (int)(strlen(run->unit) - strlen(".service"));
     _cleanup_(freep) char *probe = xasprintf("%s.service", run->label);
-    const json_t *id;
-    size_t i;
     const int r =
         run->ctl->options.all ? run_machines_choose(run->ctl, probe, run->file, ids, &run->missed, err) : 0;
 
-    json_array_foreach (ids, i, id)
+    JSON_FOREACH (id, ids)
         strlist_take(&run->jobs, xasprintf("%.*s%s.service", stem_size, run->unit, json_string_value(id)));
     return r;
 }
@@ -221,10 +219,8 @@ static int make_unit(struct run *run, const struct strlist *command, const char 
 static const char *stored_option(const json_t *unit, const char *name)
 {
     const char *value = "";
-    const json_t *option;
-    size_t i;
 
-    json_array_foreach (json_object_get(unit, "options"), i, option) {
+    JSON_FOREACH (option, json_object_get(unit, "options")) {
         if (streq(ctl_api_text(option, "name"), name))
             value = ctl_api_text(option, "value");
     }
@@ -236,11 +232,9 @@ static int find_machine_jobs(struct run *run, json_t **ret, struct err *err)
 {
     _cleanup_(freep) char *prefix = xstrndup(run->unit, strlen(run->unit) - strlen(".service"));
     _cleanup_(json_decrefp) json_t *units = NULL;
-    json_t *unit;
-    size_t i;
     const int r = ctl_read_all(run->ctl, "units", "units", false, &units, err);
 
-    json_array_foreach (units, i, unit) {
+    JSON_FOREACH (unit, units) {
         if (!str_has_prefix(ctl_api_text(unit, "name"), prefix) ||
             !streq(stored_option(unit, "MachineID"), "%i"))
             continue;

@@ -70,10 +70,7 @@ static int read_assignment(const char *arg, json_t *values)
 
 static void say_each(const json_t *values, const json_t *reply)
 {
-    const json_t *setting;
-    size_t i;
-
-    json_array_foreach (json_object_get(reply, "settings"), i, setting) {
+    JSON_FOREACH (setting, json_object_get(reply, "settings")) {
         const char *name = ctl_api_text(setting, "name");
 
         if (json_object_get(values, name) != NULL)
@@ -96,10 +93,7 @@ static void warn_of_public_network(const char *text)
 /* The machines that do not follow one of the changed settings yet, with their reasons. Borrowed. */
 static const json_t *find_pending(const json_t *values, const json_t *list, const char **ret_name)
 {
-    const json_t *setting;
-    size_t i;
-
-    json_array_foreach (list, i, setting) {
+    JSON_FOREACH (setting, list) {
         const json_t *pending = json_object_get(setting, "pending");
 
         *ret_name = ctl_api_text(setting, "name");
@@ -113,10 +107,9 @@ static int wait_for_machines(struct ctl *ctl, const json_t *values, json_t *repl
 {
     _cleanup_(json_decrefp) json_t *list = json_incref(json_object_get(reply, "settings"));
     const uint64_t end_ms = now_ms() + APPLY_MS;
-    const json_t *pending, *machine;
+    const json_t *pending;
     struct err err = {0};
     const char *name;
-    size_t i;
 
     while ((pending = find_pending(values, list, &name)) != NULL && now_ms() < end_ms &&
            pause_ms(POLL_MS) >= 0) {
@@ -132,7 +125,7 @@ static int wait_for_machines(struct ctl *ctl, const json_t *values, json_t *repl
     print_error(
         "%s is stored, but not all machines follow it yet. They keep trying; repeat this command to check:",
         name);
-    json_array_foreach (pending, i, machine)
+    JSON_FOREACH (machine, pending)
         print_error("  %s", json_string_value(machine) ?: "");
     return CTL_EXIT_FAILED;
 }

@@ -67,11 +67,10 @@ static void print_machine(const struct ctl *ctl, const json_t *properties, const
 static int print_unit(struct ctl *ctl, const char *name, const json_t *answer, const struct strlist *wanted,
                       bool *first)
 {
-    const json_t *machines = json_object_get(answer, "machines"), *machine;
+    const json_t *machines = json_object_get(answer, "machines");
     int code = unit_questions_check_answer(name, answer);
-    size_t i;
 
-    json_array_foreach (machines, i, machine) {
+    JSON_FOREACH (machine, machines) {
         const char *hostname = ctl_api_text(machine, "hostname");
 
         if (ctl_api_text(machine, "error")[0] != '\0') {

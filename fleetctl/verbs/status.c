@@ -219,10 +219,7 @@ static bool is_error_in_reason(const json_t *answer, const json_t *machine)
 
 static void print_warnings(const json_t *machine)
 {
-    const json_t *warning;
-    size_t i;
-
-    json_array_foreach (json_object_get(machine, "warnings"), i, warning) {
+    JSON_FOREACH (warning, json_object_get(machine, "warnings")) {
         _cleanup_(freep) char *text =
             json_is_string(warning) ? utf8_plain(json_string_value(warning), SIZE_MAX) : NULL;
 
@@ -257,13 +254,12 @@ static void print_image(const json_t *answer)
 
 static void print_journal(const json_t *machine)
 {
-    const json_t *journal = json_object_get(machine, "journal"), *entry;
+    const json_t *journal = json_object_get(machine, "journal");
     _cleanup_(freep) char *error = plain(machine, "journalError");
-    size_t i;
 
     if (json_array_size(journal) > 0)
         putchar('\n');
-    json_array_foreach (journal, i, entry)
+    JSON_FOREACH (entry, journal)
         journal_line_print(entry, OUTPUT_SHORT);
     if (error[0] != '\0')
         print_error("Warning: %s", error);
@@ -303,8 +299,6 @@ static void print_run_journal(struct ctl *ctl, const char *name, json_int_t numb
         json_pack("{s:[s], s:I, s:i}", "units", name, "run", number, "lines", ctl->options.lines);
     _cleanup_(json_decrefp) json_t *reply = NULL;
     struct err err = {0};
-    const json_t *entry, *machine;
-    size_t i;
 
     if (ctl->options.lines == 0 || ctl->stale)
         return;
@@ -314,9 +308,9 @@ static void print_run_journal(struct ctl *ctl, const char *name, json_int_t numb
     }
     if (json_array_size(json_object_get(reply, "entries")) > 0)
         putchar('\n');
-    json_array_foreach (json_object_get(reply, "entries"), i, entry)
+    JSON_FOREACH (entry, json_object_get(reply, "entries"))
         journal_line_print(entry, OUTPUT_SHORT);
-    json_array_foreach (json_object_get(reply, "machines"), i, machine)
+    JSON_FOREACH (machine, json_object_get(reply, "machines"))
         if (ctl_api_text(machine, "error")[0] != '\0')
             print_error("Warning: the run's journal is on %s: %s", ctl_api_text(machine, "hostname"),
                         ctl_api_text(machine, "error"));
@@ -369,11 +363,10 @@ static void print_last_run(struct ctl *ctl, const json_t *answer, const json_t *
  * unit is active. */
 static int code_of(const json_t *answer)
 {
-    const json_t *machines = json_object_get(answer, "machines"), *machine;
+    const json_t *machines = json_object_get(answer, "machines");
     int code = json_array_size(machines) > 0 ? CTL_EXIT_DONE : CTL_EXIT_NOT_ACTIVE;
-    size_t i;
 
-    json_array_foreach (machines, i, machine) {
+    JSON_FOREACH (machine, machines) {
         const char *active = ctl_api_text(json_object_get(machine, "unit"), "activeState");
         const bool failed = ctl_api_text(machine, "error")[0] != '\0';
 
@@ -408,10 +401,7 @@ static void print_unit(struct ctl *ctl, const json_t *answer)
 /* Whether all machines have answered the question about several units, which older ones do not know. */
 static bool is_complete(const json_t *answer)
 {
-    const json_t *machine;
-    size_t i;
-
-    json_array_foreach (json_object_get(answer, "machines"), i, machine)
+    JSON_FOREACH (machine, json_object_get(answer, "machines"))
         if (old_texts_is_unknown_query(ctl_api_text(machine, "error")))
             return false;
     return json_is_object(answer);
@@ -494,15 +484,14 @@ static int resolve(struct ctl *ctl, const struct strlist *args, struct strlist *
 static void print_templates(json_t *templates, const json_t *codes)
 {
     const char *name;
-    json_t *replicas, *replica;
-    size_t i;
+    json_t *replicas;
 
     if (json_object_size(templates) > 0)
         putchar('\n');
     json_object_foreach (templates, name, replicas) {
         size_t active = 0;
 
-        json_array_foreach (replicas, i, replica) {
+        JSON_FOREACH (replica, replicas) {
             const json_t *code = json_object_get(codes, json_string_value(replica));
 
             active += code != NULL && json_integer_value(code) == CTL_EXIT_DONE;

@@ -46,10 +46,7 @@ static json_t *machine_row(const json_t *machine)
 
 static void add_units(const json_t *machine, const struct strlist *patterns, json_t *units)
 {
-    const json_t *unit;
-    size_t i;
-
-    json_array_foreach (json_object_get(machine, "units"), i, unit) {
+    JSON_FOREACH (unit, json_object_get(machine, "units")) {
         const char *name = ctl_api_text(unit, "name");
         json_t *row;
 
@@ -117,10 +114,8 @@ static json_t *sort(json_t *rows, struct top_order order)
 json_t *top_rows(const json_t *machines, const struct strlist *patterns, struct top_order order)
 {
     json_t *rows = json_object(), *all = json_array(), *units = json_array();
-    const json_t *machine;
-    size_t i;
 
-    json_array_foreach (machines, i, machine) {
+    JSON_FOREACH (machine, machines) {
         json_array_append_new(all, machine_row(machine));
         add_units(machine, patterns, units);
     }

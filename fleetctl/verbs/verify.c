@@ -43,15 +43,13 @@ int verb_verify(struct ctl *ctl, const struct strlist *args)
     _cleanup_(apply_request_done) struct apply_request request = {.files.may_repeat = true};
     json_int_t level;
     const int code = read_and_probe(&request, ctl, args, &level);
-    const json_t *unit;
-    size_t i;
 
     if (code != CTL_EXIT_DONE)
         return code;
     if (!missing_needs_check(&request.files, level < LEVEL_CHECKS_NEEDS))
         return CTL_EXIT_FAILED;
     apply_request_preview(&request, ctl, level);
-    json_array_foreach (request.change.replies, i, unit)
+    JSON_FOREACH (unit, request.change.replies)
         apply_request_print_effect(unit);
     return ctl->options.fatal_warnings && output_warning_count() > 0 ? CTL_EXIT_FAILED : CTL_EXIT_DONE;
 }

@@ -79,13 +79,12 @@ static size_t say_unplaced(struct ctl *ctl, json_t *names)
     _cleanup_(json_decrefp) json_t *body =
         json_pack("{s:O, s:s, s:i}", "units", names, "until", "settled", "timeoutMs", 0);
     _cleanup_(json_decrefp) json_t *reply = NULL;
-    const json_t *unit;
-    size_t i, count = 0;
+    size_t count = 0;
     bool arrived;
 
     if (json_array_size(names) > 0)
         ctl_api_call(ctl->api, "POST", "wait", body, 0, &reply, NULL);
-    json_array_foreach (json_object_get(reply, "units"), i, unit) {
+    JSON_FOREACH (unit, json_object_get(reply, "units")) {
         if (!streq(ctl_api_text(unit, "state"), "unplaced"))
             continue;
         outcome_report(&aim, unit, &arrived);
@@ -111,10 +110,7 @@ static void tell_more(struct follower *f, const json_t *instance, const char *ma
 /* An older fleetd names no failed instances, except in the reason. */
 static void tell_failed(struct follower *f, const json_t *rollout)
 {
-    const json_t *instance;
-    size_t i;
-
-    json_array_foreach (json_object_get(rollout, "failed"), i, instance)
+    JSON_FOREACH (instance, json_object_get(rollout, "failed"))
         tell_more(f, instance, ctl_api_text(instance, "machineID"));
 }
 
@@ -136,12 +132,12 @@ static bool is_failing(struct ctl *ctl, const char *name)
  * has not judged yet. */
 static void tell_failing(struct follower *f, const char *name, const json_t *rollout)
 {
-    const json_t *instances = json_object_get(rollout, "units"), *instance;
-    size_t i, asked = 0;
+    const json_t *instances = json_object_get(rollout, "units");
+    size_t asked = 0;
 
     if (json_array_size(instances) == 1 && !f->is_interrupted)
         return; /* The rollout is about to end. */
-    json_array_foreach (instances, i, instance) {
+    JSON_FOREACH (instance, instances) {
         const char *unit = ctl_api_text(instance, "name"), *state = ctl_api_text(instance, "state");
         const bool is_global = json_array_size(instances) > 1 && streq(unit, name);
         const char *machine_id = is_global ? ctl_api_text(instance, "machineID") : "";
@@ -166,11 +162,9 @@ static void tell_failing(struct follower *f, const char *name, const json_t *rol
  * there is none. */
 static json_int_t find_healthy(const json_t *history, json_int_t before, const char *hash, bool same)
 {
-    const json_t *revision;
     json_int_t found = 0;
-    size_t i;
 
-    json_array_foreach (json_object_get(history, "revisions"), i, revision) {
+    JSON_FOREACH (revision, json_object_get(history, "revisions")) {
         if (ctl_api_number(revision, "revision") < before && ctl_api_flag(revision, "healthy") &&
             streq(ctl_api_text(revision, "hash"), hash) == same)
             found = ctl_api_number(revision, "revision");
@@ -192,10 +186,8 @@ static bool has_earlier(struct follower *f, const char *name, const json_t *roll
 static json_t *find_homeless(const json_t *rollout)
 {
     json_t *names = json_array();
-    const json_t *instance;
-    size_t i;
 
-    json_array_foreach (json_object_get(rollout, "units"), i, instance) {
+    JSON_FOREACH (instance, json_object_get(rollout, "units")) {
         if (streq(ctl_api_text(instance, "state"), "failed") &&
             ctl_api_text(instance, "machineID")[0] == '\0' && json_array_size(names) < WAIT_UNITS_MAX)
             json_array_append(names, json_object_get(instance, "name"));
@@ -206,10 +198,9 @@ static json_t *find_homeless(const json_t *rollout)
 /* For a unit that has never been healthy. */
 static void say_failed_start(struct ctl *ctl, const json_t *rollout)
 {
-    const json_t *instance;
-    size_t i, count = 0;
+    size_t count = 0;
 
-    json_array_foreach (json_object_get(rollout, "units"), i, instance) {
+    JSON_FOREACH (instance, json_object_get(rollout, "units")) {
         const char *machine_id = ctl_api_text(instance, "machineID");
 
         if (streq(ctl_api_text(instance, "state"), "failed") && machine_id[0] != '\0' &&
@@ -241,14 +232,13 @@ static void end_paused(struct follower *f, const char *name, const json_t *rollo
  * by then, except for the failed ones. */
 static bool say_unreachable(const json_t *rollout)
 {
-    const json_t *instances = json_object_get(rollout, "units"), *instance;
+    const json_t *instances = json_object_get(rollout, "units");
     bool found = json_array_size(instances) == 0,
          failed = json_array_size(json_object_get(rollout, "failed")) > 0 ||
                   old_texts_rollout_has_failed(ctl_api_text(rollout, "reason"));
-    size_t i;
 
     fflush(stdout);
-    json_array_foreach (instances, i, instance) {
+    JSON_FOREACH (instance, instances) {
         const char *state = ctl_api_text(instance, "state");
 
         failed |= streq(state, "failed") || streq(state, "unplaced");
@@ -273,15 +263,13 @@ static json_int_t find_restored(struct ctl *ctl, const char *name, const json_t 
 {
     _cleanup_(json_decrefp) json_t *history = NULL;
     const char *hash = ctl_api_text(rollout, "hash");
-    const json_t *revision;
     json_int_t found = 0;
-    size_t i;
 
     if (ctl->options.to > 0)
         return ctl->options.to;
     if (ctl_api_get(ctl->api, "history", name, &history, NULL) < 0)
         return 0;
-    json_array_foreach (json_object_get(history, "revisions"), i, revision)
+    JSON_FOREACH (revision, json_object_get(history, "revisions"))
         if (ctl_api_number(revision, "revision") < ctl_api_number(rollout, "revision") &&
             streq(ctl_api_text(revision, "hash"), hash))
             found = ctl_api_number(revision, "revision");
@@ -351,13 +339,11 @@ static int explain_newer(struct follower *f, const char *name, const json_t *new
 {
     const json_int_t goal = ctl_api_number(f->goals, name);
     _cleanup_(json_decrefp) json_t *history = NULL;
-    const json_t *revision;
-    size_t i;
     int r = ctl_api_get(f->ctl->api, "history", name, &history, err);
 
     if (r < 0)
         return r;
-    json_array_foreach (json_object_get(history, "revisions"), i, revision) {
+    JSON_FOREACH (revision, json_object_get(history, "revisions")) {
         if (ctl_api_number(revision, "revision") != goal || !streq(ctl_api_text(revision, "state"), "failed"))
             continue;
         follow_back(f, name, history, revision, newest);

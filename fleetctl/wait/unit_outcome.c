@@ -93,10 +93,7 @@ static bool is_good(const struct outcome_goal *aim, const json_t *unit)
 
 bool outcome_is_early(const struct outcome_goal *aim, const json_t *unit)
 {
-    const json_t *machine;
-    size_t i;
-
-    json_array_foreach (json_object_get(unit, "unheard"), i, machine) {
+    JSON_FOREACH (machine, json_object_get(unit, "unheard")) {
         const char *state = ctl_api_text(machine, "machineState");
 
         if (streq(state, "suspected") || streq(state, "expected"))
@@ -123,10 +120,9 @@ static char *unit_legend(const struct outcome_goal *aim, const json_t *unit)
 /* Prints the silent machines that may still run the unit. Returns whether there are any. */
 static bool say_unheard(const struct outcome_goal *aim, const json_t *unit)
 {
-    const json_t *list = ends_what_runs(aim) ? json_object_get(unit, "unheard") : NULL, *machine;
-    size_t i;
+    const json_t *list = ends_what_runs(aim) ? json_object_get(unit, "unheard") : NULL;
 
-    json_array_foreach (list, i, machine) {
+    JSON_FOREACH (machine, list) {
         if (!streq(ctl_api_text(machine, "reason"),
                    ctl_api_text(unit, "reason"))) /* The unit's reason is printed, too. */
             print_error("%s", ctl_api_text(machine, "reason"));
@@ -187,11 +183,9 @@ static void say_good(const struct outcome_goal *aim, const json_t *unit)
 /* " node1 (1234abcd): why" for each machine with a reason. */
 static void say_machines(const json_t *unit)
 {
-    const json_t *machine;
     const json_int_t left_out = ctl_api_number(unit, "machinesLeftOut");
-    size_t i;
 
-    json_array_foreach (json_object_get(unit, "machines"), i, machine) {
+    JSON_FOREACH (machine, json_object_get(unit, "machines")) {
         const char *id = ctl_api_text(machine, "machineID"), *hostname = ctl_api_text(machine, "hostname");
 
         print_error("  %s (%.8s): %s", hostname[0] != '\0' ? hostname : "-", id,
