@@ -4,7 +4,6 @@
 
 #include <locale.h>
 
-#include "base/cleanup.h"
 #include "base/log.h"
 #include "fleetctl/ctl.h"
 #include "fleetctl/output/output.h"

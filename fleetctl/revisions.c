@@ -9,7 +9,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetctl/output/output.h"
 
 #define DIGITS_MAX 9u
 

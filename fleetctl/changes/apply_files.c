@@ -23,7 +23,7 @@
 #include "fleetctl/quadlet/pods.h"
 #include "units/directory/dropins.h"
 #include "units/name.h"
-#include "units/requirements.h"
+#include "units/quadlet/names.h"
 
 /* The objects are indexes, which keep the cost linear in the number of files. */
 struct reader {

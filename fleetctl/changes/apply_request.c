@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/alloc.h"
 #include "base/parse.h"
@@ -16,7 +15,6 @@
 #include "fleetctl/quadlet/neighbours.h"
 #include "fleetctl/quadlet/pull.h"
 #include "units/name.h"
-#include "units/requirements.h"
 
 /* Below this feature level, fleetd does not know "apply": it would change all instances at once, and start
  * stopped units. */

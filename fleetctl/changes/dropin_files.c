@@ -6,7 +6,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <jansson.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 
 #include "base/alloc.h"

@@ -4,12 +4,10 @@
 #include "fleetctl/changes/pattern_jobs.h"
 
 #include <errno.h>
-#include <stdlib.h>
 
 #include "base/cleanup.h"
 #include "fleetctl/output/output.h"
 #include "units/name.h"
-#include "units/requirements.h"
 #include "units/timer.h"
 
 /* Sets service -> its timer in 'to'. With --label, 'stored' lacks the timers that have other labels. */

@@ -3,19 +3,14 @@
 
 #include "fleetctl/changes/unit_like.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
-#include <stdlib.h>
 #include <strings.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/str.h"
-#include "units/name.h"
 
 #define HEAD_SIZE   8192 /* Of a file: enough for the comments before its first section. */
 #define DEPTH_MAX   4

@@ -2,11 +2,8 @@
 /* list-credentials. */
 #include <config.h>
 
-#include <errno.h>
 #include <string.h>
 
-#include "base/alloc.h"
-#include "base/cleanup.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/verbs.h"
 #include "units/requirements.h"

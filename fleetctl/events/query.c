@@ -12,11 +12,9 @@
 #include "base/times.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/machine.h"
-#include "fleetctl/output/output.h"
 #include "fleetctl/output/timestamp.h"
 #include "fleetctl/priorities.h"
 #include "fleetctl/quadlet/stored_names.h"
-#include "units/name.h"
 
 #define LINES_END 1000 /* For --pager-end, like journalctl. */
 #define ID_DIGITS 32

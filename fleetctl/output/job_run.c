@@ -4,7 +4,6 @@
 #include "fleetctl/output/job_run.h"
 
 #include "base/alloc.h"
-#include "base/cleanup.h"
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetctl/client/api.h"

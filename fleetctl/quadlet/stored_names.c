@@ -5,7 +5,6 @@
 
 #include <errno.h>
 
-#include "base/alloc.h"
 #include "fleetctl/changes/local_files.h"
 #include "units/name.h"
 #include "units/quadlet/names.h"

@@ -2,9 +2,6 @@
 /* list-reboots. */
 #include <config.h>
 
-#include <errno.h>
-
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"

@@ -19,7 +19,6 @@
 #include "fleetctl/run/output.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/retry.h"
-#include "fleetctl/wait/wait.h"
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
 

@@ -7,7 +7,6 @@
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/files/unit_diff.h"
-#include "fleetctl/output/output.h"
 #include "fleetctl/revisions.h"
 #include "fleetctl/verbs.h"
 #include "units/quadlet/quadlet.h"

@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 
 #define BUFFER_SIZE (64 * 1024)

@@ -11,7 +11,6 @@
 #include "base/cleanup.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/unit_questions.h"
-#include "fleetctl/labels.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"

@@ -13,7 +13,6 @@
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/journal_reader.h"
 #include "fleetctl/machine.h"
-#include "fleetctl/output/output.h"
 #include "fleetctl/output/timestamp.h"
 #include "fleetctl/priorities.h"
 #include "fleetctl/quadlet/stored_names.h"

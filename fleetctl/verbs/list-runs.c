@@ -8,8 +8,6 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/changes/cluster_units.h"
-#include "fleetctl/labels.h"
-#include "fleetctl/output/amount.h"
 #include "fleetctl/output/job_run.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/quadlet/stored_names.h"

@@ -9,7 +9,6 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetctl/changes/cluster_units.h"
-#include "fleetctl/labels.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/timestamp.h"
 #include "fleetctl/verbs.h"

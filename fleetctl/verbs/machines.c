@@ -7,7 +7,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetctl/changes/change.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/plan/plan.h"

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/output/listing.h"
@@ -16,7 +15,6 @@
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
 #include "units/local_state/rules.h"
-#include "units/name.h"
 #include "units/quadlet/quadlet.h"
 
 static int fail(const struct ctl *ctl, const struct err *err, int r, const char *action, const char *name)

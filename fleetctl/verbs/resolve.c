@@ -6,7 +6,6 @@
 #include <arpa/inet.h>
 #include <arpa/nameser.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <netdb.h>
 #include <resolv.h>
 #include <stdlib.h>

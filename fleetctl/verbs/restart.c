@@ -11,7 +11,6 @@
 #include "base/cleanup.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
-#include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/pattern_jobs.h"
 #include "fleetctl/files/attach.h"
 #include "fleetctl/output/output.h"

@@ -2,7 +2,6 @@
 /* pause, resume and rollback. */
 #include <config.h>
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/labels.h"
@@ -10,7 +9,6 @@
 #include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/rollout.h"
-#include "units/name.h"
 
 enum step { PAUSE, RESUME, ROLLBACK };
 

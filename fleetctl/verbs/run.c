@@ -22,7 +22,6 @@
 #include "fleetctl/run/machines.h"
 #include "fleetctl/run/unit.h"
 #include "fleetctl/verbs.h"
-#include "fleetctl/wait/wait.h"
 #include "protocol/pipe.h"
 #include "units/name.h"
 #include "units/requirements.h"

@@ -21,7 +21,6 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
-#include "units/name.h"
 
 #define EXIT_SSH      255 /* ssh's exit code for its own failures. */
 #define ID_FILE       "/etc/machine-id"

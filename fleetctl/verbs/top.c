@@ -11,7 +11,6 @@
 #include "base/utf8.h"
 #include "fleetctl/labels.h"
 #include "fleetctl/output/listing.h"
-#include "fleetctl/output/output.h"
 #include "fleetctl/output/terminal.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/top_table.h"

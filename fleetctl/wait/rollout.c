@@ -17,7 +17,6 @@
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/unit_outcome.h"
-#include "units/name.h"
 
 #define ROUND_MS 1000 /* How often progress is read. */
 
