@@ -72,7 +72,9 @@ static int run_verb(struct ctl *ctl, const struct verb *verb, const struct strli
     }
     if (ctl->selector.count > 0 && args->count == 0 && ctl->options.units.count == 0)
         args = &all; /* A label without names means all units that have it. */
-    return verb->run != NULL ? verb->run(ctl, args) : verb_help(ctl, args);
+    if (verb->run != NULL)
+        return verb->run(ctl, args);
+    return verb->listing != NULL ? listing_show(ctl, verb->listing, args) : verb_help(ctl, args);
 }
 
 static int run(struct ctl *ctl, int argc, char **argv)

@@ -37,9 +37,9 @@ struct verb {
     size_t args_min, args_max;
     /* The error for fewer arguments than args_min; NULL: a general text. */
     const char *missing;
-    const char *options; /* A set (options.h), without the global ones. */
-    bool offline;        /* The verb needs no fleetd. */
-    verb_run *run;
+    const char *options;           /* A set (options.h), without the global ones. */
+    bool offline;                  /* The verb needs no fleetd. */
+    verb_run *run;                 /* NULL: the verb is help, or only shows its 'listing'. */
     const struct listing *listing; /* Its fields replace VERB_FIELDS in 'detail'; NULL: it prints no list. */
 };
 
@@ -77,15 +77,11 @@ verb_run verb_join_token;
 verb_run verb_journal;
 verb_run verb_kill;
 verb_run verb_leave;
-verb_run verb_list_client_certs;
-verb_run verb_list_credentials;
 verb_run verb_list_machines;
 verb_run verb_list_members;
 verb_run verb_list_reboots;
-verb_run verb_list_rollouts;
 verb_run verb_list_runs;
 verb_run verb_list_services;
-verb_run verb_list_settings;
 verb_run verb_list_timers;
 verb_run verb_list_unit_files;
 verb_run verb_list_units;

@@ -86,8 +86,3 @@ const struct listing credentials_listing = {
     .too_old = "the leader's fleetd is too old for credentials; upgrade all hosts",
     .selects = selects_credential,
 };
-
-int verb_list_credentials(struct ctl *ctl, const struct strlist *args)
-{
-    return listing_show(ctl, &credentials_listing, args);
-}

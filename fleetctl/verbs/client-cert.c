@@ -42,11 +42,6 @@ const struct listing client_certs_listing = {
     .key = "certificates",  .subject = "client certificates",
 };
 
-int verb_list_client_certs(struct ctl *ctl, const struct strlist *args)
-{
-    return listing_show(ctl, &client_certs_listing, args);
-}
-
 /* ---- revoke ---- */
 
 int verb_revoke_client_cert(struct ctl *ctl, const struct strlist *args)

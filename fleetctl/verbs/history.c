@@ -116,11 +116,6 @@ static const struct listing events = {
     .terminal_fields = "at,unit,event,machine,user?,reason",
 };
 
-int verb_list_rollouts(struct ctl *ctl, const struct strlist *args)
-{
-    return listing_show(ctl, &rollouts_listing, args);
-}
-
 /* A replica has events, but its contents are those of its template. */
 static void note_template(struct ctl *ctl, const char *name)
 {

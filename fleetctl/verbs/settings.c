@@ -46,11 +46,6 @@ static int fail(struct err *err, int code, const char *what)
     return ctl_fail(err, code, "%s", what);
 }
 
-int verb_list_settings(struct ctl *ctl, const struct strlist *args)
-{
-    return listing_show(ctl, &settings_listing, args);
-}
-
 /* Parses NAME=VALUE, or NAME= for the default. */
 static int read_assignment(const char *arg, json_t *values)
 {

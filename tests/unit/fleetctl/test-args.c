@@ -420,7 +420,9 @@ static void test_verbs(void **state)
 static void test_verbs_are_sorted_and_whole(void **state)
 {
     for (size_t i = 0; i < verb_count; i++) {
-        assert_true(verbs[i].run != NULL || streq(verbs[i].name, "help")); /* main.c runs that. */
+        /* main.c runs the help and plain lists. */
+        assert_true(verbs[i].run != NULL || streq(verbs[i].name, "help") ||
+                    verbs[i].listing->resource != NULL);
         assert_true(verbs[i].args_min <= verbs[i].args_max);
         assert_true(i == 0 || strcmp(verbs[i - 1].name, verbs[i].name) < 0);
     }
