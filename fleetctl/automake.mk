@@ -52,7 +52,6 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/changes/change.c fleetctl/changes/change.h \
 	fleetctl/changes/cluster_units.c fleetctl/changes/cluster_units.h \
 	fleetctl/changes/dropin_files.c fleetctl/changes/dropin_files.h \
-	fleetctl/changes/file_warnings.c fleetctl/changes/file_warnings.h \
 	fleetctl/changes/local_files.c fleetctl/changes/local_files.h \
 	fleetctl/changes/missing_needs.c fleetctl/changes/missing_needs.h \
 	fleetctl/changes/pattern_jobs.c fleetctl/changes/pattern_jobs.h \

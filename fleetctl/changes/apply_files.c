@@ -12,18 +12,21 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/times.h"
 #include "base/utf8.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/dropin_files.h"
-#include "fleetctl/changes/file_warnings.h"
 #include "fleetctl/changes/unit_directory.h"
 #include "fleetctl/files/attach.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/output/timestamp.h"
 #include "fleetctl/quadlet/local_names.h"
 #include "fleetctl/quadlet/pods.h"
 #include "units/directory/dropins.h"
+#include "units/job_warnings.h"
 #include "units/name.h"
 #include "units/quadlet/names.h"
+#include "units/timer.h"
 
 /* The objects are indexes, which keep the cost linear in the number of files. */
 struct reader {
@@ -379,6 +382,55 @@ static void find_starters(struct apply_files *files)
     files->starts = starts_new(units, files->count);
 }
 
+/* ---- warnings ---- */
+
+/* Reads the unit's file in the directory of 'path', or that of its template. NULL: there is none. */
+static struct local_file *read_neighbour(const char *path, const char *name)
+{
+    _cleanup_(freep) char *plain = local_file_template_path(path, name), *own = local_names_path(plain),
+                          *general = local_names_template_path(own);
+    struct local_file *file = NULL;
+
+    if (dropin_files_read_unit(own, name, NULL, &file, NULL) < 0 && general != NULL)
+        dropin_files_read_unit(general, name, NULL, &file, NULL);
+    return file;
+}
+
+/* Returns the name of the service that the timer starts, or of the timer that would start the service; NULL:
+ * the unit is neither. The caller owns it. */
+static char *neighbour_name(const struct apply_file *file)
+{
+    const char *name = file->name;
+
+    if (str_has_suffix(name, ".timer"))
+        return timer_starts(file->local->file, name);
+    return str_has_suffix(name, ".service")
+               ? xasprintf("%.*s.timer", (int)(strlen(name) - strlen(".service")), name)
+               : NULL;
+}
+
+/* A timer and its service are compared once, with the timer, if both are among the files. 'given': the
+ * neighbour among them; NULL: none. 'said' is as for local_file_warn(). */
+static void warn_of_jobs(const struct apply_file *file, const struct apply_file *given, json_t *said)
+{
+    _cleanup_(freep) char *other_name = neighbour_name(file);
+    _cleanup_(local_file_freep) struct local_file *read =
+        other_name != NULL && given == NULL ? read_neighbour(file->local->path, other_name) : NULL;
+    struct job_surroundings around = {.other_name =
+                                          given != NULL || read != NULL ? other_name : file->start.starter,
+                                      .other = read != NULL ? read->file : NULL,
+                                      .has_summer_time = moment_has_summer_time,
+                                      .lacks_zone = moment_lacks_zone,
+                                      .now_wall_ms = wall_ms()};
+    struct unit_warnings warnings = {0};
+
+    if (given != NULL && str_has_suffix(file->name, ".timer"))
+        around.other = given->local->file;
+    job_warnings_find(file->local->file, file->name, &around, &warnings);
+    local_file_print_warnings(file->local, &warnings, file->local->path, said);
+    unit_warnings_done(&warnings);
+}
+
 static void warn(const struct reader *rd)
 {
     for (size_t i = 0; i < rd->others.count; i++) {
@@ -392,11 +444,14 @@ static void warn(const struct reader *rd)
     }
     for (size_t i = 0; i < rd->files->count; i++) {
         const struct apply_file *file = &rd->files->items[i];
-        _cleanup_(freep) char *other = file_warnings_neighbour(file);
+        _cleanup_(freep) char *other = neighbour_name(file);
 
-        file_warnings_print(file, other != NULL ? apply_files_find(rd->files, other) : NULL, rd->said);
+        local_file_warn(file->local, file->local->path, file->name, rd->said);
+        warn_of_jobs(file, other != NULL ? apply_files_find(rd->files, other) : NULL, rd->said);
     }
 }
+
+/* ---- all files ---- */
 
 int apply_files_read(struct apply_files *files, struct ctl *ctl, const struct strlist *args)
 {
