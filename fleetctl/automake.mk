@@ -133,6 +133,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/top.c \
 	fleetctl/verbs/top_table.c fleetctl/verbs/top_table.h \
 	fleetctl/verbs/verify.c \
+	fleetctl/verbs/version.c \
 	fleetctl/wait/failure_log.c fleetctl/wait/failure_log.h \
 	fleetctl/wait/interrupt.c fleetctl/wait/interrupt.h \
 	fleetctl/wait/remaining.c fleetctl/wait/remaining.h \

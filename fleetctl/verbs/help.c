@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* help and version. */
 #include <config.h>
 
 #include <stdio.h>
@@ -72,9 +71,9 @@ static void print_description(const struct verb *verb)
 
     if (mark != NULL) {
         fields = listing_describe(verb->listing);
-        text = whole = xasprintf("%.*s%s%s", (int)(mark - text), text, fields, mark + strlen(VERB_FIELDS));
+        whole = xasprintf("%.*s%s%s", (int)(mark - text), text, fields, mark + strlen(VERB_FIELDS));
     }
-    print_wrapped(text, TAB_COLUMN, TAB_COLUMN);
+    print_wrapped(whole != NULL ? whole : text, TAB_COLUMN, TAB_COLUMN);
 }
 
 static void print_verb(const struct verb *verb)
@@ -107,11 +106,5 @@ int verb_help(struct ctl *ctl, const struct strlist *args)
     if (verb == NULL)
         return ctl_usage("Unknown help topic [`%s`]. (fleetctl help lists the commands)", args->items[0]);
     print_verb(verb);
-    return CTL_EXIT_DONE;
-}
-
-int verb_version(struct ctl *ctl, const struct strlist *args)
-{
-    printf("fleetctl version %s\n", PACKAGE_VERSION);
     return CTL_EXIT_DONE;
 }
