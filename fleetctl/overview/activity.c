@@ -5,6 +5,7 @@
 
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/wait/unit_report.h"
+#include "units/active_state.h"
 #include "units/name.h"
 #include "units/requirements.h"
 
@@ -26,7 +27,8 @@ static enum activity reported_activity(const json_t *state)
 
     if (unit_report_has_failed(state))
         return ACTIVITY_FAILED;
-    if (streq(active, "active") || streq(active, "reloading") || streq(active, "deactivating"))
+    if (active_state_is_active_or_reloading(active_state_from_string(active)) ||
+        streq(active, "deactivating"))
         return ACTIVITY_RUNNING;
     if (streq(active, "activating"))
         return ACTIVITY_STARTING;
@@ -147,7 +149,7 @@ static json_t *count_copies(const struct overview *o)
             json_object_set_new(copies, name, json_object());
         add_to(json_object_get(copies, name), "reported", 1);
         add_to(json_object_get(copies, name), "active",
-               streq(active, "active") || streq(active, "reloading"));
+               active_state_is_active_or_reloading(active_state_from_string(active)));
         add_to(json_object_get(copies, name), "finished", reported_activity(state) == ACTIVITY_FINISHED);
     }
     return copies;

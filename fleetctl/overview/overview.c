@@ -8,6 +8,7 @@
 #include "fleetctl/output/listing.h"
 #include "fleetctl/overview/activity.h"
 #include "fleetctl/overview/problems.h"
+#include "units/active_state.h"
 
 #define ROWS_MAX        10  /* For one list. */
 #define RESTART_SHOWN_S 600 /* How long a restart by Restart= is listed. */
@@ -239,7 +240,8 @@ static void print_in_progress(const struct overview *o)
     JSON_FOREACH (state, o->states) {
         const char *active = ctl_api_text(state, "systemdActiveState");
 
-        if (streq(active, "activating") || streq(active, "deactivating") || streq(active, "reloading"))
+        if (streq(active, "activating") || streq(active, "deactivating") ||
+            active_state_from_string(active) == ACTIVE_STATE_RELOADING)
             strlist_take(&rows, xasprintf("%s is %s on %s", ctl_api_text(state, "name"), active,
                                           overview_hostname(o, ctl_api_text(state, "machineID"))));
     }

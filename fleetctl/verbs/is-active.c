@@ -13,6 +13,7 @@
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/unit_report.h"
 #include "fleetctl/wait/wait.h"
+#include "units/active_state.h"
 
 #define UNKNOWN "unknown"
 
@@ -105,7 +106,7 @@ static int read_unheard(struct question *q, struct err *err)
 /* Ranks a state. The worst state on any machine is the unit's. */
 static int gravity(const char *state)
 {
-    static const char *const order[] = {"active",       "reloading", "activating",
+    static const char *const order[] = {"active",       "reloading", "refreshing", "activating",
                                         "deactivating", "inactive",  "failed"};
 
     int i = STR_INDEX(order, state);
@@ -182,7 +183,7 @@ static void say_unheard(const struct question *q, const char *name)
 
 static bool is_active(const char *state)
 {
-    return streq(state, "active") || streq(state, "reloading");
+    return active_state_is_active_or_reloading(active_state_from_string(state));
 }
 
 static bool is_failed(const char *state)

@@ -22,6 +22,7 @@
 #include "fleetctl/output/timestamp.h"
 #include "fleetctl/overview/overview.h"
 #include "fleetctl/verbs.h"
+#include "units/active_state.h"
 #include "units/name.h"
 
 #define ANSWER_MS 10000 /* For the hosts' answers, besides the request timeout. */
@@ -79,7 +80,7 @@ static void print_active(const json_t *unit)
 {
     _cleanup_(freep) char *active = plain(unit, "activeState"), *sub = plain(unit, "subState"),
                           *result = plain(unit, "result");
-    const bool up = streq(active, "active") || streq(active, "reloading");
+    const bool up = active_state_is_active_or_reloading(active_state_from_string(active));
     const char *stamp = up                            ? "activeEnterTimestamp"
                         : streq(active, "activating") ? "inactiveExitTimestamp"
                                                       : "inactiveEnterTimestamp";
@@ -183,16 +184,14 @@ static void print_processes(const json_t *machine, const json_t *unit)
 /* Returns the dot that systemctl shows. */
 static const char *dot_of(const char *active)
 {
-    static const struct {
-        const char *active, *dot;
-    } dots[] = {
-        {"active", "●"}, {"activating", "●"}, {"deactivating", "●"}, {"reloading", "↻"}, {"failed", "×"},
-    };
-
-    for (size_t i = 0; i < ARRAY_SIZE(dots); i++)
-        if (streq(active, dots[i].active))
-            return dots[i].dot;
-    return "○";
+    switch (active_state_from_string(active)) {
+    case ACTIVE_STATE_ACTIVE:
+    case ACTIVE_STATE_ACTIVATING:
+    case ACTIVE_STATE_DEACTIVATING: return "●";
+    case ACTIVE_STATE_RELOADING: return "↻";
+    case ACTIVE_STATE_FAILED: return "×";
+    default: return "○";
+    }
 }
 
 static void print_head(struct ctl *ctl, const json_t *answer, const json_t *machine, const json_t *unit)
@@ -370,7 +369,8 @@ static int code_of(const json_t *answer)
         const char *active = ctl_api_text(json_object_get(machine, "unit"), "activeState");
         const bool failed = ctl_api_text(machine, "error")[0] != '\0';
 
-        if (!streq(active, "active") && !streq(active, "reloading") && !(failed && active[0] == '\0'))
+        if (!active_state_is_active_or_reloading(active_state_from_string(active)) &&
+            !(failed && active[0] == '\0'))
             code = CTL_EXIT_NOT_ACTIVE;
         else if (failed && code == CTL_EXIT_DONE)
             code = CTL_EXIT_FAILED;

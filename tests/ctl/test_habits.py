@@ -356,3 +356,15 @@ def test_status_of_the_cluster_counts_what_units_do(b: Bench) -> None:
     b.expect(["status"], 0, ["State: running\n", "Machines: 3, 1 draining (node1)\n",
                              "Voters: 3 (survives the loss of 1), leader: node1\n",
                              "Units: 1 running, 1 starting, 1 stopped, 1 inactive\n"], "")
+
+
+def test_a_refreshing_unit_is_active(b: Bench) -> None:
+    b.fake.add("a.service", SERVICE, "launched", machine="a" * 32)
+    b.fake.states = [{"name": "a.service", "machineID": "a" * 32, "systemdActiveState": "refreshing"}]
+    b.fake.hosts["a.service"] = [{**ONE, "unit": {"activeState": "refreshing"}}]
+    b.fake.on("GET", "/members", json={"members": []})
+    b.expect(["is-active", "a"], 0, "refreshing\n", "")
+    b.expect(["status", "a"], 0, ["Active: refreshing"], "")
+    b.expect(["status"], 0, ["Units: 1 running\n", "a.service is refreshing on "], "")
+    b.fake.states.append({"name": "a.service", "machineID": "b" * 32, "systemdActiveState": "failed"})
+    b.expect(["is-failed", "a"], 0, "failed\n", "")
