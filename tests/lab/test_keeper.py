@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The lease keeper on a host that was paused, or that is slow."""
+"""The lease keeper on a host that was paused or upgraded, or that is slow."""
 
 from __future__ import annotations
 
 from fleet import Cluster, write_service
 from lab import Host, wait_until
+from test_leases import start_all
 from testing import lab_test
-from witness import lives, wait_once_each
+from witness import lives, of_host, wait_once_each
 
 # Keeps the lease from ending, as a clock does that stands still while its virtual machine is paused.
 PAUSED_CLOCK = """
@@ -62,3 +63,21 @@ def test_the_lease_ends_without_a_bound_unit(cluster: Cluster) -> None:
     [host] = cluster.hosts
     set_lease(host, 2)
     assert host.run(["/usr/libexec/fleet-lease"], check=False).returncode == 1
+
+
+@lab_test(conf={"agent_ttl": "60s"}, deadline_s=60)  # The lease must outlast the stop of fleetd.
+def test_a_drop_in_of_an_older_fleetd(cluster: Cluster) -> None:
+    """What runs since before an upgrade is to stop as thoroughly as what is started after it."""
+    before = start_all(cluster, service={"KillMode": "none"})
+    one = cluster.hosts[0]
+    [unit, *_] = sorted(of_host(before, one))
+    path = f"/run/systemd/system/{unit}.d/50-fleet.conf"
+    older = "".join(line.replace(" form=2", "") + "\n" for line in one.read(path).splitlines()
+                    if not line.startswith(("KillMode", "FinalKillSignal")))
+    one.systemctl("stop", "fleetd")  # One that runs would put it right.
+    one.write(path, older)
+    one.systemctl("daemon-reload")
+    assert one.show(unit, "KillMode") == "none"  # Else this test shows nothing.
+    one.systemctl("start", "fleetd")
+    wait_until(lambda: one.show(unit, "KillMode"), 20, "systemd to know better", accept=lambda mode: mode == "control-group")
+    assert lives(cluster.hosts, "leased@*") == before

@@ -232,24 +232,6 @@ def test_a_stop_that_would_leave_processes(cluster: Cluster) -> None:
             assert_alone(cluster.hosts, [f"worker-{unit}" for unit in before])
 
 
-@lab_test(deadline_s=60)
-def test_a_drop_in_of_an_older_fleetd(cluster: Cluster) -> None:
-    """What runs since before an upgrade is to stop as thoroughly as what is started after it."""
-    before = start_all(cluster, service={"KillMode": "none"})
-    one = cluster.hosts[0]
-    [unit, *_] = sorted(of_host(before, one))
-    path = f"/run/systemd/system/{unit}.d/50-fleet.conf"
-    older = "".join(line.replace(" form=2", "") + "\n" for line in one.read(path).splitlines()
-                    if not line.startswith(("KillMode", "FinalKillSignal")))
-    one.systemctl("stop", "fleetd")  # One that runs would put it right.
-    one.write(path, older)
-    one.systemctl("daemon-reload")
-    assert one.show(unit, "KillMode") == "none"  # Else this test shows nothing.
-    one.systemctl("start", "fleetd")
-    wait_until(lambda: one.show(unit, "KillMode"), 20, "systemd to know better", accept=lambda mode: mode == "control-group")
-    assert lives(cluster.hosts, "leased@*") == before
-
-
 @lab_test(deadline_s=60, long=True)
 def test_many_at_once_need_no_reload(cluster: Cluster) -> None:
     """The token is new with every start, and systemd has to read it; but a reload for it would take its time."""
