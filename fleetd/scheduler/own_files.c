@@ -51,8 +51,7 @@ static bool is_assigned(const struct scheduler *scheduler, const struct host *ho
 static bool is_to_prepare(const struct scheduler *scheduler, const struct host *host,
                           const struct manifest *manifest)
 {
-    for (const struct prepare_request *request = prepare_request_first(scheduler); request != NULL;
-         request = request->hh.next) {
+    NAME_MAP_FOREACH (const struct prepare_request, request, scheduler_requests(scheduler)) {
         const struct registry_unit *unit =
             streq(request->machine_id, host->id) ? registry_unit(scheduler->registry, request->unit) : NULL;
 

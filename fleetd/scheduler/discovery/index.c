@@ -339,50 +339,40 @@ static void remove_watch(struct scheduler *scheduler, struct service_watch *watc
 {
     struct service *service = watch->service;
 
-    HASH_DEL(watch->watcher->watches, watch);
-    watch->watcher->count--;
     DL_DELETE(service->watches, watch);
-    service->watch_count--;
-    free(watch);
+    name_map_remove(&watch->watcher->watches, watch);
     service_release(scheduler, service);
 }
 
 bool service_watch(struct scheduler *scheduler, struct service_watcher *watcher, const char *name)
 {
-    struct service_watch *watch;
+    struct service_watch *watch = name_map_get(&watcher->watches, name);
 
-    HASH_FIND_STR(watcher->watches, name, watch);
-    if (watch != NULL) {
-        watch->answered = false;
-        list(scheduler, watch->service);
-        return true;
+    if (watch == NULL) {
+        if (name_map_count(&watcher->watches) >= SERVICES_WATCHED_MAX)
+            return false;
+        watch = NAME_MAP_ENSURE(&watcher->watches, name, struct service_watch);
+        watch->watcher = watcher;
+        watch->service = service_get(scheduler, name);
+        DL_APPEND(watch->service->watches, watch);
     }
-    if (watcher->count >= SERVICES_WATCHED_MAX)
-        return false;
-    watch = NEW0(struct service_watch);
-    watch->watcher = watcher;
-    watch->service = service_get(scheduler, name);
-    HASH_ADD_KEYPTR(hh, watcher->watches, watch->service->name, strlen(name), watch);
-    watcher->count++;
-    DL_APPEND(watch->service->watches, watch);
-    watch->service->watch_count++;
+    watch->answered = false;
     list(scheduler, watch->service);
     return true;
 }
 
 void service_unwatch(struct scheduler *scheduler, struct service_watcher *watcher, const char *name)
 {
-    struct service_watch *watch;
+    struct service_watch *watch = name_map_get(&watcher->watches, name);
 
-    HASH_FIND_STR(watcher->watches, name, watch);
     if (watch != NULL)
         remove_watch(scheduler, watch);
 }
 
 static void forget_watcher(struct scheduler *scheduler, struct service_watcher *watcher)
 {
-    while (watcher->watches != NULL)
-        remove_watch(scheduler, watcher->watches);
+    NAME_MAP_FOREACH (struct service_watch, watch, &watcher->watches)
+        remove_watch(scheduler, watch);
     strbuf_done(&watcher->answer);
     name_map_remove(&scheduler->services->watchers, watcher);
 }

@@ -42,10 +42,9 @@ struct service_link {
 
 struct service_watcher {
     uint64_t session_id;
-    struct service_watch *watches; /* By name. */
-    size_t count;
-    bool knows_domain;    /* It has got the present domain of the cluster. */
-    struct strbuf answer; /* Encoded records that it is to get at the end of the turn. */
+    struct name_map watches; /* Of struct service_watch. */
+    bool knows_domain;       /* It has got the present domain of the cluster. */
+    struct strbuf answer;    /* Encoded records that it is to get at the end of the turn. */
 };
 
 struct service_watch {
@@ -53,14 +52,12 @@ struct service_watch {
     struct service_watcher *watcher;
     bool answered;                     /* The machine has got a record. */
     struct service_watch *prev, *next; /* The next machine that watches the same name. */
-    UT_hash_handle hh;
 };
 
 struct service {
     const char *name;
     struct service_link *announcers, *needers;
     struct service_watch *watches;
-    size_t watch_count;
     bool active;     /* It has an active instance. */
     char *variables; /* As scheduler_review_variables() saw them last; NULL: it did not. */
     /* The record that the machines have got last, as an encoded ServiceRecords message; NULL: none was sent.

@@ -26,13 +26,12 @@ struct problem_change {
     struct registry_problem *problem;
     bool ended;
     bool in_flight; /* The registry may change, so this is kept even if it agrees now. */
-    UT_hash_handle hh;
 };
 
 struct notes {
     struct registry_event *events; /* Oldest first. */
     size_t event_count, events_in_flight;
-    struct problem_change *changes; /* Oldest first. */
+    struct name_map changes; /* Oldest first. */
     uint64_t omitted, omitted_in_flight, omitted_due_ms;
     uint64_t next_ms; /* The earliest time for the next command. */
 };
@@ -110,32 +109,16 @@ static void remove_events(struct notes *notes, size_t count)
 
 /* ---- problems ---- */
 
-static struct problem_change *find_change(const struct notes *notes, const char *kind, const char *unit,
-                                          const char *machine_id)
-{
-    _cleanup_(freep) char *key = registry_problem_key(kind, unit, machine_id);
-    struct problem_change *change;
-
-    HASH_FIND_STR(notes->changes, key, change);
-    return change;
-}
-
 static void remove_change(struct notes *notes, struct problem_change *change)
 {
-    HASH_DEL(notes->changes, change);
     registry_problem_free(change->problem);
-    free(change);
-}
-
-static const struct registry_problem *find_stored(const struct scheduler *scheduler,
-                                                  const struct registry_problem *problem)
-{
-    return registry_problem(scheduler->registry, problem->kind, problem->unit, problem->machine_id);
+    name_map_remove(&notes->changes, change);
 }
 
 static bool is_recorded(const struct scheduler *scheduler, const struct registry_problem *problem, bool ended)
 {
-    const struct registry_problem *stored = find_stored(scheduler, problem);
+    const struct registry_problem *stored =
+        registry_problem(scheduler->registry, problem->kind, problem->unit, problem->machine_id);
 
     return ended ? stored == NULL : stored != NULL && stored->severity == problem->severity;
 }
@@ -143,7 +126,8 @@ static bool is_recorded(const struct scheduler *scheduler, const struct registry
 static void queue_change(struct scheduler *scheduler, const struct registry_problem *problem, bool ended)
 {
     struct notes *notes = scheduler->notes;
-    struct problem_change *change = find_change(notes, problem->kind, problem->unit, problem->machine_id);
+    _cleanup_(freep) char *key = registry_problem_key(problem->kind, problem->unit, problem->machine_id);
+    struct problem_change *change = name_map_get(&notes->changes, key);
     const bool in_flight = change != NULL && change->in_flight;
 
     if (change != NULL && change->ended == ended && change->problem->severity == problem->severity)
@@ -152,13 +136,12 @@ static void queue_change(struct scheduler *scheduler, const struct registry_prob
         remove_change(notes, change);
     if (!in_flight && is_recorded(scheduler, problem, ended))
         return;
-    change = NEW0(struct problem_change);
+    change = NAME_MAP_ENSURE(&notes->changes, key, struct problem_change);
     change->problem = registry_problem_copy(problem);
     change->ended = ended;
     change->in_flight = in_flight;
     if (change->problem->since_wall_ms == 0)
         change->problem->since_wall_ms = scheduler_wall_ms(scheduler);
-    HASH_ADD_KEYPTR(hh, notes->changes, change->problem->key, strlen(change->problem->key), change);
 }
 
 void scheduler_problem_begins(struct scheduler *scheduler, const struct registry_problem *problem)
@@ -180,7 +163,8 @@ void scheduler_problem_ends(struct scheduler *scheduler, const char *kind, const
 uint64_t scheduler_problem_since(const struct scheduler *scheduler, const char *kind, const char *unit,
                                  const char *machine_id)
 {
-    const struct problem_change *change = find_change(scheduler->notes, kind, unit, machine_id);
+    _cleanup_(freep) char *key = registry_problem_key(kind, unit, machine_id);
+    const struct problem_change *change = name_map_get(&scheduler->notes->changes, key);
     const struct registry_problem *stored = registry_problem(scheduler->registry, kind, unit, machine_id);
 
     if (change != NULL && change->ended)
@@ -227,9 +211,9 @@ static void add_problems(struct scheduler *scheduler, bool of_units, Fleet__Note
 {
     size_t space = registry_problem_space(scheduler->registry, of_units);
 
-    for (struct problem_change *change = scheduler->notes->changes;
+    for (struct problem_change *change = name_map_first(&scheduler->notes->changes);
          change != NULL && body->n_events + body->n_problems < NOTES_PER_COMMAND_MAX;
-         change = change->hh.next) {
+         change = name_map_next(change)) {
         const struct registry_problem *problem = change->problem;
 
         if ((problem->unit[0] != '\0') != of_units)
@@ -265,7 +249,6 @@ void scheduler_propose_notes(struct scheduler *scheduler, struct effects *out)
 void scheduler_end_notes(struct scheduler *scheduler, bool applied, struct effects *out)
 {
     struct notes *notes = scheduler->notes;
-    struct problem_change *change, *next;
 
     if (applied) {
         remove_events(notes, notes->events_in_flight);
@@ -273,7 +256,7 @@ void scheduler_end_notes(struct scheduler *scheduler, bool applied, struct effec
     }
     notes->events_in_flight = 0;
     notes->omitted_in_flight = 0;
-    HASH_ITER (hh, notes->changes, change, next) {
+    NAME_MAP_FOREACH (struct problem_change, change, &notes->changes) {
         if (!change->in_flight)
             continue;
         change->in_flight = false;
@@ -286,14 +269,11 @@ uint64_t scheduler_notes_deadline_ms(const struct scheduler *scheduler)
 {
     const struct notes *notes = scheduler->notes;
     const uint64_t retry_ms = proposal_next_ms(&scheduler->proposals[PROPOSAL_NOTES]);
-    const uint64_t next_ms = later_ms(retry_ms, notes->next_ms);
+    const uint64_t next_ms = later_ms(scheduler->now_ms, later_ms(retry_ms, notes->next_ms));
 
-    if (notes->events != NULL || notes->changes != NULL ||
-        (notes->omitted > 0 && notes->omitted_due_ms <= scheduler->now_ms))
-        return later_ms(next_ms, scheduler->now_ms);
-    if (notes->omitted == 0)
-        return UINT64_MAX;
-    return later_ms(next_ms, notes->omitted_due_ms);
+    if (notes->events != NULL || name_map_count(&notes->changes) > 0)
+        return next_ms;
+    return notes->omitted > 0 ? later_ms(next_ms, notes->omitted_due_ms) : UINT64_MAX;
 }
 
 void scheduler_init_notes(struct scheduler *scheduler)
@@ -306,7 +286,7 @@ void scheduler_forget_notes(struct scheduler *scheduler)
     struct notes *notes = scheduler->notes;
 
     remove_events(notes, notes->event_count);
-    while (notes->changes != NULL)
-        remove_change(notes, notes->changes);
+    NAME_MAP_FOREACH (struct problem_change, change, &notes->changes)
+        remove_change(notes, change);
     free(notes);
 }

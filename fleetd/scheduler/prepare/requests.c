@@ -15,16 +15,16 @@
 #define DIGESTS_MAX 3u
 
 struct prepare_requests {
-    struct prepare_request *items; /* By key. */
+    struct name_map items; /* By key. */
     struct effects unsent;
 };
 
-const struct prepare_request *prepare_request_first(const struct scheduler *scheduler)
+const struct name_map *scheduler_requests(const struct scheduler *scheduler)
 {
-    return scheduler->requests->items;
+    return &scheduler->requests->items;
 }
 
-static char *key_of(const char *unit, const char *machine_id)
+char *copy_key(const char *unit, const char *machine_id)
 {
     return machine_id[0] != '\0' ? xasprintf("%s %s", unit, machine_id) : xstrdup(unit);
 }
@@ -32,12 +32,11 @@ static char *key_of(const char *unit, const char *machine_id)
 struct prepare_request *prepare_request_find(const struct scheduler *scheduler, const char *unit,
                                              const char *machine_id)
 {
-    _cleanup_(freep) char *key = scheduler->requests->items != NULL ? key_of(unit, machine_id) : NULL;
-    struct prepare_request *request = NULL;
+    _cleanup_(freep) char *key = machine_id[0] != '\0' && name_map_count(&scheduler->requests->items) > 0
+                                     ? copy_key(unit, machine_id)
+                                     : NULL;
 
-    if (key != NULL)
-        HASH_FIND_STR(scheduler->requests->items, key, request);
-    return request;
+    return name_map_get(&scheduler->requests->items, key != NULL ? key : unit);
 }
 
 static struct prepare_request *find_on(const struct scheduler *scheduler, const char *unit,
@@ -76,11 +75,9 @@ static void queue(struct scheduler *scheduler, const struct prepare_request *req
 
 static void request_free(struct scheduler *scheduler, struct prepare_request *request)
 {
-    HASH_DEL(scheduler->requests->items, request);
-    free(request->key);
     free(request->unit);
     free(request->text);
-    free(request);
+    name_map_remove(&scheduler->requests->items, request);
 }
 
 void prepare_request_end(struct scheduler *scheduler, struct prepare_request *request)
@@ -98,7 +95,8 @@ struct prepare_request *prepare_request_make(struct scheduler *scheduler, const 
                                              uint64_t since)
 {
     const char *scope = unit->requirements->global ? host->id : "";
-    struct prepare_request *request = prepare_request_find(scheduler, unit->name, scope);
+    _cleanup_(freep) char *key = copy_key(unit->name, scope);
+    struct prepare_request *request = name_map_get(&scheduler->requests->items, key);
 
     if (prepare_request_is_for(request, host, hash) && request->since == since)
         return request;
@@ -108,9 +106,8 @@ struct prepare_request *prepare_request_make(struct scheduler *scheduler, const 
         prepare_request_end(scheduler, request);
     if (host->session_id == 0 || host->share_held)
         return NULL;
-    request = NEW0(struct prepare_request);
+    request = NAME_MAP_ENSURE(&scheduler->requests->items, key, struct prepare_request);
     *request = (struct prepare_request){
-        .key = key_of(unit->name, scope),
         .unit = xstrdup(unit->name),
         .since = since,
         .session_id = host->session_id,
@@ -119,7 +116,6 @@ struct prepare_request *prepare_request_make(struct scheduler *scheduler, const 
     };
     memcpy(request->machine_id, host->id, sizeof request->machine_id);
     memcpy(request->hash, hash, sizeof request->hash);
-    HASH_ADD_KEYPTR(hh, scheduler->requests->items, request->key, strlen(request->key), request);
     queue(scheduler, request, request->number);
     return request;
 }
@@ -134,8 +130,7 @@ void prepare_request_repeat(struct scheduler *scheduler, const struct host *host
 
 void prepare_requests_repeat(struct scheduler *scheduler)
 {
-    for (const struct prepare_request *request = scheduler->requests->items; request != NULL;
-         request = request->hh.next) {
+    NAME_MAP_FOREACH (const struct prepare_request, request, &scheduler->requests->items) {
         const struct host *host = host_find(scheduler->hosts, request->machine_id);
 
         if (host != NULL)
@@ -208,8 +203,8 @@ void scheduler_init_requests(struct scheduler *scheduler)
 
 void scheduler_forget_requests(struct scheduler *scheduler)
 {
-    while (scheduler->requests->items != NULL)
-        request_free(scheduler, scheduler->requests->items);
+    NAME_MAP_FOREACH (struct prepare_request, request, &scheduler->requests->items)
+        request_free(scheduler, request);
     effects_done(&scheduler->requests->unsent);
     free(scheduler->requests);
 }

@@ -13,7 +13,7 @@ enum request_state {
 };
 
 struct prepare_request {
-    char *key, *unit;
+    char *unit;
     char machine_id[MACHINE_ID_SIZE];
     char hash[UNIT_HASH_SIZE];
     uint64_t since;      /* Of a rollout's request: registry_revision.since. Of a move's: 0. */
@@ -23,11 +23,12 @@ struct prepare_request {
     unsigned update_count, digest_count;
     char *text;      /* The progress, or the reason of the failure; never NULL. */
     bool is_avoided; /* The unit avoids the machine because of this failure. */
-    UT_hash_handle hh;
 };
 
-const struct prepare_request *
-prepare_request_first(const struct scheduler *scheduler); /* NULL: there is none. */
+/* The key of a unit's request, and of its watch in a rollout. The caller owns it. */
+char *copy_key(const char *unit, const char *machine_id);
+const struct name_map *scheduler_requests(const struct scheduler *scheduler); /* By that key. */
+
 /* 'machine_id': of a global unit; otherwise "". NULL: there is none. */
 struct prepare_request *prepare_request_find(const struct scheduler *scheduler, const char *unit,
                                              const char *machine_id);

@@ -16,23 +16,15 @@
 
 struct subject *subject_find(const struct problems *problems, enum subject_type type, const char *name)
 {
-    struct subject *subject;
-
-    HASH_FIND_STR(problems->subjects[type], name, subject);
-    return subject;
+    return name_map_get(&problems->subjects[type], name);
 }
 
 struct subject *subject_get(struct problems *problems, enum subject_type type, const char *name)
 {
-    struct subject *subject = subject_find(problems, type, name);
+    struct subject *subject = NAME_MAP_ENSURE(&problems->subjects[type], name, struct subject);
 
-    if (subject != NULL)
-        return subject;
-    subject = NEW0(struct subject);
-    subject->type = type;
-    subject->name = xstrdup(name);
-    subject->queue = QUEUE_COUNT;
-    HASH_ADD_KEYPTR(hh, problems->subjects[type], subject->name, strlen(subject->name), subject);
+    if (subject->name == NULL)
+        *subject = (struct subject){.type = type, .name = name_map_name(subject), .queue = QUEUE_COUNT};
     return subject;
 }
 
@@ -41,9 +33,7 @@ static void subject_free(struct problems *problems, struct subject *subject)
     while (subject->tracked != NULL)
         tracked_remove(problems, subject, subject->tracked);
     name_map_done(&subject->restarts, NULL);
-    HASH_DEL(problems->subjects[subject->type], subject);
-    free(subject->name);
-    free(subject);
+    name_map_remove(&problems->subjects[subject->type], subject);
 }
 
 void subject_release(struct problems *problems, struct subject *subject)
@@ -183,7 +173,7 @@ void tracked_remove(struct problems *problems, struct subject *subject, struct t
 void problems_free(struct problems *problems)
 {
     for (size_t type = 0; type < SUBJECT_TYPE_COUNT; type++)
-        while (problems->subjects[type] != NULL)
-            subject_free(problems, problems->subjects[type]);
+        NAME_MAP_FOREACH (struct subject, subject, &problems->subjects[type])
+            subject_free(problems, subject);
     free(problems);
 }

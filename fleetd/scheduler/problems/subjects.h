@@ -55,7 +55,7 @@ struct restarts {
 
 struct subject {
     enum subject_type type;
-    char *name; /* Of a machine: its id. */
+    const char *name; /* Of a machine: its id. */
     struct tracked *tracked;
     struct name_map restarts; /* By machine id. */
     uint64_t generation;      /* Of a unit, at its last examination. */
@@ -67,11 +67,10 @@ struct subject {
     /* A unit is in the list 'affected' of the machine from whose absence it suffers. */
     struct subject *absent_machine, *affected, *affected_prev, *affected_next;
     size_t affected_count;
-    UT_hash_handle hh;
 };
 
 struct problems {
-    struct subject *subjects[SUBJECT_TYPE_COUNT];
+    struct name_map subjects[SUBJECT_TYPE_COUNT];
     struct subject *queues[QUEUE_COUNT];
     struct budget budget;
     struct problem *open[PROBLEM_KIND_COUNT];

@@ -16,10 +16,7 @@ static const struct budget_rate rate = {.burst = 10000, .refill_ms = 100};
 
 struct rollout_view *agenda_find_view(const struct scheduler *scheduler, const char *unit)
 {
-    struct rollout_view *view;
-
-    HASH_FIND_STR(scheduler->rollouts->views, unit, view);
-    return view;
+    return name_map_get(&scheduler->rollouts->views, unit);
 }
 
 void agenda_add(struct scheduler *scheduler, struct rollout_view *view, uint64_t due_ms)
@@ -112,7 +109,7 @@ void agenda_take_due(struct scheduler *scheduler, struct name_set *ret)
     struct rollouts *rollouts = scheduler->rollouts;
     const uint64_t now_ms = scheduler->now_ms;
 
-    if (rollouts->views == NULL && registry_first_rollout(scheduler->registry) == NULL)
+    if (name_map_count(&rollouts->views) == 0 && registry_first_rollout(scheduler->registry) == NULL)
         return;
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         read_mark(scheduler, mark, ret);
@@ -122,9 +119,9 @@ void agenda_take_due(struct scheduler *scheduler, struct name_set *ret)
         review_unplaced(scheduler, &rollouts->unplaced);
     if (scheduler->marks.all_placed)
         review_unplaced(scheduler, &rollouts->placing);
-    for (struct rollout_view *view = rollouts->due_ms != UINT64_MAX ? rollouts->views : NULL; view != NULL;
-         view = view->hh.next)
-        agenda_add(scheduler, view, rollouts->due_ms);
+    if (rollouts->due_ms != UINT64_MAX)
+        NAME_MAP_FOREACH (struct rollout_view, view, &rollouts->views)
+            agenda_add(scheduler, view, rollouts->due_ms);
     NAME_SET_FOREACH (entry, ret)
         timetable_remove(&rollouts->agenda, entry->name);
     while (agenda_deadline_ms(scheduler) <= now_ms) {

@@ -4,11 +4,6 @@
 #include "fleetd/scheduler/rollouts/deadline.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
-static void ask_again(const struct review *r, uint64_t due_ms)
-{
-    r->scheduler->rollouts->due_ms = earlier_ms(r->scheduler->rollouts->due_ms, due_ms);
-}
-
 /* How long the rollout may get no further in all. */
 static uint64_t limit_ms(const struct review *r)
 {
@@ -33,7 +28,7 @@ bool rollout_is_stuck(const struct review *r, uint64_t *ret_ms)
         limit = view->before_ms + r->scheduler->ttl_ms;
     due_ms = view->changed_ms + limit - view->before_ms;
     *ret_ms = limit;
-    ask_again(r, due_ms);
+    review_again_at(r, due_ms);
     return r->scheduler->now_ms >= due_ms;
 }
 
@@ -54,6 +49,6 @@ bool rollout_needs_note(const struct review *r, uint64_t *ret_ms)
     while (next_note_ms(noted_ms) <= own_ms)
         noted_ms = next_note_ms(noted_ms);
     *ret_ms = r->view->before_ms + noted_ms;
-    ask_again(r, r->view->changed_ms + next_note_ms(noted_ms));
+    review_again_at(r, r->view->changed_ms + next_note_ms(noted_ms));
     return *ret_ms != r->rollout->stalled_ms;
 }

@@ -21,15 +21,10 @@
  * generation's. Later it may be the reason why the machine cannot carry out the update. */
 #define EARLIER_ERROR_MS 5000u
 
-static char *key_of(const char *unit, const char *machine_id)
-{
-    return machine_id[0] != '\0' ? xasprintf("%s %s", unit, machine_id) : xstrdup(unit);
-}
-
 const struct instance_watch *instance_watch_find(const struct scheduler *scheduler, const char *unit,
                                                  const char *machine_id)
 {
-    _cleanup_(freep) char *key = machine_id[0] != '\0' ? key_of(unit, machine_id) : NULL;
+    _cleanup_(freep) char *key = machine_id[0] != '\0' ? copy_key(unit, machine_id) : NULL;
 
     return scheduler_watch_of(scheduler, key != NULL ? key : unit);
 }
@@ -38,15 +33,15 @@ struct instance_watch *instance_watch_get(struct scheduler *scheduler, const cha
                                           const char *machine_id)
 {
     struct instance_watch *watch = (struct instance_watch *)instance_watch_find(scheduler, unit, machine_id);
+    _cleanup_(freep) char *key = watch == NULL ? copy_key(unit, machine_id) : NULL;
 
     if (watch != NULL)
         return watch;
-    watch = NEW0(struct instance_watch);
-    watch->key = key_of(unit, machine_id);
+    watch = NAME_MAP_ENSURE(&scheduler->rollouts->watches, key, struct instance_watch);
+    watch->key = name_map_name(watch);
     watch->why = xstrdup("");
     watch->state = INSTANCE_AWAY; /* Nothing is known of it yet. */
     watch->stale = true;
-    HASH_ADD_KEYPTR(hh, scheduler->rollouts->watches, watch->key, strlen(watch->key), watch);
     scheduler_outdate(scheduler, unit);
     return watch;
 }
@@ -61,13 +56,6 @@ void instance_watch_set_unproven(struct scheduler *scheduler, struct instance_wa
         timetable_add(&scheduler->moves.handovers, watch->key, scheduler->now_ms);
 }
 
-void instance_watch_free(struct instance_watch *watch)
-{
-    free(watch->key);
-    free(watch->why);
-    free(watch);
-}
-
 void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *watch)
 {
     struct prepare_request *request = prepare_request_find(scheduler, watch->key, ""); /* It has that key. */
@@ -77,8 +65,8 @@ void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *w
     instance_watch_set_unproven(scheduler, watch, false);
     scheduler_outdate(scheduler, watch->key);
     DL_DELETE(watch->view->watches, watch);
-    HASH_DEL(scheduler->rollouts->watches, watch);
-    instance_watch_free(watch);
+    free(watch->why);
+    name_map_remove(&scheduler->rollouts->watches, watch);
 }
 
 static void set_state(struct instance_watch *watch, enum instance_state state, char *why)

@@ -26,7 +26,6 @@ const struct instance_watch *instance_watch_find(const struct scheduler *schedul
                                                  const char *machine_id);
 void instance_watch_set_unproven(struct scheduler *scheduler, struct instance_watch *watch, bool unproven);
 void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *watch);
-void instance_watch_free(struct instance_watch *watch); /* Only its memory. */
 
 /* Whether some machine runs the unit: during a handover that need not be its own one. */
 bool instance_runs(const struct scheduler *scheduler, const struct registry_unit *unit);

@@ -15,6 +15,11 @@
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/rollouts/tied_updates.h"
 
+void review_again_at(const struct review *r, uint64_t due_ms)
+{
+    r->scheduler->rollouts->due_ms = earlier_ms(r->scheduler->rollouts->due_ms, due_ms);
+}
+
 static struct instance_watch *observe(struct review *r, const struct instance *instance,
                                       const char *machine_id, bool changed)
 {
@@ -31,7 +36,7 @@ static struct instance_watch *observe(struct review *r, const struct instance *i
     if (changed || watch->stale || watch->outdated != instance->outdated ||
         watch->since != r->rollout->since || r->scheduler->now_ms >= watch->due_ms)
         instance_watch_update(r->scheduler, r->rollout, r->view->policy.watch_ms, instance, watch);
-    r->scheduler->rollouts->due_ms = earlier_ms(r->scheduler->rollouts->due_ms, watch->due_ms);
+    review_again_at(r, watch->due_ms);
     return watch;
 }
 

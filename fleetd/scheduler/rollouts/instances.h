@@ -21,4 +21,5 @@ struct review {
 void review_instances(struct review *r);
 /* Makes those wait that are updated together with others (tied_updates.h). These must have been observed. */
 void review_ties(struct review *r);
+void review_again_at(const struct review *r, uint64_t due_ms); /* At the latest. */
 void review_done(struct review *r);

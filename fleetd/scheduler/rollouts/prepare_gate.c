@@ -142,7 +142,8 @@ void rollout_review_requests(const struct review *r)
     const bool asks_all =
         r->view->prepare_ms != 0 && r->rollout->state == ROLLOUT_RUNNING && has_prepared_instance(r);
 
-    for (size_t i = 0; i < r->count && (asks_all || prepare_request_first(r->scheduler) != NULL); i++) {
+    for (size_t i = 0; i < r->count && (asks_all || name_map_count(scheduler_requests(r->scheduler)) > 0);
+         i++) {
         const struct rollout_instance *instance = &r->instances[i];
         const struct host *host = asks_all ? find_host(r, instance) : NULL;
         struct prepare_request *request = find_request(r, instance);

@@ -47,48 +47,36 @@ static void read_policy(struct rollout_view *view, const struct registry_content
     view->prepare_ms = requirements->prepare.needed ? prepare_timeout_ms(&requirements->prepare) : 0;
 }
 
-static void view_free(struct rollout_view *view)
-{
-    free(view->waits_for);
-    free(view->unit);
-    free(view);
-}
-
 static void remove_view(struct scheduler *scheduler, struct rollout_view *view)
 {
     while (view->watches != NULL)
         instance_watch_remove(scheduler, view->watches);
     timetable_remove(&scheduler->rollouts->agenda, view->unit);
-    HASH_DEL(scheduler->rollouts->views, view);
-    view_free(view);
+    free(view->waits_for);
+    name_map_remove(&scheduler->rollouts->views, view);
 }
 
 static struct rollout_view *get_view(struct scheduler *scheduler, const struct registry_unit *unit,
                                      const struct registry_revision *rollout)
 {
-    struct rollout_view *view = agenda_find_view(scheduler, unit->name);
-    struct instance_watch *watches = NULL;
+    struct rollout_view *view = NAME_MAP_ENSURE(&scheduler->rollouts->views, unit->name, struct rollout_view);
 
-    if (view != NULL && view->revision == rollout->number && view->since == rollout->since)
+    if (view->unit != NULL && view->revision == rollout->number && view->since == rollout->since)
         return view;
-    if (view != NULL) {
-        watches = TAKE_PTR(view->watches);
-        remove_view(scheduler, view);
-    }
-    view = NEW0(struct rollout_view);
-    view->watches = watches;
-    for (struct instance_watch *watch = watches; watch != NULL; watch = watch->next)
-        watch->view = view;
-    view->all_stale = true;
-    view->unit = xstrdup(unit->name);
-    view->revision = rollout->number;
-    view->since = rollout->since;
+    timetable_remove(&scheduler->rollouts->agenda, unit->name);
+    free(view->waits_for);
+    *view = (struct rollout_view){
+        .unit = name_map_name(view),
+        .revision = rollout->number,
+        .since = rollout->since,
+        .watches = view->watches,
+        .all_stale = true,
+        .best = rollout->good,
+        .changed_ms = scheduler->now_ms,
+        .before_ms = rollout->stalled_ms,
+        .waits_for = xstrdup(""),
+    };
     read_policy(view, rollout->content);
-    view->best = rollout->good;
-    view->changed_ms = scheduler->now_ms;
-    view->before_ms = rollout->stalled_ms;
-    view->waits_for = xstrdup("");
-    HASH_ADD_KEYPTR(hh, scheduler->rollouts->views, view->unit, strlen(view->unit), view);
     return view;
 }
 
@@ -100,8 +88,12 @@ void scheduler_init_rollouts(struct scheduler *scheduler)
 
 void scheduler_forget_rollouts(struct scheduler *scheduler)
 {
-    HASH_FREE_ALL(scheduler->rollouts->watches, instance_watch_free);
-    HASH_FREE_ALL(scheduler->rollouts->views, view_free);
+    NAME_MAP_FOREACH (struct instance_watch, watch, &scheduler->rollouts->watches)
+        free(watch->why);
+    name_map_done(&scheduler->rollouts->watches, NULL);
+    NAME_MAP_FOREACH (struct rollout_view, view, &scheduler->rollouts->views)
+        free(view->waits_for);
+    name_map_done(&scheduler->rollouts->views, NULL);
     timetable_done(&scheduler->rollouts->agenda);
     name_set_done(&scheduler->rollouts->linked);
     name_set_done(&scheduler->rollouts->unstepped);
@@ -478,8 +470,7 @@ static bool gathers(const struct review *r, const struct rollout_step *step)
         view->ready_ms = 0;
         return false;
     }
-    r->scheduler->rollouts->due_ms =
-        earlier_ms(r->scheduler->rollouts->due_ms, view->ready_ms + ROLLOUT_GATHER_MS);
+    review_again_at(r, view->ready_ms + ROLLOUT_GATHER_MS);
     return true;
 }
 
@@ -555,8 +546,7 @@ static void decide(struct review *r, struct steps *steps)
     if (step.verdict == ROLLOUT_WAITS)
         check_stall(r, steps);
     else if (step.verdict == ROLLOUT_UPDATES && scheduler_budget_is_in_flight(r->scheduler))
-        r->scheduler->rollouts->due_ms =
-            earlier_ms(r->scheduler->rollouts->due_ms, r->scheduler->now_ms + SCHEDULER_RETRY_MS);
+        review_again_at(r, r->scheduler->now_ms + SCHEDULER_RETRY_MS);
     else if (!gathers(r, &step))
         carry_out(r, &step, steps);
     rollout_step_done(&step);

@@ -21,7 +21,7 @@ enum pause_outlook {
 
 /* What the scheduler remembers of a rollout. */
 struct rollout_view {
-    char *unit;
+    const char *unit;
     unsigned revision;
     uint64_t since;              /* registry_revision.since. */
     struct update_policy policy; /* Of the new content. */
@@ -39,7 +39,6 @@ struct rollout_view {
     struct instance_watch *watches;
     bool all_stale;      /* A global unit has changed on all machines. */
     bool unplaced_stale; /* The instances without a machine must be observed again. */
-    UT_hash_handle hh;
 };
 
 void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out);

@@ -11,7 +11,7 @@
 
 /* What is known of one instance of a rollout (instance_watch.h). */
 struct instance_watch {
-    char *key;                 /* The unit's name; for a global unit, "NAME MACHINE". */
+    const char *key;           /* The unit's name; for a global unit, "NAME MACHINE". */
     bool stale;                /* The unit's state may have changed since it was observed. */
     bool wanted;               /* Its rollout still has the instance; for the removal of the others. */
     struct rollout_view *view; /* Of that rollout. */
@@ -32,12 +32,11 @@ struct instance_watch {
     uint64_t run;        /* Its start; 0: unknown. */
     uint64_t up_ms;      /* It is up since then; 0: it is not. */
     unsigned attempts;   /* Further starts and machines. */
-    UT_hash_handle hh;
 };
 
 struct rollouts {
-    struct rollout_view *views;     /* One for each rollout, by unit name (rollouts.h). */
-    struct instance_watch *watches; /* The instances of all rollouts, by key. */
+    struct name_map views;   /* One for each rollout, by unit name (rollouts.h). */
+    struct name_map watches; /* The instances of all rollouts, by key. */
     /* Modules lower it while a rollout is reviewed, for its next review. At other times it is for all
      * rollouts. */
     uint64_t due_ms;
@@ -56,10 +55,7 @@ struct rollouts {
 /* The watch of a unit that is not global; NULL: no rollout has it. */
 static inline struct instance_watch *scheduler_watch_of(const struct scheduler *scheduler, const char *unit)
 {
-    struct instance_watch *watch;
-
-    HASH_FIND_STR(scheduler->rollouts->watches, unit, watch);
-    return watch;
+    return name_map_get(&scheduler->rollouts->watches, unit);
 }
 
 static inline bool scheduler_is_unproven(const struct scheduler *scheduler, const char *unit)

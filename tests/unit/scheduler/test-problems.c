@@ -903,7 +903,7 @@ static void test_healthy_cluster_has_nothing_to_examine(void **state)
     all_report(&w, "active");
     advance(&w, QUEUE_LATER_MS);
     for (size_t type = 0; type < SUBJECT_TYPE_COUNT; type++)
-        assert_null(w.scheduler->problems->subjects[type]);
+        assert_null(name_map_first(&w.scheduler->problems->subjects[type]));
     world_done(&w);
 }
 
