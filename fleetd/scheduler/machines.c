@@ -10,7 +10,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/hash_free.h"
 #include "base/name_hash.h"
 #include "units/name.h"
 #include "units/requirements.h"

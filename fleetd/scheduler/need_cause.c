@@ -12,7 +12,6 @@
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/status.h"
 #include "raftstore/registry/job_state.h"
-#include "raftstore/registry/replicas.h"
 
 /* How many units one search looks at. Further ones count as coming. */
 #define VISITS_MAX 128u

@@ -9,7 +9,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/str.h"
 
 /* A field that has the same name and type in the message and in the stored report. */
 struct field {

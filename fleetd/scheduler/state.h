@@ -138,7 +138,7 @@ struct budget_state {
 
 /* moves/failure_limit.h */
 struct failures {
-    struct name_map units; /* In the order of their first failure. */
+    struct name_map units; /* Of struct failing_unit, in the order of their first failure. */
     size_t avoided_count;  /* All pairs of a unit and a machine that the unit avoids. */
     uint64_t due_ms;       /* When the failures must be reviewed. */
 };

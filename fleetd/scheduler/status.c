@@ -27,7 +27,6 @@
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/handover.h"
-#include "fleetd/scheduler/moves/start_result.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/prepare/successor.h"
 #include "fleetd/scheduler/rollouts/state.h"

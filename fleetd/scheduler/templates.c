@@ -3,7 +3,6 @@
 
 #include "fleetd/scheduler/templates.h"
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "units/instances.h"
 #include "units/name.h"

@@ -32,7 +32,6 @@
 #include "fleetd/scheduler/problems/tracker.h"
 #include "fleetd/scheduler/reboots/watches.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
-#include "fleetd/scheduler/rollouts/state.h"
 
 /* If no input came for longer than this, this host stood still, not the others: a tick is due half a ttl
  * after the latest input at the latest. */
@@ -130,8 +129,7 @@ struct controller {
 
     /* Its state is replaced for each term. It exists on a follower, too, because the API reads it there. */
     void (*init)(struct scheduler *scheduler);
-    void (*lead)(
-        struct scheduler *scheduler); /* This host leads now, and has a struct host for each machine. */
+    void (*lead)(struct scheduler *scheduler); /* This host leads now, and 'hosts' is complete. */
     void (*done)(struct scheduler *scheduler); /* Frees the state. It must use that of no other controller. */
 
     /* The outcome of its command, which is of the kind 'proposal', is known. */

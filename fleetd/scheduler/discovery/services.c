@@ -16,7 +16,6 @@
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/discovery/records.h"
 #include "fleetd/scheduler/discovery/withdrawal.h"
-#include "fleetd/scheduler/turn.h"
 #include "raftstore/registry/reboots/reboots.h"
 
 /* A message to one machine has at most about so many bytes. */

@@ -6,7 +6,6 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/jobs/dependents.h"
-#include "protocol/limits.h"
 
 static bool is_started(const struct registry_unit *unit, const struct scheduler_report *report)
 {

@@ -9,8 +9,7 @@
 /* Longer than a record needs from the leader to the rules of a host. */
 #define WITHDRAWAL_MS 200u
 
-/* Whether the host must keep an assigned unit as it is for a moment. scheduler_withdraw() begins that moment.
- */
+/* Whether the host must keep an assigned unit as it is for a moment. scheduler_withdraw() begins it. */
 bool scheduler_awaits_withdrawal(const struct scheduler *scheduler, const struct host *host,
                                  const char *unit);
 void scheduler_withdraw(struct scheduler *scheduler, struct host *host, const char *unit);

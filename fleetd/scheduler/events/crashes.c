@@ -3,7 +3,6 @@
 
 #include "fleetd/scheduler/events/crashes.h"
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/utf8.h"
 #include "fleetd/scheduler/events/notes.h"

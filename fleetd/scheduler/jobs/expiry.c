@@ -4,9 +4,6 @@
 #include "fleetd/scheduler/jobs/expiry.h"
 
 #include <stdlib.h>
-#include <string.h>
-
-#include <uthash.h>
 
 #include "base/alloc.h"
 #include "base/str.h"

@@ -6,8 +6,6 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/runs.h"
-#include "fleetd/scheduler/jobs/state.h"
-#include "protocol/limits.h"
 
 /* Whether a user has started the job, and it has finished. */
 static bool must_load(const struct registry_unit *job)

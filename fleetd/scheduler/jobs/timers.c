@@ -3,8 +3,6 @@
 
 #include "fleetd/scheduler/jobs/timers.h"
 
-#include <stdlib.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"

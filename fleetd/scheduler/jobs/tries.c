@@ -3,9 +3,6 @@
 
 #include "fleetd/scheduler/jobs/tries.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/jobs/jobs.h"

@@ -13,9 +13,8 @@
 
 /* Finds jobs among the marked units that wait for another try, and forgets those that do not any more. */
 void scheduler_review_tries(struct scheduler *scheduler, struct effects *out);
-uint64_t scheduler_tries_deadline_ms(const struct scheduler *scheduler); /* When to call it again. */
-const struct name_set *
-scheduler_due_tries(const struct scheduler *scheduler); /* The jobs whose retry is due. */
+uint64_t scheduler_tries_deadline_ms(const struct scheduler *scheduler);       /* When to call it again. */
+const struct name_set *scheduler_due_tries(const struct scheduler *scheduler); /* By job name. */
 
 /* Whether the job is down on its machine, and its end is not on its way into the registry. */
 bool scheduler_job_is_down(const struct scheduler *scheduler, const struct registry_unit *unit);

@@ -3,7 +3,6 @@
 
 #include "fleetd/scheduler/liveness/failure_detector.h"
 
-#include <stdlib.h>
 #include <syslog.h>
 
 #include "base/alloc.h"

@@ -3,8 +3,6 @@
 
 #include "fleetd/scheduler/liveness/leases.h"
 
-#include "base/alloc.h"
-
 /* The lease length that this leader wants. The rest of the ttl covers the heartbeat's way and clocks that run
  * at different speeds. */
 static uint64_t wanted_ms(const struct scheduler *scheduler)

@@ -4,17 +4,14 @@
 
 #include <assert.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <syslog.h>
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/assignments.h"
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/events/crashes.h"
 #include "fleetd/scheduler/gate.h"
-#include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/timers.h"
 #include "fleetd/scheduler/liveness/failure_detector.h"
@@ -166,7 +163,7 @@ static void handle_report(struct scheduler *scheduler, struct host *host, const 
         scheduler_replan(scheduler);
     if (report == NULL)
         spare_room_note_change(scheduler);
-    if (unit != NULL && report != NULL && !was_failing && copy_is_failing(report))
+    if (unit != NULL && !was_failing && copy_is_failing(report))
         scheduler_count_failure(scheduler, host, unit, out);
     if (unit == NULL || !scheduler_needs_update(scheduler, unit))
         return;

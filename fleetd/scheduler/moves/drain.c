@@ -3,8 +3,6 @@
 
 #include "fleetd/scheduler/moves/drain.h"
 
-#include <stdlib.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/jobs/jobs.h"

@@ -7,7 +7,6 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/moves/handover.h"
-#include "fleetd/scheduler/moves/start_result.h"
 #include "fleetd/scheduler/status.h"
 
 static bool can_name(const struct scheduler *scheduler, const struct registry_unit *unit)

@@ -3,7 +3,6 @@
 
 #include "fleetd/scheduler/moves/shutdown.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <syslog.h>
 

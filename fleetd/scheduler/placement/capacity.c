@@ -3,7 +3,6 @@
 
 #include "fleetd/scheduler/placement/capacity.h"
 
-#include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/state.h"
 
 struct plan_capacity capacity_for_units(const struct machine_capacity *capacity)

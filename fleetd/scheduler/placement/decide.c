@@ -20,8 +20,6 @@
 #include "fleetd/scheduler/moves/rebalance.h"
 #include "fleetd/scheduler/placement/external.h"
 #include "fleetd/scheduler/placement/plan.h"
-#include "fleetd/scheduler/placement/recheck.h"
-#include "fleetd/scheduler/rollouts/state.h"
 #include "protocol/limits.h"
 
 /* The estimated size that one Schedule command may have. What does not fit is decided when the command is

@@ -3,19 +3,12 @@
 
 #include "fleetd/scheduler/placement/facts.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <utlist.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/name_hash.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/jobs/dependents.h"
-#include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/handover.h"
@@ -59,13 +52,12 @@ static bool take_leaving(const struct scheduler *scheduler, const struct host *h
                          struct plan_capacity *capacity)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
-    const struct scheduler_report *report = host_report(host, name);
     const struct reservation *reservation;
     const struct assignment *old;
     uint64_t memory;
 
     NAME_HASH_FIND(host->assignments, name, old);
-    if (old == NULL || host_is_in_plan(host, unit) || copy_is_down(report) ||
+    if (old == NULL || host_is_in_plan(host, unit) || copy_is_down(host_report(host, name)) ||
         (unit != NULL && unit->runs.finished != RUN_NONE))
         return false;
     if (host->state != MACHINE_READY)

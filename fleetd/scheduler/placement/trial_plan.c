@@ -2,9 +2,6 @@
 /* Plans with changes that are not stored yet, to refuse those that would stop a unit. */
 #include <config.h>
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/alloc.h"
 #include "constraints/recheck.h"
 #include "fleetd/scheduler/placement/facts.h"

@@ -3,7 +3,6 @@
 
 #include "fleetd/scheduler/prepare/successor.h"
 
-#include "base/cleanup.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/prepare/old_copy.h"

@@ -60,7 +60,6 @@ enum condition scheduler_condition(const struct scheduler *scheduler, const stru
 {
     const char *where = machine_id[0] != '\0' ? machine_id : unit->target;
     const struct host *host = host_find(scheduler->hosts, where);
-    const struct scheduler_report *report = host_report(host, unit->name);
     enum condition condition = CONDITION_COUNT;
     const struct problem *problem = worst_problem(scheduler, unit->name, where, &condition);
     _cleanup_(freep) char *why = NULL;
@@ -76,7 +75,7 @@ enum condition scheduler_condition(const struct scheduler *scheduler, const stru
                           : xasprintf("%s does not respond", scheduler_hostname(scheduler, host->id));
         return CONDITION_UNKNOWN;
     }
-    if (copy_has_run(report) && condition >= CONDITION_WAITING)
+    if (copy_has_run(host_report(host, unit->name)) && condition >= CONDITION_WAITING)
         condition = CONDITION_RUNNING;
     *ret_reason = condition <= CONDITION_WAITING ? TAKE_PTR(why) : NULL;
     return condition;

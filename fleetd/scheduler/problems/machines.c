@@ -197,7 +197,13 @@ bool problems_renewal_is_overdue(const struct scheduler *scheduler, uint64_t end
 
 /* ---- voters ---- */
 
-enum voter_state problems_voter_state(const struct scheduler *scheduler, uint64_t silent_ms)
+enum voter_state {
+    VOTER_PRESENT,
+    VOTER_UNKNOWN, /* It has not answered this leader yet, which is too new to call it away. */
+    VOTER_AWAY,
+};
+
+static enum voter_state voter_state_of(const struct scheduler *scheduler, uint64_t silent_ms)
 {
     if (silent_ms < scheduler->ttl_ms)
         return VOTER_PRESENT;
@@ -217,7 +223,7 @@ size_t problems_count_rebooting_voters(const struct scheduler *scheduler)
 
     for (size_t i = 0; i < health->voter_count; i++)
         count +=
-            problems_voter_state(scheduler, health->voters[i].silent_ms) == VOTER_AWAY &&
+            voter_state_of(scheduler, health->voters[i].silent_ms) == VOTER_AWAY &&
             is_rebooting_voter(peers_machine_of_server(scheduler->registry, health->voters[i].server_id));
     return count;
 }
@@ -228,9 +234,9 @@ static void find_in_voters(const struct scheduler *scheduler, const struct clust
     size_t present = 0;
 
     for (size_t i = 0; i < health->voter_count; i++)
-        present += problems_voter_state(scheduler, health->voters[i].silent_ms) != VOTER_AWAY;
+        present += voter_state_of(scheduler, health->voters[i].silent_ms) != VOTER_AWAY;
     for (size_t i = 0; i < health->voter_count; i++) {
-        const enum voter_state state = problems_voter_state(scheduler, health->voters[i].silent_ms);
+        const enum voter_state state = voter_state_of(scheduler, health->voters[i].silent_ms);
         const struct registry_machine *machine =
             state != VOTER_PRESENT ? peers_machine_of_server(scheduler->registry, health->voters[i].server_id)
                                    : NULL;

@@ -20,13 +20,5 @@ void problems_find_in_cluster(const struct scheduler *scheduler, struct findings
 /* Whether a machine should have renewed a certificate that ends at this time. */
 bool problems_renewal_is_overdue(const struct scheduler *scheduler, uint64_t end_wall_ms);
 
-enum voter_state {
-    VOTER_PRESENT,
-    VOTER_UNKNOWN, /* It has not answered this leader yet, which is too new to call it away. */
-    VOTER_AWAY,
-};
-
-enum voter_state problems_voter_state(const struct scheduler *scheduler, uint64_t silent_ms);
-
 /* The voters that are away for a rolling reboot, which is no problem. */
 size_t problems_count_rebooting_voters(const struct scheduler *scheduler);

@@ -3,10 +3,7 @@
 
 #include "fleetd/scheduler/problems/restarts.h"
 
-#include <stdlib.h>
 #include <string.h>
-
-#include "base/alloc.h"
 
 static struct restarts *find(const struct subject *unit, const char *machine_id)
 {

@@ -5,12 +5,10 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include <utlist.h>
 
 #include "base/alloc.h"
-#include "base/hash_free.h"
 
 /* ---- subjects ---- */
 

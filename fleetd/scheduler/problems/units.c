@@ -13,7 +13,6 @@
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
-#include "fleetd/scheduler/moves/start_result.h"
 #include "fleetd/scheduler/need_cause.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/problems/restarts.h"
@@ -306,22 +305,19 @@ static bool prepares_again(const struct scheduler *scheduler, const struct regis
                            const struct copy_status *copy)
 {
     const struct subject *subject = subject_find(scheduler->problems, SUBJECT_UNIT, unit->name);
-    const struct scheduler_report *report = host_report(copy->host, unit->name);
 
     return copy->host != NULL && copy->outcome == OUTCOME_WAITING &&
            scheduler_requirements_on(scheduler, copy->host, unit)->prepare.commands.count > 0 &&
            subject != NULL && subject->generation == unit->generation &&
-           !copy_has_reached(report, scheduler_generation_on(copy->host, unit));
+           !copy_has_reached(host_report(copy->host, unit->name), scheduler_generation_on(copy->host, unit));
 }
 
 /* A planned move ends no problem before it is made: a new leader may find that it is held back. */
 static bool has_failed_and_may_move(const struct scheduler *scheduler, const struct registry_unit *unit,
                                     const struct copy_status *copy)
 {
-    const struct scheduler_report *report = host_report(copy->host, unit->name);
-
     return copy->outcome == OUTCOME_WAITING &&
-           copy_outcome_for(report, unit, unit->generation) == OUTCOME_FAILED &&
+           copy_outcome_for(host_report(copy->host, unit->name), unit, unit->generation) == OUTCOME_FAILED &&
            scheduler_may_leave(scheduler, unit);
 }
 

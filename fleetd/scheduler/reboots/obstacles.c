@@ -9,7 +9,6 @@
 #include "fleetd/scheduler/liveness/unreachable.h"
 #include "fleetd/scheduler/moves/handover.h"
 #include "raftstore/registry/replicas.h"
-#include "units/name.h"
 
 static enum reboot_horizon horizon_of(const struct registry_reboot *reboot)
 {

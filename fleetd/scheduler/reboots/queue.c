@@ -7,7 +7,6 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "base/utf8.h"
-#include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/reboots/obstacles.h"
 #include "fleetd/scheduler/reboots/progress.h"
 #include "fleetd/scheduler/reboots/watches.h"

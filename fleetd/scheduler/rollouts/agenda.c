@@ -3,8 +3,6 @@
 
 #include "fleetd/scheduler/rollouts/agenda.h"
 
-#include <string.h>
-
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/state.h"

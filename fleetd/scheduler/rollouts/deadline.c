@@ -2,7 +2,6 @@
 #include <config.h>
 
 #include "fleetd/scheduler/rollouts/deadline.h"
-#include "fleetd/scheduler/rollouts/state.h"
 
 /* How long the rollout may get no further in all. */
 static uint64_t limit_ms(const struct review *r)

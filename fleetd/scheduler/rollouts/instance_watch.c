@@ -4,14 +4,12 @@
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <utlist.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetd/scheduler/liveness/holders.h"
-#include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/moves/start_result.h"
 #include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
@@ -189,7 +187,7 @@ static bool has_earlier_error(const struct scheduler *scheduler, const struct in
 {
     const struct scheduler_report *report = host_report(instance->host, instance->unit->name);
 
-    return report != NULL && !instance->outdated && copy_is_behind(report, instance->generation) &&
+    return !instance->outdated && copy_is_behind(report, instance->generation) &&
            scheduler->now_ms < watch->updated_ms + EARLIER_ERROR_MS && report->error[0] != '\0';
 }
 
@@ -238,7 +236,7 @@ static void count_attempts(const struct instance *instance, struct instance_watc
     const struct registry_unit *unit = instance->unit;
     const struct scheduler_report *report = host_report(instance->host, unit->name);
     /* The start before the update does not count. */
-    const bool is_new = report != NULL && report->run != 0 && copy_has_reached(report, instance->generation);
+    const bool is_new = copy_has_reached(report, instance->generation) && report->run != 0;
     const uint64_t run = is_new ? report->run : watch->run;
     const bool again = watch->generation != 0 &&
                        (watch->generation != instance->generation || (watch->run != 0 && watch->run != run));

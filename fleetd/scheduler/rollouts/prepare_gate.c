@@ -3,8 +3,6 @@
 
 #include "fleetd/scheduler/rollouts/prepare_gate.h"
 
-#include <stdlib.h>
-
 #include "base/alloc.h"
 #include "fleetd/scheduler/prepare/requests.h"
 

@@ -9,7 +9,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/hash_free.h"
 #include "base/times.h"
 #include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/credentials.h"

@@ -3,8 +3,6 @@
 
 #include "fleetd/scheduler/rollouts/room.h"
 
-#include <stdlib.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/rollouts/state.h"

@@ -46,10 +46,8 @@ struct rollouts {
     struct budget budget;    /* For the instances that are reviewed. */
     struct name_set linked;  /* Those that depend on other units, and so are due after any mark or review. */
     struct name_set unstepped; /* Those that wait for the outcome of the command in flight. */
-    struct name_set
-        unplaced; /* Those with an instance that has no machine. Due after marks.machines_changed. */
-    struct name_set
-        placing; /* Those with an instance that was about to get a machine. Due after marks.all_placed. */
+    struct name_set unplaced;  /* Those with an unplaced instance; due after marks.machines_changed. */
+    struct name_set placing;   /* Those with an instance about to be placed; due after marks.all_placed. */
 };
 
 /* The watch of a unit that is not global; NULL: no rollout has it. */
