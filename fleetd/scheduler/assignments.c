@@ -192,6 +192,7 @@ struct wait_reason scheduler_wait_to_assign(const struct scheduler *scheduler, c
          (is_assigned && scheduler_is_at_work(scheduler, unit))) &&
         plan_find_change(scheduler_plan(scheduler), unit->name) != NULL)
         return (struct wait_reason){.kind = WAIT_MOVE};
+    /* Other copies no longer hold back a unit that was assigned once. */
     if (!is_assigned && !keeps_old_copy(scheduler, host, unit))
         wait = wait_to_arrive(scheduler, host, unit);
     if (wait.kind != WAIT_NONE)

@@ -22,7 +22,8 @@
 #define COMMAND_BYTES (COMMAND_MAX / 2)
 #define RUN_BYTES     256u
 
-/* By key_of(), in the order in which they were reported. */
+/* Its key is the machine, the unit, and the run there. The runs are in the order in which they were reported.
+ */
 struct open_run {
     struct ended_run what;
     bool in_flight;

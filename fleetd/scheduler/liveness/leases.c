@@ -38,7 +38,7 @@ uint64_t scheduler_lease_over_ms(const struct scheduler *scheduler, const char *
 
 uint64_t scheduler_stop_ms(const struct registry_unit *unit)
 {
-    return later_ms(unit->stop_ms, unit->requirements->stop_ms);
+    return unit->stop_ms > unit->requirements->stop_ms ? unit->stop_ms : unit->requirements->stop_ms;
 }
 
 uint64_t scheduler_lease_end_after_ms(const struct scheduler *scheduler, const struct host *host,

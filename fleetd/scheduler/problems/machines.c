@@ -22,11 +22,6 @@
 #define RENEWAL_MS    60000u /* How long the renewal of a certificate may take. */
 #define PORT_RULES_MS 10000u /* The same for a change of the rules for private ports. */
 
-static uint64_t wall_of(const struct scheduler *scheduler)
-{
-    return scheduler_wall_ms(scheduler);
-}
-
 /* ---- machines ---- */
 
 static const char *why_hung(const struct scheduler *scheduler, const struct host *host)
@@ -192,7 +187,7 @@ bool problems_renewal_is_overdue(const struct scheduler *scheduler, uint64_t end
     const uint64_t lifetime_ms = registry_setting_number(scheduler->registry, SETTING_CERTIFICATE_LIFETIME);
 
     return end_wall_ms != 0 && end_wall_ms < scheduler->problems->cluster_health.authority_end_wall_ms &&
-           end_wall_ms < wall_of(scheduler) + earlier_ms(lifetime_ms / 6, CERTIFICATE_WARNING_MS);
+           end_wall_ms < scheduler_wall_ms(scheduler) + earlier_ms(lifetime_ms / 6, CERTIFICATE_WARNING_MS);
 }
 
 /* ---- voters ---- */
@@ -265,7 +260,7 @@ static bool has_successor(const struct registry_client *client)
 static const struct registry_client *first_ending_client(const struct scheduler *scheduler, size_t *ret_count)
 {
     const struct registry_client *first = NULL;
-    const uint64_t wall_ms = wall_of(scheduler);
+    const uint64_t wall_ms = scheduler_wall_ms(scheduler);
 
     *ret_count = 0;
     for (const struct registry_client *client = registry_clients(scheduler->registry); client != NULL;

@@ -117,9 +117,6 @@ void agenda_take_due(struct scheduler *scheduler, struct name_set *ret)
         review_unplaced(scheduler, &rollouts->unplaced);
     if (scheduler->marks.all_placed)
         review_unplaced(scheduler, &rollouts->placing);
-    if (rollouts->due_ms != UINT64_MAX)
-        NAME_MAP_FOREACH (struct rollout_view, view, &rollouts->views)
-            agenda_add(scheduler, view, rollouts->due_ms);
     NAME_SET_FOREACH (entry, ret)
         timetable_remove(&rollouts->agenda, entry->name);
     while (agenda_deadline_ms(scheduler) <= now_ms) {

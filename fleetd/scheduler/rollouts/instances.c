@@ -11,13 +11,15 @@
 #include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/rollouts/agenda.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/rollouts/tied_updates.h"
 
 void review_again_at(const struct review *r, uint64_t due_ms)
 {
-    r->scheduler->rollouts->due_ms = earlier_ms(r->scheduler->rollouts->due_ms, due_ms);
+    if (due_ms != UINT64_MAX)
+        agenda_add(r->scheduler, r->view, due_ms);
 }
 
 static struct instance_watch *observe(struct review *r, const struct instance *instance,

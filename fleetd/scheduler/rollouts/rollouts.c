@@ -82,7 +82,6 @@ static struct rollout_view *get_view(struct scheduler *scheduler, const struct r
 void scheduler_init_rollouts(struct scheduler *scheduler)
 {
     scheduler->rollouts = NEW0(struct rollouts);
-    scheduler->rollouts->due_ms = UINT64_MAX;
 }
 
 void scheduler_forget_rollouts(struct scheduler *scheduler)
@@ -635,13 +634,6 @@ static int compare_reviews(const void *a, const void *b)
     return strcmp(x->unit->name, y->unit->name);
 }
 
-/* Puts the view on the agenda for the time that its review has asked for. */
-static void plan_next_review(const struct review *r)
-{
-    agenda_add(r->scheduler, r->view, r->scheduler->rollouts->due_ms);
-    r->scheduler->rollouts->due_ms = UINT64_MAX;
-}
-
 /* Observes all instances before the first decision, which may depend on those of another rollout. */
 static void review_all(struct scheduler *scheduler, const struct name_set *due, struct steps *steps)
 {
@@ -660,14 +652,12 @@ static void review_all(struct scheduler *scheduler, const struct name_set *due, 
                                          .unit = unit,
                                          .rollout = rollout,
                                          .view = get_view(scheduler, unit, rollout)};
-        review_instances(&reviews[count]);
-        plan_next_review(&reviews[count++]);
+        review_instances(&reviews[count++]);
     }
     qsort(reviews, count, sizeof *reviews, compare_reviews);
     for (size_t i = 0; i < count; i++) {
         review_ties(&reviews[i]);
         take_step(&reviews[i], steps);
-        plan_next_review(&reviews[i]);
         review_done(&reviews[i]);
     }
 }
@@ -676,11 +666,9 @@ void scheduler_drive_rollouts(struct scheduler *scheduler, struct effects *out)
 {
     struct steps steps = {.body = FLEET__CHANGE_ROLLOUTS__INIT};
     _cleanup_(name_set_done) struct name_set due = {0};
-    struct rollouts *rollouts = scheduler->rollouts;
 
     if (!scheduler->placing.off)
         agenda_take_due(scheduler, &due);
-    rollouts->due_ms = UINT64_MAX;
     scheduler->marks.machines_changed = scheduler->marks.all_placed = false;
     if (name_set_count(&due) > 0)
         review_all(scheduler, &due, &steps);
@@ -698,9 +686,7 @@ uint64_t scheduler_rollouts_deadline_ms(const struct scheduler *scheduler)
 {
     if (scheduler->placing.off)
         return UINT64_MAX;
-    return scheduler->marks.machines_changed
-               ? scheduler->now_ms
-               : earlier_ms(scheduler->rollouts->due_ms, agenda_deadline_ms(scheduler));
+    return scheduler->marks.machines_changed ? scheduler->now_ms : agenda_deadline_ms(scheduler);
 }
 
 /* ---- questions ---- */

@@ -37,9 +37,6 @@ struct instance_watch {
 struct rollouts {
     struct name_map views;   /* One for each rollout, by unit name (rollouts.h). */
     struct name_map watches; /* The instances of all rollouts, by key. */
-    /* Modules lower it while a rollout is reviewed, for its next review. At other times it is for all
-     * rollouts. */
-    uint64_t due_ms;
 
     /* Which rollouts are reviewed when (agenda.h). The sets have the names of their units. */
     struct timetable agenda; /* The next review of each view. */
