@@ -186,11 +186,11 @@ static void want_placeholders(struct agent *agent)
             want_absent(agent, unit);
 }
 
-/* Whether no parsed unit file is in use, or is about to be. Preparations keep pointers to theirs. */
+/* Whether no work is under way or expected that would parse the revisions again. */
 static bool is_idle(const struct agent *agent)
 {
-    return agent->prepare.has_all_assignments && agent->prepare.all == NULL && agent->surges == NULL &&
-           agent->dirty == NULL && agent->calls == NULL;
+    return agent->prepare.has_all_assignments && agent->surges == NULL && agent->dirty == NULL &&
+           agent->calls == NULL;
 }
 
 /* A service that was running when it was unassigned gets its placeholder only when it has ended. */

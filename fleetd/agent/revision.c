@@ -8,6 +8,68 @@
 #include "base/alloc.h"
 #include "fleetd/agent/prepare/written_unit.h"
 
+/* The allocator returns a block of this size to the kernel (base/heap.c). Small allocations for the options
+ * would leave holes between the units, which stay resident. */
+#define BLOCK_BYTES ((size_t)256 * 1024)
+
+/* The options of several revisions. */
+struct option_block {
+    size_t users;
+    char *next, *end; /* The free bytes. */
+};
+
+/* Returns aligned memory that lives until forget_options(). */
+static void *allocate(struct revision *revision, size_t size)
+{
+    struct option_block *block = revision->all->block;
+
+    size += -size % sizeof(void *);
+    if (block == NULL || size > (size_t)(block->end - block->next)) {
+        block = revision->all->block = xmalloc(sizeof *block + BLOCK_BYTES + size);
+        block->users = 0;
+        block->next = (char *)(block + 1);
+        block->end = block->next + BLOCK_BYTES + size;
+    }
+    revision->block = block;
+    block->users++;
+    block->next += size;
+    return block->next - size;
+}
+
+static void keep_options(struct revision *revision, const struct unit_file *file)
+{
+    size_t size = sizeof *file + file->count * sizeof *file->options;
+    struct unit_option *options;
+    char *next;
+
+    for (size_t i = 0; i < file->count; i++)
+        size += strlen(file->options[i].section) + strlen(file->options[i].name) +
+                strlen(file->options[i].value) + 3;
+    revision->file = allocate(revision, size);
+    options = (struct unit_option *)(revision->file + 1);
+    next = (char *)(options + file->count);
+    *revision->file = (struct unit_file){.options = options, .count = file->count};
+    for (size_t i = 0; i < file->count; i++) {
+        options[i] = (struct unit_option){.section = next, .line = file->options[i].line};
+        options[i].name = stpcpy(options[i].section, file->options[i].section) + 1;
+        options[i].value = stpcpy(options[i].name, file->options[i].name) + 1;
+        next = stpcpy(options[i].value, file->options[i].value) + 1;
+    }
+}
+
+static void forget_options(struct revision *revision)
+{
+    struct option_block *block = TAKE_PTR(revision->block);
+
+    revision->file = NULL;
+    revision->is_parsed = false;
+    if (block == NULL || --block->users > 0)
+        return;
+    if (revision->all->block == block)
+        revision->all->block = NULL;
+    free(block);
+}
+
 struct revision *revision_get(struct revisions *all, const char *hash, const char *text, size_t size)
 {
     struct revision *revision;
@@ -36,7 +98,7 @@ void revision_release(struct revision *revision)
     if (revision == NULL || --revision->references > 0)
         return;
     HASH_DEL(revision->all->by_text, revision);
-    unit_file_free(revision->file);
+    forget_options(revision);
     strlist_done(&revision->tokens);
     free(revision);
 }
@@ -52,8 +114,11 @@ const struct unit_file *revision_file(struct revision *revision)
     if (revision == NULL)
         return NULL;
     if (!revision->is_parsed) {
-        unit_file_parse(revision->text, revision->size, &revision->file, NULL);
-        revision->is_parsed = true;
+        _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+
+        if (unit_file_parse(revision->text, revision->size, &file, NULL) >= 0)
+            keep_options(revision, file);
+        revision->is_parsed = revision->all->can_trim = true;
         revision->all->parse_count++;
     }
     return revision->file;
@@ -61,13 +126,23 @@ const struct unit_file *revision_file(struct revision *revision)
 
 void revisions_trim(struct revisions *all)
 {
-    if (all->trimmed_count == all->parse_count)
+    if (!all->can_trim)
         return;
-    all->trimmed_count = all->parse_count;
-    for (struct revision *revision = all->by_text; revision != NULL; revision = revision->hh.next) {
-        unit_file_free(TAKE_PTR(revision->file));
-        revision->is_parsed = false;
-    }
+    all->can_trim = false;
+    for (struct revision *revision = all->by_text; revision != NULL; revision = revision->hh.next)
+        if (revision->pins == 0)
+            forget_options(revision);
+}
+
+void revision_pin(struct revision *revision)
+{
+    revision->pins++;
+}
+
+void revision_unpin(struct revision *revision)
+{
+    revision->pins--;
+    revision->all->can_trim = true;
 }
 
 const char *revision_hash(const struct revision *revision)

@@ -4,7 +4,7 @@
  * share it, and a comparison of pointers compares the contents.
  *
  * The options are parsed at their first use. They take several times the memory of the text, so an idle agent
- * frees them. All functions take NULL for "no revision". Pure. */
+ * frees them. All functions but those for pins take NULL for "no revision". Pure. */
 #pragma once
 
 #include <uthash.h>
@@ -15,17 +15,19 @@
 /* All zero: there are none. */
 struct revisions {
     struct revision *by_text;
-    uint64_t parse_count;   /* How often a text was parsed. */
-    uint64_t trimmed_count; /* 'parse_count' at the last revisions_trim(). */
+    uint64_t parse_count;       /* How often a text was parsed. */
+    struct option_block *block; /* Takes the next parsed options; NULL: none. */
+    bool can_trim;              /* revisions_trim() may have something to free. */
 };
 
 struct revision {
     struct revisions *all;
     UT_hash_handle hh;
-    struct strlist tokens;  /* "STEP:TOKEN", from the header of a written unit: ports, credentials, ... */
-    struct unit_file *file; /* Use revision_file(). */
+    struct strlist tokens;      /* "STEP:TOKEN", from the header of a written unit: ports, credentials, ... */
+    struct unit_file *file;     /* Use revision_file(). */
+    struct option_block *block; /* Holds 'file'. */
     size_t size;
-    unsigned references;
+    unsigned references, pins;
     bool is_parsed;
     char hash[UNIT_HASH_SIZE]; /* Of the stored text. */
     char text[];               /* A NUL follows its 'size' bytes. */
@@ -45,7 +47,11 @@ void revision_replace(struct revision **holder, struct revision *revision);
 
 /* The options, valid until revisions_trim(). NULL: the text is no unit file, which systemd will report. */
 const struct unit_file *revision_file(struct revision *revision);
+
+/* Frees the options of all revisions that are not pinned. */
 void revisions_trim(struct revisions *all);
+void revision_pin(struct revision *revision);
+void revision_unpin(struct revision *revision);
 
 /* Without a revision, these are empty. */
 const char *revision_hash(const struct revision *revision);

@@ -26,7 +26,8 @@ bool preparation_is_needed(const Fleet__ShareUnit *wanted, const struct unit_fil
 
     if (file == NULL)
         return false;
-    p.requirements = requirements = requirements_new(file, wanted->name);
+    requirements = requirements_new(file, wanted->name);
+    p.requirements = requirements;
     for (size_t i = 0; (step = prepare_step_at(i)) != NULL; i++)
         if (applies(step, &p))
             return true;
@@ -178,6 +179,7 @@ struct preparation *preparation_new(struct agent *agent, const Fleet__ShareUnit 
     p = NEW0(struct preparation);
     p->agent = agent;
     p->stored = TAKE_PTR(stored);
+    revision_pin(p->stored);
     p->name = xstrdup(wanted->name);
     p->assignment = decode_copy(wanted);
     p->file = file;
@@ -218,6 +220,7 @@ void preparation_free(struct preparation *p)
         agent->prepare.collect_due || p->tokens.count > 0 || p->earlier_tokens.count > 0;
     agent_wake(agent);
     requirements_free(p->requirements);
+    revision_unpin(p->stored);
     revision_release(p->stored);
     decode_free(p->assignment);
     written_unit_done(&p->written);

@@ -165,8 +165,8 @@ static void check_older_unit(struct agent *agent, struct local_unit *unit)
         unit->link.stale = AGENT_STALE_UNKNOWN;
         return;
     }
-    systemd_send(agent, systemd_new_call(agent, "GetUnit", "s", unit->name), on_older_unit, &unit,
-                 1); /* The answer arrives before that for the link. */
+    /* The answer arrives before that for the link. */
+    systemd_send(agent, systemd_new_call(agent, "GetUnit", "s", unit->name), on_older_unit, &unit, 1);
 }
 
 void systemd_link_units(struct agent *agent, struct local_unit **units, size_t count)

@@ -87,7 +87,7 @@ static void test_instances_share_one_parse_until_the_agent_is_idle(void **state)
     agent_wake(agent);
     uv_run(&loop, UV_RUN_NOWAIT);
     agent_each(agent, ignore_report, NULL);
-    assert_null(agent->revisions.by_text->file);
+    assert_null(agent->revisions.block);
     assert_string_equal(unit_file_last(revision_file(agent->units->written), "Service", "ExecStart"),
                         "/second");
 
@@ -112,11 +112,37 @@ static void test_an_invalid_text_is_parsed_once_too(void **state)
     assert_null(all.by_text);
 }
 
+static void test_pinned_options_outlive_those_in_the_same_block(void **state)
+{
+    struct revisions all = {0};
+    struct revision *revisions[20];
+
+    for (int i = 0; i < (int)ARRAY_SIZE(revisions); i++) {
+        _cleanup_(freep) char *text = xasprintf("[Unit]\nA=%0*d\nB=last\n", 1 + i * 10001, 7);
+
+        revisions[i] = revision_get(&all, NULL, text, strlen(text));
+        assert_int_equal(strlen(revision_file(revisions[i])->options[0].value), 1 + i * 10001);
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(revisions); i++)
+        assert_string_equal(unit_file_last(revision_file(revisions[i]), "Unit", "B"), "last");
+    revision_pin(revisions[0]);
+    revisions_trim(&all);
+    assert_null(revisions[1]->file);
+    assert_string_equal(unit_file_last(revision_file(revisions[0]), "Unit", "A"), "7");
+    assert_int_equal(all.parse_count, ARRAY_SIZE(revisions));
+    revision_unpin(revisions[0]);
+    revisions_trim(&all);
+    assert_null(revisions[0]->file);
+    for (size_t i = 0; i < ARRAY_SIZE(revisions); i++)
+        revision_release(revisions[i]);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_instances_share_one_parse_until_the_agent_is_idle),
         cmocka_unit_test(test_an_invalid_text_is_parsed_once_too),
+        cmocka_unit_test(test_pinned_options_outlive_those_in_the_same_block),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
