@@ -8,6 +8,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/decode.c protocol/decode.h \
 	protocol/history.c protocol/history.h \
 	protocol/limits.h \
+	protocol/message.h \
 	protocol/metrics_port.h \
 	protocol/pipe.h \
 	protocol/port_check.h \

@@ -80,9 +80,9 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/security.c raftstore/registry/security.h \
 	raftstore/registry/servers.h \
 	raftstore/registry/settings.c raftstore/registry/settings.h \
-	raftstore/registry/snapshot_write.c \
-	raftstore/registry/snapshot_restore.c \
 	raftstore/registry/snapshots/sealing.c raftstore/registry/snapshots/sealing.h \
+	raftstore/registry/snapshots/snapshot.c \
+	raftstore/registry/snapshots/unit_message.c \
 	raftstore/registry/snapshots/unit_records.c raftstore/registry/snapshots/unit_records.h \
 	raftstore/registry/state.c raftstore/registry/state.h \
 	raftstore/registry/stored_settings.c \

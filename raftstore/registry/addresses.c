@@ -63,9 +63,21 @@ int registry_apply_assign_addresses(struct registry *registry, const Fleet__Assi
     return 0;
 }
 
-int registry_restore_address(struct registry *registry, const Fleet__ServiceAddress *message, struct err *err)
+void registry_write_addresses(const struct registry *registry, struct snapshot_writer *writer)
 {
-    if (message == NULL || !add(registry, message))
+    for (struct registry_address *address = registry->addresses; address != NULL;
+         address = address->hh.next) {
+        Fleet__ServiceAddress message = FLEET__SERVICE_ADDRESS__INIT;
+
+        message.service = address->service;
+        message.address = address->address;
+        snapshot_write(writer, &message.base);
+    }
+}
+
+int registry_restore_address(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err)
+{
+    if (record->address == NULL || !add(registry, record->address))
         return err_set(err, -EBADMSG, "invalid service address");
     return 0;
 }

@@ -134,30 +134,32 @@ const struct registry_client *registry_clients(const struct registry *registry)
 
 /* ---- snapshots ---- */
 
-void registry_client_message(const struct registry_client *client, Fleet__ClientCertificate *ret)
+#define CLIENT_FIELDS(F) F(role), F(issued_wall_ms), F(expires_wall_ms), F(revoked)
+
+void registry_write_clients(const struct registry *registry, struct snapshot_writer *writer)
 {
-    fleet__client_certificate__init(ret);
-    ret->serial = (char *)client->serial;
-    ret->name = (char *)client->name;
-    ret->role = client->role;
-    ret->expires_wall_ms = client->expires_wall_ms;
-    ret->issued_wall_ms = client->issued_wall_ms;
-    ret->revoked = client->revoked;
-    ret->request_id = (ProtobufCBinaryData){.len = REQUEST_ID_SIZE, .data = (uint8_t *)client->request_id};
-    ret->certificate = (ProtobufCBinaryData){.len = client->certificate_size, .data = client->certificate};
+    for (struct registry_client *client = registry->clients; client != NULL; client = client->hh.next) {
+        Fleet__ClientCertificate message = FLEET__CLIENT_CERTIFICATE__INIT;
+
+        COPY_FIELDS(CLIENT_FIELDS, &message, client);
+        message.serial = client->serial;
+        message.name = client->name;
+        message.request_id = message_bytes(client->request_id, REQUEST_ID_SIZE);
+        message.certificate = message_bytes(client->certificate, client->certificate_size);
+        snapshot_write(writer, &message.base);
+    }
 }
 
-int registry_restore_client(struct registry *registry, const Fleet__ClientCertificate *message,
-                            struct err *err)
+int registry_restore_client(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err)
 {
+    const Fleet__ClientCertificate *message = record->client;
     struct registry_client *client;
 
     if (check(message) < 0 || message->request_id.len != REQUEST_ID_SIZE ||
         find(registry, message->serial) != NULL)
         return err_set(err, -EBADMSG, "the snapshot has an invalid client certificate");
     client = add(registry, message);
-    client->issued_wall_ms = message->issued_wall_ms;
-    client->revoked = message->revoked;
+    COPY_FIELDS(CLIENT_FIELDS, client, message);
     memcpy(client->request_id, message->request_id.data, REQUEST_ID_SIZE);
     return 0;
 }

@@ -21,7 +21,6 @@
 struct registry_content *registry_content_get(struct registry *registry, const void *text, size_t size)
 {
     Fleet__SnapshotContent message = FLEET__SNAPSHOT_CONTENT__INIT;
-    Fleet__SnapshotRecord record = FLEET__SNAPSHOT_RECORD__INIT;
     struct registry_content *content;
     char hash[UNIT_HASH_SIZE];
     char *copy;
@@ -36,10 +35,8 @@ struct registry_content *registry_content_get(struct registry *registry, const v
     content = NEW0(struct registry_content);
     memcpy(content->hash, hash, sizeof hash);
     content->references = 1;
-    message.text = (ProtobufCBinaryData){.len = size, .data = (uint8_t *)text};
-    record.record_case = FLEET__SNAPSHOT_RECORD__RECORD_CONTENT;
-    record.content = &message;
-    content->record = registry_pack_record(&record, &content->record_size);
+    message.text = message_bytes(text, size);
+    content->record = registry_pack_record(RECORD_KIND(CONTENT), &message.base, &content->record_size);
     copy = xmalloc(size + 1);
     if (size > 0) /* 'text' may be NULL then. */
         memcpy(copy, text, size);
@@ -91,7 +88,7 @@ void registry_content_unpin(struct registry_content *content)
 
 ProtobufCBinaryData registry_text_of(const struct registry_content *content)
 {
-    return (ProtobufCBinaryData){.len = content->text_size, .data = (uint8_t *)content->text};
+    return message_bytes(content->text, content->text_size);
 }
 
 struct unit_file *registry_content_parse(const struct registry_content *content)

@@ -404,27 +404,31 @@ void registry_credentials_clear(struct registry *registry)
 
 /* ---- snapshots ---- */
 
-void registry_credential_message(const struct registry_credential *credential, bool with_value,
-                                 Fleet__SnapshotCredential *ret)
+#define CREDENTIAL_FIELDS(F) F(state), F(version), F(since), F(wall_ms)
+
+void registry_write_credentials(const struct registry *registry, struct snapshot_writer *writer)
 {
-    fleet__snapshot_credential__init(ret);
-    ret->name = credential->name;
-    ret->state = credential->state;
-    ret->only_on = credential->only_on.items;
-    ret->n_only_on = credential->only_on.count;
-    ret->version = credential->version;
-    ret->since = credential->since;
-    ret->wall_ms = credential->wall_ms;
-    ret->user = credential->user;
-    if (with_value)
-        ret->value = (ProtobufCBinaryData){.len = credential->size, .data = credential->value};
-    else if (registry_credential_is_set(credential))
-        ret->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_NOT_RESTORED;
+    for (struct registry_credential *credential = registry->credentials.by_name; credential != NULL;
+         credential = credential->hh.next) {
+        Fleet__SnapshotCredential message = FLEET__SNAPSHOT_CREDENTIAL__INIT;
+
+        COPY_FIELDS(CREDENTIAL_FIELDS, &message, credential);
+        message.name = credential->name;
+        message.user = credential->user;
+        message.only_on = credential->only_on.items;
+        message.n_only_on = credential->only_on.count;
+        if (writer->with_values)
+            message.value = message_bytes(credential->value, credential->size);
+        else if (registry_credential_is_set(credential))
+            message.state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_NOT_RESTORED;
+        snapshot_write(writer, &message.base);
+    }
 }
 
-int registry_restore_credential(struct registry *registry, const Fleet__SnapshotCredential *message,
+int registry_restore_credential(struct registry *registry, const Fleet__SnapshotRecord *record,
                                 struct err *err)
 {
+    const Fleet__SnapshotCredential *message = record->credential;
     struct registry_credential *credential;
 
     if (find(registry, message->name) != NULL ||
@@ -433,13 +437,10 @@ int registry_restore_credential(struct registry *registry, const Fleet__Snapshot
         registry_check_credential(registry, message->name, message->value.len, message->n_only_on, NULL) < 0)
         return err_set(err, -EBADMSG, "the snapshot has an invalid credential");
     credential = add(registry, message->name);
-    credential->state = message->state;
+    COPY_FIELDS(CREDENTIAL_FIELDS, credential, message);
     if (registry_credential_is_set(credential))
         set_value(registry, credential, &message->value);
     set_scope(registry, credential, message->only_on, message->n_only_on);
-    credential->version = message->version;
-    credential->since = message->since;
-    credential->wall_ms = message->wall_ms;
     registry_set_string(&credential->user, message->user);
     return 0;
 }

@@ -17,7 +17,7 @@ int registry_files_begin_command(struct registry *registry, const Fleet__ChangeU
 void registry_files_end_command(struct registry *registry, const Fleet__ChangeUnits *command);
 
 /* Each restored file is an upload until a unit uses it. The header has the times, and is read last. */
-int registry_restore_file(struct registry *registry, const Fleet__SnapshotFile *message, struct err *err);
+int registry_restore_file(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err);
 int registry_restore_uploads(struct registry *registry, const Fleet__SnapshotHeader *header, struct err *err);
 
 void registry_file_unpin(struct registry_file *file);

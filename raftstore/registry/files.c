@@ -40,15 +40,12 @@ const struct manifest *registry_manifest_of(const struct registry_content *conte
 static struct registry_file *add(struct registry *registry, const char *hash, ProtobufCBinaryData data)
 {
     Fleet__SnapshotFile message = FLEET__SNAPSHOT_FILE__INIT;
-    Fleet__SnapshotRecord record = FLEET__SNAPSHOT_RECORD__INIT;
     struct registry_file *file = NEW0(struct registry_file);
 
     memcpy(file->hash, hash, sizeof file->hash);
     message.hash = file->hash;
     message.data = data;
-    record.record_case = FLEET__SNAPSHOT_RECORD__RECORD_FILE;
-    record.file = &message;
-    file->record = registry_pack_record(&record, &file->record_size);
+    file->record = registry_pack_record(RECORD_KIND(FILE), &message.base, &file->record_size);
     file->size = data.len;
     file->bytes = file->record + file->record_size - data.len; /* They are the last field. */
     HASH_ADD_STR(registry->files, hash, file);
@@ -296,8 +293,9 @@ void registry_files_end_command(struct registry *registry, const Fleet__ChangeUn
 
 /* ---- restoring ---- */
 
-int registry_restore_file(struct registry *registry, const Fleet__SnapshotFile *message, struct err *err)
+int registry_restore_file(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err)
 {
+    const Fleet__SnapshotFile *message = record->file;
     char hash[FILE_HASH_SIZE];
 
     file_hash(message->data.data, message->data.len, hash);

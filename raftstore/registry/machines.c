@@ -11,6 +11,24 @@
 #include "raftstore/registry/peers.h"
 #include "raftstore/registry/state.h"
 
+static enum machine_availability availability_of(Fleet__Availability availability)
+{
+    switch (availability) {
+    case FLEET__AVAILABILITY__AVAILABILITY_CORDONED: return MACHINE_CORDONED;
+    case FLEET__AVAILABILITY__AVAILABILITY_DRAINING: return MACHINE_DRAINING;
+    default: return MACHINE_ACTIVE;
+    }
+}
+
+static enum vote_wish vote_of(Fleet__VoteWish vote)
+{
+    switch (vote) {
+    case FLEET__VOTE_WISH__VOTE_WISH_ALWAYS: return VOTE_ALWAYS;
+    case FLEET__VOTE_WISH__VOTE_WISH_NEVER: return VOTE_NEVER;
+    default: return VOTE_AUTOMATIC;
+    }
+}
+
 static void labels_free(struct registry_label *labels, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -68,7 +86,8 @@ static void machine_merge_labels(struct registry_machine *machine)
     }
 }
 
-struct registry_machine *registry_machine_get(struct registry *registry, const char *id)
+/* Finds the machine, or creates it. */
+static struct registry_machine *machine_get(struct registry *registry, const char *id)
 {
     struct registry_machine *machine;
 
@@ -101,18 +120,17 @@ void registry_machine_remove(struct registry *registry, struct registry_machine 
     free(machine);
 }
 
-void registry_machine_set(struct registry_machine *machine, const Fleet__RegisterMachine *message)
+#define REGISTRATION_FIELDS(F) F(server_id), F(disable_engine), F(level), F(no_store)
+
+static void machine_set(struct registry_machine *machine, const Fleet__RegisterMachine *message)
 {
     registry_set_string(&machine->hostname, message->hostname);
     registry_set_string(&machine->public_ip, message->public_ip);
     registry_set_string(&machine->cluster_address, message->cluster_address);
     registry_set_string(&machine->boot_id, message->boot_id);
     registry_set_string(&machine->version, message->version);
-    machine->server_id = message->server_id;
-    machine->disable_engine = message->disable_engine;
-    machine->level = message->level;
+    COPY_FIELDS(REGISTRATION_FIELDS, machine, message);
     registry_set_credentials(machine, message);
-    machine->no_store = message->no_store;
     labels_free(machine->configured_labels, machine->configured_label_count);
     machine->configured_labels = NULL;
     machine->configured_label_count = 0;
@@ -189,7 +207,7 @@ int registry_apply_register_machine(struct registry *registry, const Fleet__Regi
     if (registry->level >= FEATURE_LEVEL_IDENTITY)
         registry_credentials_lapse(registry, command->machine_id, scope_state_after(registry, command));
     registry_events_keep_hostname(registry, command->machine_id, command->hostname);
-    machine = registry_machine_get(registry, command->machine_id);
+    machine = machine_get(registry, command->machine_id);
     if (!command->joins && peers_is_server_of(registry, machine, command->server_id))
         machine->server_id = command->server_id; /* It keeps its key, and stays trusted. */
     note_registration(registry, machine, command);
@@ -205,7 +223,7 @@ int registry_apply_register_machine(struct registry *registry, const Fleet__Regi
         machine->trusted = false;
     }
     machine->awaited = false;
-    registry_machine_set(machine, command);
+    machine_set(machine, command);
     registry_reboot_note_boot(registry, machine);
     registry_machine_changed(registry, machine->id);
     return 0;
@@ -245,9 +263,9 @@ int registry_apply_remove_machine(struct registry *registry, const Fleet__Remove
     return 0;
 }
 
-void registry_change_metadata(struct registry *registry, const Fleet__MetadataChange *change)
+static void change_metadata(struct registry *registry, const Fleet__MetadataChange *change)
 {
-    struct registry_machine *machine = registry_machine_get(registry, change->machine_id);
+    struct registry_machine *machine = machine_get(registry, change->machine_id);
 
     label_set(&machine->override_labels, &machine->override_label_count, change->key,
               change->remove ? NULL : change->value);
@@ -266,7 +284,7 @@ int registry_apply_change_metadata(struct registry *registry, const Fleet__Chang
     for (size_t i = 0; i < command->n_changes; i++) {
         const Fleet__MetadataChange *change = command->changes[i];
 
-        registry_change_metadata(registry, change);
+        change_metadata(registry, change);
         registry_note(registry, EVENT_MACHINE_CHANGED, "", change->machine_id, "metadata %s%s%s", change->key,
                       change->remove ? " removed" : "=", change->remove ? "" : change->value);
         registry_machine_changed(registry, command->changes[i]->machine_id);
@@ -285,15 +303,15 @@ static int check_machine_change(struct registry *registry, const Fleet__MachineC
 
 static void change_machine(struct registry *registry, const Fleet__MachineChange *change, uint64_t wall_ms)
 {
-    struct registry_machine *machine = registry_machine_get(registry, change->machine_id);
+    struct registry_machine *machine = machine_get(registry, change->machine_id);
     bool lost = change->verdict == FLEET__VERDICT__VERDICT_LOST;
 
     if (change->availability != FLEET__AVAILABILITY__AVAILABILITY_UNCHANGED) {
-        machine->availability = registry_availability_of(change->availability);
+        machine->availability = availability_of(change->availability);
         machine->drain_until_wall_ms = change->drain_wait_ms > 0 ? wall_ms + change->drain_wait_ms : 0;
     }
     if (change->vote != FLEET__VOTE_WISH__VOTE_WISH_UNCHANGED)
-        machine->vote = registry_vote_of(change->vote);
+        machine->vote = vote_of(change->vote);
     if (change->trusted || machine->vote == VOTE_NEVER)
         machine->trusted = machine->vote != VOTE_NEVER;
     if (change->leaving != FLEET__LEAVING__LEAVING_UNCHANGED)
@@ -362,5 +380,106 @@ int registry_apply_change_machines(struct registry *registry, const Fleet__Chang
         note_changes(registry, &before, machine);
         registry_machine_changed(registry, command->changes[i]->machine_id);
     }
+    return 0;
+}
+
+/* ---- snapshots ---- */
+
+#define MACHINE_FIELDS(F)                                                                             \
+    F(registered), F(joined_wall_ms), F(lost), F(lost_wall_ms), F(lost_confirmed), F(daemon_stopped), \
+        F(leaving), F(awaited), F(trusted), F(unlisted), F(drain_until_wall_ms)
+#define LABEL_FIELDS(F) F(key), F(value)
+
+/* 'roots' has room for the list of the message. */
+static void add_credentials(Fleet__RegisterMachine *to, const struct registry_machine *machine,
+                            ProtobufCBinaryData roots[ROOTS_MAX])
+{
+    static const uint8_t no_fingerprint[FINGERPRINT_SIZE];
+
+    for (size_t i = 0; i < machine->root_count; i++)
+        roots[i] = message_bytes(machine->roots[i], FINGERPRINT_SIZE);
+    to->roots = roots;
+    to->n_roots = machine->root_count;
+    if (registry_has_key(machine))
+        to->key = message_bytes(machine->key, FINGERPRINT_SIZE);
+    if (memcmp(machine->certified_by, no_fingerprint, FINGERPRINT_SIZE) != 0)
+        to->certified_by = message_bytes(machine->certified_by, FINGERPRINT_SIZE);
+}
+
+static void write_machine(struct snapshot_writer *writer, const struct registry_machine *machine)
+{
+    static const Fleet__Availability availability[] = {
+        [MACHINE_ACTIVE] = FLEET__AVAILABILITY__AVAILABILITY_ACTIVE,
+        [MACHINE_CORDONED] = FLEET__AVAILABILITY__AVAILABILITY_CORDONED,
+        [MACHINE_DRAINING] = FLEET__AVAILABILITY__AVAILABILITY_DRAINING,
+    };
+    static const Fleet__VoteWish votes[] = {
+        [VOTE_AUTOMATIC] = FLEET__VOTE_WISH__VOTE_WISH_UNCHANGED,
+        [VOTE_ALWAYS] = FLEET__VOTE_WISH__VOTE_WISH_ALWAYS,
+        [VOTE_NEVER] = FLEET__VOTE_WISH__VOTE_WISH_NEVER,
+    };
+    Fleet__RegisterMachine registration = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__SnapshotMachine message = FLEET__SNAPSHOT_MACHINE__INIT;
+    _cleanup_(freep) Fleet__Label **labels =
+        message_list_new(&fleet__label__descriptor, machine->configured_label_count);
+    _cleanup_(freep) Fleet__MetadataChange **changes =
+        message_list_new(&fleet__metadata_change__descriptor, machine->override_label_count);
+    ProtobufCBinaryData roots[ROOTS_MAX];
+
+    for (size_t i = 0; i < machine->configured_label_count; i++)
+        COPY_FIELDS(LABEL_FIELDS, labels[i], &machine->configured_labels[i]);
+    for (size_t i = 0; i < machine->override_label_count; i++) {
+        changes[i]->key = machine->override_labels[i].key;
+        changes[i]->value = machine->override_labels[i].value ?: "";
+        changes[i]->remove = machine->override_labels[i].value == NULL;
+    }
+    COPY_FIELDS(REGISTRATION_FIELDS, &registration, machine);
+    registration.machine_id = (char *)machine->id;
+    registration.hostname = machine->hostname;
+    registration.public_ip = machine->public_ip;
+    registration.cluster_address = machine->cluster_address;
+    registration.boot_id = machine->boot_id;
+    registration.version = machine->version;
+    registration.metadata = labels;
+    registration.n_metadata = machine->configured_label_count;
+    add_credentials(&registration, machine, roots);
+    COPY_FIELDS(MACHINE_FIELDS, &message, machine);
+    message.machine = &registration;
+    message.join_token = (char *)machine->join_token;
+    message.changed_metadata = changes;
+    message.n_changed_metadata = machine->override_label_count;
+    message.availability = availability[machine->availability];
+    message.vote = votes[machine->vote];
+    snapshot_write(writer, &message.base);
+}
+
+void registry_write_machines(const struct registry *registry, struct snapshot_writer *writer)
+{
+    for (struct registry_machine *machine = registry->machines; machine != NULL; machine = machine->hh.next)
+        write_machine(writer, machine);
+}
+
+int registry_restore_machine(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err)
+{
+    const Fleet__SnapshotMachine *message = record->machine;
+    struct registry_machine *machine;
+
+    if (message->machine == NULL || strlen(message->machine->machine_id) >= MACHINE_ID_SIZE ||
+        strlen(message->join_token) >= JOIN_TOKEN_ID_BYTES)
+        return err_set(err, -EBADMSG, "the snapshot has an invalid machine");
+    machine = machine_get(registry, message->machine->machine_id);
+    COPY_FIELDS(MACHINE_FIELDS, machine, message);
+    strcpy(machine->join_token, message->join_token);
+    machine->availability = availability_of(message->availability);
+    machine->vote = vote_of(message->vote);
+    for (size_t i = 0; i < message->n_changed_metadata; i++) {
+        Fleet__MetadataChange change = *message->changed_metadata[i];
+
+        change.machine_id = message->machine->machine_id;
+        change_metadata(registry, &change);
+    }
+    machine_set(machine, message->machine);
+    if (message->machine->key.len == FINGERPRINT_SIZE)
+        memcpy(machine->key, message->machine->key.data, FINGERPRINT_SIZE);
     return 0;
 }

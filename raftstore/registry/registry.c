@@ -13,7 +13,6 @@
 #include "protocol/decode.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/file_state.h"
-#include "raftstore/registry/images/digests.h"
 #include "raftstore/registry/state.h"
 
 /* ---- commands ---- */
@@ -154,8 +153,7 @@ static void request_free(struct request *request)
     free(request);
 }
 
-void registry_request_remember(struct registry *registry, const void *id,
-                               const struct registry_result *result)
+static void request_remember(struct registry *registry, const void *id, const struct registry_result *result)
 {
     struct request *request = NEW0(struct request);
 
@@ -225,7 +223,7 @@ const struct registry_result *registry_apply(struct registry *registry, const vo
         registry_close_units(registry);
         registry->last.version = registry->version;
         if (has_id)
-            registry_request_remember(registry, command->request_id.data, &registry->last);
+            request_remember(registry, command->request_id.data, &registry->last);
     }
     decode_free(command);
     return earlier != NULL ? earlier : &registry->last;
@@ -253,6 +251,33 @@ uint64_t command_wall_ms(const void *bytes, size_t size)
 
     decode_free(command);
     return wall_ms;
+}
+
+/* ---- snapshots ---- */
+
+#define RESULT_FIELDS(F) F(status), F(version), F(text)
+
+void registry_write_requests(const struct registry *registry, struct snapshot_writer *writer)
+{
+    for (struct request *request = registry->requests; request != NULL; request = request->hh.next) {
+        Fleet__SnapshotRequest message = FLEET__SNAPSHOT_REQUEST__INIT;
+
+        COPY_FIELDS(RESULT_FIELDS, &message, &request->result);
+        message.request_id = message_bytes(request->id, sizeof request->id);
+        snapshot_write(writer, &message.base);
+    }
+}
+
+int registry_restore_request(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err)
+{
+    const Fleet__SnapshotRequest *message = record->request;
+    struct registry_result result = {0};
+
+    if (message->request_id.len != REQUEST_ID_SIZE)
+        return err_set(err, -EBADMSG, "the snapshot has an invalid request");
+    COPY_FIELDS(RESULT_FIELDS, &result, message);
+    request_remember(registry, message->request_id.data, &result);
+    return 0;
 }
 
 /* ---- creating and freeing ---- */

@@ -193,64 +193,32 @@ void registry_run_interrupt(struct registry *registry, const Fleet__Placement *p
         registry_run_add(&unit->runs, &run);
 }
 
-static const Fleet__RunResult results[RUN_RESULT_COUNT] = {
-    [RUN_NONE] = FLEET__RUN_RESULT__RUN_RESULT_UNKNOWN,
-    [RUN_SUCCEEDED] = FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED,
-    [RUN_FAILED] = FLEET__RUN_RESULT__RUN_RESULT_FAILED,
-    [RUN_INTERRUPTED] = FLEET__RUN_RESULT__RUN_RESULT_INTERRUPTED,
-    [RUN_EXPIRED] = FLEET__RUN_RESULT__RUN_RESULT_EXPIRED,
-};
+_Static_assert((int)RUN_EXPIRED == (int)FLEET__RUN_RESULT__RUN_RESULT_EXPIRED,
+               "the same numbers in both enums");
 
-Fleet__RunResult registry_run_result_message(enum run_result result)
-{
-    assert(result < RUN_RESULT_COUNT);
-    return results[result];
-}
+#define RUN_FIELDS(F)                                                                                       \
+    F(number), F(machine_id), F(hash), F(generation), F(planned_wall_ms), F(begin_wall_ms), F(end_wall_ms), \
+        F(exit_status), F(reason), F(cpu_usec), F(memory_peak)
 
 enum run_result registry_run_result_of(Fleet__RunResult message)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(results); i++)
-        if (results[i] == message)
-            return (enum run_result)i;
-    return RUN_NONE;
+    return (unsigned)message < RUN_RESULT_COUNT ? (enum run_result)message : RUN_NONE;
 }
 
 void registry_run_message(const struct registry_run *run, Fleet__Run *ret)
 {
     fleet__run__init(ret);
-    ret->number = run->number;
-    ret->result = registry_run_result_message(run->result);
+    COPY_FIELDS(RUN_FIELDS, ret, run);
+    ret->result = (Fleet__RunResult)run->result;
     if (memcmp(run->invocation, no_invocation, INVOCATION_SIZE) != 0)
-        ret->invocation = (ProtobufCBinaryData){.len = INVOCATION_SIZE, .data = (uint8_t *)run->invocation};
-    ret->machine_id = run->machine_id;
-    ret->hash = run->hash;
-    ret->generation = run->generation;
-    ret->planned_wall_ms = run->planned_wall_ms;
-    ret->begin_wall_ms = run->begin_wall_ms;
-    ret->end_wall_ms = run->end_wall_ms;
-    ret->exit_status = run->exit_status;
-    ret->reason = run->reason;
-    ret->cpu_usec = run->cpu_usec;
-    ret->memory_peak = run->memory_peak;
+        ret->invocation = message_bytes(run->invocation, INVOCATION_SIZE);
 }
 
 struct registry_run registry_run_from(const Fleet__Run *message)
 {
-    struct registry_run run = {
-        .number = message->number,
-        .result = registry_run_result_of(message->result),
-        .machine_id = message->machine_id,
-        .hash = message->hash,
-        .generation = message->generation,
-        .planned_wall_ms = message->planned_wall_ms,
-        .begin_wall_ms = message->begin_wall_ms,
-        .end_wall_ms = message->end_wall_ms,
-        .exit_status = message->exit_status,
-        .reason = message->reason,
-        .cpu_usec = message->cpu_usec,
-        .memory_peak = message->memory_peak,
-    };
+    struct registry_run run = {.result = registry_run_result_of(message->result)};
 
+    COPY_FIELDS(RUN_FIELDS, &run, message);
     if (message->invocation.len == INVOCATION_SIZE)
         memcpy(run.invocation, message->invocation.data, INVOCATION_SIZE);
     return run;

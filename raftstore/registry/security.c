@@ -25,7 +25,7 @@ static void wipe(uint8_t *bytes, size_t size)
     free(bytes);
 }
 
-void registry_authority_done(struct registry_authority *authority)
+static void authority_done(struct registry_authority *authority)
 {
     free(authority->certificate);
     free(authority->cross);
@@ -53,7 +53,7 @@ int registry_set_authority(struct registry_authority *authority, const Fleet__Au
     if (message == NULL || message->certificate.len == 0 || message->certificate.len > AUTHORITY_MAX ||
         message->private_key.len > AUTHORITY_MAX || message->cross.len > AUTHORITY_MAX)
         return -EINVAL;
-    registry_authority_done(authority);
+    authority_done(authority);
     set_bytes(&authority->certificate, &authority->certificate_size, &message->certificate);
     set_bytes(&authority->private_key, &authority->private_key_size, &message->private_key);
     set_bytes(&authority->cross, &authority->cross_size, &message->cross);
@@ -119,7 +119,7 @@ static void issue(struct registry *registry)
 {
     struct registry_authorities *authorities = &registry->authorities;
 
-    registry_authority_done(&authorities->old);
+    authority_done(&authorities->old);
     authorities->old = authorities->issuing;
     forget_private_key(&authorities->old);
     authorities->issuing = authorities->next;
@@ -171,7 +171,7 @@ int registry_apply_rotate_authority(struct registry *registry, const Fleet__Rota
                                        ? "the certificate authority is not being rotated"
                                        : "the new certificate authority issues certificates already: the "
                                          "rotation cannot be cancelled any more");
-        registry_authority_done(&authorities->next);
+        authority_done(&authorities->next);
         break;
     default:
         return registry_refuse(registry, -ENOTSUP, "%s",
@@ -219,7 +219,8 @@ static void prune_tokens(struct registry *registry, uint64_t wall_ms)
     }
 }
 
-struct registry_join_token *registry_add_join_token(struct registry *registry, const char *id)
+/* No token with this id may exist yet. */
+static struct registry_join_token *add_join_token(struct registry *registry, const char *id)
 {
     struct registry_join_token *token = NEW0(struct registry_join_token);
 
@@ -245,7 +246,7 @@ int registry_apply_add_join_token(struct registry *registry, const Fleet__AddJoi
     if (HASH_COUNT(registry->join_tokens) >= JOIN_TOKENS_MAX)
         return registry_refuse(registry, -E2BIG, "there are %u valid join tokens already: revoke some",
                                JOIN_TOKENS_MAX);
-    token = registry_add_join_token(registry, command->id);
+    token = add_join_token(registry, command->id);
     memcpy(token->digest, command->digest.data, sizeof token->digest);
     token->made_wall_ms = wall_ms;
     token->expires_wall_ms = command->expires_wall_ms;
@@ -456,13 +457,77 @@ bool registry_machine_trusts(const struct registry_machine *machine,
     return false;
 }
 
+/* ---- snapshots ---- */
+
+#define JOIN_TOKEN_FIELDS(F) F(made_wall_ms), F(expires_wall_ms), F(uses), F(used), F(revoked)
+#define REMOVED_FIELDS(F)    F(hostname), F(boot_id), F(server_id), F(wall_ms)
+
+void registry_write_join_tokens(const struct registry *registry, struct snapshot_writer *writer)
+{
+    for (struct registry_join_token *token = registry->join_tokens; token != NULL; token = token->hh.next) {
+        Fleet__SnapshotJoinToken message = FLEET__SNAPSHOT_JOIN_TOKEN__INIT;
+
+        COPY_FIELDS(JOIN_TOKEN_FIELDS, &message, token);
+        message.id = token->id;
+        message.digest = message_bytes(token->digest, sizeof token->digest);
+        message.authority = message_bytes(token->authority, sizeof token->authority);
+        snapshot_write(writer, &message.base);
+    }
+}
+
+int registry_restore_join_token(struct registry *registry, const Fleet__SnapshotRecord *record,
+                                struct err *err)
+{
+    const Fleet__SnapshotJoinToken *message = record->join_token;
+    struct registry_join_token *token;
+
+    if (message->digest.len != FINGERPRINT_SIZE || message->authority.len != FINGERPRINT_SIZE ||
+        HASH_COUNT(registry->join_tokens) >= JOIN_TOKENS_MAX ||
+        strlen(message->id) != JOIN_TOKEN_ID_BYTES - 1 || registry_join_token(registry, message->id) != NULL)
+        return err_set(err, -EBADMSG, "the snapshot has an invalid join token");
+    token = add_join_token(registry, message->id);
+    memcpy(token->digest, message->digest.data, sizeof token->digest);
+    memcpy(token->authority, message->authority.data, sizeof token->authority);
+    COPY_FIELDS(JOIN_TOKEN_FIELDS, token, message);
+    return 0;
+}
+
+void registry_write_removed(const struct registry *registry, struct snapshot_writer *writer)
+{
+    for (struct registry_removed *removed = registry->removed; removed != NULL; removed = removed->hh.next) {
+        Fleet__SnapshotRemoved message = FLEET__SNAPSHOT_REMOVED__INIT;
+
+        COPY_FIELDS(REMOVED_FIELDS, &message, removed);
+        message.machine_id = removed->machine_id;
+        message.key = message_bytes(removed->key, sizeof removed->key);
+        snapshot_write(writer, &message.base);
+    }
+}
+
+int registry_restore_removed(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err)
+{
+    const Fleet__SnapshotRemoved *message = record->removed;
+    struct registry_removed removed = {0};
+
+    if (message->machine_id[0] == '\0' || strlen(message->machine_id) >= MACHINE_ID_SIZE ||
+        registry_removed(registry, message->machine_id) != NULL ||
+        (message->key.len != 0 && message->key.len != sizeof removed.key))
+        return err_set(err, -EBADMSG, "the snapshot has an invalid removed machine");
+    COPY_FIELDS(REMOVED_FIELDS, &removed, message);
+    strcpy(removed.machine_id, message->machine_id);
+    if (message->key.len != 0)
+        memcpy(removed.key, message->key.data, sizeof removed.key);
+    registry_remember_removed(registry, &removed);
+    return 0;
+}
+
 /* ---- freeing ---- */
 
 void registry_security_clear(struct registry *registry)
 {
-    registry_authority_done(&registry->authorities.issuing);
-    registry_authority_done(&registry->authorities.next);
-    registry_authority_done(&registry->authorities.old);
+    authority_done(&registry->authorities.issuing);
+    authority_done(&registry->authorities.next);
+    authority_done(&registry->authorities.old);
     registry->authorities = (struct registry_authorities){0};
     HASH_FREE_ALL(registry->join_tokens, free);
     while (registry->removed != NULL)

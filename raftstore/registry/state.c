@@ -37,15 +37,29 @@ Fleet__DesiredState registry_desired_of(enum unit_state state)
     return desired[state];
 }
 
-uint8_t *registry_pack_record(const Fleet__SnapshotRecord *record, size_t *ret_size)
+void snapshot_write(struct snapshot_writer *writer, const ProtobufCMessage *message)
 {
-    size_t size = fleet__snapshot_record__get_packed_size(record);
-    uint8_t *bytes = xmalloc(4 + size);
+    Fleet__SnapshotRecord record = FLEET__SNAPSHOT_RECORD__INIT;
+    size_t size;
 
-    put_be32(bytes, size);
-    fleet__snapshot_record__pack(record, bytes + 4);
-    *ret_size = 4 + size;
-    return bytes;
+    record.record_case = writer->kind;
+    record.header = (Fleet__SnapshotHeader *)message; /* The pointers of all kinds are in one union. */
+    size = fleet__snapshot_record__get_packed_size(&record);
+    GROW(writer->bytes, writer->capacity, writer->size + 4 + size);
+    put_be32(writer->bytes + writer->size, size);
+    fleet__snapshot_record__pack(&record, writer->bytes + writer->size + 4);
+    writer->size += 4 + size;
+    writer->count++;
+}
+
+uint8_t *registry_pack_record(Fleet__SnapshotRecord__RecordCase kind, const ProtobufCMessage *message,
+                              size_t *ret_size)
+{
+    struct snapshot_writer writer = {.kind = kind};
+
+    snapshot_write(&writer, message);
+    *ret_size = writer.size;
+    return writer.bytes;
 }
 
 int registry_refuse(struct registry *registry, int status, const char *format, ...)
@@ -89,24 +103,6 @@ void registry_set_string(char **to, const char *value)
 {
     free(*to);
     *to = xstrdup(value);
-}
-
-enum machine_availability registry_availability_of(Fleet__Availability availability)
-{
-    switch (availability) {
-    case FLEET__AVAILABILITY__AVAILABILITY_CORDONED: return MACHINE_CORDONED;
-    case FLEET__AVAILABILITY__AVAILABILITY_DRAINING: return MACHINE_DRAINING;
-    default: return MACHINE_ACTIVE;
-    }
-}
-
-enum vote_wish registry_vote_of(Fleet__VoteWish vote)
-{
-    switch (vote) {
-    case FLEET__VOTE_WISH__VOTE_WISH_ALWAYS: return VOTE_ALWAYS;
-    case FLEET__VOTE_WISH__VOTE_WISH_NEVER: return VOTE_NEVER;
-    default: return VOTE_AUTOMATIC;
-    }
 }
 
 const uint8_t *registry_cluster_id(const struct registry *registry)

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the registry's sources share. state.c is at the bottom. units.c, machines.c, security.c, clients.c and
  * stored_settings.c apply commands to their part of the registry, and registry.c distributes the commands.
- * snapshot_write.c and snapshot_restore.c write and read all of it. */
+ * Each part writes and restores its own records, in the order of the table in snapshot.c. */
 #pragma once
 
 #include <arpa/inet.h>
 #include <string.h>
 
+#include "protocol/message.h"
 #include "raftstore/registry/addresses.h"
 #include "raftstore/registry/clients.h"
 #include "raftstore/registry/credentials.h"
@@ -145,11 +146,27 @@ void registry_set_string(char **to, const char *value);
 
 enum unit_state registry_state_of(Fleet__DesiredState desired);
 Fleet__DesiredState registry_desired_of(enum unit_state state);
-enum machine_availability registry_availability_of(Fleet__Availability availability);
-enum vote_wish registry_vote_of(Fleet__VoteWish vote);
 
-/* Encodes a snapshot record with its length before it. The caller frees it. */
-uint8_t *registry_pack_record(const Fleet__SnapshotRecord *record, size_t *ret_size);
+#define RECORD_KIND(name) FLEET__SNAPSHOT_RECORD__RECORD_##name
+
+struct snapshot_writer {
+    uint8_t *bytes;
+    size_t size, capacity;
+    Fleet__SnapshotRecord__RecordCase kind; /* Of the records that are being written. */
+    uint64_t count;                         /* The records of that kind so far. */
+    bool with_values;                       /* Credentials are written with their values. */
+};
+
+/* A section of a snapshot has all records of one kind. Its writer calls snapshot_write() for each of them.
+ * Its reader checks and restores one record; -EBADMSG: the record is invalid. */
+typedef void section_writer(const struct registry *registry, struct snapshot_writer *writer);
+typedef int section_reader(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err);
+
+/* Appends a snapshot record with its length before it. */
+void snapshot_write(struct snapshot_writer *writer, const ProtobufCMessage *message);
+/* Encodes a single record in the same way. The caller frees it. */
+uint8_t *registry_pack_record(Fleet__SnapshotRecord__RecordCase kind, const ProtobufCMessage *message,
+                              size_t *ret_size);
 
 /* ---- contents.c ---- */
 
@@ -197,10 +214,8 @@ struct registry_unit *registry_unit_add(struct registry *registry, const char *n
                                         struct registry_content *content);
 void registry_unit_remove(struct registry *registry, struct registry_unit *unit);
 
-/* Takes over the machines of the list. The caller fills in the other fields of the returned struct, which is
- * borrowed. If too many destroyed units are remembered, the oldest one is forgotten. */
-struct destroyed_unit *registry_remember_destroyed(struct registry *registry, const char *name,
-                                                   struct strlist *machines);
+section_writer registry_write_destroyed;
+section_reader registry_restore_destroyed;
 void registry_forget_destroyed(struct registry *registry, struct destroyed_unit *destroyed);
 
 /* Whether the change is valid now, and the change itself. registry_unit_touch() gives the unit a new
@@ -239,17 +254,11 @@ void registry_events_begin(struct registry *registry);
 void registry_events_requeue(struct registry *registry);
 void registry_events_clear(struct registry *registry);
 
-struct event_queue_messages {
-    Fleet__SnapshotEventQueue items[EVENT_QUEUE_COUNT], *list[EVENT_QUEUE_COUNT];
-};
-
-size_t registry_event_count(const struct registry *registry);
-void registry_event_message(const struct registry_event *event, Fleet__SnapshotEvent *ret);
-/* 'messages' becomes a part of the header. */
-void registry_event_queue_messages(const struct registry *registry, struct event_queue_messages *messages,
-                                   Fleet__SnapshotHeader *header);
+/* The caller frees header->event_queues. */
+void registry_write_event_queues(const struct registry *registry, Fleet__SnapshotHeader *header);
 void registry_restore_event_queues(struct registry *registry, const Fleet__SnapshotHeader *header);
-int registry_restore_event(struct registry *registry, const Fleet__SnapshotEvent *message, struct err *err);
+section_writer registry_write_events;
+section_reader registry_restore_event;
 
 /* ---- hostnames.c ---- */
 
@@ -259,8 +268,8 @@ void registry_events_keep_hostname(struct registry *registry, const char *machin
 /* ---- problems.c ---- */
 
 int registry_apply_note_events(struct registry *registry, const Fleet__NoteEvents *command);
-void registry_problem_message(const struct registry_problem *problem, Fleet__Problem *ret);
-int registry_restore_problem(struct registry *registry, const Fleet__Problem *message, struct err *err);
+section_writer registry_write_problems;
+section_reader registry_restore_problem;
 void registry_problems_clear(struct registry *registry);
 
 /* ---- homes.c ---- */
@@ -294,8 +303,8 @@ void registry_home_refile(struct registry *registry, const char *name);
 struct registry_home *registry_home_set(struct registry *registry, const char *name, const char *machine_id);
 void registry_home_forget(struct registry *registry, const char *name); /* It must have one. */
 
-void registry_home_message(const struct registry_home *home, Fleet__SnapshotHome *ret);
-int registry_restore_home(struct registry *registry, const Fleet__SnapshotHome *message, struct err *err);
+section_writer registry_write_homes;
+section_reader registry_restore_home;
 void registry_homes_clear(struct registry *registry);
 
 /* ---- home_changes.c ---- */
@@ -312,8 +321,8 @@ void registry_reboot_move(struct registry *registry, struct registry_reboot *reb
                           enum reboot_cause cause, const char *reason);
 /* The entry stays FAILED, and does not halt the queue any more. */
 void registry_reboot_accept_failure(struct registry *registry, struct registry_reboot *reboot);
-void registry_reboot_message(const struct registry_reboot *reboot, Fleet__SnapshotReboot *ret);
-int registry_restore_reboot(struct registry *registry, const Fleet__SnapshotReboot *message, struct err *err);
+section_writer registry_write_reboots;
+section_reader registry_restore_reboot;
 
 /* ---- reboot_changes.c ---- */
 
@@ -335,7 +344,6 @@ void registry_timer_start(struct registry_runs *runs, uint64_t wall_ms);
 /* The unit is about to get this unit file. Records the time if it is a timer with another OnCalendar=. */
 void registry_timer_change(const struct registry *registry, struct registry_unit *unit,
                            const struct registry_content *content);
-Fleet__RunResult registry_run_result_message(enum run_result result);
 enum run_result registry_run_result_of(Fleet__RunResult message);
 /* Appends a copy, and forgets the oldest run if there are too many. Gives it the next number, unless it has a
  * higher one. */
@@ -381,11 +389,7 @@ int registry_apply_change_rollouts(struct registry *registry, const Fleet__Chang
 
 /* ---- machines.c ---- */
 
-/* Finds the machine, or creates it. */
-struct registry_machine *registry_machine_get(struct registry *registry, const char *id);
 void registry_machine_remove(struct registry *registry, struct registry_machine *machine);
-void registry_machine_set(struct registry_machine *machine, const Fleet__RegisterMachine *message);
-void registry_change_metadata(struct registry *registry, const Fleet__MetadataChange *change);
 
 int registry_apply_register_machine(struct registry *registry, const Fleet__RegisterMachine *command,
                                     uint64_t wall_ms);
@@ -394,6 +398,9 @@ int registry_apply_remove_machine(struct registry *registry, const Fleet__Remove
 int registry_apply_change_metadata(struct registry *registry, const Fleet__ChangeMetadata *command);
 int registry_apply_change_machines(struct registry *registry, const Fleet__ChangeMachines *command,
                                    uint64_t wall_ms);
+
+section_writer registry_write_machines;
+section_reader registry_restore_machine;
 
 /* ---- stored_settings.c ---- */
 
@@ -422,9 +429,6 @@ void registry_remember_removed(struct registry *registry, const struct registry_
 
 /* Sets an authority from a command or a snapshot. -EINVAL: it has no certificate, or is too large. */
 int registry_set_authority(struct registry_authority *authority, const Fleet__Authority *message);
-void registry_authority_done(struct registry_authority *authority);
-/* No token with this id may exist yet. */
-struct registry_join_token *registry_add_join_token(struct registry *registry, const char *id);
 
 int registry_apply_rotate_authority(struct registry *registry, const Fleet__RotateAuthority *command,
                                     uint64_t wall_ms);
@@ -432,6 +436,8 @@ int registry_apply_add_join_token(struct registry *registry, const Fleet__AddJoi
                                   uint64_t wall_ms);
 int registry_apply_revoke_join_token(struct registry *registry, const Fleet__RevokeJoinToken *command,
                                      uint64_t wall_ms);
+section_writer registry_write_join_tokens, registry_write_removed;
+section_reader registry_restore_join_token, registry_restore_removed;
 /* Forgets the authorities, the join tokens and the removed machines. */
 void registry_security_clear(struct registry *registry);
 
@@ -440,9 +446,8 @@ void registry_security_clear(struct registry *registry);
 int registry_apply_add_client(struct registry *registry, const Fleet__ClientCertificate *command,
                               const ProtobufCBinaryData *request_id, uint64_t wall_ms);
 int registry_apply_revoke_client(struct registry *registry, const Fleet__RevokeClient *command);
-void registry_client_message(const struct registry_client *client, Fleet__ClientCertificate *ret);
-int registry_restore_client(struct registry *registry, const Fleet__ClientCertificate *message,
-                            struct err *err);
+section_writer registry_write_clients;
+section_reader registry_restore_client;
 void registry_clients_clear(struct registry *registry);
 
 /* ---- credentials.c ---- */
@@ -452,30 +457,36 @@ int registry_apply_remove_credential(struct registry *registry, const Fleet__Rem
 int registry_apply_compact_log(struct registry *registry);
 /* Calls scope_lapse() for each credential. */
 void registry_credentials_lapse(struct registry *registry, const char *machine_id, enum scope_state state);
-/* Borrows from 'credential'. */
-void registry_credential_message(const struct registry_credential *credential, bool with_value,
-                                 Fleet__SnapshotCredential *ret);
-int registry_restore_credential(struct registry *registry, const Fleet__SnapshotCredential *message,
-                                struct err *err);
+section_writer registry_write_credentials;
+section_reader registry_restore_credential;
 void registry_credentials_clear(struct registry *registry);
+
+/* ---- digests.c ---- */
+
+int registry_apply_pin_images(struct registry *registry, const Fleet__PinImages *command);
+/* After the change was made: its text gets the change's digest and resolutions, unless it has a digest. */
+void registry_pin_change(struct registry *registry, const Fleet__UnitChange *change);
+section_writer registry_write_digests, registry_write_resolutions;
+section_reader registry_restore_digest, registry_restore_resolution;
 
 /* ---- addresses.c ---- */
 
 int registry_apply_assign_addresses(struct registry *registry, const Fleet__AssignAddresses *command);
-int registry_restore_address(struct registry *registry, const Fleet__ServiceAddress *message,
-                             struct err *err);
+section_writer registry_write_addresses;
+section_reader registry_restore_address;
 void registry_addresses_clear(struct registry *registry);
 
 /* ---- registry.c ---- */
 
+section_writer registry_write_requests;
+section_reader registry_restore_request;
 void registry_requests_forget(struct registry *registry);
-void registry_request_remember(struct registry *registry, const void *id,
-                               const struct registry_result *result);
 /* Frees everything that the registry holds. Contents that a snapshot refers to stay until the snapshot is
  * freed. */
 void registry_clear(struct registry *registry);
 
-/* ---- snapshot_write.c ---- */
+/* ---- unit_message.c ---- */
 
 /* Makes the records of the opened units. So a snapshot only has to copy them. */
 void registry_close_units(struct registry *registry);
+section_reader registry_restore_unit;

@@ -11,7 +11,6 @@
 #include "protocol/limits.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/file_state.h"
-#include "raftstore/registry/images/digests.h"
 #include "raftstore/registry/job_state.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"

@@ -98,8 +98,10 @@ void registry_forget_destroyed(struct registry *registry, struct destroyed_unit 
     free(destroyed);
 }
 
-struct destroyed_unit *registry_remember_destroyed(struct registry *registry, const char *name,
-                                                   struct strlist *machines)
+/* Takes over the machines of the list. The caller fills in the other fields of the returned struct, which is
+ * borrowed. If too many destroyed units are remembered, the oldest one is forgotten. */
+static struct destroyed_unit *remember_destroyed(struct registry *registry, const char *name,
+                                                 struct strlist *machines)
 {
     struct destroyed_unit *destroyed = NEW0(struct destroyed_unit);
 
@@ -112,6 +114,9 @@ struct destroyed_unit *registry_remember_destroyed(struct registry *registry, co
     return destroyed;
 }
 
+/* A destroyed unit keeps these. */
+#define LEASE_FIELDS(F) F(stop_ms), F(leased), F(leased_since)
+
 static void unit_destroy(struct registry *registry, struct registry_unit *unit)
 {
     struct strlist machines = {0};
@@ -123,11 +128,9 @@ static void unit_destroy(struct registry *registry, struct registry_unit *unit)
     if (unit->target[0] != '\0')
         strlist_add(&machines, unit->target);
     if (machines.count > 0 || unit->was_global || unit->requirements->global) {
-        destroyed = registry_remember_destroyed(registry, unit->name, &machines);
-        destroyed->stop_ms = unit->stop_ms;
+        destroyed = remember_destroyed(registry, unit->name, &machines);
+        COPY_FIELDS(LEASE_FIELDS, destroyed, unit);
         destroyed->was_global = unit->was_global || unit->requirements->global;
-        destroyed->leased = unit->leased;
-        destroyed->leased_since = unit->leased_since;
     }
     registry_unit_remove(registry, unit);
 }
@@ -498,5 +501,40 @@ int registry_apply_schedule(struct registry *registry, const Fleet__Schedule *co
         if (!is_outdated(registry, placement)) /* The command may name the unit twice. */
             apply_placement(registry, unit, placement, wall_ms);
     }
+    return 0;
+}
+
+/* ---- snapshots ---- */
+
+void registry_write_destroyed(const struct registry *registry, struct snapshot_writer *writer)
+{
+    for (struct destroyed_unit *unit = registry->destroyed; unit != NULL; unit = unit->hh.next) {
+        Fleet__SnapshotDestroyed message = FLEET__SNAPSHOT_DESTROYED__INIT;
+
+        COPY_FIELDS(LEASE_FIELDS, &message, unit);
+        message.name = unit->name;
+        message.machines = unit->machines.items;
+        message.n_machines = unit->machines.count;
+        message.anywhere = unit->was_global;
+        snapshot_write(writer, &message.base);
+    }
+}
+
+int registry_restore_destroyed(struct registry *registry, const Fleet__SnapshotRecord *record,
+                               struct err *err)
+{
+    const Fleet__SnapshotDestroyed *message = record->destroyed;
+    struct strlist machines = {0};
+    struct destroyed_unit *known, *destroyed;
+
+    HASH_FIND_STR(registry->destroyed, message->name, known);
+    if (known != NULL || registry_unit(registry, message->name) != NULL)
+        return err_set(err, -EBADMSG, "the snapshot lists unit %s as both existing and destroyed",
+                       message->name);
+    for (size_t i = 0; i < message->n_machines; i++)
+        strlist_add(&machines, message->machines[i]);
+    destroyed = remember_destroyed(registry, message->name, &machines);
+    COPY_FIELDS(LEASE_FIELDS, destroyed, message);
+    destroyed->was_global = message->anywhere;
     return 0;
 }

@@ -82,7 +82,7 @@ static void try_with_sum(const uint8_t *bytes, size_t size)
         record->header->sha256 = (ProtobufCBinaryData){0};
         digest(record->header, bytes + tail, size - tail, sum);
         record->header->sha256 = (ProtobufCBinaryData){.len = sizeof sum, .data = sum};
-        head = registry_pack_record(record, &head_size);
+        head = registry_pack_record(RECORD_KIND(HEADER), &record->header->base, &head_size);
         record->header->sha256 = (ProtobufCBinaryData){0};
         all = xmalloc(head_size + size - at);
         memcpy(all, head, head_size);

@@ -347,44 +347,33 @@ void registry_events_clear(struct registry *registry)
 
 /* ---- snapshots ---- */
 
-size_t registry_event_count(const struct registry *registry)
-{
-    size_t count = 0;
+#define EVENT_FIELDS(F)                                                                         \
+    F(number), F(severity), F(wall_ms), F(unit), F(machine_id), F(user), F(reason), F(problem), \
+        F(former_hostname)
+#define DROP_FIELDS(F) F(number), F(wall_ms), F(displaced_by)
 
-    for (size_t i = 0; i < EVENT_QUEUE_COUNT; i++)
-        count += registry->event_queues[i].count;
-    return count;
-}
-
-void registry_event_message(const struct registry_event *event, Fleet__SnapshotEvent *ret)
+void registry_write_events(const struct registry *registry, struct snapshot_writer *writer)
 {
-    fleet__snapshot_event__init(ret);
-    if (event_kind_is_history(event->kind))
-        ret->kind = (Fleet__EventKind)event->kind;
-    else
-        ret->name = (char *)event_kind_to_string(event->kind);
-    ret->number = event->number;
-    ret->severity = event->severity;
-    ret->wall_ms = event->wall_ms;
-    ret->unit = event->unit;
-    ret->machine_id = event->machine_id;
-    ret->user = event->user;
-    ret->reason = event->reason;
-    ret->problem = event->problem;
-    ret->former_hostname = event->former_hostname;
-}
+    struct event_reader reader = {.registry = registry}; /* Before the first event. */
+    const struct registry_event *event;
 
-void registry_event_queue_messages(const struct registry *registry, struct event_queue_messages *messages,
-                                   Fleet__SnapshotHeader *header)
-{
-    for (size_t i = 0; i < EVENT_QUEUE_COUNT; i++) {
-        messages->list[i] = &messages->items[i];
-        fleet__snapshot_event_queue__init(&messages->items[i]);
-        messages->items[i].number = registry->event_queues[i].dropped.number;
-        messages->items[i].wall_ms = registry->event_queues[i].dropped.wall_ms;
-        messages->items[i].displaced_by = registry->event_queues[i].dropped.displaced_by;
+    while ((event = event_reader_next(&reader)) != NULL) {
+        Fleet__SnapshotEvent message = FLEET__SNAPSHOT_EVENT__INIT;
+
+        COPY_FIELDS(EVENT_FIELDS, &message, event);
+        if (event_kind_is_history(event->kind))
+            message.kind = (Fleet__EventKind)event->kind;
+        else
+            message.name = (char *)event_kind_to_string(event->kind);
+        snapshot_write(writer, &message.base);
     }
-    header->event_queues = messages->list;
+}
+
+void registry_write_event_queues(const struct registry *registry, Fleet__SnapshotHeader *header)
+{
+    header->event_queues = message_list_new(&fleet__snapshot_event_queue__descriptor, EVENT_QUEUE_COUNT);
+    for (size_t i = 0; i < EVENT_QUEUE_COUNT; i++)
+        COPY_FIELDS(DROP_FIELDS, header->event_queues[i], &registry->event_queues[i].dropped);
     if (registry->level >= FEATURE_LEVEL_EVENT_ORIGINS)
         header->n_event_queues = EVENT_QUEUE_COUNT;
     else
@@ -394,11 +383,7 @@ void registry_event_queue_messages(const struct registry *registry, struct event
 void registry_restore_event_queues(struct registry *registry, const Fleet__SnapshotHeader *header)
 {
     for (size_t i = 0; i < header->n_event_queues && i < EVENT_QUEUE_COUNT; i++)
-        registry->event_queues[i].dropped = (struct event_drop){
-            .number = header->event_queues[i]->number,
-            .wall_ms = header->event_queues[i]->wall_ms,
-            .displaced_by = header->event_queues[i]->displaced_by,
-        };
+        COPY_FIELDS(DROP_FIELDS, &registry->event_queues[i].dropped, header->event_queues[i]);
 }
 
 static bool read_kind(const Fleet__SnapshotEvent *message, enum registry_event_kind *ret)
@@ -410,23 +395,17 @@ static bool read_kind(const Fleet__SnapshotEvent *message, enum registry_event_k
 }
 
 /* Nothing is cut: events from before FEATURE_LEVEL_EVENTS may have longer texts. */
-int registry_restore_event(struct registry *registry, const Fleet__SnapshotEvent *message, struct err *err)
+int registry_restore_event(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err)
 {
-    struct registry_event event = {.number = message->number,
-                                   .severity = (enum severity)message->severity,
-                                   .wall_ms = message->wall_ms,
-                                   .unit = message->unit,
-                                   .machine_id = message->machine_id,
-                                   .user = message->user,
-                                   .reason = message->reason,
-                                   .problem = message->problem,
-                                   .former_hostname = message->former_hostname};
+    const Fleet__SnapshotEvent *message = record->event;
+    struct registry_event event = {0};
     const bool is_in_order = registry->level >= FEATURE_LEVEL_EVENTS
-                                 ? event.number > registry->last_event_number
-                                 : event.number == 0;
+                                 ? message->number > registry->last_event_number
+                                 : message->number == 0;
 
     if (!is_in_order || message->severity >= SEVERITY_COUNT || !read_kind(message, &event.kind))
         return err_set(err, -EBADMSG, "the snapshot has an invalid event");
+    COPY_FIELDS(EVENT_FIELDS, &event, message);
     registry->last_event_number = event.number;
     if (is_overfull(registry, append(registry, copy_event(&event, false))))
         return err_set(err, -EBADMSG, "the snapshot has too many events");

@@ -14,6 +14,8 @@
 #include "raftstore/registry/state.h"
 #include "units/name.h"
 
+#define PROBLEM_FIELDS(F) F(kind), F(unit), F(machine_id), F(severity), F(since_wall_ms), F(reason)
+
 char *registry_problem_key(const char *kind, const char *unit, const char *machine_id)
 {
     return xasprintf("%s %s %s", kind, machine_id, unit);
@@ -85,14 +87,10 @@ static bool can_add(const struct registry *registry, const Fleet__Problem *messa
 
 static struct registry_problem *add(struct registry *registry, const Fleet__Problem *message)
 {
-    struct registry_problem *problem =
-        registry_problem_copy(&(struct registry_problem){.kind = message->kind,
-                                                         .unit = message->unit,
-                                                         .machine_id = message->machine_id,
-                                                         .severity = (enum severity)message->severity,
-                                                         .since_wall_ms = message->since_wall_ms,
-                                                         .reason = message->reason});
+    struct registry_problem borrowed = {0}, *problem;
 
+    COPY_FIELDS(PROBLEM_FIELDS, &borrowed, message);
+    problem = registry_problem_copy(&borrowed);
     HASH_ADD_KEYPTR(hh, registry->problems, problem->key, strlen(problem->key), problem);
     registry->unit_problem_count += problem->unit[0] != '\0';
     return problem;
@@ -155,19 +153,20 @@ int registry_apply_note_events(struct registry *registry, const Fleet__NoteEvent
     return 0;
 }
 
-void registry_problem_message(const struct registry_problem *problem, Fleet__Problem *ret)
+void registry_write_problems(const struct registry *registry, struct snapshot_writer *writer)
 {
-    fleet__problem__init(ret);
-    ret->kind = problem->kind;
-    ret->unit = problem->unit;
-    ret->machine_id = problem->machine_id;
-    ret->severity = problem->severity;
-    ret->since_wall_ms = problem->since_wall_ms;
-    ret->reason = problem->reason;
+    for (struct registry_problem *problem = registry->problems; problem != NULL; problem = problem->hh.next) {
+        Fleet__Problem message = FLEET__PROBLEM__INIT;
+
+        COPY_FIELDS(PROBLEM_FIELDS, &message, problem);
+        snapshot_write(writer, &message.base);
+    }
 }
 
-int registry_restore_problem(struct registry *registry, const Fleet__Problem *message, struct err *err)
+int registry_restore_problem(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err)
 {
+    const Fleet__Problem *message = record->problem;
+
     if (!can_add(registry, message) ||
         find(registry, message->kind, message->unit, message->machine_id) != NULL)
         return err_set(err, -EBADMSG, "the snapshot has an invalid problem");

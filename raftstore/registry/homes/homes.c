@@ -274,19 +274,25 @@ void registry_homes_adopt(struct registry *registry)
 
 /* ---- snapshots ---- */
 
-void registry_home_message(const struct registry_home *home, Fleet__SnapshotHome *ret)
+void registry_write_homes(const struct registry *registry, struct snapshot_writer *writer)
 {
-    fleet__snapshot_home__init(ret);
-    ret->unit = home->unit;
-    ret->machine_id = (char *)home->machine_id;
-    ret->hostname = home->hostname;
-    ret->directories = home->directories.items;
-    ret->n_directories = home->directories.count;
-    ret->since = home->since;
+    for (const struct registry_home *home = registry_first_home(registry); home != NULL;
+         home = registry_next_home(registry, home)) {
+        Fleet__SnapshotHome message = FLEET__SNAPSHOT_HOME__INIT;
+
+        message.unit = home->unit;
+        message.machine_id = (char *)home->machine_id;
+        message.hostname = home->hostname;
+        message.directories = home->directories.items;
+        message.n_directories = home->directories.count;
+        message.since = home->since;
+        snapshot_write(writer, &message.base);
+    }
 }
 
-int registry_restore_home(struct registry *registry, const Fleet__SnapshotHome *message, struct err *err)
+int registry_restore_home(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err)
 {
+    const Fleet__SnapshotHome *message = record->home;
     struct registry_home *home;
 
     if (find(registry, message->unit) != NULL || strlen(message->machine_id) >= MACHINE_ID_SIZE ||

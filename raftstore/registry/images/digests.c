@@ -75,14 +75,6 @@ bool registry_believes_digests(const struct registry *registry, const char *mach
     return machine != NULL && machine->registered && (machine->trusted || registry_trusts_all(registry));
 }
 
-void registry_resolution_message(const struct registry_resolution *resolution, Fleet__ImageResolution *ret)
-{
-    fleet__image_resolution__init(ret);
-    ret->machine_id = (char *)resolution->machine_id;
-    ret->digest = (char *)resolution->digest;
-    ret->version = resolution->version;
-}
-
 /* ---- changes ---- */
 
 static struct registry_content *find(struct registry *registry, const char *hash)
@@ -100,8 +92,8 @@ static bool pin(struct registry_content *content, const char *digest)
 }
 
 /* The first resolution of each machine counts. Returns whether this one does. */
-static bool record(const struct registry *registry, struct registry_content *content,
-                   const Fleet__ImageResolution *message)
+static bool add_resolution(const struct registry *registry, struct registry_content *content,
+                           const Fleet__ImageResolution *message)
 {
     struct registry_resolution resolution = {.version = message->version ?: registry->version};
 
@@ -119,7 +111,7 @@ static bool record(const struct registry *registry, struct registry_content *con
 static void record_and_note(struct registry *registry, struct registry_content *content, const char *unit,
                             const Fleet__ImageResolution *message)
 {
-    if (!record(registry, content, message) || message->version != 0 ||
+    if (!add_resolution(registry, content, message) || message->version != 0 ||
         content->resolution_count > EVENTS_MAX)
         return;
     if (content->digest[0] == '\0')
@@ -160,17 +152,45 @@ void registry_pin_change(struct registry *registry, const Fleet__UnitChange *cha
         record_and_note(registry, content, change->name, change->resolutions[i]);
 }
 
-int registry_restore_digest(struct registry *registry, const Fleet__ImageDigest *message, struct err *err)
+/* ---- snapshots ---- */
+
+void registry_write_digests(const struct registry *registry, struct snapshot_writer *writer)
 {
-    if (!pin(find(registry, message->hash), message->digest))
+    for (struct registry_content *content = registry->contents; content != NULL; content = content->hh.next) {
+        Fleet__ImageDigest message = FLEET__IMAGE_DIGEST__INIT;
+
+        message.hash = content->hash;
+        message.digest = content->digest;
+        if (content->digest[0] != '\0')
+            snapshot_write(writer, &message.base);
+    }
+}
+
+int registry_restore_digest(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err)
+{
+    if (!pin(find(registry, record->digest->hash), record->digest->digest))
         return err_set(err, -EBADMSG, "the snapshot has an invalid digest of an image");
     return 0;
 }
 
-int registry_restore_resolution(struct registry *registry, const Fleet__ImageResolution *message,
+void registry_write_resolutions(const struct registry *registry, struct snapshot_writer *writer)
+{
+    for (struct registry_content *content = registry->contents; content != NULL; content = content->hh.next)
+        for (size_t i = 0; i < content->resolution_count; i++) {
+            Fleet__ImageResolution message = FLEET__IMAGE_RESOLUTION__INIT;
+
+            message.hash = content->hash;
+            message.machine_id = content->resolutions[i].machine_id;
+            message.digest = content->resolutions[i].digest;
+            message.version = content->resolutions[i].version;
+            snapshot_write(writer, &message.base);
+        }
+}
+
+int registry_restore_resolution(struct registry *registry, const Fleet__SnapshotRecord *record,
                                 struct err *err)
 {
-    if (!record(registry, find(registry, message->hash), message))
+    if (!add_resolution(registry, find(registry, record->resolution->hash), record->resolution))
         return err_set(err, -EBADMSG, "the snapshot has an invalid resolution of an image");
     return 0;
 }

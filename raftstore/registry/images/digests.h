@@ -40,14 +40,3 @@ const struct registry_resolution *registry_resolution_with(const struct registry
 /* Whether the digests that this machine names bind other machines. Root there could change any unit anyway:
  * by host_role, or because the machine may keep the cluster's data. */
 bool registry_believes_digests(const struct registry *registry, const char *machine_id);
-
-/* The message borrows the texts, and has no hash. */
-void registry_resolution_message(const struct registry_resolution *resolution, Fleet__ImageResolution *ret);
-
-/* For the registry's own sources. */
-int registry_apply_pin_images(struct registry *registry, const Fleet__PinImages *command);
-/* After the change was made: its text gets the change's digest and resolutions, unless it has a digest. */
-void registry_pin_change(struct registry *registry, const Fleet__UnitChange *change);
-int registry_restore_digest(struct registry *registry, const Fleet__ImageDigest *message, struct err *err);
-int registry_restore_resolution(struct registry *registry, const Fleet__ImageResolution *message,
-                                struct err *err);

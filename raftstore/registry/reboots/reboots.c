@@ -172,49 +172,33 @@ void registry_reboot_accept_failure(struct registry *registry, struct registry_r
 
 /* ---- snapshots ---- */
 
-void registry_reboot_message(const struct registry_reboot *reboot, Fleet__SnapshotReboot *ret)
+#define REBOOT_FIELDS(F)                                                                       \
+    F(hostname), F(boot_id), F(user), F(reason), F(parallel), F(allow_downtime), F(halts),     \
+        F(still_required), F(version), F(queued_version), F(queued_wall_ms), F(since_wall_ms), \
+        F(until_wall_ms)
+
+void registry_write_reboots(const struct registry *registry, struct snapshot_writer *writer)
 {
-    fleet__snapshot_reboot__init(ret);
-    ret->machine_id = (char *)reboot->machine_id;
-    ret->hostname = reboot->hostname;
-    ret->state = (Fleet__RebootState)reboot->state;
-    ret->boot_id = reboot->boot_id;
-    ret->user = reboot->user;
-    ret->reason = reboot->reason;
-    ret->units = reboot->units.items;
-    ret->n_units = reboot->units.count;
-    ret->parallel = reboot->parallel;
-    ret->allow_downtime = reboot->allow_downtime;
-    ret->halts = reboot->halts;
-    ret->still_required = reboot->still_required;
-    ret->version = reboot->version;
-    ret->queued_version = reboot->queued_version;
-    ret->queued_wall_ms = reboot->queued_wall_ms;
-    ret->since_wall_ms = reboot->since_wall_ms;
-    ret->until_wall_ms = reboot->until_wall_ms;
+    REBOOT_FOREACH (reboot, registry) {
+        Fleet__SnapshotReboot message = FLEET__SNAPSHOT_REBOOT__INIT;
+
+        COPY_FIELDS(REBOOT_FIELDS, &message, reboot);
+        message.machine_id = (char *)reboot->machine_id;
+        message.state = (Fleet__RebootState)reboot->state;
+        message.units = reboot->units.items;
+        message.n_units = reboot->units.count;
+        snapshot_write(writer, &message.base);
+    }
 }
 
-int registry_restore_reboot(struct registry *registry, const Fleet__SnapshotReboot *message, struct err *err)
+int registry_restore_reboot(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err)
 {
+    const Fleet__SnapshotReboot *message = record->reboot;
     const struct registry_machine *machine = registry_machine(registry, message->machine_id);
-    struct registry_reboot reboot = {
-        .hostname = message->hostname,
-        .state = (enum reboot_state)message->state,
-        .boot_id = message->boot_id,
-        .user = message->user,
-        .reason = message->reason,
-        .units = {.items = message->units, .count = message->n_units},
-        .parallel = message->parallel,
-        .allow_downtime = message->allow_downtime,
-        .halts = message->halts,
-        .still_required = message->still_required,
-        .version = message->version,
-        .queued_version = message->queued_version,
-        .queued_wall_ms = message->queued_wall_ms,
-        .since_wall_ms = message->since_wall_ms,
-        .until_wall_ms = message->until_wall_ms,
-    };
+    struct registry_reboot reboot = {.state = (enum reboot_state)message->state,
+                                     .units = {.items = message->units, .count = message->n_units}};
 
+    COPY_FIELDS(REBOOT_FIELDS, &reboot, message);
     registry_copy_id(reboot.machine_id, message->machine_id);
     if (reboot.machine_id[0] == '\0' || (unsigned)reboot.state >= REBOOT_STATE_COUNT ||
         (reboot.halts && reboot.state != REBOOT_FAILED) ||
