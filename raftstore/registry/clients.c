@@ -27,12 +27,12 @@ static void forget(struct registry *registry, struct registry_client *client)
 }
 
 /* Forgets expired certificates. If there is no room, it forgets revoked ones, too. */
-static void prune(struct registry *registry, uint64_t wall_ms)
+static void prune(struct registry *registry)
 {
     struct registry_client *client, *next;
 
     HASH_ITER (hh, registry->clients, client, next)
-        if (wall_ms >= client->expires_wall_ms ||
+        if (registry->wall_ms >= client->expires_wall_ms ||
             (client->revoked && HASH_COUNT(registry->clients) >= CLIENTS_MAX))
             forget(registry, client);
 }
@@ -66,7 +66,7 @@ static struct registry_client *add(struct registry *registry, const Fleet__Clien
 }
 
 int registry_apply_add_client(struct registry *registry, const Fleet__ClientCertificate *command,
-                              const ProtobufCBinaryData *request_id, uint64_t wall_ms)
+                              const ProtobufCBinaryData *request_id)
 {
     struct registry_client *client;
 
@@ -77,12 +77,12 @@ int registry_apply_add_client(struct registry *registry, const Fleet__ClientCert
         return registry_refuse(registry, -EINVAL, "%s", "invalid client certificate");
     if (find(registry, command->serial) != NULL)
         return registry_refuse(registry, -EEXIST, "a certificate %s exists already", command->serial);
-    prune(registry, wall_ms);
+    prune(registry);
     if (HASH_COUNT(registry->clients) >= CLIENTS_MAX)
         return registry_refuse(registry, -E2BIG,
                                "there are %u valid client certificates already: revoke some", CLIENTS_MAX);
     client = add(registry, command);
-    client->issued_wall_ms = wall_ms;
+    client->issued_wall_ms = registry->wall_ms;
     registry_note(registry, EVENT_CERTIFICATE_ISSUED, "", "", "client %s, serial number %s", client->name,
                   client->serial);
     if (request_id->len == REQUEST_ID_SIZE)

@@ -341,7 +341,7 @@ int registry_apply_set_credential(struct registry *registry, const Fleet__SetCre
     if (r < 0)
         return registry_refuse(registry, r, "%s", err.text);
     if (command->restarts != NULL)
-        r = registry_apply_change_units(registry, command->restarts, registry->wall_ms);
+        r = registry_apply_change_units(registry, command->restarts);
     else
         registry->version++;
     if (r < 0)

@@ -191,14 +191,13 @@ static void note_registration(struct registry *registry, const struct registry_m
                       command->cluster_address);
 }
 
-int registry_apply_register_machine(struct registry *registry, const Fleet__RegisterMachine *command,
-                                    uint64_t wall_ms)
+int registry_apply_register_machine(struct registry *registry, const Fleet__RegisterMachine *command)
 {
     struct registry_machine *machine;
     int r = check_machine_id(registry, command->machine_id);
 
     if (r >= 0)
-        r = registry_check_join(registry, command, wall_ms);
+        r = registry_check_join(registry, command);
     if (r >= 0)
         r = check_server_id(registry, command);
     if (r < 0)
@@ -214,7 +213,7 @@ int registry_apply_register_machine(struct registry *registry, const Fleet__Regi
     registry_note_join(registry, machine, command);
     if (!machine->registered || machine->awaited) {
         machine->registered = true;
-        machine->joined_wall_ms = wall_ms;
+        machine->joined_wall_ms = registry->wall_ms;
     }
     if (machine->server_id != command->server_id) {
         /* The machine has joined again. A join token is enough to take over a machine id, but not to be
@@ -229,21 +228,19 @@ int registry_apply_register_machine(struct registry *registry, const Fleet__Regi
     return 0;
 }
 
-static void remember_removed(struct registry *registry, const struct registry_machine *machine,
-                             uint64_t wall_ms)
+static void remember_removed(struct registry *registry, const struct registry_machine *machine)
 {
     struct registry_removed removed = {.hostname = machine->hostname,
                                        .boot_id = machine->boot_id,
                                        .server_id = machine->server_id,
-                                       .wall_ms = wall_ms};
+                                       .wall_ms = registry->wall_ms};
 
     memcpy(removed.machine_id, machine->id, sizeof removed.machine_id);
     memcpy(removed.key, machine->key, sizeof removed.key);
     registry_remember_removed(registry, &removed);
 }
 
-int registry_apply_remove_machine(struct registry *registry, const Fleet__RemoveMachine *command,
-                                  uint64_t wall_ms)
+int registry_apply_remove_machine(struct registry *registry, const Fleet__RemoveMachine *command)
 {
     struct registry_machine *machine;
 
@@ -254,7 +251,7 @@ int registry_apply_remove_machine(struct registry *registry, const Fleet__Remove
     registry_note(registry, EVENT_MACHINE_REMOVED, "", machine->id, "%s", machine->hostname);
     /* Older versions do not remember removed machines, and let them register again. */
     if (registry->level >= 1)
-        remember_removed(registry, machine, wall_ms);
+        remember_removed(registry, machine);
     if (registry->level >= FEATURE_LEVEL_IDENTITY && registry_is_secure(registry))
         registry_credentials_lapse(registry, machine->id, SCOPE_LAPSED);
     registry_reboot_note_removal(registry, machine);
@@ -301,14 +298,15 @@ static int check_machine_change(struct registry *registry, const Fleet__MachineC
     return 0;
 }
 
-static void change_machine(struct registry *registry, const Fleet__MachineChange *change, uint64_t wall_ms)
+static void change_machine(struct registry *registry, const Fleet__MachineChange *change)
 {
     struct registry_machine *machine = machine_get(registry, change->machine_id);
     bool lost = change->verdict == FLEET__VERDICT__VERDICT_LOST;
 
     if (change->availability != FLEET__AVAILABILITY__AVAILABILITY_UNCHANGED) {
         machine->availability = availability_of(change->availability);
-        machine->drain_until_wall_ms = change->drain_wait_ms > 0 ? wall_ms + change->drain_wait_ms : 0;
+        machine->drain_until_wall_ms =
+            change->drain_wait_ms > 0 ? registry->wall_ms + change->drain_wait_ms : 0;
     }
     if (change->vote != FLEET__VOTE_WISH__VOTE_WISH_UNCHANGED)
         machine->vote = vote_of(change->vote);
@@ -328,7 +326,7 @@ static void change_machine(struct registry *registry, const Fleet__MachineChange
     if (lost == machine->lost)
         return;
     machine->lost = lost;
-    machine->lost_wall_ms = lost ? wall_ms : 0;
+    machine->lost_wall_ms = lost ? registry->wall_ms : 0;
 }
 
 static void note_changes(struct registry *registry, const struct registry_machine *before,
@@ -362,8 +360,7 @@ static void note_changes(struct registry *registry, const struct registry_machin
         registry_note(registry, EVENT_MACHINE_BACK, "", after->id, "%s", "");
 }
 
-int registry_apply_change_machines(struct registry *registry, const Fleet__ChangeMachines *command,
-                                   uint64_t wall_ms)
+int registry_apply_change_machines(struct registry *registry, const Fleet__ChangeMachines *command)
 {
     for (size_t i = 0; i < command->n_changes; i++) {
         int r = check_machine_change(registry, command->changes[i]);
@@ -376,7 +373,7 @@ int registry_apply_change_machines(struct registry *registry, const Fleet__Chang
         const struct registry_machine *machine = registry_machine(registry, command->changes[i]->machine_id);
         const struct registry_machine before = *machine;
 
-        change_machine(registry, command->changes[i], wall_ms);
+        change_machine(registry, command->changes[i]);
         note_changes(registry, &before, machine);
         registry_machine_changed(registry, command->changes[i]->machine_id);
     }

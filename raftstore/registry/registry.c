@@ -96,41 +96,39 @@ static int apply_body(struct registry *registry, const Fleet__Command *command)
     switch (command->body_case) {
     case FLEET__COMMAND__BODY_CREATE_CLUSTER: return apply_create_cluster(registry, command->create_cluster);
     case FLEET__COMMAND__BODY_CHANGE_UNITS:
-        return registry_apply_change_units(registry, command->change_units, command->wall_ms);
+        return registry_apply_change_units(registry, command->change_units);
     case FLEET__COMMAND__BODY_CHANGE_ROLLOUTS:
-        return registry_apply_change_rollouts(registry, command->change_rollouts, command->wall_ms);
+        return registry_apply_change_rollouts(registry, command->change_rollouts);
     case FLEET__COMMAND__BODY_RECORD_RUNS: return registry_apply_record_runs(registry, command->record_runs);
     case FLEET__COMMAND__BODY_ASSIGN_ADDRESSES:
         return registry_apply_assign_addresses(registry, command->assign_addresses);
     case FLEET__COMMAND__BODY_STORE_FILES: return registry_apply_store_files(registry, command->store_files);
-    case FLEET__COMMAND__BODY_SCHEDULE:
-        return registry_apply_schedule(registry, command->schedule, command->wall_ms);
+    case FLEET__COMMAND__BODY_SCHEDULE: return registry_apply_schedule(registry, command->schedule);
     case FLEET__COMMAND__BODY_REGISTER_MACHINE:
-        return registry_apply_register_machine(registry, command->register_machine, command->wall_ms);
+        return registry_apply_register_machine(registry, command->register_machine);
     case FLEET__COMMAND__BODY_REMOVE_MACHINE:
-        return registry_apply_remove_machine(registry, command->remove_machine, command->wall_ms);
+        return registry_apply_remove_machine(registry, command->remove_machine);
     case FLEET__COMMAND__BODY_CHANGE_METADATA:
         return registry_apply_change_metadata(registry, command->change_metadata);
     case FLEET__COMMAND__BODY_CHANGE_MACHINES:
-        return registry_apply_change_machines(registry, command->change_machines, command->wall_ms);
+        return registry_apply_change_machines(registry, command->change_machines);
     case FLEET__COMMAND__BODY_CHANGE_SETTINGS:
         return apply_change_settings(registry, command->change_settings);
     case FLEET__COMMAND__BODY_SET_LEASE: return apply_set_lease(registry, command->set_lease);
     case FLEET__COMMAND__BODY_SET_LEVEL: return apply_set_level(registry, command->set_level);
     case FLEET__COMMAND__BODY_ROTATE_AUTHORITY:
-        return registry_apply_rotate_authority(registry, command->rotate_authority, command->wall_ms);
+        return registry_apply_rotate_authority(registry, command->rotate_authority);
     case FLEET__COMMAND__BODY_ADD_JOIN_TOKEN:
-        return registry_apply_add_join_token(registry, command->add_join_token, command->wall_ms);
+        return registry_apply_add_join_token(registry, command->add_join_token);
     case FLEET__COMMAND__BODY_REVOKE_JOIN_TOKEN:
-        return registry_apply_revoke_join_token(registry, command->revoke_join_token, command->wall_ms);
+        return registry_apply_revoke_join_token(registry, command->revoke_join_token);
     case FLEET__COMMAND__BODY_SET_CREDENTIAL:
         return registry_apply_set_credential(registry, command->set_credential);
     case FLEET__COMMAND__BODY_REMOVE_CREDENTIAL:
         return registry_apply_remove_credential(registry, command->remove_credential);
     case FLEET__COMMAND__BODY_COMPACT_LOG: return registry_apply_compact_log(registry);
     case FLEET__COMMAND__BODY_ADD_CLIENT:
-        return registry_apply_add_client(registry, command->add_client, &command->request_id,
-                                         command->wall_ms);
+        return registry_apply_add_client(registry, command->add_client, &command->request_id);
     case FLEET__COMMAND__BODY_REVOKE_CLIENT:
         return registry_apply_revoke_client(registry, command->revoke_client);
     case FLEET__COMMAND__BODY_CHANGE_HOMES:

@@ -301,7 +301,7 @@ static enum registry_event_kind event_of_state(enum rollout_state state)
 }
 
 void registry_rollout_set_state(struct registry *registry, struct registry_unit *unit,
-                                enum rollout_state state, const char *reason, uint64_t wall_ms)
+                                enum rollout_state state, const char *reason)
 {
     struct registry_revision *newest = &unit->revisions[unit->revision_count - 1];
     const bool was_open = registry_rollout(unit) != NULL;
@@ -310,7 +310,7 @@ void registry_rollout_set_state(struct registry *registry, struct registry_unit 
     newest->paused_for_needs = 0;
     if (newest->state != state) {
         newest->state = state;
-        newest->changed_wall_ms = wall_ms;
+        newest->changed_wall_ms = registry->wall_ms;
         note_revision(registry, event_of_state(state), unit, reason);
     }
     registry_set_string(&newest->reason, reason);
@@ -333,14 +333,14 @@ void registry_rollout_leave_unfinished(struct registry *registry, struct registr
 }
 
 void registry_rollout_end(struct registry *registry, struct registry_unit *unit, enum rollout_state state,
-                          const char *reason, uint64_t wall_ms)
+                          const char *reason)
 {
     const struct registry_revision *rollout = registry_rollout(unit);
 
     if (rollout != NULL && rollout->state == ROLLOUT_DONE)
-        registry_rollout_set_state(registry, unit, ROLLOUT_DONE, "", wall_ms);
+        registry_rollout_set_state(registry, unit, ROLLOUT_DONE, "");
     else if (rollout != NULL)
-        registry_rollout_set_state(registry, unit, state, reason, wall_ms);
+        registry_rollout_set_state(registry, unit, state, reason);
 }
 
 /* The content that the unit had before it had a history. */
@@ -356,17 +356,17 @@ static void begin_history(struct registry *registry, struct registry_unit *unit)
 }
 
 void registry_revision_begin(struct registry *registry, struct registry_unit *unit,
-                             const struct registry_revision *what, bool was_healthy, uint64_t wall_ms)
+                             const struct registry_revision *what, bool was_healthy)
 {
     struct registry_revision revision = *what;
 
     if (unit->revision_count == 0 && unit->content != what->content)
         begin_history(registry, unit);
-    registry_rollout_end(registry, unit, ROLLOUT_REPLACED, "", wall_ms);
+    registry_rollout_end(registry, unit, ROLLOUT_REPLACED, "");
     if (unit->revision_count > 0 && was_healthy && registry_newest_revision(unit)->state != ROLLOUT_REPLACED)
         unit->revisions[unit->revision_count - 1].healthy = true;
     revision.number = unit->revision_count > 0 ? registry_newest_revision(unit)->number + 1 : 1;
-    revision.wall_ms = revision.changed_wall_ms = wall_ms;
+    revision.wall_ms = revision.changed_wall_ms = registry->wall_ms;
     revision.since = registry->version;
     registry_revision_add(registry, unit, &revision);
     if (revision.restart == 0 || revision.content != unit->content)

@@ -148,8 +148,7 @@ static void note_failed(struct registry_unit *unit, const Fleet__RolloutChange *
 }
 
 static void go_back(struct registry *registry, const struct registry_unit *unit,
-                    const Fleet__RolloutChange *change, const Fleet__ChangeRollouts *command,
-                    uint64_t wall_ms)
+                    const Fleet__RolloutChange *change, const Fleet__ChangeRollouts *command)
 {
     const struct registry_revision *newest = registry_newest_revision(unit),
                                    *earlier = find_earlier(unit, change);
@@ -168,18 +167,18 @@ static void go_back(struct registry *registry, const struct registry_unit *unit,
     back.scale = back.file_replicas != unit->replicas.file;
     back.replicas = registry_replicas_goal(unit);
     back.roll = true;
-    registry_rollout_end(registry, (struct registry_unit *)unit, ROLLOUT_FAILED, change->reason, wall_ms);
+    registry_rollout_end(registry, (struct registry_unit *)unit, ROLLOUT_FAILED, change->reason);
     note_failed((struct registry_unit *)unit, change);
-    registry_change_content(registry, &back, &about, wall_ms);
+    registry_change_content(registry, &back, &about);
 }
 
 static void end_rollout(struct registry *registry, struct registry_unit *unit,
-                        const Fleet__RolloutChange *change, uint64_t wall_ms)
+                        const Fleet__RolloutChange *change)
 {
     /* Machines must not get an older generation than the one that they were told. */
     if (registry_reached_count(unit) > 0)
         registry_unit_touch(registry, unit);
-    registry_rollout_set_state(registry, unit, ROLLOUT_DONE, change->reason, wall_ms);
+    registry_rollout_set_state(registry, unit, ROLLOUT_DONE, change->reason);
     note_failed(unit, change);
     if (change->unfinished)
         registry_rollout_leave_unfinished(registry, unit);
@@ -187,7 +186,7 @@ static void end_rollout(struct registry *registry, struct registry_unit *unit,
 }
 
 static void apply_change(struct registry *registry, const Fleet__RolloutChange *change,
-                         const Fleet__ChangeRollouts *command, uint64_t wall_ms)
+                         const Fleet__ChangeRollouts *command)
 {
     struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, change->unit);
     struct registry_revision *newest = &unit->revisions[unit->revision_count - 1];
@@ -203,10 +202,10 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
     switch (change->step) {
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE:
         newest->healthy = newest->healthy || change->healthy;
-        end_rollout(registry, unit, change, wall_ms);
+        end_rollout(registry, unit, change);
         break;
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE:
-        registry_rollout_set_state(registry, unit, ROLLOUT_PAUSED, change->reason, wall_ms);
+        registry_rollout_set_state(registry, unit, ROLLOUT_PAUSED, change->reason);
         newest->paused_for_needs = change->for_needs ? registry->version : 0;
         note_failed(unit, change);
         break;
@@ -216,15 +215,14 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
             newest->since = registry->version;
             newest->resumed = true;
         }
-        registry_rollout_set_state(registry, unit, ROLLOUT_RUNNING, change->reason, wall_ms);
+        registry_rollout_set_state(registry, unit, ROLLOUT_RUNNING, change->reason);
         break;
-    case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK: go_back(registry, unit, change, command, wall_ms); break;
+    case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK: go_back(registry, unit, change, command); break;
     default: break;
     }
 }
 
-int registry_apply_change_rollouts(struct registry *registry, const Fleet__ChangeRollouts *command,
-                                   uint64_t wall_ms)
+int registry_apply_change_rollouts(struct registry *registry, const Fleet__ChangeRollouts *command)
 {
     for (size_t i = 0; i < command->n_changes; i++) {
         const int r = check_change(registry, command->changes[i]);
@@ -236,6 +234,6 @@ int registry_apply_change_rollouts(struct registry *registry, const Fleet__Chang
     /* A command may name a unit twice. Each change must be valid after the one before it. */
     for (size_t i = 0; i < command->n_changes; i++)
         if (check_change(registry, command->changes[i]) == 0)
-            apply_change(registry, command->changes[i], command, wall_ms);
+            apply_change(registry, command->changes[i], command);
     return 0;
 }

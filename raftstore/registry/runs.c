@@ -172,7 +172,7 @@ static void interrupt_timer(struct registry *registry, struct registry_unit *tim
     registry_run_add(&job->runs, run);
 }
 
-void registry_run_interrupt(struct registry *registry, const Fleet__Placement *placement, uint64_t wall_ms)
+void registry_run_interrupt(struct registry *registry, const Fleet__Placement *placement)
 {
     struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, placement->unit);
     struct registry_run run = {
@@ -181,7 +181,7 @@ void registry_run_interrupt(struct registry *registry, const Fleet__Placement *p
         .hash = (char *)unit->content->hash,
         .generation = unit->generation,
         .begin_wall_ms = unit->placed_wall_ms,
-        .end_wall_ms = wall_ms,
+        .end_wall_ms = registry->wall_ms,
         .reason = placement->reason,
     };
 

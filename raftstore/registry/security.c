@@ -140,8 +140,7 @@ static const char *rotation_text(Fleet__RotationStep step)
     }
 }
 
-int registry_apply_rotate_authority(struct registry *registry, const Fleet__RotateAuthority *command,
-                                    uint64_t wall_ms)
+int registry_apply_rotate_authority(struct registry *registry, const Fleet__RotateAuthority *command)
 {
     struct registry_authorities *authorities = &registry->authorities;
     enum registry_rotation now = registry_rotation(authorities);
@@ -181,7 +180,7 @@ int registry_apply_rotate_authority(struct registry *registry, const Fleet__Rota
         return r;
     registry->version++;
     registry_note(registry, EVENT_CERTIFICATE_ROTATED, "", "", "%s", rotation_text(command->step));
-    authorities->since_wall_ms = wall_ms;
+    authorities->since_wall_ms = registry->wall_ms;
     registry->changes.machines = true;
     return 0;
 }
@@ -204,15 +203,16 @@ static bool is_spent(const struct registry_join_token *token, uint64_t wall_ms)
 
 /* Forgets tokens that expired long ago. If there is no room, it forgets all tokens that let nobody in any
  * more. */
-static void prune_tokens(struct registry *registry, uint64_t wall_ms)
+static void prune_tokens(struct registry *registry)
 {
     struct registry_join_token *token, *next;
 
     HASH_ITER (hh, registry->join_tokens, token, next) {
         bool full = HASH_COUNT(registry->join_tokens) >= JOIN_TOKENS_MAX;
 
-        if ((wall_ms > token->expires_wall_ms && wall_ms - token->expires_wall_ms > JOIN_TOKEN_KEPT_MS) ||
-            (full && is_spent(token, wall_ms))) {
+        if ((registry->wall_ms > token->expires_wall_ms &&
+             registry->wall_ms - token->expires_wall_ms > JOIN_TOKEN_KEPT_MS) ||
+            (full && is_spent(token, registry->wall_ms))) {
             HASH_DEL(registry->join_tokens, token);
             free(token);
         }
@@ -230,8 +230,7 @@ static struct registry_join_token *add_join_token(struct registry *registry, con
     return token;
 }
 
-int registry_apply_add_join_token(struct registry *registry, const Fleet__AddJoinToken *command,
-                                  uint64_t wall_ms)
+int registry_apply_add_join_token(struct registry *registry, const Fleet__AddJoinToken *command)
 {
     struct registry_join_token *token;
 
@@ -242,13 +241,13 @@ int registry_apply_add_join_token(struct registry *registry, const Fleet__AddJoi
         return registry_refuse(registry, -EINVAL, "%s", "invalid join token");
     if (find_token(registry, command->id) != NULL)
         return registry_refuse(registry, -EEXIST, "join token %s exists already", command->id);
-    prune_tokens(registry, wall_ms);
+    prune_tokens(registry);
     if (HASH_COUNT(registry->join_tokens) >= JOIN_TOKENS_MAX)
         return registry_refuse(registry, -E2BIG, "there are %u valid join tokens already: revoke some",
                                JOIN_TOKENS_MAX);
     token = add_join_token(registry, command->id);
     memcpy(token->digest, command->digest.data, sizeof token->digest);
-    token->made_wall_ms = wall_ms;
+    token->made_wall_ms = registry->wall_ms;
     token->expires_wall_ms = command->expires_wall_ms;
     token->uses = command->uses;
     memcpy(token->authority, registry_pinned_authority(registry)->fingerprint, sizeof token->authority);
@@ -257,8 +256,7 @@ int registry_apply_add_join_token(struct registry *registry, const Fleet__AddJoi
     return 0;
 }
 
-int registry_apply_revoke_join_token(struct registry *registry, const Fleet__RevokeJoinToken *command,
-                                     uint64_t wall_ms)
+int registry_apply_revoke_join_token(struct registry *registry, const Fleet__RevokeJoinToken *command)
 {
     struct registry_join_token *token = find_token(registry, command->id);
 
@@ -266,7 +264,7 @@ int registry_apply_revoke_join_token(struct registry *registry, const Fleet__Rev
         return registry_refuse(registry, -ENOENT, "join token %s does not exist", command->id);
     token->revoked = true;
     registry_note(registry, EVENT_TOKEN_REVOKED, "", "", "join token %s", token->id);
-    prune_tokens(registry, wall_ms);
+    prune_tokens(registry);
     registry->version++;
     return 0;
 }
@@ -349,7 +347,7 @@ void registry_remember_removed(struct registry *registry, const struct registry_
         removed_forget(registry, registry->removed);
 }
 
-int registry_check_join(struct registry *registry, const Fleet__RegisterMachine *command, uint64_t wall_ms)
+int registry_check_join(struct registry *registry, const Fleet__RegisterMachine *command)
 {
     struct err err = {0};
 
@@ -362,7 +360,7 @@ int registry_check_join(struct registry *registry, const Fleet__RegisterMachine 
     }
     if (command->join_token[0] != '\0' &&
         registry_check_join_token(registry, command->join_token, command->machine_id, command->server_id,
-                                  wall_ms, &err) < 0)
+                                  registry->wall_ms, &err) < 0)
         return registry_refuse(registry, -EACCES, "%s", err.text);
     if (!registry_key_fits(registry_machine(registry, command->machine_id), command->server_id,
                            command->key.data, command->key.len))

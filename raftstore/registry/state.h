@@ -230,16 +230,15 @@ void registry_unit_unplace(struct registry *registry, struct registry_unit *unit
 /* Sets 'excused' if the unit waits for a machine, and no previous copy runs in its place. */
 void registry_unit_excuse(const struct registry *registry, struct registry_unit *unit);
 
-int registry_apply_schedule(struct registry *registry, const Fleet__Schedule *command, uint64_t wall_ms);
+int registry_apply_schedule(struct registry *registry, const Fleet__Schedule *command);
 
 /* ---- unit_changes.c ---- */
 
-int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUnits *command,
-                                uint64_t wall_ms);
+int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUnits *command);
 /* Makes one change of a unit, and of its replicas if it is a template, and notes the content in its history.
  * 'about' says all of the revision that the change does not. */
 void registry_change_content(struct registry *registry, const Fleet__UnitChange *change,
-                             const struct registry_revision *about, uint64_t wall_ms);
+                             const struct registry_revision *about);
 
 /* ---- events.c ---- */
 
@@ -337,7 +336,7 @@ void registry_reboots_abandon(struct registry *registry);
 
 /* The unit is about to leave its machine before its run there has ended, as far as the cluster knows. A timer
  * forgets that it has started this run. */
-void registry_run_interrupt(struct registry *registry, const Fleet__Placement *placement, uint64_t wall_ms);
+void registry_run_interrupt(struct registry *registry, const Fleet__Placement *placement);
 /* A user starts the timer. If its last run is ahead of the leader's clock by more than TIMER_AHEAD_MS, it was
  * by a wrong clock, and is forgotten. Otherwise every machine would wait until then. */
 void registry_timer_start(struct registry_runs *runs, uint64_t wall_ms);
@@ -365,10 +364,10 @@ struct registry_revision *registry_revision_add(struct registry *registry, struc
 /* The unit gets a newer revision, which ends a rollout that is under way. Sets its number and its times.
  * 'was_healthy': all instances were healthy with the content before. */
 void registry_revision_begin(struct registry *registry, struct registry_unit *unit,
-                             const struct registry_revision *what, bool was_healthy, uint64_t wall_ms);
+                             const struct registry_revision *what, bool was_healthy);
 /* Of the newest revision. */
 void registry_rollout_set_state(struct registry *registry, struct registry_unit *unit,
-                                enum rollout_state state, const char *reason, uint64_t wall_ms);
+                                enum rollout_state state, const char *reason);
 
 /* The unit did not run when its newest revision was stored: no machine has an older content to keep. */
 void registry_rollout_start_anew(struct registry_unit *unit);
@@ -380,24 +379,20 @@ void registry_update_copies(struct registry *registry, struct registry_unit *uni
 void registry_rollout_leave_unfinished(struct registry *registry, struct registry_unit *unit);
 /* Ends the unit's rollout, if it has one, in this state. One that is done stays so. */
 void registry_rollout_end(struct registry *registry, struct registry_unit *unit, enum rollout_state state,
-                          const char *reason, uint64_t wall_ms);
+                          const char *reason);
 
 /* ---- rollouts.c ---- */
 
-int registry_apply_change_rollouts(struct registry *registry, const Fleet__ChangeRollouts *command,
-                                   uint64_t wall_ms);
+int registry_apply_change_rollouts(struct registry *registry, const Fleet__ChangeRollouts *command);
 
 /* ---- machines.c ---- */
 
 void registry_machine_remove(struct registry *registry, struct registry_machine *machine);
 
-int registry_apply_register_machine(struct registry *registry, const Fleet__RegisterMachine *command,
-                                    uint64_t wall_ms);
-int registry_apply_remove_machine(struct registry *registry, const Fleet__RemoveMachine *command,
-                                  uint64_t wall_ms);
+int registry_apply_register_machine(struct registry *registry, const Fleet__RegisterMachine *command);
+int registry_apply_remove_machine(struct registry *registry, const Fleet__RemoveMachine *command);
 int registry_apply_change_metadata(struct registry *registry, const Fleet__ChangeMetadata *command);
-int registry_apply_change_machines(struct registry *registry, const Fleet__ChangeMachines *command,
-                                   uint64_t wall_ms);
+int registry_apply_change_machines(struct registry *registry, const Fleet__ChangeMachines *command);
 
 section_writer registry_write_machines;
 section_reader registry_restore_machine;
@@ -419,7 +414,7 @@ void registry_set_voters(struct registry *registry, uint32_t voters); /* 0: no c
 
 /* registry_check_join() says whether a command may register the machine. registry_note_join() records the
  * machine's key, and counts the use of the join token if the machine joins. */
-int registry_check_join(struct registry *registry, const Fleet__RegisterMachine *command, uint64_t wall_ms);
+int registry_check_join(struct registry *registry, const Fleet__RegisterMachine *command);
 void registry_note_join(struct registry *registry, struct registry_machine *machine,
                         const Fleet__RegisterMachine *command);
 void registry_forget_credentials(struct registry_machine *machine);
@@ -430,12 +425,9 @@ void registry_remember_removed(struct registry *registry, const struct registry_
 /* Sets an authority from a command or a snapshot. -EINVAL: it has no certificate, or is too large. */
 int registry_set_authority(struct registry_authority *authority, const Fleet__Authority *message);
 
-int registry_apply_rotate_authority(struct registry *registry, const Fleet__RotateAuthority *command,
-                                    uint64_t wall_ms);
-int registry_apply_add_join_token(struct registry *registry, const Fleet__AddJoinToken *command,
-                                  uint64_t wall_ms);
-int registry_apply_revoke_join_token(struct registry *registry, const Fleet__RevokeJoinToken *command,
-                                     uint64_t wall_ms);
+int registry_apply_rotate_authority(struct registry *registry, const Fleet__RotateAuthority *command);
+int registry_apply_add_join_token(struct registry *registry, const Fleet__AddJoinToken *command);
+int registry_apply_revoke_join_token(struct registry *registry, const Fleet__RevokeJoinToken *command);
 section_writer registry_write_join_tokens, registry_write_removed;
 section_reader registry_restore_join_token, registry_restore_removed;
 /* Forgets the authorities, the join tokens and the removed machines. */
@@ -444,7 +436,7 @@ void registry_security_clear(struct registry *registry);
 /* ---- clients.c ---- */
 
 int registry_apply_add_client(struct registry *registry, const Fleet__ClientCertificate *command,
-                              const ProtobufCBinaryData *request_id, uint64_t wall_ms);
+                              const ProtobufCBinaryData *request_id);
 int registry_apply_revoke_client(struct registry *registry, const Fleet__RevokeClient *command);
 section_writer registry_write_clients;
 section_reader registry_restore_client;

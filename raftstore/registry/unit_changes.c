@@ -216,7 +216,7 @@ static bool begins_anew(const struct registry *registry, const struct registry_u
 }
 
 void registry_change_content(struct registry *registry, const Fleet__UnitChange *change,
-                             const struct registry_revision *about, uint64_t wall_ms)
+                             const struct registry_revision *about)
 {
     struct registry_unit *unit = find_unit(registry, change->name);
     const bool was_launched = unit != NULL && registry_wanted_state(unit) == UNIT_STATE_LAUNCHED;
@@ -235,10 +235,10 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
     now.roll =
         revision.state == ROLLOUT_RUNNING && !revision.at_once && was_launched && !unit->requirements->global;
     if (unit != NULL && is_new)
-        registry_revision_begin(registry, unit, &revision, change->was_healthy, wall_ms);
+        registry_revision_begin(registry, unit, &revision, change->was_healthy);
     change_any(registry, &now);
     if (unit == NULL)
-        registry_revision_begin(registry, find_unit(registry, change->name), &revision, false, wall_ms);
+        registry_revision_begin(registry, find_unit(registry, change->name), &revision, false);
     if (is_new && !was_launched)
         registry_rollout_start_anew(find_unit(registry, change->name));
     registry_update_copies(registry, find_unit(registry, change->name));
@@ -290,8 +290,7 @@ static bool has_history(const struct registry *registry, const Fleet__UnitChange
            registry_replica_template(registry, change->name) == NULL;
 }
 
-int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUnits *command,
-                                uint64_t wall_ms)
+int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUnits *command)
 {
     struct registry_revision about = {.user = command->user, .message = command->message, .reason = ""};
     int r;
@@ -320,7 +319,7 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
         about.canary = change->canary;
         now.roll = false; /* Without a history there is no rollout that would bring the change. */
         if (has_history(registry, change))
-            registry_change_content(registry, change, &about, wall_ms);
+            registry_change_content(registry, change, &about);
         else
             change_any(registry, &now);
         registry_pin_change(registry, change);

@@ -383,7 +383,7 @@ static char *placement_reason(const struct registry *registry, const struct regi
 }
 
 static void place_unit(struct registry *registry, struct registry_unit *unit,
-                       const Fleet__Placement *placement, uint64_t wall_ms)
+                       const Fleet__Placement *placement)
 {
     _cleanup_(freep) char *reason = placement_reason(registry, unit, placement);
 
@@ -416,7 +416,7 @@ static void place_unit(struct registry *registry, struct registry_unit *unit,
     unit_update_lease(registry, unit);
     if (unit->target[0] != '\0') {
         unit->token = registry->version;
-        unit->placed_wall_ms = wall_ms;
+        unit->placed_wall_ms = registry->wall_ms;
     }
 }
 
@@ -449,7 +449,7 @@ static void fall_back(struct registry *registry, struct registry_unit *unit, con
 }
 
 static void apply_placement(struct registry *registry, struct registry_unit *unit,
-                            const Fleet__Placement *placement, uint64_t wall_ms)
+                            const Fleet__Placement *placement)
 {
     const Fleet__KeptCopy *kept = placement->kept;
     const bool moves = placement->to[0] != '\0' && !streq(unit->target, placement->to);
@@ -458,7 +458,7 @@ static void apply_placement(struct registry *registry, struct registry_unit *uni
 
     if (placement->falls_back)
         fall_back(registry, unit, placement->reason);
-    place_unit(registry, unit, placement, wall_ms);
+    place_unit(registry, unit, placement);
     /* Below the level that names the kept copy, a handover lasts only from one move to the next placement. */
     if (placement->handover && (kept != NULL || moves))
         registry_copies_hand_over(registry, unit, kept, old);
@@ -483,7 +483,7 @@ static bool is_outdated(const struct registry *registry, const Fleet__Placement 
 
 /* The placements of a decision depend on each other: one unit makes room for another, or follows it. So one
  * outdated placement makes the whole command invalid, and the leader decides again. */
-int registry_apply_schedule(struct registry *registry, const Fleet__Schedule *command, uint64_t wall_ms)
+int registry_apply_schedule(struct registry *registry, const Fleet__Schedule *command)
 {
     for (size_t i = 0; i < command->n_placements; i++)
         if (is_outdated(registry, command->placements[i]))
@@ -493,13 +493,13 @@ int registry_apply_schedule(struct registry *registry, const Fleet__Schedule *co
     /* First of all: a timer and its job move together, and the run is of the job as it was before. */
     for (size_t i = 0; i < command->n_placements; i++)
         if (command->placements[i]->interrupts)
-            registry_run_interrupt(registry, command->placements[i], wall_ms);
+            registry_run_interrupt(registry, command->placements[i]);
     for (size_t i = 0; i < command->n_placements; i++) {
         const Fleet__Placement *placement = command->placements[i];
         struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, placement->unit);
 
         if (!is_outdated(registry, placement)) /* The command may name the unit twice. */
-            apply_placement(registry, unit, placement, wall_ms);
+            apply_placement(registry, unit, placement);
     }
     return 0;
 }

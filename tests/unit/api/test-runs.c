@@ -169,8 +169,8 @@ static void test_the_journal_of_a_run_whose_machine_was_lost(void **state)
     add_machine(world, ID_B, "host-b", "10.0.0.2", 2);
     place(world, "a.service", ID_A);
     placement.unit = (char *)"a.service";
-    registry_run_interrupt(world->registry, &placement,
-                           registry_unit(world->registry, "a.service")->placed_wall_ms + 5000);
+    world->registry->wall_ms = registry_unit(world->registry, "a.service")->placed_wall_ms + 5000;
+    registry_run_interrupt(world->registry, &placement);
     place(world, "a.service", ID_B);
     run = registry_run(registry_unit(world->registry, "a.service"), 1);
     assert_true(post(world, "{\"units\":[\"a.service\"],\"run\":1}") != 0);
