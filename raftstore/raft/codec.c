@@ -15,21 +15,32 @@
 #include "protocol/decode.h"
 #include "protocol/fleet.pb-c.h"
 #include "protocol/limits.h"
+#include "protocol/message.h"
 #include "raftstore/raft/configuration.h"
 
 #define ENTRY_OVERHEAD 32u /* The most that encoding adds to an entry's data, in bytes. */
 #define FRAME_OVERHEAD 128u
 
+#define VOTE_FIELDS(F) \
+    F(term), F(candidate_id), F(last_log_index), F(last_log_term), F(disrupt_leader), F(pre_vote)
+#define APPEND_RESULT_FIELDS(F) F(term), F(rejected), F(last_log_index)
+#define TIMEOUT_NOW_FIELDS(F)   F(term), F(last_log_index), F(last_log_term)
+
 /* ---- Encoding ---- */
 
-static int pack(const Fleet__RaftFrame *frame, uint8_t **ret, size_t *ret_size)
+static int pack(Fleet__RaftFrame__MessageCase kind, ProtobufCMessage *message, uint8_t **ret,
+                size_t *ret_size)
 {
-    size_t size = fleet__raft_frame__get_packed_size(frame);
+    Fleet__RaftFrame frame = FLEET__RAFT_FRAME__INIT;
+    size_t size;
 
+    frame.message_case = kind;
+    frame.request_vote = (Fleet__RequestVote *)message; /* The pointers of all kinds are in one union. */
+    size = fleet__raft_frame__get_packed_size(&frame);
     if (size > FRAME_MAX)
         return -EMSGSIZE;
     *ret = xmalloc(size);
-    *ret_size = fleet__raft_frame__pack(frame, *ret);
+    *ret_size = fleet__raft_frame__pack(&frame, *ret);
     return 0;
 }
 
@@ -50,11 +61,9 @@ static unsigned entries_that_fit(const struct raft_append_entries *m, size_t fir
 static int encode_append_entries(const struct raft_append_entries *m, size_t first, uint8_t **ret,
                                  size_t *ret_size)
 {
-    Fleet__RaftFrame frame = FLEET__RAFT_FRAME__INIT;
     Fleet__AppendEntries append = FLEET__APPEND_ENTRIES__INIT;
     unsigned n = entries_that_fit(m, first);
-    _cleanup_(freep) Fleet__RaftEntry *entries = xcalloc(n, sizeof(*entries));
-    _cleanup_(freep) Fleet__RaftEntry **pointers = xcalloc(n, sizeof(*pointers));
+    _cleanup_(freep) Fleet__RaftEntry **entries = message_list_new(&fleet__raft_entry__descriptor, n);
     int r;
 
     for (unsigned i = 0; i < n; i++) {
@@ -62,29 +71,23 @@ static int encode_append_entries(const struct raft_append_entries *m, size_t fir
 
         if (from->buf.len > FRAME_MAX - ENTRY_OVERHEAD - FRAME_OVERHEAD)
             return -EMSGSIZE;
-        fleet__raft_entry__init(&entries[i]);
-        entries[i].term = from->term;
-        entries[i].type = from->type;
-        entries[i].data.data = from->buf.base;
-        entries[i].data.len = from->buf.len;
-        pointers[i] = &entries[i];
+        entries[i]->term = from->term;
+        entries[i]->type = from->type;
+        entries[i]->data = message_bytes(from->buf.base, from->buf.len);
     }
     append.term = m->term;
     append.prev_log_index = m->prev_log_index + first;
     append.prev_log_term = first > 0 ? m->entries[first - 1].term : m->prev_log_term;
     append.leader_commit = m->leader_commit;
     append.n_entries = n;
-    append.entries = pointers;
-    frame.message_case = FLEET__RAFT_FRAME__MESSAGE_APPEND_ENTRIES;
-    frame.append_entries = &append;
-    r = pack(&frame, ret, ret_size);
+    append.entries = entries;
+    r = pack(FLEET__RAFT_FRAME__MESSAGE_APPEND_ENTRIES, &append.base, ret, ret_size);
     return r < 0 ? r : (int)n;
 }
 
 static int encode_snapshot(const struct raft_install_snapshot *m, size_t first, uint8_t **ret,
                            size_t *ret_size)
 {
-    Fleet__RaftFrame frame = FLEET__RAFT_FRAME__INIT;
     Fleet__InstallSnapshotPiece piece = FLEET__INSTALL_SNAPSHOT_PIECE__INIT;
     Fleet__RaftServer servers[RAFT_SERVERS_MAX], *pointers[RAFT_SERVERS_MAX];
     size_t rest = m->data.len - first;
@@ -109,65 +112,42 @@ static int encode_snapshot(const struct raft_install_snapshot *m, size_t first, 
     piece.offset = first;
     piece.data.len = rest < CODEC_PIECE_SIZE ? rest : CODEC_PIECE_SIZE;
     piece.data.data = (uint8_t *)m->data.base + first;
-    frame.message_case = FLEET__RAFT_FRAME__MESSAGE_INSTALL_SNAPSHOT;
-    frame.install_snapshot = &piece;
-    r = pack(&frame, ret, ret_size);
+    r = pack(FLEET__RAFT_FRAME__MESSAGE_INSTALL_SNAPSHOT, &piece.base, ret, ret_size);
     return r < 0 ? r : (int)piece.data.len;
 }
 
 static int encode_vote(const struct raft_request_vote *m, uint8_t **ret, size_t *ret_size)
 {
-    Fleet__RaftFrame frame = FLEET__RAFT_FRAME__INIT;
     Fleet__RequestVote vote = FLEET__REQUEST_VOTE__INIT;
 
-    vote.term = m->term;
-    vote.candidate_id = m->candidate_id;
-    vote.last_log_index = m->last_log_index;
-    vote.last_log_term = m->last_log_term;
-    vote.disrupt_leader = m->disrupt_leader;
-    vote.pre_vote = m->pre_vote;
-    frame.message_case = FLEET__RAFT_FRAME__MESSAGE_REQUEST_VOTE;
-    frame.request_vote = &vote;
-    return pack(&frame, ret, ret_size);
+    COPY_FIELDS(VOTE_FIELDS, &vote, m);
+    return pack(FLEET__RAFT_FRAME__MESSAGE_REQUEST_VOTE, &vote.base, ret, ret_size);
 }
 
 static int encode_vote_result(const struct raft_request_vote_result *m, uint8_t **ret, size_t *ret_size)
 {
-    Fleet__RaftFrame frame = FLEET__RAFT_FRAME__INIT;
     Fleet__RequestVoteResult result = FLEET__REQUEST_VOTE_RESULT__INIT;
 
     result.term = m->term;
     result.vote_granted = m->vote_granted;
     result.pre_vote = raft_compat_get_pre_vote(m);
-    frame.message_case = FLEET__RAFT_FRAME__MESSAGE_REQUEST_VOTE_RESULT;
-    frame.request_vote_result = &result;
-    return pack(&frame, ret, ret_size);
+    return pack(FLEET__RAFT_FRAME__MESSAGE_REQUEST_VOTE_RESULT, &result.base, ret, ret_size);
 }
 
 static int encode_append_result(const struct raft_append_entries_result *m, uint8_t **ret, size_t *ret_size)
 {
-    Fleet__RaftFrame frame = FLEET__RAFT_FRAME__INIT;
     Fleet__AppendEntriesResult result = FLEET__APPEND_ENTRIES_RESULT__INIT;
 
-    result.term = m->term;
-    result.rejected = m->rejected;
-    result.last_log_index = m->last_log_index;
-    frame.message_case = FLEET__RAFT_FRAME__MESSAGE_APPEND_ENTRIES_RESULT;
-    frame.append_entries_result = &result;
-    return pack(&frame, ret, ret_size);
+    COPY_FIELDS(APPEND_RESULT_FIELDS, &result, m);
+    return pack(FLEET__RAFT_FRAME__MESSAGE_APPEND_ENTRIES_RESULT, &result.base, ret, ret_size);
 }
 
 static int encode_timeout_now(const struct raft_timeout_now *m, uint8_t **ret, size_t *ret_size)
 {
-    Fleet__RaftFrame frame = FLEET__RAFT_FRAME__INIT;
     Fleet__TimeoutNow now = FLEET__TIMEOUT_NOW__INIT;
 
-    now.term = m->term;
-    now.last_log_index = m->last_log_index;
-    now.last_log_term = m->last_log_term;
-    frame.message_case = FLEET__RAFT_FRAME__MESSAGE_TIMEOUT_NOW;
-    frame.timeout_now = &now;
-    return pack(&frame, ret, ret_size);
+    COPY_FIELDS(TIMEOUT_NOW_FIELDS, &now, m);
+    return pack(FLEET__RAFT_FRAME__MESSAGE_TIMEOUT_NOW, &now.base, ret, ret_size);
 }
 
 int codec_encode(const struct raft_message *message, size_t first, uint8_t **ret, size_t *ret_size)
@@ -316,12 +296,8 @@ static int decode_vote(const Fleet__RequestVote *from, struct raft_request_vote 
 {
     if (from->candidate_id == 0)
         return err_set(err, -EBADMSG, "a candidate without an id");
-    *to = (struct raft_request_vote){.term = from->term,
-                                     .candidate_id = from->candidate_id,
-                                     .last_log_index = from->last_log_index,
-                                     .last_log_term = from->last_log_term,
-                                     .disrupt_leader = from->disrupt_leader,
-                                     .pre_vote = from->pre_vote};
+    *to = (struct raft_request_vote){0};
+    COPY_FIELDS(VOTE_FIELDS, to, from);
     return 0;
 }
 
@@ -350,19 +326,16 @@ static int decode_frame(const Fleet__RaftFrame *frame, struct raft_message *ret,
         return decode_append_entries(frame->append_entries, &ret->append_entries, err);
     case FLEET__RAFT_FRAME__MESSAGE_APPEND_ENTRIES_RESULT:
         ret->type = RAFT_IO_APPEND_ENTRIES_RESULT;
-        ret->append_entries_result = (struct raft_append_entries_result){
-            .term = frame->append_entries_result->term,
-            .rejected = frame->append_entries_result->rejected,
-            .last_log_index = frame->append_entries_result->last_log_index};
+        ret->append_entries_result = (struct raft_append_entries_result){0};
+        COPY_FIELDS(APPEND_RESULT_FIELDS, &ret->append_entries_result, frame->append_entries_result);
         return 0;
     case FLEET__RAFT_FRAME__MESSAGE_INSTALL_SNAPSHOT:
         ret->type = RAFT_IO_INSTALL_SNAPSHOT;
         return decode_snapshot(frame->install_snapshot, &ret->install_snapshot, piece, err);
     case FLEET__RAFT_FRAME__MESSAGE_TIMEOUT_NOW:
         ret->type = RAFT_IO_TIMEOUT_NOW;
-        ret->timeout_now = (struct raft_timeout_now){.term = frame->timeout_now->term,
-                                                     .last_log_index = frame->timeout_now->last_log_index,
-                                                     .last_log_term = frame->timeout_now->last_log_term};
+        ret->timeout_now = (struct raft_timeout_now){0};
+        COPY_FIELDS(TIMEOUT_NOW_FIELDS, &ret->timeout_now, frame->timeout_now);
         return 0;
     default: return err_set(err, -ENOMSG, "a message of an unknown kind");
     }
