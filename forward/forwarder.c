@@ -3,16 +3,15 @@
 
 #include "forward/forwarder.h"
 
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <systemd/sd-id128.h>
-#include <unistd.h>
 
 #include <uthash.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "forward/flows.h"
@@ -395,12 +394,9 @@ static void on_records(const Fleet__ServiceRecords *records, void *data)
  * are found, also those of an earlier run. */
 static void read_network(struct forwarder *self)
 {
-    _cleanup_(closep) int fd = open(NETWORK_FILE, O_RDONLY | O_CLOEXEC);
     char text[NETWORK_TEXT_MAX];
-    const ssize_t size = fd >= 0 ? read(fd, text, sizeof text - 1) : 0;
 
-    text[size > 0 ? size : 0] = '\0';
-    if (text[0] != '\0')
+    if (file_read_head(NETWORK_FILE, text, sizeof text) > 0 && text[0] != '\0')
         set_network(self, text);
 }
 

@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/network.h"
+#include "base/parse.h"
 #include "forward/rules.h"
 #include "protocol/private_ports.h"
 
@@ -21,9 +22,10 @@
 static char *port_element(const char *value)
 {
     const char *number = value + strlen("tcp/");
+    unsigned port;
 
-    if ((!str_has_prefix(value, "tcp/") && !str_has_prefix(value, "udp/")) || *number == '\0' ||
-        number[strspn(number, "0123456789")] != '\0' || strtoul(number, NULL, 10) > UINT16_MAX)
+    if ((!str_has_prefix(value, "tcp/") && !str_has_prefix(value, "udp/")) ||
+        parse_unsigned(number, 0, UINT16_MAX, &port) < 0)
         return NULL;
     return xasprintf("%.3s . %s", value, number);
 }

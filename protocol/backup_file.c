@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/hex.h"
+#include "base/parse.h"
 #include "base/str.h"
 #include "base/utf8.h"
 
@@ -55,16 +56,13 @@ static void put_field(struct strbuf *to, const struct backup_header *header, con
 
 static bool take_value(struct backup_header *header, const struct field *field, const char *value)
 {
-    char *place = (char *)header + field->offset, *end;
+    char *place = (char *)header + field->offset;
 
-    if (!field->is_number) {
-        snprintf(place, BACKUP_TEXT_MAX, "%s", value);
-        utf8_make_plain(place); /* The value is shown to people. */
-        return strlen(value) < BACKUP_TEXT_MAX;
-    }
-    errno = 0;
-    *(uint64_t *)place = strtoull(value, &end, 10);
-    return value[0] >= '0' && value[0] <= '9' && *end == '\0' && errno == 0;
+    if (field->is_number)
+        return parse_uint64(value, 0, UINT64_MAX, (uint64_t *)place) == 0;
+    snprintf(place, BACKUP_TEXT_MAX, "%s", value);
+    utf8_make_plain(place); /* The value is shown to people. */
+    return strlen(value) < BACKUP_TEXT_MAX;
 }
 
 /* Splits a line into key and value. Unknown keys come from later versions. */

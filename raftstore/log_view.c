@@ -16,6 +16,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/str.h"
 
@@ -74,17 +75,14 @@ static bool is_changed(const char *name)
 static int fill(const struct log_view *view, const char *directory, struct err *err)
 {
     _cleanup_(closedirp) DIR *dir = opendir(directory);
-    const struct dirent *entry;
 
     if (dir == NULL)
         return err_set(err, -errno, "cannot read %s: %s", directory, strerror(errno));
-    while ((entry = readdir(dir)) != NULL) {
+    DIRECTORY_FOREACH (entry, dir) {
         const char *name = entry->d_name;
         _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
         int r;
 
-        if (streq(name, ".") || streq(name, ".."))
-            continue;
         if (is_changed(name))
             r = copy_file(path, view->directory, name);
         else
@@ -114,20 +112,12 @@ static bool is_in_place(const struct log_view *view)
  * other directory at that path can be hit. rmdir() follows no links. */
 static int clear(const struct log_view *view)
 {
-    int fd = openat(view->directory, ".", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    _cleanup_(closedirp) DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
-    const struct dirent *entry;
+    _cleanup_(closedirp) DIR *dir = directory_open_at(view->directory, ".", O_NOFOLLOW);
 
-    if (dir == NULL) {
-        int r = -errno;
-
-        if (fd >= 0)
-            close(fd);
-        return r;
-    }
-    while ((entry = readdir(dir)) != NULL)
-        if (!streq(entry->d_name, ".") && !streq(entry->d_name, ".."))
-            (void)unlinkat(fd, entry->d_name, 0);
+    if (dir == NULL)
+        return -errno;
+    DIRECTORY_FOREACH (entry, dir)
+        (void)unlinkat(view->directory, entry->d_name, 0);
     if (!is_in_place(view))
         return -ENOENT;
     return rmdir(view->path) < 0 ? -errno : 0;

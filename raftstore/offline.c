@@ -18,6 +18,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/str.h"
 #include "raftstore/log_view.h"
 #include "raftstore/progress_file.h"
@@ -310,13 +311,11 @@ static int sync_directory(const char *path, struct err *err)
 static int remove_directory(const char *path, struct err *err)
 {
     _cleanup_(closedirp) DIR *dir = opendir(path);
-    const struct dirent *entry;
 
     if (dir == NULL)
         return errno == ENOENT ? 0 : err_set(err, -errno, "cannot read %s: %s", path, strerror(errno));
-    while ((entry = readdir(dir)) != NULL)
-        if (!streq(entry->d_name, ".") && !streq(entry->d_name, "..") &&
-            unlinkat(dirfd(dir), entry->d_name, 0) < 0)
+    DIRECTORY_FOREACH (entry, dir)
+        if (unlinkat(dirfd(dir), entry->d_name, 0) < 0)
             return err_set(err, -errno, "cannot remove %s/%s: %s", path, entry->d_name, strerror(errno));
     return rmdir(path) < 0 ? err_set(err, -errno, "cannot remove %s: %s", path, strerror(errno)) : 0;
 }

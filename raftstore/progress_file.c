@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/hex.h"
 #include "base/str.h"
@@ -84,30 +85,16 @@ static int parse_line(const char *line, struct progress_file *ret)
     return 0;
 }
 
-static int read_line(const char *path, char *line)
-{
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t n;
-
-    if (fd < 0)
-        return -errno;
-    n = read(fd, line, LINE_MAX_SIZE - 1);
-    if (n < 0)
-        return -errno;
-    line[n] = '\0';
-    return strlen(line) == (size_t)n ? 0 : -EBADMSG; /* A crash often leaves zeroes in a file. */
-}
-
 int progress_file_read(const char *directory, struct progress_file *ret, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, PROGRESS_FILE_NAME);
     char line[LINE_MAX_SIZE];
-    int r = read_line(path, line);
+    int r = (int)file_read_head(path, line, sizeof line);
 
     if (r < 0 && r != -EBADMSG)
         return err_set(err, r, "cannot read %s: %s", path, strerror(-r));
-    if (r >= 0)
-        r = parse_line(line, ret);
+    if (r >= 0) /* A crash often leaves zeroes in a file. */
+        r = strlen(line) == (size_t)r ? parse_line(line, ret) : -EBADMSG;
     if (r == -EPROTONOSUPPORT)
         return err_set(err, r,
                        "%s was written by a later version of fleetd than this one (" PACKAGE_VERSION
@@ -135,12 +122,11 @@ static bool is_begun(int directory_fd, const char *name)
 int progress_file_inspect(const char *directory, struct progress_file_state *state, struct err *err)
 {
     _cleanup_(closedirp) DIR *dir = opendir(directory);
-    const struct dirent *entry;
 
     if (dir == NULL)
         return err_set(err, -errno, "cannot read %s: %s", directory, strerror(errno));
     state->has_metadata = state->has_log = false;
-    while ((entry = readdir(dir)) != NULL) {
+    DIRECTORY_FOREACH (entry, dir) {
         const char *name = entry->d_name;
 
         if (streq(name, "metadata1") || streq(name, "metadata2"))

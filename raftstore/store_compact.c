@@ -3,13 +3,13 @@
  * after an entry, so the leader proposes entries for that. store_fsm.c reacts to them on every server. */
 #include <config.h>
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/log.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/store_state.h"
@@ -57,10 +57,8 @@ static uint64_t snapshot_index(const char *name)
 /* libraft finds a snapshot by its metadata file, so those go first. */
 static void remove_before(const struct store *store, DIR *directory, uint64_t index, bool metadata)
 {
-    const struct dirent *entry;
-
     rewinddir(directory);
-    while ((entry = readdir(directory)) != NULL)
+    DIRECTORY_FOREACH (entry, directory)
         if (snapshot_index(entry->d_name) > 0 && snapshot_index(entry->d_name) < index &&
             str_has_suffix(entry->d_name, ".meta") == metadata &&
             unlinkat(dirfd(directory), entry->d_name, 0) < 0 && errno != ENOENT)
@@ -71,12 +69,11 @@ static void remove_before(const struct store *store, DIR *directory, uint64_t in
 void store_remove_older_snapshots(const struct store *store)
 {
     _cleanup_(closedirp) DIR *directory = opendir(store->directory);
-    const struct dirent *entry;
     uint64_t newest = 0;
 
     if (directory == NULL)
         return;
-    while ((entry = readdir(directory)) != NULL)
+    DIRECTORY_FOREACH (entry, directory)
         if (str_has_suffix(entry->d_name, ".meta") && snapshot_index(entry->d_name) > newest)
             newest = snapshot_index(entry->d_name);
     remove_before(store, directory, newest, true);
@@ -86,9 +83,7 @@ void store_remove_older_snapshots(const struct store *store)
 /* The progress file says whose log it is, so it goes last. */
 static int empty_log_directory(DIR *directory)
 {
-    const struct dirent *entry;
-
-    while ((entry = readdir(directory)) != NULL)
+    DIRECTORY_FOREACH (entry, directory)
         if (!streq(entry->d_name, PROGRESS_FILE_NAME) && unlinkat(dirfd(directory), entry->d_name, 0) < 0 &&
             errno != EISDIR)
             return -errno;
