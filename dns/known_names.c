@@ -6,22 +6,20 @@
 #include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
-#include <uthash.h>
 
 #include "base/alloc.h"
+#include "base/name_map.h"
 #include "dns/zone.h"
 
 struct name {
-    char *text;
     struct record *record; /* NULL: fleetd has not answered yet. */
     uint64_t added_ms, asked_ms;
-    UT_hash_handle hh;
 };
 
 struct known_names {
     char *machine_id;
-    struct name *all;
-    uint64_t credit; /* New names that may come now, in thousandths. */
+    struct name_map all; /* Of struct name. */
+    uint64_t credit;     /* New names that may come now, in thousandths. */
     uint64_t credit_ms;
 };
 
@@ -34,22 +32,18 @@ struct known_names *known_names_new(const char *machine_id)
     return names;
 }
 
-static void forget(struct known_names *names, struct name *name)
+static void name_done(void *value)
 {
-    HASH_DEL(names->all, name);
+    const struct name *name = value;
+
     record_free(name->record);
-    free(name->text);
-    free(name);
 }
 
 void known_names_free(struct known_names *names)
 {
-    struct name *name, *next;
-
     if (names == NULL)
         return;
-    HASH_ITER (hh, names->all, name, next)
-        forget(names, name);
+    name_map_done(&names->all, name_done);
     free(names->machine_id);
     free(names);
 }
@@ -60,7 +54,7 @@ static bool may_add(struct known_names *names, uint64_t now)
     names->credit_ms = now;
     if (names->credit > KNOWN_NAMES_NEW_BURST * 1000)
         names->credit = KNOWN_NAMES_NEW_BURST * 1000;
-    if (names->credit < 1000 || HASH_COUNT(names->all) >= KNOWN_NAMES_MAX)
+    if (names->credit < 1000 || name_map_count(&names->all) >= KNOWN_NAMES_MAX)
         return false;
     names->credit -= 1000;
     return true;
@@ -69,16 +63,13 @@ static bool may_add(struct known_names *names, uint64_t now)
 int known_names_look_up(struct known_names *names, const char *text, uint64_t now, const struct record **ret,
                         struct strlist *added)
 {
-    struct name *name;
+    struct name *name = name_map_get(&names->all, text);
 
-    HASH_FIND_STR(names->all, text, name);
     if (name == NULL) {
         if (!may_add(names, now))
             return -ENOSPC;
-        name = NEW0(struct name);
-        name->text = xstrdup(text);
+        name = NAME_MAP_ENSURE(&names->all, text, struct name);
         name->added_ms = now;
-        HASH_ADD_KEYPTR(hh, names->all, name->text, strlen(name->text), name);
         strlist_add(added, text);
     }
     name->asked_ms = now;
@@ -88,9 +79,8 @@ int known_names_look_up(struct known_names *names, const char *text, uint64_t no
 
 uint64_t known_names_age_ms(const struct known_names *names, const char *text, uint64_t now)
 {
-    struct name *name;
+    struct name *name = name_map_get(&names->all, text);
 
-    HASH_FIND_STR(names->all, text, name);
     return name != NULL ? now - name->added_ms : 0;
 }
 
@@ -101,7 +91,7 @@ void known_names_told(struct known_names *names, const Fleet__ServiceRecord *tol
 
     for (size_t i = 0; told->name[i] != '\0' && i + 1 < sizeof text; i++)
         text[i] = (char)tolower(told->name[i]);
-    HASH_FIND_STR(names->all, text, name);
+    name = name_map_get(&names->all, text);
     if (name == NULL)
         return;
     record_free(name->record);
@@ -110,20 +100,19 @@ void known_names_told(struct known_names *names, const Fleet__ServiceRecord *tol
 
 void known_names_list(const struct known_names *names, struct strlist *ret)
 {
-    for (const struct name *name = names->all; name != NULL; name = name->hh.next)
-        strlist_add(ret, name->text);
+    NAME_MAP_FOREACH (const struct name, name, &names->all)
+        strlist_add(ret, name_map_name(name));
 }
 
 void known_names_forget(struct known_names *names, uint64_t now, struct strlist *removed)
 {
-    struct name *name, *next;
-
-    HASH_ITER (hh, names->all, name, next) {
+    NAME_MAP_FOREACH (struct name, name, &names->all) {
         bool exists = name->record != NULL && name->record->told->exists;
 
         if (now - name->asked_ms < (exists ? KNOWN_NAMES_KEEP_MS : KNOWN_NAMES_KEEP_MISSING))
             continue;
-        strlist_add(removed, name->text);
-        forget(names, name);
+        strlist_add(removed, name_map_name(name));
+        name_done(name);
+        name_map_remove(&names->all, name);
     }
 }

@@ -7,12 +7,11 @@
 #include <string.h>
 #include <systemd/sd-id128.h>
 
-#include <uthash.h>
-
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/name_map.h"
 #include "base/str.h"
 #include "forward/flows.h"
 #include "forward/hairpin.h"
@@ -42,7 +41,6 @@ struct service {
     bool served;  /* The kernel has rules for it, perhaps from an earlier run of this program. */
     bool watched; /* fleetd tells its changes. */
     bool changed; /* Its connections are to be reviewed. */
-    UT_hash_handle hh;
 };
 
 struct forwarder {
@@ -52,10 +50,10 @@ struct forwarder {
     struct hairpin *hairpin;
     struct nft *nft;
     char machine_id[SD_ID128_STRING_MAX];
-    struct network network; /* Without a family: there is none to serve. */
-    char *network_text;     /* NULL: fleetd has not told it yet. */
-    struct service *services;
-    uv_timer_t review; /* Of the connections that exist. */
+    struct network network;   /* Without a family: there is none to serve. */
+    char *network_text;       /* NULL: fleetd has not told it yet. */
+    struct name_map services; /* Of struct service, by address. */
+    uv_timer_t review;        /* Of the connections that exist. */
     uv_timer_t route_check;
     bool restoring; /* nft has not finished the last restoration, or the first installation. */
     bool damaged;   /* Rules may have been deleted since the last restoration began. */
@@ -93,7 +91,7 @@ static void on_connected(void *data)
     const struct forwarder *self = data;
     struct strlist addresses = {0};
 
-    for (const struct service *service = self->services; service != NULL; service = service->hh.next)
+    NAME_MAP_FOREACH (const struct service, service, &self->services)
         if (service->watched)
             strlist_add(&addresses, service->address);
     tell_fleetd(self, addresses.items, addresses.count, NULL);
@@ -102,30 +100,20 @@ static void on_connected(void *data)
 
 /* ---- services ---- */
 
-static struct service *service_find(const struct forwarder *self, const char *address)
+/* Finds the service, or adds it. */
+static struct service *service_get(struct forwarder *self, const char *address)
 {
-    struct service *service;
+    struct service *service = NAME_MAP_ENSURE(&self->services, address, struct service);
 
-    HASH_FIND_STR(self->services, address, service);
-    return service;
-}
-
-static struct service *service_add(struct forwarder *self, const char *address)
-{
-    struct service *service = NEW0(struct service);
-
-    service->address = xstrdup(address);
-    HASH_ADD_KEYPTR(hh, self->services, service->address, strlen(service->address), service);
+    service->address = (char *)name_map_name(service);
     return service;
 }
 
 static void service_forget(struct forwarder *self, struct service *service)
 {
-    HASH_DEL(self->services, service);
-    free(service->address);
     free(service->rules);
     decode_free(service->record);
-    free(service);
+    name_map_remove(&self->services, service);
 }
 
 /* ---- connections that exist ---- */
@@ -149,7 +137,8 @@ static bool has_instance(Fleet__ServiceInstance *const *instances, size_t count,
  * address of a local container, so datagrams to one are balanced again whenever its service changes. */
 static bool is_over(const struct flow *flow, void *data)
 {
-    const struct service *service = service_find(data, flow->service);
+    const struct forwarder *self = data;
+    const struct service *service = name_map_get(&self->services, flow->service);
     const Fleet__ServiceRecord *record = service != NULL && service->changed ? service->record : NULL;
 
     if (record == NULL || (flow->answered && !flow->udp) ||
@@ -165,7 +154,7 @@ static void on_review(uv_timer_t *timer)
 
     if (r < 0)
         log_debug("Cannot list the kernel's tracked connections: %s", strerror(-r));
-    for (struct service *service = self->services; service != NULL; service = service->hh.next)
+    NAME_MAP_FOREACH (struct service, service, &self->services)
         service->changed = false;
 }
 
@@ -189,7 +178,7 @@ static void on_done(bool works, const char *answer, void *data)
 static void on_served(bool works, const char *answer, void *data)
 {
     struct ticket *ticket = data;
-    struct service *service = service_find(ticket->forwarder, ticket->address);
+    struct service *service = name_map_get(&ticket->forwarder->services, ticket->address);
 
     on_done(works, answer, NULL);
     if (works && service != NULL)
@@ -210,11 +199,9 @@ static void send_rules(struct forwarder *self, const struct service *service)
 
 static void serve(struct forwarder *self, const Fleet__ServiceRecord *record)
 {
-    struct service *service = service_find(self, record->address);
+    struct service *service = service_get(self, record->address);
     char *rules = rules_serve(&self->network, record, self->machine_id);
 
-    if (service == NULL)
-        service = service_add(self, record->address);
     if (service->record != NULL && service->record->n_leaving > 0)
         review_soon(self, service); /* The end of a leaving instance changes no rule. */
     decode_free(service->record);
@@ -232,7 +219,7 @@ static void serve(struct forwarder *self, const Fleet__ServiceRecord *record)
 /* No service has the address. */
 static void refuse(struct forwarder *self, const char *address)
 {
-    struct service *service = service_find(self, address);
+    struct service *service = name_map_get(&self->services, address);
 
     nft_send(self->nft, rules_refuse(&self->network, address, service != NULL && service->served), on_done,
              NULL);
@@ -249,12 +236,12 @@ static void on_asked(const char *address, void *data)
     struct forwarder *self = data;
     size_t asked = 0;
 
-    if (!network_has(&self->network, address) || service_find(self, address) != NULL)
+    if (!network_has(&self->network, address) || name_map_get(&self->services, address) != NULL)
         return;
-    for (const struct service *service = self->services; service != NULL; service = service->hh.next)
+    NAME_MAP_FOREACH (const struct service, service, &self->services)
         asked += !service->served;
     if (asked < ASKED_MAX)
-        watch(self, service_add(self, address));
+        watch(self, service_get(self, address));
 }
 
 /* ---- the table ---- */
@@ -269,10 +256,8 @@ static void on_listed(bool works, const char *answer, void *data)
 
     on_done(works, answer, NULL);
     while (works && (address = rules_next_served(&self->network, &answer)) != NULL) {
-        struct service *service = service_find(self, address);
+        struct service *service = service_get(self, address);
 
-        if (service == NULL)
-            service = service_add(self, address);
         service->served = true;
         watch(self, service);
         free(address);
@@ -287,7 +272,7 @@ static void install(struct forwarder *self)
     self->restoring = true;
     self->damaged = false;
     nft_send(self->nft, rules_begin(&self->network), on_done, NULL);
-    for (const struct service *service = self->services; service != NULL; service = service->hh.next)
+    NAME_MAP_FOREACH (const struct service, service, &self->services)
         if (service->rules != NULL)
             send_rules(self, service);
     nft_send(self->nft, rules_list(&self->network), on_listed, self);

@@ -6,17 +6,14 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <uthash.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/hash_free.h"
+#include "base/name_map.h"
 #include "raftstore/registry/replicas.h"
 
-struct value { /* Of the key, as a zone. */
-    const char *text;
+struct value {    /* Of the key, as a zone. */
     size_t count; /* The replicas on its machines. */
-    UT_hash_handle hh;
 };
 
 /* The value of the replica's machine; "": it has none. NULL: the replica has no machine. */
@@ -31,19 +28,6 @@ static const char *value_of(const struct registry *registry, const char *replica
         if (streq(machine->labels[i].key, key))
             return machine->labels[i].value;
     return streq(key, "hostname") ? machine->hostname : "";
-}
-
-static struct value *get_value(struct value **values, const char *text)
-{
-    struct value *value;
-
-    HASH_FIND_STR(*values, text, value);
-    if (value == NULL) {
-        value = NEW0(struct value);
-        value->text = text;
-        HASH_ADD_KEYPTR(hh, *values, value->text, strlen(value->text), value);
-    }
-    return value;
 }
 
 /* The next replica to go, of those that are left. 'places' has the value of each; NULL: it has no machine. */
@@ -69,13 +53,13 @@ static void find_by_spread(const struct registry *registry, const struct registr
     const struct registry_replicas *replicas = &template->replicas;
     _cleanup_(freep) struct value **places = xcalloc(replicas->number_count, sizeof *places);
     _cleanup_(freep) bool *gone = xcalloc(replicas->number_count, sizeof *gone);
-    struct value *values = NULL;
+    struct name_map values = {0};
 
     for (size_t i = 0; i < replicas->number_count; i++) {
         _cleanup_(freep) char *name = registry_replica_name(template->name, replicas->numbers[i]);
         const char *text = value_of(registry, name, key);
 
-        places[i] = text != NULL ? get_value(&values, text) : NULL;
+        places[i] = text != NULL ? NAME_MAP_ENSURE(&values, text, struct value) : NULL;
         if (places[i] != NULL)
             places[i]->count++;
     }
@@ -87,7 +71,7 @@ static void find_by_spread(const struct registry *registry, const struct registr
         if (places[chosen] != NULL)
             places[chosen]->count--;
     }
-    HASH_FREE_ALL(values, free);
+    name_map_done(&values, NULL);
 }
 
 void registry_find_surplus(const struct registry *registry, const struct registry_unit *template,
