@@ -14,23 +14,23 @@ units_libunits_a_SOURCES = \
 	units/file.c units/file.h \
 	units/files/manifest.c units/files/manifest.h \
 	units/files/named_paths.c units/files/named_paths.h \
-	units/files/path_warnings.c units/files/path_warnings.h \
+	units/files/path_warnings.c \
 	units/health/health.c units/health/health.h \
 	units/health/target.c units/health/target.h \
-	units/health/warning.c units/health/warning.h \
+	units/health/warning.c \
 	units/instances.c units/instances.h \
 	units/job.c units/job.h \
 	units/job_warnings.c units/job_warnings.h \
 	units/local_state/rules.c units/local_state/rules.h \
 	units/name.c units/name.h \
+	units/option_warnings.h \
 	units/options.c units/options.h \
 	units/placement.c units/placement.h \
 	units/prepare/rules.c units/prepare/rules.h \
 	units/quadlet/check.c units/quadlet/check.h \
-	units/quadlet/keys.c units/quadlet/keys.h \
 	units/quadlet/names.c units/quadlet/names.h \
 	units/quadlet/pull_arguments.c units/quadlet/pull_arguments.h \
-	units/quadlet/plain_run.c units/quadlet/plain_run.h \
+	units/quadlet/plain_run.c \
 	units/quadlet/ports.c units/quadlet/ports.h \
 	units/quadlet/quadlet.c units/quadlet/quadlet.h \
 	units/quadlet/rules.c units/quadlet/rules.h \
@@ -51,5 +51,5 @@ units_libunits_a_SOURCES = \
 	units/timer.c units/timer.h \
 	units/update_policy.c units/update_policy.h \
 	units/warnings.c units/warnings.h \
-	units/warnings/list.c units/warnings/list.h \
+	units/warning_list.c units/warning_list.h \
 	units/xfleet.c units/xfleet.h

@@ -9,11 +9,9 @@
 #include "base/alloc.h"
 #include "base/str.h"
 #include "units/exec_line.h"
-#include "units/files/path_warnings.h"
-#include "units/health/warning.h"
 #include "units/name.h"
+#include "units/option_warnings.h"
 #include "units/options.h"
-#include "units/quadlet/plain_run.h"
 #include "units/quadlet/warnings.h"
 #include "units/requirements.h"
 #include "units/selector.h"
@@ -549,15 +547,6 @@ static void check_elsewhere(struct finder *f, size_t index)
     }
 }
 
-static void check_paths(struct finder *f, const struct unit_option *option)
-{
-    const char *suggestion = NULL;
-    char *what = path_warning(f->file, option, &suggestion);
-
-    if (what != NULL)
-        warn(f, option, what, xstrdup(suggestion));
-}
-
 static void check_prepare(struct finder *f, const struct unit_option *option)
 {
     if (f->requirements->quadlet != NULL && streq(option->section, XFLEET_SECTION) &&
@@ -567,10 +556,8 @@ static void check_prepare(struct finder *f, const struct unit_option *option)
              xstrdup("if that is meant, put + before the command"));
 }
 
-/* For warnings that have a file of their own, and depend on [X-Fleet]. */
-static void check_with(struct finder *f, const struct unit_option *option,
-                       char *(*find)(const struct unit_file *, const struct requirements *,
-                                     const struct unit_option *, const char **))
+/* For warnings that have a file of their own. */
+static void check_with(struct finder *f, const struct unit_option *option, option_warning *find)
 {
     const char *suggestion = NULL;
     char *what = find(f->file, f->requirements, option, &suggestion);
@@ -623,7 +610,7 @@ void unit_warnings_find(const struct unit_file *file, const char *name, struct u
             check_option(&f, kind, option);
         else
             check_unknown(&f, option);
-        check_paths(&f, option);
+        check_with(&f, option, path_warning);
         check_prepare(&f, option);
         check_with(&f, option, health_warning);
         check_with(&f, option, plain_run_warning);

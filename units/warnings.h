@@ -5,7 +5,7 @@
 #pragma once
 
 #include "units/file.h"
-#include "units/warnings/list.h"
+#include "units/warning_list.h"
 
 /* Fills the empty list 'ret', in the order of the file. 'name' is the unit's, for specifiers. */
 void unit_warnings_find(const struct unit_file *file, const char *name, struct unit_warnings *ret);

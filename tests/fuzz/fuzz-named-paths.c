@@ -9,7 +9,7 @@
 #include "base/alloc.h"
 #include "tests/fuzz/fuzz.h"
 #include "units/files/named_paths.h"
-#include "units/files/path_warnings.h"
+#include "units/option_warnings.h"
 
 static bool exists(const char *path, bool is_pattern, void *data)
 {
@@ -44,6 +44,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     check_agreement(file);
     for (size_t i = 0; i < file->count; i++)
-        free(path_warning(file, &file->options[i], &suggestion));
+        free(path_warning(file, NULL, &file->options[i], &suggestion));
     return 0;
 }

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Warnings about paths with which a unit starts, but without the file that its author means. Pure. */
 #include <config.h>
-
-#include "units/files/path_warnings.h"
 
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/str.h"
 #include "units/files/named_paths.h"
+#include "units/option_warnings.h"
 #include "units/xfleet.h"
 
 #define USE_OWN_FILE "write %Y/NAME for a file beside the unit file"
@@ -86,8 +86,8 @@ static char *check_credential(const struct unit_option *option, const char **ret
     return NULL;
 }
 
-char *path_warning(const struct unit_file *file, const struct unit_option *option,
-                   const char **ret_suggestion)
+char *path_warning(const struct unit_file *file, const struct requirements *r,
+                   const struct unit_option *option, const char **ret_suggestion)
 {
     const bool is_foreign = str_has_prefix(option->section, "X-");
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Health options that do not do what their author expects. Pure. */
 #include <config.h>
-
-#include "units/health/warning.h"
 
 #include "base/alloc.h"
 #include "base/str.h"
+#include "units/option_warnings.h"
 #include "units/options.h"
 
 static bool is_set(const struct unit_file *file, const char *section, const char *name)

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Warns about services that start a container by "podman run" or "docker run". Such a container is outside of
+ * the unit's control group, so systemd neither limits it nor kills it. Pure. */
 #include <config.h>
 
-#include "units/quadlet/plain_run.h"
-
 #include "base/alloc.h"
+#include "units/option_warnings.h"
 #include "units/text.h"
 #include "units/xfleet.h"
 

@@ -3,10 +3,11 @@
 
 #include "units/quadlet/warnings.h"
 
+#include <limits.h>
+
 #include "base/alloc.h"
 #include "units/name.h"
 #include "units/options.h"
-#include "units/quadlet/keys.h"
 #include "units/quadlet/ports.h"
 #include "units/quadlet/rules.h"
 #include "units/systemd_option.h"
@@ -35,9 +36,58 @@ bool quadlet_owns_option(const struct unit_file *file, const struct unit_option 
 
 /* ---- names ---- */
 
+#define QUADLET_KEYS_VERSION "5.4" /* The Podman of Debian 13. */
+
+/* The options of [Container] and [Pod] (podman-systemd.unit(5)) that this version knows, and newer ones. */
+#define BOTH                                                                                              \
+    "AddHost ContainersConfModule DNS DNSOption DNSSearch GIDMap GlobalArgs IP IP6 Network NetworkAlias " \
+    "PodmanArgs PublishPort RemapGid RemapUid RemapUidSize RemapUsers ServiceName ShmSize SubGIDMap "     \
+    "SubUIDMap UIDMap UserNS Volume "
+
+static const struct {
+    const char *known, *newer;
+} keys[] = {
+    [QUADLET_CONTAINER] =
+        {BOTH "AddCapability AddDevice Annotation AutoUpdate CgroupsMode ContainerName DropCapability "
+              "Entrypoint Environment EnvironmentFile EnvironmentHost Exec ExposeHostPort Group GroupAdd "
+              "HealthCmd HealthInterval HealthLogDestination HealthMaxLogCount HealthMaxLogSize "
+              "HealthOnFailure HealthRetries HealthStartPeriod HealthStartupCmd HealthStartupInterval "
+              "HealthStartupRetries HealthStartupSuccess HealthStartupTimeout HealthTimeout HostName Image "
+              "Label LogDriver LogOpt Mask Mount NoNewPrivileges Notify PidsLimit Pod Pull ReadOnly "
+              "ReadOnlyTmpfs Rootfs RunInit SeccompProfile Secret SecurityLabelDisable SecurityLabelFileType "
+              "SecurityLabelLevel SecurityLabelNested SecurityLabelType StartWithPod StopSignal StopTimeout "
+              "Sysctl Timezone Tmpfs Ulimit Unmask User VolatileTmp WorkingDir",
+         "AppArmor HttpProxy ImageVolume Memory ReloadCmd ReloadSignal Retry RetryDelay"},
+    [QUADLET_POD] = {BOTH "PodName", "ExitPolicy HostName Label StopTimeout"},
+};
+
+static bool has_word(const char *words, const char *word)
+{
+    const size_t size = strlen(word);
+
+    for (const char *p = words; *p != '\0'; p += strcspn(p, " "), p += strspn(p, " "))
+        if (strcspn(p, " ") == size && strncmp(p, word, size) == 0)
+            return true;
+    return false;
+}
+
+/* The option that a misspelled 'name' most likely means, or NULL. The caller owns it. */
+static char *similar_key(enum quadlet_kind kind, const char *name)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+    const char *best = NULL;
+    unsigned least = UINT_MAX;
+
+    strlist_add_split(&words, keys[kind].known, ' ');
+    for (size_t i = 0; i < words.count; i++)
+        if (str_is_nearer(name, words.items[i], &least))
+            best = words.items[i];
+    return best != NULL ? xstrdup(best) : NULL;
+}
+
 static char *suggest_key(enum quadlet_kind kind, const char *name)
 {
-    _cleanup_(freep) char *similar = quadlet_key_resembles(kind, name);
+    _cleanup_(freep) char *similar = similar_key(kind, name);
     const char *section = systemd_option_home("any.service", name);
     enum xfleet_option ours;
 
@@ -52,13 +102,15 @@ static void check_key(const struct finder *f)
 {
     const enum quadlet_kind kind = f->requirements->quadlet->kind;
     const char *name = f->option->name;
-    const enum quadlet_key_age age = quadlet_key_age(kind, name);
-    _cleanup_(freep) char *suggestion = age == QUADLET_KEY_UNKNOWN ? suggest_key(kind, name) : NULL;
 
-    if (age == QUADLET_KEY_UNKNOWN)
-        warn(f, xasprintf("Podman refuses the file: [%s] has no option %s=", f->option->section, name),
-             suggestion);
-    else if (age == QUADLET_KEY_NEWER)
+    if (has_word(keys[kind].known, name))
+        return;
+    if (!has_word(keys[kind].newer, name))
+        unit_warnings_add(
+            f->warnings, f->option->line,
+            xasprintf("Podman refuses the file: [%s] has no option %s=", f->option->section, name),
+            suggest_key(kind, name));
+    else
         warn(
             f,
             xasprintf("%s= needs a newer Podman than " QUADLET_KEYS_VERSION ", which refuses the file", name),

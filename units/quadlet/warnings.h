@@ -3,7 +3,7 @@
 #pragma once
 
 #include "units/file.h"
-#include "units/warnings/list.h"
+#include "units/warning_list.h"
 
 /* Whether the option is in a section that Podman's generator reads, and systemd does not. */
 bool quadlet_owns_option(const struct unit_file *file, const struct unit_option *option);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include "units/warnings/list.h"
+#include "units/warning_list.h"
 
 #include <stdlib.h>
 
