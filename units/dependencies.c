@@ -23,14 +23,13 @@ static void add_service(struct strlist *list, const char *word, const char *name
         strlist_take(list, TAKE_PTR(service));
 }
 
-static void read_option(const struct unit_file *file, const char *option, const char *name,
+static void read_option(const struct unit_file *file, const char *option_name, const char *name,
                         struct strlist *list)
 {
-    for (size_t i = 0; i < file->count; i++) {
+    UNIT_OPTION_FOREACH (option, file, "Unit", option_name) {
         _cleanup_(strlist_done) struct strlist words = {0};
 
-        if (streq(file->options[i].section, "Unit") && streq(file->options[i].name, option))
-            xfleet_split_words(file->options[i].value, &words);
+        xfleet_split_words(option->value, &words);
         for (size_t j = 0; j < words.count; j++)
             add_service(list, words.items[j], name);
     }

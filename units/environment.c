@@ -44,11 +44,7 @@ char *environment_defaults(const struct unit_file *file, const char *lines)
     _cleanup_(strlist_done) struct strlist own = {0}, all = {0};
     struct strbuf kept = {0};
 
-    for (size_t i = 0; i < file->count; i++) {
-        const struct unit_option *option = &file->options[i];
-
-        if (!streq(option->section, "Service") || !streq(option->name, "Environment"))
-            continue;
+    UNIT_OPTION_FOREACH (option, file, "Service", "Environment") {
         if (option->value[0] == '\0')
             strlist_done(&own);
         add_names(option->value, &own);

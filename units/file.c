@@ -20,15 +20,19 @@ struct unit_file *unit_file_new(void)
     return NEW0(struct unit_file);
 }
 
+void unit_option_done(struct unit_option *option)
+{
+    free(option->section);
+    free(option->name);
+    free(option->value);
+}
+
 void unit_file_free(struct unit_file *file)
 {
     if (file == NULL)
         return;
-    for (size_t i = 0; i < file->count; i++) {
-        free(file->options[i].section);
-        free(file->options[i].name);
-        free(file->options[i].value);
-    }
+    for (size_t i = 0; i < file->count; i++)
+        unit_option_done(&file->options[i]);
     free(file->options);
     free(file);
 }
@@ -52,13 +56,10 @@ void unit_file_remove(struct unit_file *file, const char *section, const char *n
     for (size_t i = 0; i < file->count; i++) {
         struct unit_option *option = &file->options[i];
 
-        if (!streq(option->section, section) || (name != NULL && !streq(option->name, name))) {
+        if (streq(option->section, section) && (name == NULL || streq(option->name, name)))
+            unit_option_done(option);
+        else
             file->options[kept++] = *option;
-            continue;
-        }
-        free(option->section);
-        free(option->name);
-        free(option->value);
     }
     file->count = kept;
 }
@@ -520,12 +521,21 @@ int unit_file_check(const struct unit_file *file, struct err *err)
     return refuse_joined_lines(entries, file->count, err);
 }
 
+const struct unit_option *unit_file_next(const struct unit_file *file, const char *section, const char *name,
+                                         const struct unit_option *after)
+{
+    for (size_t i = after != NULL ? (size_t)(after - file->options) + 1 : 0; i < file->count; i++)
+        if ((name == NULL || streq(file->options[i].name, name)) &&
+            (section == NULL || streq(file->options[i].section, section)))
+            return &file->options[i];
+    return NULL;
+}
+
 const char *unit_file_get(const struct unit_file *file, const char *section, const char *name)
 {
-    for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].section, section) && streq(file->options[i].name, name))
-            return file->options[i].value;
-    return NULL;
+    const struct unit_option *option = unit_file_next(file, section, name, NULL);
+
+    return option != NULL ? option->value : NULL;
 }
 
 const char *unit_file_last(const struct unit_file *file, const char *section, const char *name)

@@ -49,6 +49,9 @@ bool unit_file_has_long_line(const char *text, size_t size);
 /* Appends an option, as the API receives it. Copies the strings. */
 void unit_file_add(struct unit_file *file, const char *section, const char *name, const char *value);
 
+/* Frees the strings of an option that the caller takes out of its file. */
+void unit_option_done(struct unit_option *option);
+
 /* Removes all lines of an option; with 'name' NULL, the whole section. */
 void unit_file_remove(struct unit_file *file, const char *section, const char *name);
 
@@ -62,7 +65,18 @@ char *unit_file_serialize(const struct unit_file *file, size_t *ret_size);
  * text, or -E2BIG if a limit is exceeded. */
 int unit_file_check(const struct unit_file *file, struct err *err);
 
-/* The first value of an option, or NULL. Borrowed. */
+/* The next option behind 'after' with this section and name, or NULL. With 'after' NULL, the first one. A
+ * section or name that is NULL matches any. */
+const struct unit_option *unit_file_next(const struct unit_file *file, const char *section, const char *name,
+                                         const struct unit_option *after);
+
+/* Declares 'option', and visits those options. The loop must not add or remove any. */
+/* NOLINTBEGIN(bugprone-macro-parentheses): the argument is a declarator. */
+#define UNIT_OPTION_FOREACH(option, file, section, name) \
+    for (const struct unit_option *option = NULL; (option = unit_file_next(file, section, name, option));)
+/* NOLINTEND(bugprone-macro-parentheses) */
+
+/* The first value of an option, or NULL. 'section' and 'name' match as above. Borrowed. */
 const char *unit_file_get(const struct unit_file *file, const char *section, const char *name);
 
 /* The last value of an option, which is the one that systemd uses; "": there is none. Borrowed. */

@@ -59,18 +59,14 @@ static void add_words(const char *name, const char *value, struct strlist *ret)
 
 void instances_find_aliases(const struct unit_file *file, const char *name, struct strlist *ret)
 {
-    for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].section, "Install") && streq(file->options[i].name, "Alias"))
-            instances_split_names(name, file->options[i].value, ret);
+    UNIT_OPTION_FOREACH (option, file, "Install", "Alias")
+        instances_split_names(name, option->value, ret);
 }
 
 static bool accepts(const struct unit_file *file)
 {
-    const char *value = "no";
+    const char *value = unit_file_last(file, "Socket", "Accept");
 
-    for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].section, "Socket") && streq(file->options[i].name, "Accept"))
-            value = file->options[i].value;
     return xfleet_is_true(value) || strcasecmp(value, "y") == 0;
 }
 
@@ -80,7 +76,7 @@ char *instances_activated(const struct unit_file *file, const char *name)
         const char *suffix, *section, *option;
     } types[] = {{".socket", "Socket", "Service"}, {".timer", "Timer", "Unit"}, {".path", "Path", "Unit"}};
     struct unit_name_parts parts;
-    const char *unit = "";
+    const char *unit;
     size_t type = 0;
 
     if (unit_name_split(name, &parts) < 0)
@@ -91,10 +87,7 @@ char *instances_activated(const struct unit_file *file, const char *name)
         return NULL;
     if (streq(parts.suffix, ".socket") && accepts(file))
         return xasprintf("%.*s@.service", (int)parts.prefix_size, name);
-    for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].section, types[type].section) &&
-            streq(file->options[i].name, types[type].option))
-            unit = file->options[i].value;
+    unit = unit_file_last(file, types[type].section, types[type].option);
     return unit[0] != '\0' && strlen(unit) < UNIT_NAME_MAX
                ? unit_name_expand(name, unit)
                : xasprintf("%.*s.service", (int)parts.name_size, name);

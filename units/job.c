@@ -33,21 +33,13 @@ const char *job_parse_remove_after(struct requirements *r, const char *value)
     return duration_parse(value, &r->job.remove_after_ms, NULL) < 0 ? EXPECTED_TIME : NULL;
 }
 
-static bool has_section(const struct unit_file *file, const char *name)
-{
-    for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].section, name))
-            return true;
-    return false;
-}
-
 void job_read_service(struct job_rules *job, const struct unit_file *file)
 {
     job->ends = streq(unit_file_last(file, "Service", "Type"), "oneshot");
     job->remains = xfleet_is_true(unit_file_last(file, "Service", "RemainAfterExit"));
     if (!job->run_once)
         return;
-    if (has_section(file, "Timer"))
+    if (unit_file_get(file, "Timer", NULL) != NULL)
         job->unfit = "RunOnce=yes belongs in the file of the service that the timer starts";
     else if (!job->ends)
         job->unfit = "RunOnce=yes is only for services that end by themselves: set Type=oneshot in [Service]";

@@ -18,24 +18,19 @@ static const struct unit_option *last_option(const struct unit_file *file, const
 {
     const struct unit_option *found = NULL;
 
-    for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].section, section) && streq(file->options[i].name, name))
-            found = &file->options[i];
+    UNIT_OPTION_FOREACH (option, file, section, name)
+        found = option;
     return found;
 }
 
 static bool has(const struct unit_file *file, const char *section, const char *name)
 {
-    const struct unit_option *option = last_option(file, section, name);
-
-    return option != NULL && option->value[0] != '\0';
+    return unit_file_last(file, section, name)[0] != '\0';
 }
 
 static bool is_yes(const struct unit_file *file, const char *section, const char *name)
 {
-    const struct unit_option *option = last_option(file, section, name);
-
-    return option != NULL && xfleet_is_true(option->value);
+    return xfleet_is_true(unit_file_last(file, section, name));
 }
 
 /* ---- timers ---- */
@@ -118,11 +113,7 @@ static void check_oneshot(const struct unit_file *file, const struct requirement
 
 static void check_job(const struct unit_file *file, const struct requirements *r, struct unit_warnings *ret)
 {
-    for (size_t i = 0; i < file->count; i++) {
-        const struct unit_option *option = &file->options[i];
-
-        if (!streq(option->section, XFLEET_SECTION))
-            continue;
+    UNIT_OPTION_FOREACH (option, file, XFLEET_SECTION, NULL) {
         if (r->job.run_once && str_has_prefix(option->name, "Update"))
             unit_warnings_add(ret, option->line, xasprintf("%s= has no effect on a job", option->name),
                               xstrdup("a new revision of a job applies at once"));

@@ -203,12 +203,9 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
 
     update_policy_init(&rd.r->update);
     rd.r->quadlet = quadlet_new(file, name);
-    for (size_t i = 0; i < file->count && !rd.r->too_large; i++) {
-        const struct unit_option *option = &file->options[i];
-
-        if (streq(option->section, XFLEET_SECTION) && xfleet_find(option->name, &rd.option))
+    UNIT_OPTION_FOREACH (option, file, XFLEET_SECTION, NULL)
+        if (!rd.r->too_large && xfleet_find(option->name, &rd.option))
             read_option(&rd, option->value);
-    }
     read_stop_timeout(rd.r, file);
     reservation_read_limits(&rd.r->reservation, file);
     health_read_service(&rd.r->health, file);

@@ -125,9 +125,8 @@ static struct memory_amount read_limit(const struct unit_file *file, const char 
     static const char *const sections[] = {"Service", "Socket", "Mount", "Swap", "Slice"};
     struct memory_amount amount = {0};
 
-    for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].name, name) && STR_INDEX(sections, file->options[i].section) >= 0 &&
-            !read_amount(file->options[i].value, &amount))
+    UNIT_OPTION_FOREACH (option, file, NULL, name)
+        if (STR_INDEX(sections, option->section) >= 0 && !read_amount(option->value, &amount))
             amount = (struct memory_amount){0};
     return amount;
 }

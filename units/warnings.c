@@ -452,14 +452,6 @@ static bool is_misspelled(const struct unit_option *option)
     return str_distance(option->section, XFLEET_SECTION) <= (xfleet_find(option->name, &kind) ? 2u : 1u);
 }
 
-static bool is_first_of_section(const struct unit_file *file, size_t index)
-{
-    for (size_t i = 0; i < index; i++)
-        if (streq(file->options[i].section, file->options[index].section))
-            return false;
-    return true;
-}
-
 /* Whether systemd may read the next line as a part of this option, although fleet's parser does not: the
  * value ends in a backslash, or in a comment between continuation lines. */
 static bool is_continued(const struct unit_option *option)
@@ -529,7 +521,7 @@ static void check_elsewhere(struct finder *f, size_t index)
     enum xfleet_option kind;
 
     if (is_misspelled(option)) {
-        if (is_first_of_section(f->file, index))
+        if (unit_file_next(f->file, option->section, NULL, NULL) == option)
             warn(f, option, xasprintf("the section [%s] is ignored", option->section),
                  xstrdup("write [" XFLEET_SECTION "]"));
         /* systemd has an option Conflicts=, too. */

@@ -176,12 +176,10 @@ static const char *section_of(const char *name)
 
 static void read_defaults(struct credential_uses *uses, const struct unit_file *file, const char *name)
 {
-    for (size_t i = 0; i < file->count && uses->count > 0; i++) {
-        const struct unit_option *option = &file->options[i];
+    UNIT_OPTION_FOREACH (option, file, uses->section, NULL) {
         _cleanup_(line_done) struct line line = {0};
 
-        if (!streq(option->section, uses->section) ||
-            (!streq(option->name, "SetCredential") && !streq(option->name, "SetCredentialEncrypted")))
+        if (!streq(option->name, "SetCredential") && !streq(option->name, "SetCredentialEncrypted"))
             continue;
         line = line_read(option->value, name);
         read_default(uses, &line);
@@ -216,7 +214,8 @@ void credential_uses_read(struct credential_uses *uses, const struct unit_file *
         else
             read_load(uses, &line, kind == LOAD_ENCRYPTED);
     }
-    read_defaults(uses, file, name);
+    if (uses->count > 0)
+        read_defaults(uses, file, name);
 }
 
 void credential_uses_add_secret(struct credential_uses *uses, const char *name)

@@ -88,17 +88,11 @@ static void remove_option(struct unit_file *file, enum xfleet_option kind)
 {
     size_t kept = 0;
 
-    for (size_t i = 0; i < file->count; i++) {
-        struct unit_option *option = &file->options[i];
-
-        if (!is_same_option(option, kind)) {
-            file->options[kept++] = *option;
-            continue;
-        }
-        free(option->section);
-        free(option->name);
-        free(option->value);
-    }
+    for (size_t i = 0; i < file->count; i++)
+        if (is_same_option(&file->options[i], kind))
+            unit_option_done(&file->options[i]);
+        else
+            file->options[kept++] = file->options[i];
     file->count = kept;
 }
 

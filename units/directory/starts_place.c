@@ -107,11 +107,7 @@ static bool add_line(struct start_node *node, const char *option, const char *va
 
     unit_file_add(unit->file, XFLEET_SECTION, option, value);
     if (unit_check(unit->name, unit->file, NULL) < 0) {
-        struct unit_option *last = &unit->file->options[--unit->file->count];
-
-        free(last->section);
-        free(last->name);
-        free(last->value);
+        unit_option_done(&unit->file->options[--unit->file->count]);
         return false;
     }
     unit->added = xasprintf("%s=%s", option, value);
@@ -141,10 +137,9 @@ static bool follow(struct start_node *node, struct start_node *leader)
 static bool has_followed(const struct start_node *node, const struct start_node *leader)
 {
     _cleanup_(freep) char *peer = peer_name(leader);
-    const struct unit_file *file = node->unit->stored;
 
-    for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].name, "MachineOf") && streq(file->options[i].value, peer))
+    UNIT_OPTION_FOREACH (option, node->unit->stored, NULL, "MachineOf")
+        if (streq(option->value, peer))
             return true;
     return false;
 }

@@ -25,8 +25,8 @@ static bool may_have_variable(const struct unit_file *file, const struct require
 {
     _cleanup_(freep) char *assignment = xasprintf("%.*s=", (int)size, name);
 
-    for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].name, "Environment") && strstr(file->options[i].value, assignment) != NULL)
+    UNIT_OPTION_FOREACH (option, file, NULL, "Environment")
+        if (strstr(option->value, assignment) != NULL)
             return true;
     return (r->service.dynamic && str_has_prefix(name, "PORT")) || r->service.needs.count > 0 ||
            is_set(file, "Service", "EnvironmentFile") || is_set(file, "Service", "PassEnvironment");

@@ -117,9 +117,8 @@ void state_read_service(struct requirements *r, const struct unit_file *file, co
 {
     struct state_rules *rules = &r->state;
 
-    for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].name, "StateDirectory") && streq(file->options[i].section, "Service"))
-            read_directories(rules, file->options[i].value, name);
+    UNIT_OPTION_FOREACH (option, file, "Service", "StateDirectory")
+        read_directories(rules, option->value, name);
     rules->follows_setting = (rules->directories.count > 0 || rules->has_others) && may_stick(r);
 }
 

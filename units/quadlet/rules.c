@@ -113,8 +113,8 @@ void quadlet_imply_rules(struct requirements *r, const struct unit_file *file)
     imply_reservation(r, file);
     for (size_t i = 0; i < r->quadlet->secrets.count; i++)
         credential_uses_add_secret(&r->credentials, r->quadlet->secrets.items[i]);
-    for (size_t i = 0; i < file->count; i++)
-        if (streq(file->options[i].name, "Secret") && unit_name_text_varies(file->options[i].value))
+    UNIT_OPTION_FOREACH (option, file, NULL, "Secret")
+        if (unit_name_text_varies(option->value))
             r->credentials.vary = true;
     r->era = REQUIREMENTS_CONTAINERS;
     r->prepare.needed = true;

@@ -42,11 +42,7 @@ void quadlet_split(const struct unit_option *option, struct strlist *ret)
 
 void quadlet_list(const struct unit_file *file, const char *section, const char *name, struct strlist *ret)
 {
-    for (size_t i = 0; i < file->count; i++) {
-        const struct unit_option *option = &file->options[i];
-
-        if (!streq(option->name, name) || !streq(option->section, section))
-            continue;
+    UNIT_OPTION_FOREACH (option, file, section, name) {
         if (option->value[0] == '\0')
             strlist_done(ret);
         quadlet_split(option, ret);

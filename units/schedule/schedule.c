@@ -68,19 +68,8 @@ static bool may_be_time_span(const char *value)
 
 static bool has_event(const struct unit_file *timer)
 {
-    for (size_t i = 0; i < timer->count; i++)
-        if (streq(timer->options[i].name, "OnClockChange") ||
-            streq(timer->options[i].name, "OnTimezoneChange"))
-            return true;
-    return false;
-}
-
-static bool has_timer_section(const struct unit_file *timer)
-{
-    for (size_t i = 0; i < timer->count; i++)
-        if (streq(timer->options[i].section, "Timer"))
-            return true;
-    return false;
+    return unit_file_get(timer, NULL, "OnClockChange") != NULL ||
+           unit_file_get(timer, NULL, "OnTimezoneChange") != NULL;
 }
 
 int schedule_check(const struct unit_file *timer, uint64_t now_wall_ms, struct err *err)
@@ -108,7 +97,7 @@ int schedule_check(const struct unit_file *timer, uint64_t now_wall_ms, struct e
             dead = o;
         }
     }
-    if (elapses || !has_timer_section(timer))
+    if (elapses || unit_file_get(timer, "Timer", NULL) == NULL)
         return 0;
     if (dead != NULL)
         return err_set(err, -EINVAL, "OnCalendar=%s never elapses: %s", dead->value, why);
@@ -162,16 +151,12 @@ static void warn_of_moves(const struct unit_file *timer, struct unit_warnings *r
                                         "restarted, in addition to OnCalendar=",
                                         o->name),
                               xstrdup("remove it; Persistent=yes makes up for a missed run"));
-    for (size_t i = 0; i < timer->count && options.has_calendar; i++) {
-        const struct unit_option *o = &timer->options[i];
-
-        if (streq(o->section, "Timer") && streq(o->name, "RandomizedOffsetSec") && o->value[0] != '\0' &&
-            !streq(o->value, "0"))
+    UNIT_OPTION_FOREACH (o, timer, "Timer", "RandomizedOffsetSec")
+        if (options.has_calendar && o->value[0] != '\0' && !streq(o->value, "0"))
             unit_warnings_add(ret, o->line,
                               xstrdup("RandomizedOffsetSec= differs from machine to machine, so a run can be "
                                       "repeated or skipped when the timer moves"),
                               xstrdup("use RandomizedDelaySec="));
-    }
 }
 
 void schedule_warnings_find(const struct unit_file *timer, const struct job_surroundings *around,
