@@ -114,11 +114,8 @@ bool unit_name_is_own(const char *name)
     static const char *const own[] = {"fleetd.service", "fleetd.socket",       "fleet.service",
                                       "fleet.socket",   "fleet-lease.service", "fleet-stand-in.service"};
 
-    for (size_t i = 0; i < ARRAY_SIZE(own); i++)
-        if (streq(name, own[i]))
-            return true;
-    return str_has_prefix(name, UNIT_NAME_TRIAL) || str_has_prefix(name, "fleet-pipe@") ||
-           str_has_prefix(name, "fleet-pipe-once@");
+    return STR_INDEX(own, name) >= 0 || str_has_prefix(name, UNIT_NAME_TRIAL) ||
+           str_has_prefix(name, "fleet-pipe@") || str_has_prefix(name, "fleet-pipe-once@");
 }
 
 static int refuse_own(const char *name, struct err *err)

@@ -143,7 +143,8 @@ static int check_dynamic(const struct service_rules *service, const char *unit, 
 
 /* ---- Needs= ---- */
 
-bool service_name_is_valid(const char *name)
+/* Whether the text can be a service's name: letters, digits, "-" and "_", and no "-" or "_" at an end. */
+static bool service_name_is_valid(const char *name)
 {
     const size_t size = strlen(name);
 

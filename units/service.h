@@ -89,6 +89,3 @@ void service_add_names(const struct service_rules *service, const char *unit, st
 
 /* Whether the port of the unit belongs to the service of this name, which the unit announces. */
 bool service_has_port(const char *name, const char *unit, const struct announced_port *port);
-
-/* Whether the text can be a service's name: letters, digits, "-" and "_", and no "-" or "_" at an end. */
-bool service_name_is_valid(const char *name);

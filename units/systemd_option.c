@@ -6,9 +6,9 @@
 #include <limits.h>
 #include <string.h>
 
-#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "units/text.h"
 
 /* "systemd --dump-configuration-items" of the versions 252, 257 and 262. */
 static const char unit_names[] =
@@ -156,23 +156,11 @@ static bool is_for(const struct section *section, const char *unit)
     return section->suffix == NULL || unit == NULL || str_has_suffix(unit, section->suffix);
 }
 
-/* Finds the next word from 'p' on. Returns its end, or NULL if there is none. */
-static const char *next_word(const char **p)
-{
-    *p += strspn(*p, " ");
-    return **p != '\0' ? *p + strcspn(*p, " ") : NULL;
-}
-
 static bool has_option(const struct section *section, const char *name)
 {
-    const size_t size = strlen(name);
-
-    if (size == 0 || strchr(name, ' ') != NULL)
-        return false;
     for (size_t i = 0; i < LISTS_MAX && section->lists[i] != NULL; i++)
-        for (const char *p = section->lists[i]; (p = strstr(p, name)) != NULL; p++)
-            if ((p == section->lists[i] || p[-1] == ' ') && (p[size] == ' ' || p[size] == '\0'))
-                return true;
+        if (text_has_word(section->lists[i], name))
+            return true;
     return false;
 }
 
@@ -180,14 +168,7 @@ static bool has_option(const struct section *section, const char *name)
 static void find_nearer(const struct section *section, const char *name, unsigned *least, char **best)
 {
     for (size_t i = 0; i < LISTS_MAX && section->lists[i] != NULL; i++)
-        for (const char *p = section->lists[i], *end; (end = next_word(&p)) != NULL; p = end) {
-            _cleanup_(freep) char *word = xstrndup(p, (size_t)(end - p));
-
-            if (!str_is_nearer(name, word, least))
-                continue;
-            free(*best);
-            *best = TAKE_PTR(word);
-        }
+        text_find_nearer(section->lists[i], name, least, best);
 }
 
 bool systemd_section_exists(const char *unit, const char *section)

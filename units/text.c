@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/utf8.h"
@@ -146,4 +147,28 @@ void text_split_words(const char *p, bool has_variables, struct strlist *ret)
         }
         strlist_take(ret, strbuf_take(&word));
     }
+}
+
+bool text_has_word(const char *words, const char *word)
+{
+    const size_t size = strlen(word);
+
+    if (size == 0 || strchr(word, ' ') != NULL)
+        return false;
+    for (const char *p = words; (p = strstr(p, word)) != NULL; p++)
+        if ((p == words || p[-1] == ' ') && (p[size] == ' ' || p[size] == '\0'))
+            return true;
+    return false;
+}
+
+void text_find_nearer(const char *words, const char *word, unsigned *least, char **best)
+{
+    _cleanup_(strlist_done) struct strlist list = {0};
+
+    strlist_add_split(&list, words, ' ');
+    for (size_t i = 0; i < list.count; i++)
+        if (str_is_nearer(word, list.items[i], least)) {
+            free(*best);
+            *best = xstrdup(list.items[i]);
+        }
 }

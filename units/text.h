@@ -29,6 +29,11 @@ char *text_quote_rune(const char *s);
  * "$$" stands for "$". */
 void text_split_words(const char *p, bool has_variables, struct strlist *ret);
 
+/* 'words' are separated by spaces. text_find_nearer() replaces *best by a copy of the one that a misspelled
+ * 'word' most likely means, if str_is_nearer() accepts any. */
+bool text_has_word(const char *words, const char *word);
+void text_find_nearer(const char *words, const char *word, unsigned *least, char **best);
+
 /* A number from a macro as a string literal. */
 #define TEXT_OF(value)       #value
 #define TEXT_OF_VALUE(macro) TEXT_OF(macro)

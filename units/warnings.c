@@ -205,7 +205,7 @@ static char *correct_value(enum xfleet_option kind, const char *word, const char
 static bool correct_all(const struct finder *f, enum xfleet_option kind, const char *value,
                         struct strlist *corrected)
 {
-    struct strlist words = {0};
+    _cleanup_(strlist_done) struct strlist words = {0};
     bool good = true;
 
     split_words(value, &words);
@@ -217,7 +217,6 @@ static bool correct_all(const struct finder *f, enum xfleet_option kind, const c
         if (good && !strlist_has(corrected, text))
             strlist_take(corrected, TAKE_PTR(text));
     }
-    strlist_done(&words);
     return good && corrected->count > 0;
 }
 
@@ -358,7 +357,7 @@ static void check_boolean(struct finder *f, enum xfleet_option kind, const struc
 /* Returns what is wrong with the first value of the line that has no effect, or NULL. */
 static const char *find_first_fault(const struct finder *f, enum xfleet_option kind, const char *text)
 {
-    struct strlist values = {0}, patterns = {0};
+    _cleanup_(strlist_done) struct strlist values = {0}, patterns = {0};
     const struct strlist *checked = kind == XFLEET_CONFLICTS ? &patterns : &values;
     const char *fault = NULL;
 
@@ -371,8 +370,6 @@ static const char *find_first_fault(const struct finder *f, enum xfleet_option k
     strlist_remove(&patterns, "\\"); /* The backslash of a joined line. */
     for (size_t i = 0; i < checked->count && fault == NULL; i++)
         fault = find_fault(f, kind, checked->items[i]);
-    strlist_done(&values);
-    strlist_done(&patterns);
     return fault;
 }
 
@@ -462,25 +459,19 @@ static bool is_continued(const struct unit_option *option)
            (line != NULL && strspn(line + 1 + strspn(line + 1, " \t"), "#;") > 0);
 }
 
-static void check_section(struct finder *f, const struct unit_option *option)
+static char *suggest_section(const struct finder *f, const struct unit_option *option)
 {
     const char *meant = systemd_section_resembles(f->example, option->section);
 
-    if (streq(option->section, "Container") || streq(option->section, "Pod")) {
-        warn(f, option, xasprintf("the section [%s] is ignored", option->section),
-             xasprintf("the name of such a file ends in %s",
-                       streq(option->section, "Pod") ? ".pod" : ".container"));
-        return;
-    }
-    if (meant == NULL && !systemd_option_exists(option->section, option->name) &&
-        systemd_option_home(f->example, option->name) == NULL) {
-        warn(f, option, xasprintf("the section [%s] is ignored", option->section),
-             xasprintf("remove it, or write [X-%s] if another program reads it", option->section));
-        return;
-    }
-    warn(f, option, xasprintf("the section [%s] is ignored", option->section),
-         meant != NULL ? xasprintf("did you mean [%s]?", meant)
-                       : xasprintf("a %s unit has no such section", strrchr(f->example, '.')));
+    if (streq(option->section, "Container") || streq(option->section, "Pod"))
+        return xasprintf("the name of such a file ends in %s",
+                         streq(option->section, "Pod") ? ".pod" : ".container");
+    if (meant != NULL)
+        return xasprintf("did you mean [%s]?", meant);
+    if (!systemd_option_exists(option->section, option->name) &&
+        systemd_option_home(f->example, option->name) == NULL)
+        return xasprintf("remove it, or write [X-%s] if another program reads it", option->section);
+    return xasprintf("a %s unit has no such section", strrchr(f->example, '.'));
 }
 
 static char *suggest_option(const struct finder *f, const struct unit_option *option)
@@ -508,7 +499,8 @@ static void check_spelling(struct finder *f, size_t index)
         return;
     if (!systemd_section_exists(f->example, option->section)) {
         if (index == 0 || !streq(option[-1].section, option->section))
-            check_section(f, option);
+            warn(f, option, xasprintf("the section [%s] is ignored", option->section),
+                 suggest_section(f, option));
     } else if (!systemd_option_exists(option->section, option->name)) {
         warn(f, option, xasprintf("%s= in [%s] is ignored", option->name, option->section),
              suggest_option(f, option));
@@ -582,13 +574,9 @@ static void check_name(struct finder *f)
 void unit_warnings_find(const struct unit_file *file, const char *name, struct unit_warnings *ret)
 {
     struct finder f = {.file = file, .name = name, .warnings = ret};
-    struct unit_name_parts parts;
     enum xfleet_option kind;
 
-    if (name != NULL && unit_name_is_template(name) && unit_name_split(name, &parts) == 0)
-        f.example = xasprintf("%.*sx%s", (int)parts.name_size, name, parts.suffix);
-    else
-        f.example = xstrdup(name != NULL ? name : "x@x.service");
+    f.example = unit_name_instance(name ?: "x@.service", "x");
     f.requirements = requirements_new(file, f.example);
     check_name(&f);
     for (size_t i = 0; i < file->count; i++) {

@@ -119,9 +119,7 @@ static bool add_line(struct start_node *node, const char *option, const char *va
 /* The value of MachineOf= that names the node; for a template, its instance of the same number. */
 static char *peer_name(const struct start_node *node)
 {
-    const char *name = node->unit->name, *dot = strrchr(name, '.');
-
-    return xasprintf("%.*s%s%s", (int)(dot - name), name, unit_name_is_template(name) ? "%i" : "", dot);
+    return unit_name_instance(node->unit->name, "%i");
 }
 
 static bool follow(struct start_node *node, struct start_node *leader)

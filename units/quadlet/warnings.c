@@ -11,6 +11,7 @@
 #include "units/quadlet/ports.h"
 #include "units/quadlet/rules.h"
 #include "units/systemd_option.h"
+#include "units/text.h"
 
 struct finder {
     const struct unit_file *file;
@@ -61,40 +62,18 @@ static const struct {
     [QUADLET_POD] = {BOTH "PodName", "ExitPolicy HostName Label StopTimeout"},
 };
 
-static bool has_word(const char *words, const char *word)
-{
-    const size_t size = strlen(word);
-
-    for (const char *p = words; *p != '\0'; p += strcspn(p, " "), p += strspn(p, " "))
-        if (strcspn(p, " ") == size && strncmp(p, word, size) == 0)
-            return true;
-    return false;
-}
-
-/* The option that a misspelled 'name' most likely means, or NULL. The caller owns it. */
-static char *similar_key(enum quadlet_kind kind, const char *name)
-{
-    _cleanup_(strlist_done) struct strlist words = {0};
-    const char *best = NULL;
-    unsigned least = UINT_MAX;
-
-    strlist_add_split(&words, keys[kind].known, ' ');
-    for (size_t i = 0; i < words.count; i++)
-        if (str_is_nearer(name, words.items[i], &least))
-            best = words.items[i];
-    return best != NULL ? xstrdup(best) : NULL;
-}
-
 static char *suggest_key(enum quadlet_kind kind, const char *name)
 {
-    _cleanup_(freep) char *similar = similar_key(kind, name);
+    _cleanup_(freep) char *similar = NULL;
     const char *section = systemd_option_home("any.service", name);
     enum xfleet_option ours;
+    unsigned least = UINT_MAX;
 
     if (xfleet_find(name, &ours))
         return xstrdup("it belongs in [" XFLEET_SECTION "]");
     if (section != NULL)
         return xasprintf("it belongs in [%s]", section);
+    text_find_nearer(keys[kind].known, name, &least, &similar);
     return similar != NULL ? xasprintf("did you mean %s=?", similar) : xstrdup("see podman-systemd.unit(5)");
 }
 
@@ -103,9 +82,9 @@ static void check_key(const struct finder *f)
     const enum quadlet_kind kind = f->requirements->quadlet->kind;
     const char *name = f->option->name;
 
-    if (has_word(keys[kind].known, name))
+    if (text_has_word(keys[kind].known, name))
         return;
-    if (!has_word(keys[kind].newer, name))
+    if (!text_has_word(keys[kind].newer, name))
         unit_warnings_add(
             f->warnings, f->option->line,
             xasprintf("Podman refuses the file: [%s] has no option %s=", f->option->section, name),
