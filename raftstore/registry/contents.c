@@ -10,7 +10,6 @@
 
 #include "base/alloc.h"
 #include "raftstore/registry/feature_level.h"
-#include "raftstore/registry/file_state.h"
 #include "raftstore/registry/state.h"
 #include "units/name.h"
 #include "units/restart.h"

@@ -12,7 +12,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "raftstore/registry/file_state.h"
 #include "raftstore/registry/state.h"
 
 #define FILE_OVERHEAD 256u /* Bytes that each file counts for beyond its own. */

@@ -12,7 +12,6 @@
 #include "base/hash_free.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
-#include "raftstore/registry/file_state.h"
 #include "raftstore/registry/state.h"
 
 /* ---- commands ---- */

@@ -11,6 +11,7 @@
 #include "raftstore/registry/addresses.h"
 #include "raftstore/registry/clients.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/registry/files.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/security.h"
@@ -178,6 +179,27 @@ const struct registry_content *registry_content_ref(const struct registry_conten
 void registry_content_put(struct registry *registry, const struct registry_content *content);
 void registry_content_unpin(struct registry_content *content);
 ProtobufCBinaryData registry_text_of(const struct registry_content *content); /* Borrowed. */
+
+/* ---- files.c ---- */
+
+int registry_apply_store_files(struct registry *registry, const Fleet__StoreFiles *command);
+
+/* Returns a reference to the manifest that the unit file names; NULL if it names none, or none that is
+ * complete. registry_manifest_put() releases it, and accepts NULL. */
+struct registry_file *registry_manifest_get(struct registry *registry, const void *text, size_t size);
+void registry_manifest_put(struct registry *registry, struct registry_file *file);
+
+/* Refuses a command with a unit whose files are not stored. Otherwise it keeps them until
+ * registry_files_end_command(), even if an earlier change of the command removes their last unit. */
+int registry_files_begin_command(struct registry *registry, const Fleet__ChangeUnits *command);
+void registry_files_end_command(struct registry *registry, const Fleet__ChangeUnits *command);
+
+/* Each restored file is an upload until a unit uses it. The header has the times, and is read last. */
+section_reader registry_restore_file;
+int registry_restore_uploads(struct registry *registry, const Fleet__SnapshotHeader *header, struct err *err);
+
+void registry_file_unpin(struct registry_file *file);
+void registry_uploads_clear(struct registry *registry);
 
 /* ---- copies.c ---- */
 

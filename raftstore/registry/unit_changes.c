@@ -10,7 +10,6 @@
 #include "base/cleanup.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/feature_level.h"
-#include "raftstore/registry/file_state.h"
 #include "raftstore/registry/job_state.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"

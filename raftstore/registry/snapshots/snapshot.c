@@ -6,7 +6,6 @@
 #include <errno.h>
 
 #include "protocol/decode.h"
-#include "raftstore/registry/file_state.h"
 #include "raftstore/registry/snapshots/sealing.h"
 #include "raftstore/registry/state.h"
 
