@@ -28,6 +28,7 @@ units_libunits_a_SOURCES = \
 	units/placement.c units/placement.h \
 	units/prepare/rules.c units/prepare/rules.h \
 	units/quadlet/check.c units/quadlet/check.h \
+	units/quadlet/flags.c units/quadlet/flags.h \
 	units/quadlet/names.c units/quadlet/names.h \
 	units/quadlet/pull_arguments.c units/quadlet/pull_arguments.h \
 	units/quadlet/plain_run.c \
