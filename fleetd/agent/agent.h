@@ -66,6 +66,9 @@ struct agent_config {
     const char *podman_owned_directory; /* "/var/lib/fleet/podman" */
     /* Those of protocol/private_ports.h. Borrowed. NULL: this host cannot close ports. */
     const char *ports_directory, *ports_status_directory;
+    /* Returns the address that clients get for this host's units. 'data' is that of the callbacks. NULL: this
+     * host probes no units. */
+    const char *(*own_address)(void *data);
     bool user_bus; /* systemd_user of the first fleet: the user's manager instead of the system's. */
 };
 

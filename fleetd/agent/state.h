@@ -305,6 +305,7 @@ struct agent {
     struct port_pool port_pool;
     struct private_ports private_ports;
     struct surge *surges;
+    struct serving *serving;            /* health/serving.h; NULL: this host probes no units. */
     struct run_question *run_questions; /* systemd is asked how these runs have failed. */
     struct local_unit *units;           /* uthash by name. */
     struct local_unit *dirty, *unreported, *preparing;

@@ -76,6 +76,24 @@ bool copy_is_masked(const struct scheduler_report *report)
     return report != NULL && streq(report->load_state, "masked");
 }
 
+bool copy_awaits_probe(const struct scheduler_report *report)
+{
+    return copy_serves(report) && report->serving == FLEET__SERVING__SERVING_PROBING;
+}
+
+const char *copy_serving_fault(const struct scheduler_report *report)
+{
+    return copy_serves(report) && report->serving >= FLEET__SERVING__SERVING_NOT_YET &&
+                   report->serving_fault[0] != '\0'
+               ? report->serving_fault
+               : NULL;
+}
+
+bool copy_has_stopped_serving(const struct scheduler_report *report)
+{
+    return copy_serving_fault(report) != NULL && report->serving == FLEET__SERVING__SERVING_STOPPED;
+}
+
 /* ---- generations ---- */
 
 bool copy_has_reached(const struct scheduler_report *report, uint64_t generation)

@@ -42,6 +42,11 @@ bool copy_has_failed(const struct scheduler_report *report);     /* It is launch
 bool copy_is_failing(const struct scheduler_report *report);
 bool copy_is_masked(const struct scheduler_report *report);
 
+/* The machine probes the ports and the health of a copy in PHASE_SERVING. */
+bool copy_awaits_probe(const struct scheduler_report *report);
+const char *copy_serving_fault(const struct scheduler_report *report); /* NULL: none. Borrowed. */
+bool copy_has_stopped_serving(const struct scheduler_report *report);
+
 /* ---- generations ---- */
 
 /* The last generation that the machine has carried out is at least, exactly, or less than this one. */

@@ -16,6 +16,7 @@ enum proposal_kind {
     PROPOSAL_RUNS,       /* Ended runs of jobs and timers (jobs/runs.h). */
     PROPOSAL_TIMER_JOBS, /* Jobs of timers that are loaded or started again (jobs/timer_jobs.h). */
     PROPOSAL_STARTS,     /* First starts of units that wait for others (discovery/starts.h). */
+    PROPOSAL_PORTS,      /* Dynamic ports of copies (discovery/ports.h). */
     PROPOSAL_ADDRESSES,  /* Addresses of services (discovery/addresses.h). */
     PROPOSAL_LEASE,      /* The longest lease (liveness/leases.h). */
     PROPOSAL_HOMES,      /* Sticky units that have started (homes/uses.h). */

@@ -20,11 +20,12 @@ struct field {
 
 static const struct field texts[] = {
     {OFFSETS(load_state), REPORT_WORD_MAX}, /* The first one owns the memory of all. */
-    {OFFSETS(active_state), REPORT_WORD_MAX}, {OFFSETS(sub_state), REPORT_WORD_MAX},
-    {OFFSETS(result), REPORT_WORD_MAX},       {OFFSETS(hash), REPORT_WORD_MAX},
-    {OFFSETS(error), REPORT_ERROR_MAX},       {OFFSETS(skipped), REPORT_ERROR_MAX},
-    {OFFSETS(preparing), REPORT_ERROR_MAX},   {OFFSETS(absent_credentials), REPORT_ERROR_MAX},
-    {OFFSETS(warning), REPORT_ERROR_MAX},     {OFFSETS(last_exit), REPORT_EXIT_MAX},
+    {OFFSETS(active_state), REPORT_WORD_MAX},   {OFFSETS(sub_state), REPORT_WORD_MAX},
+    {OFFSETS(result), REPORT_WORD_MAX},         {OFFSETS(hash), REPORT_WORD_MAX},
+    {OFFSETS(error), REPORT_ERROR_MAX},         {OFFSETS(skipped), REPORT_ERROR_MAX},
+    {OFFSETS(preparing), REPORT_ERROR_MAX},     {OFFSETS(absent_credentials), REPORT_ERROR_MAX},
+    {OFFSETS(warning), REPORT_ERROR_MAX},       {OFFSETS(last_exit), REPORT_EXIT_MAX},
+    {OFFSETS(serving_fault), REPORT_ERROR_MAX},
 };
 
 static const struct field numbers[] = {
@@ -32,6 +33,7 @@ static const struct field numbers[] = {
     {OFFSETS(deferred), sizeof(uint64_t)},          {OFFSETS(run), sizeof(uint64_t)},
     {OFFSETS(restarted_wall_ms), sizeof(uint64_t)}, {OFFSETS(credentials_since), sizeof(uint64_t)},
     {OFFSETS(restarts), sizeof(uint32_t)},          {OFFSETS(launched), sizeof(protobuf_c_boolean)},
+    {OFFSETS(serving), sizeof(Fleet__Serving)},
 };
 
 static const char *text_at(const void *record, size_t offset)

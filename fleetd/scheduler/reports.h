@@ -55,6 +55,8 @@ struct scheduler_report {
     uint64_t credentials_since; /* The newest "since" among the credentials that the unit has; 0: none. */
     char *absent_credentials;   /* Names that neither the cluster nor the host had at its start, or "". */
     char *warning;              /* About its container, for people; or "". */
+    Fleet__Serving serving;
+    char *serving_fault; /* Why the active copy does not serve, or "". */
     struct reported_ports ports;
     char *surge_hash; /* The revision of the surge copy, which serves the unit's clients; NULL: none does. */
     struct reported_ports surge_ports;

@@ -42,6 +42,8 @@ struct registry_copy {
     /* The unit's generation for which its machine got that content; 0 without a content. For a machine that
      * the rollout of a global unit has reached: the registry's version at that step. */
     uint64_t generation;
+    uint32_t *ports; /* With DynamicPort=yes, as in the message CopyPorts. */
+    size_t port_count;
 };
 
 /* The copies of a unit: the current and held back ones by machine, then the previous ones, oldest first. */

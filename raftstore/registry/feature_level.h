@@ -57,6 +57,8 @@
 #define FEATURE_LEVEL_REBOOTS 10u
 /* A failed run, too, gives a loaded sticky unit its home. */
 #define FEATURE_LEVEL_HOME_OF_RUN 10u
+/* The registry records the dynamic ports of copies. */
+#define FEATURE_LEVEL_COPY_PORTS 11u
 /* The setting private_ports exists. */
 #define FEATURE_LEVEL_PRIVATE_PORTS 11u
 /* The event of the latest backup stays in its ring. */

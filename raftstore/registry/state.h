@@ -209,6 +209,7 @@ const struct registry_copy *registry_copy_add(struct registry_unit *unit, const 
 /* A previous copy must remain one, and so must any other. */
 void registry_copy_set(struct registry *registry, const struct registry_copy *copy, enum copy_role role,
                        const struct registry_content *content, uint64_t generation);
+void registry_copy_set_ports(const struct registry_copy *copy, const uint32_t *ports, size_t count);
 void registry_copy_remove(struct registry *registry, const struct registry_copy *copy);
 
 /* The previous copy that 'kept' names runs on with 'content', and the others stop. 'kept' NULL: the leader

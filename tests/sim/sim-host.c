@@ -687,6 +687,7 @@ int __wrap_agent_new(uv_loop_t *loop, const struct agent_config *config,
     struct agent_config own = *config;
     int r;
 
+    own.own_address = NULL;     /* Probes would reach the real host. */
     own.ports_directory = NULL; /* It is that of the real host. */
     r = __real_agent_new(loop, &own, callbacks, data, ret, err);
     host->agent = r < 0 ? NULL : *ret;
