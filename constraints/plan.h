@@ -88,8 +88,9 @@ struct plan_unit {
     uint64_t launch;    /* Of a job: jobs wait in this order, and then by name. */
     const char *awaits; /* Of a job: why it cannot start yet, and so takes no machine; NULL: it can. */
     struct plan_recheck recheck; /* It has new content, which its machine must fit. */
-    bool has_ended; /* A job that has ended once: it does not bind the units that name it in MachineOf. */
-    bool outdated;  /* A rollout is yet to update it. */
+    bool has_ended;    /* A job that has ended once: it does not bind the units that name it in MachineOf. */
+    bool outdated;     /* A rollout is yet to update it. */
+    bool shares_ports; /* Other instances of its template may have its ports on its machine. */
 };
 
 /* Names and ids are unique. */

@@ -75,6 +75,12 @@
 #define FEATURE_LEVEL_IDENTITY 11u
 /* HOST_QUESTION_CONNECT, and the problem port-unreachable. */
 #define FEATURE_LEVEL_PORT_CHECKS 11u
+/* The instance that a timer starts is a unit of the cluster (timer_instances.h). */
+#define FEATURE_LEVEL_TIMER_INSTANCES 11u
+/* Templates whose instances share a port are marked (shared_ports.h). */
+#define FEATURE_LEVEL_SHARED_PORTS 11u
+/* A reboot that its host has put off can be cancelled. */
+#define FEATURE_LEVEL_RECALL_REBOOT 11u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

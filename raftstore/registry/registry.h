@@ -106,6 +106,10 @@ struct registry_unit {
     /* A machine has started the unit since it became launched, so it no longer waits for its Needs= without a
      * limit. Recorded only for units that wait for others. */
     bool has_run;
+    bool shares_ports; /* Of a template: its instances may have one port on one machine (shared_ports.h). */
+    /* Of an instance that the cluster keeps for a timer (timer_instances.h): that timer, and the [X-Fleet]
+     * section that places the instance. NULL for other units. */
+    char *timer, *timer_rules;
     uint64_t set; /* Units of one folder that are applied together have the same; 0: none. */
     /* The newest one last. Replicas have none, but their template has. */
     struct registry_revision *revisions;
