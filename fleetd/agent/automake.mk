@@ -9,6 +9,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/state_file.c fleetd/agent/state_file.h \
 	fleetd/agent/containers/commands.c fleetd/agent/containers/commands.h \
 	fleetd/agent/containers/disk.c fleetd/agent/containers/disk.h \
+	fleetd/agent/containers/facts.c \
 	fleetd/agent/containers/generator.c fleetd/agent/containers/generator.h \
 	fleetd/agent/containers/host.h \
 	fleetd/agent/containers/image.c fleetd/agent/containers/image.h \

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The part of the step that reads the generator's command line (state.h). */
+#include <config.h>
+
+#include "fleetd/agent/containers/state.h"
+
+#include "base/alloc.h"
+#include "fleetd/agent/containers/generator.h"
+#include "fleetd/agent/containers/notes.h"
+#include "fleetd/agent/local_unit.h"
+#include "units/quadlet/flags.h"
+#include "units/quadlet/rules.h"
+
+#define NAME_POLL_MS 250u
+
+static bool mounts_state(const struct strlist *flags, const char *flag, const char *option)
+{
+    _cleanup_(strlist_done) struct strlist values = {0};
+
+    quadlet_flag_values(flags, flag, &values);
+    for (size_t i = 0; i < values.count; i++) {
+        _cleanup_(quadlet_mount_done) struct quadlet_mount mount =
+            quadlet_mount_read(option, values.items[i]);
+
+        if (quadlet_mount_has_state(&mount))
+            return true;
+    }
+    return false;
+}
+
+/* ---- the name ---- */
+
+enum name_use {
+    NAME_UNUSED,
+    NAME_BRIEFLY, /* Until the unit has stopped, or has its next revision. */
+    NAME_IN_RUNS, /* Type=oneshot. A timer starts it without a preparation. */
+    NAME_ALWAYS,
+};
+
+static enum name_use planned_use(const struct preparation *p)
+{
+    if (p->requirements->job.ends)
+        return NAME_IN_RUNS;
+    return p->unit == NULL || assignment_launches(p->assignment) ? NAME_ALWAYS : NAME_UNUSED;
+}
+
+static enum name_use use_of(const struct local_unit *unit, const char *token)
+{
+    struct revision *newest = unit->wanted != NULL ? unit->wanted : unit->written;
+    const struct preparation *next = unit->pending;
+    const bool changes = next != NULL && !next->is_carried_out;
+
+    if (changes && strlist_has(&next->tokens, token) && planned_use(next) != NAME_UNUSED)
+        return planned_use(next);
+    if (!changes && unit->desired != AGENT_DESIRED_ABSENT && strlist_has(revision_tokens(newest), token)) {
+        if (revision_contains(newest, "\nType=oneshot\n"))
+            return NAME_IN_RUNS;
+        if (unit->desired == AGENT_DESIRED_LAUNCHED)
+            return NAME_ALWAYS;
+    }
+    return strlist_has(revision_tokens(unit->written), token) && agent_unit_is_up(unit) ? NAME_BRIEFLY
+                                                                                        : NAME_UNUSED;
+}
+
+/* The generator passes --replace, so a start removes any container of the same name. */
+static enum prepare_result check_name(struct preparation *p, const char *name, const char *token)
+{
+    const struct local_unit *own = agent_find(p->agent, p->name);
+    const char *section = quadlet_section(p->requirements->quadlet->kind);
+
+    if (p->is_carried_out || planned_use(p) == NAME_UNUSED ||
+        (own != NULL && strlist_has(revision_tokens(own->written), token) && agent_unit_is_up(own)))
+        return PREPARE_DONE;
+    for (const struct local_unit *other = p->agent->units; other != NULL; other = other->hh.next) {
+        enum name_use use = other != own ? use_of(other, token) : NAME_UNUSED;
+
+        if (use == NAME_IN_RUNS && planned_use(p) == NAME_IN_RUNS)
+            use = other->state.active == ACTIVE_STATE_ACTIVATING ? NAME_BRIEFLY : NAME_UNUSED;
+        if (use == NAME_BRIEFLY) {
+            prepare_wake_in(p, NAME_POLL_MS);
+            return prepare_wait(p, "waiting until %s no longer uses the name %s", other->name, name);
+        }
+        if (use != NAME_UNUSED)
+            return prepare_fail(p,
+                                "%s has the name %s in this host's Podman, and a start would remove it: "
+                                "choose another %sName=, or keep the units apart with Conflicts=",
+                                other->name, name, section);
+    }
+    return PREPARE_DONE;
+}
+
+static enum prepare_result take_name(struct preparation *p, const char *name)
+{
+    _cleanup_(freep) char *note = container_note(
+                              p->requirements->quadlet->kind == QUADLET_POD ? NOTE_POD : NOTE_NAME, name),
+                          *token = xasprintf(CONTAINER_STEP ":%s", note);
+    enum prepare_result result;
+
+    /* Only systemd knows the value of a variable or specifier, and a token cuts a long name. */
+    if (strpbrk(name, "%$") != NULL || !str_has_suffix(note, name))
+        return PREPARE_DONE;
+    result = check_name(p, name, token);
+    if (result == PREPARE_DONE)
+        prepare_use(p, note);
+    return result;
+}
+
+enum prepare_result container_read_command(struct preparation *p, struct container_state *state)
+{
+    _cleanup_(unit_file_freep) struct unit_file *generated = NULL;
+    _cleanup_(strlist_done) struct strlist flags = {0};
+    struct err err = {0};
+    const char *name;
+
+    if (container_read_generated(p, state, p->name, &generated, &err) < 0)
+        return prepare_fail(p, "%s", err.text);
+    quadlet_generated_flags(generated, p->name, &flags);
+    if (mounts_state(&flags, "volume", "Volume") || mounts_state(&flags, "mount", "Mount"))
+        prepare_use(p, NOTE_STATE);
+    name = quadlet_flag_last(&flags, "name");
+    return name != NULL ? take_name(p, name) : PREPARE_DONE;
+}
