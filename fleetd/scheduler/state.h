@@ -170,6 +170,7 @@ struct scheduler {
     struct host_index index;
     struct detector detector;
     struct brakes brakes;
+    struct name_map unverified_homes; /* homes/restore.h */
 
     struct marks marks;
     struct blocked_units blocked;

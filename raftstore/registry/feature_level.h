@@ -59,6 +59,8 @@
 #define FEATURE_LEVEL_HOME_OF_RUN 10u
 /* The registry records the dynamic ports of copies. */
 #define FEATURE_LEVEL_COPY_PORTS 11u
+/* Homes have the names of their data and a stage, and are verified after a restore. */
+#define FEATURE_LEVEL_DATA 11u
 /* The setting private_ports exists. */
 #define FEATURE_LEVEL_PRIVATE_PORTS 11u
 /* The event of the latest backup stays in its ring. */

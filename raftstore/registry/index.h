@@ -28,6 +28,7 @@ enum registry_index {
     INDEX_LEASED_ACTIVE,  /* and is active, */
     INDEX_LEASED_OPEN,    /* and has a machine, and previous copies or one without a lease. */
     INDEX_SERVICES,       /* It announces or needs a service, or has a copy of another revision. */
+    INDEX_DATA,           /* Key: the name of data that it uses. */
     INDEX_EXPIRING,       /* It has ExpireSec= or RemoveAfterSec=. */
     INDEX_WITH_FILES,     /* Its unit file has a manifest, or one of its revisions or copies has. */
     INDEX_COUNT,

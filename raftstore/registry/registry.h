@@ -210,6 +210,7 @@ struct registry_changes {
     struct strlist machine_ids; /* Machines that were registered, changed or removed. An id may repeat. */
     bool machines;              /* These, the feature level or the certificate authority have changed. */
     bool settings;              /* The cluster's settings. */
+    struct strlist state_users; /* Units whose assignments have new state directories. */
     bool everything;            /* A snapshot was restored, or a credential is for other machines. */
 };
 

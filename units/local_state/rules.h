@@ -30,6 +30,12 @@ struct state_rules {
     struct strlist directories; /* Below STATE_ROOT; also named volumes, with QUADLET_VOLUME_PREFIX. */
     bool has_others;            /* There are further directories, whose names only systemd can tell. */
     bool is_shared;             /* Some directory is the same for all instances of a template. */
+    /* PodmanArgs= has a writable volume, and has added the last 'argument_count' of 'directories'. Older
+     * feature levels know neither. */
+    bool has_argument_volume;
+    size_t argument_count;
+    struct strlist written; /* The names of its data: 'directories', and the paths of writable mounts. */
+    struct strlist used;    /* 'written', and the data that it only reads. */
 };
 
 /* The parser for the table in options.h. */
@@ -42,6 +48,13 @@ void state_rules_done(struct state_rules *rules);
 /* Adds to 'directories', or sets 'has_others'. */
 void state_take_directory(struct state_rules *rules, char *directory);
 
+/* Adds a name of data to 'used', and perhaps to 'written'. */
+void state_add_data(struct state_rules *rules, const char *name, bool writes);
+/* "the volume rows", "/var/lib/db". The caller owns the text. */
+char *state_describe_data(const char *name);
+
+/* Whether the unit is a lasting service on one machine, and has no Sticky=. */
+bool state_may_stick(const struct requirements *r);
 /* Whether a writable volume makes the unit sticky, although it has no Sticky=. */
 bool state_is_sticky_by_volume(const struct requirements *r);
 

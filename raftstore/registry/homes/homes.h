@@ -19,13 +19,24 @@ struct registry;
 struct registry_unit;
 struct requirements;
 
+/* Snapshots have these numbers. */
+enum home_stage {
+    HOME_USED,  /* The machine may have data. This stage is final. */
+    HOME_NEW,   /* The machine has not reported the unit's first start yet. */
+    HOME_EMPTY, /* Each start so far has failed before the first process. The unit may go elsewhere. */
+};
+
 struct registry_home {
     char *unit;
     char machine_id[MACHINE_ID_SIZE];
     char *hostname; /* When it became the home. For a machine that was removed. */
     /* The unit has started with these directories of its StateDirectory=, so they must exist. */
     struct strlist directories;
-    uint64_t since; /* The registry's version when it became the home. */
+    uint64_t since;      /* The registry's version when it became the home. */
+    struct strlist data; /* The names of all data that the unit may have written there (data.h). */
+    enum home_stage stage;
+    uint64_t backup_version;        /* It is from a backup of this version, and not verified yet; or 0. */
+    char rival_id[MACHINE_ID_SIZE]; /* This machine has used the data since that backup; "": none has. */
     UT_hash_handle hh;
 };
 
@@ -38,8 +49,8 @@ const struct registry_home *registry_recorded_home(const struct registry *regist
 const struct registry_home *registry_home_of(const struct registry *registry,
                                              const struct registry_unit *unit);
 
-/* The only machine on which the unit may be placed: its own home, or that of a sticky unit which needs it
- * there (MachineOf=). NULL: there is no such restriction. */
+/* The only machine on which the unit may be placed: its own home, the home with its data (data.h), or that of
+ * a unit which needs it there (MachineOf=). NULL: there is no such restriction. */
 const struct registry_home *registry_binding(const struct registry *registry,
                                              const struct registry_unit *unit);
 
