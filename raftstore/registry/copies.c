@@ -189,12 +189,22 @@ const struct registry_copy *registry_copy_add(struct registry_unit *unit, const 
     return &copies->items[index];
 }
 
+void registry_copy_set_ports(const struct registry_copy *borrowed, const uint32_t *ports, size_t count)
+{
+    struct registry_copy *copy = (struct registry_copy *)borrowed;
+
+    free(copy->ports);
+    copy->ports = count > 0 ? xmemdup(ports, count * sizeof *ports) : NULL;
+    copy->port_count = count;
+}
+
 void registry_copy_remove(struct registry *registry, const struct registry_copy *copy)
 {
     struct registry_copies *copies = (struct registry_copies *)&copy->unit->copies;
     const size_t index = (size_t)(copy - copies->items);
 
     registry_content_put(registry, copy->content);
+    free(copy->ports);
     memmove(&copies->items[index], &copies->items[index + 1],
             (--copies->count - index) * sizeof *copies->items);
     copies->first_previous -= index < copies->first_previous;

@@ -176,6 +176,8 @@ unsigned level_of_command(const Fleet__Command *command)
         return command->add_client->role == CLIENT_ROLE_SCHEDULER ? FEATURE_LEVEL_SCHEDULER_ROLE : 1;
     case FLEET__COMMAND__BODY_SCHEDULE: return level_of_schedule(command->schedule);
     case FLEET__COMMAND__BODY_RECORD_RUNS:
+        if (command->record_runs->n_ports > 0)
+            return FEATURE_LEVEL_COPY_PORTS;
         return command->record_runs->n_starts > 0 ? FEATURE_LEVEL_NEEDED_JOBS : FEATURE_LEVEL_JOBS;
     case FLEET__COMMAND__BODY_ASSIGN_ADDRESSES: return FEATURE_LEVEL_JOBS;
     case FLEET__COMMAND__BODY_STORE_FILES: return FEATURE_LEVEL_APPLICATIONS;

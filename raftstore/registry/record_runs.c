@@ -51,6 +51,18 @@ static void record_start(struct registry *registry, const Fleet__UnitStart *mess
     strlist_add(&registry->changes.units, unit->name);
 }
 
+static void record_ports(struct registry *registry, const Fleet__CopyPorts *message)
+{
+    const struct registry_unit *unit = registry_unit(registry, message->unit);
+    const struct registry_copy *copy = unit != NULL ? registry_copy_on(unit, message->machine_id) : NULL;
+
+    if (copy == NULL || !streq(unit->target, message->machine_id) ||
+        registry->level < FEATURE_LEVEL_COPY_PORTS)
+        return;
+    registry_copy_set_ports(copy, message->ports, message->n_ports);
+    strlist_add(&registry->changes.units, unit->name);
+}
+
 int registry_apply_record_runs(struct registry *registry, const Fleet__RecordRuns *command)
 {
     registry->version++;
@@ -60,5 +72,7 @@ int registry_apply_record_runs(struct registry *registry, const Fleet__RecordRun
         record_timer(registry, command->timers[i]);
     for (size_t i = 0; i < command->n_starts; i++)
         record_start(registry, command->starts[i]);
+    for (size_t i = 0; i < command->n_ports; i++)
+        record_ports(registry, command->ports[i]);
     return 0;
 }

@@ -59,6 +59,8 @@ static void fill_copies(const struct registry_unit *unit, Fleet__SnapshotUnit *r
         message->role = (Fleet__CopyRole)copy->role;
         message->hash = (char *)(copy->content != NULL ? copy->content->hash : "");
         message->generation = copy->generation;
+        message->ports = copy->ports;
+        message->n_ports = copy->port_count;
     }
 }
 
@@ -209,6 +211,7 @@ static int restore_copy(struct registry *registry, struct registry_unit *unit,
 {
     const enum copy_role role = (enum copy_role)message->role;
     const bool may_run = role <= COPY_BEING_REPLACED, is_previous = role >= COPY_BEING_REPLACED;
+    const struct registry_copy *copy;
     struct registry_content *content;
 
     HASH_FIND_STR(registry->contents, message->hash, content);
@@ -216,8 +219,9 @@ static int restore_copy(struct registry *registry, struct registry_unit *unit,
         (content == NULL ? !is_previous || message->hash[0] != '\0' : !may_run) ||
         (is_previous && streq(message->machine_id, unit->target)))
         return err_set(err, -EBADMSG, "the snapshot has an invalid copy of unit %s", unit->name);
-    registry_copy_set(registry, registry_copy_add(unit, message->machine_id, role), role, content,
-                      message->generation);
+    copy = registry_copy_add(unit, message->machine_id, role);
+    registry_copy_set(registry, copy, role, content, message->generation);
+    registry_copy_set_ports(copy, message->ports, message->n_ports);
     return 0;
 }
 
