@@ -28,6 +28,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/files/tree_checks.c fleetctl/files/tree_checks.h \
 	fleetctl/files/local_tree.c fleetctl/files/local_tree.h \
 	fleetctl/files/progress.c fleetctl/files/progress.h \
+	fleetctl/files/read_meter.c fleetctl/files/read_meter.h \
 	fleetctl/files/store_upload.c fleetctl/files/store_upload.h \
 	fleetctl/files/stored.c fleetctl/files/stored.h \
 	fleetctl/files/unit_diff.c fleetctl/files/unit_diff.h \
@@ -40,6 +41,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/quadlet/companions.c fleetctl/quadlet/companions.h \
 	fleetctl/quadlet/local_names.c fleetctl/quadlet/local_names.h \
 	fleetctl/quadlet/neighbours.c fleetctl/quadlet/neighbours.h \
+	fleetctl/quadlet/networks.c fleetctl/quadlet/networks.h \
 	fleetctl/quadlet/pods.c fleetctl/quadlet/pods.h \
 	fleetctl/quadlet/pull.c fleetctl/quadlet/pull.h \
 	fleetctl/quadlet/stored_names.c fleetctl/quadlet/stored_names.h \
@@ -134,6 +136,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/top_table.c fleetctl/verbs/top_table.h \
 	fleetctl/verbs/verify.c \
 	fleetctl/verbs/version.c \
+	fleetctl/wait/failed_run.c fleetctl/wait/failed_run.h \
 	fleetctl/wait/failure_log.c fleetctl/wait/failure_log.h \
 	fleetctl/wait/interrupt.c fleetctl/wait/interrupt.h \
 	fleetctl/wait/remaining.c fleetctl/wait/remaining.h \

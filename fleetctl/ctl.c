@@ -28,7 +28,7 @@ void ctl_done(struct ctl *ctl)
     json_decref(ctl->hostnames);
     json_decref(ctl->machines);
     strlist_done(&ctl->uploaded);
-    json_decref(ctl->file_hashes);
+    read_meter_done(&ctl->read_meter);
     selector_done(&ctl->selector);
     ctl_api_free(ctl->api);
     ctl_options_done(&ctl->options);

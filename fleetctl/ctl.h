@@ -7,6 +7,7 @@
 
 #include "base/err.h"
 #include "fleetctl/client/api.h"
+#include "fleetctl/files/read_meter.h"
 #include "fleetctl/options.h"
 #include "units/selector.h"
 
@@ -29,9 +30,9 @@ struct ctl {
     bool stale;               /* Without a leader: one host answers from its own registry. */
     json_t *hostnames;        /* Host name -> how many of 'machines' have it. */
     json_t *machines;         /* Machine id -> machine; NULL: not read yet. */
-    json_t *file_hashes;      /* Real path -> SHA-256 of the local files that were read; NULL: none. */
-    json_t *results;          /* See wait/results.h; NULL: the verb has no use for them. */
-    struct strlist uploaded;  /* The SHA-256 of each large file that the file store has lacked. */
+    struct read_meter read_meter;
+    json_t *results;         /* See wait/results.h; NULL: the verb has no use for them. */
+    struct strlist uploaded; /* The SHA-256 of each large file that the file store has lacked. */
 };
 
 void ctl_done(struct ctl *ctl);

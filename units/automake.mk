@@ -46,6 +46,7 @@ units_libunits_a_SOURCES = \
 	units/schedule/schedule.c units/schedule/schedule.h \
 	units/selector.c units/selector.h \
 	units/service.c units/service.h \
+	units/slips.c units/slips.h \
 	units/state.c units/state.h \
 	units/systemd_option.c units/systemd_option.h \
 	units/text.c units/text.h \

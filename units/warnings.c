@@ -15,6 +15,7 @@
 #include "units/quadlet/warnings.h"
 #include "units/requirements.h"
 #include "units/selector.h"
+#include "units/slips.h"
 #include "units/systemd_option.h"
 #include "units/text.h"
 #include "units/xfleet.h"
@@ -582,6 +583,7 @@ void unit_warnings_find(const struct unit_file *file, const char *name, struct u
     for (size_t i = 0; i < file->count; i++) {
         const struct unit_option *option = &file->options[i];
 
+        slips_find_in_option(option, ret);
         if (quadlet_owns_option(file, option))
             continue;
         if (!streq(option->section, XFLEET_SECTION))

@@ -13,6 +13,7 @@
 #include "fleetctl/files/upload.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/neighbours.h"
+#include "fleetctl/quadlet/networks.h"
 #include "fleetctl/quadlet/pull.h"
 #include "units/name.h"
 
@@ -152,6 +153,7 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
     if (r == 0 && ctl->options.pull)
         r = pull_images(&request->files, ctl, err);
     apply_files_place(&request->files, level == APPLY_LEVEL_UNKNOWN || level >= LEVEL_EVENTS);
+    networks_warn(&request->files);
     neighbours_warn(&request->files);
     request->change.units = request->units = make_units(&request->files);
     request->is_whole = change_fits(request->units);

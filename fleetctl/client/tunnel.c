@@ -11,8 +11,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -123,7 +123,7 @@ static bool ends_within(int pidfd, int timeout_ms)
 /* Waits for the process. Returns false if it had to be terminated: then its exit status means nothing. */
 static bool reap(pid_t pid, int *ret_status)
 {
-    _cleanup_(closep) int pidfd = pidfd_open(pid, 0);
+    _cleanup_(closep) int pidfd = (int)syscall(SYS_pidfd_open, pid, 0); /* The wrapper needs glibc 2.36. */
     bool by_itself = pidfd >= 0 && ends_within(pidfd, END_MS);
 
     if (!by_itself) {

@@ -14,16 +14,19 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/directory.h"
+#include "base/file.h"
 #include "base/hex.h"
 #include "units/files/named_paths.h"
 
-#define READ_SIZE ((size_t)256 * 1024)
+#define READ_SIZE   ((size_t)256 * 1024)
+#define SAMPLE_SIZE 4096
 
 struct walk {
     struct local_tree *tree;
     struct strlist paths; /* All that were met, in this order. A directory appends its entries. */
     json_t *seen;         /* The same, as keys. */
     bool has_any;         /* One of the named paths exists. */
+    bool is_too_wide;     /* A pattern has matched too many paths. */
 };
 
 static void walk_done(struct walk *walk)
@@ -65,20 +68,42 @@ const char *local_tree_below(const char *path, const char *directory)
 
 /* ---- the named paths ---- */
 
-static void add_matches(const struct local_tree *tree, const char *pattern, struct strlist *ret)
+/* Appends the paths in 'directory' that match one component of a pattern, with its slash if it has one. */
+static void match_component(const struct local_tree *tree, const char *directory, const char *pattern,
+                            size_t size, struct strlist *ret)
 {
-    _cleanup_(freep) char *prefix = path_in(tree, "");
+    static const char *const dots[] = {".", "./", "..", "../"};
+    _cleanup_(freep) char *prefix = path_in(tree, directory);
     _cleanup_(strbuf_done) struct strbuf whole = {0};
     glob_t matches = {0};
 
     for (const char *p = prefix; *p != '\0'; p++)
         strbuf_addf(&whole, "%s%c", strchr("*?[\\", *p) != NULL ? "\\" : "", *p);
-    strbuf_add(&whole, pattern);
+    strbuf_add_bytes(&whole, pattern, size);
     if (glob(whole.text, 0, NULL, &matches) == 0)
-        for (size_t i = 0; i < matches.gl_pathc; i++)
-            if (!str_has_suffix(matches.gl_pathv[i], "/.") && !str_has_suffix(matches.gl_pathv[i], "/.."))
-                strlist_add(ret, matches.gl_pathv[i] + strlen(prefix));
+        for (size_t i = 0; i < matches.gl_pathc; i++) {
+            const char *name = matches.gl_pathv[i] + strlen(prefix);
+
+            if (STR_INDEX(dots, name) < 0 && str_has_suffix(name, "/") == (pattern[size - 1] == '/'))
+                strlist_take(ret, xasprintf("%s%s", directory, name));
+        }
     globfree(&matches);
+}
+
+/* Fills the empty list 'ret' level by level, because links can multiply the paths at each one. */
+static void add_matches(struct walk *walk, const char *pattern, struct strlist *ret)
+{
+    strlist_add(ret, "");
+    for (size_t size; *pattern != '\0'; pattern += size) {
+        _cleanup_(strlist_done) struct strlist directories = *ret;
+
+        *ret = (struct strlist){0};
+        size = strcspn(pattern, "/") + (strchr(pattern, '/') != NULL);
+        for (size_t i = 0; i < directories.count && !walk->is_too_wide; i++) {
+            match_component(walk->tree, directories.items[i], pattern, size, ret);
+            walk->is_too_wide = ret->count > MANIFEST_ENTRIES_MAX;
+        }
+    }
 }
 
 /* A path that cannot be examined counts, so that the error says why. */
@@ -91,7 +116,7 @@ static bool is_on_disk(const char *path, bool is_pattern, void *data)
     bool exists;
 
     if (is_pattern)
-        add_matches(walk->tree, path, &matches);
+        add_matches(walk, path, &matches);
     exists = is_pattern ? matches.count > 0 : lstat(whole, &st) == 0 || errno == EACCES || errno == ELOOP;
     walk->has_any = walk->has_any || exists;
     return exists;
@@ -132,7 +157,7 @@ static void enqueue_named(struct walk *walk, const char *path)
     if (is_on_disk(path, false, walk))
         enqueue(walk, path);
     else
-        add_matches(walk->tree, path, &matches);
+        add_matches(walk, path, &matches);
     for (size_t i = 0; i < matches.count; i++)
         enqueue(walk, matches.items[i]);
 }
@@ -270,7 +295,7 @@ static int read_file(const char *real, uint64_t size, char ret_hash[static FILE_
     return total == size ? 0 : refuse_changed(err);
 }
 
-static int hash_entry(const struct local_tree *tree, struct manifest_entry *entry, json_t *hashes,
+static int hash_entry(const struct local_tree *tree, struct manifest_entry *entry, struct read_meter *meter,
                       struct err *err)
 {
     _cleanup_(freep) char *real = NULL;
@@ -285,25 +310,45 @@ static int hash_entry(const struct local_tree *tree, struct manifest_entry *entr
     r = resolve(tree, entry->path, &real, err);
     if (r < 0)
         return r;
-    known = json_string_value(json_object_get(hashes, real));
+    known = name_map_get(&meter->hashes, real);
     if (known != NULL) {
         memcpy(entry->hash, known, sizeof entry->hash);
         return 0;
     }
+    read_meter_show(meter, entry->path);
     r = read_file(real, entry->size, entry->hash, NULL, err);
-    if (r == 0)
-        json_object_set_new_nocheck(hashes, real, json_string(entry->hash));
+    if (r < 0)
+        return r;
+    memcpy(name_map_ensure(&meter->hashes, real, FILE_HASH_SIZE), entry->hash, FILE_HASH_SIZE);
+    return entry->is_large ? read_meter_add(meter, &meter->hashed, entry->hash, entry->size, err) : 0;
+}
+
+/* Most files differ in their size or their first bytes, so too many are refused before they are read. */
+static int sample_all(const struct local_tree *tree, struct read_meter *meter, struct err *err)
+{
+    int r = 0;
+
+    for (size_t i = 0; i < tree->manifest.count && r == 0; i++) {
+        const struct manifest_entry *entry = &tree->manifest.entries[i];
+        _cleanup_(freep) char *path = local_tree_path(tree, entry);
+        char head[SAMPLE_SIZE] = "", hash[FILE_HASH_SIZE];
+
+        if (!entry->is_large || file_read_head_at(AT_FDCWD, path, FILE_REGULAR, head, sizeof head) < 0)
+            continue;
+        file_hash(head, sizeof head, hash);
+        r = read_meter_add(meter, &meter->sampled, hash, entry->size, err);
+    }
     return r;
 }
 
-static int hash_all(struct local_tree *tree, json_t *hashes, struct err *err)
+static int hash_all(struct local_tree *tree, struct read_meter *meter, struct err *err)
 {
     _cleanup_(freep) char *bytes = NULL;
     size_t size;
 
     for (size_t i = 0; i < tree->manifest.count; i++) {
         struct manifest_entry *entry = &tree->manifest.entries[i];
-        const int r = entry->kind != MANIFEST_DIRECTORY ? hash_entry(tree, entry, hashes, err) : 0;
+        const int r = entry->kind != MANIFEST_DIRECTORY ? hash_entry(tree, entry, meter, err) : 0;
 
         if (r < 0)
             return err_prefix(err, r, "%%Y/%.300s", entry->path);
@@ -363,7 +408,7 @@ static void add_texts(struct walk *walk)
     }
 }
 
-int local_tree_read(const char *path, const struct unit_file *file, json_t *hashes, json_t *texts,
+int local_tree_read(const char *path, const struct unit_file *file, struct read_meter *meter, json_t *texts,
                     struct local_tree *ret, struct err *err)
 {
     _cleanup_(local_tree_done) struct local_tree tree = {.directory = local_tree_directory_of(path),
@@ -380,13 +425,20 @@ int local_tree_read(const char *path, const struct unit_file *file, json_t *hash
     r = named_paths_find(file, is_on_disk, &walk, &named, err);
     for (size_t i = 0; i < named.count; i++)
         enqueue_named(&walk, named.items[i]);
+    if (walk.is_too_wide)
+        return err_set(err, -E2BIG,
+                       "a pattern below %%Y/ matches more than %u files or directories: narrow it",
+                       MANIFEST_ENTRIES_MAX);
     if (r == 0)
         r = visit_all(&walk, err);
     if (r < 0 || tree.manifest.count == 0)
         return r;
     r = manifest_finish(&tree.manifest, err);
     if (r == 0)
-        r = hash_all(&tree, hashes, err);
+        r = sample_all(&tree, meter, err);
+    if (r == 0)
+        r = hash_all(&tree, meter, err);
+    progress_done(&meter->progress);
     if (r < 0)
         return r;
     *ret = tree;

@@ -4,14 +4,17 @@
 #include "fleetctl/files/tree_checks.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetctl/files/private_files.h"
 #include "units/requirements.h"
+#include "units/slips.h"
 
-#define OWN_PREFIX "%Y/"
+#define OWN_PREFIX      "%Y/"
+#define LINKS_NAMED_MAX 5u
 
 /* The entry for a word of the unit file; NULL: it names none. */
 static const struct manifest_entry *find_entry(const struct local_file *unit, const char *word)
@@ -52,19 +55,16 @@ static bool has_dynamic_port(const struct local_file *unit)
     return r->service.dynamic;
 }
 
-/* A Quadlet file names the file by a relative path. Its container does not listen on the dynamic port. */
-static void check_environment(struct local_file *unit, const struct unit_option *option)
+static void check_environment_file(struct local_file *unit, const struct manifest_entry *entry,
+                                   bool is_for_podman)
 {
-    const char *path = option->value + (option->value[0] == '-');
-    const struct manifest_entry *own = find_entry(unit, path);
-    const struct manifest_entry *entry =
-        own ?: manifest_find(&unit->tree.manifest, path + (str_has_prefix(path, "./") ? 2 : 0));
     _cleanup_(strbuf_done) struct strbuf text = {0};
 
-    if (entry == NULL || !local_tree_load_small(&unit->tree, entry, &text))
+    if (!local_tree_load_small(&unit->tree, entry, &text))
         return;
+    slips_find_in_environment(entry->path, text.text, is_for_podman, &unit->notes);
     /* systemd lets EnvironmentFile= override Environment=, which has the dynamic port. */
-    if (own != NULL && (str_has_prefix(text.text, "PORT=") || strstr(text.text, "\nPORT=") != NULL) &&
+    if (!is_for_podman && (str_has_prefix(text.text, "PORT=") || strstr(text.text, "\nPORT=") != NULL) &&
         has_dynamic_port(unit))
         warn(unit, xasprintf("PORT= in %s overrides the port of DynamicPort=yes", entry->path),
              "remove it, or make it a default with Environment=PORT=");
@@ -72,6 +72,37 @@ static void check_environment(struct local_file *unit, const struct unit_option 
     if (str_has_prefix(text.text, "\xef\xbb\xbf"))
         warn(unit, xasprintf("%s begins with a byte order mark, so its first line is lost", entry->path),
              "convert it with dos2unix; fleet changes no bytes");
+}
+
+/* A Quadlet file may name the file by a relative path. */
+static void check_environment(struct local_file *unit, const struct unit_option *option)
+{
+    const char *path = option->value + (option->value[0] == '-');
+
+    if (str_has_prefix(path, OWN_PREFIX) || str_has_prefix(path, "./"))
+        path = strchr(path, '/') + 1;
+    for (size_t i = 0; i < unit->tree.manifest.count; i++) {
+        const struct manifest_entry *entry = &unit->tree.manifest.entries[i];
+
+        if (streq(path, entry->path) || fnmatch(path, entry->path, FNM_PATHNAME | FNM_PERIOD) == 0)
+            check_environment_file(unit, entry, streq(option->section, "Container"));
+    }
+}
+
+/* Warns of a program that is a link into another directory, and returns whether it is one. */
+static bool check_link(struct local_file *unit, const struct manifest_entry *entry)
+{
+    _cleanup_(freep) char *path = local_tree_path(&unit->tree, entry), *real = realpath(path, NULL),
+                          *from = local_tree_directory_of(path),
+                          *to = real != NULL ? local_tree_directory_of(real) : NULL;
+
+    if (from == NULL || to == NULL || streq(from, to))
+        return false;
+    warn(unit,
+         xasprintf("the program %s is a link, and is sent as a copy, which does not find the files beside %s",
+                   entry->path, real),
+         "run the link's target, and replace such links by scripts");
+    return true;
 }
 
 static bool is_command(const struct unit_option *option)
@@ -102,6 +133,9 @@ int tree_check(struct local_file *unit, struct err *err)
         else if (streq(option->name, "EnvironmentFile") && !is_reset(unit->file, i))
             check_environment(unit, option);
     }
+    for (size_t i = 0, links = 0; i < unit->tree.manifest.count && links < LINKS_NAMED_MAX; i++)
+        if (unit->tree.manifest.entries[i].kind == MANIFEST_PROGRAM)
+            links += check_link(unit, &unit->tree.manifest.entries[i]);
     private_files_check(unit);
     return r;
 }

@@ -103,10 +103,11 @@ static char *field_plain(const json_t *entry, const char *name)
     return text;
 }
 
-/* Prints the message. Further lines are indented, so that they do not look like entries. */
+/* Prints the message without its final newline. Further lines are indented, so that they do not look like
+ * entries. */
 static void print_message(const char *message, int indent)
 {
-    const char *end = message + strlen(message);
+    const char *end = message + strlen(message) - str_has_suffix(message, "\n");
     uint32_t rune;
 
     for (size_t size; message < end; message += size) {

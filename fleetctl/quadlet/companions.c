@@ -13,11 +13,13 @@
 #include "units/name.h"
 #include "units/quadlet/check.h"
 #include "units/quadlet/quadlet.h"
+#include "units/slips.h"
 #include "units/xfleet.h"
 
 struct reader {
     struct local_file *unit;
-    json_t *hashes, *texts;
+    struct read_meter *meter;
+    json_t *texts;
     struct err *err;
 };
 
@@ -61,6 +63,16 @@ static void add_text(const struct reader *rd, const char *name, struct unit_file
     json_object_set_new_nocheck(rd->texts, name, json_string_nocheck(text));
 }
 
+static void note_slips(const struct reader *rd, const char *name, const struct unit_file *file)
+{
+    _cleanup_(unit_warnings_done) struct unit_warnings slips = {0};
+
+    for (size_t i = 0; i < file->count; i++)
+        slips_find_in_option(&file->options[i], &slips);
+    for (size_t i = 0; i < slips.count; i++)
+        unit_warnings_add(&rd->unit->notes, 0, xstrdup(name), unit_warning_text(&slips.items[i]));
+}
+
 /* Adds the networks and volumes that 'file' names. */
 static int add_named(const struct reader *rd, struct unit_file *file)
 {
@@ -79,6 +91,7 @@ static int add_named(const struct reader *rd, struct unit_file *file)
         r = read_file(rd, name, &local);
         if (r < 0)
             return r;
+        note_slips(rd, name, local->file);
         volume = quadlet_last(local->file, "Volume", "VolumeName");
         line = xasprintf("%s %s", name, volume);
         if (volume[0] != '\0' && file == rd->unit->file)
@@ -95,7 +108,7 @@ static int add_pod_file(const struct reader *rd, struct local_file *local)
     int r = add_named(rd, local->file);
 
     if (r == 0)
-        r = local_tree_read(local->path, local->file, rd->hashes, NULL, &local->tree, rd->err);
+        r = local_tree_read(local->path, local->file, rd->meter, NULL, &local->tree, rd->err);
     if (r < 0)
         return streq(local->path, rd->unit->path) ? r : err_prefix(rd->err, r, "%s", name);
     manifest_set_in_unit(local->file, local->tree.manifest.count > 0 ? local->tree.hash : NULL);
@@ -147,9 +160,10 @@ static int check_twin(const struct local_file *unit, const char *name, struct er
     return err_set(err, -EINVAL, "it and %s are both unit %s: remove or rename one", twin, template ?: name);
 }
 
-int companions_read(struct local_file *unit, const char *name, json_t *hashes, json_t *texts, struct err *err)
+int companions_read(struct local_file *unit, const char *name, struct read_meter *meter, json_t *texts,
+                    struct err *err)
 {
-    const struct reader rd = {.unit = unit, .hashes = hashes, .texts = texts, .err = err};
+    const struct reader rd = {.unit = unit, .meter = meter, .texts = texts, .err = err};
     _cleanup_(strlist_done) struct strlist pod = {0};
     int r;
 

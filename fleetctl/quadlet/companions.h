@@ -8,6 +8,6 @@
 #include "fleetctl/changes/local_files.h"
 
 /* Completes the unit's file to its stored form, and adds file name -> text to 'texts'. 'name' is the unit's,
- * and 'hashes' as for local_tree_read(). Does nothing for other units. Fails with a text. */
-int companions_read(struct local_file *unit, const char *name, json_t *hashes, json_t *texts,
+ * and 'meter' as for local_tree_read(). Does nothing for other units. Fails with a text. */
+int companions_read(struct local_file *unit, const char *name, struct read_meter *meter, json_t *texts,
                     struct err *err);

@@ -19,9 +19,7 @@ static const struct apply_file *find_file(const struct apply_files *files, const
     return apply_files_find(files, name) ?: template != NULL ? apply_files_find(files, template) : NULL;
 }
 
-/* What decides the unit's machine: a MachineID=, or the unit at the end of its MachineOf=. NULL: it is on all
- * machines. The caller owns it. */
-static char *anchor_of(const struct apply_files *files, const struct apply_file *file)
+char *neighbours_anchor(const struct apply_files *files, const struct apply_file *file)
 {
     for (size_t i = 0; i < CHAIN_MAX; i++) {
         _cleanup_(requirements_freep) struct requirements *r =
@@ -42,14 +40,14 @@ static char *anchor_of(const struct apply_files *files, const struct apply_file 
 static bool may_be_apart(const struct apply_files *files, const struct apply_file *a,
                          const struct apply_file *b)
 {
-    _cleanup_(freep) char *x = anchor_of(files, a), *y = anchor_of(files, b);
+    _cleanup_(freep) char *x = neighbours_anchor(files, a), *y = neighbours_anchor(files, b);
 
     return x != NULL && y != NULL && !streq(x, y);
 }
 
 /* 'firsts' has the first user of each thing, and null for the things that were reported. */
 static void check_shared(const struct apply_files *files, const struct apply_file *file, const char *thing,
-                         const char *remedy, json_t *firsts)
+                         json_t *firsts)
 {
     const json_t *first = json_object_get(firsts, thing);
     const struct apply_file *other =
@@ -60,8 +58,8 @@ static void check_shared(const struct apply_files *files, const struct apply_fil
     if (other == NULL || !may_be_apart(files, file, other))
         return;
     print_warning("%s: it shares %s with %s, but each machine has its own: add MachineOf=%s to "
-                  "[X-Fleet]%s",
-                  file->local->path, thing, local_file_name(other->local->path), other->name, remedy);
+                  "[X-Fleet]",
+                  file->local->path, thing, local_file_name(other->local->path), other->name);
     json_object_set_new_nocheck(firsts, thing, json_null());
 }
 
@@ -103,13 +101,35 @@ static void check_required(const struct apply_files *files, const struct apply_f
     }
 }
 
-/* A template is read as its first instance. */
-static bool uses_discovery(const struct apply_file *file)
+/* Whether the cluster brings the unit to the other's machine: it is its timer, or a template without
+ * replicas. */
+static bool is_placed_by(const struct apply_file *file, const struct apply_file *other)
 {
-    _cleanup_(freep) char *name = unit_name_instance(file->name, "1");
-    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file->local->file, name);
+    _cleanup_(freep) char *activated = instances_activated(file->local->file, file->name);
 
-    return r->service.announces || r->service.needs.count + r->service.jobs.count > 0;
+    return (activated != NULL && streq(activated, other->name)) ||
+           (unit_name_is_template(file->name) && !local_file_has_replicas(file->local));
+}
+
+/* systemd passes a stop, restart or reload on only to the units of its own host. */
+static void check_group(const struct apply_files *files, const struct apply_file *file,
+                        const struct unit_option *option)
+{
+    static const char *const ties[] = {"PartOf", "PropagatesReloadTo", "PropagatesStopTo",
+                                       "ReloadPropagatedFrom", "StopPropagatedFrom"};
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    if (streq(option->section, "Unit") && STR_INDEX(ties, option->name) >= 0)
+        instances_split_names(file->name, option->value, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct apply_file *other = find_file(files, names.items[i]);
+
+        if (other != NULL && !is_placed_by(file, other) && !is_placed_by(other, file) &&
+            may_be_apart(files, file, other))
+            print_warning("%s: %s=%s has no effect while the two are on different machines: add MachineOf=%s "
+                          "to [X-Fleet]",
+                          file->local->path, option->name, names.items[i], names.items[i]);
+    }
 }
 
 /* systemd makes such instances of a service's template itself. It cannot do that with a Quadlet file. */
@@ -138,18 +158,16 @@ void neighbours_warn(const struct apply_files *files)
         _cleanup_(quadlet_freep) struct quadlet *quadlet = quadlet_new(file->local->file, file->name);
 
         check_instances(files, file);
+        for (size_t j = 0; j < file->local->file->count; j++)
+            check_group(files, file, &file->local->file->options[j]);
         if (quadlet == NULL)
             continue;
-        for (size_t j = 0; j < quadlet->networks.count; j++)
-            if (quadlet_kind_of(quadlet->networks.items[j]) == QUADLET_NETWORK && !uses_discovery(file))
-                check_shared(files, file, quadlet->networks.items[j],
-                             ", or use Announce= and Needs=", firsts);
         for (size_t j = 0; j < quadlet->mount_count; j++) {
             _cleanup_(freep) char *thing =
                 quadlet->mounts[j].is_volume ? xasprintf("the volume %s", quadlet->mounts[j].source) : NULL;
 
             if (thing != NULL)
-                check_shared(files, file, thing, "", firsts);
+                check_shared(files, file, thing, firsts);
         }
         check_required(files, file);
         check_name(file, owners);

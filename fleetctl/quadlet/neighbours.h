@@ -4,6 +4,9 @@
 
 #include "fleetctl/changes/apply_files.h"
 
-/* Warns about containers that share a network or a volume, or require each other, and may be placed on
- * different machines. */
+/* What decides the unit's machine: a MachineID=, or the unit at the end of its MachineOf=. NULL: it is on all
+ * machines. The caller owns it. */
+char *neighbours_anchor(const struct apply_files *files, const struct apply_file *file);
+
+/* Warns about units that share a volume or depend on each other, and may be placed on different machines. */
 void neighbours_warn(const struct apply_files *files);

@@ -88,15 +88,11 @@ const struct listing rollouts_listing = {
 };
 
 static const struct listing_field history_fields[] = {
-    {"revision", CELL_NUMBER, .key = "revision"},
-    {"state", CELL_TEXT, .key = "state"},
-    {"created", CELL_TIME, .key = "created"},
-    {"user", .compute = cell_user},
-    {"message", CELL_TEXT, .key = "message"},
-    {"reason", .compute = cell_reason},
-    {"hash", CELL_HASH, .key = "hash"},
-    {"digest", .compute = cell_digest},
-    {"resolved-by", .compute = cell_resolved_by, .is_unlisted = true},
+    {"revision", CELL_NUMBER, .key = "revision"}, {"state", CELL_TEXT, .key = "state"},
+    {"created", CELL_TIME, .key = "created"},     {"user", .compute = cell_user},
+    {"message", CELL_TEXT, .key = "message"},     {"reason", .compute = cell_reason},
+    {"hash", CELL_HASH, .key = "hash"},           {"digest", .compute = cell_digest},
+    {"resolved-by", .compute = cell_resolved_by},
 };
 
 const struct listing revisions_listing = {

@@ -37,7 +37,7 @@ static char *cell_addresses(struct ctl *ctl, const json_t *entity)
 
     JSON_FOREACH (instance, json_object_get(entity, "instances"))
         JSON_FOREACH (address, json_object_get(instance, "addresses"))
-            if (!strlist_has(&seen, json_string_value(address)))
+            if (json_is_string(address) && !strlist_has(&seen, json_string_value(address)))
                 strlist_add(&seen, json_string_value(address));
     return strlist_join(&seen, " ");
 }
@@ -61,7 +61,7 @@ static char *cell_units(struct ctl *ctl, const json_t *entity)
     size_t i;
 
     json_array_foreach (json_object_get(entity, "units"), i, unit)
-        strbuf_addf(&text, "%s%s", i > 0 ? " " : "", json_string_value(unit));
+        strbuf_addf(&text, "%s%s", i > 0 ? " " : "", json_string_value(unit) ?: "");
     return strbuf_take(&text);
 }
 

@@ -32,6 +32,7 @@ static int read_and_probe(struct apply_request *request, struct ctl *ctl, const 
     if (timeout_ms == 0 || timeout_ms > PROBE_MS)
         ctl->options.request_timeout_ms = PROBE_MS;
     ctl_api_new(&ctl->options, &ctl->api, NULL);
+    ctl->read_meter.limit = UINT64_MAX; /* The exit status does not depend on the cluster. */
     code = apply_request_read(request, ctl, args);
     *ret_level = code == CTL_EXIT_DONE ? probe_cluster(ctl) : APPLY_LEVEL_UNKNOWN;
     ctl->options.request_timeout_ms = timeout_ms;

@@ -9,7 +9,9 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetctl/journal_reader.h"
+#include "fleetctl/output/journal_line.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/wait/failed_run.h"
 
 #define LINES 10
 
@@ -33,23 +35,28 @@ bool failure_log_is_new(struct failure_log *log, const char *unit, const char *m
     return true;
 }
 
+static void print_heading(struct ctl *ctl, const char *unit, const char *machine_id)
+{
+    const bool global = machine_id[0] != '\0';
+
+    print_line("Last journal entries of %s%s%s:", unit, global ? " on " : "",
+               global ? ctl_hostname(ctl, machine_id) : "");
+}
+
 /* Takes over 'search', which may be NULL. If it finds no journal, the unit's last entries are printed: a run
  * that systemd has not started has no entries of its own. */
 static void print_journal(struct ctl *ctl, const char *unit, const char *machine_id, json_t *search)
 {
     char *name = (char *)unit;
     const struct strlist list = {.items = &name, .count = 1};
-    const bool global = machine_id[0] != '\0';
     struct journal_query query = {.units = &list,
                                   .search = search,
-                                  .machine_id = global ? machine_id : NULL,
+                                  .machine_id = machine_id[0] != '\0' ? machine_id : NULL,
                                   .machine_name = machine_id,
                                   .lines = LINES,
                                   .may_be_absent = search != NULL,
                                   .as_text = true};
 
-    print_line("Last journal entries of %s%s%s:", unit, global ? " on " : "",
-               global ? ctl_hostname(ctl, machine_id) : "");
     if (journal_reader_print(ctl, &query) == CTL_EXIT_NO_UNIT && search != NULL) {
         query.search = NULL;
         query.may_be_absent = false;
@@ -59,9 +66,27 @@ static void print_journal(struct ctl *ctl, const char *unit, const char *machine
     json_decref(search);
 }
 
-void failure_log_print_journal(struct ctl *ctl, const char *unit, const char *machine_id)
+void failure_log_print_journal(struct ctl *ctl, const char *unit, const char *machine_id,
+                               const json_t *revision)
 {
-    print_journal(ctl, unit, machine_id, NULL);
+    const json_int_t since_usec = ctl_api_number(revision, "created") * 1000;
+    _cleanup_(json_decrefp) json_t *entries = failed_run_entries(ctl, unit, machine_id, since_usec);
+    const size_t count = json_array_size(entries);
+
+    print_heading(ctl, unit, machine_id);
+    for (size_t i = count > LINES ? count - LINES : 0; i < count; i++)
+        journal_line_print(json_array_get(entries, i), OUTPUT_TEXT);
+    fflush(stdout);
+    if (count > 0)
+        return;
+    /* Only a rollout that was not rolled back lists its instances, each with the machine of its new copy. */
+    JSON_FOREACH (instance, json_object_get(revision, "units"))
+        if (machine_id[0] == '\0' && streq(ctl_api_text(instance, "name"), unit))
+            machine_id = ctl_api_text(instance, "machineID");
+    print_journal(ctl, unit, machine_id,
+                  json_object_get(revision, "units") == NULL
+                      ? json_pack("{s:[s], s:I}", "units", unit, "sinceUsec", since_usec)
+                      : NULL);
 }
 
 void failure_log_add(struct failure_log *log, const json_t *unit)
@@ -71,9 +96,11 @@ void failure_log_add(struct failure_log *log, const json_t *unit)
     const char *machine_id = json_object_get(unit, "wanted") != NULL ? ctl_api_text(first, "machineID") : "";
     const bool is_finished_job = ctl_api_text(unit, "result")[0] != '\0'; /* It is on no machine any more. */
 
-    if (streq(ctl_api_text(unit, "state"), "failed") && failure_log_is_new(log, name, machine_id))
-        print_journal(log->ctl, name, machine_id,
-                      is_finished_job ? json_pack("{s:[s], s:i}", "units", name, "run", -1) : NULL);
+    if (!streq(ctl_api_text(unit, "state"), "failed") || !failure_log_is_new(log, name, machine_id))
+        return;
+    print_heading(log->ctl, name, machine_id);
+    print_journal(log->ctl, name, machine_id,
+                  is_finished_job ? json_pack("{s:[s], s:i}", "units", name, "run", -1) : NULL);
 }
 
 bool failure_log_gives_up(struct failure_log *log, const json_t *need)

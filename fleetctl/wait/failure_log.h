@@ -26,7 +26,9 @@ bool failure_log_has(const struct failure_log *log, const char *unit, const char
 /* Adds the unit, and returns whether this is the first call for the unit. 'machine_id': of a global unit;
  * otherwise "". */
 bool failure_log_is_new(struct failure_log *log, const char *unit, const char *machine_id);
-void failure_log_print_journal(struct ctl *ctl, const char *unit, const char *machine_id);
+/* Prints the entries of the run that has failed with 'revision', a rollout or a member of a history. */
+void failure_log_print_journal(struct ctl *ctl, const char *unit, const char *machine_id,
+                               const json_t *revision);
 
 /* Prints the journal of a failed unit in an answer of POST /wait, unless that was done. */
 void failure_log_add(struct failure_log *log, const json_t *unit);

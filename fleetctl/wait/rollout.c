@@ -94,7 +94,8 @@ static size_t say_unplaced(struct ctl *ctl, json_t *names)
 
 /* Says more about an instance that has failed. Nothing about a replica that "scale" has removed since, and
  * nothing if the journal is that of the older revision. */
-static void tell_more(struct follower *f, const json_t *instance, const char *machine_id)
+static void tell_more(struct follower *f, const json_t *rollout, const json_t *instance,
+                      const char *machine_id)
 {
     const char *name = ctl_api_text(instance, "name");
     _cleanup_(json_decrefp) json_t *stored = NULL, *names = json_pack("[s]", name);
@@ -103,14 +104,14 @@ static void tell_more(struct follower *f, const json_t *instance, const char *ma
         return;
     if (machine_id[0] != '\0' ||
         (ctl_api_get(f->ctl->api, "units", name, &stored, NULL) == 0 && say_unplaced(f->ctl, names) == 0))
-        failure_log_print_journal(f->ctl, name, machine_id);
+        failure_log_print_journal(f->ctl, name, machine_id, rollout);
 }
 
 /* An older fleetd names no failed instances, except in the reason. */
 static void tell_failed(struct follower *f, const json_t *rollout)
 {
     JSON_FOREACH (instance, json_object_get(rollout, "failed"))
-        tell_more(f, instance, ctl_api_text(instance, "machineID"));
+        tell_more(f, rollout, instance, ctl_api_text(instance, "machineID"));
 }
 
 /* Whether the instance has failed, although systemd may still restart it. */
@@ -151,7 +152,7 @@ static void tell_failing(struct follower *f, const char *name, const json_t *rol
                         ctl_hostname(f->ctl, ctl_api_text(instance, "machineID")));
         else
             continue;
-        tell_more(f, instance, machine_id);
+        tell_more(f, rollout, instance, machine_id);
     }
 }
 

@@ -45,6 +45,7 @@ import test_rollouts
 import test_rules
 import test_run
 import test_runs
+import test_slips
 import test_top
 import test_unit_files
 from bench import Bench, Skip
@@ -509,7 +510,7 @@ def test_status_without_a_leader(b: Bench) -> None:
 
 def test_journal(b: Bench) -> None:
     b.fake.add("a.service", SERVICE, "launched")
-    lines = [entry(1000000, "one"), entry(2500000, "two\nlines"), entry(3000000, [27, 91, 51, 109, 114, 0xff]),
+    lines = [entry(1000000, "one"), entry(2500000, "two\nlines\n"), entry(3000000, [27, 91, 51, 109, 114, 0xff]),
              entry(4000000, [27, 91, 51, 109, 114, 101, 100]), entry(5000000, None), entry(6000000, "a\x07b")]
     answer = {"entries": lines, "machines": [machine(0)], "cursor": "c", "more": False}
 
@@ -1399,7 +1400,7 @@ def main() -> int:
                test_completions, test_directories, test_events, test_habits, test_hostile, test_labels, test_lists,
                test_membership, test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top,
                test_credentials, test_dashboard, test_homes, test_plan, test_problems, test_quadlets, test_reboots,
-               test_unit_files)
+               test_slips, test_unit_files)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):
         if not name.startswith("test_") or not callable(test) or (sys.argv[2:] and not any(part in name for part in sys.argv[2:])):

@@ -191,6 +191,10 @@ static int resolve(struct search *search, const struct word *word, const char *a
     if (path == NULL)
         return err_set(search->err, -EINVAL,
                        "a path below %%Y/ cannot have a specifier, because all instances get the same files");
+    if (path[0] == '\0' && (streq(word->option->name, "Volume") || streq(word->option->name, "Mount")))
+        return err_set(
+            search->err, -EINVAL,
+            "the whole directory cannot be sent: move the files into a subdirectory, and mount that");
     if (path[0] == '\0')
         return err_set(search->err, -EINVAL,
                        "name a file or subdirectory below %%Y/, not the whole directory (a year for date(1) "

@@ -157,12 +157,39 @@ static void check_health(const struct finder *f, const char *value)
                       xasprintf("add %s", lines));
 }
 
+/* Whether systemd creates the directory before it starts the container. */
+static bool is_made_by_systemd(const struct unit_file *file, const char *source)
+{
+    static const struct {
+        const char *option, *specifier, *root;
+    } rows[] = {{"StateDirectory", "%S/", "/var/lib/"},
+                {"CacheDirectory", "%C/", "/var/cache/"},
+                {"LogsDirectory", "%L/", "/var/log/"},
+                {"RuntimeDirectory", "%t/", "/run/"},
+                {"ConfigurationDirectory", "%E/", "/etc/"}};
+    _cleanup_(freep) char *path = xasprintf("%s%s", source, str_has_suffix(source, "/") ? "" : "/");
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(strlist_done) struct strlist lines = {0}, names = {0};
+
+        quadlet_list(file, "Service", rows[i].option, &lines);
+        for (size_t j = 0; j < lines.count; j++)
+            xfleet_split_words(lines.items[j], &names);
+        for (size_t j = 0; j < names.count; j++) {
+            _cleanup_(freep) char *made =
+                xasprintf("%s%.*s/", path[0] == '%' ? rows[i].specifier : rows[i].root,
+                          (int)strcspn(names.items[j], ":"), names.items[j]);
+
+            if (str_has_prefix(made, path))
+                return true;
+        }
+    }
+    return false;
+}
+
 static void check_mount(const struct finder *f, const char *value)
 {
     _cleanup_(quadlet_mount_done) struct quadlet_mount mount = quadlet_mount_read(f->option->name, value);
-    const bool is_made = str_has_prefix(mount.source, "%S/") &&
-                         f->requirements->state.directories.count > 0 &&
-                         unit_file_get(f->file, "Service", "StateDirectory") != NULL;
 
     if (streq(mount.source, "/run/fleet.sock") || streq(mount.source, "/run/fleet") ||
         str_has_prefix(mount.source, "/run/fleet/") || str_has_prefix(mount.source, "%t/fleet.sock"))
@@ -170,8 +197,8 @@ static void check_mount(const struct finder *f, const char *value)
              xasprintf("%s lets root of the container control the cluster, or read its credentials",
                        mount.source),
              "give it a client certificate with the role that it needs (fleetctl client-cert)");
-    else if (!mount.is_volume && quadlet_mount_has_state(&mount) && !is_made &&
-             !str_has_prefix(mount.source, "%h"))
+    else if (!mount.is_volume && quadlet_mount_has_state(&mount) &&
+             !is_made_by_systemd(f->file, mount.source) && !str_has_prefix(mount.source, "%h"))
         warn(f, xasprintf("the container does not start on a machine without the directory %s", mount.source),
              "use a named volume, or StateDirectory=NAME in [Service] with Volume=%S/NAME:PATH");
 }

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/wait/failed_run.h"
+
+#include <syslog.h>
+
+#include "base/alloc.h"
+#include "fleetctl/output/journal_line.h"
+
+#define SEARCHED_LINES 200
+#define ANSWER_MS      15000
+#define LATE_USEC      500000 /* journald may read a process's last lines after systemd's message about its end. \
+                               */
+
+/* 'condition' is a member of POST /journals. */
+static json_t *search(struct ctl *ctl, const char *unit, const char *machine_id, const char *condition,
+                      json_int_t value)
+{
+    _cleanup_(freep) char *id = ctl_api_escape(machine_id),
+                          *path = xasprintf("journals?past=yes%s%s", id[0] != '\0' ? "&machineID=" : "", id);
+    _cleanup_(json_decrefp) json_t *reply = NULL,
+                                   *body = json_pack("{s:[s], s:s, s:i, s:I}", "units", unit, "fields", "all",
+                                                     "lines", SEARCHED_LINES, condition, value);
+
+    ctl_api_call(ctl->api, "POST", path, body, ANSWER_MS, &reply, NULL);
+    return json_incref(json_object_get(reply, "entries"));
+}
+
+/* systemd names the run in its messages, and journald in those of the unit's processes. "": unknown. */
+static const char *invocation_of(const json_t *entry)
+{
+    return json_string_value(json_object_get(entry, "INVOCATION_ID"))
+               ?: ctl_api_text(entry, "_SYSTEMD_INVOCATION_ID");
+}
+
+json_t *failed_run_entries(struct ctl *ctl, const char *unit, const char *machine_id, json_int_t since_usec)
+{
+    _cleanup_(json_decrefp) json_t *warnings = search(ctl, unit, machine_id, "priorities", 1 << LOG_WARNING),
+                                   *entries = NULL, *own = json_array();
+    const json_t *failure = NULL;
+    uint64_t failed_usec = (uint64_t)since_usec;
+
+    JSON_FOREACH (entry, warnings)
+        if (json_object_get(entry, "UNIT_RESULT") != NULL && journal_line_usec(entry) >= failed_usec) {
+            failure = entry;
+            failed_usec = journal_line_usec(entry);
+        }
+    if (failure == NULL)
+        return NULL;
+    entries = search(ctl, unit, ctl_api_text(failure, "_MACHINE_ID"), "untilUsec",
+                     (json_int_t)(failed_usec + LATE_USEC));
+    JSON_FOREACH (entry, entries) {
+        if (!streq(invocation_of(entry), invocation_of(failure)) &&
+            (invocation_of(entry)[0] != '\0' || json_array_size(own) == 0))
+            continue;
+        if (streq(ctl_api_text(entry, "JOB_TYPE"), "stop") && journal_line_usec(entry) < failed_usec)
+            return NULL; /* The old revision has failed while it was stopped. */
+        json_array_append(own, (json_t *)entry);
+    }
+    return json_array_size(own) > 0 ? TAKE_PTR(own) : NULL;
+}
