@@ -2,6 +2,7 @@
 noinst_LIBRARIES += base/libbase.a
 base_libbase_a_SOURCES = \
 	base/alloc.c base/alloc.h \
+	base/architecture.c base/architecture.h \
 	base/budget.c base/budget.h \
 	base/cleanup.h \
 	base/directory.c base/directory.h \

@@ -7,6 +7,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/reconcile.c fleetd/agent/reconcile.h \
 	fleetd/agent/state.c fleetd/agent/state.h \
 	fleetd/agent/state_file.c fleetd/agent/state_file.h \
+	fleetd/agent/containers/amend.c fleetd/agent/containers/amend.h \
 	fleetd/agent/containers/commands.c fleetd/agent/containers/commands.h \
 	fleetd/agent/containers/disk.c fleetd/agent/containers/disk.h \
 	fleetd/agent/containers/facts.c \

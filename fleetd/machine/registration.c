@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/architecture.h"
 #include "base/cleanup.h"
 #include "base/hostname.h"
 #include "base/log.h"
@@ -46,19 +47,25 @@ static void add_label(Fleet__RegisterMachine *registration, char *key, char *val
     registration->metadata[registration->n_metadata++] = label;
 }
 
-/* The configuration's own key "podman" wins. */
+/* The configuration's own key wins. */
+static void add_default_label(Fleet__RegisterMachine *registration, char *key, const char *value)
+{
+    for (size_t i = 0; i < registration->n_metadata; i++)
+        if (streq(registration->metadata[i]->key, key))
+            return;
+    if (value[0] != '\0' && registration->n_metadata < LABELS_PER_MACHINE_MAX)
+        add_label(registration, key, (char *)value);
+}
+
 static void describe_metadata(struct local_machine *machine)
 {
     const struct config *config = machine->config;
-    bool adds_podman = machine->podman.text[0] != '\0' && config->metadata_count < LABELS_PER_MACHINE_MAX;
 
-    machine->registration.metadata = xcalloc(config->metadata_count + 1, sizeof(Fleet__Label *));
-    for (size_t i = 0; i < config->metadata_count; i++) {
+    machine->registration.metadata = xcalloc(config->metadata_count + 2, sizeof(Fleet__Label *));
+    for (size_t i = 0; i < config->metadata_count; i++)
         add_label(&machine->registration, config->metadata[i].key, config->metadata[i].value);
-        adds_podman = adds_podman && !streq(config->metadata[i].key, QUADLET_MACHINE_KEY);
-    }
-    if (adds_podman)
-        add_label(&machine->registration, QUADLET_MACHINE_KEY, machine->podman.text);
+    add_default_label(&machine->registration, QUADLET_MACHINE_KEY, machine->podman.text);
+    add_default_label(&machine->registration, "arch", architecture_of_host());
 }
 
 void local_machine_describe(struct local_machine *machine)

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "units/files/manifest.h"
 #include "units/name.h"
+#include "units/quadlet/flags.h"
 
 struct reader {
     struct quadlet *quadlet;
@@ -23,17 +24,31 @@ static char *expand(const struct reader *rd, const char *value)
                                            : unit_name_expand(rd->name, value);
 }
 
+static void add_values(const struct reader *rd, const struct strlist *values, struct strlist *ret)
+{
+    for (size_t i = 0; i < values->count; i++) {
+        if (i >= QUADLET_VALUES_MAX || unit_name_expanded_max(values->items[i]) > QUADLET_VALUE_MAX)
+            rd->quadlet->too_large = true;
+        else
+            strlist_take(ret, expand(rd, values->items[i]));
+    }
+}
+
 static void read_list(const struct reader *rd, const char *option, struct strlist *ret)
 {
     _cleanup_(strlist_done) struct strlist values = {0};
 
     quadlet_list(rd->file, quadlet_section(rd->quadlet->kind), option, &values);
-    for (size_t i = 0; i < values.count; i++) {
-        if (i >= QUADLET_VALUES_MAX || unit_name_expanded_max(values.items[i]) > QUADLET_VALUE_MAX)
-            rd->quadlet->too_large = true;
-        else
-            strlist_take(ret, expand(rd, values.items[i]));
-    }
+    add_values(rd, &values, ret);
+}
+
+static void read_flag(const struct reader *rd, const char *name, struct strlist *ret)
+{
+    _cleanup_(strlist_done) struct strlist flags = {0}, values = {0};
+
+    quadlet_own_flags(rd->file, &flags);
+    quadlet_flag_values(&flags, name, &values);
+    add_values(rd, &values, ret);
 }
 
 /* The caller owns the value; "": there is none. */
@@ -144,20 +159,46 @@ static void read_mounts(const struct reader *rd, const char *option)
     }
 }
 
-/* Reads the beginning of each value, up to 'separator'. */
-static void read_names(const struct reader *rd, const char *option, char separator, struct strlist *ret)
+static void read_secrets(const struct reader *rd)
 {
-    read_list(rd, option, ret);
-    for (size_t i = 0; i < ret->count; i++)
-        *strchrnul(ret->items[i], separator) = '\0';
+    _cleanup_(strlist_done) struct strlist values = {0};
+
+    read_list(rd, "Secret", &values);
+    for (size_t i = 0; i < values.count; i++) {
+        _cleanup_(freep) char *value = quadlet_secret_name_first(values.items[i]);
+
+        strlist_take(&rd->quadlet->secrets, xstrndup(value, strcspn(value, ",")));
+    }
+}
+
+/* A flag cannot name a .network file. */
+static void read_networks(const struct reader *rd)
+{
+    struct strlist *networks = &rd->quadlet->networks;
+    size_t option_count;
+
+    read_list(rd, "Network", networks);
+    option_count = networks->count;
+    read_flag(rd, "network", networks);
+    for (size_t i = 0; i < networks->count; i++) {
+        *strchrnul(networks->items[i], ':') = '\0';
+        if (i < option_count)
+            add_companion(rd, QUADLET_NETWORK, networks->items[i]);
+    }
 }
 
 static void read_ports(const struct reader *rd)
 {
-    _cleanup_(strlist_done) struct strlist values = {0};
+    _cleanup_(strlist_done) struct strlist values = {0}, flags = {0};
     struct quadlet *quadlet = rd->quadlet;
 
     read_list(rd, "PublishPort", &values);
+    read_flag(rd, "publish", &flags);
+    /* A flag with an address takes no port, so that units can share a port on different addresses. */
+    for (size_t i = 0; i < flags.count; i++)
+        if (strchr(flags.items[i], ':') == strrchr(flags.items[i], ':') ||
+            str_has_prefix(flags.items[i], "0.0.0.0:"))
+            strlist_add(&values, flags.items[i]);
     for (size_t i = 0; i < values.count; i++) {
         GROW(quadlet->ports, quadlet->port_capacity, quadlet->port_count + 1);
         quadlet->port_count += quadlet_port_read(values.items[i], &quadlet->ports[quadlet->port_count]);
@@ -180,14 +221,12 @@ struct quadlet *quadlet_new(const struct unit_file *file, const char *name)
     if (rd.quadlet->kind == QUADLET_CONTAINER) {
         pod = read_last(&rd, "Pod");
         add_companion(&rd, QUADLET_POD, pod);
-        read_names(&rd, "Secret", ',', &rd.quadlet->secrets);
+        read_secrets(&rd);
         read_mounts(&rd, "Mount");
     }
     read_mounts(&rd, "Volume");
     read_ports(&rd);
-    read_names(&rd, "Network", ':', &rd.quadlet->networks);
-    for (size_t i = 0; i < rd.quadlet->networks.count; i++)
-        add_companion(&rd, QUADLET_NETWORK, rd.quadlet->networks.items[i]);
+    read_networks(&rd);
     return rd.quadlet;
 }
 

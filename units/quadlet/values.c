@@ -133,6 +133,23 @@ void quadlet_mount_done(struct quadlet_mount *mount)
     free(mount->volume);
 }
 
+/* ---- Secret= ---- */
+
+char *quadlet_secret_name_first(const char *value)
+{
+    _cleanup_(strlist_done) struct strlist fields = {0};
+    struct strbuf result = {0};
+
+    strlist_add_split(&fields, value, ',');
+    if (!str_has_prefix(value, "source=") && strstr(value, ",source=") == NULL)
+        return xstrdup(value);
+    strbuf_add(&result, find_field(&fields, "source") ?: "");
+    for (size_t i = 0; i < fields.count; i++)
+        if (strchr(fields.items[i], '=') != NULL && !str_has_prefix(fields.items[i], "source="))
+            strbuf_addf(&result, ",%s", fields.items[i]);
+    return strbuf_take(&result);
+}
+
 /* ---- PublishPort= ---- */
 
 /* [[ADDRESS:][FIRST[-LAST]]:]CONTAINER-PORT[/PROTOCOL] */

@@ -31,6 +31,9 @@ struct quadlet_mount {
 struct quadlet_mount quadlet_mount_read(const char *option_name, const char *value);
 void quadlet_mount_done(struct quadlet_mount *mount);
 
+/* A value of Secret= in the form "NAME,OPTION,...", also if it has "source=NAME". The caller owns it. */
+char *quadlet_secret_name_first(const char *value);
+
 /* The host's side of a value of PublishPort=. */
 struct quadlet_port {
     unsigned first, last;

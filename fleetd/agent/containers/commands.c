@@ -123,8 +123,14 @@ void podman_add_command(struct unit_file *service, const struct podman_options *
     strbuf_add(&line, may_fail ? "-" PODMAN_PROGRAM : PODMAN_PROGRAM);
     add_words(&line, &options->global_arguments);
     strbuf_addf(&line, " %s", verb + may_fail);
-    if (str_has_prefix(verb + may_fail, "pull"))
-        add_words(&line, &options->pull_arguments);
+    for (size_t i = 0; i < options->pull_arguments.count; i++) {
+        const char *flag = options->pull_arguments.items[i];
+
+        if (str_has_prefix(verb + may_fail, "pull") ||
+            (str_has_prefix(verb + may_fail, "manifest") &&
+             (str_has_prefix(flag, "--authfile") || str_has_prefix(flag, "--tls-verify"))))
+            add_word(&line, flag, false);
+    }
     if (format != NULL) {
         strbuf_add(&line, " --format");
         add_word(&line, format, true);

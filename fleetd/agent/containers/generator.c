@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/directory.h"
+#include "fleetd/agent/containers/amend.h"
 #include "fleetd/agent/containers/disk.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/service.h"
@@ -122,9 +123,43 @@ static enum prepare_result run_generator(struct preparation *p, struct container
     return result;
 }
 
+/* A command with a variable needs the environment of its own service. */
+static void run_before_start(struct unit_file *service, const struct unit_file *task)
+{
+    const char *command = unit_file_last(task, "Service", "ExecStart");
+    _cleanup_(freep) char *optional = xasprintf("-%s", command);
+
+    if (command[0] != '\0' && strchr(command, '$') == NULL)
+        unit_file_add(service, "Service", "ExecStartPre", optional);
+}
+
+/* A timer or Restart= starts the service without a preparation, perhaps after "podman system prune". */
+static void add_recreations(struct unit_file *service, const struct preparation *p,
+                            const struct container_state *state)
+{
+    for (size_t i = 0; i < state->input.count; i++) {
+        const struct input_file *file = &state->input.files[i];
+        _cleanup_(unit_file_freep) struct unit_file *generated = NULL, *task = NULL;
+
+        /* container_make_resources() reports a missing file. */
+        if (file->kind == QUADLET_NONE ||
+            container_read_generated(p, state, file->service, &generated, NULL) < 0)
+            continue;
+        task = container_resource_service(generated, file, p->written.directory);
+        run_before_start(service, task);
+    }
+    if (p->requirements->quadlet->image_kind == QUADLET_IMAGE_ARCHIVE && p->requirements->job.ends) {
+        _cleanup_(unit_file_freep) struct unit_file *task = unit_file_new();
+
+        podman_add_command(task, &state->options, "pull --quiet", NULL,
+                           PODMAN_ARGUMENTS("--", state->wanted));
+        run_before_start(service, task);
+    }
+}
+
 enum prepare_result container_generate(struct preparation *p, struct container_state *state)
 {
-    _cleanup_(unit_file_freep) struct unit_file *generated = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *generated = NULL, *amended = unit_file_new();
     _cleanup_(freep) char *directory = NULL, *done = NULL;
     enum prepare_result result = PREPARE_DONE;
     struct err err = {0};
@@ -144,7 +179,9 @@ enum prepare_result container_generate(struct preparation *p, struct container_s
         podman_file_remove(directory, DONE_FILE);
         return prepare_fail(p, "Podman %s has generated no service: %s", p->agent->podman.version, err.text);
     }
-    state->service = container_service(generated, p->file, &state->input);
+    add_recreations(amended, p, state);
+    container_amend(amended, generated, p->name, p->file, p->requirements);
+    state->service = container_service(amended, p->file, &state->input);
     return PREPARE_DONE;
 }
 

@@ -21,7 +21,7 @@ static bool read_id(const char *text, char ret[static IMAGE_ID_SIZE])
 
 bool image_read(const char *output, struct image *ret)
 {
-    _cleanup_(strlist_done) struct strlist ids = {0}, layers = {0}, digests = {0};
+    _cleanup_(strlist_done) struct strlist ids = {0}, layers = {0}, digests = {0}, architectures = {0};
 
     podman_output_values(output, "image", &ids);
     if (ids.count == 0 || !read_id(ids.items[0], ret->id))
@@ -36,6 +36,9 @@ bool image_read(const char *output, struct image *ret)
         if (quadlet_digest_is_valid(digest) && !strlist_has(&ret->digests, digest))
             strlist_add(&ret->digests, digest);
     }
+    podman_output_values(output, "arch", &architectures);
+    if (architectures.count > 0 && architectures.items[0][0] != '\0')
+        ret->architecture = xstrdup(architectures.items[0]);
     podman_output_values(output, "tag", &ret->tags);
     podman_output_values(output, "volume", &ret->volumes);
     return true;
@@ -46,6 +49,7 @@ void image_copy(struct image *to, const struct image *from)
     image_done(to);
     memcpy(to->id, from->id, sizeof to->id);
     to->layer = xstrdup(from->layer);
+    to->architecture = xstrdup(from->architecture);
     strlist_copy(&to->digests, &from->digests);
     strlist_copy(&to->tags, &from->tags);
     strlist_copy(&to->volumes, &from->volumes);
@@ -54,6 +58,7 @@ void image_copy(struct image *to, const struct image *from)
 void image_done(struct image *image)
 {
     free(image->layer);
+    free(image->architecture);
     strlist_done(&image->digests);
     strlist_done(&image->tags);
     strlist_done(&image->volumes);

@@ -13,7 +13,7 @@
 #define IMAGE_INSPECT_FORMAT                                                              \
     "image {{.Id}}\nlayer {{index .GraphDriver.Data \"UpperDir\"}}\ndigest {{.Digest}}\n" \
     "{{range .RepoDigests}}digest {{.}}\n{{end}}{{range .RepoTags}}tag {{.}}\n{{end}}"    \
-    "{{range $path, $_ := .Config.Volumes}}volume {{$path}}\n{{end}}"
+    "{{range $path, $_ := .Config.Volumes}}volume {{$path}}\n{{end}}arch {{.Architecture}}"
 
 /* A listing is the output of this command. */
 #define IMAGE_LIST_VERB   "images --all --no-trunc"
@@ -22,6 +22,7 @@
 struct image {
     char id[IMAGE_ID_SIZE]; /* "": there is no such image. */
     char *layer;            /* The directory of its top layer; NULL: unknown. */
+    char *architecture;     /* NULL: unknown. */
     struct strlist digests; /* Of all manifests by which the host knows it; the first one first. */
     struct strlist tags;    /* "REPOSITORY:TAG" */
     struct strlist volumes; /* The paths of its VOLUME instructions. */

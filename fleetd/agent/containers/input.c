@@ -135,6 +135,16 @@ static int add_pod(struct generator_input *input, const struct input_request *re
     return serialize(file, &add_file(input, name, NULL)->text, err);
 }
 
+/* Since Podman 6, bridges are isolated by default, so a service address would fail between two of them. Other
+ * drivers refuse the option. */
+static bool has_default_isolation(const struct unit_file *network, const char *text)
+{
+    _cleanup_(freep) char *driver = quadlet_last(network, "Network", "Driver");
+
+    return (driver[0] == '\0' || streq(driver, "bridge")) && strstr(text, "isolate=") == NULL &&
+           strstr(text, "--driver") == NULL && strstr(text, "-d ") == NULL;
+}
+
 static int add_resource(struct generator_input *input, const struct quadlet_companion *companion,
                         const struct unit_file *from, struct err *err)
 {
@@ -161,6 +171,8 @@ static int add_resource(struct generator_input *input, const struct quadlet_comp
     }
     properties = unit_file_serialize(file, NULL);
     unit_hash(properties, strlen(properties), added->checksum);
+    if (companion->kind == QUADLET_NETWORK && has_default_isolation(file, properties))
+        add(file, section, "Options", "isolate=false");
     add(file, section, name_option, "%s", added->resource);
     add(file, section, "Label", INPUT_CHECKSUM_LABEL "=%s", added->checksum);
     for (size_t i = 0; i < from->count; i++)
@@ -193,7 +205,8 @@ static int add_companions(struct generator_input *input, const struct input_requ
 /* The container still sees the name that the user has written. */
 static void add_secret(struct unit_file *to, const struct input_request *request, const char *written)
 {
-    _cleanup_(freep) char *value = unit_name_expand(request->unit, written);
+    _cleanup_(freep) char *named = unit_name_expand(request->unit, written),
+                          *value = quadlet_secret_name_first(named);
     const int size = (int)strcspn(value, ",");
     _cleanup_(freep) char *key = xasprintf("%.*s=", size, value);
 

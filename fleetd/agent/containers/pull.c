@@ -12,6 +12,8 @@ enum pull_state {
     PULL_LOOKING,
     PULL_PULLING,
     PULL_INSPECTING,
+    PULL_DESCRIBING,
+    PULL_COMPARING,
     PULL_VERIFYING,
 };
 
@@ -30,7 +32,8 @@ struct image_pull {
     char *text;
     char *listing; /* The host's images before the pull. */
     struct image image;
-    size_t digest; /* The index of the image's digest that is tried, or was found. */
+    char *tag_list; /* The output of DESCRIBING; NULL: digests are not compared. */
+    size_t digest;  /* The index of the image's digest that is tried, or was found. */
     struct image_pull *prev, *next;
 };
 
@@ -102,6 +105,11 @@ static void enter(struct image_pull *pull, enum pull_state state, const char *na
     if (pulls) {
         podman_add_command(service, &pull->options, "pull --quiet", NULL, PODMAN_ARGUMENTS("--", name));
         order.registry_auth = pull->registry_auth;
+    } else if (state == PULL_DESCRIBING || state == PULL_COMPARING) {
+        podman_add_command(
+            service, &pull->options, "-manifest inspect", NULL,
+            PODMAN_ARGUMENTS("--", name + (str_has_prefix(name, "docker://") ? strlen("docker://") : 0)));
+        order.registry_auth = pull->registry_auth;
     } else {
         podman_add_command(service, &pull->options, may_be_missing ? "-image inspect" : "image inspect",
                            IMAGE_INSPECT_FORMAT, PODMAN_ARGUMENTS("--", name));
@@ -112,12 +120,26 @@ static void enter(struct image_pull *pull, enum pull_state state, const char *na
     pull->task = podman_task_start(pull->agent, &order);
 }
 
-static void verify(struct image_pull *pull)
+static void try_digest(struct image_pull *pull, enum pull_state state)
 {
     _cleanup_(freep) char *repository = quadlet_repository(pull->source),
                           *name = xasprintf("%s@%s", repository, image_pull_digest(pull));
 
-    enter(pull, PULL_VERIFYING, name);
+    enter(pull, state, name);
+}
+
+/* False: all digests were tried. If no list is equal, as when the host has a list of its own under the tag,
+ * the first digest that the registry knows counts. */
+static bool try_next_digest(struct image_pull *pull)
+{
+    if (++pull->digest == pull->image.digests.count) {
+        if (pull->tag_list == NULL)
+            return false;
+        free(TAKE_PTR(pull->tag_list));
+        pull->digest = 0;
+    }
+    try_digest(pull, pull->tag_list != NULL ? PULL_COMPARING : PULL_VERIFYING);
+    return true;
 }
 
 static void finish(struct image_pull *pull)
@@ -134,8 +156,10 @@ static void on_inspected(struct image_pull *pull)
     owned_note_pull(pull->agent, &pull->image, pull->listing);
     if (pull->resolves && pull->image.digests.count == 0)
         set_result(pull, PREPARE_FAILED, "Podman names no digest of %s", pull->source);
+    else if (pull->resolves && pull->image.digests.count > 1)
+        enter(pull, PULL_DESCRIBING, pull->source);
     else if (pull->resolves) /* This also names the image by its digest, which stays when the tag moves. */
-        verify(pull);
+        try_digest(pull, PULL_VERIFYING);
     else
         finish(pull);
 }
@@ -150,6 +174,13 @@ static void on_done(struct image_pull *pull, const char *output)
         enter(pull, PULL_INSPECTING, id);
     } else if (pull->state == PULL_INSPECTING && image_read(output, &pull->image)) {
         on_inspected(pull);
+    } else if (pull->state == PULL_DESCRIBING) {
+        pull->tag_list = xstrdup(output);
+        try_digest(pull, PULL_COMPARING);
+    } else if (pull->state == PULL_COMPARING && streq(output, pull->tag_list)) {
+        try_digest(pull, PULL_VERIFYING);
+    } else if (pull->state == PULL_COMPARING) {
+        try_next_digest(pull);
     } else if (pull->state == PULL_VERIFYING ||
                (pull->state == PULL_LOOKING && image_read(output, &pull->image))) {
         finish(pull);
@@ -163,9 +194,9 @@ static void on_done(struct image_pull *pull, const char *output)
 
 static void on_failed(struct image_pull *pull, const char *why)
 {
-    if (pull->state == PULL_VERIFYING && ++pull->digest < pull->image.digests.count)
-        verify(pull);
-    else if (pull->source != NULL)
+    if (pull->state == PULL_VERIFYING && try_next_digest(pull))
+        return;
+    if (pull->source != NULL)
         set_result(pull, PREPARE_FAILED, "cannot pull %s: %s", pull->source, why);
     else
         set_result(pull, PREPARE_FAILED, "cannot find the image %s, which fleet does not pull: %s",
@@ -231,6 +262,7 @@ void image_pull_free(struct image_pull *pull)
     free(pull->source);
     free(pull->text);
     free(pull->listing);
+    free(pull->tag_list);
     free(pull);
 }
 

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Brings an image to this host. Each state is one task (task.h):
  *
- *      LOOKING --it is missing--> PULLING --> INSPECTING --> VERIFYING
+ *      LOOKING --it is missing--> PULLING --> INSPECTING --> DESCRIBING --> COMPARING --> VERIFYING
  *
- * VERIFYING finds the digest of a tag if the host knows the image by several. One that the host has built and
- * pushed, for example, also has a digest that no registry knows. */
+ * The last three find the digest of a tag. A host knows an image by each list that ever had it, and by a
+ * digest of its own if it has built it. DESCRIBING asks the registry for the tag's list, COMPARING for that
+ * of one digest, and VERIFYING pulls a digest with an equal list. A single image has an empty list. */
 #pragma once
 
 #include "fleetd/agent/containers/commands.h"

@@ -146,7 +146,9 @@ void container_rename_surge(struct unit_file *written)
     for (size_t i = 0; i < written->count; i++) {
         struct unit_option *option = &written->options[i];
 
-        if (!streq(option->section, "Service") || !str_has_prefix(option->name, "Exec"))
+        /* The label marks the command of a network or volume, which may have the container's name. */
+        if (!streq(option->section, "Service") || !str_has_prefix(option->name, "Exec") ||
+            (streq(option->name, "ExecStartPre") && strstr(option->value, INPUT_CHECKSUM_LABEL) != NULL))
             continue;
         rename_word(option, name);
         rename_word(option, flag);

@@ -10,8 +10,10 @@
 #include <assert.h>
 
 #include "base/alloc.h"
+#include "base/architecture.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/owned.h"
+#include "units/quadlet/flags.h"
 
 /* The image of the unit's present file, if that has this revision; otherwise NULL. The caller owns the id. */
 static char *present_image(const struct preparation *p)
@@ -39,6 +41,36 @@ static const struct image *find_seen(const struct preparation *p, const struct p
     return image_seen(p->agent, options, local);
 }
 
+/* Podman pulls a single image of any architecture. An image that the unit already has may be labelled
+ * wrongly. */
+static enum prepare_result check_architecture(struct preparation *p, const struct image *image)
+{
+    const struct local_unit *unit = agent_find(p->agent, p->name);
+    _cleanup_(freep) char *token = xasprintf(CONTAINER_STEP ":" OWNED_IMAGE "%s", image->id);
+    _cleanup_(strlist_done) struct strlist flags = {0};
+
+    quadlet_own_flags(p->file, &flags);
+    if (image->architecture == NULL || architecture_runs_here(image->architecture) ||
+        quadlet_flag_last(&flags, "arch") != NULL || quadlet_flag_last(&flags, "platform") != NULL ||
+        (unit != NULL && strlist_has(revision_tokens(unit->written), token)))
+        return PREPARE_DONE;
+    container_use(p, OWNED_IMAGE, image->id); /* Otherwise each attempt would download it. */
+    return prepare_fail(p,
+                        "the image %s is for %.32s, but this machine is %s: use another image, choose "
+                        "machines with MachineMetadata=arch=%.32s, or insist with PodmanArgs=--arch=%.32s",
+                        p->requirements->quadlet->image, image->architecture, architecture_of_host(),
+                        image->architecture, image->architecture);
+}
+
+static const char *pull_advice(const struct preparation *p, bool resolves)
+{
+    if (!quadlet_has_tag(p->requirements->quadlet))
+        return "";
+    return resolves ? "; to run an image that the host already has, write Pull=never"
+                    : "; the cluster has pinned the tag to this digest: if the registry has deleted it, run "
+                      "fleetctl apply --pull";
+}
+
 static enum prepare_result get(struct preparation *p, struct container_state *state,
                                struct image_request request)
 {
@@ -58,7 +90,7 @@ static enum prepare_result get(struct preparation *p, struct container_state *st
     if (state->image.id[0] == '\0' && state->pull == NULL && seen != NULL)
         image_copy(&state->image, seen);
     if (state->image.id[0] != '\0')
-        return PREPARE_DONE;
+        return check_architecture(p, &state->image);
     request.options = &state->options;
     request.registry_auth = p->assignment->registry_auth;
     request.wake = prepare_wake;
@@ -67,12 +99,14 @@ static enum prepare_result get(struct preparation *p, struct container_state *st
         state->pull = image_pull_new(p->agent, &request);
     result = image_pull_advance(state->pull, &text);
     if (result != PREPARE_DONE)
-        return result == PREPARE_FAILED ? prepare_fail(p, "%s", text) : prepare_wait(p, "%s", text);
+        return result == PREPARE_FAILED ? prepare_fail(p, "%s%s", text, pull_advice(p, request.resolves))
+                                        : prepare_wait(p, "%s", text);
     image_copy(&state->image, image_pull_image(state->pull));
-    if (request.resolves)
+    result = check_architecture(p, &state->image);
+    if (request.resolves && result == PREPARE_DONE)
         prepare_set_digest(p, image_pull_digest(state->pull));
     image_pull_free(TAKE_PTR(state->pull));
-    return PREPARE_DONE;
+    return result;
 }
 
 static enum prepare_result resolve_tag(struct preparation *p, struct container_state *state,

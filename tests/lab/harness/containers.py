@@ -144,13 +144,15 @@ def base_layer() -> bytes:
 class Image:
     """An OCI image whose web server answers "/" with 'page'. 'config' has keys such as "Volumes" or "Cmd"."""
 
-    def __init__(self, page: str, files: Mapping[str, str | bytes] = {}, config: Mapping[str, Any] = {}) -> None:
+    def __init__(self, page: str, files: Mapping[str, str | bytes] = {}, config: Mapping[str, Any] = {},
+                 architecture: str = ARCHITECTURE) -> None:
         own: dict[str, str | bytes] = {"www/index.html": page + "\n", **files}
         layers = [base_layer(), make_tar({name: data.encode() if isinstance(data, str) else data
                                           for name, data in own.items()})]
+        self.architecture = architecture
         self.blobs: dict[str, bytes] = {}
         described = self._add("config.v1+json", json.dumps({
-            "architecture": ARCHITECTURE, "os": "linux", "config": {"Cmd": ["/bin/serve"], "Env": ["PATH=/bin"], **config},
+            "architecture": architecture, "os": "linux", "config": {"Cmd": ["/bin/serve"], "Env": ["PATH=/bin"], **config},
             "rootfs": {"type": "layers", "diff_ids": [digest_of(layer) for layer in layers]}}).encode())
         self.id = described["digest"].removeprefix("sha256:")
         self.manifest = json.dumps({
@@ -219,12 +221,13 @@ class Registry:
         self._put(f"{base}/manifests/{tag}", image.manifest, "application/vnd.oci.image.manifest.v1+json")
         return f"{self.address}/{name}"
 
-    def push_index(self, name: str, image: Image) -> tuple[str, str]:
-        """Stores the image within a list for several architectures. Returns the value for Image=, and the list's digest."""
+    def push_index(self, name: str, *images: Image) -> tuple[str, str]:
+        """Stores the images within a list for several architectures. Returns the value for Image=, and the list's digest."""
         repository, tag = name.split(":")
-        self.push(f"{repository}:{tag}-one", image)
+        for image in images:
+            self.push(f"{repository}:{tag}-one", image)
         index = json.dumps({"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": [
             {"mediaType": "application/vnd.oci.image.manifest.v1+json", "digest": image.digest, "size": len(image.manifest),
-             "platform": {"os": "linux", "architecture": ARCHITECTURE}}]}).encode()
+             "platform": {"os": "linux", "architecture": image.architecture}} for image in images]}).encode()
         self._put(f"http://{self.address}/v2/{repository}/manifests/{tag}", index, "application/vnd.oci.image.index.v1+json")
         return f"{self.address}/{name}", digest_of(index)

@@ -39,7 +39,7 @@ class Machine:
     id: str
     ip: str
     state: str  # "ready" for one that is there.
-    metadata: str
+    metadata: str  # Without "arch", which depends on the computer; "-": there is no other key.
 
 
 @dataclass(frozen=True)
@@ -210,7 +210,9 @@ class Cluster:
         return [line.split(None, len(fields) - 1) for line in text.splitlines() if line.strip()]
 
     def machines(self, host: Host) -> list[Machine]:
-        return [Machine(*row) for row in self._table(host, "list-machines", ("machine", "ip", "state", "metadata"))]
+        rows = self._table(host, "list-machines", ("machine", "ip", "state", "metadata"))
+        return [Machine(machine, ip, state, ",".join(pair for pair in pairs.split(",") if not pair.startswith("arch=")) or "-")
+                for machine, ip, state, pairs in rows]
 
     def units(self, host: Host) -> list[Unit]:
         rows = self._table(host, "list-units", ("unit", "load", "active", "sub", "machine"))

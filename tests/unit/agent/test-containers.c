@@ -11,11 +11,13 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
+#include "fleetd/agent/containers/amend.h"
 #include "fleetd/agent/containers/commands.h"
 #include "fleetd/agent/containers/last_words.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/owned.h"
 #include "fleetd/agent/containers/service.h"
+#include "units/quadlet/flags.h"
 
 #define HEX(c) c c c c c c c c c c c c c c c c c c c c c c c c c c c c c c c c
 #define ID_A   HEX("aa")
@@ -177,6 +179,79 @@ static void no_value_becomes_a_second_option(void **state)
 
     assert_true(try_input((struct example){.text = WEB, .host = "a:1\nPodmanArgs=--privileged"}, &input) < 0);
     assert_true(try_input((struct example){.text = WEB "Secret=\"a\\nRootfs=/\"\n"}, &input) < 0);
+}
+
+static void flags_have_one_form_and_end_at_the_image(void **state)
+{
+    static const char *const cases[][2] = {
+        {"ExecStart=podman --root /x run --name %N --rm -itv a:/a -vb:/b -p=1:2 -d --net=host r/web -v c:/c",
+         "name=web rm=true volume=a:/a volume=b:/b publish=1:2 network=host"},
+        {"ExecStart=podman run --new --env \"A=b c\" $MORE --init ${IMAGE} --name x",
+         "new=true env=A=b c init=true"},
+        {"ExecStart=podman pod start\nExecStartPre=podman pod create --replace -n shop",
+         "replace=true name=shop"},
+        {"ExecStart=podman run - -v", "volume="},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *text = xasprintf("[Service]\n%s\n", cases[i][0]), *found = NULL;
+        _cleanup_(unit_file_freep) struct unit_file *service = parse(text);
+        _cleanup_(strlist_done) struct strlist flags = {0};
+
+        quadlet_generated_flags(service, "web.service", &flags);
+        found = strlist_join(&flags, " ");
+        assert_string_equal(found, cases[i][1]);
+    }
+}
+
+#define DYNAMIC "[X-Fleet]\nAnnounce=http:80 admin:81\nDynamicPort=yes\n"
+
+static void the_command_gets_inner_ports_and_the_stop_time(void **state)
+{
+    /* The stored lines, the rest of the generated service, and a part of the result. */
+    static const char *const cases[][3] = {
+        {DYNAMIC, "-p ${PORT}:80 --env A=:${PORT_ADMIN} i -p $PORT ${PORT_HTTP}",
+         "-p ${PORT}:80 --env A=:81 i -p 80 80\n"},
+        {DYNAMIC, "i $${PORT} ${PORTS} \"a\\\" $PORT b\" ${PORT",
+         "i $${PORT} ${PORTS} \"a\\\" $PORT b\" ${PORT\n"},
+        {"PodmanArgs=--net host\n" DYNAMIC, "i ${PORT}", "i ${PORT}\n"},
+        {"", "i\nTimeoutStopSec=1min", "run --stop-timeout=57 --name"},
+        {"", "i\nTimeoutSec=infinity", "run --stop-timeout=3597 --name"},
+        {"", "i\nTimeoutStopSec=5", "run --name"},
+        {"", "--stop-timeout 1 i\nTimeoutStopSec=60", "run --name"},
+        {"", "--stop-timeout 120 i", "TimeoutStopSec=123\n"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *own = xasprintf(WEB "%s", cases[i][0]), *result = NULL,
+                              *text = xasprintf("[Service]\nExecStart=podman run --name n %s\n", cases[i][1]);
+        _cleanup_(unit_file_freep) struct unit_file *file = stored(&(struct example){.text = own}),
+                                                    *generated = parse(text), *service = unit_file_new();
+        _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, "web.service");
+
+        container_amend(service, generated, "web.service", file, r);
+        result = unit_file_serialize(service, NULL);
+        assert_has(result, cases[i][2]);
+    }
+}
+
+static void only_a_bridge_without_the_option_loses_its_isolation(void **state)
+{
+    INPUT(input, .text = WEB "Network=a.network\nNetwork=b.network\nNetwork=c.network\n",
+          .companions = {"[Network]\n", "[Network]\nOptions=isolate=true\n", "[Network]\nDriver=macvlan\n"});
+
+    assert_has(input.files[1].text, "Options=isolate=false\n");
+    assert_null(strstr(input.files[2].text, "isolate=false"));
+    assert_null(strstr(input.files[3].text, "isolate"));
+}
+
+static void other_spellings_mean_the_same(void **state)
+{
+    INPUT(input, .text = WEB "Secret=source=db,type=env\nPodmanArgs=-p 80:8080\n[X-Fleet]\nAnnounce=80\n",
+          .secret = "db=fleet-1");
+
+    assert_has(input.files[0].text, "Secret=\"fleet-1,target=db,type=env\"\n");
+    assert_null(strstr(input.files[0].text, "PublishPort"));
 }
 
 static void the_service_stands_alone(void **state)
@@ -355,6 +430,10 @@ int main(void)
         cmocka_unit_test(the_output_of_checks_is_logged_if_podman_can),
         cmocka_unit_test(instances_of_pods_and_volumes_get_plain_names),
         cmocka_unit_test(no_value_becomes_a_second_option),
+        cmocka_unit_test(flags_have_one_form_and_end_at_the_image),
+        cmocka_unit_test(the_command_gets_inner_ports_and_the_stop_time),
+        cmocka_unit_test(only_a_bridge_without_the_option_loses_its_isolation),
+        cmocka_unit_test(other_spellings_mean_the_same),
         cmocka_unit_test(the_service_stands_alone),
         cmocka_unit_test(a_surge_copy_replaces_and_removes_only_itself),
         cmocka_unit_test(a_surge_copy_gets_its_name_from_an_older_generator_too),

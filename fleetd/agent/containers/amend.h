@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fleet's changes to the commands that the generator has written (docs/design/containers.md). Pure. */
+#pragma once
+
+#include "units/requirements.h"
+
+/* Appends the options of 'generated' to 'service', with the changes. */
+void container_amend(struct unit_file *service, const struct unit_file *generated, const char *unit,
+                     const struct unit_file *stored, const struct requirements *r);

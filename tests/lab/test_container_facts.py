@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What fleet learns from Podman about a container: its name, ports, stop time, digest and architecture."""
+
+from __future__ import annotations
+
+import subprocess
+from functools import cache
+
+from containers import ARCHITECTURE, Image, Registry, give_podman, inside, page, podman, write_quadlet
+from fleet import Cluster
+from lab import wait_until
+from testing import Needs, lab_test
+
+SHARED = True
+NEEDS = Needs(hosts=1)
+
+
+@cache
+def registry_of(cluster: Cluster) -> Registry:
+    registry = give_podman(cluster)
+    registry.push("plain:1", Image("plain"))
+    return registry
+
+
+def write(cluster: Cluster, name: str, *lines: str, image: str = "plain:1") -> str:
+    return write_quadlet(cluster.hosts[0], f"{name}.container", f"Image={registry_of(cluster).address}/{image}", *lines,
+                         "[X-Fleet]", "UpdateWatchSec=100ms")
+
+
+def ctl(cluster: Cluster, *arguments: str, status: int = 0) -> str:
+    done: subprocess.CompletedProcess[str] = cluster.ctl(cluster.hosts[0], *arguments, check=False, timeout=90)
+    assert done.returncode == status, done
+    return done.stdout + done.stderr
+
+
+@lab_test(long=True, deadline_s=180)
+def test_a_name_has_one_owner(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    first = write(cluster, "names/a", "ContainerName=same")
+    ctl(cluster, "apply", "/root/names")
+    pid = host.main_pid("a.service")
+    assert "a.service has the name same" in ctl(cluster, "apply", write(cluster, "b", "PodmanArgs=--name same"), status=1)
+    assert host.main_pid("a.service") == pid
+    ctl(cluster, "destroy", "b.service")
+    host.run(["mv", first, "/root/names/c.container"])
+    ctl(cluster, "apply", "--prune", "/root/names")
+    assert host.is_active("c.service")
+    ctl(cluster, "destroy", "c.service")
+
+
+@lab_test(long=True, deadline_s=180)
+def test_a_container_gets_its_own_port_and_a_secret_by_source(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    cluster.ctl(host, "set-credential", "db", input="sesame")
+    ctl(cluster, "apply", write(cluster, "port", "Exec=httpd -f -p ${PORT} -h /www", "StopTimeout=0",
+                                "Secret=type=env,source=db,target=PASSWORD", "[X-Fleet]", "Announce=8080", "DynamicPort=yes"))
+    port = podman(host, "port", "systemd-port", "8080").split(":")[-1]
+    wait_until(lambda: page(host, f"{host.ip}:{port}") == "plain", 10, "the container to answer")
+    assert inside(host, "port.service", "echo $PASSWORD") == "sesame"
+    ctl(cluster, "destroy", "port.service")
+
+
+@lab_test(long=True, deadline_s=180)
+def test_a_stop_takes_its_time_and_is_no_failure(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    host.write("/etc/systemd/system/alarm.service", "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\n")
+    ctl(cluster, "apply", write(cluster, "slow", """Exec=sh -c 'trap "sleep 11; echo saved; exit 143" TERM; sleep 999 & wait'""",
+                                "[Service]", "TimeoutStopSec=60", "[Unit]", "OnFailure=alarm.service"))
+    ctl(cluster, "stop", "slow.service")
+    wait_until(lambda: ": saved" in host.journal("slow.service"), 5, "the container's last line")
+    ctl(cluster, "start", "slow.service")
+    assert not host.is_active("alarm.service")
+    podman(host, "kill", "systemd-slow")
+    wait_until(lambda: host.is_active("alarm.service"), 30, "the alarm")
+    ctl(cluster, "destroy", "slow.service")
+
+
+@lab_test(long=True, deadline_s=180)
+def test_each_run_has_its_network_and_archive(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    write_quadlet(host, "cron/app.network")
+    Image("job").write_archive(host, "/root/cron/job.tar")
+    write(cluster, "cron/job", "Image=oci-archive:./job.tar", "Network=app.network", "Exec=true", "[Service]", "Type=oneshot")
+    host.write("/root/cron/job.timer", "[Timer]\nOnActiveSec=1h\n")
+    ctl(cluster, "apply", "/root/cron")
+    assert "systemd-app" in podman(host, "system", "prune", "--all", "--force")
+    host.systemctl("start", "job.service")
+    assert podman(host, "network", "inspect", "-f", "{{.Options.isolate}}", "systemd-app") == "false"
+    ctl(cluster, "destroy", "job.timer", "job.service")
+
+
+@lab_test(long=True, deadline_s=240)
+def test_the_digest_follows_the_tag_between_lists(cluster: Cluster) -> None:
+    registry, image = registry_of(cluster), Image("moving")
+    path = write(cluster, "moving", image="moving:1")
+    for other in ("", "one", "two", ""):
+        registry.push("moving:1", image)
+        digest = registry.push_index("moving:1", image, Image(other, architecture="s390x"))[1] if other else image.digest
+        ctl(cluster, "apply", "--pull", path)
+        assert f"/moving@{digest}" in cluster.hosts[0].read("/run/fleet/units/moving.service"), other
+    ctl(cluster, "destroy", "moving.service")
+
+
+@lab_test(long=True, deadline_s=180)
+def test_a_foreign_image_stops_nothing(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    registry_of(cluster).push("foreign:1", Image("foreign", architecture="s390x"))
+    ctl(cluster, "apply", write(cluster, "arch"))
+    pid = host.main_pid("arch.service")
+    said = ctl(cluster, "apply", write(cluster, "arch", image="foreign:1"), status=1)
+    assert f"is for s390x, but this machine is {ARCHITECTURE}" in said and host.main_pid("arch.service") == pid, said
+    ctl(cluster, "apply", write(cluster, "arch", "PodmanArgs=--arch s390x", "[X-Fleet]", f"MachineMetadata=arch={ARCHITECTURE}",
+                                image="foreign:1"))
+    ctl(cluster, "destroy", "arch.service")
+
+
+@lab_test(long=True, deadline_s=180)
+def test_a_failed_pull_names_the_remedy(cluster: Cluster) -> None:
+    [host], registry, image = cluster.hosts, registry_of(cluster), Image("gone")
+    assert "Pull=never" in ctl(cluster, "apply", write(cluster, "gone", image="gone:typo"), status=1)
+    registry.push("gone:1", image)
+    ctl(cluster, "apply", write(cluster, "gone", image="gone:1"))
+    ctl(cluster, "stop", "gone.service")
+    host.run(["rm", "-r", f"{Registry.STORE}/docker/registry/v2/repositories/gone"])
+    podman(host, "rmi", "--force", image.id)
+    said = ctl(cluster, "start", "gone.service", status=1)
+    assert "pinned" in said and "apply --pull" in said, said
+    ctl(cluster, "destroy", "gone.service")
