@@ -10,12 +10,12 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/containers/amend.c fleetd/agent/containers/amend.h \
 	fleetd/agent/containers/commands.c fleetd/agent/containers/commands.h \
 	fleetd/agent/containers/disk.c fleetd/agent/containers/disk.h \
-	fleetd/agent/containers/facts.c \
 	fleetd/agent/containers/generator.c fleetd/agent/containers/generator.h \
 	fleetd/agent/containers/host.h \
 	fleetd/agent/containers/image.c fleetd/agent/containers/image.h \
 	fleetd/agent/containers/input.c fleetd/agent/containers/input.h \
 	fleetd/agent/containers/last_words.c fleetd/agent/containers/last_words.h \
+	fleetd/agent/containers/name.c \
 	fleetd/agent/containers/notes.c fleetd/agent/containers/notes.h \
 	fleetd/agent/containers/owned.c fleetd/agent/containers/owned.h \
 	fleetd/agent/containers/pull.c fleetd/agent/containers/pull.h \

@@ -11,7 +11,6 @@
 #define NOTE_DIFFERS   "differs="   /* A .network or .volume file that differs from what the host has. */
 #define NOTE_NAME      "name="      /* Podman's name of the container. */
 #define NOTE_POD       "pod="       /* Podman's name of the pod, in the pod's own unit. */
-#define NOTE_STATE     "state"      /* The generator's command mounts a writable volume or directory. */
 
 #define NOTES_MAX 4u /* Of one kind of warning. */
 

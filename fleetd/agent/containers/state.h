@@ -43,8 +43,8 @@ void container_use(struct preparation *p, const char *kind, const char *value);
 /* Podman would create a missing volume, so a sticky unit would start without its data. */
 enum prepare_result container_check_volumes(struct preparation *p, struct container_state *state);
 
-/* Records whether the container has state, and takes its name, unless another unit of the host has that. */
-enum prepare_result container_read_command(struct preparation *p, struct container_state *state);
+/* Takes the name in the generator's command, unless another unit of the host has it. */
+enum prepare_result container_take_name(struct preparation *p, struct container_state *state);
 
 /* Runs the services of the unit's .network and .volume files. They change nothing that exists. */
 enum prepare_result container_make_resources(struct preparation *p, struct container_state *state);

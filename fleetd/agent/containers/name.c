@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The part of the step that reads the generator's command line (state.h). */
+/* The part of the step that keeps two units from having one name in Podman (state.h). */
 #include <config.h>
 
 #include "fleetd/agent/containers/state.h"
@@ -9,26 +9,8 @@
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/local_unit.h"
 #include "units/quadlet/flags.h"
-#include "units/quadlet/rules.h"
 
 #define NAME_POLL_MS 250u
-
-static bool mounts_state(const struct strlist *flags, const char *flag, const char *option)
-{
-    _cleanup_(strlist_done) struct strlist values = {0};
-
-    quadlet_flag_values(flags, flag, &values);
-    for (size_t i = 0; i < values.count; i++) {
-        _cleanup_(quadlet_mount_done) struct quadlet_mount mount =
-            quadlet_mount_read(option, values.items[i]);
-
-        if (quadlet_mount_has_state(&mount))
-            return true;
-    }
-    return false;
-}
-
-/* ---- the name ---- */
 
 enum name_use {
     NAME_UNUSED,
@@ -105,7 +87,7 @@ static enum prepare_result take_name(struct preparation *p, const char *name)
     return result;
 }
 
-enum prepare_result container_read_command(struct preparation *p, struct container_state *state)
+enum prepare_result container_take_name(struct preparation *p, struct container_state *state)
 {
     _cleanup_(unit_file_freep) struct unit_file *generated = NULL;
     _cleanup_(strlist_done) struct strlist flags = {0};
@@ -115,8 +97,6 @@ enum prepare_result container_read_command(struct preparation *p, struct contain
     if (container_read_generated(p, state, p->name, &generated, &err) < 0)
         return prepare_fail(p, "%s", err.text);
     quadlet_generated_flags(generated, p->name, &flags);
-    if (mounts_state(&flags, "volume", "Volume") || mounts_state(&flags, "mount", "Mount"))
-        prepare_use(p, NOTE_STATE);
     name = quadlet_flag_last(&flags, "name");
     return name != NULL ? take_name(p, name) : PREPARE_DONE;
 }
