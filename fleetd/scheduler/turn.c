@@ -6,6 +6,7 @@
 #include "fleetd/scheduler/assignments.h"
 #include "fleetd/scheduler/discovery/addresses.h"
 #include "fleetd/scheduler/discovery/index.h"
+#include "fleetd/scheduler/discovery/ports.h"
 #include "fleetd/scheduler/discovery/services.h"
 #include "fleetd/scheduler/discovery/starts.h"
 #include "fleetd/scheduler/events/crashes.h"
@@ -203,6 +204,7 @@ static const struct controller controllers[] = {
 
     /* PUBLISH: tells the registry, the machines and waiting clients the results. No row here marks a unit. */
     {.batch = &first_starts_batch},
+    {.batch = &copy_ports_batch},
     {.batch = &home_uses_batch},
     {.review = scheduler_assign_addresses,
      .deadline_ms = scheduler_addresses_deadline_ms,

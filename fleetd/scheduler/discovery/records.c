@@ -11,6 +11,7 @@
 #include "base/numbering.h"
 #include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/copies.h"
+#include "fleetd/scheduler/discovery/ports.h"
 #include "raftstore/registry/addresses.h"
 #include "units/name.h"
 
@@ -25,7 +26,7 @@
 enum presence {
     ABSENT,
     STARTING, /* It is not active yet. */
-    LEAVING,  /* It is active, but only for now. */
+    LEAVING,  /* It is active, but only for now, or it has stopped serving. */
     PRESENT,
 };
 
@@ -75,7 +76,7 @@ static enum presence own_presence(const struct scheduler *scheduler, const struc
     if (!active && !surges)
         return is_starting(host, unit, report) ? STARTING : ABSENT;
     if (host->state == MACHINE_MISSING || scheduler_drain_cause(scheduler, machine) != NULL ||
-        host_withdrawn_ms(host, unit->name) != 0 ||
+        host_withdrawn_ms(host, unit->name) != 0 || (!surges && copy_has_stopped_serving(report)) ||
         (!surges && copy_is_behind(report, host_assigned_generation(host, unit->name))) ||
         (!unit->requirements->global && !streq(unit->target, host->id)))
         return LEAVING;
@@ -129,7 +130,7 @@ struct place {
     const struct registry_unit *unit;
     const struct host *host;
     const struct service_rules *rules;  /* Of the revision that runs there. */
-    const struct reported_ports *ports; /* With DynamicPort=yes. */
+    const struct reported_ports *ports; /* With DynamicPort=yes. NULL: the machine has not reported. */
     enum presence presence;
 };
 
@@ -146,11 +147,17 @@ static bool announces(const struct service_rules *rules, const char *unit, const
     return false;
 }
 
-/* A copy with DynamicPort=yes cannot be reached before its machine has reported the ports. */
+static unsigned dynamic_port(const struct place *place, unsigned announced)
+{
+    return place->ports != NULL ? reported_port(place->ports, announced)
+                                : stored_port(place->unit, announced);
+}
+
+/* A copy with DynamicPort=yes cannot be reached before its machine has reported the ports to some leader. */
 static bool has_ports(const struct place *place)
 {
     for (size_t i = 0; i < place->rules->port_count && place->rules->dynamic; i++)
-        if (place->ports == NULL || reported_port(place->ports, place->rules->ports[i].port) == 0)
+        if (dynamic_port(place, place->rules->ports[i].port) == 0)
             return false;
     return true;
 }
@@ -158,6 +165,7 @@ static bool has_ports(const struct place *place)
 static void add_place(const struct scheduler *scheduler, const struct service *service,
                       const struct registry_unit *unit, const struct host *host, struct place_list *list)
 {
+    static const struct reported_ports no_ports;
     struct place place = {unit, host, .presence = host != NULL ? presence_on(scheduler, unit, host) : ABSENT};
     const struct scheduler_report *report;
 
@@ -167,6 +175,8 @@ static void add_place(const struct scheduler *scheduler, const struct service *s
     place.rules = surge_rules(scheduler, unit, report);
     if (report != NULL)
         place.ports = place.rules != NULL ? &report->surge_ports : &report->ports;
+    else if (registry_machine(scheduler->registry, host->id)->awaited)
+        place.ports = &no_ports; /* The ports in a backup may belong to other services by now. */
     if (place.rules == NULL)
         place.rules = &scheduler_requirements_on(scheduler, host, unit)->service;
     if (!announces(place.rules, unit->name, service) || (place.presence != STARTING && !has_ports(&place)))
@@ -372,7 +382,7 @@ static void add_ports(const struct registry *registry, Fleet__ServiceInstance *i
             continue;
         port = new_port(&rules->ports[i], 0);
         if (rules->dynamic)
-            port->port = reported_port(place->ports, rules->ports[i].port);
+            port->port = dynamic_port(place, rules->ports[i].port);
         port->name = xstrdup(rules->ports[i].name);
         port->is_private =
             rules->ports[i].is_private && registry_setting_number(registry, SETTING_PRIVATE_PORTS) != 0;

@@ -74,6 +74,35 @@ static void records_follow_the_report_and_the_surge_copy(void **state)
     world_done(&w);
 }
 
+static void a_new_leader_knows_the_ports(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    for (unsigned port = 20000; port < 20002; port++) {
+        reports_ports(&w, "active", port, 0);
+        advance(&w, 1000);
+        leads(&w);
+        assert_int_equal(listed_port(&w), port);
+        opens_session(&w, "a");
+    }
+    world_done(&w);
+}
+
+static void an_instance_that_has_stopped_serving_is_the_last_choice(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    item_of(machine_of(&w, "a"), ONE)->serving = FLEET__SERVING__SERVING_STOPPED;
+    reports_ports(&w, "active", 20000, 0);
+    assert_int_equal(listed_port(&w), 20000);
+    user_submits(&w, "web@2.service", FIXED, LAUNCHED);
+    reports(&w, "a", "web@2.service", "active");
+    assert_int_equal(listed_port(&w), 80);
+    world_done(&w);
+}
+
 static void the_gate_rejects_invalid_ports(void **state)
 {
     static const unsigned ports[][2] = {{22, 0}, {65536 + 20000, 0}, {20000, 22}, {0, 0}};
@@ -130,6 +159,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_announced_port_is_not_taken),
         cmocka_unit_test(records_follow_the_report_and_the_surge_copy),
+        cmocka_unit_test(a_new_leader_knows_the_ports),
+        cmocka_unit_test(an_instance_that_has_stopped_serving_is_the_last_choice),
         cmocka_unit_test(the_gate_rejects_invalid_ports),
         cmocka_unit_test(a_report_does_not_change_a_fixed_port),
         cmocka_unit_test(variables_name_an_instance_only_without_a_service_network),
