@@ -42,7 +42,10 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/files/on_disk.c fleetd/agent/files/on_disk.h \
 	fleetd/agent/files/templates.c fleetd/agent/files/templates.h \
 	fleetd/agent/files/unit_files.c fleetd/agent/files/unit_files.h \
+	fleetd/agent/health/inspection.c fleetd/agent/health/inspection.h \
 	fleetd/agent/health/probe.c fleetd/agent/health/probe.h \
+	fleetd/agent/health/reach.c fleetd/agent/health/reach.h \
+	fleetd/agent/health/serving.c fleetd/agent/health/serving.h \
 	fleetd/agent/health/status.h fleetd/agent/health/step.c \
 	fleetd/agent/jobs/clock_watch.c fleetd/agent/jobs/clock_watch.h \
 	fleetd/agent/jobs/placeholder.c fleetd/agent/jobs/placeholder.h \

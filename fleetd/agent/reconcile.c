@@ -12,6 +12,7 @@
 #include "fleetd/agent/credentials/grant.h"
 #include "fleetd/agent/files/edited_files.h"
 #include "fleetd/agent/files/on_disk.h"
+#include "fleetd/agent/health/serving.h"
 #include "fleetd/agent/jobs/placeholder.h"
 #include "fleetd/agent/jobs/run_update.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
@@ -121,6 +122,7 @@ void agent_report_unit(const struct agent *agent, struct local_unit *unit, bool 
     agent_runs_fill_report(agent, &report);
     systemd_runs_fill_report(agent, unit, &report);
     surge_fill_report(unit, &report);
+    serving_fill_report(agent, message);
     prepare_fill_report(unit, message);
     each(message, data);
 }
@@ -285,6 +287,7 @@ static void reports_flush(struct agent *agent)
         if (!gone && (!unit->state.known || unit->error.is_pending || unit->exit.is_pending ||
                       systemd_runs_is_asked(unit)))
             continue; /* Its states or the reason of its error will follow. */
+        serving_review(agent, unit);
         agent_unit_clear_unreported(agent, unit);
         agent_report_unit(agent, unit, gone, agent->callbacks->on_report, agent->data);
         next = agent->unreported; /* The callback may have changed the list. */

@@ -424,6 +424,11 @@ static char *private_directory(const struct worker *worker, const char *name)
                      str_has_suffix(worker->directory, "/fleet") ? "" : "fleet-", name);
 }
 
+static const char *own_address(void *worker)
+{
+    return local_machine_identity(((struct worker *)worker)->machine)->public_ip;
+}
+
 int worker_start(struct worker *worker, struct err *err)
 {
     static const struct agent_callbacks callbacks = {
@@ -447,6 +452,7 @@ int worker_start(struct worker *worker, struct err *err)
         .podman_owned_directory = owned,
         .ports_directory = config->systemd_user ? NULL : PORTS_DIRECTORY,
         .ports_status_directory = PORTS_STATUS_DIRECTORY,
+        .own_address = own_address,
         .user_bus = config->systemd_user,
     };
     int r = agent_new(worker->loop, &agent_config, &callbacks, worker, &worker->agent, err);

@@ -74,21 +74,41 @@ static bool seek_last(sd_journal *journal, const char *first_match, const char *
            sd_journal_add_match(journal, "_UID=0", 0) >= 0 && sd_journal_seek_tail(journal) >= 0;
 }
 
-/* Podman runs each check in a service of its own, so the event names the unit only in a label. */
-static char *find_check(sd_journal *journal, const char *unit, uint64_t since_us)
+/* Moves to the last health check of the unit's container. Podman runs each check in a service of its own, so
+ * the event names the unit only in a label. */
+static bool seek_check(sd_journal *journal, const char *unit, uint64_t since_us, bool stops_at_start)
 {
     _cleanup_(freep) char *label = xasprintf("\"PODMAN_SYSTEMD_UNIT\":\"%s\"", unit);
 
-    if (!seek_last(journal, "SYSLOG_IDENTIFIER=podman", "PODMAN_EVENT=health_status"))
-        return NULL;
+    if (!seek_last(journal, "SYSLOG_IDENTIFIER=podman", "PODMAN_EVENT=health_status") ||
+        (stops_at_start && sd_journal_add_match(journal, "PODMAN_EVENT=start", 0) < 0))
+        return false;
     for (unsigned i = 0; i < ENTRIES_MAX && step_back(journal, since_us); i++) {
-        _cleanup_(freep) char *labels = read_value(journal, "PODMAN_LABELS"),
-                              *log = read_value(journal, "PODMAN_HEALTH_LOG");
+        _cleanup_(freep) char *labels = read_value(journal, "PODMAN_LABELS");
 
         if (strstr(labels, label) != NULL)
-            return container_describe_check(log);
+            return true;
     }
-    return NULL;
+    return false;
+}
+
+static char *read_check(sd_journal *journal)
+{
+    _cleanup_(freep) char *log = read_value(journal, "PODMAN_HEALTH_LOG");
+
+    return container_describe_check(log);
+}
+
+char *container_health_fault(sd_journal *journal, const char *unit, uint64_t since_us)
+{
+    _cleanup_(freep) char *status =
+        seek_check(journal, unit, since_us, true) ? read_value(journal, "PODMAN_HEALTH_STATUS") : NULL;
+    _cleanup_(freep) char *check = NULL;
+
+    if (status == NULL || !streq(status, "unhealthy"))
+        return NULL;
+    check = read_check(journal);
+    return xasprintf("Podman reports the container as unhealthy: %s", check ?: "its health check fails");
 }
 
 /* The container's own output comes by another transport. */
@@ -110,7 +130,7 @@ static char *find_error(sd_journal *journal, const char *unit, uint64_t since_us
 char *container_last_words(sd_journal *journal, const char *unit, uint64_t since_us, uint64_t start_us)
 {
     const uint64_t checks_us = since_us > start_us + CHECK_AGE_US ? since_us - CHECK_AGE_US : start_us;
-    char *check = find_check(journal, unit, checks_us);
+    char *check = seek_check(journal, unit, checks_us, false) ? read_check(journal) : NULL;
 
     return check != NULL ? check : find_error(journal, unit, since_us);
 }

@@ -12,5 +12,8 @@
  * journal's matches. Returns NULL if there is nothing to add. The caller owns the text. */
 char *container_last_words(sd_journal *journal, const char *unit, uint64_t since_us, uint64_t start_us);
 
+/* The same for a container that runs. NULL unless its last check since 'since_us' has left it unhealthy. */
+char *container_health_fault(sd_journal *journal, const char *unit, uint64_t since_us);
+
 /* The text for a field PODMAN_HEALTH_LOG; NULL: the check has passed. Pure. The caller owns the text. */
 char *container_describe_check(const char *json);

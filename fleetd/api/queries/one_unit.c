@@ -85,6 +85,8 @@ static json_t *warnings_json(const struct api_request *request, const char *unit
 
     if (report != NULL && report->warning[0] != '\0')
         json_array_append_new(warnings, http_json_text(report->warning));
+    if (copy_serving_fault(report) != NULL)
+        json_array_append_new(warnings, http_json_text(copy_serving_fault(report)));
     return warnings;
 }
 

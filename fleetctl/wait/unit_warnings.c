@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/wait/unit_warnings.h"
+
+#include "base/alloc.h"
+#include "base/times.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/wait/interrupt.h"
+#include "fleetctl/wait/retry.h"
+#include "units/requirements.h"
+
+#define PROBES_MS  6000u
+#define COPIES_MAX 5u /* With warnings, for one file. */
+
+static void print_states(struct ctl *ctl, const char *name, const json_t *states)
+{
+    size_t count = 0;
+
+    JSON_FOREACH (state, states)
+        if (json_object_get(state, "warning") != NULL && ++count <= COPIES_MAX)
+            print_warning("unit %s on %s: %s", ctl_api_text(state, "name"),
+                          listing_hostname(ctl, ctl_api_text(state, "machineID")),
+                          ctl_api_text(state, "warning"));
+    if (count > COPIES_MAX)
+        print_warning("%zu more copies of %s have warnings (fleetctl status %s)", count - COPIES_MAX, name,
+                      name);
+}
+
+static int print_unit(struct ctl *ctl, const char *name, uint64_t deadline_ms)
+{
+    _cleanup_(freep) char *escaped = ctl_api_escape(name),
+                          *path = xasprintf("state?unitName=%s&warnings=yes", escaped);
+    int r = 0;
+
+    for (uint64_t ms = 20; r == 0; ms += ms / 4) {
+        _cleanup_(json_decrefp) json_t *states = NULL;
+
+        r = ctl_read_all(ctl, path, "states", false, &states, &(struct err){0});
+        if (ctl_api_find(states, "probe", "pending") == NULL || now_ms() >= deadline_ms) {
+            print_states(ctl, name, states);
+            break;
+        }
+        r = pause_ms(ms);
+    }
+    return r;
+}
+
+void unit_warnings_print(struct ctl *ctl, const struct apply_files *files)
+{
+    const uint64_t deadline_ms = now_ms() + PROBES_MS;
+    struct interrupt interrupt;
+
+    fflush(stdout);
+    interrupt_begin(&interrupt, ctl->api);
+    for (size_t i = 0; i < files->count; i++) {
+        _cleanup_(requirements_freep) struct requirements *r =
+            requirements_new(files->items[i].local->file, NULL);
+
+        if ((r->service.announces || r->quadlet != NULL) &&
+            print_unit(ctl, files->items[i].name, deadline_ms) < 0)
+            break;
+    }
+    interrupt_end(&interrupt, ctl->api);
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Probes active units once: their announced ports, Podman's verdict, and whether the health checker runs. */
+#pragma once
+
+#include <stdatomic.h>
+#include <sys/types.h>
+
+#include "base/name_map.h"
+#include "fleetd/agent/revision.h"
+#include "units/service.h"
+
+/* A set of probes has a bit for the index of each port, and this one. */
+#define PROBE_HEALTH (UINT64_C(1) << ANNOUNCED_PORTS_MAX)
+
+/* What to probe, and what earlier probes have found. Plain data, so that a thread can have a copy. */
+struct inspection {
+    struct {
+        uint16_t announced, on_host;
+        bool udp;
+    } ports[ANNOUNCED_PORTS_MAX];
+    size_t port_count;
+    bool is_container, is_translated, has_checker;
+    pid_t checker;       /* 0: it was not found. */
+    uint64_t healthy_us; /* When Podman was last known to have no complaint (CLOCK_MONOTONIC). */
+    uint64_t passed;     /* The probes that have ever passed. */
+    char fault[256];     /* "": all probes have passed this time. */
+    bool is_regression;  /* The probe with that fault is in 'passed'. */
+};
+
+struct inspection_round {
+    struct name_map units; /* struct inspection */
+    char *address;         /* Of this machine. */
+    atomic_bool is_cancelled;
+};
+
+void inspection_init(struct inspection *inspection, const char *unit, struct revision *written);
+
+/* Blocks: call it in a thread. */
+void inspection_run(struct inspection_round *round);

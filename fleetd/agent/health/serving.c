@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/health/serving.h"
+
+#include "base/alloc.h"
+#include "fleetd/agent/containers/notes.h"
+#include "fleetd/agent/health/inspection.h"
+#include "fleetd/agent/health/status.h"
+
+#define INTERVAL_MS  10000u
+#define PAUSE_MIN_MS 50u
+#define NOT_YET_MS   3000u  /* How long a new program may take to listen. */
+#define STOPPED_MS   20000u /* How long a regression must last: a program may reload, or restart. */
+
+struct serving_unit {
+    char hash[UNIT_HASH_SIZE];
+    uint64_t asked, run; /* As in the unit's report. */
+    struct inspection inspection;
+    Fleet__Serving state;
+    bool is_active, is_in_round;
+    uint64_t due_ms;
+    uint64_t failing_ms; /* Since when it has its kind of fault; 0: it has none. */
+};
+
+struct serving {
+    const char *(*own_address)(void *data);
+    struct name_map units; /* struct serving_unit */
+    uv_timer_t timer;
+    uv_work_t work;
+    bool is_working; /* A thread owns 'round'. */
+    struct inspection_round round;
+};
+
+/* Returns whether the unit's report has changed. */
+static bool take_result(struct serving_unit *unit, const struct inspection *result, uint64_t now_ms)
+{
+    const Fleet__Serving before = unit->state;
+    const bool is_new = !streq(unit->inspection.fault, result->fault);
+
+    unit->due_ms = (now_ms / INTERVAL_MS + 1) * INTERVAL_MS; /* All steady units share a round. */
+    if (result->fault[0] == '\0') {
+        unit->failing_ms = 0;
+        unit->state = FLEET__SERVING__SERVING_NO_FAULT;
+    } else {
+        if (unit->failing_ms == 0 || result->is_regression != unit->inspection.is_regression)
+            unit->failing_ms = now_ms;
+        if (now_ms - unit->failing_ms >= (result->is_regression ? STOPPED_MS : NOT_YET_MS))
+            unit->state =
+                result->is_regression ? FLEET__SERVING__SERVING_STOPPED : FLEET__SERVING__SERVING_NOT_YET;
+        if (now_ms - unit->failing_ms < STOPPED_MS)
+            unit->due_ms = now_ms + PAUSE_MIN_MS + (now_ms - unit->failing_ms) / 4;
+    }
+    unit->inspection = *result;
+    return unit->state != before || (is_new && before >= FLEET__SERVING__SERVING_NOT_YET);
+}
+
+static void on_timer(uv_timer_t *timer);
+
+static void on_work(uv_work_t *work)
+{
+    inspection_run(&((struct agent *)work->data)->serving->round);
+}
+
+static void on_done(uv_work_t *work, int status)
+{
+    struct agent *agent = work->data;
+    struct serving *serving = agent->serving;
+
+    serving->is_working = false;
+    NAME_MAP_FOREACH (const struct inspection, result, &serving->round.units) {
+        struct serving_unit *watched = name_map_get(&serving->units, name_map_name(result));
+        struct local_unit *unit = agent_find(agent, name_map_name(result));
+
+        if (unit == NULL)
+            name_map_remove(&serving->units, watched);
+        else if (watched != NULL && watched->is_in_round && take_result(watched, result, uv_now(agent->loop)))
+            agent_unit_mark_unreported(agent, unit);
+    }
+    name_map_done(&serving->round.units, NULL);
+    free(serving->round.address);
+    if (agent->closing)
+        agent_part_closed(agent);
+    else
+        uv_timer_start(&serving->timer, on_timer, PAUSE_MIN_MS, 0);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    struct serving *serving = agent->serving;
+    uint64_t next_ms = UINT64_MAX;
+
+    NAME_MAP_FOREACH (struct serving_unit, unit, &serving->units) {
+        unit->is_in_round = unit->is_active && unit->due_ms <= uv_now(agent->loop);
+        if (unit->is_in_round)
+            *NAME_MAP_ENSURE(&serving->round.units, name_map_name(unit), struct inspection) =
+                unit->inspection;
+        else if (unit->is_active && unit->due_ms < next_ms)
+            next_ms = unit->due_ms;
+    }
+    serving->is_working = name_map_count(&serving->round.units) > 0;
+    if (serving->is_working) {
+        serving->round.address = xstrdup(serving->own_address(agent->data));
+        uv_queue_work(agent->loop, &serving->work, on_work, on_done);
+    } else if (next_ms != UINT64_MAX) {
+        uv_timer_start(timer, on_timer, next_ms - uv_now(agent->loop), 0);
+    }
+}
+
+static void begin_probing(struct serving *serving, struct serving_unit *unit)
+{
+    unit->state = FLEET__SERVING__SERVING_PROBING;
+    unit->is_in_round = false;
+    unit->due_ms = unit->failing_ms = 0;
+    if (!serving->is_working)
+        uv_timer_start(&serving->timer, on_timer, 0, 0);
+}
+
+/* A pod is active before its containers are, so each of them renews the time that the pod has to listen. */
+static void renew_pod(struct agent *agent, const struct local_unit *member)
+{
+    const char *name = unit_file_last(revision_file(member->written), "Install", "WantedBy");
+    struct serving_unit *watched = name_map_get(&agent->serving->units, name);
+    struct local_unit *pod = agent_find(agent, name);
+
+    if (pod == NULL || watched == NULL || watched->inspection.is_regression)
+        return;
+    begin_probing(agent->serving, watched);
+    agent_unit_mark_unreported(agent, pod);
+}
+
+void serving_review(struct agent *agent, const struct local_unit *unit)
+{
+    const bool is_active = active_state_is_active_or_reloading(unit->state.active) && !unit->record.restart &&
+                           !agent_unit_is_foreign(unit);
+    struct serving *serving = agent->serving;
+    struct serving_unit *watched;
+
+    if (serving == NULL)
+        return;
+    watched = name_map_get(&serving->units, unit->name);
+    if (watched != NULL &&
+        (!revision_has_hash(unit->written, watched->hash) || watched->asked != unit->record.asked))
+        name_map_remove(&serving->units, TAKE_PTR(watched));
+    if (watched == NULL) {
+        if (!is_active ||
+            !(revision_contains(unit->written, "Announce") ||
+              revision_contains(unit->written, HEALTH_COMMAND) || container_is_unit(unit->written)))
+            return;
+        watched = NAME_MAP_ENSURE(&serving->units, unit->name, struct serving_unit);
+        memcpy(watched->hash, unit->written->hash, sizeof watched->hash);
+        watched->asked = unit->record.asked;
+    }
+    if (is_active && (!watched->is_active || watched->run != unit->state.run)) {
+        /* After Restart=, the ports that have served must serve again. */
+        const uint64_t passed = watched->inspection.passed;
+
+        inspection_init(&watched->inspection, unit->name, unit->written);
+        watched->inspection.passed |= passed;
+        begin_probing(serving, watched);
+        if (watched->inspection.is_container)
+            renew_pod(agent, unit);
+    }
+    watched->is_active = is_active;
+    watched->run = unit->state.run;
+}
+
+void serving_fill_report(const struct agent *agent, Fleet__UnitReport *report)
+{
+    struct serving_unit *unit =
+        agent->serving != NULL ? name_map_get(&agent->serving->units, report->name) : NULL;
+
+    if (unit != NULL && unit->is_active) {
+        report->serving = unit->state;
+        report->serving_fault = unit->state >= FLEET__SERVING__SERVING_NOT_YET ? unit->inspection.fault : "";
+    }
+}
+
+void serving_start(struct agent *agent, const struct agent_config *config)
+{
+    if (config->own_address == NULL)
+        return;
+    agent->serving = NEW0(struct serving);
+    agent->serving->own_address = config->own_address;
+    uv_timer_init(agent->loop, &agent->serving->timer);
+    agent->serving->timer.data = agent->serving->work.data = agent;
+}
+
+int serving_close(struct agent *agent)
+{
+    if (agent->serving == NULL)
+        return 0;
+    agent->serving->round.is_cancelled = true;
+    uv_close((uv_handle_t *)&agent->serving->timer, agent_handle_closed);
+    return 1 + agent->serving->is_working;
+}
+
+void serving_free(struct agent *agent)
+{
+    if (agent->serving != NULL)
+        name_map_done(&agent->serving->units, NULL);
+    free(agent->serving);
+}
