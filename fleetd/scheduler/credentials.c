@@ -11,6 +11,7 @@
 #include "fleetd/scheduler/scheduler.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/credentials.h"
+#include "units/credentials/missing.h"
 #include "units/name.h"
 
 static bool is_recorded(const struct registry_unit *unit, const char *machine_id, const char *name)
@@ -90,10 +91,46 @@ void share_credentials_done(struct share_credentials *credentials)
 
 /* ---- units with an older value ---- */
 
+static bool has_value_since(const struct credential_list *list, const struct credential_uses *uses,
+                            uint64_t since)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (list->items[i]->since >= since && credential_uses_have(uses, list->items[i]->name))
+            return true;
+    return false;
+}
+
+bool report_has_lost_value(const struct registry *registry, const struct registry_unit *unit,
+                           const struct scheduler_report *report)
+{
+    const struct credential_uses *uses = &unit->requirements->credentials;
+    _cleanup_(credential_list_done) struct credential_list known = {0};
+
+    if (!copy_is_up(report) || report->credentials_since == 0 || !streq(report->hash, unit->content->hash))
+        return false;
+    registry_credentials_for(registry, uses, &known);
+    if (has_value_since(&known, uses, report->credentials_since))
+        return false;
+    registry_list_credentials(registry, &known); /* A pattern may have matched one that is removed now. */
+    return !has_value_since(&known, uses, report->credentials_since);
+}
+
 bool report_lacks_value(const struct scheduler_report *report, const struct registry_credential *credential)
 {
-    return registry_credential_is_set(credential) && copy_is_up(report) &&
+    return registry_credential_is_set(credential) && report != NULL &&
            report->credentials_since < credential->since;
+}
+
+static bool lacks_value_on(const struct scheduler *scheduler, const struct registry *registry,
+                           const char *machine_id, const struct registry_unit *unit,
+                           const struct registry_credential *credential)
+{
+    const struct scheduler_report *report = scheduler_report(scheduler, machine_id, unit->name);
+
+    if (!report_lacks_value(report, credential))
+        return registry_credential_is_set(credential) && report_has_lost_value(registry, unit, report);
+    return copy_is_up(report) || (unit->desired == UNIT_STATE_LOADED &&
+                                  scheduler_machine_state(scheduler, machine_id) != MACHINE_READY);
 }
 
 bool scheduler_lacks_value(const struct scheduler *scheduler, const struct registry *registry,
@@ -103,13 +140,24 @@ bool scheduler_lacks_value(const struct scheduler *scheduler, const struct regis
     size_t count;
 
     if (!unit->requirements->global)
-        return unit->target[0] != '\0' &&
-               report_lacks_value(scheduler_report(scheduler, unit->target, unit->name), credential);
+        return unit->target[0] != '\0' && lacks_value_on(scheduler, registry, unit->target, unit, credential);
     machines = registry_machines(registry, &count);
     for (size_t i = 0; i < count; i++)
-        if (report_lacks_value(scheduler_report(scheduler, machines[i]->id, unit->name), credential))
+        if (lacks_value_on(scheduler, registry, machines[i]->id, unit, credential))
             return true;
     return false;
+}
+
+char *credentials_missing_for(const struct registry *registry, const struct requirements *requirements)
+{
+    _cleanup_(credential_list_done) struct credential_list needed = {0};
+
+    registry_credentials_for(registry, &requirements->credentials, &needed);
+    for (size_t i = 0; i < needed.count; i++)
+        if (!registry_credential_is_set(needed.items[i]))
+            return credential_missing_text(needed.items[i]->name,
+                                           (enum credential_state)needed.items[i]->state);
+    return NULL;
 }
 
 bool scheduler_revision_restarts(const struct scheduler *scheduler, const struct registry *registry,

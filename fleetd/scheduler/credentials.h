@@ -31,9 +31,23 @@ void share_credentials_of_template(const struct registry *registry, const char *
 
 void share_credentials_done(struct share_credentials *credentials);
 
-/* Whether the unit runs without the credential's current value: by this report, which may be NULL, or on any
- * of its machines. */
+/* Why a revision cannot start on another machine: a credential has no value. NULL: all have one. The caller
+ * owns the text. */
+char *credentials_missing_for(const struct registry *registry, const struct requirements *requirements);
+
+#define LOST_VALUE_TEXT                                                                                  \
+    "it runs with a credential that was set after the backup, and would start with the older value (to " \
+    "keep "                                                                                              \
+    "the newer one: fleetctl set-credential)"
+
+/* Whether the copy runs with a value that a restore or recovery has lost. Its report does not say of which
+ * credential. 'report' may be NULL in both functions. */
+bool report_has_lost_value(const struct registry *registry, const struct registry_unit *unit,
+                           const struct scheduler_report *report);
+/* Whether the copy's values are older than the credential's. */
 bool report_lacks_value(const struct scheduler_report *report, const struct registry_credential *credential);
+/* Whether the unit runs with another value on any machine, or systemd would start it so on an unreachable
+ * one. */
 bool scheduler_lacks_value(const struct scheduler *scheduler, const struct registry *registry,
                            const struct registry_unit *unit, const struct registry_credential *credential);
 

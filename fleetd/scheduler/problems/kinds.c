@@ -47,6 +47,8 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
                                "fleetctl plan --lose-any"},
     [PROBLEM_CREDENTIAL_LAPSED] = {"credential-lapsed", SEVERITY_WARNING,
                                    "%s has lost access to a credential", "fleetctl list-credentials"},
+    [PROBLEM_CREDENTIAL_MISSING] = {"credential-missing", SEVERITY_WARNING,
+                                    "the cluster lacks a credential of %s", "fleetctl list-credentials"},
     [PROBLEM_DISK_LOW] = {"disk-low", SEVERITY_WARNING, "%s is low on disk space", "fleetctl ssh %s df -h"},
     [PROBLEM_CERTIFICATE_ENDING] = {"certificate-ending", SEVERITY_WARNING, "a certificate expires soon",
                                     "fleetctl ssh %s journalctl -e -u fleetd"},

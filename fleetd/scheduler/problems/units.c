@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/copies.h"
+#include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/images/disputes.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/moves/drain.h"
@@ -514,6 +515,23 @@ static void find_in_unwanted(const struct scheduler *scheduler, const char *name
         findings_add_unknown(out, PROBLEM_UNIT_WAITING, host->id);
 }
 
+/* Returns whether the unit's next start would lack a value. 'out' may be NULL. */
+static bool find_missing_value(const struct scheduler *scheduler, const struct registry_unit *unit,
+                               struct findings *out)
+{
+    _cleanup_(freep) char *why = NULL;
+
+    if (unit->desired == UNIT_STATE_INACTIVE || unit->requirements->credentials.count == 0)
+        return false;
+    why = credentials_missing_for(scheduler->registry, unit->requirements);
+    HOST_FOREACH (host, host_index_holders(&scheduler->index, unit->name))
+        if (why == NULL && report_has_lost_value(scheduler->registry, unit, host_report(host, unit->name)))
+            why = xstrdup(LOST_VALUE_TEXT);
+    if (why != NULL && out != NULL)
+        findings_add(out, PROBLEM_CREDENTIAL_MISSING, "", xstrdup(why));
+    return why != NULL;
+}
+
 void problems_find_in_unit(const struct scheduler *scheduler, const char *name, struct findings *out)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
@@ -522,6 +540,7 @@ void problems_find_in_unit(const struct scheduler *scheduler, const char *name, 
         find_stuck_rollout(scheduler, unit, out);
         find_failed_run(scheduler, unit, out);
         scheduler_find_dispute(scheduler, unit, out);
+        find_missing_value(scheduler, unit, out);
     }
     if (unit == NULL || unit->desired == UNIT_STATE_INACTIVE)
         find_in_unwanted(scheduler, name, out);
@@ -537,7 +556,7 @@ bool problems_unit_is_plainly_well(const struct scheduler *scheduler, const char
     const struct host *host = unit != NULL ? host_find(scheduler->hosts, unit->target) : NULL;
 
     if (unit == NULL || stuck_rollout(unit) != NULL || failed_run(unit) != NULL ||
-        scheduler_find_dispute(scheduler, unit, NULL))
+        scheduler_find_dispute(scheduler, unit, NULL) || find_missing_value(scheduler, unit, NULL))
         return false;
     if (unit->desired == UNIT_STATE_INACTIVE)
         return registry_first_copy(unit) == NULL && !unit->was_global && !unit->requirements->global;
