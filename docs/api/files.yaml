@@ -190,6 +190,7 @@ paths:
               version: {$ref: Count}
               valueChanged: {type: boolean}
               machinesChanged: {type: boolean}
+              moves: {$ref: Strings, description: "The units that the new limit takes off their machines."}
               warnings: {$ref: Strings}
               units:
                 type: array
@@ -201,6 +202,7 @@ paths:
                     name: {type: string}
                     revision: {$ref: Count, description: "The revision of the unit's rolling restart."}
                     outdated: {type: boolean, description: "The unit keeps running with the old value."}
+                    unreachable: {$ref: Strings, description: "The host names of machines that still start the unit with the old value."}
         400: {$ref: Failure, description: "Also over plain HTTP, and in an insecure cluster."}
         409: {$ref: Failure, description: "The restart would continue a paused rollout, or a retry has another value."}
     delete:

@@ -344,6 +344,7 @@ components:
         waitsForNeeds: {type: boolean, description: "An instance waits for a service or a job."}
         restarts: {$ref: Count, description: "In a dry run of apply: the running instances that would restart; 1 for a global unit."}
         runsAgain: {type: boolean, description: "In a dry run of apply: whether the unit's command would run again."}
+        pauses: {type: boolean, description: "In a dry run of apply: the rollout would pause after its canary, or stay paused."}
         unplaced: {type: string, description: "In a dry run of apply: why an instance would fit on no machine."}
 
     AwaitedUnit:

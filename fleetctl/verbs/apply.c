@@ -90,6 +90,20 @@ static bool print_trouble(const struct ctl *ctl, const json_t *unit)
     return failure[0] == '\0';
 }
 
+/* Returns false if the real command would wait for the rollout, and so fail. */
+static bool print_pause(const struct ctl *ctl, const json_t *unit)
+{
+    const char *name = ctl_api_text(unit, "name"),
+               *text = streq(ctl_api_text(unit, "action"), "unchanged")
+                           ? "the rollout would stay paused"
+                           : "the rollout would pause after its canary (UpdateCanary=)";
+
+    print_line("Unit %s: %s, until fleetctl resume", name, text);
+    if (!ctl->options.no_block)
+        results_note(ctl, name, RESULT_FAILED, text);
+    return ctl->options.no_block;
+}
+
 /* Returns the exit status that the real request would have, as far as that is known before a unit starts. */
 static int print_plan(const struct ctl *ctl, const struct apply_request *request)
 {
@@ -111,6 +125,8 @@ static int print_plan(const struct ctl *ctl, const struct apply_request *request
             results_note(ctl, ctl_api_text(unit, "name"), RESULT_FAILED, ctl_api_text(unit, "unplaced"));
             good = false;
         }
+        if (ctl_api_flag(unit, "pauses"))
+            good = print_pause(ctl, unit) && good;
         if (json_object_get(unit, "revision") == NULL && !streq(state, "loaded"))
             good = print_trouble(ctl, unit) && good;
     }
