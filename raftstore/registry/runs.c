@@ -207,6 +207,7 @@ enum run_result registry_run_result_of(Fleet__RunResult message)
 
 void registry_run_message(const struct registry_run *run, Fleet__Run *ret)
 {
+    assert(run->result < RUN_RESULT_COUNT);
     fleet__run__init(ret);
     COPY_FIELDS(RUN_FIELDS, ret, run);
     ret->result = (Fleet__RunResult)run->result;

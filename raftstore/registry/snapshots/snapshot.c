@@ -134,8 +134,7 @@ static uint8_t *add_header(struct registry_snapshot *snapshot, const Fleet__Snap
     return snapshot->head + at;
 }
 
-/* Completes the header, which has the counts of the sections, and begins the sealing of 'view' and the tail.
- */
+/* 'message' has the counts of the sections. Completes it, and begins the sealing of 'view' and the tail. */
 static void make_header(struct registry_snapshot *snapshot, const struct registry *registry, bool for_backup,
                         Fleet__SnapshotHeader message, const struct unit_records_view *view, size_t tail_size)
 {
@@ -190,7 +189,7 @@ static struct registry_snapshot *snapshot_begin(struct registry *registry, bool 
 {
     struct registry_snapshot *snapshot = NEW0(struct registry_snapshot);
     Fleet__SnapshotHeader header = FLEET__SNAPSHOT_HEADER__INIT;
-    struct snapshot_writer tail = {.bytes = xmalloc(0), .with_values = with_values};
+    struct snapshot_writer tail = {.with_values = with_values};
     struct unit_records_view view;
 
     for (size_t i = 0; i < ARRAY_SIZE(sections); i++) {
@@ -200,7 +199,7 @@ static struct registry_snapshot *snapshot_begin(struct registry *registry, bool 
             sections[i].write(registry, &tail);
         *count_of(&header, &sections[i]) = tail.count;
     }
-    snapshot->tail = tail.bytes;
+    snapshot->tail = tail.bytes ?: xmalloc(0); /* The sealing computes with this pointer. */
     unit_records_view_init(&view, registry->unit_records);
     snapshot->units = xmalloc(view.size);
 

@@ -2,12 +2,14 @@
 /* A unit with its revisions, copies and runs as a record of a snapshot. */
 #include <config.h>
 
+#include <assert.h>
 #include <errno.h>
 #include <utlist.h>
 
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
 
+/* A restored unit must own its texts, so they cannot be in this list. */
 #define UNIT_FIELDS(F)                                                                       \
     F(excused), F(generation), F(token), F(restart), F(stop_ms), F(leased), F(leased_since), \
         F(placed_wall_ms), F(set), F(has_run)
@@ -125,6 +127,7 @@ static uint8_t *pack_unit(const struct registry *registry, const struct registry
     message.runs = run_list;
     message.n_runs = unit->runs.count;
     message.run_count = unit->runs.all;
+    assert(unit->runs.finished < RUN_RESULT_COUNT);
     message.finished = (Fleet__RunResult)unit->runs.finished;
     fill_timer(&unit->runs.timer, &timer, &message.timer);
     fill_timer(&unit->runs.timer_before, &timer_before, &message.timer_before);
@@ -253,7 +256,7 @@ int registry_restore_unit(struct registry *registry, const Fleet__SnapshotRecord
     unit = registry_unit_add(registry, message->name, content);
     COPY_FIELDS(UNIT_FIELDS, unit, message);
     unit->desired = registry_state_of(message->desired);
-    registry_copy_id(unit->target, message->target);
+    strcpy(unit->target, message->target);
     unit->was_global = message->anywhere;
     unit->replicas.desired = registry_state_of(message->replicas_desired);
     unit->replicas.scaled = message->replicas_scaled;
