@@ -43,8 +43,13 @@ void choice_score(const struct planner *p, uint32_t id, uint32_t machine, struct
     *item++ = spread_unmet(p, machine);
     for (size_t i = 0; i < p->spread.spread_count; i++)
         *item++ = spread_instances(p, i, machine);
-    *item++ = room_score(p, id, machine);
-    *item++ = unit->weighs ? spread_twins(p, machine) : 0;
+    if (unit->weighs && unit->facts->last_resort != NULL && p->spread.starts_first && !p->packing) {
+        *item++ = spread_twins_in_rollout(p, machine);
+        *item++ = room_score(p, id, machine);
+    } else {
+        *item++ = room_score(p, id, machine);
+        *item++ = unit->weighs ? spread_twins(p, machine) : 0;
+    }
     *item++ = (uint32_t)planner_load(p, machine) - planner_has(p, id, machine);
     ret->spread_count = p->spread.spread_count;
     ret->count = (size_t)(item - ret->items);

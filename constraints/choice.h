@@ -10,7 +10,7 @@
 /* How good a machine is for a unit: the first number that differs decides, and less is better. They are:
  * whether the unit avoids it; what it prefers and the machine does not have; for each key of SpreadBy= the
  * other instances; what is reserved there with the unit, in percent; the other instances there; the other
- * units. */
+ * units. In a start-first update, the other instances there count before what is reserved. */
 struct choice_score {
     uint32_t items[SPREAD_KEYS_MAX + 5];
     size_t count, spread_count;

@@ -41,6 +41,23 @@ uint32_t spread_rank_in_rollout(const struct spread_key *key, uint32_t value)
                : (staying + 1) * (REPLICAS_MAX + 1) - (outdated < REPLICAS_MAX ? outdated : REPLICAS_MAX);
 }
 
+uint32_t spread_twins_in_rollout(const struct planner *p, uint32_t machine)
+{
+    const struct cluster_unit *unit = &p->cluster.units[p->spread.unit];
+    const struct id_list *copies = &p->rooms[machine].copies;
+    struct domain *domain = p->spread.machines;
+    const uint32_t old = cluster_find_machine(&p->cluster, unit->facts->copies[0].machine),
+                   own = old != NONE ? domain->value_of[old] : 0, value = domain->value_of[machine];
+    uint32_t unplaced = 0; /* Instances of the same step that are yet to leave the machine. */
+
+    for (size_t i = 0; i < copies->count && unit->template != NULL; i++)
+        unplaced += p->cluster.units[copies->items[i]].template == unit->template &&
+                    p->places[copies->items[i]].machine == NONE;
+    if (domain->instances[value] + unplaced == 0 && domain->instances[own] == domain->outdated[own])
+        return 0;
+    return spread_rank_in_rollout(&(struct spread_key){domain, 0}, value) - unplaced;
+}
+
 void spread_begin(struct planner *p, uint32_t unit)
 {
     const struct placement_rules *rules = &p->cluster.units[unit].facts->requirements->placement;

@@ -57,5 +57,9 @@ static inline uint32_t spread_twins(const struct planner *p, uint32_t machine)
     return spread_others(p, p->spread.machines, p->spread.machines->value_of[machine]);
 }
 
+/* spread_rank_in_rollout() for the machine itself. One without instances comes first, unless an updated
+ * instance had to share the machine that this one leaves: then the last instance will need the empty one. */
+uint32_t spread_twins_in_rollout(const struct planner *p, uint32_t machine);
+
 /* Appends why the machine does not fit. */
 void spread_explain(const struct planner *p, uint32_t machine, enum fit fit, struct strbuf *why);
