@@ -18,18 +18,31 @@
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/placement/recheck.h"
+#include "fleetd/scheduler/prepare/old_copy.h"
 #include "fleetd/scheduler/prepare/successor.h"
 #include "fleetd/scheduler/templates.h"
 
 /* How many followers, and followers of followers (MachineOf), are checked. Groups are small. */
 #define FOLLOWERS_MAX 64u
 
+/* Whether the unit is about to return to the host of its old copy, as after a rollback. */
+static bool returns_to(const struct scheduler *scheduler, const struct host *host,
+                       const struct registry_unit *unit)
+{
+    const struct plan_change *change =
+        scheduler_has_old_copy(scheduler, host, unit) && !registry_in_handover(unit)
+            ? plan_find_change(scheduler_plan(scheduler), unit->name)
+            : NULL;
+
+    return change != NULL && change->to != NULL && streq(change->to, host->id);
+}
+
 /* Whether the host runs an old copy until another machine has started or prepared the unit. */
 static bool keeps_old_copy(const struct scheduler *scheduler, const struct host *host,
                            const struct registry_unit *unit)
 {
     return scheduler_hands_over(scheduler, host, unit) ||
-           scheduler_awaited_successor(scheduler, host, unit) != NULL;
+           scheduler_awaited_successor(scheduler, host, unit) != NULL || returns_to(scheduler, host, unit);
 }
 
 /* The generation of the unit that the host should have if nothing is in the way; 0: none. */
@@ -189,7 +202,7 @@ struct wait_reason scheduler_wait_to_assign(const struct scheduler *scheduler, c
     if (is_assigned && host_is_assigned(host, unit->name, wanted_generation(scheduler, host, unit)))
         return wait;
     if (((host_may_have(host, unit->name) && plan_rechecks(scheduler_recheck(scheduler, unit))) ||
-         (is_assigned && scheduler_is_at_work(scheduler, unit))) &&
+         (is_assigned && (scheduler_is_at_work(scheduler, unit) || unit->requirements->prepare.needed))) &&
         plan_find_change(scheduler_plan(scheduler), unit->name) != NULL)
         return (struct wait_reason){.kind = WAIT_MOVE};
     /* Other copies no longer hold back a unit that was assigned once. */

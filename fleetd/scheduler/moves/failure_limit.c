@@ -55,6 +55,7 @@ static void forget_record(struct scheduler *scheduler, struct failing_unit *unit
     scheduler->failures.avoided_count -= failing->avoided;
     DL_DELETE(unit->machines, failing);
     free(failing->other);
+    free(failing->peer);
     free(failing);
     if (unit->machines == NULL)
         name_map_remove(&scheduler->failures.units, unit);
@@ -65,8 +66,10 @@ static struct failing *get_record(struct scheduler *scheduler, const struct regi
     struct failing_unit *known = NAME_MAP_ENSURE(&scheduler->failures.units, unit->name, struct failing_unit);
     struct failing *failing = find_record(known, unit->target);
 
-    if (known->machines == NULL)
+    if (known->machines == NULL) {
         memcpy(known->hash, unit->content->hash, sizeof known->hash);
+        known->desired = scheduler_is_job(unit) ? UNIT_STATE_LAUNCHED : unit->desired;
+    }
     if (failing == NULL) {
         failing = NEW0(struct failing);
         snprintf(failing->machine_id, sizeof failing->machine_id, "%s", unit->target);
@@ -192,6 +195,28 @@ void scheduler_avoid_unable(struct scheduler *scheduler, const struct registry_u
                      xasprintf("%s on %s: %s", what, scheduler_hostname(scheduler, unit->target), why), out);
 }
 
+void scheduler_avoid_with_peer(struct scheduler *scheduler, const struct registry_unit *unit,
+                               const char *peer, struct effects *out)
+{
+    struct failing *failing = get_record(scheduler, unit);
+
+    if (failing->avoided)
+        return;
+    free(failing->peer);
+    failing->peer = xstrdup(peer);
+    avoid_for_reason(scheduler, unit,
+                     xasprintf("is co-located with %s, which could not run on %s", peer,
+                               scheduler_hostname(scheduler, unit->target)),
+                     out);
+}
+
+/* The machine has loaded a unit that is not to be launched, or has started one that may end. */
+static bool is_done_with(const struct scheduler_report *report, const struct registry_unit *unit)
+{
+    return (unit->desired == UNIT_STATE_LOADED || unit->requirements->job.ends) &&
+           copy_has_reached(report, unit->generation) && copy_result(report) == JOB_RESULT_DONE;
+}
+
 void scheduler_forget_unable(struct scheduler *scheduler, const char *name)
 {
     struct failing_unit *known = find_unit(scheduler, name);
@@ -200,9 +225,10 @@ void scheduler_forget_unable(struct scheduler *scheduler, const char *name)
     const struct scheduler_report *report =
         failing != NULL ? scheduler_report(scheduler, unit->target, name) : NULL;
 
-    if (report == NULL || failing->other == NULL || scheduler_is_job(unit) ||
-        copy_outcome(report, unit) != OUTCOME_ACTIVE)
+    if (report == NULL || failing->other == NULL || failing->peer != NULL || scheduler_is_job(unit) ||
+        (copy_outcome(report, unit) != OUTCOME_ACTIVE && !is_done_with(report, unit)))
         return;
+    scheduler_want_review(scheduler); /* Of its peers. */
     forget_record(scheduler, known, failing);
     scheduler_forget_plan(scheduler);
 }
@@ -218,6 +244,15 @@ void scheduler_count_failure(struct scheduler *scheduler, const struct host *hos
 }
 
 /* ---- questions ---- */
+
+bool scheduler_cannot_prepare(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report =
+        unit->requirements->prepare.needed ? scheduler_report(scheduler, unit->target, unit->name) : NULL;
+
+    return copy_has_reached(report, unit->generation) && copy_result(report) == JOB_RESULT_ERROR &&
+           copy_is_down(report) && !streq(report->hash, unit->content->hash) && !scheduler_is_job(unit);
+}
 
 bool scheduler_may_restart(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
@@ -302,7 +337,7 @@ static bool is_outdated(const struct scheduler *scheduler, const struct failing_
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name_map_name(failing));
 
-    return unit == NULL || unit->desired != UNIT_STATE_LAUNCHED || !streq(unit->content->hash, failing->hash);
+    return unit == NULL || unit->desired != failing->desired || !streq(unit->content->hash, failing->hash);
 }
 
 /* Whether the unit is placed on the machine and lies failed there, or cannot be started. */
@@ -312,7 +347,8 @@ static bool lies_failed(const struct scheduler *scheduler, const struct registry
     const struct scheduler_report *report = scheduler_report(scheduler, failing->machine_id, unit->name);
 
     return streq(unit->target, failing->machine_id) && report != NULL &&
-           (copy_has_failed(report) || scheduler_cannot_start(scheduler, unit));
+           (copy_has_failed(report) || scheduler_cannot_start(scheduler, unit) ||
+            scheduler_cannot_prepare(scheduler, unit));
 }
 
 /* The unit was reported as failed a while ago. If it still is, systemd does not restart it. */
@@ -332,15 +368,25 @@ static bool end_period(struct scheduler *scheduler, const struct registry_unit *
 {
     if (!failing->avoided)
         return true;
-    if (lies_failed(scheduler, unit, failing)) {
+    if (failing->peer != NULL || lies_failed(scheduler, unit, failing)) {
         prolong(scheduler, failing, failing->limit.interval_ms);
         return false;
     }
     failing->avoided = false;
     scheduler->failures.avoided_count--;
     scheduler_outdate(scheduler, unit->name);
+    scheduler_mark(scheduler, unit->name);
     prolong(scheduler, failing, failing->avoid_ms);
     return false;
+}
+
+static bool has_lost_peer(const struct scheduler *scheduler, const struct failing *failing)
+{
+    const struct registry_unit *peer =
+        failing->peer != NULL ? registry_unit(scheduler->registry, failing->peer) : NULL;
+
+    return failing->peer != NULL &&
+           (peer == NULL || scheduler_avoids(scheduler, peer, failing->machine_id) == NULL);
 }
 
 static void review_unit(struct scheduler *scheduler, struct failing_unit *known, struct effects *out)
@@ -352,7 +398,8 @@ static void review_unit(struct scheduler *scheduler, struct failing_unit *known,
     DL_FOREACH_SAFE (known->machines, failing, next) {
         if (!outdated && failing->judge_ms > 0 && scheduler->now_ms >= failing->judge_ms)
             check_given_up(scheduler, unit, failing, out);
-        if (outdated || (scheduler->now_ms >= failing->until_ms && end_period(scheduler, unit, failing))) {
+        if (outdated || has_lost_peer(scheduler, failing) ||
+            (scheduler->now_ms >= failing->until_ms && end_period(scheduler, unit, failing))) {
             forget_record(scheduler, known, failing); /* The last record frees the unit's entry, too. */
             continue;
         }
@@ -371,6 +418,8 @@ void scheduler_review_failures(struct scheduler *scheduler, struct effects *out)
     scheduler->failures.due_ms = UINT64_MAX;
     NAME_MAP_FOREACH (struct failing_unit, unit, &scheduler->failures.units)
         review_unit(scheduler, unit, out);
+    NAME_MAP_FOREACH (struct failing_unit, unit, &scheduler->failures.units)
+        review_unit(scheduler, unit, out); /* A peer may have come later in the first pass. */
     if (scheduler->failures.avoided_count >= avoided)
         return;
     scheduler_replan(scheduler);

@@ -44,12 +44,14 @@ struct failing {
     bool gave_up;
     unsigned tries; /* Of a job: the runs that had failed anywhere; 0: it is none. */
     char *other;    /* Of a job: what else has happened to it there, in words; NULL: it has failed. */
+    char *peer;     /* The machine is avoided only as long as this co-located unit avoids it; or NULL. */
     struct failing *prev, *next;
 };
 
 struct failing_unit {
     char hash[UNIT_HASH_SIZE]; /* Of the content that has failed. */
-    struct failing *machines;  /* In the order of the first failure. */
+    enum unit_state desired;
+    struct failing *machines; /* In the order of the first failure. */
 };
 
 /* ---- counting ---- */
@@ -66,6 +68,9 @@ void scheduler_avoid_after_run(struct scheduler *scheduler, const struct registr
  * interrupted"; 'why' is the reason. */
 void scheduler_avoid_unable(struct scheduler *scheduler, const struct registry_unit *unit, const char *what,
                             const char *why, struct effects *out);
+/* The unit leaves its machine together with 'peer', which avoids it. */
+void scheduler_avoid_with_peer(struct scheduler *scheduler, const struct registry_unit *unit,
+                               const char *peer, struct effects *out);
 /* If a service is active on such a machine after all, it has no reason to leave it any more. */
 void scheduler_forget_unable(struct scheduler *scheduler, const char *name);
 /* Counts the units that lie failed on the host: they had failed before there was a limit, or before this
@@ -85,6 +90,9 @@ void scheduler_forget_unlimited(struct scheduler *scheduler);
 void scheduler_forget_failures(struct scheduler *scheduler);
 
 /* ---- questions ---- */
+
+/* Whether the unit, which is no job, is down on its machine because that has failed to prepare it. */
+bool scheduler_cannot_prepare(const struct scheduler *scheduler, const struct registry_unit *unit);
 
 /* Whether the unit has just failed on its machine, and it is not known yet whether systemd restarts it. */
 bool scheduler_may_restart(const struct scheduler *scheduler, const struct registry_unit *unit);

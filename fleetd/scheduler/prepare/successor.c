@@ -3,11 +3,15 @@
 
 #include "fleetd/scheduler/prepare/successor.h"
 
+#include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
+#include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/prepare/old_copy.h"
 
 #define GROUP_MAX 64u /* Units that move together. Further ones are not waited for. */
+/* Machines that a unit without an old copy avoids at a time. The cause may be the same on thousands. */
+#define AVOIDED_MAX 8u
 
 struct group {
     const struct registry_unit *units[GROUP_MAX];
@@ -106,6 +110,44 @@ bool scheduler_successor_has_failed(const struct scheduler *scheduler, const str
     return request != NULL && request->state == REQUEST_FAILED;
 }
 
+/* ---- failures ---- */
+
+/* The unit avoids its machine, and so does its group. But a unit that was there before it is left alone. */
+static void avoid_target(struct scheduler *scheduler, const struct registry_unit *unit, const char *why,
+                         struct effects *out)
+{
+    struct group group;
+
+    if (unit->desired != UNIT_STATE_LAUNCHED && unit->runs.stop > unit->runs.launch)
+        return;
+    scheduler_avoid_unable(scheduler, unit, "could not run", why, out);
+    find_group(scheduler, unit, &group);
+    for (size_t i = 1; i < group.count; i++) {
+        const struct registry_unit *member = group.units[i];
+
+        if (streq(member->target, unit->target) && member->token >= unit->token && !scheduler_is_job(member))
+            scheduler_avoid_with_peer(scheduler, member, unit->name, out);
+    }
+}
+
+/* A unit with a kept copy of an older revision follows its UpdateOnFailure= instead. */
+static void review_assigned(struct scheduler *scheduler, const struct registry_unit *unit,
+                            struct effects *out)
+{
+    unsigned avoided = 0;
+
+    if (!scheduler_cannot_prepare(scheduler, unit) ||
+        scheduler_avoids(scheduler, unit, unit->target) != NULL ||
+        registry_binding(scheduler->registry, unit) != NULL || unit->requirements->has_machine_id ||
+        scheduler_keeps_old_revision(unit))
+        return;
+    for (const struct failing *failing = scheduler_failures(scheduler, unit->name); failing != NULL;
+         failing = failing->next)
+        avoided += failing->avoided;
+    if (avoided < AVOIDED_MAX)
+        avoid_target(scheduler, unit, scheduler_report(scheduler, unit->target, unit->name)->error, out);
+}
+
 /* ---- the requests ---- */
 
 /* A request that is done stays until the assignment, so that the machine keeps what it has prepared. */
@@ -137,6 +179,8 @@ static void review_unit(struct scheduler *scheduler, const char *name, struct ef
     struct prepare_request *request = prepare_request_find(scheduler, name, "");
     const bool had_request = request != NULL && request->since == 0;
 
+    if (unit != NULL)
+        review_assigned(scheduler, unit, out);
     if (unit == NULL || !needs_request(scheduler, unit)) {
         if (had_request)
             prepare_request_end(scheduler, request);
@@ -150,11 +194,10 @@ static void review_unit(struct scheduler *scheduler, const char *name, struct ef
     request = prepare_request_make(scheduler, host_find(scheduler->hosts, unit->target), unit,
                                    unit->content->hash, 0);
     mark_group(scheduler, unit);
-    if (request == NULL || request->state != REQUEST_FAILED || request->is_avoided ||
-        unit->desired != UNIT_STATE_LAUNCHED)
+    if (request == NULL || request->state != REQUEST_FAILED || request->is_avoided)
         return;
     request->is_avoided = true;
-    scheduler_avoid_unable(scheduler, unit, "could not run", request->text, out);
+    avoid_target(scheduler, unit, request->text, out);
 }
 
 void scheduler_review_successors(struct scheduler *scheduler, struct effects *out)

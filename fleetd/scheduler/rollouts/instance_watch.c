@@ -11,7 +11,7 @@
 #include "base/times.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/moves/start_result.h"
-#include "fleetd/scheduler/prepare/requests.h"
+#include "fleetd/scheduler/prepare/successor.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
@@ -212,6 +212,7 @@ static void observe_trouble(const struct scheduler *scheduler, const struct inst
         why = ended_text(scheduler, instance);
     }
     if (outcome != OUTCOME_UNPLACED && failed && !instance->outdated && instance->host != NULL &&
+        !scheduler_successor_has_failed(scheduler, instance->unit) &&
         scheduler_unit_fate(scheduler, instance->host, instance->unit, instance->generation,
                             &watch->due_ms) == FATE_OPEN &&
         watch->attempts < INSTANCE_ATTEMPTS_MAX) {

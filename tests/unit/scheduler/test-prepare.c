@@ -198,6 +198,98 @@ static void units_that_move_together_wait_for_each_other(void **state)
     world_done(&w);
 }
 
+static void a_group_leaves_a_machine_that_cannot_prepare_a_member(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_submits(&w, UNIT, PLAIN ALONE, LAUNCHED);
+    user_submits(&w, "t.service", PLAIN PREPARES "MachineOf=s.service\nConflicts=t.service\n", LAUNCHED);
+    all_report(&w, "active");
+    becomes(&w, "a", DRAINING);
+    prepares(&w, "b", "t.service", FAILED, "no space");
+    advance(&w, 1000);
+    assert_string_equal(placed_on(&w, UNIT), "c");
+    assert_string_equal(placed_on(&w, "t.service"), "c");
+    assert_true(is_assigned(&w, "a", UNIT) && is_assigned(&w, "a", "t.service"));
+    world_done(&w);
+}
+
+static void a_unit_that_runs_nowhere_tries_each_machine_once(void **state)
+{
+    static const char *const machines[] = {"a", "b", "c"};
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_submits(&w, UNIT, PLAIN PREPARES, LAUNCHED);
+    for (size_t i = 0; i < 3; i++) {
+        assert_string_equal(placed_on(&w, UNIT), machines[i]);
+        if (i > 0)
+            lets_go(&w, machines[i - 1], UNIT);
+        has_no_room(&w, machines[i], UNIT);
+        advance(&w, 1000);
+    }
+    assert_string_equal(placed_on(&w, UNIT), "c");
+    assert_string_equal(outcome_of(&w, UNIT), "failed");
+    advance(&w, UINT64_C(11) * 60 * 1000);
+    assert_string_equal(placed_on(&w, UNIT), "a");
+    world_done(&w);
+}
+
+static void a_later_unit_does_not_move_its_running_peer(void **state)
+{
+    struct world w;
+
+    running_on_a(&w);
+    raise_level(&w);
+    user_submits(&w, UNIT, PLAIN PREPARES "MachineOf=x.service\n", LAUNCHED);
+    has_no_room(&w, "a", UNIT);
+    advance(&w, 5000);
+    assert_string_equal(placed_on(&w, "x.service"), "a");
+    world_done(&w);
+}
+
+static void finish_rollout(struct world *w)
+{
+    for (unsigned round = 0; round < 40; round++) {
+        for (char name[] = "a"; name[0] <= 'c'; name[0]++)
+            for (size_t i = machine_of(w, name)->count; i-- > 0;) {
+                const struct item *item = &machine_of(w, name)->items[i];
+                char unit[32];
+
+                snprintf(unit, sizeof unit, "%s", item->unit);
+                if (item->wanted == 0)
+                    lets_go(w, name, unit);
+            }
+        all_report(w, "active");
+        advance(w, 3000);
+    }
+    assert_int_equal(newest(w)->state, ROLLOUT_DONE);
+}
+
+static void start_first_keeps_the_spread(void **state)
+{
+    for (unsigned each = 1; each <= 2; each++)
+        for (unsigned parallel = 1; parallel <= 3 * each; parallel++) {
+            char text[200];
+            struct world w;
+
+            three_replicas(&w, FIRST);
+            user_scales(&w, WEB, 3 * each);
+            user_submits(&w, "x.service", ON_C, LAUNCHED);
+            user_submits(&w, "y.service", ON_C, LAUNCHED);
+            all_report(&w, "active");
+            snprintf(text, sizeof text, SECOND "UpdateOrder=start-first\nUpdateParallel=%u\n", parallel);
+            user_applies(&w, WEB, text);
+            finish_rollout(&w);
+            assert_int_equal(machine_of(&w, "a")->count, each);
+            assert_int_equal(machine_of(&w, "b")->count, each);
+            world_done(&w);
+        }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -210,6 +302,10 @@ int main(void)
         cmocka_unit_test(a_move_stops_the_old_copy_after_the_preparation),
         cmocka_unit_test(a_move_tries_each_machine_and_keeps_the_old_copy),
         cmocka_unit_test(units_that_move_together_wait_for_each_other),
+        cmocka_unit_test(a_group_leaves_a_machine_that_cannot_prepare_a_member),
+        cmocka_unit_test(a_unit_that_runs_nowhere_tries_each_machine_once),
+        cmocka_unit_test(a_later_unit_does_not_move_its_running_peer),
+        cmocka_unit_test(start_first_keeps_the_spread),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
