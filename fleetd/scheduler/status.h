@@ -65,3 +65,8 @@ static inline struct scheduler_status *scheduler_status_brief(const struct sched
 }
 void scheduler_status_free(struct scheduler_status *status);
 DEFINE_FREEP(struct scheduler_status, scheduler_status)
+
+/* Why UpdateOrder=start-first would stop the placed unit before it starts with the requirements 'after';
+ * NULL: it would not. The caller owns the text. */
+char *scheduler_in_place_reason(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                const struct requirements *after);

@@ -10,6 +10,8 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/credentials.h"
+#include "fleetd/scheduler/status.h"
 #include "units/name.h"
 
 struct trial {
@@ -50,13 +52,37 @@ static void add_item(struct trial *trial, const struct batch *batch, const struc
                                                         : 1);
 }
 
+/* The first instance stands for all. */
+static void warn_if_in_place(const struct batch *batch, struct item *item,
+                             const struct scheduler_trial *first)
+{
+    _cleanup_(freep) char *why = NULL;
+
+    if (first->requirements != NULL && first->requirements->update.start_first &&
+        first->unit->desired == UNIT_STATE_LAUNCHED && first->unit->target[0] != '\0' &&
+        !registry_in_handover(first->unit) &&
+        scheduler_revision_restarts(batch->scheduler, batch->registry, first->unit, item->text.text,
+                                    item->text.size))
+        why = scheduler_in_place_reason(batch->scheduler, first->unit, first->requirements);
+    if (why != NULL)
+        strlist_take(&item->warnings,
+                     xasprintf("%s stops first and is updated in place, because %s; UpdateOrder=start-first "
+                               "needs another machine for it, or DynamicPort=yes",
+                               first->unit->name, why));
+}
+
 int batch_check_places(const struct batch *batch, struct err *err)
 {
     _cleanup_(trial_done) struct trial trial = {0};
     _cleanup_(freep) char *why = NULL;
 
-    for (size_t i = 0; i < batch->count; i++)
+    for (size_t i = 0; i < batch->count; i++) {
+        const size_t first = trial.count;
+
         add_item(&trial, batch, &batch->items[i]);
+        if (trial.count > first)
+            warn_if_in_place(batch, &batch->items[i], &trial.changes[first]);
+    }
     for (size_t i = 0; i < batch->pruned.count; i++)
         add_instances(&trial, batch->registry, registry_unit(batch->registry, batch->pruned.items[i]), NULL,
                       0);

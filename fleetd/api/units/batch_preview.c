@@ -88,6 +88,44 @@ static enum impact impact_on(const struct batch *batch, const struct plan *plan,
     return status->serves && !scheduler_is_at_work(batch->scheduler, now) ? IMPACT_RESTART : IMPACT_NONE;
 }
 
+/* How many instances a rollout of the item has to update. Those of a global unit are its machines. */
+static size_t count_outdated(const struct batch *batch, const struct forecast *forecast,
+                             const struct item *item, size_t first, size_t end)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; item->requirements->global && i < forecast->facts.machine_count; i++)
+        count += !forecast->facts.machines[i].lost &&
+                 plan_global_fits(forecast->plan, item->name, forecast->facts.machines[i].id);
+    for (size_t i = first; i < end && !item->requirements->global; i++) {
+        const struct registry_unit *now = registry_unit(batch->registry, forecast->units[i].name);
+
+        count += now == NULL || !streq(now->content->hash, item->text.hash);
+    }
+    return count;
+}
+
+static bool pauses_after_canary(const struct batch *batch, const struct forecast *forecast,
+                                const struct item *item, size_t first, size_t end)
+{
+    const size_t canary = item->requirements->update.canary;
+    size_t outdated;
+
+    if (canary == 0 || batch->at_once || item->action != APPLY_CHANGE || !batch_rolls(batch, item) ||
+        registry_wanted_state(item->before) != UNIT_STATE_LAUNCHED)
+        return false;
+    outdated = count_outdated(batch, forecast, item, first, end);
+    return outdated > 0 && (item->requirements->global ? outdated : end - first) > canary;
+}
+
+static bool stays_paused(const struct item *item)
+{
+    const struct registry_revision *rollout =
+        item->apply && item->before != NULL ? registry_rollout(item->before) : NULL;
+
+    return rollout != NULL && rollout->state == ROLLOUT_PAUSED && rollout->paused_for_needs == 0;
+}
+
 /* The item's instances are the units of the forecast from 'first' to 'end'. */
 static void describe(const struct batch *batch, const struct forecast *forecast, const struct item *item,
                      size_t first, size_t end, json_t *json)
@@ -109,6 +147,7 @@ static void describe(const struct batch *batch, const struct forecast *forecast,
     http_json_set_count(json, "restarts", restarts);
     json_object_set_new(json, "runsAgain", json_boolean(runs));
     http_json_set_text(json, "unplaced", unplaced);
+    http_json_set_if_true(json, "pauses", pauses_after_canary(batch, forecast, item, first, end));
 }
 
 /* Returns where the instances of each item begin in the forecast, and where the last ones end. The caller
@@ -180,4 +219,6 @@ void batch_preview(const struct batch *batch, json_t *units)
     for (size_t i = 0; i < batch->count; i++)
         if (changes(&batch->items[i]))
             describe(batch, &forecast, &batch->items[i], bounds[i], bounds[i + 1], json_array_get(units, i));
+        else
+            http_json_set_if_true(json_array_get(units, i), "pauses", stays_paused(&batch->items[i]));
 }

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Plans with changes that are not stored yet, to refuse those that would stop a unit. */
+/* Plans with changes that are not stored yet, to find those that would stop a unit. */
 #include <config.h>
 
 #include "base/alloc.h"
 #include "constraints/recheck.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/status.h"
 
 /* The unit's facts in the trial; NULL: there is no such unit. */
 static const struct plan_unit *find_unit(const struct scheduler *scheduler, const struct decision *changed,
@@ -87,5 +88,48 @@ char *scheduler_try_changes(const struct scheduler *scheduler, const struct sche
             why = xasprintf("%s would be stopped, because %s", change->unit, change->reason);
     }
     scheduler_free_decision(decision);
+    return why;
+}
+
+/* NULL: the unit fits on another machine than its own. */
+static char *why_no_other(const struct scheduler *scheduler, const struct plan *trial,
+                          const struct registry_unit *unit)
+{
+    _cleanup_(plan_explanation_freep) struct plan_explanation *all = plan_explain(trial, unit->name);
+    const struct plan_verdict *example = NULL;
+
+    for (size_t i = 0; i < all->count; i++) {
+        if (streq(all->verdicts[i].machine, unit->target))
+            continue;
+        example = &all->verdicts[i];
+        if (example->text == NULL)
+            return NULL;
+    }
+    return example != NULL ? xasprintf("no other machine fits it (%s: %s)",
+                                       scheduler_hostname(scheduler, example->machine), example->text)
+                           : xstrdup("there is no other machine");
+}
+
+char *scheduler_in_place_reason(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                const struct requirements *after)
+{
+    struct decision *changed;
+    const char *follower;
+    struct plan *trial;
+    char *why;
+
+    if (after->service.dynamic && !placement_keeps_apart(&after->placement) &&
+        !requirements_glob_any(&after->conflicts, unit->name))
+        return NULL; /* Its machine starts a surge copy. */
+    follower = plan_follower(scheduler_plan(scheduler), unit->name, 0);
+    if (follower != NULL)
+        return xasprintf("%s is co-located with it (MachineOf=)", follower);
+    changed = NEW0(struct decision);
+    facts_add_unit(scheduler, unit, changed)->requirements = after;
+    trial = kept_plan_begin_trial(scheduler->planning.kept, &changed->facts);
+    why = why_no_other(scheduler, trial, unit);
+    kept_plan_end_trial(scheduler->planning.kept, trial);
+    plan_free(trial);
+    scheduler_free_decision(changed);
     return why;
 }

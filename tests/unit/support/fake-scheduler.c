@@ -254,6 +254,12 @@ char *scheduler_try_changes(const struct scheduler *scheduler, const struct sche
     return NULL;
 }
 
+char *scheduler_in_place_reason(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                const struct requirements *after)
+{
+    return NULL;
+}
+
 /* Every machine is available, and has 1G of memory. */
 const struct plan_facts *scheduler_facts(const struct scheduler *scheduler)
 {
