@@ -15,6 +15,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/rollout.h"
+#include "fleetctl/wait/wait.h"
 #include "units/credentials/uses.h"
 
 #define ALL_MACHINES "*"
@@ -91,9 +92,34 @@ static void print_outcome(const json_t *answer)
         print_line("Credential %s is unchanged (version %" JSON_INTEGER_FORMAT ")", name, version);
 }
 
+static int say_unreachable(const struct ctl *ctl, const json_t *unit)
+{
+    fflush(stdout);
+    JSON_FOREACH (machine, json_object_get(unit, "unreachable"))
+        if (json_is_string(machine))
+            print_error("Unit %s starts with the old value on %s, until fleetd responds there again",
+                        ctl_api_text(unit, "name"), json_string_value(machine));
+    return ctl->options.no_block ? CTL_EXIT_DONE : CTL_EXIT_UNKNOWN;
+}
+
+static int await_moves(struct ctl *ctl, const json_t *answer)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    JSON_FOREACH (name, json_object_get(answer, "moves"))
+        if (json_is_string(name))
+            strlist_add(&names, json_string_value(name));
+    for (size_t i = 0; i < names.count; i++)
+        print_line("Unit %s must leave its machine", names.items[i]);
+    fflush(stdout);
+    return names.count > 0 && !ctl->options.no_block ? wait_until_elsewhere(ctl, &names, NULL)
+                                                     : CTL_EXIT_DONE;
+}
+
 static int follow(struct ctl *ctl, const json_t *answer)
 {
     _cleanup_(json_decrefp) json_t *revisions = json_object();
+    int code = CTL_EXIT_DONE;
 
     print_outcome(answer);
     JSON_FOREACH (unit, json_object_get(answer, "units")) {
@@ -104,6 +130,8 @@ static int follow(struct ctl *ctl, const json_t *answer)
             print_line("Unit %s is being restarted (fleetctl list-rollouts shows the progress)", name);
         else if (revision != NULL)
             json_object_set(revisions, name, revision);
+        else if (json_object_get(unit, "unreachable") != NULL)
+            code = say_unreachable(ctl, unit);
         else if (ctl_api_flag(unit, "outdated"))
             print_line(
                 "Unit %s is outdated: it keeps the old value until it is restarted (fleetctl restart %s)",
@@ -111,9 +139,10 @@ static int follow(struct ctl *ctl, const json_t *answer)
         else if (ctl_api_flag(answer, "valueChanged"))
             print_line("Unit %s gets the value at its next start", name);
     }
-    fflush(stdout);
-    return json_object_size(revisions) > 0 ? rollout_wait(ctl, ROLLOUT_KIND_RESTART, revisions)
-                                           : CTL_EXIT_DONE;
+    code = rollout_worse_status(code, await_moves(ctl, answer));
+    if (code == CTL_EXIT_INTERRUPTED || json_object_size(revisions) == 0)
+        return code;
+    return rollout_worse_status(code, rollout_wait(ctl, ROLLOUT_KIND_RESTART, revisions));
 }
 
 /* An invalid name is neither printed nor sent: the user may have typed the secret instead. */

@@ -139,6 +139,11 @@ bool scheduler_lacks_value(const struct scheduler *scheduler, const struct regis
     const struct registry_machine *const *machines;
     size_t count;
 
+    for (const struct registry_copy *copy = registry_first_previous(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (scheduler_machine_state(scheduler, copy->machine_id) != MACHINE_LOST &&
+            lacks_value_on(scheduler, registry, copy->machine_id, unit, credential))
+            return true;
     if (!unit->requirements->global)
         return unit->target[0] != '\0' && lacks_value_on(scheduler, registry, unit->target, unit, credential);
     machines = registry_machines(registry, &count);

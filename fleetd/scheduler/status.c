@@ -379,6 +379,11 @@ static void status_settled(struct scheduler_status *status, const struct schedul
         set_outcome(status, OUTCOME_WAITING,
                     xasprintf("about to move from %s to %s", scheduler_hostname(scheduler, unit->target),
                               scheduler_hostname(scheduler, move->to)));
+    else if (registry_denied_credential(scheduler->registry, &unit->requirements->credentials, unit->target,
+                                        true) != NULL)
+        set_outcome(status, OUTCOME_WAITING,
+                    xasprintf("about to leave %s, which may not get its credentials",
+                              scheduler_hostname(scheduler, unit->target)));
     else if (old != NULL)
         set_outcome(
             status, OUTCOME_WAITING,

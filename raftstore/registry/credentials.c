@@ -79,14 +79,9 @@ const struct registry_credential *registry_denied_credential(const struct regist
     const struct registry_credential *denied = NULL;
 
     for (const struct registry_credential *scoped = registry->credentials.scoped; scoped != NULL;
-         scoped = scoped->scoped_next) {
-        const enum scope_state state = credential_uses_have(uses, scoped->name)
-                                           ? scope_state_of(&scoped->only_on, machine_id)
-                                           : SCOPE_INSIDE;
-
-        if (state != SCOPE_INSIDE && !(stays && state == SCOPE_LAPSED_IN_USE))
+         scoped = scoped->scoped_next)
+        if (credential_uses_have(uses, scoped->name) && !scope_admits(&scoped->only_on, machine_id, stays))
             denied = first_by_name(denied, scoped);
-    }
     return denied;
 }
 

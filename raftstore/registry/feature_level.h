@@ -53,6 +53,8 @@
 #define FEATURE_LEVEL_CONTAINERS 10u
 /* The registry records which machines have named the digest of an image. */
 #define FEATURE_LEVEL_RESOLUTIONS 11u
+/* A revision takes over the unfinished restart of a unit with credentials. */
+#define FEATURE_LEVEL_DUE_RESTARTS 11u
 /* The registry has the queue of rolling reboots. */
 #define FEATURE_LEVEL_REBOOTS 10u
 /* A failed run, too, gives a loaded sticky unit its home. */

@@ -140,6 +140,30 @@ const struct registry_revision *registry_revision_with(const struct registry *re
     return NULL;
 }
 
+/* Held back and kept copies have revisions of their own. */
+static bool may_lack_values(const struct registry_unit *instance, uint64_t restart)
+{
+    for (const struct registry_copy *copy = registry_first_copy(instance); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (copy->content != NULL && (copy->role != COPY_CURRENT || instance->restart < restart) &&
+            registry_requirements(instance, copy->content)->credentials.count > 0)
+            return true;
+    return false;
+}
+
+uint64_t registry_due_restart(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout = registry_rollout(unit);
+    const struct registry_unit *instance;
+
+    if (registry->level < FEATURE_LEVEL_DUE_RESTARTS || rollout == NULL || rollout->restart == 0)
+        return 0;
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++)
+        if (instance->desired == UNIT_STATE_LAUNCHED && may_lack_values(instance, rollout->restart))
+            return rollout->restart;
+    return 0;
+}
+
 bool registry_is_outdated(const struct registry_revision *revision, const struct registry_unit *instance)
 {
     return instance->content != revision->content ||

@@ -105,5 +105,9 @@ const struct registry_revision *registry_revision_with(const struct registry *re
                                                        const struct registry_unit *unit,
                                                        const struct registry_content *content);
 
+/* The 'restart' that the unit's next revision takes over, because instances may still lack the new value of a
+ * credential; 0: none. */
+uint64_t registry_due_restart(const struct registry *registry, const struct registry_unit *unit);
+
 /* Whether the rollout still has to update the instance. */
 bool registry_is_outdated(const struct registry_revision *revision, const struct registry_unit *instance);

@@ -167,6 +167,7 @@ static void go_back(struct registry *registry, const struct registry_unit *unit,
     back.scale = back.file_replicas != unit->replicas.file;
     back.replicas = registry_replicas_goal(unit);
     back.roll = true;
+    about.restart = registry_due_restart(registry, unit);
     registry_rollout_end(registry, (struct registry_unit *)unit, ROLLOUT_FAILED, change->reason);
     note_failed((struct registry_unit *)unit, change);
     registry_change_content(registry, &back, &about);

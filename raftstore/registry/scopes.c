@@ -110,3 +110,10 @@ enum scope_state scope_state_after(const struct registry *registry, const Fleet_
         return SCOPE_LAPSED_IN_USE;
     return SCOPE_LAPSED;
 }
+
+bool scope_admits(const struct strlist *scope, const char *machine_id, bool stays)
+{
+    const enum scope_state state = scope_state_of(scope, machine_id);
+
+    return state == SCOPE_INSIDE || (stays && state == SCOPE_LAPSED_IN_USE);
+}

@@ -41,3 +41,6 @@ bool scope_lapse(struct strlist *scope, const char *machine_id, enum scope_state
 
 /* What a registration does to the entries of its machine. SCOPE_INSIDE: nothing, because the key stays. */
 enum scope_state scope_state_after(const struct registry *registry, const Fleet__RegisterMachine *command);
+
+/* Whether a unit with the credential may be on the machine. 'stays': it is there already. */
+bool scope_admits(const struct strlist *scope, const char *machine_id, bool stays);

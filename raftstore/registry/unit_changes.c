@@ -233,6 +233,11 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
     revision.file_replicas = change->file_replicas;
     now.roll =
         revision.state == ROLLOUT_RUNNING && !revision.at_once && was_launched && !unit->requirements->global;
+    if (was_launched && is_new && !change->restart && is_launched_after(unit, change)) {
+        revision.restart = about->back ? about->restart : registry_due_restart(registry, unit);
+        /* No step will restart the instances. A global unit has its restart already. */
+        now.restart = revision.restart > 0 && !now.roll && !unit->requirements->global;
+    }
     if (unit != NULL && is_new)
         registry_revision_begin(registry, unit, &revision, change->was_healthy);
     change_any(registry, &now);

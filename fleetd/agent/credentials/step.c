@@ -116,6 +116,9 @@ static bool goes_on(const struct preparation *p)
     const Fleet__ShareUnit *share = p->assignment;
     const struct local_unit *unit = p->unit;
 
+    /* No rollout restarts a command, and a timer may start it again. */
+    if (p->requirements->job.ends && !p->requirements->job.remains && !share->job)
+        return false;
     if (!has_revision(p) || !assignment_launches(share) || !unit->record.launched ||
         unit->record.asked < share->restart)
         return false;

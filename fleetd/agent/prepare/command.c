@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The step for ExecPrepare=. The commands run once on each machine for each revision, in a helper. */
+/* The step for ExecPrepare=. The commands run once on each machine for each revision and each new value of
+ * its credentials, in a helper. */
 #include <config.h>
 
 #include "fleetd/agent/prepare/steps.h"
@@ -8,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/agent/credentials/grant.h"
 #include "fleetd/agent/prepare/helper_unit.h"
 #include "fleetd/agent/prepare/settings.h"
 #include "fleetd/agent/sandbox.h"
@@ -18,6 +20,7 @@ struct command_state {
     struct helper *helper; /* Of the present group; NULL: none runs. */
     size_t next;           /* The index of the first command of the next group. */
     bool is_confined;      /* The present group runs in a sandbox. */
+    uint64_t values;       /* The newest_value() with which the commands run. */
 };
 
 static bool applies(const struct preparation *p)
@@ -49,18 +52,50 @@ static enum prepare_result start_group(struct preparation *p, struct command_sta
     return prepare_wait(p, "running ExecPrepare=");
 }
 
-static enum prepare_result prepare(struct preparation *p, void **data)
+static void release(struct preparation *p, void *data)
+{
+    struct command_state *state = data;
+
+    if (state->helper != NULL)
+        helper_stop(p->agent, state->helper);
+    free(state);
+}
+
+static uint64_t newest_value(const struct strlist *tokens)
+{
+    _cleanup_(strlist_done) struct strlist granted = {0};
+
+    written_unit_select(tokens, GRANT_STEP ":", &granted);
+    return grant_newest(&granted);
+}
+
+/* A unit that is only loaded gets a new value at once, because systemd can start it at any time. */
+static bool have_run(const struct preparation *p, uint64_t values)
 {
     const struct local_unit *unit = agent_find(p->agent, p->name);
+
+    if (unit == NULL || unit->desired == AGENT_DESIRED_ABSENT)
+        return false;
+    if (!revision_has_hash(unit->written, p->assignment->hash))
+        return streq(unit->hash, p->assignment->hash);
+    return !assignment_launches(p->assignment) || p->is_carried_out ||
+           newest_value(&unit->written->tokens) == values;
+}
+
+static enum prepare_result prepare(struct preparation *p, void **data)
+{
+    const uint64_t values = newest_value(&p->tokens);
     struct command_state *state = *data;
 
+    if (state != NULL && state->values != values) {
+        release(p, state);
+        *data = state = NULL;
+    }
     if (state == NULL) {
-        if (unit != NULL &&
-            (revision_has_hash(unit->written, p->assignment->hash) ||
-             streq(unit->hash, p->assignment->hash)) &&
-            unit->desired != AGENT_DESIRED_ABSENT)
+        if (have_run(p, values))
             return PREPARE_DONE;
         *data = state = NEW0(struct command_state);
+        state->values = values;
     }
     if (state->helper != NULL && state->helper->state == HELPER_UP)
         helper_stop(p->agent, TAKE_PTR(state->helper));
@@ -72,15 +107,6 @@ static enum prepare_result prepare(struct preparation *p, void **data)
                                                : "",
                             state->helper->failure);
     return prepare_wait(p, "running ExecPrepare=");
-}
-
-static void release(struct preparation *p, void *data)
-{
-    struct command_state *state = data;
-
-    if (state->helper != NULL)
-        helper_stop(p->agent, state->helper);
-    free(state);
 }
 
 const struct prepare_step prepare_command_step = {

@@ -29,6 +29,14 @@ static bool has_revision(const struct preparation *p, const Fleet__ShareUnit *wa
     return p != NULL && streq(p->assignment->hash, wanted->hash);
 }
 
+/* Whether the assignment leaves a started unit the credentials that it has. A preparation ahead of a restart
+ * has the newest values, so neither stands for the other. */
+static bool keeps_values(const struct local_unit *unit, const Fleet__ShareUnit *wanted)
+{
+    return wanted->n_credentials > 0 && revision_has_hash(unit->written, wanted->hash) &&
+           unit->record.launched && unit->record.asked >= wanted->restart;
+}
+
 static void drop_ahead(struct preparation *p)
 {
     HASH_DEL(p->agent->prepare.ahead, p);
@@ -53,7 +61,8 @@ void prepare_ahead(struct agent *agent, const Fleet__ShareUnit *wanted)
 
     if (p != NULL && !has_revision(p, wanted))
         drop_ahead(TAKE_PTR(p));
-    if (p == NULL && unit != NULL && has_revision(unit->pending, wanted))
+    if (p == NULL && unit != NULL && has_revision(unit->pending, wanted) &&
+        !keeps_values(unit, unit->pending->assignment))
         p = unit->pending;
     if (p == NULL)
         p = preparation_new(agent, wanted);
@@ -194,7 +203,7 @@ static struct preparation *take_preparation(struct agent *agent, struct local_un
     }
     prepare_cancel(unit);
     ahead = find_ahead(agent, wanted->name);
-    p = has_revision(ahead, wanted) ? ahead : preparation_new(agent, wanted);
+    p = has_revision(ahead, wanted) && !keeps_values(unit, wanted) ? ahead : preparation_new(agent, wanted);
     if (p == NULL)
         return NULL;
     unit->pending = p;

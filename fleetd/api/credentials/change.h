@@ -22,6 +22,7 @@ struct credential_change {
     bool is_first;           /* The cluster has never had a credential. */
     struct strlist users;    /* As credential_add_users() lists them. */
     struct strlist restarts; /* Those of them that get a rollout. */
+    struct strlist moves;    /* The instances that the new scope takes off their machines. */
 };
 
 void credential_change_free(void *change);

@@ -9,7 +9,7 @@
 #include "fleetd/api/credentials/change.h"
 #include "fleetd/api/credentials/check.h"
 #include "fleetd/api/credentials/users.h"
-#include "fleetd/scheduler/placement/machine_facts.h"
+#include "fleetd/scheduler/placement/facts.h"
 #include "protocol/limits.h"
 
 int credential_change_check_access(const struct api_request *request, struct err *err)
@@ -100,86 +100,138 @@ static int make_scope(const struct api_request *request, const struct registry_c
     return r < 0 ? err_prefix(err, r, "cannot change the machines of credential %s", change->name) : 0;
 }
 
-/* The facts of the machines that may get a credential. */
-struct allowed_machines {
+/* The cluster with the new scope. */
+struct scope_trial {
     const struct registry *registry;
-    const char *name; /* Of the credential. */
+    const struct credential_change *change;
     struct plan_machine *machines;
-    struct plan_label *labels;
     struct plan_facts facts;
+    struct plan *plan;
 };
 
-static void allowed_machines_done(struct allowed_machines *allowed)
+static void scope_trial_done(struct scope_trial *trial)
 {
-    free(allowed->machines);
-    free(allowed->labels);
+    plan_free(trial->plan);
+    free(trial->machines);
 }
 
-/* The stored machines of the credential itself do not count any more. */
-static struct plan_denial other_denied_credential(const void *data, const struct requirements *requirements,
-                                                  const char *machine, bool stays)
+static struct plan_denial denied_in_trial(const void *data, const struct requirements *requirements,
+                                          const char *machine, bool stays)
 {
-    const struct allowed_machines *allowed = data;
+    const struct scope_trial *trial = data;
     _cleanup_(credential_list_done) struct credential_list needed = {0};
 
-    registry_credentials_for(allowed->registry, &requirements->credentials, &needed);
+    if (credential_uses_have(&requirements->credentials, trial->change->name) &&
+        !scope_admits(&trial->change->only_on, machine, stays))
+        return (struct plan_denial){.credential = trial->change->name};
+    registry_credentials_for(trial->registry, &requirements->credentials, &needed);
     for (size_t i = 0; i < needed.count; i++)
-        if (!streq(needed.items[i]->name, allowed->name) &&
-            !registry_credential_allows(needed.items[i], machine))
+        if (!streq(needed.items[i]->name, trial->change->name) &&
+            !scope_admits(&needed.items[i]->only_on, machine, stays))
             return (struct plan_denial){.credential = needed.items[i]->name};
     return (struct plan_denial){0};
 }
 
-static void find_allowed(const struct registry *registry, const struct credential_change *change,
-                         struct allowed_machines *ret)
+static void plan_scope(const struct scheduler *scheduler, struct scope_trial *trial)
 {
-    size_t count;
-
-    ret->registry = registry;
-    ret->name = change->name;
-    ret->facts.machines = ret->machines = machine_facts_new(registry, &ret->labels, &count);
-    for (size_t i = 0; i < count; i++) {
-        if (scope_state_of(&change->only_on, ret->machines[i].id) != SCOPE_INSIDE)
-            continue;
-        ret->machines[i].denied_credential = other_denied_credential;
-        ret->machines[i].credential_data = ret;
-        ret->machines[ret->facts.machine_count++] = ret->machines[i];
+    trial->facts = *scheduler_facts(scheduler);
+    trial->facts.machines = trial->machines =
+        xmemdup(trial->facts.machines, trial->facts.machine_count * sizeof *trial->machines);
+    for (size_t i = 0; i < trial->facts.machine_count; i++) {
+        trial->machines[i].denied_credential = denied_in_trial;
+        trial->machines[i].credential_data = trial;
     }
+    trial->plan = plan_new(&trial->facts);
 }
 
-/* Refuses a scope that takes the machine from an instance, and leaves it no other. */
-static int check_place(const struct credential_change *change, const struct allowed_machines *allowed,
-                       const struct registry_unit *instance, struct err *err)
-{
-    _cleanup_(freep) char *unmet = NULL;
+#define STOP_REMEDY "list a machine that fits it, or unload it first"
 
-    if (instance->target[0] == '\0' || scope_state_of(&change->only_on, instance->target) != SCOPE_OUTSIDE)
+/* Refuses a scope that takes the machine from a unit, or from one that is co-located with it, and leaves it
+ * no other. */
+static int check_moves(const struct scope_trial *trial, struct credential_change *change, struct err *err)
+{
+    for (size_t i = 0; i < trial->plan->change_count; i++) {
+        const struct plan_change *move = &trial->plan->changes[i];
+        const struct registry_unit *unit = registry_unit(trial->registry, move->unit);
+        const struct registry_machine *from = registry_machine(trial->registry, unit->target);
+
+        if (from == NULL || from->lost || scope_state_of(&change->only_on, from->id) != SCOPE_OUTSIDE ||
+            unit->desired == UNIT_STATE_INACTIVE || unit->requirements->placement.scheduler != NULL)
+            continue;
+        if (move->to == NULL)
+            return err_set(err, -EINVAL, "%s would be stopped, because %s; " STOP_REMEDY, move->unit,
+                           move->reason);
+        if (credential_is_used_by(unit, change->name) && !unit->requirements->job.run_once)
+            strlist_add(&change->moves, move->unit);
+    }
+    return 0;
+}
+
+static int check_global(const struct scheduler *scheduler, const struct scope_trial *trial,
+                        const struct registry_unit *unit, struct err *err)
+{
+    bool has_machine = false;
+
+    for (size_t i = 0; i < trial->facts.machine_count; i++) {
+        if (plan_global_wanted(trial->plan, unit->name, trial->machines[i].id, NULL))
+            return 0;
+        has_machine = has_machine || scheduler_machine_wants(scheduler, trial->machines[i].id, unit);
+    }
+    return has_machine
+               ? err_set(err, -EINVAL, "%s would be stopped on all its machines; " STOP_REMEDY, unit->name)
+               : 0;
+}
+
+static int check_scope(const struct api_request *request, struct credential_change *change, struct err *err)
+{
+    _cleanup_(scope_trial_done) struct scope_trial trial = {.registry = api_registry(request),
+                                                            .change = change};
+    int r;
+
+    if (!change->is_new_scope || change->only_on.count == 0 || change->users.count == 0)
         return 0;
-    unmet = plan_unmet_option(&allowed->facts, instance->requirements);
-    if (unmet == NULL)
-        return 0;
-    return err_set(err, -EINVAL, "%s would be stopped, because none of these machines has %s", instance->name,
-                   unmet);
+    plan_scope(api_scheduler(request), &trial);
+    r = check_moves(&trial, change, err);
+    for (size_t i = 0; i < change->users.count && r >= 0; i++) {
+        const struct registry_unit *unit = registry_unit(trial.registry, change->users.items[i]);
+
+        if (unit->requirements->global)
+            r = check_global(api_scheduler(request), &trial, unit, err);
+    }
+    return r;
+}
+
+/* With any other value, Podman pulls no image at all. The parser's error would quote the value. */
+static int check_auth_file(const struct credential_change *change, struct err *err)
+{
+    json_t *file = json_loadb((const char *)change->value, change->size, 0, NULL),
+           *auths = json_object_get(file, "auths"), *entry;
+    bool is_valid = json_is_object(file) && (auths == NULL || json_is_null(auths) || json_is_object(auths));
+    const char *name;
+
+    json_object_foreach (auths, name, entry)
+        is_valid = is_valid && json_is_object(entry);
+    json_decref(file);
+    return is_valid ? 0
+                    : err_set(err, -EINVAL,
+                              "the value is not a containers-auth.json(5) file, so every pull would fail; "
+                              "write one with \"podman login --authfile=FILE\", and use --file=FILE");
 }
 
 static int check_instances(const struct registry *registry, const struct credential_change *change,
-                           const struct allowed_machines *allowed, const struct registry_unit *unit,
-                           struct err *err)
+                           const struct registry_unit *unit, struct err *err)
 {
     const struct registry_unit *instance;
-    int r = 0;
 
-    for (size_t i = 0; r >= 0 && (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
         const size_t size =
             credential_check_size(registry, &instance->requirements->credentials, change->name, change->size);
 
         if (size > CREDENTIALS_UNIT_MAX)
             return err_set(err, -E2BIG, "the credentials of %s would have %zu bytes, systemd's limit is %u",
                            instance->name, size, CREDENTIALS_UNIT_MAX);
-        if (change->is_new_scope && credential_is_used_by(instance, change->name))
-            r = check_place(change, allowed, instance, err);
     }
-    return r;
+    return 0;
 }
 
 static int add_restart(const struct registry *registry, struct credential_change *change,
@@ -205,7 +257,6 @@ int credential_change_check(const struct api_request *request, struct credential
 {
     const struct registry *registry = api_registry(request);
     const struct registry_credential *old = registry_credential(registry, change->name);
-    _cleanup_(allowed_machines_done) struct allowed_machines allowed = {0};
     int r = registry_check_credential(registry, change->name, change->size, change->only_on.count, err);
 
     if (r >= 0)
@@ -214,12 +265,13 @@ int credential_change_check(const struct api_request *request, struct credential
         return r;
     change->is_first = !registry_has_credentials(registry);
     change->is_new_value = !registry_credential_has_value(old, change->value, change->size);
-    if (change->is_new_scope)
-        find_allowed(registry, change, &allowed);
+    r = check_scope(request, change, err);
+    if (r >= 0 && change->is_new_value && streq(change->name, QUADLET_REGISTRY_AUTH))
+        r = check_auth_file(change, err);
     for (size_t i = 0; i < change->users.count && r >= 0; i++) {
         const struct registry_unit *unit = registry_unit(registry, change->users.items[i]);
 
-        r = check_instances(registry, change, &allowed, unit, err);
+        r = check_instances(registry, change, unit, err);
         if (r >= 0)
             r = add_restart(registry, change, unit, err);
     }

@@ -27,6 +27,7 @@ void credential_change_free(void *data)
     strlist_done(&change->readmitted);
     strlist_done(&change->users);
     strlist_done(&change->restarts);
+    strlist_done(&change->moves);
     free(change);
 }
 

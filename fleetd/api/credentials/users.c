@@ -55,6 +55,46 @@ bool credential_is_outdated(const struct api_request *request, const struct regi
            scheduler_lacks_value(api_scheduler(request), api_registry(request), unit, credential);
 }
 
+/* 'credential' NULL: the machine lacks the value, whatever it has reported. */
+static void add_if_unreachable(const struct api_request *request,
+                               const struct registry_credential *credential, const struct registry_unit *unit,
+                               const struct registry_machine *machine, struct strlist *ret)
+{
+    const struct scheduler *scheduler = api_scheduler(request);
+
+    if (machine != NULL && !machine->lost &&
+        scheduler_machine_state(scheduler, machine->id) != MACHINE_READY &&
+        scheduler_machine_wants(scheduler, machine->id, unit) && !strlist_has(ret, machine->hostname) &&
+        (credential == NULL ||
+         report_lacks_value(scheduler_report(scheduler, machine->id, unit->name), credential)))
+        strlist_add(ret, machine->hostname);
+}
+
+static void add_unreachable(const struct api_request *request, const struct registry_credential *credential,
+                            const struct registry_unit *unit, struct strlist *ret)
+{
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
+
+    add_if_unreachable(request, credential, unit, registry_machine(api_registry(request), unit->target), ret);
+    for (size_t i = 0; i < count && unit->requirements->global; i++)
+        add_if_unreachable(request, credential, unit, machines[i], ret);
+}
+
+void credential_add_unreachable(const struct api_request *request,
+                                const struct registry_credential *credential,
+                                const struct registry_unit *unit, bool is_new_value, struct strlist *ret)
+{
+    const struct registry_unit *other;
+
+    for (size_t i = 0; (other = registry_rollout_instance(api_registry(request), unit, i)) != NULL; i++)
+        if (!credential_restarts(other) && !other->requirements->job.run_once)
+            add_unreachable(request, is_new_value ? NULL : credential, other, ret);
+    REGISTRY_FOREACH (other, api_registry(request), INDEX_WITH_INSTANCES, unit->name)
+        if (is_new_value) /* Machines do not report the values of templates. */
+            add_unreachable(request, NULL, other, ret);
+}
+
 static void add_warning(json_t *warnings, char *text)
 {
     json_array_append_new(warnings, http_json_text(text));
@@ -76,6 +116,8 @@ json_t *credential_warnings(const struct api_request *request, const char *unit,
                     xasprintf("it does not have credential %s: neither the cluster nor the host had "
                               "it (to add it: fleetctl set-credential)",
                               report->absent_credentials));
+    if (report_has_lost_value(api_registry(request), stored, report))
+        add_warning(warnings, xstrdup(LOST_VALUE_TEXT));
     registry_credentials_for(api_registry(request), &stored->requirements->credentials, &needed);
     for (size_t i = 0; i < needed.count && copy_is_up(report); i++) {
         const struct registry_credential *credential = needed.items[i];

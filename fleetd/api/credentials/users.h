@@ -19,6 +19,11 @@ bool credential_restarts(const struct registry_unit *unit);
 bool credential_is_outdated(const struct api_request *request, const struct registry_credential *credential,
                             const struct registry_unit *unit);
 
+/* Adds the names of the machines that cannot be sent the value, while their systemd may start the unit. */
+void credential_add_unreachable(const struct api_request *request,
+                                const struct registry_credential *credential,
+                                const struct registry_unit *unit, bool is_new_value, struct strlist *ret);
+
 /* What is wrong with the credentials of the unit's copy on a machine, as an array of texts. The caller owns
  * it. */
 json_t *credential_warnings(const struct api_request *request, const char *unit, const char *machine_id);

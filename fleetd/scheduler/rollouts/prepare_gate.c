@@ -50,9 +50,13 @@ static const struct host *find_host(const struct review *r, const struct rollout
     const struct registry_unit *unit = unit_of(r, instance);
     const bool global = unit->requirements->global;
     const struct host *host = host_find(r->scheduler->hosts, global ? instance->target : unit->target);
+    /* A restart begins with a new generation, which the machine may not have reported yet. */
+    const bool works = instance->state == INSTANCE_GOOD ||
+                       (instance->state == INSTANCE_STARTING && r->rollout->restart > 0 &&
+                        copy_serves(host_report(host, unit->name)));
 
-    if (!instance->outdated || instance->state != INSTANCE_GOOD || unit->desired == UNIT_STATE_INACTIVE ||
-        host == NULL || host->state != MACHINE_READY || !host_is_assigned(host, unit->name, 0))
+    if (!instance->outdated || !works || unit->desired == UNIT_STATE_INACTIVE || host == NULL ||
+        host->state != MACHINE_READY || !host_is_assigned(host, unit->name, 0))
         return NULL;
     if (global)
         return host;

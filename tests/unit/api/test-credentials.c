@@ -376,7 +376,8 @@ static void test_a_limit_stops_no_unit(void **state)
     apply(world, "web.service", USES("db") FLEET("MachineID", ID_A));
     place(world, "web.service", ID_A);
     set_as(world, PKI_ROLE_ADMIN, "db", "one", ONLY_ON(ID_B));
-    assert_error(world, 400, "web.service would be stopped, because none of these machines has MachineID=");
+    assert_error(world, 400, "web.service would be stopped, because its machine no longer fits");
+    assert_has(world, "(1 MachineID, 1 credential not allowed)");
     apply(world, "web.service", USES("db") FLEET("MachineID", ID_B));
     assert_has(world, "would be stopped, because no machine has both access to credential db");
 }
