@@ -56,6 +56,14 @@ static void lapse_awaited(struct registry *registry)
             registry_credentials_lapse(registry, machine->id, SCOPE_LAPSED_IN_USE);
 }
 
+/* A unit may have had a larger fencing token in the lost changes. A running process keeps its own. */
+static void renew_tokens(struct registry *registry)
+{
+    for (struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next)
+        if (unit->token != 0)
+            unit->token = registry->version;
+}
+
 void registry_renew(struct registry *registry, const struct registry_renewal *renewal)
 {
     struct registry_machine *own;
@@ -69,6 +77,7 @@ void registry_renew(struct registry *registry, const struct registry_renewal *re
         begin_machine(own, renewal->server_id);
     if (registry_is_secure(registry))
         lapse_awaited(registry);
+    renew_tokens(registry);
     registry->wall_ms = renewal->wall_ms;
     if (renewal->cluster_id != NULL)
         registry_note(registry, EVENT_CLUSTER_RESTORED, "", renewal->machine_id, "from a backup");

@@ -1481,6 +1481,7 @@ static void test_restored(void **state)
     assert_int_equal(registry_setting_number(registry, SETTING_VOTERS), 5);
     assert_null(registry_request(registry, "request-number-2"));
     assert_string_equal(registry_unit(registry, "b.service")->target, ID_B);
+    assert_int_equal(registry_unit(registry, "b.service")->token, registry_version(registry));
     assert_int_equal(registry_unit(registry, "b.service")->desired, UNIT_STATE_LOADED);
     assert_int_equal(registry_machine(registry, ID_A)->server_id, 4711);
     assert_false(registry_machine(registry, ID_A)->awaited);
