@@ -53,10 +53,12 @@ TESTS += tests/sim/test-sim
 endif
 tests_sim_test_sim_SOURCES = \
 	tests/sim/test-sim.c \
+	tests/sim/sim-backup.c \
 	tests/sim/sim-bus.c \
 	tests/sim/sim-calls.c \
 	tests/sim/sim-consensus.c tests/sim/sim-consensus.h \
 	tests/sim/sim-faults.c \
+	tests/sim/sim-files.c \
 	tests/sim/sim-helpers.c \
 	tests/sim/sim-file-store.c tests/sim/sim-file-store.h \
 	tests/sim/sim-history.c \
@@ -76,6 +78,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/sim-message.c \
 	tests/sim/sim-names.c \
 	tests/sim/sim-net.c \
+	tests/sim/sim-podman.c \
 	tests/sim/sim-ports.c \
 	tests/sim/sim-prober.c \
 	tests/sim/sim-rollouts.c tests/sim/sim-jobs.c \
@@ -110,7 +113,8 @@ tests_sim_test_sim_SOURCES = \
 	fleetd/api_service.c fleetd/cluster.c fleetd/daemon.c fleetd/metrics_source.c fleetd/monitoring.c \
 	fleetd/reload.c fleetd/status.c
 tests_sim_test_sim_LDFLAGS = \
-	-Wl,--wrap=credential_change_check_access \
+	-Wl,--wrap=credential_change_check_access -Wl,--wrap=registry_credentials_drop_values -Wl,--wrap=stat \
+	-Wl,--wrap=private_ports_advance -Wl,--wrap=private_ports_check -Wl,--wrap=private_ports_fill_health \
 	-Wl,--wrap=file_store_new -Wl,--wrap=file_store_connect -Wl,--wrap=file_store_stop -Wl,--wrap=file_store_free \
 	-Wl,--wrap=file_store_turn -Wl,--wrap=file_store_tick -Wl,--wrap=file_store_lead -Wl,--wrap=file_store_yield \
 	-Wl,--wrap=file_store_client_gone -Wl,--wrap=directory_list -Wl,--wrap=fsync \

@@ -7,7 +7,7 @@
 
 #define ELECTION_MS 1000u
 
-enum entry_kind { ENTRY_COMMAND, ENTRY_BARRIER, ENTRY_SERVER };
+enum entry_kind { ENTRY_COMMAND, ENTRY_BARRIER, ENTRY_SERVER, ENTRY_SNAPSHOT };
 
 struct entry {
     enum entry_kind kind;

@@ -117,6 +117,9 @@ static void on_job_done(void *data, bool lost)
     if (lost || helper->job_id != job->id)
         return;
     helper->job_id = 0;
+    if (!helper->stops && !helper->is_up && helper->text != NULL &&
+        str_has_prefix(helper->name, HELPER_PREPARE "podman-"))
+        sim_podman_run(helper->systemd->host, helper->text);
     helper->is_up =
         !helper->stops && helper->text != NULL && !sim_text_fails_on(helper->systemd->host, helper->text);
     sim_note(helper->systemd->host, "    %s %s", helper->name,

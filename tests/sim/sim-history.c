@@ -84,6 +84,11 @@ bool sim_is_job(const char *unit)
     return sim_history_of(unit)->is_job;
 }
 
+struct history *sim_first_history(void)
+{
+    return histories;
+}
+
 struct history *sim_history_of(const char *unit)
 {
     struct history *history;

@@ -26,7 +26,6 @@
 #include "fleetd/machine/identity.h"
 #include "fleetd/machine/interfaces.h"
 #include "fleetd/machine/last_ip.h"
-#include "fleetd/machine/podman_version.h"
 #include "fleetd/startup_timeout.h"
 #include "fleetd/worker/shutdown/logind.h"
 #include "tests/sim/sim-liar.h"
@@ -514,11 +513,6 @@ bool interfaces_changed(int watch)
     return false;
 }
 
-bool podman_version_refresh(struct podman_version *version)
-{
-    return false;
-}
-
 void identity_done(struct identity *identity)
 {
     free(identity->hostname);
@@ -689,6 +683,9 @@ int __wrap_agent_new(uv_loop_t *loop, const struct agent_config *config,
 
     own.own_address = NULL;     /* Probes would reach the real host. */
     own.ports_directory = NULL; /* It is that of the real host. */
+    /* The agent lists these two on the real host, which must not have them. */
+    own.podman_directory = "/run/fleet-simulated/podman";
+    own.podman_owned_directory = "/var/lib/fleet-simulated/podman";
     r = __real_agent_new(loop, &own, callbacks, data, ret, err);
     host->agent = r < 0 ? NULL : *ret;
     return r;

@@ -126,7 +126,7 @@ static bool has_open_machine(const struct registry_unit *unit)
 
     for (size_t i = 0; i < count; i++)
         if (machine_availability_in_effect(machines[i]) == MACHINE_ACTIVE &&
-            (home == NULL || streq(home->machine_id, machines[i]->id)) &&
+            (home == NULL || (streq(home->machine_id, machines[i]->id) && home->rival_id[0] == '\0')) &&
             registry_denied_credential(laws.truth, &unit->requirements->credentials, machines[i]->id,
                                        false) == NULL)
             return true;

@@ -200,7 +200,7 @@ static uint64_t digest_of(struct registry *registry)
 
 void sim_law_applied(const struct sim_host *host, struct registry *registry)
 {
-    uint64_t version = registry_version(registry), digest = digest_of(registry);
+    uint64_t version = registry_version(registry) - laws.restored_version, digest = digest_of(registry);
 
     if (version >= digest_capacity) {
         size_t old = digest_capacity;
@@ -453,6 +453,23 @@ static void note_version(const char *name)
         version->mark = mark != NULL ? strtoull(mark + strlen("MARK="), NULL, 10) : 0;
     }
     check_mark(history);
+}
+
+/* Jobs that have finished since the backup run again. A host that has not joined yet is like a lost one: it
+ * keeps the units that it got after the backup (docs/guide/recovery.md). */
+void sim_law_restored(struct registry *registry)
+{
+    registry_free(laws.truth);
+    laws.truth = registry;
+    laws.restored_version = registry_version(registry);
+    memset(digests, 0, digest_capacity * sizeof *digests);
+    for (struct history *history = sim_first_history(); history != NULL; history = history->hh.next) {
+        history->done_launch = history->success_launch = history->begun_launch = 0;
+        note_version(history->unit);
+    }
+    for (unsigned i = 0; i < sim.host_count; i++)
+        laws.hosts[i].lost_ms = sim.now_ms;
+    sim_note_places();
 }
 
 void sim_law_committed(const uint8_t *bytes, size_t size, uint64_t term)

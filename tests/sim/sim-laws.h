@@ -24,6 +24,7 @@ struct laws {
     struct registry *truth; /* All committed commands. */
     struct host_facts hosts[SIM_HOSTS_MAX];
     uint64_t metadata_version; /* The last change of metadata. */
+    uint64_t restored_version; /* The first one after a restore; 0: there was none. */
     bool has_failure_limit;    /* The cluster has had a default for FailureLimitBurst=. */
     bool may_rebalance;        /* A user has asked for moves that balance the load, or has allowed them. */
 };
@@ -83,6 +84,7 @@ struct assigned {
 
 void sim_history_begin(void);
 void sim_history_end(void);
+struct history *sim_first_history(void);
 struct history *sim_history_of(const char *unit); /* Added if it is missing. */
 /* The index of the unit's state at 'version'; -1: the unit did not exist. */
 ssize_t sim_history_index(const struct history *history, uint64_t version);

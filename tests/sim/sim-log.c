@@ -156,6 +156,11 @@ const struct registry_result *sim_apply_next(struct store *store)
     const struct registry_result *result = NULL;
 
     sim.unseen = false;
+    if (entry->kind == ENTRY_SNAPSHOT) {
+        if (registry_restore(store->registry, entry->bytes, entry->size, NULL) < 0)
+            sim_fail("the snapshot of a restored cluster cannot be read");
+        store->callbacks.on_change(store->data);
+    }
     if (entry->kind == ENTRY_COMMAND) {
         result = registry_apply(store->registry, entry->bytes, entry->size);
         sim_law_applied(store->host, store->registry);

@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Simulates fleetd/agent/ports/port_probe.h and listener.h. A process listens on the ports of its unit file.
- * Other programs have every seventh port. */
+ * Other programs have every seventh port. There is no packet filter, so private ports count as closed at
+ * once. */
 #include <config.h>
 
+#include <stdlib.h>
+
+#include "fleetd/agent/health/inspection.h"
 #include "fleetd/agent/ports/listener.h"
 #include "fleetd/agent/ports/port_map.h"
 #include "fleetd/agent/ports/port_probe.h"
+#include "fleetd/agent/ports/private_ports.h"
 #include "tests/sim/sim-systemd.h"
 
 enum listener port_listener(unsigned port, const char *service)
@@ -25,3 +30,34 @@ bool port_is_free(unsigned port)
 void port_check_range(unsigned first, unsigned last)
 {
 }
+
+/* A simulated agent has no address of its own, so it probes nothing. */
+void inspection_init(struct inspection *inspection, const char *unit, struct revision *written)
+{
+    abort();
+}
+
+void inspection_run(struct inspection_round *round)
+{
+    abort();
+}
+
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker's --wrap chooses these names. */
+uint64_t __wrap_private_ports_advance(struct agent *agent);
+int __wrap_private_ports_check(const struct agent *agent, const char **ret_error);
+void __wrap_private_ports_fill_health(const struct agent *agent, Fleet__HostHealth *health);
+
+uint64_t __wrap_private_ports_advance(struct agent *agent)
+{
+    return UINT64_MAX;
+}
+
+int __wrap_private_ports_check(const struct agent *agent, const char **ret_error)
+{
+    return 1;
+}
+
+void __wrap_private_ports_fill_health(const struct agent *agent, Fleet__HostHealth *health)
+{
+}
+/* NOLINTEND(bugprone-reserved-identifier) */

@@ -209,10 +209,11 @@ void sim_check_rollout(const Fleet__RolloutChange *change)
     for (size_t i = 0;
          !unit->requirements->global && (instance = registry_rollout_instance(laws.truth, unit, i)) != NULL;
          i++)
-        trying += sim_history_of(instance->name)->rolled > rollout->since &&
-                  instance->desired == UNIT_STATE_LAUNCHED && !is_named(change, instance->name) &&
-                  (instance->target[0] != '\0' || (!rollout->resumed && !rollout->back)) &&
-                  !has_shown_itself(instance->name);
+        trying +=
+            sim_history_of(instance->name)->rolled > rollout->since &&
+            instance->desired == UNIT_STATE_LAUNCHED && !is_named(change, instance->name) &&
+            (instance->target[0] != '\0' || (!rollout->resumed && !rollout->back && rollout->restart == 0)) &&
+            !has_shown_itself(instance->name);
     if (trying > budget_of(unit) && policy->on_failure != UPDATE_ON_FAILURE_CONTINUE)
         sim_fail("law 12: %zu instances of %s are updated at a time, not %zu", trying, unit->name,
                  budget_of(unit));

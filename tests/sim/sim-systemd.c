@@ -74,6 +74,8 @@ void sim_systemd_off(struct sim_host *host)
     LL_FOREACH_SAFE (systemd->units, unit, next) {
         free(unit->name);
         free(unit->text);
+        free(unit->loaded_text);
+        strlist_done(&unit->credentials);
         free(unit);
     }
     sim_helpers_off(systemd);
@@ -183,6 +185,8 @@ static struct agent_ports ports_of(const char *text)
 void sim_unit_load(struct sim_unit *unit)
 {
     memcpy(unit->loaded_hash, unit->hash, sizeof unit->loaded_hash);
+    free(unit->loaded_text);
+    unit->loaded_text = xstrdup(unit->text);
     unit->loaded_ports = ports_of(unit->text);
     unit->loaded_stamp = unit->stamp;
     unit->loaded_dropin = unit->dropin;
@@ -259,10 +263,10 @@ static void on_oneshot_done(void *data, bool lost)
 
 bool sim_text_fails_on(const struct sim_host *host, const char *text)
 {
-    const char *word = strstr(text, "ExecStart=" SIM_FALSE);
+    const char *word = strstr(text, "ExecStart=" SIM_FALSE) ?: strstr(text, "\nExec=" SIM_FALSE);
 
     if (word != NULL)
-        word += strlen("ExecStart=");
+        word = strchr(word, '/');
     return word != NULL && (word[strlen(SIM_FALSE)] != '-' ||
                             host->index % 3 == (unsigned)atoi(word + strlen(SIM_FALSE) + 1));
 }
@@ -331,6 +335,8 @@ static void activate(struct systemd *systemd, struct sim_unit *unit, uint64_t ms
     unit->under_lease = sim_unit_is_bound(unit);
     unit->starts_leased = unit->text != NULL && strstr(unit->text, SIM_STOPS) != NULL;
     unit->starting_ports = unit->loaded_ports;
+    strlist_done(&unit->credentials);
+    sim_read_credentials(systemd->host, unit->loaded_text ?: "", &unit->credentials);
     memcpy(unit->starting_hash, unit->loaded_hash, sizeof unit->starting_hash);
     if (unit->state == SIM_ACTIVATING && sim_is_job(unit->name)) /* Only the InvocationID is new. */
         sim_systemd_signal(systemd, unit->name, unit->state, unit->run);

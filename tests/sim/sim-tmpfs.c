@@ -13,8 +13,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/agent/credentials/credstore.h"
-#include "fleetd/agent/credentials/values.h"
 #include "fleetd/agent/files/host_dropins.h"
 #include "fleetd/agent/files/host_unit.h"
 #include "fleetd/agent/files/log_limit.h"
@@ -77,6 +75,7 @@ void sim_tmpfs_off(struct sim_host *host)
     free_records(&host->tmpfs->records);
     free_records(&host->tmpfs->pending);
     free(TAKE_PTR(host->tmpfs));
+    sim_files_remove(host, "/run/");
 }
 
 /* ---- unit files ---- */
@@ -453,26 +452,4 @@ void stand_in_dismiss(void)
 bool sim_stands_in(const struct sim_host *host)
 {
     return !host->running && host->tmpfs != NULL && host->tmpfs->noted;
-}
-
-/* ---- credentials: the simulated systemd does not read them ---- */
-
-int credential_file_write(const char *directory, const char *key, const void *value, size_t size,
-                          struct err *err)
-{
-    return 0;
-}
-
-bool credential_file_exists(const char *directory, const char *key)
-{
-    return true;
-}
-
-void credential_files_collect(const char *directory, const struct strlist *keys)
-{
-}
-
-bool credstore_may_have(const char *name_or_pattern)
-{
-    return false;
 }

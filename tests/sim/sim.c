@@ -621,6 +621,7 @@ void sim_end(void)
         sim_runs_free(&sim.hosts[i]);
         sim_stamps_free(&sim.hosts[i]);
         strlist_done(&sim.hosts[i].trees);
+        sim_files_remove(&sim.hosts[i], "/");
         sim_uv_done(&sim.hosts[i]);
     }
     while (next_event(UINT64_MAX, &item))

@@ -9,6 +9,8 @@
  *      sim-systemd.c    systemd, behind sd-bus; with sim-calls.c, sim-bus.c, sim-message.c and sim-timers.c
  *      sim-keeper.c     the service that keeps the host's lease
  *      sim-tmpfs.c      the files in /run: unit files, drop-ins, the agent's records, the lease
+ *      sim-files.c      the values of credentials, state directories, and the files for Podman
+ *      sim-podman.c     Podman and its generator
  *      sim-host.c       HTTP clients, identity, membership file, clocks, randomness, sd_notify()
  *
  * sim.c has the clock and starts and stops hosts, sim-menu.c and swarm/ choose the faults and requests of a
@@ -26,6 +28,7 @@
 
 #include <uv.h>
 
+#include "base/name_map.h"
 #include "base/str.h"
 #include "fleetd/agent/agent.h"
 #include "fleetd/agent/files/dropin.h"
@@ -116,6 +119,7 @@ struct sim_host {
     struct sim_run *runs;     /* The notes of ended runs. */
     struct sim_stamp *stamps; /* The stamp files of timers. */
     struct strlist trees;     /* The manifests whose files it has. */
+    struct name_map files;    /* sim-files.c */
 };
 
 struct sim {
@@ -124,7 +128,7 @@ struct sim {
     struct sim_host hosts[SIM_HOSTS_MAX];
     struct sim_host *current;            /* The host whose event is being handled; NULL: it is nobody's. */
     const struct sim_observer *observer; /* NULL: there is none. */
-    bool members_leave;
+    bool members_leave, has_podman;
     bool calm;    /* The faults are over. */
     bool sparing; /* A long run: ticks and heartbeats of consensus that change nothing make no events. */
     bool unseen;  /* fleetd does not notice the event that is being handled: its loop need not turn. */
@@ -253,7 +257,9 @@ enum sim_state { SIM_INACTIVE, SIM_ACTIVATING, SIM_ACTIVE, SIM_DEACTIVATING, SIM
 
 struct sim_unit {
     char *name;
-    char *text; /* Its file; NULL: there is none. */
+    char *text;                 /* Its file; NULL: there is none. */
+    char *loaded_text;          /* The file when systemd last read it. */
+    struct strlist credentials; /* The values that its last process has got. */
     char hash[UNIT_HASH_SIZE];
     char loaded_hash[UNIT_HASH_SIZE]; /* Of the text that systemd has read; "": none. */
     char starting_hash[UNIT_HASH_SIZE], running_hash[UNIT_HASH_SIZE];
@@ -298,6 +304,7 @@ struct sim_unit {
 #define SIM_STOPS "OnDisconnect=stop"
 #define SIM_FALSE "/bin/false"
 #define SIM_SLOW  "/bin/slow"
+#define SIM_IMAGE "registry.example/work:1"
 #define SIM_WORK  "WORK=" /* A oneshot with this in its text runs for so many milliseconds. */
 /* Whether the text is that of a placeholder (fleetd/agent/jobs/placeholder.h). systemd skips each start. */
 bool sim_is_placeholder(const char *text);
@@ -340,6 +347,32 @@ void sim_stamps_free(struct sim_host *host);
 /* ---- sim-trees.c ---- */
 
 void sim_law_has_files(const struct sim_host *host, const struct sim_unit *unit); /* Of its process. */
+
+/* ---- sim-files.c ---- */
+
+/* Each volume, secret and state directory is a file in one of these. A secret has the path of its value. */
+#define SIM_VOLUMES     "/podman/volumes"
+#define SIM_SECRETS     "/podman/secrets"
+#define SIM_DIRECTORIES "/var/lib"
+
+/* 'directory' "": 'name' is the whole path. The text of a missing file is NULL. */
+const char *sim_file(const struct sim_host *host, const char *directory, const char *name);
+void sim_file_write(struct sim_host *host, const char *directory, const char *name, const char *text);
+void sim_files_list(const struct sim_host *host, const char *directory, struct strlist *ret);
+void sim_files_remove(struct sim_host *host, const char *prefix);
+/* Appends the values that a start of this written unit gets. */
+void sim_read_credentials(const struct sim_host *host, const char *text, struct strlist *ret);
+
+/* ---- sim-podman.c ---- */
+
+/* Runs the commands in the unit file of a task, and writes their output. */
+void sim_podman_run(struct sim_host *host, const char *text);
+
+/* ---- sim-backup.c ---- */
+
+void sim_backup_make(struct strbuf *ret);
+/* Ends every fleetd, and moves its data away. 'host' gets the backup. The caller starts the daemons. */
+void sim_backup_restore(struct sim_host *host, const struct strbuf *backup);
 
 /* ---- sim-keeper.c ---- */
 
@@ -401,6 +434,7 @@ void sim_law_proposed(const struct sim_host *leader, const struct registry *regi
                       const Fleet__Command *command);
 void sim_law_committed(const uint8_t *bytes, size_t size, uint64_t term);
 void sim_law_applied(const struct sim_host *host, struct registry *registry); /* 'host' NULL: to the truth. */
+void sim_law_restored(struct registry *registry);                             /* It becomes the truth. */
 /* fleetd asks systemd to start the unit. */
 void sim_law_starting(struct sim_host *host, struct sim_unit *unit);
 void sim_law_stopping(struct sim_host *host, struct sim_unit *unit, bool restart);
