@@ -73,8 +73,8 @@ static void check_name(const struct apply_file *file, json_t *owners)
     const char *owner = json_string_value(json_object_get(owners, name));
 
     if (owner != NULL)
-        print_warning("%s: it has the same ContainerName= as %s, so on one machine each removes the "
-                      "other's container: choose another name, or remove the line",
+        print_warning("%s: it has the same ContainerName= as %s, so on one machine only one of them can run: "
+                      "choose another name, or remove the line",
                       file->local->path, owner);
     else if (name[0] != '\0')
         json_object_set_new_nocheck(owners, name, json_string_nocheck(local_file_name(file->local->path)));

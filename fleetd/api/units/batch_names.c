@@ -151,11 +151,10 @@ void batch_find_container_clashes(struct batch *batch)
         index = json_object_get(names, name);
         if (index == NULL || !stays(batch, unit))
             continue;
-        strlist_take(
-            &batch->items[json_integer_value(index)].warnings,
-            xasprintf("it has the same ContainerName= as %s, so on one machine each removes the other's "
-                      "container: choose another name, or remove the line",
-                      unit->name));
+        strlist_take(&batch->items[json_integer_value(index)].warnings,
+                     xasprintf("it has the same ContainerName= as %s, so on one machine only one of them can "
+                               "run: choose another name, or remove the line",
+                               unit->name));
         json_object_del(names, name);
     }
 }
