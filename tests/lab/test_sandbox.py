@@ -43,7 +43,7 @@ KINDS = {
     # test_containers.py runs these. The placeholder of a job has a command, too, but a condition that is never met.
     "a task of Podman": Kind("root", tuple(f"fleetd/agent/containers/{name}.c" for name in ("commands", "generator", "task"))),
 }
-NO_PROCESS_OF_A_UNIT = ("fleetd/agent/jobs/placeholder.c", "fleetd/agent/health/probe.c", "fleetd/agent/health/checker.c",
+NO_PROCESS_OF_A_UNIT = ("fleetd/agent/jobs/placeholder.c", "fleetd/agent/health/probe.c", *("fleetd/agent/health/checker.c",) * 2,
                         "fleetd/machine/podman_version.c")
 STARTS = re.compile(r'_add\w*\([^;]*"Service",\s+"Exec(Start|Stop|Reload|Condition)'
                     r'|("|\\n)Exec(Start|Stop|Reload|Condition)\w*=[^ "]|"StartTransientUnit"'

@@ -14,10 +14,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
+#include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
@@ -34,10 +37,11 @@
 #define ERROR   "<3>"
 #define WARNING "<4>"
 
-#define FIRST_PAUSE_MS 10u
-#define READY_PAUSE_MS 500u  /* The longest pause between checks during the start. */
-#define QUIET_START_MS 2000u /* Until then, failed checks of a starting service are not worth a line. */
-#define PROC_TEXT_MAX  1024
+#define FIRST_PAUSE_MS  10u
+#define READY_PAUSE_MS  500u  /* The longest pause between checks during the start. */
+#define QUIET_START_MS  2000u /* Until then, failed checks of a starting service are not worth a line. */
+#define STOP_SIGNALS_MS 2000u /* The longest time between the two signals of a stop. */
+#define PROC_TEXT_MAX   1024
 
 struct checker {
     char *url; /* With its variables replaced; NULL: none. */
@@ -135,8 +139,15 @@ static char *check(const struct checker *c)
 static bool main_ends_within(const struct checker *c, uint64_t ms)
 {
     struct pollfd item = {.fd = c->main_fd, .events = POLLIN};
+    uint64_t now = now_ms();
+    const uint64_t end = now + ms;
+    int r;
 
-    return poll(&item, 1, (int)ms) > 0 || (c->main_pid > 0 && kill(c->main_pid, 0) < 0 && errno == ESRCH);
+    do {
+        r = poll(&item, 1, (int)(end - now));
+        now = now_ms();
+    } while (r < 0 && errno == EINTR && now < end);
+    return r > 0 || (c->main_pid > 0 && kill(c->main_pid, 0) < 0 && errno == ESRCH);
 }
 
 /* TimeoutStartSec= limits the wait. systemd waits for this program even if the main process has ended. */
@@ -180,7 +191,11 @@ static void fail_unit(const struct checker *c, const char *reason)
 /* Pauses vary by a tenth, and the first one by a half, so that replicas do not fail at the same moment. */
 static uint64_t vary(uint64_t ms, unsigned divisor)
 {
-    return ms - ms / divisor + arc4random_uniform((uint32_t)(2 * (ms / divisor) + 1));
+    uint64_t chance;
+
+    if (getrandom(&chance, sizeof chance, GRND_NONBLOCK) < 0)
+        return ms;
+    return ms - ms / divisor + chance % (2 * (ms / divisor) + 1);
 }
 
 static void watch_liveness(struct checker *c)
@@ -214,6 +229,49 @@ static void watch_liveness(struct checker *c)
     }
 }
 
+/* ---- staying alive ---- */
+
+/* "systemctl kill" and many reload commands signal all processes of the unit, with any signal. Only a stop
+ * sends SIGCONT, too (systemd.kill(5)). The two may arrive in either order. */
+static void on_signal(int number, siginfo_t *info, void *context)
+{
+    static uint64_t until_ms[2];
+    const bool is_continue = number == SIGCONT;
+
+    if (info->si_code > 0) /* The kernel reports a fault. */
+        _exit(EXIT_FAILURE);
+    if (now_ms() < until_ms[!is_continue])
+        _exit(EXIT_SUCCESS);
+    until_ms[is_continue] = now_ms() + STOP_SIGNALS_MS;
+}
+
+static void catch_signals(void)
+{
+    struct sigaction action = {.sa_sigaction = on_signal, .sa_flags = SA_SIGINFO | SA_RESTART};
+
+    sigfillset(&action.sa_mask);
+    for (int number = 1; number <= SIGRTMAX; number++)
+        if (number == SIGHUP || number == SIGUSR1 || number == SIGUSR2 || number == SIGPIPE)
+            signal(number, SIG_IGN); /* The check's command inherits this. */
+        else if (number != SIGCHLD)
+            sigaction(number, &action, NULL);
+}
+
+/* Returns in a child, and in a new one whenever that is killed. If it cannot fork, it returns itself. */
+static void guard(void)
+{
+    int status;
+
+    prctl(PR_SET_NAME, "fleet-guard");
+    while (fork() > 0) {
+        if (wait(&status) < 0 || status == 0)
+            exit(EXIT_SUCCESS);
+        sleep(1);
+        say(WARNING "The health checker was killed, and starts again");
+    }
+    prctl(PR_SET_NAME, HEALTH_PROCESS);
+}
+
 /* ---- --stop ---- */
 
 static bool read_proc(const char *pid, const char *name, char ret[static PROC_TEXT_MAX])
@@ -241,8 +299,8 @@ static int stop_checker(void)
         const pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
 
         if (pid > 1 && pid != getpid() && is_like_self(entry->d_name, "comm") &&
-            is_like_self(entry->d_name, "cgroup"))
-            kill(pid, SIGKILL);
+            is_like_self(entry->d_name, "cgroup") && kill(pid, SIGTERM) == 0)
+            kill(pid, SIGCONT);
     }
     return EXIT_SUCCESS;
 }
@@ -305,15 +363,13 @@ int main(int argc, char **argv)
         say("The service exited before its health check passed");
         return EXIT_FAILURE;
     }
+    catch_signals();
     pid = fork();
     if (pid < 0)
         say(ERROR "Cannot run the health check in the background: %s", strerror(errno));
     if (pid != 0)
         return pid < 0 ? EXIT_FAILURE : EXIT_SUCCESS;
-    /* "systemctl kill" and many reload commands signal all processes of the unit. */
-    signal(SIGHUP, SIG_IGN);
-    signal(SIGUSR1, SIG_IGN);
-    signal(SIGUSR2, SIG_IGN);
+    guard();
     watch_liveness(&c);
     return EXIT_SUCCESS;
 }
