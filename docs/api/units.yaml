@@ -87,6 +87,8 @@ paths:
         - $ref: onlyMachine
         - {name: lost, in: query, schema: {type: string, enum: ["yes"]},
            description: "Also list the units that wait for a lost machine, with the sub-state `machine-lost`."}
+        - {name: warnings, in: query, schema: {type: string, enum: ["yes"]},
+           description: "Only states with `warning` or `probe`. A template in `unitName` then stands for its instances."}
         - $ref: label
         - name: fields
           in: query
@@ -228,6 +230,8 @@ components:
           description: >-
             Why the machine has the unit. held-back is a global unit that its rollout has not reached there. being-replaced runs
             until the current copy is healthy.
+        probe: {type: string, enum: [pending], description: "The machine does not know yet whether the active unit serves."}
+        warning: {type: string, description: "For people. For example, an announced port leads nowhere."}
         restarts: {$ref: Count, description: "How often systemd has restarted the unit (Restart=)."}
         restartedSecondsAgo: {$ref: Count}
         labels: {$ref: Labels}

@@ -14,6 +14,7 @@
 #include "fleetctl/wait/remaining.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/rollout.h"
+#include "fleetctl/wait/unit_warnings.h"
 #include "fleetctl/wait/wait.h"
 #include "units/name.h"
 #include "units/requirements.h"
@@ -374,6 +375,8 @@ int verb_apply(struct ctl *ctl, const struct strlist *args)
         print_command(ctl, args, request.change.version);
     } else if (is_accepted) {
         code = follow(ctl, &request.files, request.change.replies);
+        if (!ctl->options.no_block && (code == CTL_EXIT_DONE || code == CTL_EXIT_FAILED))
+            unit_warnings_print(ctl, &request.files);
     }
     apply_report_end(ctl, is_accepted ? &request.change : NULL, code);
     return code;

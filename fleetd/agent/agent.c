@@ -16,6 +16,7 @@
 #include "base/str.h"
 #include "fleetd/agent/containers/step.h"
 #include "fleetd/agent/files/on_disk.h"
+#include "fleetd/agent/health/serving.h"
 #include "fleetd/agent/jobs/clock_watch.h"
 #include "fleetd/agent/jobs/placeholder.h"
 #include "fleetd/agent/jobs/systemd_runs.h"
@@ -420,6 +421,7 @@ static void agent_free(struct agent *agent)
     HASH_ITER (hh, agent->units, unit, tmp)
         agent_unit_free(agent, unit);
     failure_reason_drop(agent);
+    serving_free(agent);
     agent_templates_done(agent);
     agent_records_done(&agent->records);
     agent_runs_done(agent);
@@ -498,6 +500,7 @@ int agent_new(uv_loop_t *loop, const struct agent_config *config, const struct a
     containers_start(agent, config);
     private_ports_start(agent, config);
     prepare_start(agent);
+    serving_start(agent, config);
     agent->bus =
         bus_new(loop, config->user_bus ? BUS_SYSTEMD_USER : BUS_SYSTEMD, &agent_bus_callbacks, agent);
     agent->clock_watch = clock_watch_new(loop, agent_timers_clock_set, agent);
@@ -530,7 +533,7 @@ void agent_close(struct agent *agent, void (*done)(void *data), void *data)
     agent->done = done;
     agent->done_data = data;
     agent->open_parts = 3 + agent->why_works + agent_runs_close(agent) + (agent->clock_watch != NULL);
-    agent->open_parts += prepare_close(agent);
+    agent->open_parts += prepare_close(agent) + serving_close(agent);
     systemd_start_halfway(agent);
     agent_records_flush(&agent->records);
     agent_detach(agent);

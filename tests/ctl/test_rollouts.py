@@ -289,6 +289,15 @@ def test_start_does_not_wait_for_what_needs_a_failed_unit(b: Bench) -> None:
                                       "It starts by itself when that is fixed.\n")
 
 
+def test_apply_warns_of_a_port_that_leads_nowhere(b: Bench) -> None:
+    applies(b, "web.service", None, "unchanged")
+    b.file("web.service", SERVICE + "[X-Fleet]\nAnnounce=80\n")
+    state = {"name": "web.service", "machineID": b.fake.machines[0]["id"]}
+    b.fake.on("GET", "/state", times=2, json={"states": [{**state, "probe": "pending"}]})
+    b.fake.states = [{**state, "warning": "port 80 leads nowhere"}] * 7
+    b.expect(["apply", "web.service"], 0, None, ["WARNING: unit web.service on node1: port 80 leads nowhere", "2 more copies"])
+
+
 def test_verify_checks_needs_without_a_cluster(b: Bench) -> None:
     b.file("d/db@.service", SERVICE + "[X-Fleet]\nAnnounce=sql:543%i\n")
     b.file("d/web.service", SERVICE + "[X-Fleet]\nNeeds=db sql cache\n")

@@ -15,6 +15,7 @@ from witness import assert_stays
 
 CONF = {"metrics_listen": "0.0.0.0", "agent_ttl": "5s", "voters": "3"}
 ODD_NAME = "odd\\x2dname.service"
+LISTEN = "systemd-socket-activate --accept --listen=8080 /bin/true"
 WEB = {"Replicas": "2", "UpdateWatchSec": "200ms", "Announce": "http:8080", "Labels": "app=shop"}
 
 
@@ -47,7 +48,7 @@ def kinds_in_events(host: Host) -> set[str]:
 @lab_test(hosts=2, conf=CONF)
 def test_status_and_metrics_say_what_is_wrong(cluster: Cluster) -> None:
     one, two = cluster.hosts
-    cluster.ctl(one, "start", "--no-block", write_service(one, "web@.service", WEB),
+    cluster.ctl(one, "start", "--no-block", write_service(one, "web@.service", WEB, LISTEN),
                 write_service(one, ODD_NAME, {"MachineID": two.name}))
     assert cluster.ctl(two, "is-system-running", "--wait").stdout == "running\n"
     assert status_of(cluster, two)["templates"] == [{"name": "web@.service", "wanted": 2, "active": 2}]
@@ -121,8 +122,8 @@ class Watched:
 
 
 def check_that_routine_is_no_problem(w: Watched) -> None:
-    w.ctl("apply", write_service(w.one, "web@.service", WEB))
-    w.ctl("apply", write_service(w.one, "web@.service", WEB, "/bin/sleep 100000"))
+    w.ctl("apply", write_service(w.one, "web@.service", WEB, LISTEN))
+    w.ctl("apply", write_service(w.one, "web@.service", WEB, f"{LISTEN} again"))
     w.ctl("drain", *(host.name for host in w.others))
     w.change_leader()
     w.ctl("is-system-running", "--wait")

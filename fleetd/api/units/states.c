@@ -11,6 +11,7 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/problems/problems.h"
+#include "units/name.h"
 
 #define FIELDS_MAX 32u
 
@@ -55,6 +56,15 @@ static void write_restarts(struct state_writer *writer, const struct scheduler_r
     write_count(writer, "restarts", report->restarts);
 }
 
+static void write_warning(struct state_writer *writer, const struct scheduler_report *report)
+{
+    const char *fault = copy_serving_fault(report);
+    _cleanup_(freep) char *both =
+        fault != NULL && report->warning[0] != '\0' ? xasprintf("%s; %s", fault, report->warning) : NULL;
+
+    write_text(writer, "warning", both != NULL ? both : fault != NULL ? fault : report->warning);
+}
+
 /* Appends the state as a JSON object. */
 static void write_state(struct strbuf *to, const struct registry *registry, const struct strlist *fields,
                         const char *name, const char *machine_id, const struct scheduler_report *report)
@@ -77,6 +87,7 @@ static void write_state(struct strbuf *to, const struct registry *registry, cons
         write_labels(&writer, unit);
     write_text(&writer, "machineID", machine_id);
     write_text(&writer, "name", name);
+    write_text(&writer, "probe", copy_awaits_probe(report) ? "pending" : "");
     if (report->restarts > 0)
         write_restarts(&writer, report);
     write_text(&writer, "result", report->result);
@@ -86,6 +97,7 @@ static void write_state(struct strbuf *to, const struct registry *registry, cons
     write_text(&writer, "systemdActiveState", report->active_state);
     write_text(&writer, "systemdLoadState", report->load_state);
     write_text(&writer, "systemdSubState", report->sub_state);
+    write_warning(&writer, report);
     http_json_write_end(&writer.json);
 }
 
@@ -96,6 +108,8 @@ struct listing {
     const struct selector *selector;
     const struct strlist *fields;
     bool with_lost; /* The units that wait for a lost machine are listed, too. */
+    bool only_warnings;
+    size_t prefix_size; /* If not 0, 'unit' is a template, and stands for the instances with this prefix. */
 };
 
 /* Returns whether a later report may be listed. */
@@ -104,12 +118,15 @@ static bool list_report(const char *unit, const char *machine_id, const struct s
 {
     struct listing *listing = data;
     char key[PAGE_KEY_MAX + 1];
+    _cleanup_(freep) char *template = listing->prefix_size > 0 ? unit_name_template(unit) : NULL;
 
-    if (listing->unit[0] != '\0' && strcmp(unit, listing->unit) > 0)
+    if (listing->unit[0] != '\0' && strncmp(unit, listing->unit, listing->prefix_size ?: PAGE_KEY_MAX) > 0)
         return false;
-
+    if (listing->only_warnings && report->warning[0] == '\0' && copy_serving_fault(report) == NULL &&
+        !copy_awaits_probe(report))
+        return true;
     if ((listing->machine_id[0] != '\0' && !streq(listing->machine_id, machine_id)) ||
-        (listing->unit[0] != '\0' && !streq(listing->unit, unit)) ||
+        (listing->unit[0] != '\0' && !streq(listing->unit, template ?: unit)) ||
         (listing->selector->count > 0 &&
          !api_labels_fit(listing->selector, registry_unit(listing->registry, unit))))
         return true;
@@ -153,6 +170,7 @@ static bool list_if_unreported(struct known_listing *known, const struct registr
                                        .hash = (char *)"",
                                        .result = (char *)"",
                                        .error = (char *)"",
+                                       .warning = (char *)"",
                                        .skipped = (char *)""};
     enum machine_state state;
 
@@ -217,6 +235,7 @@ int api_state_list(struct api_request *request, struct err *err)
         .unit = api_query(request, "unitName"),
         .selector = &selector,
         .fields = &fields,
+        .only_warnings = streq(api_query(request, "warnings"), "yes"),
         .with_lost = streq(api_query(request, "lost"), "yes") &&
                      scheduler_problem_count(api_scheduler(request), PROBLEM_MACHINE_LOST) > 0,
     };
@@ -228,7 +247,10 @@ int api_state_list(struct api_request *request, struct err *err)
                                 FIELDS_MAX);
     if (api_labels_read(request, &selector, err) < 0 || api_request_page(request, &listing.page, err) < 0)
         return -EINVAL;
-    from = listing.unit[0] != '\0' ? xstrdup(listing.unit) : api_page_skip(&listing.page);
+    if (listing.only_warnings && unit_name_is_template(listing.unit))
+        listing.prefix_size = strcspn(listing.unit, "@") + 1;
+    from = listing.unit[0] != '\0' ? xstrndup(listing.unit, listing.prefix_size ?: strlen(listing.unit))
+                                   : api_page_skip(&listing.page);
     if (is_incomplete(request) || listing.with_lost)
         list_with_unreported(request, from, &listing);
     else

@@ -24,8 +24,9 @@ static const struct problem *worst_problem(const struct scheduler *scheduler, co
         enum condition condition;
     } rows[] = {
         {PROBLEM_UNIT_FAILED, CONDITION_FAILED},     {PROBLEM_RUN_FAILED, CONDITION_FAILED},
-        {PROBLEM_UNIT_FLAPPING, CONDITION_FLAPPING}, {PROBLEM_UNIT_UNPLACED, CONDITION_UNPLACED},
-        {PROBLEM_UNIT_WAITING, CONDITION_STUCK},     {PROBLEM_ROLLOUT_STUCK, CONDITION_STUCK},
+        {PROBLEM_UNIT_UNHEALTHY, CONDITION_FAILED},  {PROBLEM_UNIT_FLAPPING, CONDITION_FLAPPING},
+        {PROBLEM_UNIT_UNPLACED, CONDITION_UNPLACED}, {PROBLEM_UNIT_WAITING, CONDITION_STUCK},
+        {PROBLEM_ROLLOUT_STUCK, CONDITION_STUCK},
     };
     const struct subject *subject = subject_find(scheduler->problems, SUBJECT_UNIT, unit);
 

@@ -3,24 +3,27 @@
 
 #include "fleetd/scheduler/problems/restarts.h"
 
-#include <string.h>
+#define STEP_MS (FLAPPING_MS / FLAPPING_STEPS)
 
 static struct restarts *find(const struct subject *unit, const char *machine_id)
 {
     return unit != NULL ? name_map_get(&unit->restarts, machine_id) : NULL;
 }
 
+/* Steps are numbered by the time at which their restarts stop to count. */
 static void add(struct subject *unit, const struct host *host, uint64_t count, uint64_t expire_ms)
 {
     struct restarts *restarts = NAME_MAP_ENSURE(&unit->restarts, host->id, struct restarts);
+    const uint64_t shift = expire_ms / STEP_MS - restarts->newest_step;
 
-    for (uint64_t i = 0; i < count && i < FLAPPING_RESTARTS; i++) {
-        memmove(restarts->expire_ms + 1, restarts->expire_ms, (FLAPPING_RESTARTS - 1) * sizeof expire_ms);
-        restarts->expire_ms[0] = expire_ms;
-    }
+    for (size_t i = FLAPPING_STEPS; i-- > 0;)
+        restarts->counts[i] = i >= shift ? restarts->counts[i - shift] : 0;
+    restarts->newest_step += shift;
+    count += restarts->counts[0];
+    restarts->counts[0] = count < UINT16_MAX ? (uint16_t)count : UINT16_MAX;
 }
 
-/* An earlier leader has seen the unit flap. All its restarts count as being as old as the latest one. */
+/* An earlier leader has seen the unit flap. These restarts count as being as old as the latest one. */
 static void continue_flapping(struct scheduler *scheduler, struct subject *unit, const struct host *host,
                               const struct scheduler_report *report)
 {
@@ -30,7 +33,8 @@ static void continue_flapping(struct scheduler *scheduler, struct subject *unit,
                                 : 0;
 
     if (age_ms < FLAPPING_MS)
-        add(unit, host, report->restarts, scheduler->now_ms + FLAPPING_MS - age_ms);
+        add(unit, host, report->restarts < FLAPPING_RESTARTS ? report->restarts : FLAPPING_RESTARTS,
+            scheduler->now_ms + FLAPPING_MS - age_ms);
 }
 
 /* A fleetd that has no record of a unit reports 0 first, and later a total of which it has seen nothing. */
@@ -63,14 +67,18 @@ void restarts_expire(const struct scheduler *scheduler, struct subject *unit)
         const struct scheduler_report *report =
             scheduler_report(scheduler, name_map_name(restarts), unit->name);
 
-        if (report == NULL || report->restarts == 0 || restarts->expire_ms[0] <= scheduler->now_ms)
+        if (report == NULL || report->restarts == 0 || restarts->newest_step * STEP_MS <= scheduler->now_ms)
             name_map_remove(&unit->restarts, restarts);
     }
 }
 
-bool restarts_are_flapping(const struct scheduler *scheduler, const char *unit, const char *machine_id)
+unsigned restarts_recent(const struct scheduler *scheduler, const char *unit, const char *machine_id)
 {
     const struct restarts *restarts = find(subject_find(scheduler->problems, SUBJECT_UNIT, unit), machine_id);
+    unsigned count = 0;
 
-    return restarts != NULL && restarts->expire_ms[FLAPPING_RESTARTS - 1] > scheduler->now_ms;
+    for (size_t i = 0; restarts != NULL && i < FLAPPING_STEPS; i++)
+        if (restarts->newest_step > scheduler->now_ms / STEP_MS + i)
+            count += restarts->counts[i];
+    return count;
 }

@@ -13,4 +13,5 @@ void restarts_count(struct scheduler *scheduler, const struct host *host, const 
 /* Forgets restarts that are too old, and those of a copy that was stopped or started again since. */
 void restarts_expire(const struct scheduler *scheduler, struct subject *unit);
 
-bool restarts_are_flapping(const struct scheduler *scheduler, const char *unit, const char *machine_id);
+/* The restarts within the last FLAPPING_MS that this leader knows of. */
+unsigned restarts_recent(const struct scheduler *scheduler, const char *unit, const char *machine_id);

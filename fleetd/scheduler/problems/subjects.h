@@ -14,6 +14,7 @@
 /* A unit is flapping if systemd has restarted it this often within this time. */
 #define FLAPPING_RESTARTS 5u
 #define FLAPPING_MS       (UINT64_C(10) * 60 * 1000)
+#define FLAPPING_STEPS    60u /* Restarts are counted in so many parts of that time. */
 
 enum subject_type {
     SUBJECT_UNIT,
@@ -50,7 +51,8 @@ struct tracked {
 
 /* The latest restarts of a unit by systemd on one machine. */
 struct restarts {
-    uint64_t expire_ms[FLAPPING_RESTARTS]; /* When each of them stops to count, the newest first. */
+    uint64_t newest_step;            /* Of the latest restart. */
+    uint16_t counts[FLAPPING_STEPS]; /* For each step of time, the newest first. */
 };
 
 struct subject {

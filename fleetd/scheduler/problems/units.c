@@ -125,8 +125,9 @@ static struct finding *add_for_copy(struct findings *out, enum problem_kind kind
 /* The machine cannot tell how the unit is. */
 static void add_unknown(const struct host *host, struct findings *out)
 {
-    static const enum problem_kind kinds[] = {PROBLEM_UNIT_FAILED, PROBLEM_UNIT_FLAPPING,
-                                              PROBLEM_UNIT_WAITING, PROBLEM_RUN_FAILED};
+    static const enum problem_kind kinds[] = {PROBLEM_UNIT_FAILED,      PROBLEM_UNIT_FLAPPING,
+                                              PROBLEM_UNIT_WAITING,     PROBLEM_UNIT_UNHEALTHY,
+                                              PROBLEM_UNIT_NOT_SERVING, PROBLEM_RUN_FAILED};
 
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
         findings_add_unknown(out, kinds[i], host->id);
@@ -150,8 +151,10 @@ static bool find_flapping(const struct scheduler *scheduler, const struct regist
                           const struct host *host, struct findings *out)
 {
     const struct scheduler_report *report = host_report(host, unit->name);
+    const unsigned count = restarts_recent(scheduler, unit->name, host->id);
+    const bool is_new_leader = scheduler->now_ms < scheduler->problems->lead_ms + FLAPPING_MS;
 
-    if (report == NULL || !restarts_are_flapping(scheduler, unit->name, host->id) ||
+    if (report == NULL || count < FLAPPING_RESTARTS ||
         (copy_is_down(report) &&
          scheduler->now_ms >= host_report_since_ms(host, unit->name) + FAILED_FOR_GOOD_MS))
         return false;
@@ -162,9 +165,8 @@ static bool find_flapping(const struct scheduler *scheduler, const struct regist
         return false;
     }
     findings_add(out, PROBLEM_UNIT_FLAPPING, host->id,
-                 xasprintf("systemd has restarted it %" PRIu32
-                           " times, %u or more of them in the last 10 minutes%s%s",
-                           report->restarts, FLAPPING_RESTARTS,
+                 xasprintf("systemd has restarted it %s%u times in the last 10 minutes%s%s",
+                           is_new_leader && count < report->restarts ? "at least " : "", count,
                            report->last_exit[0] != '\0' ? "; it last ended with " : "", report->last_exit));
     return true;
 }
@@ -287,16 +289,69 @@ static void find_in_waiting(const struct scheduler *scheduler, const struct regi
         finding->grace_ms = WAITING_MS;
 }
 
-static bool awaits_restart(const struct registry_unit *unit, const struct copy_status *copy)
+/* The finding of the unit's last examination; NULL: there was none. */
+static const struct tracked *found_before(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                          enum problem_kind kind, const struct host *host)
 {
-    return !copy->blocked && !scheduler_is_job(unit) &&
-           copy_awaits_restart(host_report(copy->host, unit->name));
+    const struct subject *subject = subject_find(scheduler->problems, SUBJECT_UNIT, unit->name);
+
+    return subject != NULL ? tracked_find(subject, kind, host->id) : NULL;
 }
 
-static char *restarting_text(const struct scheduler_report *report)
+/* Whether the service has gone down without an order of fleet, and systemd is still stopping or restarting
+ * it. All these states are one finding, so its time counts from when the service was last active. */
+static bool is_recovering(const struct scheduler *scheduler, const struct registry_unit *unit,
+                          const struct copy_status *copy)
 {
-    return xasprintf("%s; systemd restarts it after RestartSec=",
-                     report->last_exit[0] != '\0' ? report->last_exit : "it has exited");
+    const struct scheduler_report *report = host_report(copy->host, unit->name);
+    const enum copy_phase phase = copy_phase(report);
+
+    if (copy->blocked || scheduler_is_job(unit))
+        return false;
+    if (copy->outcome == OUTCOME_LOADED) /* A socket or another unit has started it. */
+        return !unit->requirements->job.ends && unit->runs.count == 0 && phase == PHASE_STARTING &&
+               (report->restarts > 0 || copy_awaits_restart(report));
+    if (copy->outcome != OUTCOME_WAITING || copy_awaits_restart(report))
+        return copy->outcome == OUTCOME_WAITING;
+    if (phase == PHASE_STARTING && report->restarts == 0 &&
+        found_before(scheduler, unit, PROBLEM_UNIT_FAILED, copy->host) == NULL)
+        return false; /* This may be its first start. */
+    return !unit->requirements->job.ends && (phase == PHASE_STARTING || phase == PHASE_STOPPING) &&
+           copy->host->shutdown == SHUTDOWN_NONE && copy_is_launched(report) &&
+           copy_result(report) == JOB_RESULT_DONE &&
+           copy_is_at(report, host_assigned_generation(copy->host, unit->name));
+}
+
+static char *recovering_text(const struct scheduler_report *report)
+{
+    const char *cause = report->last_exit[0] != '\0' ? report->last_exit : "it has exited";
+
+    if (copy_phase(report) == PHASE_STOPPING)
+        return xasprintf("it is no longer active, and systemd is still stopping it (%s)", report->sub_state);
+    return xasprintf("%s; %s", cause,
+                     copy_awaits_restart(report) ? "systemd restarts it after RestartSec="
+                                                 : "it is starting again, but has not become active");
+}
+
+/* A restarted fleetd has forgotten that the copy has ever served, so an error stays one while its reason
+ * does. */
+static void find_serving_fault(const struct scheduler *scheduler, const struct registry_unit *unit,
+                               const struct host *host, struct findings *out)
+{
+    const struct scheduler_report *report = host_report(host, unit->name);
+    const struct tracked *error = found_before(scheduler, unit, PROBLEM_UNIT_UNHEALTHY, host);
+    const char *fault = copy_serving_fault(report);
+
+    if (copy_awaits_probe(report)) {
+        findings_add_unknown(out, PROBLEM_UNIT_UNHEALTHY, host->id);
+        findings_add_unknown(out, PROBLEM_UNIT_NOT_SERVING, host->id);
+    } else if (fault != NULL) {
+        const bool is_error =
+            copy_has_stopped_serving(report) || (error != NULL && streq(error->problem.reason, fault));
+
+        findings_add(out, is_error ? PROBLEM_UNIT_UNHEALTHY : PROBLEM_UNIT_NOT_SERVING, host->id,
+                     xstrdup(fault));
+    }
 }
 
 /* Whether the unit waits for ExecPrepare=, and no user has changed or started it since its last examination.
@@ -343,8 +398,10 @@ static void find_in_copy(const struct scheduler *scheduler, const struct registr
         findings_add_unknown(out, PROBLEM_UNIT_FAILED, copy->host->id);
     if (has_report && find_flapping(scheduler, unit, copy->host, out) && !copy->blocked)
         return;
-    if (copy->outcome == OUTCOME_WAITING && has_report && awaits_restart(unit, copy))
-        add_for_copy(out, PROBLEM_UNIT_FAILED, copy, restarting_text(host_report(copy->host, unit->name)))
+    if (has_report)
+        find_serving_fault(scheduler, unit, copy->host, out);
+    if (has_report && is_recovering(scheduler, unit, copy))
+        add_for_copy(out, PROBLEM_UNIT_FAILED, copy, recovering_text(host_report(copy->host, unit->name)))
             ->grace_ms = RESTARTING_MS;
     else if (copy->outcome == OUTCOME_WAITING)
         find_in_waiting(scheduler, unit, copy, out);
@@ -560,7 +617,7 @@ bool problems_unit_is_plainly_well(const struct scheduler *scheduler, const char
         return false;
     if (unit->desired == UNIT_STATE_INACTIVE)
         return registry_first_copy(unit) == NULL && !unit->was_global && !unit->requirements->global;
-    if (host == NULL || is_absent(host))
+    if (host == NULL || is_absent(host) || copy_serving_fault(host_report(host, name)) != NULL)
         return false;
     return host->state != MACHINE_READY || runs_newest(unit, host_report(host, name));
 }

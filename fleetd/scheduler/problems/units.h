@@ -8,8 +8,7 @@
 
 /* How long a unit may wait for something that is on its way, or start or stop. */
 #define WAITING_MS (UINT64_C(5) * 60 * 1000)
-/* How long a service may be down until systemd restarts it. With a shorter RestartSec=, it is soon flapping.
- */
+/* How long systemd may take to stop, restart and start a service that has left its active state. */
 #define RESTARTING_MS 30000u
 /* How long a machine may retry after an error. */
 #define RETRYING_MS 2000u

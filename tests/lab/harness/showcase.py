@@ -8,7 +8,8 @@ from lab import wait_until
 
 DIRECTORY = "/root/showcase"
 SLEEP = "/bin/sleep infinity"
-SERVE = "/bin/sh -c 'echo Listening on port 8080; exec sleep infinity'"
+LISTEN = "systemd-socket-activate --accept --listen={} /bin/true"
+SERVE = f"/bin/sh -c 'echo Listening on port 8080; exec {LISTEN.format('${PORT}')} 2>/dev/null'"
 CRASH = "/bin/sh -c 'echo Reading /etc/mailer.conf; echo cannot connect to smtp.example.org: connection refused >&2; exit 1'"
 
 
@@ -25,8 +26,8 @@ def web(revision: int) -> str:
 
 GOOD = {
     "web@.service": web(1),
-    "db.service": service("The shop's database", SLEEP, "Labels=app=shop", "Announce=sql:5432", "ReserveMemory=30%",
-                          "ReserveCPU=50%", "MachineMetadata=disk=ssd"),
+    "db.service": service("The shop's database", LISTEN.format(5432), "Labels=app=shop", "Announce=sql:5432",
+                          "ReserveMemory=30%", "ReserveCPU=50%", "MachineMetadata=disk=ssd"),
     "worker@.service": service("Processes orders", SLEEP, "Replicas=4", "Labels=app=shop", "ReserveMemory=8%"),
     "proxy.service": service("The proxy on every machine", SLEEP, "Global=yes", "Labels=tier=edge"),
     "migrate.service": service("Updates the schema", "/bin/echo Applied 3 migrations", "RunOnce=yes", more="Type=oneshot"),

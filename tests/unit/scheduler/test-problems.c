@@ -342,6 +342,68 @@ static void test_long_wait_for_a_restart(void **state)
     world_done(&w);
 }
 
+static void test_service_that_does_not_come_back(void **state)
+{
+    static const char *const steps[][2] = {
+        {"deactivating", "stop-watchdog"}, {"activating", "auto-restart"}, {"activating", "start-post"}};
+    struct world w;
+
+    runs_on_a(&w, RESTARTS "TimeoutSec=infinity\n");
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        reports_sub(&w, "a", X, steps[i][0], steps[i][1]);
+        assert_problems_for(&w, RESTARTING_MS / 3 - 500, "");
+    }
+    advance(&w, 3000);
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        reports_sub(&w, "a", X, steps[i][0], steps[i][1]);
+        assert_problems_for(&w, QUEUE_LATER_MS, "unit-failed x.service a");
+    }
+    reports(&w, "a", X, "active");
+    assert_problems(&w, "");
+    world_done(&w);
+}
+
+static void test_active_unit_that_does_not_serve(void **state)
+{
+    static const struct {
+        Fleet__Serving serving;
+        const char *problems;
+    } steps[] = {
+        {FLEET__SERVING__SERVING_PROBING, ""},
+        {FLEET__SERVING__SERVING_NOT_YET, "unit-not-serving x.service a"},
+        {FLEET__SERVING__SERVING_STOPPED, "unit-unhealthy x.service a"},
+        {FLEET__SERVING__SERVING_PROBING, "unit-unhealthy x.service a"}, /* Its fleetd has restarted. */
+        {FLEET__SERVING__SERVING_NOT_YET, "unit-unhealthy x.service a"},
+        {FLEET__SERVING__SERVING_NO_FAULT, ""},
+    };
+    struct world w;
+
+    runs_on_a(&w, PLAIN);
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        item_of(machine_of(&w, "a"), X)->serving = steps[i].serving;
+        reports(&w, "a", X, "active");
+        assert_problems(&w, steps[i].problems);
+        leads(&w);
+        assert_problems(&w, steps[i].problems);
+        all_call(&w);
+    }
+    world_done(&w);
+}
+
+static void test_flapping_counts_recent_restarts(void **state)
+{
+    struct world w;
+
+    runs_on_a(&w, RESTARTS);
+    for (unsigned i = 0; i < 12; i++) {
+        advance(&w, 90000);
+        crashes(&w, "a", X);
+    }
+    assert_string_equal(first(&w, PROBLEM_UNIT_FLAPPING)->reason,
+                        "systemd has restarted it 7 times in the last 10 minutes");
+    world_done(&w);
+}
+
 static void test_flapping_ends_with_a_new_start_or_a_failure(void **state)
 {
     struct world w;
@@ -928,6 +990,9 @@ int main(void)
         cmocka_unit_test(test_unit_that_fits_nowhere),
         cmocka_unit_test(test_global_unit_has_a_problem_for_each_machine),
         cmocka_unit_test(test_flapping),
+        cmocka_unit_test(test_flapping_counts_recent_restarts),
+        cmocka_unit_test(test_service_that_does_not_come_back),
+        cmocka_unit_test(test_active_unit_that_does_not_serve),
         cmocka_unit_test(test_rare_restarts_are_no_problem),
         cmocka_unit_test(test_long_wait_for_a_restart),
         cmocka_unit_test(test_flapping_ends_with_a_new_start_or_a_failure),

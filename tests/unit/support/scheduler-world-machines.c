@@ -120,7 +120,7 @@ Fleet__UnitReport *report_new(const struct item *item, bool gone, uint64_t share
     report->restarts = item->restarts;
     report->serving = item->serving;
     if (item->serving >= FLEET__SERVING__SERVING_NOT_YET)
-        report->serving_fault = (char *)"nothing listens";
+        report->serving_fault = xstrdup("nothing listens");
     report->gone = gone;
     if (item->port != 0)
         report->ports = ports_new(item->port, &report->n_ports);
