@@ -388,7 +388,10 @@ static int say_begun(const struct run *run, const json_t *generations)
     if (ctl_api_call(run->ctl->api, "POST", "wait", body, BEGIN_MS, &reply, &err) < 0)
         return CTL_EXIT_DONE; /* It is stored, and will run. */
     unit = json_array_get(json_object_get(reply, "units"), 0);
-    if (unit != NULL && ctl_api_text(unit, "machineID")[0] == '\0')
+    /* A job that has ended, or was removed since, has no machine either. */
+    if (ctl_api_text(unit, "machineID")[0] == '\0' &&
+        (streq(ctl_api_text(unit, "state"), "waiting") || streq(ctl_api_text(unit, "state"), "unplaced")) &&
+        ctl_api_text(unit, "result")[0] == '\0')
         print_error("Waiting for a machine: %s", ctl_api_text(unit, "reason"));
     return CTL_EXIT_DONE;
 }

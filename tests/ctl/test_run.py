@@ -41,6 +41,13 @@ def line(text: str, unit: str = "run.service", **more: str) -> Json:
     return {"MESSAGE": text, "_SYSTEMD_UNIT": unit} | more
 
 
+def test_run_says_only_of_a_waiting_job_that_it_waits(b: Bench) -> None:
+    for state in ("gone", "finished", "unplaced"):
+        b.fake.reset()
+        b.fake.on("POST", "/wait", json={"units": [{"name": "paid.service", "state": state, "machineID": "", "reason": ""}]})
+        assert ("Waiting for a machine" in b.run("run", "-u", "paid", "true")[2]) == (state == "unplaced"), state
+
+
 def test_run_sends_one_job(b: Bench) -> None:
     _, out, err = b.expect(["run", "echo", "-n", "hello world"], 0, "", ["Running as unit: run-"])
     [unit] = b.posted()[0]["units"]
