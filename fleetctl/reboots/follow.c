@@ -103,9 +103,8 @@ static int poll_queue(struct ctl *ctl, uint64_t begin_ms, struct retry *retry, j
     return 0;
 }
 
-static int wait_for_end(struct following *f, struct err *err)
+static int wait_for_end(struct following *f, uint64_t begin_ms, struct err *err)
 {
-    const uint64_t begin_ms = now_ms();
     struct retry retry = {.limit_ms = OUTAGE_MS, .pause_ms = POLL_MS};
     int r = 0;
 
@@ -121,10 +120,9 @@ static bool is_settling(const json_t *queue, const char *machine_id)
     return streq(ctl_api_text(entry, "state"), "settling");
 }
 
-int reboots_await_settling(struct ctl *ctl, const char *machine_id, struct err *err)
+int reboots_await_settling(struct ctl *ctl, const char *machine_id, uint64_t begin_ms, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *queue = NULL;
-    const uint64_t begin_ms = now_ms();
     struct retry retry = {.limit_ms = OUTAGE_MS, .pause_ms = POLL_MS};
     int r = 0;
 
@@ -155,7 +153,7 @@ static int report_end(struct following *f)
                                   : "\"fleetctl list-reboots\" says why the others are not.");
 }
 
-int reboots_follow(struct ctl *ctl, json_t *answer)
+int reboots_follow(struct ctl *ctl, json_t *answer, uint64_t begin_ms)
 {
     struct following f = {
         .ctl = ctl, .queue = json_incref(answer), .said = json_object(), .said_ms = now_ms()};
@@ -166,7 +164,7 @@ int reboots_follow(struct ctl *ctl, json_t *answer)
     JSON_FOREACH (id, json_object_get(answer, "machines"))
         json_object_set_new(f.said, json_string_value(id), json_null());
     interrupt_begin(&interrupt, ctl->api);
-    r = wait_for_end(&f, &err);
+    r = wait_for_end(&f, begin_ms, &err);
     interrupt_end(&interrupt, ctl->api);
     if (r == 0) {
         code = report_end(&f);

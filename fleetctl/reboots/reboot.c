@@ -86,7 +86,8 @@ static int post(struct ctl *ctl, const json_t *body, json_t **ret, struct err *e
 }
 
 /* The queue has one entry for a machine, so the previous reboot must end first. */
-static int post_when_settled(struct ctl *ctl, const json_t *body, json_t **ret, struct err *err)
+static int post_when_settled(struct ctl *ctl, const json_t *body, uint64_t begin_ms, json_t **ret,
+                             struct err *err)
 {
     int r;
 
@@ -96,7 +97,7 @@ static int post_when_settled(struct ctl *ctl, const json_t *body, json_t **ret, 
 
         print_error("Waiting for %s to settle after its last reboot; nothing is queued until then.",
                     ctl_hostname(ctl, id));
-        r = reboots_await_settling(ctl, id, err);
+        r = reboots_await_settling(ctl, id, begin_ms, err);
         if (r < 0)
             break;
     }
@@ -218,17 +219,31 @@ static int exit_for_left_out(const json_t *answer)
         count, count == 1 ? "" : "s");
 }
 
+static int exit_for_cancel(struct ctl *ctl, const json_t *answer)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(freep) char *text = NULL;
+
+    add_names(ctl, answer, "rebooting", &names);
+    if (names.count == 0)
+        return CTL_EXIT_DONE;
+    text = strlist_join(&names, ", ");
+    return ctl_error(
+        "The reboot of %s is not cancelled, because it may have begun; see \"fleetctl list-reboots\".", text);
+}
+
 int verb_reboot(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *body = json_object(), *answer = NULL;
     const struct ctl_options *o = &ctl->options;
     struct err err = {0};
+    const uint64_t begin_ms = now_ms();
     bool waits;
     int r = fill_body(ctl, args, body);
 
     if (r != CTL_EXIT_DONE)
         return r;
-    r = post_when_settled(ctl, body, &answer, &err);
+    r = post_when_settled(ctl, body, begin_ms, &answer, &err);
     if (r == -EEXIST && streq(ctl_api_reason(ctl->api), API_REASON_DOWNTIME))
         return refuse_downtime(ctl, body, &err);
     if (r < 0)
@@ -244,8 +259,8 @@ int verb_reboot(struct ctl *ctl, const struct strlist *args)
     else if (!waits)
         listing_print_json(ctl, answer);
     if (!waits)
-        return exit_for_left_out(answer);
+        return o->cancel ? exit_for_cancel(ctl, answer) : exit_for_left_out(answer);
     warn_of_own_host(ctl, answer);
-    r = reboots_follow(ctl, answer);
+    r = reboots_follow(ctl, answer, begin_ms);
     return r == CTL_EXIT_DONE ? exit_for_left_out(answer) : r;
 }

@@ -187,7 +187,11 @@ unsigned level_of_command(const Fleet__Command *command)
     case FLEET__COMMAND__BODY_COMPACT_LOG: return FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_NOTE_EVENTS: return FEATURE_LEVEL_EVENTS;
     case FLEET__COMMAND__BODY_CHANGE_HOMES: return FEATURE_LEVEL_APPLICATIONS;
-    case FLEET__COMMAND__BODY_CHANGE_REBOOTS: return FEATURE_LEVEL_REBOOTS;
+    case FLEET__COMMAND__BODY_CHANGE_REBOOTS:
+        return command->change_reboots->action == FLEET__REBOOT_ACTION__REBOOT_ACTION_CANCEL &&
+                       command->change_reboots->n_steps > 0
+                   ? FEATURE_LEVEL_RECALL_REBOOT
+                   : FEATURE_LEVEL_REBOOTS;
     case FLEET__COMMAND__BODY_PIN_IMAGES:
         return command->pin_images->n_resolutions > 0 ? FEATURE_LEVEL_RESOLUTIONS : FEATURE_LEVEL_CONTAINERS;
     case FLEET__COMMAND__BODY__NOT_SET:

@@ -35,6 +35,17 @@ def test_a_settling_machine_is_queued_when_it_has_settled(b: Bench) -> None:
     assert len(b.fake.requests("POST", "/reboots")) == 3 and len(b.fake.requests("GET", "/reboots")) == 3
 
 
+def test_a_reboot_that_stays_fails_the_cancellation(b: Bench) -> None:
+    b.fake.on("POST", "/reboots", json={**queue("rebooting"), "machines": [ONE]})
+    b.expect(["reboot", "--cancel"], 1, "Already rebooting: node1\n", ["node1 is not cancelled"])
+
+
+def test_all_waits_of_a_reboot_share_the_deadline(b: Bench) -> None:
+    b.fake.on("POST", "/reboots", status=409, json=SETTLING)
+    b.fake.on("GET", "/reboots", json=queue("done"))
+    assert "the deadline has passed" in b.run("reboot", "--deadline=0.8", "node1")[2]
+
+
 def test_the_wait_for_a_settling_machine_has_the_deadline(b: Bench) -> None:
     b.fake.on("POST", "/reboots", status=409, json=SETTLING)
     b.fake.on("GET", "/reboots", json=queue("settling"))

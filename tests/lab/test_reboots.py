@@ -193,7 +193,6 @@ def test_jobs_inhibitors_rollouts_and_removed_machines(cluster: Cluster) -> None
     cluster.ctl(first, "reboot", "--no-block", "node2", "node3")
     wait_entry(cluster, third, "queued", "the rollout of slow@.service is running")
     wait_entry(cluster, third, "rebooting", "inhibits the reboot: upgrading")
-    assert "cannot be cancelled" in refused(cluster, "reboot", "--cancel", "node3")
     lock.communicate()
     wait_entry(cluster, third, "done")
     wait_entry(cluster, second, "queued", "the job batch.service is running on node2")
@@ -204,6 +203,7 @@ def test_jobs_inhibitors_rollouts_and_removed_machines(cluster: Cluster) -> None
     fourth.hold_reboots()
     cluster.ctl(first, "reboot", "--no-block", "node4", "node3")
     wait_entry(cluster, fourth, "rebooting", "it is down")
+    assert "cannot be cancelled" in refused(cluster, "reboot", "--cancel", "node4")
     cluster.ctl(first, "remove-machine", "--force", "node4")
     assert wait_end(cluster) == {"node2": "done", "node3": "done", "node4": "cancelled"}
     assert [boots(host) for host in cluster.hosts] == [1, 2, 3, 1]

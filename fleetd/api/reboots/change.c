@@ -14,6 +14,7 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/problems/problems.h"
+#include "fleetd/scheduler/reboots/queue.h"
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/feature_level.h"
@@ -264,11 +265,13 @@ static int on_applied(struct api_request *request, struct err *err)
     return answer(request);
 }
 
-static int propose(struct api_request *request)
+static int propose(struct api_request *request, Fleet__RebootStep **steps, size_t step_count)
 {
     struct work *work = request->work;
     Fleet__ChangeReboots body = work->body;
 
+    body.steps = steps;
+    body.n_steps = step_count;
     body.machine_ids = work->ids.items;
     body.n_machine_ids = work->ids.count;
     return api_propose(request, &body.base, on_applied);
@@ -315,7 +318,7 @@ static int end_preview(struct api_request *request)
     }
     if (work->dry_run || work->ids.count == 0)
         return answer(request);
-    return propose(request);
+    return propose(request, NULL, 0);
 }
 
 /* The queue of reads spreads the steps over turns of the loop, so the registry may change between them.
@@ -357,6 +360,36 @@ static int check_cancelled(const struct api_request *request, const struct strli
     return 0;
 }
 
+/* The command gets a step for each machine that has given its order back. */
+static int cancel(struct api_request *request)
+{
+    struct work *work = request->work;
+    const size_t most = registry_reboots_active(api_registry(request));
+    _cleanup_(freep) Fleet__RebootStep *steps = xcalloc(most, sizeof *steps);
+    _cleanup_(freep) Fleet__RebootStep **list = xcalloc(most, sizeof(Fleet__RebootStep *));
+    size_t count = 0;
+
+    REBOOT_FOREACH (reboot, api_registry(request)) {
+        const bool is_meant = reboot->state == REBOOT_REBOOTING &&
+                              (work->ids.count == 0 || strlist_has(&work->ids, reboot->machine_id));
+        const int r = is_meant ? scheduler_recall_reboot(api_scheduler(request), reboot) : 0;
+        Fleet__RebootStep *step = &steps[count];
+
+        if (r < 0)
+            return api_answer_error(request, 503, "%s has not responded to its order to reboot yet",
+                                    reboot->hostname);
+        if (r == 0)
+            continue;
+        fleet__reboot_step__init(step);
+        step->machine_id = (char *)reboot->machine_id;
+        step->if_version = reboot->version;
+        step->to = FLEET__REBOOT_STATE__REBOOT_STATE_CANCELLED;
+        step->reason = (char *)"a user has cancelled it";
+        list[count++] = step;
+    }
+    return propose(request, list, count);
+}
+
 static int check_level(const struct api_request *request, struct err *err)
 {
     Fleet__Command command = FLEET__COMMAND__INIT;
@@ -365,6 +398,7 @@ static int check_level(const struct api_request *request, struct err *err)
     if (registry_level(api_registry(request)) >= FEATURE_LEVEL_REBOOTS)
         return 0;
     command.body_case = FLEET__COMMAND__BODY_CHANGE_REBOOTS;
+    command.change_reboots = &((struct work *)request->work)->body;
     text = level_refusal(&command);
     return err_set(err, -EBUSY, "%s", text);
 }
@@ -387,8 +421,10 @@ int api_reboots_post(struct api_request *request, const Fleet__ApiRequest *messa
         return r;
     if (api_earlier(request) != NULL)
         return api_answer_earlier(request, on_applied);
+    if (work->body.action == FLEET__REBOOT_ACTION__REBOOT_ACTION_CANCEL)
+        return cancel(request);
     if (work->body.action != FLEET__REBOOT_ACTION__REBOOT_ACTION_QUEUE)
-        return propose(request);
+        return propose(request, NULL, 0);
     if (scheduler_is_gathering(api_scheduler(request), api_now_ms(request->api)))
         return api_answer_no_leader(request, "the new leader has not heard from all machines yet");
     work->queries = (struct ask_group){.request = request, .parse = parse_required, .done = queue};

@@ -3,6 +3,8 @@
 
 #include "fleetd/scheduler/reboots/queue.h"
 
+#include <errno.h>
+
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
@@ -400,12 +402,26 @@ void scheduler_reboot_answered(struct scheduler *scheduler, const char *machine_
     if (watch == NULL)
         return;
     watch->is_accepted = answer == REBOOT_ACCEPTED;
+    watch->is_declined = answer == REBOOT_INHIBITED || answer == REBOOT_REFUSED;
     if (watch->is_accepted)
         return;
     watch->order_ms = scheduler->now_ms + REBOOT_RETRY_MS;
     watch->refusals += answer == REBOOT_REFUSED;
     free(watch->refusal);
     watch->refusal = utf8_plain(why, EVENT_REASON_MAX);
+}
+
+int scheduler_recall_reboot(const struct scheduler *scheduler, const struct registry_reboot *reboot)
+{
+    struct reboot_watch *watch = reboot_watch_find(scheduler->reboots, reboot->machine_id, reboot->version);
+
+    if (watch == NULL || !watch->is_declined ||
+        registry_level(scheduler->registry) < FEATURE_LEVEL_RECALL_REBOOT)
+        return 0;
+    if (watch->order_ms == UINT64_MAX)
+        return -EAGAIN;
+    watch->order_ms = scheduler->now_ms + REBOOT_PASS_OVER_MS;
+    return 1;
 }
 
 const char *scheduler_reboot_reason(const struct scheduler *scheduler, const struct registry_reboot *reboot)

@@ -59,5 +59,9 @@ enum reboot_answer {
 void scheduler_reboot_answered(struct scheduler *scheduler, const char *machine_id, uint64_t version,
                                enum reboot_answer answer, const char *why);
 
+/* A user cancels the entry. Returns 1 if its host has declined the latest order: the next one then waits
+ * until the cancellation is stored. 0: the host may be rebooting. -EAGAIN: its next answer is on its way. */
+int scheduler_recall_reboot(const struct scheduler *scheduler, const struct registry_reboot *reboot);
+
 /* What an open entry waits for, or why an entry has ended. Borrowed until the scheduler's next input. */
 const char *scheduler_reboot_reason(const struct scheduler *scheduler, const struct registry_reboot *reboot);

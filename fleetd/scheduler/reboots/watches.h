@@ -14,6 +14,7 @@ struct reboot_watch {
     /* The order. */
     uint64_t order_ms; /* Not before this time; UINT64_MAX: one is on its way, or was accepted. */
     bool is_accepted;
+    bool is_declined; /* The latest answer says that the host does not reboot. */
     unsigned refusals;
     char *refusal; /* The latest answer other than an acceptance; NULL: none. */
 };

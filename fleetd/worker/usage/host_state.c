@@ -21,7 +21,7 @@ bool host_state_disk_is_low(bool was_low, uint64_t free_bytes, uint64_t all_byte
 
 bool host_state_requires_reboot(void)
 {
-    return access(REBOOT_REQUIRED_FILE, F_OK) == 0;
+    return access("/run/reboot-required", F_OK) == 0 || access("/run/reboot-needed", F_OK) == 0;
 }
 
 void host_state_read(const char *data_directory, struct host_state *state)

@@ -5,10 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* On Debian, packages create this file after an update that needs a reboot. */
-#define REBOOT_REQUIRED_FILE "/run/reboot-required"
-
-bool host_state_requires_reboot(void); /* Whether it exists now. */
+/* Whether an update has left its file that asks for a reboot: that of Debian, or of openSUSE. */
+bool host_state_requires_reboot(void);
 
 struct host_state {
     bool disk_low;

@@ -175,12 +175,21 @@ static void cancel(struct registry *registry, struct registry_reboot *reboot, st
     batch_add(batch, reboot);
 }
 
+/* Whether the leader says by a step of the command that the host has given its order back. */
+static bool is_recalled(const struct registry_reboot *reboot, const Fleet__ChangeReboots *command)
+{
+    for (size_t i = 0; i < command->n_steps; i++)
+        if (streq(command->steps[i]->machine_id, reboot->machine_id))
+            return command->steps[i]->if_version == reboot->version;
+    return false;
+}
+
 static int check_cancel(struct registry *registry, const Fleet__ChangeReboots *command)
 {
     for (size_t i = 0; i < command->n_machine_ids; i++) {
         const struct registry_reboot *reboot = registry_reboot(registry, command->machine_ids[i]);
 
-        if (reboot != NULL && reboot->state == REBOOT_REBOOTING)
+        if (reboot != NULL && reboot->state == REBOOT_REBOOTING && !is_recalled(reboot, command))
             return registry_refuse(
                 registry, -EBUSY,
                 "%s may have its order to reboot already, so it cannot be cancelled; if it "
@@ -269,10 +278,10 @@ int registry_apply_change_reboots(struct registry *registry, const Fleet__Change
             if (reboot->halts)
                 resume(registry, reboot);
         break;
-    default:
-        for (size_t i = 0; i < command->n_steps; i++)
-            take_step(registry, command->steps[i]);
+    default: break;
     }
+    for (size_t i = 0; i < command->n_steps; i++)
+        take_step(registry, command->steps[i]);
     return 0;
 }
 

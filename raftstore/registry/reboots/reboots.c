@@ -13,8 +13,8 @@
 /* ---- states ---- */
 
 /* The causes that may move an entry from the first state to the second one. A user cannot cancel REBOOTING:
- * the machine may have its order, and the next one must not go. A boot ends any wait for one, so a machine
- * that was rebooted without fleet is not rebooted again. */
+ * the machine may have its order, and the next one must not go. Only the leader knows that it has not. A boot
+ * ends any wait for one, so a machine that was rebooted without fleet is not rebooted again. */
 static const uint8_t moves[REBOOT_STATE_COUNT][REBOOT_STATE_COUNT] = {
     [REBOOT_QUEUED] = {[REBOOT_DRAINING] = REBOOT_BY_LEADER,
                        [REBOOT_SETTLING] = REBOOT_BY_BOOT,
@@ -27,7 +27,7 @@ static const uint8_t moves[REBOOT_STATE_COUNT][REBOOT_STATE_COUNT] = {
                          [REBOOT_CANCELLED] = REBOOT_BY_USER | REBOOT_BY_LOSS},
     [REBOOT_REBOOTING] = {[REBOOT_SETTLING] = REBOOT_BY_BOOT,
                           [REBOOT_FAILED] = REBOOT_BY_LEADER,
-                          [REBOOT_CANCELLED] = REBOOT_BY_LOSS},
+                          [REBOOT_CANCELLED] = REBOOT_BY_LOSS | REBOOT_BY_LEADER},
     [REBOOT_SETTLING] = {[REBOOT_DONE] = REBOOT_BY_LEADER,
                          [REBOOT_FAILED] = REBOOT_BY_LEADER,
                          [REBOOT_CANCELLED] = REBOOT_BY_USER | REBOOT_BY_LOSS},

@@ -548,6 +548,11 @@ bool scheduler_knows_health(const struct scheduler *scheduler, const char *machi
     return scheduler_machine_state(scheduler, machine_id) == MACHINE_READY;
 }
 
+int scheduler_recall_reboot(const struct scheduler *scheduler, const struct registry_reboot *reboot)
+{
+    return 0;
+}
+
 const char *scheduler_reboot_reason(const struct scheduler *scheduler, const struct registry_reboot *reboot)
 {
     return reboot->reason;
