@@ -141,7 +141,7 @@ static void want_one(struct agent *agent, const Fleet__ShareUnit *wanted)
         struct local_unit *job = agent_find(agent, wanted->jobs[i]);
 
         strlist_add(&unit->jobs, wanted->jobs[i]);
-        if (job != NULL && job->has_succeeded)
+        if (job != NULL && job->is_job)
             agent_unit_mark_dirty(agent, job); /* For placeholder_update_job(). */
     }
     if (unit->environment != NULL || unit->file.has_environment || wanted->environment[0] != '\0')

@@ -201,11 +201,14 @@ static int note_success(const char *directory, const char *unit, const struct jo
         .cpu_usec = job->cpu_ns != UINT64_MAX ? job->cpu_ns / 1000 : 0,
         .memory_peak = job->memory_peak != UINT64_MAX ? job->memory_peak : 0,
     };
+    _cleanup_(freep) char *link = run_note_link(directory, unit, run.generation, started[1]);
+    int r;
 
     snprintf(run.unit, sizeof run.unit, "%s", unit);
     snprintf(run.hash, sizeof run.hash, "%s", started[1]);
     memcpy(run.invocation, job->invocation, sizeof run.invocation);
-    return write_note(directory, &run);
+    r = write_note(directory, &run);
+    return r == 0 && symlink(run.invocation, link) < 0 && errno != EEXIST ? -errno : r;
 }
 
 int main(int argc, char **argv)

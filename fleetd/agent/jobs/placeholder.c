@@ -21,7 +21,8 @@
 #define HASH "ad00b49a425458d2839b3be918a3ea0dc471f5e3"
 
 #define ENDED_FILE "50-fleet-ended.conf"
-#define ENDED_TEXT "# Made by fleetd: this job has succeeded.\n[Unit]\nConditionPathExists=!/\n"
+#define ENDED_TEXT \
+    "# Made by fleetd: this job does not run again after its success.\n[Unit]\nConditionPathExists=!%s\n"
 
 bool placeholder_is(const struct local_unit *unit)
 {
@@ -68,10 +69,9 @@ void placeholder_add_names(const struct agent *agent, struct strlist *names)
         }
 }
 
-static bool must_skip(const struct agent *agent, const struct local_unit *job)
+static bool needs_condition(const struct agent *agent, const struct local_unit *job)
 {
-    if (job->desired != AGENT_DESIRED_LAUNCHED || !job->has_succeeded ||
-        (job->watch != NULL && job->watch->has_timer))
+    if (job->desired != AGENT_DESIRED_LAUNCHED || (job->watch != NULL && job->watch->has_timer))
         return false;
     for (const struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
         if (is_assigned(unit) && strlist_has(&unit->jobs, job->name))
@@ -79,23 +79,34 @@ static bool must_skip(const struct agent *agent, const struct local_unit *job)
     return false;
 }
 
+/* Until the agent knows of the success, the condition tests the recorder's note. The caller owns the text. */
+static char *condition_text(const struct local_unit *job)
+{
+    _cleanup_(freep) char *link =
+        run_note_link(job->dropin.notes, job->name, job->dropin.job, job->dropin.hash);
+
+    return xasprintf(ENDED_TEXT, job->has_succeeded ? "/" : link);
+}
+
 void placeholder_update_job(const struct agent *agent, struct local_unit *job)
 {
-    _cleanup_(freep) char *directory = NULL;
+    _cleanup_(freep) char *directory = NULL, *text = NULL;
     _cleanup_(closep) int fd = -EBADF;
     struct err err = {0};
-    bool skip;
+    struct agent_file_id id = {0};
     int r;
 
     if (!agent_dropin_notes(&job->dropin) || job->work.busy || job->desired == AGENT_DESIRED_UNKNOWN)
         return;
     directory = xasprintf("%s/%s.d", agent->dropin_directory, job->name);
     fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
-    skip = must_skip(agent, job);
-    if (fd < 0 || skip == (faccessat(fd, ENDED_FILE, F_OK, 0) == 0))
+    text = job->written != NULL && needs_condition(agent, job) ? condition_text(job) : NULL;
+    if (fd < 0 ||
+        (text != NULL ? agent_files_compare(fd, ENDED_FILE, text, strlen(text), &id) == AGENT_CONTENT_SAME
+                      : faccessat(fd, ENDED_FILE, F_OK, 0) < 0))
         return;
-    r = skip ? agent_files_write(fd, ENDED_FILE, ENDED_TEXT, strlen(ENDED_TEXT), false, &err)
-             : agent_files_remove(fd, ENDED_FILE, &err);
+    r = text != NULL ? agent_files_write(fd, ENDED_FILE, text, strlen(text), false, &err)
+                     : agent_files_remove(fd, ENDED_FILE, &err);
     if (r < 0)
         agent_log(job->name, LOG_WARNING, "%s", err_text(&err, r));
     else if (job->link.stale == AGENT_STALE_NO)

@@ -20,8 +20,8 @@ void placeholder_add_names(const struct agent *agent, struct strlist *names);
 /* Whether the unit is a service that has just ended its stay here, and whose timer stays. */
 bool placeholder_must_replace(const struct agent *agent, const struct local_unit *unit);
 
-/* A job stays assigned until a leader has stored its success. If a unit here names it, a drop-in with the
- * placeholder's condition covers that time. Writes or removes this drop-in. */
+/* A job stays assigned until a leader has stored its success. If a unit here names it, a drop-in with a
+ * condition covers that time, also without fleetd. Writes or removes this drop-in. */
 void placeholder_update_job(const struct agent *agent, struct local_unit *job);
 
 /* The assignment that loads the placeholder of this name. It borrows 'name'. */

@@ -43,6 +43,7 @@ static void on_work(uv_work_t *request)
             log_warn("%s: if this host reboots before it reaches the leader, a job may run once more",
                      err_text(&err, r));
     }
+    run_files_remove_links(work->directory);
 }
 
 static void work_start(struct agent *agent);

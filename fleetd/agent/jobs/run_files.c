@@ -86,6 +86,16 @@ void run_files_remove(const char *directory, const char *invocation)
         log_warn("cannot remove %s: %s", path, strerror(errno));
 }
 
+void run_files_remove_links(const char *directory)
+{
+    _cleanup_(closedirp) DIR *dir = opendir(directory);
+
+    DIRECTORY_FOREACH (entry, dir)
+        if (str_has_prefix(entry->d_name, RUN_LINK_PREFIX) &&
+            faccessat(dirfd(dir), entry->d_name, F_OK, 0) < 0)
+            unlinkat(dirfd(dir), entry->d_name, 0);
+}
+
 int run_files_sync(const char *directory, const char *invocation, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, invocation);

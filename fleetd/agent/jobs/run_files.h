@@ -20,5 +20,6 @@ bool run_files_read(const char *directory, const char *invocation, struct agent_
 
 int run_files_write(const char *directory, const struct agent_run *run, struct err *err);
 void run_files_remove(const char *directory, const char *invocation);
+void run_files_remove_links(const char *directory); /* Those whose notes are gone (run_note_link()). */
 /* After this the note is there even after a power cut. */
 int run_files_sync(const char *directory, const char *invocation, struct err *err);

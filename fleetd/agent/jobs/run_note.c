@@ -7,7 +7,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define HEADER "fleet-run 1 "
+#include "base/alloc.h"
+
+#define HEADER        "fleet-run 1 "
+#define LINK_UNIT_MAX 180u /* The end of the unit's name that fits into a file name. */
 
 bool run_note_is_hex(const char *text, size_t digits)
 {
@@ -25,6 +28,12 @@ size_t run_note_format(const struct agent_run *run, char to[static RUN_NOTE_SIZE
                  run->exit_status, run->cpu_usec, run->memory_peak, run->unit, run->reason);
 
     return size < RUN_NOTE_SIZE ? (size_t)size : RUN_NOTE_SIZE - 1;
+}
+
+char *run_note_link(const char *directory, const char *unit, uint64_t generation, const char *hash)
+{
+    return xasprintf("%s/" RUN_LINK_PREFIX "%" PRIu64 "-%s-%s", directory, generation, hash,
+                     unit + strlen(unit) - strnlen(unit, LINK_UNIT_MAX));
 }
 
 bool run_note_parse(const char *text, struct agent_run *ret)

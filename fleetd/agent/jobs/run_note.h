@@ -13,6 +13,7 @@
 #include "units/name.h"
 
 #define RUN_INVOCATION_SIZE 33 /* 32 hex digits and a NUL. */
+#define RUN_LINK_PREFIX     ".succeeded-"
 #define RUN_REASON_SIZE     160
 #define RUN_NOTE_SIZE       1024 /* Of a note, with its NUL. */
 
@@ -35,6 +36,10 @@ bool run_note_is_hex(const char *text, size_t digits);
 
 /* Writes the note to 'to'. Returns its length. */
 size_t run_note_format(const struct agent_run *run, char to[static RUN_NOTE_SIZE]);
+
+/* The path of a link to the note of a success. It is known before the run, so a condition of the job can test
+ * it (placeholder.h). The caller owns it. */
+char *run_note_link(const char *directory, const char *unit, uint64_t generation, const char *hash);
 
 /* False: it is no whole note, for example after a power cut. */
 bool run_note_parse(const char *text, struct agent_run *ret);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -347,8 +348,12 @@ static bool add_noted(struct agent *agent, const struct local_unit *unit)
         return false;
     /* The note names the generation of the drop-in, which may be newer than the run. Then it is corrected:
      * the next fleetd would take the newer one for done. */
-    if (unit->watch->generation != 0) {
-        is_right = run.generation == unit->watch->generation;
+    if (unit->watch->generation != 0 && run.generation != unit->watch->generation) {
+        _cleanup_(freep) char *link =
+            run_note_link(agent->runs.directory, run.unit, run.generation, run.hash);
+
+        unlink(link);
+        is_right = false;
         run.generation = unit->watch->generation;
     }
     if (run.begin_ms == 0)
