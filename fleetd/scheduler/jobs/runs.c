@@ -315,8 +315,10 @@ static bool has_waited_since_run(const struct scheduler *scheduler, const struct
 
     if (run == NULL || run->end_wall_ms == 0)
         return run != NULL;
+    /* The run's end is by the machine's clock, which may be behind. The placement is by the events' clock. */
     event_reader_init(&reader, scheduler->registry, registry_last_event_number(scheduler->registry));
-    while ((event = event_reader_previous(&reader)) != NULL && event->wall_ms >= run->end_wall_ms)
+    while ((event = event_reader_previous(&reader)) != NULL &&
+           event->wall_ms >= later_ms(run->end_wall_ms, unit->placed_wall_ms))
         if (event->kind == EVENT_MACHINE_REBOOTED && streq(event->machine_id, unit->target))
             return false;
     return true;
