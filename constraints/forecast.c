@@ -28,7 +28,7 @@ struct plan_unit forecast_facts(const struct forecast_unit *change, const struct
     unit.desired = change->desired;
     if (change->requirements == NULL)
         return unit;
-    if (rechecks && now != NULL)
+    if (rechecks && now != NULL && change->desired == UNIT_STATE_LAUNCHED) /* Others have no rollout. */
         unit.recheck = plan_recheck_for(now->requirements, change->requirements);
     if (change->requirements->global)
         unit.target = NULL;

@@ -25,6 +25,9 @@ static bool may_share(const struct planner *p, uint32_t unit, uint32_t other)
 {
     const struct plan_unit *a = p->cluster.units[unit].facts, *b = p->cluster.units[other].facts;
 
+    if ((a->shares_ports || b->shares_ports) &&
+        p->cluster.units[unit].template == p->cluster.units[other].template)
+        return true;
     return differ_in_type_only(a->name, b->name) || strlist_has(&a->requirements->machine_of, b->name) ||
            strlist_has(&b->requirements->machine_of, a->name) ||
            (!p->cluster.units[other].global && conflicts_replaces(a, b) && planner_replaces(p, unit, other));

@@ -384,7 +384,9 @@ static void make_key(const struct planner *p, uint32_t id, struct strbuf *key)
     add_number(key, service_taken_count(&r->service));
     for (size_t i = 0; i < service_taken_count(&r->service); i++)
         add_number(key, 2u * service_taken(&r->service, i)->port + service_taken(&r->service, i)->udp);
-    add_text(key, unit->template != NULL && placement_relates(&r->placement) ? unit->template->name : NULL);
+    add_text(key, unit->template != NULL && (placement_relates(&r->placement) || unit->facts->shares_ports)
+                      ? unit->template->name
+                      : NULL);
     add_text(key, cordoned_home(p, id));
     for (size_t i = 0; i < r->credentials.count; i++)
         add_text(key, r->credentials.items[i].name);

@@ -85,6 +85,8 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/snapshots/unit_records.c raftstore/registry/snapshots/unit_records.h \
 	raftstore/registry/state.c raftstore/registry/state.h \
 	raftstore/registry/stored_settings.c \
+	raftstore/registry/shared_ports.c raftstore/registry/shared_ports.h \
 	raftstore/registry/surplus.c raftstore/registry/surplus.h \
+	raftstore/registry/timer_instances.c raftstore/registry/timer_instances.h \
 	raftstore/registry/unit_changes.c \
 	raftstore/registry/units.c

@@ -98,8 +98,9 @@ bool facts_units_equal(const struct plan_unit *a, const struct plan_unit *b)
            same(a->lost_machine, b->lost_machine) && same(a->awaits, b->awaits) &&
            a->keeps_copy == b->keeps_copy && a->pinned == b->pinned &&
            a->avoids_reboots == b->avoids_reboots && a->launch == b->launch && a->has_ended == b->has_ended &&
-           a->outdated == b->outdated && a->recheck.room == b->recheck.room &&
-           a->recheck.rules == b->recheck.rules && a->recheck.ports_before == b->recheck.ports_before;
+           a->outdated == b->outdated && a->shares_ports == b->shares_ports &&
+           a->recheck.room == b->recheck.room && a->recheck.rules == b->recheck.rules &&
+           a->recheck.ports_before == b->recheck.ports_before;
 }
 
 /* ---- machines ---- */

@@ -13,8 +13,9 @@ static void add_direct(const struct scheduler *scheduler, const struct registry_
     for (size_t i = 0; i < unit->instances.count; i++) {
         const char *instance = unit->instances.items[i];
         _cleanup_(freep) char *template = instances_template(instance);
-        const bool is_own =
-            !streq(template, instance) && registry_unit(scheduler->registry, instance) != NULL;
+        const struct registry_unit *stored = registry_unit(scheduler->registry, instance);
+        /* Units on other machines may name a timer's instance, too. */
+        const bool is_own = !streq(template, instance) && stored != NULL && stored->timer == NULL;
 
         if (!is_own && registry_unit(scheduler->registry, template) != NULL && !strlist_has(ret, template))
             strlist_add(ret, template);

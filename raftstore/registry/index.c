@@ -160,6 +160,8 @@ static void find_keys(struct indexing *to, const struct registry_unit *unit)
     add_keys(to, INDEX_NAMING, &r->dependencies.required);
     add_keys(to, INDEX_NAMING, &r->dependencies.wanted);
     add_keys(to, INDEX_NAMING, &r->service.jobs);
+    if (unit->timer != NULL)
+        add_key(to, INDEX_NAMING, unit->timer);
     if (r->timer_starts != NULL)
         add_key(to, INDEX_NAMING, r->timer_starts);
     for (size_t i = 0; i < unit->instances.count; i++) {

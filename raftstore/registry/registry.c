@@ -12,7 +12,9 @@
 #include "base/hash_free.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/shared_ports.h"
 #include "raftstore/registry/state.h"
+#include "raftstore/registry/timer_instances.h"
 
 /* ---- commands ---- */
 
@@ -67,6 +69,19 @@ static int apply_set_lease(struct registry *registry, const Fleet__SetLease *com
     return 0;
 }
 
+/* The level decides whether instances may share ports, and whether timers have their instances. */
+static void review_units(struct registry *registry, unsigned before)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, registry, INDEX_ALL, "") {
+        if (before < FEATURE_LEVEL_SHARED_PORTS && registry->level >= FEATURE_LEVEL_SHARED_PORTS)
+            registry_keep_shared_port(registry, unit);
+        if (service_taken_count(&unit->requirements->service) > 0 || unit->requirements->timer_starts != NULL)
+            strlist_add(&registry->changes.units, unit->name);
+    }
+}
+
 static int apply_set_level(struct registry *registry, const Fleet__SetLevel *command)
 {
     const unsigned before = registry->level;
@@ -79,6 +94,7 @@ static int apply_set_level(struct registry *registry, const Fleet__SetLevel *com
     if (before < FEATURE_LEVEL_EVENT_ORIGINS && registry->level >= FEATURE_LEVEL_EVENT_ORIGINS)
         registry_events_requeue(registry);
     registry_settings_keep_old_defaults(registry, before);
+    review_units(registry, before);
     if (registry->level > before)
         registry_note(registry, EVENT_CLUSTER_UPGRADED, "", "", "to feature level %u", registry->level);
     /* Nothing has recorded why units are without a machine, and an upgrade must not fail their rollouts. */
@@ -142,6 +158,19 @@ static int apply_body(struct registry *registry, const Fleet__Command *command)
         registry->behind = true;
         return registry_refuse(registry, -ENOTSUP, "%s", "this version does not know that command");
     }
+}
+
+static int apply_command(struct registry *registry, const Fleet__Command *command)
+{
+    const size_t first = registry->changes.units.count;
+    const int r = apply_body(registry, command);
+
+    /* Not after placements and runs: they would bring back an instance that a user has just destroyed. */
+    if (command->body_case == FLEET__COMMAND__BODY_CHANGE_UNITS ||
+        command->body_case == FLEET__COMMAND__BODY_CHANGE_ROLLOUTS ||
+        command->body_case == FLEET__COMMAND__BODY_SET_LEVEL)
+        registry_update_timer_instances(registry, first);
+    return r;
 }
 
 static void request_free(struct request *request)
@@ -212,7 +241,7 @@ const struct registry_result *registry_apply(struct registry *registry, const vo
         registry->muted = command->muted;
         registry->muted_count = command->n_muted;
         registry->applying = true;
-        registry->last.status = apply_body(registry, command);
+        registry->last.status = apply_command(registry, command);
         registry->user = NULL;
         registry->muted_count = 0;
         registry_index_changes(registry);

@@ -246,6 +246,9 @@ void registry_forget_destroyed(struct registry *registry, struct destroyed_unit 
 int registry_unit_check_change(struct registry *registry, const Fleet__UnitChange *change);
 void registry_unit_change(struct registry *registry, const Fleet__UnitChange *change);
 void registry_unit_touch(struct registry *registry, struct registry_unit *unit);
+/* Sets 'timer' and 'timer_rules' of the unit, if it exists. Both NULL: it becomes an ordinary unit. */
+void registry_unit_set_timer(struct registry *registry, const char *name, const char *timer,
+                             const char *rules);
 /* The job has ended for good: it is inactive from now on. */
 void registry_unit_finish(struct registry *registry, struct registry_unit *unit, enum run_result result);
 /* Takes the unit's machine away from it, if it has one. Its copy there stops. */

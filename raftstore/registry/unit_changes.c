@@ -95,8 +95,9 @@ static void add_missing(struct registry *registry, struct registry_unit *templat
 
         if (registry_unit_count(registry) >= level_units_max(registry->level))
             return;
-        if (registry_unit(registry, name) != NULL)
+        if (registry_unit(registry, name) != NULL && registry_unit(registry, name)->timer == NULL)
             continue;
+        registry_unit_set_timer(registry, name, NULL, NULL);
         change.name = name;
         registry_unit_change(registry, &change);
         join_rollout(registry, template, name);
@@ -319,6 +320,8 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
             continue;
         if (change->destroy)
             registry_keep_success(registry, change->name);
+        if (change->has_text)
+            registry_unit_set_timer(registry, change->name, NULL, NULL);
         about.at_once = change->at_once;
         about.canary = change->canary;
         now.roll = false; /* Without a history there is no rollout that would bring the change. */

@@ -16,10 +16,28 @@
 #include "units/instances.h"
 #include "units/name.h"
 
+/* For an instance that follows its timer. Other options could keep it from the timer's machine. */
+static void replace_rules(struct unit_file *file, const char *text)
+{
+    static const char *const kept[] = {"RunOnce", "Labels", "Sticky", "ExecPrepare", "PrepareTimeoutSec"};
+    _cleanup_(unit_file_freep) struct unit_file *rules = NULL;
+
+    if (unit_file_parse(text, strlen(text), &rules, NULL) < 0)
+        return;
+    UNIT_OPTION_FOREACH (option, file, XFLEET_SECTION, NULL)
+        if (STR_INDEX(kept, option->name) >= 0)
+            unit_file_add(rules, XFLEET_SECTION, option->name, option->value);
+    unit_file_remove(file, XFLEET_SECTION, NULL);
+    UNIT_OPTION_FOREACH (option, rules, XFLEET_SECTION, NULL)
+        unit_file_add(file, XFLEET_SECTION, option->name, option->value);
+}
+
 static void unit_read_content(struct registry_unit *unit)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(unit->content);
 
+    if (unit->timer != NULL && unit->timer_rules[0] != '\0')
+        replace_rules(file, unit->timer_rules);
     requirements_free(unit->requirements);
     unit->requirements = requirements_new(file, unit->name);
     strlist_done(&unit->instances);
@@ -60,6 +78,8 @@ void registry_unit_remove(struct registry *registry, struct registry_unit *unit)
     free(unit->replicas.numbers);
     registry_runs_done(&unit->runs);
     free(unit->reason);
+    free(unit->timer);
+    free(unit->timer_rules);
     free(unit);
 }
 
@@ -270,6 +290,26 @@ static bool unit_set_text(struct registry *registry, struct registry_unit *unit,
     unit_update_stop_ms(unit);
     unit_update_lease(registry, unit);
     return true;
+}
+
+void registry_unit_set_timer(struct registry *registry, const char *name, const char *timer,
+                             const char *rules)
+{
+    struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, name);
+    bool is_global;
+
+    if (unit == NULL || (unit->timer == NULL && timer == NULL))
+        return;
+    is_global = unit->timer != NULL && unit->requirements->global;
+    registry_set_string(&unit->timer, timer);
+    registry_set_string(&unit->timer_rules, rules);
+    unit_read_content(unit);
+    if (!registry->applying) /* A snapshot has the rest. */
+        return;
+    unit->was_global = unit->was_global || (is_global && !unit->requirements->global);
+    unit_update_stop_ms(unit);
+    unit_update_lease(registry, unit);
+    strlist_add(&registry->changes.units, name);
 }
 
 void registry_unit_touch(struct registry *registry, struct registry_unit *unit)

@@ -104,6 +104,14 @@ static bool is_told_to_end(const struct local_unit *unit)
     return unit->stop == 0 || unit->stop > done || unit->restart > done;
 }
 
+/* Whether a timer may have started the instance from its template, before the cluster had it as a unit. A
+ * 'stop' of 1 means that no user has stopped it. */
+static bool adopts_run(const struct agent *agent, const struct local_unit *unit)
+{
+    return unit->record.generation == 0 && unit->stop == 1 && unit->restart == 0 && unit->watch != NULL &&
+           unit->watch->has_timer && agent_templates_has_for(agent, unit->name);
+}
+
 /* Whether the new revision changes anything for a process. */
 static bool changes_run(const struct local_unit *unit)
 {
@@ -121,7 +129,7 @@ void run_update_review(struct agent *agent, struct local_unit *unit)
         open_gate(agent, unit);
         return;
     }
-    if (is_told_to_end(unit))
+    if (is_told_to_end(unit) && !adopts_run(agent, unit))
         return;
     update->spares_run = !changes_run(unit);
     if (update->spares_run || unit->watch == NULL || !unit->state.known)

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/runs.h"
+#include "raftstore/registry/timer_instances.h"
 
 /* Whether a user has started the job, and it has finished. */
 static bool must_load(const struct registry_unit *job)
@@ -24,11 +25,35 @@ static bool must_start(const struct scheduler *scheduler, const struct registry_
            last->end_wall_ms == 0 && !scheduler_has_open_run(scheduler, job->name);
 }
 
+static bool may_run_on(const struct host *host, const struct registry_unit *unit)
+{
+    return host != NULL && host->state != MACHINE_LOST &&
+           (host_is_unknown(host) || copy_may_run(host_report(host, unit->name)));
+}
+
+/* Whether the unit is an instance whose timer has gone, and whose last run has ended. */
+static bool must_destroy(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    if (!registry_has_lost_timer(scheduler->registry, unit))
+        return false;
+    for (const struct host *host = unit->requirements->global ? scheduler->hosts : NULL; host != NULL;
+         host = host->hh.next)
+        if (may_run_on(host, unit))
+            return false;
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (may_run_on(host_find(scheduler->hosts, copy->machine_id), unit))
+            return false;
+    return !scheduler_has_open_run(scheduler, unit->name);
+}
+
 /* Whether the job needs one of these changes for one of its timers. */
 static bool needs_change(const struct scheduler *scheduler, const struct registry_unit *job)
 {
     const struct registry_unit *unit;
 
+    if (must_destroy(scheduler, job))
+        return true;
     if ((!must_load(job) && !must_start(scheduler, job)) ||
         registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
         return false;
@@ -48,8 +73,13 @@ static bool add_change(const struct scheduler *scheduler, const struct registry_
     const bool loads = must_load(job);
 
     change->name = xstrdup(job->name);
-    change->desired = loads ? FLEET__DESIRED_STATE__DESIRED_LOADED : FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
     change->if_generation = job->generation;
+    change->destroy = must_destroy(scheduler, job);
+    if (change->destroy) {
+        change->reason = xstrdup("no timer starts it any more");
+        return true;
+    }
+    change->desired = loads ? FLEET__DESIRED_STATE__DESIRED_LOADED : FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
     change->reason = xstrdup(loads ? "its timer starts it" : "its machine went down during the run");
     return true;
 }

@@ -3,7 +3,9 @@
  *  - loads it again after a user has started it: a job that has finished leaves its machine, and its timer
  * could not start it any more;
  *  - starts it once more, as a user would, if its machine went down during the run and is back, and the
- *    timer has Persistent=yes. If the machine stays away, the timer repeats the run elsewhere (timers.h). */
+ *    timer has Persistent=yes. If the machine stays away, the timer repeats the run elsewhere (timers.h).
+ *
+ * It also destroys an instance that the registry has added for a timer, once the timer is gone. */
 #pragma once
 
 #include "fleetd/scheduler/state.h"

@@ -18,6 +18,7 @@
 #include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/job_state.h"
 #include "raftstore/registry/reboots/reboots.h"
+#include "raftstore/registry/shared_ports.h"
 
 /* The decision frees the part. */
 static void *own(struct decision *decision, void *part)
@@ -278,6 +279,7 @@ struct plan_unit *facts_add_unit(const struct scheduler *scheduler, const struct
         .awaits = need != NULL ? own(to, scheduler_need_text(scheduler, need)) : NULL,
         .recheck = scheduler_recheck(scheduler, unit),
         .has_ended = has_ended,
+        .shares_ports = registry_may_share_ports(scheduler->registry, unit),
         .outdated = watch != NULL && watch->outdated && placed,
     };
     bind_to_home(scheduler, unit, facts);

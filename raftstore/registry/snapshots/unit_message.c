@@ -12,7 +12,7 @@
 /* A restored unit must own its texts, so they cannot be in this list. */
 #define UNIT_FIELDS(F)                                                                       \
     F(excused), F(generation), F(token), F(restart), F(stop_ms), F(leased), F(leased_since), \
-        F(placed_wall_ms), F(set), F(has_run)
+        F(placed_wall_ms), F(set), F(has_run), F(shares_ports)
 #define REVISION_FIELDS(F)                                                                                  \
     F(number), F(healthy), F(back), F(at_once), F(canary), F(unfinished), F(resumed), F(since), F(restart), \
         F(file_replicas), F(wall_ms), F(changed_wall_ms), F(user), F(message), F(reason), F(stalled_ms),    \
@@ -111,6 +111,10 @@ static uint8_t *pack_unit(const struct registry *registry, const struct registry
         fill_old_copies(unit, &message);
     message.anywhere = unit->was_global;
     message.reason = unit->reason;
+    if (unit->timer != NULL) {
+        message.timer_name = unit->timer;
+        message.timer_rules = unit->timer_rules;
+    }
     if (unit->replicas.desired != UNIT_STATE_INACTIVE)
         message.replicas_desired = registry_desired_of(unit->replicas.desired);
     message.replicas_scaled = unit->replicas.scaled;
@@ -254,6 +258,8 @@ int registry_restore_unit(struct registry *registry, const Fleet__SnapshotRecord
                        message->name);
     content->references++;
     unit = registry_unit_add(registry, message->name, content);
+    if (message->timer_name[0] != '\0')
+        registry_unit_set_timer(registry, unit->name, message->timer_name, message->timer_rules);
     COPY_FIELDS(UNIT_FIELDS, unit, message);
     unit->desired = registry_state_of(message->desired);
     strcpy(unit->target, message->target);
