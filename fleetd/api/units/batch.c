@@ -281,9 +281,16 @@ static bool take_turn(const struct batch *batch, struct api_request *request,
                       const Fleet__ApiRequest *message)
 {
     _cleanup_(strlist_done) struct strlist units = {0};
+    bool may_cycle = false;
 
-    for (size_t i = 0; i < batch->count; i++)
-        strlist_add(&units, batch->items[i].name);
+    for (size_t i = 0; i < batch->count; i++) {
+        const struct item *item = &batch->items[i];
+
+        strlist_add(&units, item->name);
+        may_cycle = may_cycle || api_cycle_is_possible(batch->registry, item->name, item->options);
+    }
+    if (may_cycle && !strlist_has(&units, API_CYCLE_TURN)) /* The names are not checked yet. */
+        strlist_add(&units, API_CYCLE_TURN);
     return api_request_take_turn(request, message, &units);
 }
 

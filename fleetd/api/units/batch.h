@@ -98,6 +98,9 @@ void batch_find_port_clashes(struct batch *batch);
 void batch_find_renamed_state(struct batch *batch);
 void batch_find_container_clashes(struct batch *batch);
 
+/* Adds to the items' 'warnings' that a revision without a rollout overfills a machine. */
+void batch_find_overfills(struct batch *batch);
+
 /* Refuses to remove running replicas while remaining ones are down, and lists those in 'down'. -EBUSY. */
 int batch_check_scale(struct batch *batch, struct err *err);
 

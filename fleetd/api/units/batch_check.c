@@ -451,6 +451,7 @@ int batch_check(struct batch *batch, struct err *err)
     if (r < 0)
         return r;
     batch_find_port_clashes(batch);
+    batch_find_overfills(batch);
     batch_find_renamed_state(batch);
     batch_find_container_clashes(batch);
     return api_change_check_room(batch->registry, created, destroyed, err);

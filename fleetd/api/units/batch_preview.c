@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a dry run of "apply" says besides the action: which units would restart, and which would find no
- * machine. Any "apply" also warns of a global unit whose port is taken. */
+ * machine. Any "apply" also warns of ports that are taken or shared, and of overfilled machines. */
 #include <config.h>
 
 #include <stdlib.h>
@@ -9,11 +9,13 @@
 #include "base/cleanup.h"
 #include "constraints/forecast.h"
 #include "fleetd/api/units/batch.h"
+#include "fleetd/api/units/overfill.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/status.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/shared_ports.h"
 #include "units/name.h"
 
 static bool changes(const struct item *item)
@@ -188,6 +190,24 @@ static bool may_clash(const struct item *item)
     return changes(item) && item->requirements->global && item->requirements->service.announces;
 }
 
+static void find_shared_port(const struct batch *batch, struct item *item)
+{
+    const struct registry_unit *replica;
+    unsigned port = 0;
+
+    if (!item->apply || item->before == NULL ||
+        (!item->before->shares_ports && registry_level(batch->registry) >= FEATURE_LEVEL_SHARED_PORTS))
+        return;
+    for (size_t i = 0;
+         port == 0 && (replica = registry_rollout_instance(batch->registry, item->before, i)) != NULL; i++)
+        port = registry_shared_port(batch->registry, replica);
+    if (port != 0)
+        strlist_take(&item->warnings,
+                     xasprintf("its replicas share port %u on a machine, which only templates stored before "
+                               "fleet 2.8 may do; use DynamicPort=yes, or a port with %%i",
+                               port));
+}
+
 void batch_find_port_clashes(struct batch *batch)
 {
     _cleanup_(forecast_done) struct forecast forecast = {0};
@@ -197,6 +217,7 @@ void batch_find_port_clashes(struct batch *batch)
         struct item *item = &batch->items[i];
         _cleanup_(freep) char *clash = NULL;
 
+        find_shared_port(batch, item);
         if (!may_clash(item))
             continue;
         if (bounds == NULL)
@@ -208,6 +229,41 @@ void batch_find_port_clashes(struct batch *batch)
                 &item->warnings,
                 xasprintf("%s; a global unit starts there anyway, so use another port, or Conflicts=",
                           clash));
+    }
+}
+
+/* Whether the item reserves more, and no rollout checks its machines: for example, a timer's service. */
+static bool may_overfill(const struct batch *batch, const struct item *item)
+{
+    return changes(item) && item->before != NULL &&
+           (batch->at_once || state_after(item, NULL) == UNIT_STATE_LOADED) &&
+           plan_recheck_for(item->before->requirements, item->requirements).room;
+}
+
+void batch_find_overfills(struct batch *batch)
+{
+    _cleanup_(forecast_done) struct forecast forecast = {0}, present = {0};
+
+    for (size_t i = 0; i < batch->count; i++) {
+        struct item *item = &batch->items[i];
+        const struct registry_unit *unit;
+
+        if (!may_overfill(batch, item))
+            continue;
+        if (present.plan == NULL) {
+            const struct plan_facts *facts = scheduler_facts(batch->scheduler);
+
+            batch_add_to_forecast(batch, &forecast);
+            forecast_run(&forecast, facts, !batch->at_once);
+            forecast_run(&present, facts, false);
+        }
+        for (size_t j = 0; (unit = registry_rollout_instance(batch->registry, item->before, j)) != NULL;
+             j++) {
+            const struct registry_machine *machine = registry_machine(batch->registry, unit->target);
+
+            if (machine != NULL)
+                overfill_compare(present.plan, forecast.plan, machine, "the new revision", &item->warnings);
+        }
     }
 }
 

@@ -27,30 +27,26 @@ static void add_rollback(struct forecast *forecast, const struct registry *regis
         forecast_add(forecast, instance->name, file, instance->desired);
 }
 
-static void add_warning(json_t *warnings, const char *hostname, const char *amounts)
+void overfill_compare(const struct plan *present, const struct plan *next,
+                      const struct registry_machine *machine, const char *cause, struct strlist *warnings)
 {
-    _cleanup_(freep) char *text = xasprintf(
-        "the rollback overfills %s: %s are reserved there; stop or move other units", hostname, amounts);
+    _cleanup_(strlist_done) struct strlist amounts = {0};
+    struct plan_room before, after;
 
-    json_array_append_new(warnings, http_json_text(text));
-}
+    if (!plan_room(present, machine->id, &before) || !plan_room(next, machine->id, &after) ||
+        !after.capacity.known)
+        return;
+    if (after.memory > after.capacity.memory && after.memory > before.memory) {
+        _cleanup_(freep) char *reserved = size_format(after.memory),
+                              *total = size_format(after.capacity.memory);
 
-static void compare_rooms(json_t *warnings, const char *hostname, const struct plan_room *before,
-                          const struct plan_room *after)
-{
-    if (after->memory > after->capacity.memory && after->memory > before->memory) {
-        _cleanup_(freep) char *reserved = size_format(after->memory),
-                              *total = size_format(after->capacity.memory),
-                              *amounts = xasprintf("%s of %s memory", reserved, total);
-
-        add_warning(warnings, hostname, amounts);
+        strlist_take(&amounts, xasprintf("%s of %s memory", reserved, total));
     }
-    if (after->cpu > after->capacity.cpu && after->cpu > before->cpu) {
-        _cleanup_(freep) char *amounts =
-            xasprintf("%" PRIu64 "%% of %u%% CPU", after->cpu, after->capacity.cpu);
-
-        add_warning(warnings, hostname, amounts);
-    }
+    if (after.cpu > after.capacity.cpu && after.cpu > before.cpu)
+        strlist_take(&amounts, xasprintf("%" PRIu64 "%% of %u%% CPU", after.cpu, after.capacity.cpu));
+    for (size_t i = 0; i < amounts.count; i++)
+        strlist_take(warnings, xasprintf("%s overfills %s: %s are reserved there; stop or move other units",
+                                         cause, machine->hostname, amounts.items[i]));
 }
 
 json_t *overfill_find(const struct registry *registry, const struct scheduler *scheduler,
@@ -60,18 +56,13 @@ json_t *overfill_find(const struct registry *registry, const struct scheduler *s
     size_t count;
     const struct registry_machine *const *machines = registry_machines(registry, &count);
     const struct plan_facts *facts = scheduler_facts(scheduler);
-    json_t *warnings = json_array();
+    _cleanup_(strlist_done) struct strlist warnings = {0};
 
     for (size_t i = 0; i < rollbacks->n_changes; i++)
         add_rollback(&forecast, registry, rollbacks->changes[i]);
     forecast_run(&present, facts, false);
     forecast_run(&forecast, facts, false);
-    for (size_t i = 0; i < count; i++) {
-        struct plan_room before, after;
-
-        if (plan_room(present.plan, machines[i]->id, &before) &&
-            plan_room(forecast.plan, machines[i]->id, &after) && after.capacity.known)
-            compare_rooms(warnings, machines[i]->hostname, &before, &after);
-    }
-    return warnings;
+    for (size_t i = 0; i < count; i++)
+        overfill_compare(present.plan, forecast.plan, machines[i], "the rollback", &warnings);
+    return http_json_texts(&warnings);
 }

@@ -69,6 +69,11 @@ bool api_change_becomes_global(const struct registry_unit *before, const struct 
 typedef const struct strlist *api_peers(const char *name, void *data);
 int api_cycle_check(const char *option, const char *name, api_peers *peers, void *data, struct err *err);
 
+/* Whether the unit gets a MachineOf= or Needs=, from 'options' or its template. Two such requests can close a
+ * cycle without having a unit in common, so each also takes the turn API_CYCLE_TURN (unit_turns.h). */
+#define API_CYCLE_TURN "/cycles"
+bool api_cycle_is_possible(const struct registry *registry, const char *name, const json_t *options);
+
 /* A unit that a request changes, and what it will be. */
 struct api_unit_after {
     const char *name;

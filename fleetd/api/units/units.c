@@ -149,9 +149,10 @@ int api_unit_get(struct api_request *request, struct err *err)
     return api_answer_json(request, json);
 }
 
-static bool take_turn(struct api_request *request, const Fleet__ApiRequest *message)
+static bool take_turn(struct api_request *request, const Fleet__ApiRequest *message, bool may_cycle)
 {
-    struct strlist units = {.items = &request->name, .count = 1};
+    char *names[] = {request->name, (char *)API_CYCLE_TURN};
+    struct strlist units = {.items = names, .count = may_cycle ? 2 : 1};
 
     return api_request_take_turn(request, message, &units);
 }
@@ -183,7 +184,7 @@ int api_unit_delete(struct api_request *request, const Fleet__ApiRequest *messag
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
     int r;
 
-    if (!take_turn(request, message))
+    if (!take_turn(request, message, false))
         return 0;
     change.destroy = true;
     request->refused = delete_refused;
@@ -413,6 +414,7 @@ static int put_decide(struct put *put, struct api_request *request, struct err *
 int api_unit_put(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(put_done) struct put put = {0};
+    bool may_cycle;
     int r;
 
     if (!content_type_fits(request, message))
@@ -420,5 +422,7 @@ int api_unit_put(struct api_request *request, const Fleet__ApiRequest *message, 
     r = put_read(&put, request, message, err);
     if (r < 0)
         return r;
-    return take_turn(request, message) ? put_decide(&put, request, err) : 0;
+    may_cycle =
+        api_cycle_is_possible(api_registry(request), request->name, json_object_get(put.body, "options"));
+    return take_turn(request, message, may_cycle) ? put_decide(&put, request, err) : 0;
 }

@@ -132,6 +132,39 @@ static void a_rollback_warns_of_an_overfilled_machine(void **state)
     assert_has(world, "[\"the rollback overfills host-a: 1.3G of 1G memory are reserved there; ");
 }
 
+static void a_loaded_unit_warns_of_an_overfilled_machine(void **state)
+{
+    struct world *world = *state;
+
+    send_apply(world, "tick.service", "loaded", RUNS("/bin/a") FLEET("ReserveMemory", "100M"), false);
+    applies(world, "other.service", RUNS("/bin/a") FLEET("ReserveMemory", "800M"));
+    place(world, "tick.service", ID_A);
+    place(world, "other.service", ID_A);
+    send_apply(world, "tick.service", "loaded", RUNS("/bin/a") FLEET("ReserveMemory", "200M"), false);
+    assert_lacks(world, "overfills");
+    send_apply(world, "tick.service", "loaded", RUNS("/bin/a") FLEET("ReserveMemory", "900M"), false);
+    assert_has(world, "the new revision overfills host-a: 1.6G of 1G memory");
+}
+
+static void two_requests_store_no_cycle(void **state)
+{
+    struct world *world = *state;
+
+    world->mood = MOOD_WAIT;
+    ask_raw(world, &(struct ask){"POST", V1 "/units",
+                                 .body = "{\"units\":[{\"name\":\"a.service\",\"options\":[" RUNS("/bin/a")
+                                     FLEET("MachineOf", "b.service") "]}]}"});
+    ask_raw(world, &(struct ask){"POST", V1 "/units",
+                                 .body = "{\"units\":[{\"name\":\"b.service\",\"options\":[" RUNS("/bin/a")
+                                     FLEET("MachineOf", "a.service") "]}]}"});
+    for (int i = 0; i < 4; i++) {
+        world_resume(world);
+        api_tick(world->api, world->now_ms);
+    }
+    assert_has(world, "MachineOf forms a cycle");
+    assert_null(registry_unit(world->registry, "b.service"));
+}
+
 /* ---- POST /plan ---- */
 
 static void begin_plan(struct world *world, const char *body)
@@ -289,6 +322,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_rollback_warns_of_an_overfilled_machine, setup, world_teardown),
         cmocka_unit_test_setup_teardown(a_plan_judges_units_voters_and_the_brake, setup, world_teardown),
         cmocka_unit_test_setup_teardown(a_plan_warns_if_measured_memory_would_not_fit, setup, world_teardown),
+        cmocka_unit_test_setup_teardown(a_loaded_unit_warns_of_an_overfilled_machine, setup, world_teardown),
+        cmocka_unit_test_setup_teardown(two_requests_store_no_cycle, setup, world_teardown),
         cmocka_unit_test_setup_teardown(each_loss_takes_a_turn_until_the_time_is_over, setup, world_teardown),
         cmocka_unit_test_setup_teardown(a_plan_waits_for_a_leader_that_cannot_tell_yet, setup,
                                         world_teardown),
