@@ -22,10 +22,15 @@ bool tree_disk_has(const char *directory, const char *hash)
     return strlist_has(&sim.current->trees, hash);
 }
 
+uint64_t tree_disk_stamp(const char *directory, const char *hash, const struct manifest *manifest)
+{
+    return tree_disk_has(directory, hash);
+}
+
 int tree_disk_build(const char *directory, const char *hash, const struct manifest *manifest,
                     const ProtobufCBinaryData *small, struct err *err)
 {
-    if (sim_dies_here())
+    if (tree_disk_has(directory, hash) || sim_dies_here())
         return 0;
     if (sim.current->disk_full && sim_random(2) == 0)
         return err_set(err, -ENOSPC, "cannot write the files: %s", strerror(ENOSPC));

@@ -11,11 +11,13 @@
 #include "units/files/manifest.h"
 #include "units/instances.h"
 
-#define FILES_STEP "files"
+#define FILES_STEP      "files"
+#define READ_ONLY_TOKEN "read-only" /* Follows the manifest's token. */
 
 struct files_state {
     struct tree_request **requests;
     size_t count;
+    bool is_verifying, is_read_only;
 };
 
 static bool applies(const struct preparation *p)
@@ -37,8 +39,30 @@ static struct files_state *request_all(struct preparation *p, const struct strli
     return state;
 }
 
-static enum prepare_result check_all(struct preparation *p, const struct files_state *state)
+/* Whether ReadOnlyPaths= is necessary and harmless. It hides the service's mounts from the host. */
+static bool needs_read_only(const struct preparation *p)
 {
+    static const char *const root[] = {"", "0", "root"};
+    const char *private_mounts = unit_file_last(p->file, "Service", "PrivateMounts");
+    const char *hash = manifest_of_unit(p->file);
+
+    if (p->is_carried_out) /* Its unit file stays as it is. */
+        return p->unit != NULL &&
+               strlist_has(revision_tokens(p->unit->written), FILES_STEP ":" READ_ONLY_TOKEN);
+    UNIT_OPTION_FOREACH (option, p->file, "Service", NULL)
+        if (str_has_prefix(option->name, "Exec") && strstr(option->value, "mount") != NULL)
+            return false;
+    return hash != NULL && trees_has_large(p->agent->trees, hash) && str_has_suffix(p->name, ".service") &&
+           p->requirements->quadlet == NULL &&
+           STR_INDEX(root, unit_file_last(p->file, "Service", "User")) >= 0 &&
+           (private_mounts[0] == '\0' || xfleet_is_true(private_mounts));
+}
+
+static enum prepare_result check_all(struct preparation *p, struct files_state *state)
+{
+    for (size_t i = 0; i < state->count && !state->is_verifying && !p->is_carried_out; i++)
+        tree_request_verify(state->requests[i]);
+    state->is_verifying = !p->is_carried_out;
     for (size_t i = 0; i < state->count; i++) {
         const char *text;
 
@@ -49,6 +73,9 @@ static enum prepare_result check_all(struct preparation *p, const struct files_s
         case TREE_FAILED: return prepare_fail(p, "%s", text);
         }
     }
+    state->is_read_only = state->count > 0 && needs_read_only(p);
+    if (state->is_read_only)
+        prepare_use(p, READ_ONLY_TOKEN);
     return PREPARE_DONE;
 }
 
@@ -89,6 +116,8 @@ static void write_directory(const struct preparation *p, const void *state, stru
         return;
     directory = trees_path(p->agent->trees, hash);
     written_unit_set_directory(unit, directory);
+    if (((const struct files_state *)state)->is_read_only)
+        written_unit_add(unit, "Service", "ReadOnlyPaths", "-%s", directory);
 }
 
 static void collect(struct agent *agent, const struct strlist *used)

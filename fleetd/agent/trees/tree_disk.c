@@ -75,6 +75,27 @@ static int create(const char *path, mode_t mode)
     return fd < 0 || fchmod(fd, mode) < 0 ? -errno : TAKE_FD(fd);
 }
 
+static bool is_intact(const char *path, const struct manifest_entry *entry)
+{
+    _cleanup_(freep) uint8_t *buffer = xmalloc(READ_SIZE);
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    uint8_t digest[SHA256_DIGEST_SIZE];
+    char hash[FILE_HASH_SIZE];
+    struct sha256_ctx context;
+    struct stat st;
+    ssize_t n;
+
+    if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) ||
+        (entry->kind == MANIFEST_PROGRAM && (st.st_mode & S_IXUSR) == 0))
+        return false;
+    sha256_init(&context);
+    for (uint64_t size = 0; size <= entry->size && (n = read(fd, buffer, READ_SIZE)) > 0; size += (uint64_t)n)
+        sha256_update(&context, (size_t)n, buffer);
+    sha256_digest(&context, sizeof digest, digest);
+    id_to_hex(digest, sizeof digest, hash);
+    return streq(hash, entry->hash);
+}
+
 /* ---- trees ---- */
 
 bool tree_disk_has(const char *directory, const char *hash)
@@ -84,14 +105,35 @@ bool tree_disk_has(const char *directory, const char *hash)
     return access(path, F_OK) == 0;
 }
 
-/* Creates the directories of 'path' that lie behind its first 'start' bytes. */
+uint64_t tree_disk_stamp(const char *directory, const char *hash, const struct manifest *manifest)
+{
+    uint64_t stamp = 0;
+
+    for (size_t i = 0; i < manifest->count; i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s/%s", directory, hash, manifest->entries[i].path);
+        struct stat st;
+
+        stamp *= 31;
+        if (lstat(path, &st) == 0)
+            stamp += st.st_ino + st.st_mode + (uint64_t)st.st_size +
+                     (uint64_t)st.st_mtim.tv_sec * 1000000000 + (uint64_t)st.st_mtim.tv_nsec;
+    }
+    return stamp;
+}
+
+/* Creates the directories of 'path' that lie behind its first 'start' bytes. -EPERM: one of them is a link,
+ * or another user could make it one. */
 static int make_parents(char *path, size_t start)
 {
+    struct stat st;
     int r = 0;
 
     for (char *slash = strchr(path + start, '/'); slash != NULL && r == 0; slash = strchr(slash + 1, '/')) {
         *slash = '\0';
-        r = file_make_directory(path);
+        if (slash == path + start || lstat(path, &st) < 0)
+            r = file_make_directory(path);
+        else if (!S_ISDIR(st.st_mode) || st.st_uid != geteuid() || (st.st_mode & (S_IWGRP | S_IWOTH)) != 0)
+            r = -EPERM;
         *slash = '/';
     }
     return r;
@@ -105,26 +147,49 @@ static int write_small(const char *path, const struct manifest_entry *entry, con
     return r == 0 && fsync(fd) < 0 ? -errno : r;
 }
 
-static int link_large(const char *directory, const char *path, const struct manifest_entry *entry)
+static bool is_same_file(const char *one, const char *other)
 {
-    _cleanup_(freep) char *source = xasprintf("%s/" LARGE_NAME "/%s%s", directory, entry->hash,
-                                              entry->kind == MANIFEST_PROGRAM ? ".x" : "");
+    struct stat a, b;
 
-    return link(source, path) < 0 ? -errno : 0;
+    return lstat(one, &a) == 0 && lstat(other, &b) == 0 && a.st_ino == b.st_ino && a.st_dev == b.st_dev;
 }
 
-static int write_entries(const char *directory, const struct manifest *manifest,
+/* Does nothing if the directory 'top' has the entry. A running process keeps the file that is replaced. */
+static int write_entry(const char *directory, const char *top, const struct manifest_entry *entry,
+                       const ProtobufCBinaryData *bytes)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s/%s", directory, top, entry->path),
+                          *part = xasprintf("%s/" PART_SUFFIX, directory),
+                          *large = xasprintf("%s/" LARGE_NAME "/%s%s", directory, entry->hash,
+                                             entry->kind == MANIFEST_PROGRAM ? ".x" : "");
+    int r;
+
+    if (entry->kind == MANIFEST_DIRECTORY ? access(path, F_OK) == 0
+                                          : is_same_file(path, large) || is_intact(path, entry))
+        return 0;
+    r = make_parents(path, strlen(directory));
+    if (r < 0 || entry->kind == MANIFEST_DIRECTORY)
+        return r < 0 ? r : file_make_directory(path);
+    if (!streq(top, NEW_NAME))
+        log_warn("%s differs from its unit's revision: writing it again", path);
+    unlink(part);
+    if (entry->is_large)
+        r = link(large, part) < 0 ? -errno : 0;
+    else
+        r = write_small(part, entry, bytes);
+    if (r == 0 && rename(part, path) < 0)
+        r = -errno;
+    unlink(part);
+    return r;
+}
+
+static int write_entries(const char *directory, const char *top, const struct manifest *manifest,
                          const ProtobufCBinaryData *small, struct err *err)
 {
     for (size_t i = 0; i < manifest->count; i++) {
         const struct manifest_entry *entry = &manifest->entries[i];
-        _cleanup_(freep) char *path = xasprintf("%s/" NEW_NAME "/%s", directory, entry->path);
-        int r = make_parents(path, strlen(directory));
+        const int r = write_entry(directory, top, entry, manifest_entry_is_small(entry) ? small++ : NULL);
 
-        if (r == 0 && entry->kind == MANIFEST_DIRECTORY)
-            r = file_make_directory(path);
-        else if (r == 0)
-            r = entry->is_large ? link_large(directory, path, entry) : write_small(path, entry, small++);
         if (r < 0)
             return err_set(err, r, "cannot write %s in %s: %s", entry->path, directory, strerror(-r));
     }
@@ -147,8 +212,14 @@ int tree_disk_build(const char *directory, const char *hash, const struct manife
     _cleanup_(freep) char *path = xasprintf("%s/" NEW_NAME, directory);
     int r;
 
+    if (tree_disk_has(directory, hash)) {
+        r = write_entries(directory, hash, manifest, small, err);
+        if (r != -EPERM && r != -EACCES && r != -EISDIR)
+            return r;
+        tree_disk_discard(directory, hash); /* Its directories were changed, too. */
+    }
     walk(path, remove_entry);
-    r = write_entries(directory, manifest, small, err);
+    r = write_entries(directory, NEW_NAME, manifest, small, err);
     if (r == 0)
         r = publish(directory, path, hash, err);
     if (r < 0)
@@ -186,20 +257,8 @@ bool tree_disk_has_large(const char *directory, const char *name)
 bool tree_disk_verify_large(const char *directory, const char *name, const struct manifest_entry *entry)
 {
     _cleanup_(freep) char *path = xasprintf("%s/" LARGE_NAME "/%s", directory, name);
-    _cleanup_(freep) uint8_t *buffer = xmalloc(READ_SIZE);
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    uint8_t digest[SHA256_DIGEST_SIZE];
-    char hash[FILE_HASH_SIZE];
-    struct sha256_ctx context;
-    uint64_t size = 0;
-    ssize_t n;
 
-    sha256_init(&context);
-    for (; fd >= 0 && size <= entry->size && (n = read(fd, buffer, READ_SIZE)) > 0; size += (uint64_t)n)
-        sha256_update(&context, (size_t)n, buffer);
-    sha256_digest(&context, sizeof digest, digest);
-    id_to_hex(digest, sizeof digest, hash);
-    if (streq(hash, entry->hash))
+    if (is_intact(path, entry))
         return true;
     return unlink(path) < 0 && errno != ENOENT; /* On a read-only disk, the build fails next. */
 }

@@ -3,6 +3,7 @@
  *
  *     HASH/             the tree of the manifest HASH; it has this name only while it is complete
  *     .new/             the tree that is being built
+ *     .part             the file that is being written
  *     .old-*            trees that are being deleted
  *     .large/NAME       each large file once; the trees have hard links to it
  *
@@ -18,8 +19,11 @@
 
 bool tree_disk_has(const char *directory, const char *hash);
 
-/* Slow. Writes the tree, syncs it, and gives it its name. 'small' has the bytes of each small file, in the
- * manifest's order. The host must have all large files. */
+/* A number that changes if one of the tree's files is written, replaced or removed. Reads no bytes. */
+uint64_t tree_disk_stamp(const char *directory, const char *hash, const struct manifest *manifest);
+
+/* Slow. Writes the tree, syncs it, and gives it its name. If it exists, replaces the files that differ.
+ * 'small' has the bytes of each small file, in the manifest's order. The host must have all large files. */
 int tree_disk_build(const char *directory, const char *hash, const struct manifest *manifest,
                     const ProtobufCBinaryData *small, struct err *err);
 

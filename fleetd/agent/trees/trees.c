@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/log.h"
+#include "base/name_map.h"
 #include "base/times.h"
 #include "fleetd/agent/trees/tree_disk.h"
 #include "protocol/decode.h"
@@ -37,12 +38,19 @@ struct tree {
     enum tree_status status;
     char *text;
     uint64_t paused_until_ms;
+    uint64_t stamped_ms;      /* The loop's time when its stamp was last compared. */
     Fleet__FilesReply *reply; /* NULL: the leader is yet to be asked, or the tree is ready. */
     struct manifest manifest; /* Of the reply. */
     size_t next_large;        /* The host has the large files of all entries before this one. */
     struct strlist fetched;   /* The names of the large files that have arrived for this tree, verified. */
     struct tree *prev, *next; /* Among those that are not ready. */
     UT_hash_handle hh;
+};
+
+/* A tree whose bytes this fleetd has written or read. */
+struct verified_tree {
+    struct manifest manifest;
+    uint64_t stamp;
 };
 
 /* Of a large file. Other trees that need the file wait for it. */
@@ -62,6 +70,8 @@ struct job {
     struct strlist checked, missing; /* Hashes of trees. */
     struct strlist keep;
     struct strlist verified; /* Large files that need not be read again. */
+    bool is_repair;          /* The tree exists, so units may use it. */
+    uint64_t stamp;
     int result;
     struct err err;
 };
@@ -72,6 +82,7 @@ struct trees {
     void *data;
     uv_timer_t timer; /* Runs step(). */
     struct tree *by_hash, *unready;
+    struct name_map verified; /* Hash -> struct verified_tree. */
     struct download *downloads;
     char asked[FILE_HASH_SIZE]; /* The manifest whose reply is awaited; "": none. */
     struct strlist kept;        /* The trees that trees_collect() has left on the disk; sorted. */
@@ -237,6 +248,38 @@ static bool fetch_large(struct tree *tree)
 
 /* ---- a tree ---- */
 
+static void verified_done(void *verified)
+{
+    manifest_done(&((struct verified_tree *)verified)->manifest);
+}
+
+static void forget_verified(struct trees *trees, const char *hash)
+{
+    struct verified_tree *verified = name_map_get(&trees->verified, hash);
+
+    if (verified != NULL)
+        verified_done(verified);
+    name_map_remove(&trees->verified, verified);
+}
+
+static bool is_verified(const struct trees *trees, const char *hash)
+{
+    const struct verified_tree *verified = name_map_get(&trees->verified, hash);
+
+    return verified != NULL &&
+           verified->stamp == tree_disk_stamp(trees->directory, hash, &verified->manifest);
+}
+
+static void make_unready(struct tree *tree, const char *text)
+{
+    forget_verified(tree->trees, tree->hash);
+    tree->status = TREE_WAITING;
+    free(tree->text);
+    tree->text = xstrdup(text);
+    DL_APPEND(tree->trees->unready, tree);
+    step_soon(tree->trees);
+}
+
 static void forget_reply(struct tree *tree)
 {
     decode_free(TAKE_PTR(tree->reply));
@@ -313,7 +356,11 @@ static int build(const char *directory, struct job *job)
             !tree_disk_verify_large(directory, name, entry))
             r = err_set(&job->err, -ESTALE, "this host's copy of %s has changed", entry->path);
     }
-    return r < 0 ? r : tree_disk_build(directory, tree->hash, &tree->manifest, tree->reply->files, &job->err);
+    job->is_repair = tree_disk_has(directory, tree->hash);
+    if (r == 0)
+        r = tree_disk_build(directory, tree->hash, &tree->manifest, tree->reply->files, &job->err);
+    job->stamp = tree_disk_stamp(directory, tree->hash, &tree->manifest);
+    return r;
 }
 
 static void on_work(uv_work_t *work)
@@ -333,8 +380,8 @@ static void on_work(uv_work_t *work)
 static void end_build(struct trees *trees, struct tree *tree)
 {
     if (tree->requests == NULL) {
-        /* No unit was told of the tree, so none uses it. */
-        if (trees->job.result == 0)
+        /* No unit was told of a new tree, so none uses it. */
+        if (trees->job.result == 0 && !trees->job.is_repair)
             tree_disk_discard(trees->directory, tree->hash);
         tree_free(tree);
     } else if (trees->job.result == -ESTALE) {
@@ -344,6 +391,9 @@ static void end_build(struct trees *trees, struct tree *tree)
         tree->next_large = 0;
         fail(tree, trees->job.err.text);
     } else {
+        *NAME_MAP_ENSURE(&trees->verified, tree->hash, struct verified_tree) =
+            (struct verified_tree){tree->manifest, trees->job.stamp};
+        tree->manifest = (struct manifest){0};
         forget_reply(tree);
         DL_DELETE(trees->unready, tree);
         set_status(tree, TREE_READY, "ready");
@@ -358,6 +408,7 @@ static void on_timer_closed(uv_handle_t *handle)
     void *data = trees->closed_data;
 
     assert(trees->by_hash == NULL);
+    name_map_done(&trees->verified, verified_done);
     strlist_done(&trees->kept);
     free(trees->directory);
     free(trees);
@@ -505,16 +556,32 @@ struct tree_request *trees_request(struct trees *trees, const char *hash, void (
         memcpy(tree->hash, hash, sizeof tree->hash);
         HASH_ADD_STR(trees->by_hash, hash, tree);
     }
-    if (tree->status == TREE_READY && !tree_disk_has(trees->directory, hash)) {
-        tree->status = TREE_WAITING;
-        free(tree->text);
-        tree->text = xstrdup("fetching its files");
-        DL_APPEND(trees->unready, tree);
-        step_soon(trees);
-    }
+    if (tree->status == TREE_READY && !tree_disk_has(trees->directory, hash))
+        make_unready(tree, "fetching its files");
     *request = (struct tree_request){.tree = tree, .wake = wake, .data = data};
     DL_APPEND(tree->requests, request);
     return request;
+}
+
+/* Replicas that start together share one comparison. */
+void tree_request_verify(struct tree_request *request)
+{
+    struct tree *tree = request->tree;
+    const uint64_t now = uv_now(tree->trees->timer.loop);
+
+    if (tree->status == TREE_READY && tree->stamped_ms != now && !is_verified(tree->trees, tree->hash))
+        make_unready(tree, "verifying its files");
+    tree->stamped_ms = now;
+}
+
+bool trees_has_large(const struct trees *trees, const char *hash)
+{
+    const struct verified_tree *verified = name_map_get(&trees->verified, hash);
+
+    for (size_t i = 0; verified != NULL && i < verified->manifest.count; i++)
+        if (verified->manifest.entries[i].is_large)
+            return true;
+    return false;
 }
 
 void tree_request_release(struct tree_request *request)
@@ -540,19 +607,20 @@ static void ignore_wake(void *data)
 bool trees_restore(struct trees *trees, const char *hash)
 {
     const struct tree *known = find(trees, hash);
+    const bool has_vanished = !tree_disk_has(trees->directory, hash);
     struct tree_request *request;
 
     if (known != NULL && known->status != TREE_READY)
-        return true;
-    if (tree_disk_has(trees->directory, hash))
-        return false;
-    log_warn("%s/%s has vanished, with the files of a unit: fetching them again", trees->directory, hash);
+        return has_vanished;
+    if (has_vanished)
+        log_warn("%s/%s has vanished, with the files of a unit: fetching them again", trees->directory, hash);
     request = trees_request(trees, hash, ignore_wake, NULL);
+    tree_request_verify(request);
     if (request->tree->status == TREE_READY)
         tree_request_release(request);
     else
         request->tree->restoring = request;
-    return true;
+    return has_vanished;
 }
 
 static bool is_wanted(const struct trees *trees, const struct strlist *used, const char *hash)
@@ -580,6 +648,7 @@ void trees_collect(struct trees *trees, const struct strlist *used)
             strlist_add(&trees->kept, hashes.items[i]);
             continue;
         }
+        forget_verified(trees, hashes.items[i]);
         tree_disk_discard(trees->directory, hashes.items[i]);
         trees->must_sweep = true;
     }

@@ -54,6 +54,12 @@ struct tree_request *trees_request(struct trees *trees, const char *hash, void (
                                    void *data);
 void tree_request_release(struct tree_request *request);
 
+/* Before a start: if the tree may have changed, it waits until it has the bytes of its manifest again. */
+void tree_request_verify(struct tree_request *request);
+
+/* Whether a verified tree has large files, which it shares with other trees. */
+bool trees_has_large(const struct trees *trees, const char *hash);
+
 /* *ret_text says what the tree waits for, or why it has failed. It is borrowed until the loop runs again. */
 enum tree_status tree_request_status(const struct tree_request *request, const char **ret_text);
 
@@ -61,7 +67,7 @@ enum tree_status tree_request_status(const struct tree_request *request, const c
  * every few seconds, and restored if they vanish: a mount may hide them, or a user may delete them. */
 void trees_collect(struct trees *trees, const struct strlist *used);
 
-/* Returns whether a tree that is in use has vanished, and then fetches it again. */
+/* Verifies and repairs a tree that is in use. Returns whether it has vanished. */
 bool trees_restore(struct trees *trees, const char *hash);
 
 void trees_receive(struct trees *trees, const Fleet__FilesReply *reply);

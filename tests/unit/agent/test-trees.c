@@ -241,6 +241,48 @@ static void test_a_changed_program_is_not_passed_on_to_the_next_tree(void **stat
     tree_request_release(two);
 }
 
+static void test_a_changed_tree_is_repaired_in_place(void **state)
+{
+    struct world *world = *state;
+    const struct sample *sample = &world->samples[0];
+    struct tree_request *one = request(world, sample);
+    _cleanup_(freep) char *path = xasprintf("%s/%s/bin/web", world->directory, sample->hash);
+    ino_t directory;
+
+    deliver_program(world);
+    directory = stat_of(world, sample->hash, "bin").st_ino;
+    tree_request_verify(one);
+    assert_status(one, TREE_READY, NULL);
+    tree_request_release(one);
+
+    assert_int_equal(truncate(path, 1), 0);
+    assert_false(trees_restore(world->trees, sample->hash));
+    one = request(world, sample);
+    deliver_program(world);
+    assert_status(one, TREE_READY, NULL);
+    assert_int_equal(stat_of(world, sample->hash, "bin/web").st_size, strlen(PROGRAM));
+    assert_int_equal(stat_of(world, sample->hash, "bin").st_ino, directory);
+    tree_request_release(one);
+}
+
+static void test_a_repair_follows_no_link(void **state)
+{
+    struct world *world = *state;
+    const struct sample *sample = &world->samples[0];
+    struct tree_request *one = request(world, sample);
+    _cleanup_(freep) char *path = xasprintf("%s/%s/bin", world->directory, sample->hash);
+
+    deliver_program(world);
+    nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    assert_int_equal(symlink("..", path), 0);
+    tree_request_verify(one);
+    tree_request_release(request(world, sample));
+    assert_status(one, TREE_READY, NULL);
+    assert_int_equal(stat_of(world, sample->hash, "bin").st_mode, S_IFDIR | 0755);
+    assert_int_equal(stat_of(world, ".", "web").st_mode, 0);
+    tree_request_release(one);
+}
+
 static void test_a_source_that_is_away_fails_no_rollout(void **state)
 {
     struct world *world = *state;
@@ -327,6 +369,8 @@ int main(void)
         TEST(test_another_tree_continues_a_cancelled_download),
         TEST(test_a_changed_program_is_not_passed_on_to_the_next_tree),
         TEST(test_a_source_that_is_away_fails_no_rollout),
+        TEST(test_a_changed_tree_is_repaired_in_place),
+        TEST(test_a_repair_follows_no_link),
         TEST(test_failures),
         TEST(test_a_new_leader_is_asked_again),
         TEST(test_a_refusal_fails_no_rollout),
