@@ -112,11 +112,12 @@ components:
           to: {type: string, description: "The ID of its new machine, or empty."}
           cause:
             type: string
-            enum: ["", room, rules, sticky, lease, unreachable, budget]
+            enum: ["", room, rules, sticky, lease, unreachable, budget, missing]
             description: >-
               Why a unit is unplaced or waiting. room: a machine would take it with more memory or CPU. rules: none would. sticky: it
               stays with its state. lease: OnDisconnect=stop has not taken effect on its machine. unreachable: its machine does not
-              respond, so a drain cannot stop it. budget: a drain does not stop it while other replicas have failed.
+              respond, so a drain cannot stop it. budget: a drain does not stop it while other replicas have failed. missing: the
+              cluster has lost something that another machine needs to start it.
           reason: {type: string}
 
     PlannedLoss:

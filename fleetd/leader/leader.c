@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/times.h"
+#include "fleetd/filestore/catalog/catalog.h"
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/api_backend.h"
@@ -23,6 +24,7 @@
 #include "fleetd/leader/sessions.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/events/notes.h"
+#include "fleetd/scheduler/problems/missing_files.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "fleetd/security/authority.h"
 #include "net/identify.h"
@@ -135,13 +137,15 @@ static uint64_t authority_end_ms(struct leader *leader)
     return leader->authority_end_ms;
 }
 
-/* Gives the scheduler the facts about voters and the CA that are not in the registry. */
+/* Gives the scheduler the facts about voters, files and the CA that are not in the registry. */
 static void report_cluster_health(struct leader *leader)
 {
     struct store_server servers[RAFT_SERVERS_MAX];
     const size_t count = store_servers(leader->store, servers, RAFT_SERVERS_MAX);
     const uint64_t self = local_machine_member(leader->machine)->server_id;
     const uint64_t end_ms = authority_end_ms(leader);
+    const struct catalog_view view = {store_registry(leader->store), servers, count, now_ms()};
+    _cleanup_(name_set_done) struct name_set missing = {0};
     struct cluster_health health = {.authority_end_wall_ms = end_ms,
                                     .authority_ends_soon =
                                         end_ms != 0 && authority_expires_soon(end_ms, wall_ms())};
@@ -152,6 +156,8 @@ static void report_cluster_health(struct leader *leader)
                 (struct voter_health){servers[i].id, servers[i].id == self ? 0 : servers[i].silent_ms};
     scheduler_set_wall_clock(leader->scheduler, wall_ms(), now_ms());
     scheduler_set_cluster_health(leader->scheduler, &health);
+    if (scheduler_leads(leader->scheduler) && catalog_find_missing(api_catalog(leader->api), &view, &missing))
+        scheduler_set_missing_files(leader->scheduler, &missing);
 }
 
 static void do_chores(struct leader *leader)

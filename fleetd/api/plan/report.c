@@ -17,13 +17,10 @@ static const char *const list_names[PROSPECT_COUNT] = {
 };
 
 static const char *const causes[OBSTACLE_COUNT] = {
-    [OBSTACLE_NONE] = "",
-    [OBSTACLE_ROOM] = "room",
-    [OBSTACLE_RULES] = "rules",
-    [OBSTACLE_BUDGET] = "budget",
-    [OBSTACLE_STICKY] = "sticky",
-    [OBSTACLE_LEASE] = "lease",
-    [OBSTACLE_UNREACHABLE] = "unreachable",
+    [OBSTACLE_NONE] = "",           [OBSTACLE_ROOM] = "room",
+    [OBSTACLE_RULES] = "rules",     [OBSTACLE_BUDGET] = "budget",
+    [OBSTACLE_MISSING] = "missing", [OBSTACLE_STICKY] = "sticky",
+    [OBSTACLE_LEASE] = "lease",     [OBSTACLE_UNREACHABLE] = "unreachable",
 };
 
 /* ---- judging ---- */

@@ -393,6 +393,8 @@ static struct api_unit_after after_item(const struct batch *batch, const struct 
     return (struct api_unit_after){
         .name = item->name,
         .requirements = item->destroy ? NULL : batch_requirements(item),
+        .text = has_text ? item->text.text : NULL,
+        .text_size = item->text.size,
         .has_text = has_text,
         .replaces_at_once =
             is_new && !stops && (!item->apply || (batch->at_once && item->action != APPLY_NOTHING)),

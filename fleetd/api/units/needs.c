@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/scheduler.h"
 #include "raftstore/registry/job_state.h"
 #include "raftstore/registry/replicas.h"
+#include "units/name.h"
 
 /* ---- checks ---- */
 
@@ -72,13 +73,19 @@ int api_needs_check(const struct registry *registry, struct api_unit_after *chan
     return api_needs_check_cycles(registry, changed, count, err);
 }
 
-static void remove_announced(const char *unit, const struct requirements *requirements,
-                             struct strlist *missing)
+/* The ports of a template are complete only for an instance. */
+static void remove_announced(const struct api_unit_after *unit, struct strlist *missing)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(requirements_freep) struct requirements *first = NULL;
+    _cleanup_(freep) char *name = unit_name_instance(unit->name, "1");
 
-    if (requirements != NULL)
-        service_add_names(&requirements->service, unit, &names);
+    if (unit->text != NULL && unit_name_is_template(unit->name) &&
+        unit_file_parse(unit->text, unit->text_size, &file, NULL) == 0)
+        first = requirements_new(file, name);
+    if (unit->requirements != NULL)
+        service_add_names(&(first ?: unit->requirements)->service, unit->name, &names);
     for (size_t i = 0; i < names.count; i++)
         strlist_remove(missing, names.items[i]);
 }
@@ -124,7 +131,7 @@ void api_needs_add_missing(const struct registry *registry, const struct api_uni
                 strlist_add(missing, rules->jobs.items[j]);
     }
     for (size_t i = 0; i < count && missing->count > 0; i++)
-        remove_announced(changed[i].name, changed[i].requirements, missing);
+        remove_announced(&changed[i], missing);
     for (size_t i = missing->count; i-- > 0;)
         if (stays_announced(registry, changed, count, pruned, missing->items[i])) {
             _cleanup_(freep) char *name = xstrdup(missing->items[i]);

@@ -78,7 +78,9 @@ bool api_cycle_is_possible(const struct registry *registry, const char *name, co
 struct api_unit_after {
     const char *name;
     const struct requirements *requirements; /* NULL: it will not exist. */
-    bool has_text;                           /* The request has its unit file. */
+    const char *text; /* Of the request, for api_needs_add_missing(); NULL: it has none. */
+    size_t text_size;
+    bool has_text;         /* The request has its unit file. */
     bool replaces_at_once; /* Its running instances get another unit file without the steps of a rollout. */
     bool launches;         /* The request starts it. */
 };

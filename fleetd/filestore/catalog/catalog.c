@@ -187,6 +187,18 @@ bool catalog_is_informed(const struct catalog *catalog, const struct catalog_vie
     return is_majority(roles.voters & roles.listed, roles.voter_count);
 }
 
+bool catalog_find_missing(const struct catalog *catalog, const struct catalog_view *view,
+                          struct name_set *ret)
+{
+    for (const struct catalog_file *file = catalog->files; file != NULL; file = file->hh.next)
+        if (file->use == USE_NEEDED && (file->holders & catalog->keepers) == 0) {
+            _cleanup_(freep) char *hash = xstrndup(file->id.name, FILE_HASH_SIZE - 1);
+
+            name_set_add(ret, hash);
+        }
+    return catalog_is_informed(catalog, view);
+}
+
 struct catalog_status catalog_status(const struct catalog *catalog, const struct catalog_view *view,
                                      const struct file_id *id)
 {

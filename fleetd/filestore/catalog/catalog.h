@@ -7,6 +7,7 @@
 #pragma once
 
 #include "base/err.h"
+#include "base/name_set.h"
 #include "base/str.h"
 #include "fleetd/filestore/catalog/file_id.h"
 #include "raftstore/registry/registry.h"
@@ -79,6 +80,9 @@ unsigned catalog_voters(const struct catalog_view *view);
 bool catalog_is_informed(const struct catalog *catalog, const struct catalog_view *view);
 struct catalog_status catalog_status(const struct catalog *catalog, const struct catalog_view *view,
                                      const struct file_id *id);
+/* Adds the hashes of the needed files that no voter or standby has. False: the catalog cannot tell yet. */
+bool catalog_find_missing(const struct catalog *catalog, const struct catalog_view *view,
+                          struct name_set *ret);
 /* Whether this server must stay: without it, a file that it may have is on no majority of the voters. */
 bool catalog_needs_server(struct catalog *catalog, const struct catalog_view *view, uint64_t server_id);
 /* Whether this standby is still getting files. One that cannot get them does not count as catching up. */

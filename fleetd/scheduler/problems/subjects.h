@@ -7,6 +7,7 @@
 
 #include "base/budget.h"
 #include "base/name_map.h"
+#include "base/name_set.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "fleetd/scheduler/problems/spare_room.h"
 #include "raftstore/registry/registry.h"
@@ -83,6 +84,8 @@ struct problems {
     uint64_t lead_ms; /* When this leader began. */
     struct cluster_health cluster_health;
     struct spare_room spare_room;
+    struct name_set missing_files; /* By hash. */
+    bool knows_files;              /* The file store has said which files it lacks. */
 };
 
 struct subject *subject_find(const struct problems *problems, enum subject_type type, const char *name);

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/events/notes.h"
 #include "fleetd/scheduler/problems/machines.h"
+#include "fleetd/scheduler/problems/missing_files.h"
 #include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/problems/units.h"
 
@@ -157,6 +158,7 @@ static void find(const struct scheduler *scheduler, struct subject *subject, str
     switch (subject->type) {
     case SUBJECT_UNIT:
         restarts_expire(scheduler, subject);
+        problems_find_missing_file(scheduler, subject->name, out);
         problems_find_in_unit(scheduler, subject->name, out);
         break;
     case SUBJECT_MACHINE: problems_find_in_machine(scheduler, subject->name, out); break;
@@ -241,7 +243,8 @@ static void note_unit(struct scheduler *scheduler, const char *name)
         subject == NULL || (subject->tracked == NULL && name_map_count(&subject->restarts) == 0 &&
                             subject->absent_machine == NULL);
 
-    if (was_well && problems_unit_is_plainly_well(scheduler, name)) {
+    if (was_well && scheduler_missing_file(scheduler, name) == NULL &&
+        problems_unit_is_plainly_well(scheduler, name)) {
         if (subject != NULL) {
             subject_dequeue(problems, subject);
             subject_release(problems, subject);

@@ -25,6 +25,7 @@ enum obstacle {
     OBSTACLE_LEASE,       /* It has OnDisconnect=stop, and a copy without a lease may run. */
     OBSTACLE_UNREACHABLE, /* Its machine does not respond, so a drain cannot stop it. */
     OBSTACLE_BUDGET,      /* A drain does not stop it while other replicas have failed. */
+    OBSTACLE_MISSING,     /* The cluster has lost something that another machine needs to start it. */
     OBSTACLE_COUNT,
 };
 

@@ -7,6 +7,7 @@
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/moves/budget.h"
 #include "fleetd/scheduler/moves/drain.h"
+#include "fleetd/scheduler/problems/missing_files.h"
 
 void scenario_find_held(const struct scheduler *scheduler, const struct scenario *scenario,
                         struct scenario_outcome *outcome)
@@ -70,8 +71,17 @@ static struct prospect *add(struct search *search, const struct plan_unit *unit,
 
 static void add_move(struct search *search, const struct plan_unit *unit, const struct plan_change *change)
 {
-    struct prospect *move = add(search, unit, PROSPECT_MOVES, OBSTACLE_NONE, xstrdup(change->reason));
+    /* Changed units bring their files along. */
+    const bool has_changes = search->scenario->units != NULL && search->scenario->units->count > 0;
+    const char *file = has_changes ? NULL : scheduler_missing_file(search->scheduler, unit->name);
+    struct prospect *move;
 
+    if (file != NULL) {
+        add(search, unit, PROSPECT_UNPLACED, OBSTACLE_MISSING,
+            xasprintf("file %s is missing from the file store: apply the unit again to upload it", file));
+        return;
+    }
+    move = add(search, unit, PROSPECT_MOVES, OBSTACLE_NONE, xstrdup(change->reason));
     snprintf(move->to, sizeof move->to, "%s", change->to);
     plan_room(search->drain.plan, change->to, &move->room);
 }

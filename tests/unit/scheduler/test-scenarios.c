@@ -76,8 +76,8 @@ static void assert_outcome(struct scenario_outcome *outcome, const char *expecte
 {
     static const char *const prospects[PROSPECT_COUNT] = {"",       "",          "waiting ",
                                                           "queued", "finishing", "unknown"};
-    static const char *const obstacles[OBSTACLE_COUNT] = {"",      "room",        "rules", "sticky",
-                                                          "lease", "unreachable", "budget"};
+    static const char *const obstacles[OBSTACLE_COUNT] = {"",      "room",        "rules",  "sticky",
+                                                          "lease", "unreachable", "budget", "missing"};
     _cleanup_(strlist_done) struct strlist parts = {0};
     _cleanup_(freep) char *text = NULL;
 
