@@ -43,14 +43,16 @@ static const char *preference_word(enum vote_wish wish)
     return words[wish];
 }
 
-/* Only the leader hears all servers. */
-static bool is_unheard(const struct members *members, uint64_t server_id)
+/* Only the leader hears all servers. A voter that has registered another address has lost its vote, however
+ * recently it has responded. */
+static bool is_unheard(const struct members *members, uint64_t server_id, const char *address)
 {
     for (size_t i = 0; i < members->server_count; i++)
         if (members->servers[i].id == server_id)
             return !members->request->stale && server_id != members->leader &&
                    members->servers[i].role == SERVER_VOTER &&
-                   members->servers[i].silent_ms >= VOTERS_ANSWER_MS;
+                   (members->servers[i].silent_ms >= VOTERS_ANSWER_MS ||
+                    (address[0] != '\0' && !streq(address, members->servers[i].address)));
     return false;
 }
 
@@ -66,7 +68,7 @@ static json_t *server_json(const struct members *members, uint64_t server_id, co
     http_json_set_text(json, "address", address);
     http_json_set_text(json, "role", role_word(role));
     json_object_set_new(json, "leader", json_boolean(members->leader != 0 && server_id == members->leader));
-    http_json_set_if_true(json, "unreachable", is_unheard(members, server_id));
+    http_json_set_if_true(json, "unreachable", is_unheard(members, server_id, address));
     return json;
 }
 

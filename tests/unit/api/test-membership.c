@@ -449,6 +449,28 @@ static void test_no_private_key_in_answers(void **state)
     }
 }
 
+static void test_a_voter_with_a_new_address_is_unreachable_at_once(void **state)
+{
+    struct world *world = *state;
+    Fleet__RegisterMachine body = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    world->two_voters = true;
+    body.machine_id = (char *)ID_B;
+    body.server_id = 2;
+    command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
+    command.register_machine = &body;
+    body.cluster_address = (char *)"10.0.0.2:7390";
+    world_apply(world, &command);
+    ask(world, "GET", V1 "/members", NULL);
+    assert_has(world, "\"serverID\":\"0000000000000002\",\"state\":\"ready\"}");
+
+    body.cluster_address = (char *)"10.0.0.23:7390";
+    world_apply(world, &command);
+    ask(world, "GET", V1 "/members", NULL);
+    assert_has(world, "\"serverID\":\"0000000000000002\",\"state\":\"ready\",\"unreachable\":true}");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -464,6 +486,7 @@ int main(void)
         TEST(test_last_voter_is_kept),
         TEST(test_a_vote_that_is_needed_is_kept),
         TEST(test_leader_is_removed_by_the_next_one),
+        TEST(test_a_voter_with_a_new_address_is_unreachable_at_once),
         TEST(test_authority_is_rotated),
         TEST(test_no_rotation_while_a_removed_machine_votes),
         TEST(test_rotation_is_cancelled),
