@@ -54,6 +54,18 @@ static uint64_t snapshot_index(const char *name)
     return dash != NULL ? strtoull(dash + 1, NULL, 10) : 0;
 }
 
+bool store_has_snapshot_files(const struct store *store)
+{
+    _cleanup_(closedirp) DIR *directory = opendir(store->directory);
+    unsigned count = 0;
+
+    if (directory == NULL)
+        return false;
+    DIRECTORY_FOREACH (entry, directory)
+        count += snapshot_index(entry->d_name) == raft_compat_snapshot_index(&store->raft);
+    return count >= 2;
+}
+
 /* libraft finds a snapshot by its metadata file, so those go first. */
 static void remove_before(const struct store *store, DIR *directory, uint64_t index, bool metadata)
 {

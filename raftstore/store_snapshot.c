@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Completes a large snapshot in slices, one in each turn of the loop. libraft asks its io to write a snapshot
  * as soon as it has the buffers. This file holds that request until the buffers are filled, and while the log
- * is truncated. To libraft, the disk is only slow. */
+ * is truncated. To libraft, the disk is only slow. A snapshot that cannot be read is written again. */
 #include <config.h>
 
 #include <assert.h>
 #include <stddef.h>
 
+#include "base/log.h"
 #include "raftstore/store_state.h"
 
 /* A slice is this part of the log that makes a snapshot due: 2 MiB, or a few milliseconds. */
-#define SLICES_IN_LOG 8u
+#define SLICES_IN_LOG    8u
+#define REWRITE_PAUSE_MS 20000u
 
 static bool continue_snapshot(struct store *store)
 {
@@ -27,10 +29,41 @@ static void end_hold(struct store *store, int status)
         store->put.done(request, status);
 }
 
+/* If the files are gone, raft_uv reports success, with an older snapshot or with uninitialised memory. */
+static int read_if_present(struct raft_io *io, struct raft_io_snapshot_get *request,
+                           raft_io_snapshot_get_cb done)
+{
+    struct store *store = (struct store *)((char *)io - offsetof(struct store, io));
+
+    return store_has_snapshot_files(store) ? store->read_snapshot(io, request, done) : RAFT_NOTFOUND;
+}
+
+static void on_barrier(enum store_outcome outcome, const struct registry_result *result, const char *reason,
+                       void *data)
+{
+}
+
+/* The process must not exit instead: its memory may have the only good copy of the data. */
+static void rewrite_if_unreadable(struct store *store)
+{
+    const uint64_t known = store->failed_reads, now_ms = uv_now(store->loop);
+
+    store->failed_reads = guard_fired(&store->guard, GUARD_RULE_SNAPSHOT_UNREAD);
+    if (store->failed_reads == known || now_ms < store->next_rewrite_ms || store->closing)
+        return;
+    store->next_rewrite_ms = now_ms + REWRITE_PAUSE_MS;
+    log_warn("Cannot read the snapshot in %s for another machine: writing a new one. If this repeats, check "
+             "the disk",
+             store->directory);
+    raft_set_snapshot_threshold(&store->raft, 1);
+    store_barrier(store, on_barrier, NULL); /* libraft takes a snapshot only after an entry. */
+}
+
 void store_snapshot_turn(struct store *store)
 {
     struct held_put *put = &store->put;
 
+    rewrite_if_unreadable(store);
     /* 0.15 may lose the request while it truncates the log. */
     if (put->request == NULL || store->snapshot->sealing != NULL || guard_is_truncating(&store->guard))
         return;
@@ -73,6 +106,8 @@ void store_snapshot_install(struct store *store)
 {
     store->put.write = store->io.snapshot_put;
     store->io.snapshot_put = hold_put;
+    store->read_snapshot = store->io.snapshot_get;
+    store->io.snapshot_get = read_if_present;
 }
 
 void store_snapshot_cancel(struct store *store)

@@ -156,6 +156,11 @@ struct store {
     uint64_t log_bytes;                 /* The size of the log since the last snapshot. */
     unsigned log_entries;               /* The number of commands since the last snapshot. */
     struct held_put put;
+    /* The function of raft_uv. */
+    int (*read_snapshot)(struct raft_io *io, struct raft_io_snapshot_get *request,
+                         raft_io_snapshot_get_cb done);
+    uint64_t failed_reads;    /* Of snapshots, as far as the store has noticed them. */
+    uint64_t next_rewrite_ms; /* Before this time, a failed read causes no further snapshot. */
     struct store_compaction compaction;
     struct err restore_error;
     int restore_status;
@@ -216,6 +221,8 @@ const struct raft_server *store_find_server(const struct store *store, uint64_t 
 void store_compact_turn(struct store *store);
 /* Leaves only the newest snapshot. */
 void store_remove_older_snapshots(const struct store *store);
+/* Whether the metadata file and the data file of the latest snapshot exist. */
+bool store_has_snapshot_files(const struct store *store);
 
 /* ---- store_fsm.c ---- */
 

@@ -166,6 +166,16 @@ static inline raft_index raft_compat_match_index(struct raft *raft, raft_id id)
     return index;
 }
 
+/* The last index of the latest snapshot that was written. */
+static inline raft_index raft_compat_snapshot_index(const struct raft *raft)
+{
+#if RAFT_COMPAT_IS_015
+    return raft->log.snapshot.last_index;
+#else
+    return raft->trail.snapshot.index;
+#endif
+}
+
 /* 0.15: the number of entries that were applied since the last snapshot on the disk. */
 static inline unsigned raft_compat_behind_snapshot(struct raft *raft)
 {

@@ -310,6 +310,8 @@ static int guard_send(struct raft_io *io, struct raft_io_send *request, const st
             acknowledge_nothing(guard, &copy.append_entries_result);
         limit_acknowledgement(guard, &copy.append_entries_result);
     }
+    if (message->type == RAFT_IO_INSTALL_SNAPSHOT && message->install_snapshot.data.base == NULL)
+        return report_lost(guard, request, message, cb); /* See fail_read() in guard_disk.c. */
     if (message->type == RAFT_IO_INSTALL_SNAPSHOT)
         correct_snapshot_term(guard, &copy.install_snapshot);
     if (message->type == RAFT_IO_REQUEST_VOTE_RESULT)

@@ -50,6 +50,7 @@ enum guard_rule {
     GUARD_RULE_STRANGER_VOTE,
     GUARD_RULE_SNAPSHOT_COLLISION, /* Dropped: InstallSnapshot while a snapshot is written (0.22). */
     GUARD_RULE_SNAPSHOT_TERM,      /* InstallSnapshot got the term of the snapshot that it carries (0.22). */
+    GUARD_RULE_SNAPSHOT_UNREAD,    /* Not sent: a snapshot that could not be read. */
     GUARD_RULE_RETIRED,            /* Did not campaign or ask for votes: see guard_retire(). */
     GUARD_RULE_LEADER_FORGOTTEN,   /* This server does not vote, and forgot a silent leader. */
     GUARD_RULE_LEADER_GONE,        /* This server campaigned early: see guard_server_gone(). */

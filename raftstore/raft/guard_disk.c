@@ -248,14 +248,39 @@ int guard_disk_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_i
     return guard_pass_fatal_error(guard, r);
 }
 
+/* After a failed read, 0.22 frees uninitialised pointers. So it gets a snapshot without data instead, which
+ * guard_send() drops. libraft accepts any index that is not below the expected one. */
+static void fail_read(const struct guard_read *read, int status)
+{
+    struct raft_snapshot *empty;
+
+    guard_fire(read->guard, GUARD_RULE_SNAPSHOT_UNREAD);
+    if (RAFT_COMPAT_IS_015) {
+        read->cb(read->request, NULL, status);
+        return;
+    }
+    empty = raft_malloc(sizeof *empty);
+    if (empty == NULL)
+        abort();
+    *empty =
+        (struct raft_snapshot){.index = UINT64_MAX, .bufs = raft_calloc(1, sizeof *empty->bufs), .n_bufs = 1};
+    if (empty->bufs == NULL)
+        abort();
+    read->cb(read->request, empty, 0);
+}
+
 /* libraft sends the snapshot in its callback. See correct_snapshot_term() in guard.c. */
 static void on_snapshot_read(struct raft_io_snapshot_get *inner, struct raft_snapshot *snapshot, int status)
 {
     struct guard_read *read = inner->data;
 
-    if (status == 0)
+    if (status == 0) {
         read->guard->read = (struct guard_position){.index = snapshot->index, .term = snapshot->term};
-    read->cb(read->request, snapshot, status);
+        read->cb(read->request, snapshot, 0);
+    } else {
+        raft_free(snapshot);
+        fail_read(read, status);
+    }
     free(read);
 }
 
@@ -269,8 +294,8 @@ int guard_disk_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req
     *read = (struct guard_read){.guard = guard, .request = request, .cb = cb, .inner.data = read};
     r = guard->inner->snapshot_get(guard->inner, &read->inner, on_snapshot_read);
     if (r != 0)
-        free(read);
-    return guard_pass_error(guard, r);
+        on_snapshot_read(&read->inner, NULL, r);
+    return 0;
 }
 
 /* Returns to the membership change before the one that is being removed from the log. See

@@ -33,6 +33,7 @@ static const char *const rule_names[GUARD_RULE_COUNT] = {
     [GUARD_RULE_STRANGER_VOTE] = "stranger-vote",
     [GUARD_RULE_SNAPSHOT_COLLISION] = "snapshot-collision",
     [GUARD_RULE_SNAPSHOT_TERM] = "snapshot-term",
+    [GUARD_RULE_SNAPSHOT_UNREAD] = "snapshot-unread",
     [GUARD_RULE_RETIRED] = "retired",
     [GUARD_RULE_LEADER_FORGOTTEN] = "leader-forgotten",
     [GUARD_RULE_LEADER_GONE] = "leader-gone",

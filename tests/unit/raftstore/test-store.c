@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -692,6 +693,49 @@ static void test_late_joiner_gets_the_snapshot(void **state)
     assert_equal_everywhere(w, 51);
 }
 
+/* The leader's state is in its memory only, until it writes a new snapshot. */
+static void join_after_damage(struct world *w, const char *files, int (*damage)(const char *path))
+{
+    struct node *node = add_node(w);
+    _cleanup_(freep) char *pattern = xasprintf("%s/raft/%s", node->directory, files);
+    glob_t paths;
+
+    node->snapshot_log_bytes = 1024 * 1024;
+    open_node(node);
+    raft_set_install_snapshot_timeout(&node->store->raft, 1000);
+    propose_many(w, 0, 40, 64 * 1024);
+    for (unsigned i = 40; i < 42; i++) { /* Afterwards, no snapshot is due. */
+        propose_many(w, i, 1, NODE_TEXT_SMALL);
+        barrier(w);
+        WAIT(w, has_file(node, "snapshot-") && node->store->snapshot == NULL);
+    }
+    assert_int_equal(glob(pattern, 0, NULL, &paths), 0);
+    for (size_t i = 0; i < paths.gl_pathc; i++)
+        assert_int_equal(damage(paths.gl_pathv[i]), 0);
+    globfree(&paths);
+
+    join(w, false);
+    assert_equal_everywhere(w, 42);
+    world_close(w, node);
+    open_node(node);
+    assert_equal_everywhere(w, 42);
+}
+
+static int cut_short(const char *path)
+{
+    return truncate(path, 8);
+}
+
+static void test_an_unreadable_snapshot_is_replaced(void **state)
+{
+    join_after_damage(*state, "snapshot-*.meta", cut_short);
+}
+
+static void test_a_deleted_snapshot_is_replaced(void **state)
+{
+    join_after_damage(*state, "snapshot-*[0-9]", unlink);
+}
+
 /* With so small a log, each snapshot takes many slices. Commands arrive meanwhile, and the store closes. */
 static void test_snapshots_in_slices(void **state)
 {
@@ -1306,6 +1350,8 @@ int main(void)
         TEST(test_server_is_removed_and_joins_anew),
         TEST(test_bad_members_are_refused),
         TEST(test_late_joiner_gets_the_snapshot),
+        TEST(test_an_unreadable_snapshot_is_replaced),
+        TEST(test_a_deleted_snapshot_is_replaced),
         TEST(test_snapshots_in_slices),
         TEST(test_a_snapshot_waits_for_a_truncation),
         TEST(test_old_credentials_leave_the_disks),
