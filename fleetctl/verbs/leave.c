@@ -74,7 +74,7 @@ static int remove_host(struct ctl *ctl, const char *machine)
     struct err unanswered = {0};
     int outcome = ctl_api_call(ctl->api, "DELETE", path, NULL, 0, NULL, &unanswered);
 
-    if (outcome < 0 && outcome != -ENOTCONN && outcome != -EINPROGRESS)
+    if (outcome < 0 && !ctl_api_is_unanswered(outcome))
         return ctl_fail(&unanswered, outcome, "Error leaving the cluster");
     do {
         _cleanup_(freep) char *cluster = NULL, *own = NULL;

@@ -162,6 +162,8 @@ int verb_list_machines(struct ctl *ctl, const struct strlist *args)
 
     if (r != CTL_EXIT_DONE)
         return r;
+    if (args->count > 0)
+        print_warning("list-machines ignores its arguments, and lists all machines");
     r = ctl_read_all(ctl, "machines?lost=yes", "machines", true, &list, &err);
     if (r == -ENOLINK)
         return ctl_fail(&err, r, NULL);

@@ -231,6 +231,16 @@ def test_leave_without_an_answer(b: Bench) -> None:
     b.expect(["leave"], 0, "This host has left the cluster\n", "")
 
 
+def test_leave_with_a_late_answer(b: Bench) -> None:
+    leaving(b)
+    b.fake.on("DELETE", f"/machines/{MACHINE}", sleep=3, close=True)
+    b.expect(["--request-timeout=1", "leave"], 0, "This host has left the cluster\n", "")
+
+
+def test_list_machines_warns_of_arguments(b: Bench) -> None:
+    b.expect(["list-machines", "node1"], 0, None, ["list-machines ignores its arguments"])
+
+
 def test_leave_without_an_answer_that_was_not_heard(b: Bench) -> None:
     b.fake.on("GET", "/status", json={"cluster": CLUSTER, "machineID": MACHINE})
     leaving(b)
