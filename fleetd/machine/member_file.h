@@ -36,7 +36,7 @@ int member_save(const char *data_dir, const struct member *member, struct err *e
 int member_forget(const char *data_dir, struct err *err);
 /* Whether the data here must not be used, because the cluster continues with data of a later history. *ret
  * gets the reason, which the caller owns. It is in a file of its own, so that a person who knows better can
- * remove it. */
+ * remove it. Without a member file, it says that the cluster continues without this host. */
 bool member_is_superseded(const char *data_dir, char **ret);
 /* This host belongs to another cluster now: the reason does not apply any more. */
 void member_clear_superseded(const char *data_dir);

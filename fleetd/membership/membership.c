@@ -285,7 +285,11 @@ static int start_joining(struct membership *membership, const struct strlist *ad
 
 static int begin(struct membership *membership, struct err *err)
 {
-    if (membership->config->bootstrap)
+    _cleanup_(freep) char *why = NULL;
+
+    if (membership->config->bootstrap && member_is_superseded(membership->config->data_dir, &why))
+        log_warn("Ignoring bootstrap = true: %s. To create a new cluster, run \"fleetctl init\"", why);
+    else if (membership->config->bootstrap)
         return found(membership, "bootstrap = true", err);
     if (membership->config->join.count > 0)
         return start_joining(membership, &membership->config->join, false, err);

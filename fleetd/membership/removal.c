@@ -61,6 +61,8 @@ void removal_tick(struct membership *membership)
         agent_unit_count(worker_agent(membership->worker)) > 0)
         return;
     r = member_forget(membership->config->data_dir, &err);
+    if (r >= 0 && membership->config->bootstrap) /* The next fleetd would found a cluster of its own. */
+        r = member_supersede(membership->config->data_dir, "this host was removed from its cluster", &err);
     if (r < 0)
         fatal(err_text(&err, r));
     log_notice("This host belongs to no cluster any more: fleetd restarts");
