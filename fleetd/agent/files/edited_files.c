@@ -87,10 +87,28 @@ int agent_edit_undo(struct agent *agent, struct local_unit *unit, struct err *er
     return file > 0 || dropin > 0;
 }
 
+/* If the drop-in was removed while fleetd was down, the unit would outlast its lease. Only a start of the
+ * unit starts the lease keeper. A job is left alone, because a restart would repeat it. */
+static void restart_if_unbound(struct agent *agent, struct local_unit *unit)
+{
+    if (unit->stop_ms == 0 || unit->dropin.stop_ms > 0 || unit->is_job ||
+        unit->desired != AGENT_DESIRED_LAUNCHED || unit->record.restart ||
+        !streq(unit->record.hash, unit->hash) || !unit->state.known || agent_unit_is_down(unit) ||
+        unit->state.active == ACTIVE_STATE_DEACTIVATING)
+        return;
+    agent_log(unit->name, LOG_WARNING,
+              "its drop-in was removed on this host: the unit is restarted with a new one, because "
+              "OnDisconnect=stop needs it");
+    unit->record.restart = true;
+    unit->record.restarting = 0;
+    agent_unit_save_record(agent, unit);
+}
+
 void agent_edit_check(struct agent *agent, struct local_unit *unit)
 {
     struct err err = {0};
 
+    restart_if_unbound(agent, unit);
     if (!unit->edits.must_check || unit->work.busy || agent_edit_undo(agent, unit, &err) >= 0)
         return;
     if (!unit->edits.is_logged)

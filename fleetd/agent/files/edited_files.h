@@ -11,7 +11,8 @@
  * intact, or a negative errno. */
 int agent_edit_undo(struct agent *agent, struct local_unit *unit, struct err *err);
 
-/* Calls agent_edit_undo() once after each reload of systemd, and logs an error. */
+/* Calls agent_edit_undo() once after each reload of systemd, and logs an error. Marks a unit for a restart if
+ * it runs without the drop-in of its lease. */
 void agent_edit_check(struct agent *agent, struct local_unit *unit);
 
 /* Logs that the file of the unit or template 'name' was changed, and what to do instead. 'verb' is the
