@@ -60,8 +60,11 @@ static void lapse_awaited(struct registry *registry)
 static void renew_tokens(struct registry *registry)
 {
     for (struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next)
-        if (unit->token != 0)
+        if (unit->token != 0) {
+            registry_unit_open(registry, unit);
             unit->token = registry->version;
+        }
+    registry_close_units(registry);
 }
 
 void registry_renew(struct registry *registry, const struct registry_renewal *renewal)
