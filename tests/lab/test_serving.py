@@ -31,7 +31,7 @@ def write_unit(host: Host, name: str, command: str, *xfleet: str) -> None:
     host.write("/usr/local/bin/server", SERVER, 0o755)
     host.write(f"/root/app/{name}.service", "\n".join([
         "[Service]", f"ExecStart={command}", "Restart=on-failure", "TimeoutStartSec=infinity", "TimeoutStopSec=2s",
-        "[X-Fleet]", *xfleet, ""]))
+        "DynamicUser=yes", "[X-Fleet]", *xfleet, ""]))
 
 
 def await_problems(cluster: Cluster, expected: dict[str, tuple[str, str]]) -> None:
@@ -47,15 +47,15 @@ def await_problems(cluster: Cluster, expected: dict[str, tuple[str, str]]) -> No
 @lab_test(hosts=1, deadline_s=240, long=True)
 def test_services_that_do_not_serve(cluster: Cluster) -> None:
     host = cluster.hosts[0]
-    write_unit(host, "good", "server 0.0.0.0 ${PORT}", "Announce=80", "DynamicPort=yes")
-    write_unit(host, "local", "server 127.0.0.1 81", "Announce=81")
+    write_unit(host, "good", "server 0.0.0.0 ${PORT}", "Announce=80", "DynamicPort=yes", "ExecHealthCheck=/bin/true")
+    write_unit(host, "local", "server 127.0.0.1 8081", "Announce=8081")
     write_unit(host, "idle@", SLEEP, "Announce=9%i/udp", "Replicas=1")
     write_unit(host, "unchecked", SLEEP, *CHECK)
     said = cluster.ctl(host, "apply", "/root/app").stderr
     assert f"unit idle@1.service on {host.name}: announced port 91/udp leads nowhere" in said, said
     never = {"idle@1": ("unit-not-serving", "nothing listens"), "local": ("unit-not-serving", "machine's address")}
     await_problems(cluster, never)
-    assert "port 81 leads nowhere" in cluster.ctl(host, "status", "local").stdout
+    assert "port 8081 leads nowhere" in cluster.ctl(host, "status", "local").stdout
     assert cluster.ctl(host, "is-system-running").stdout == "running\n"
     cluster.ctl(host, "destroy", "local", "idle@.service")
 
@@ -83,7 +83,7 @@ def checker_pids(host: Host, name: str = "fleet-health") -> list[str]:
 @lab_test(hosts=1, deadline_s=90, long=True)
 def test_no_signal_ends_a_health_check(cluster: Cluster) -> None:
     host = cluster.hosts[0]
-    write_unit(host, "web", "server 0.0.0.0 80", "HealthCheck=tcp://localhost:80", "HealthIntervalSec=500ms")
+    write_unit(host, "web", "server 0.0.0.0 8080", "HealthCheck=tcp://localhost:8080", "HealthIntervalSec=500ms")
     cluster.ctl(host, "apply", "/root/app")
     for name in "QUIT", "TERM", "ABRT", "34":
         cluster.ctl(host, "kill", "-s", name, "web")
@@ -91,6 +91,20 @@ def test_no_signal_ends_a_health_check(cluster: Cluster) -> None:
     host.run(["kill", "-KILL", pid])
     host.write("/run/deaf", "")
     wait_until(lambda: "Health check failed (3 of 3)" in host.journal("web.service"), 30, "the check to fail")
+
+
+@lab_test(hosts=3, deadline_s=120, long=True)
+def test_a_new_leader_knows_the_dynamic_port_of_a_silent_machine(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    leader = cluster.wait_leader()
+    successor, host = cluster.others_of(leader)
+    write_unit(host, "web", "server 0.0.0.0 ${PORT}", "Announce=http:80", "DynamicPort=yes", f"MachineID={host.machine_id}")
+    cluster.ctl(host, "apply", "/root/app")
+    before = cluster.ctl(successor, "list-services", "-o", "json").stdout
+    assert host.ip in before, before
+    host.systemctl("stop", "fleetd")
+    cluster.ctl(leader, "transfer-leadership", successor.name)
+    assert cluster.ctl(successor, "list-services", "-o", "json").stdout == before
 
 
 @lab_test(hosts=1, deadline_s=400, long=True)
@@ -101,7 +115,8 @@ def test_containers_that_do_not_serve(cluster: Cluster) -> None:
     write_quadlet(host, "app/local.container", image, "Exec=httpd -f -p 127.0.0.1:81", "StopSignal=KILL",
                   "[X-Fleet]", "Announce=81", "DynamicPort=yes")
     write_quadlet(host, "app/sick.container", image, "Network=host", "Exec=httpd -f -p 82", "HealthCmd=! cat /tmp/sick",
-                  "HealthInterval=3s", "HealthRetries=1", "Notify=healthy", "[X-Fleet]", "Announce=82")
+                  "HealthInterval=3s", "HealthRetries=1", "Notify=healthy", "[X-Fleet]", "Announce=82",
+                  "HealthCheck=tcp://localhost:82")
     write_quadlet(host, "app/shop.pod", "[X-Fleet]", "Announce=83")
     write_quadlet(host, "app/member.container", image, "Pod=shop.pod", "Exec=httpd -f -p 83")
     said = cluster.ctl(host, "apply", "/root/app", timeout=180).stderr
@@ -112,8 +127,11 @@ def test_containers_that_do_not_serve(cluster: Cluster) -> None:
 
     inside(host, "sick.service", "echo no database >/tmp/sick")
     host.run(["nft", "flush", "ruleset"])
+    host.run(["nft", "table ip stale { chain out { type nat hook output priority -100; "
+                     "tcp dport 83 dnat to 10.88.0.250; }; }"])  # The rule of a container that is gone.
     no_rules = ("unit-unhealthy", "podman network reload")
     await_problems(cluster, {"web": no_rules, "shop-pod": no_rules, "sick": ("unit-unhealthy", "no database")})
     inside(host, "sick.service", "rm /tmp/sick")
+    host.run(["nft", "delete table ip stale"])
     podman(host, "network", "reload", "--all")
     await_problems(cluster, {})
