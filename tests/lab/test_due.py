@@ -34,6 +34,26 @@ def test_a_rollback_keeps_a_new_value_due(cluster: Cluster) -> None:
 
 
 @lab_test(long=True)
+def test_a_value_set_during_a_rollout_stays_due(cluster: Cluster) -> None:
+    client = cluster.hosts[0]
+    for rules, at_once in (({"Global": "yes"}, False), ({"Replicas": "3", "UpdateOrder": "start-first"}, False), ({"Replicas": "3"}, True)):
+        name = "g.service" if "Global" in rules else "s@.service"
+        set_up(cluster)
+        put(cluster, "pw", "old")
+        cluster.ctl(client, "apply", reader(client, name, {"LoadCredential": "pw"}, rules))
+        slow = reader(client, name, {"LoadCredential": "pw", "Environment": "V=2"}, {**rules, "UpdateWatchSec": "5min"})
+        cluster.ctl(client, "apply", "--no-block", slow)
+        put(cluster, "pw", "new", "--no-block")
+        if at_once:
+            cluster.ctl(client, "apply", "--all-at-once", reader(client, name, {"LoadCredential": "pw"}, rules))
+        else:
+            cluster.ctl(client, "rollback", name)
+        for instance in ["g"] if "Global" in rules else ["s@1", "s@2", "s@3"]:
+            for host in cluster.wait_active(f"{instance}.service", 3 if "Global" in rules else 1):
+                wait_seen(host, instance, {"pw": "new"})
+
+
+@lab_test(long=True)
 def test_a_new_value_is_prepared(cluster: Cluster) -> None:
     client = cluster.hosts[0]
     set_up(cluster)
@@ -132,16 +152,19 @@ def test_a_failover_passes_a_machine_that_cannot_prepare(cluster: Cluster) -> No
     client, unable, lost = cluster.hosts
     rules = {**FAST, "ExecPrepare": f"/bin/test %H != {unable.name}"}
     set_up(cluster)
-    cluster.ctl(client, "start", *(write_service(client, f"load{i}.service", {"MachineID": client.name}) for i in range(4)))
+    cluster.ctl(client, "start", *(write_service(client, f"load{i}.service", {"MachineID": client.name}) for i in range(7)))
     cluster.ctl(client, "apply", write_service(client, "f.service", rules))
+    client.write("/root/t.timer", "[Timer]\nOnCalendar=daily\n")
+    cluster.ctl(client, "apply", "/root/t.timer",
+                write_service(client, "t.service", {"ExecPrepare": rules["ExecPrepare"]}, "/bin/true", {"Type": "oneshot"}))
     cluster.ctl(client, "cordon", unable.name)
     cluster.ctl(client, "apply", write_service(client, "main.service", FAST),
                 write_service(client, "side.service", {**rules, "MachineOf": "main.service"}))
     cluster.ctl(client, "uncordon", unable.name)
     assert cluster.where_truly("f.service") == cluster.where_truly("side.service") == [lost]
     lost.power_cut()
-    for name in ("f", "main", "side"):
-        wait_until(lambda: cluster.where_truly(f"{name}.service") == [client], 40, f"{name} to run")
+    for name in ("f.service", "main.service", "side.service", "t.timer"):
+        wait_until(lambda: cluster.where_truly(name) == [client], 40, f"{name} to run")
 
 
 @lab_test(long=True)

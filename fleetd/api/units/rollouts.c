@@ -99,9 +99,12 @@ static json_t *revision_json(const struct api_request *request, const struct reg
     json_object_set_new(json, "failed", failed_json(request, unit, revision));
     json_object_set_new(json, "healthy", json_boolean(revision->healthy));
     http_json_set_text_or_empty(json, "user", revision->user);
-    http_json_set_text_or_empty(json, "message",
-                                revision->message[0] == '\0' && revision->restart > 0 ? "restart"
-                                                                                      : revision->message);
+    http_json_set_text_or_empty(
+        json, "message",
+        revision->message[0] == '\0' && revision->restart > 0 &&
+                (revision == unit->revisions || revision[-1].restart != revision->restart)
+            ? "restart"
+            : revision->message);
     set_count(json, "created", revision->wall_ms > 0, revision->wall_ms);
     set_count(json, "changed", revision->changed_wall_ms > 0, revision->changed_wall_ms);
     return json;
