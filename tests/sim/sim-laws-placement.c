@@ -258,6 +258,23 @@ static bool is_checked_again(const struct registry_unit *unit)
             rules->service.announces || rules->placement.limit_count + rules->placement.gather_by.count > 0);
 }
 
+static bool is_unprepared(const struct registry_unit *unit)
+{
+    return sim_cannot_prepare(unit->requirements, sim_host_by_id(unit->target));
+}
+
+static bool leaves_with_unprepared(const struct registry_unit *unit, const char *reason,
+                                   const Fleet__Schedule *schedule)
+{
+    for (size_t i = 0; i < schedule->n_placements && str_has_prefix(reason, "is co-located with "); i++) {
+        const struct registry_unit *peer = registry_unit(laws.truth, schedule->placements[i]->unit);
+
+        if (peer != NULL && streq(peer->target, unit->target) && is_unprepared(peer))
+            return true;
+    }
+    return false;
+}
+
 /* Called before the command is applied. A reason that held when the leader decided is enough, even if it
  * has disappeared since. */
 static bool may_leave(const struct registry_unit *unit, const char *reason, const Fleet__Schedule *schedule,
@@ -270,8 +287,7 @@ static bool may_leave(const struct registry_unit *unit, const char *reason, cons
 
     if (registry_in_handover(unit))
         return true; /* It could not run there, and still runs where it was. */
-    if (sim_cannot_prepare(rules, sim_host_by_id(unit->target)) &&
-        (rules->job.run_once || registry_first_previous(unit) != NULL))
+    if (is_unprepared(unit) || leaves_with_unprepared(unit, reason, schedule))
         return true;
     return is_machine_given_up(unit, term) ||
            (moves_on_failure && sim_assigned(sim_host_by_id(unit->target), unit->name)->failed_ms > 0) ||

@@ -18,6 +18,8 @@
 /* How many units are checked along MachineOf, all in all. Groups are small. */
 #define FOLLOWED_MAX 64u
 
+#define ARRIVAL_MS 60000u /* From a placement to the begin of the preparation, at most. */
+
 /* From the unit's own options, or else from the cluster's settings. */
 static struct failure_limit limit_of(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
@@ -195,13 +197,25 @@ void scheduler_avoid_unable(struct scheduler *scheduler, const struct registry_u
                      xasprintf("%s on %s: %s", what, scheduler_hostname(scheduler, unit->target), why), out);
 }
 
+/* A service that has run for longer than its peer's first preparation can take is not moved for that peer. */
+static bool is_established(const struct scheduler *scheduler, const struct registry_unit *unit,
+                           const struct registry_unit *peer)
+{
+    return str_has_suffix(unit->name, ".service") &&
+           copy_serves(scheduler_report(scheduler, unit->target, unit->name)) &&
+           scheduler_wall_ms(scheduler) >
+               unit->placed_wall_ms + ARRIVAL_MS + prepare_timeout_ms(&peer->requirements->prepare);
+}
+
 void scheduler_avoid_with_peer(struct scheduler *scheduler, const struct registry_unit *unit,
                                const char *peer, struct effects *out)
 {
-    struct failing *failing = get_record(scheduler, unit);
+    struct failing *failing;
 
-    if (failing->avoided)
+    if (scheduler_avoids(scheduler, unit, unit->target) != NULL ||
+        is_established(scheduler, unit, registry_unit(scheduler->registry, peer)))
         return;
+    failing = get_record(scheduler, unit);
     free(failing->peer);
     failing->peer = xstrdup(peer);
     avoid_for_reason(scheduler, unit,
@@ -380,13 +394,15 @@ static bool end_period(struct scheduler *scheduler, const struct registry_unit *
     return false;
 }
 
-static bool has_lost_peer(const struct scheduler *scheduler, const struct failing *failing)
+static bool parts_from_peer(const struct scheduler *scheduler, const struct registry_unit *unit,
+                            const struct failing *failing)
 {
     const struct registry_unit *peer =
         failing->peer != NULL ? registry_unit(scheduler->registry, failing->peer) : NULL;
 
     return failing->peer != NULL &&
-           (peer == NULL || scheduler_avoids(scheduler, peer, failing->machine_id) == NULL);
+           (peer == NULL || scheduler_avoids(scheduler, peer, failing->machine_id) == NULL ||
+            is_established(scheduler, unit, peer));
 }
 
 static void review_unit(struct scheduler *scheduler, struct failing_unit *known, struct effects *out)
@@ -398,7 +414,7 @@ static void review_unit(struct scheduler *scheduler, struct failing_unit *known,
     DL_FOREACH_SAFE (known->machines, failing, next) {
         if (!outdated && failing->judge_ms > 0 && scheduler->now_ms >= failing->judge_ms)
             check_given_up(scheduler, unit, failing, out);
-        if (outdated || has_lost_peer(scheduler, failing) ||
+        if (outdated || parts_from_peer(scheduler, unit, failing) ||
             (scheduler->now_ms >= failing->until_ms && end_period(scheduler, unit, failing))) {
             forget_record(scheduler, known, failing); /* The last record frees the unit's entry, too. */
             continue;

@@ -25,12 +25,12 @@ static bool has_failed_somewhere(const struct registry_unit *unit)
     return false;
 }
 
-/* Whether the unit has moved to a machine that cannot prepare it. It tries the other machines again later. */
+/* Whether the unit is placed on a machine that cannot prepare it. It tries the other machines again later. */
 static bool has_failed_to_move(const struct registry_unit *unit)
 {
     const struct registry_copy *kept = registry_kept_copy(unit);
 
-    return unit->target[0] != '\0' && registry_first_previous(unit) != NULL &&
+    return unit->target[0] != '\0' && registry_binding(sim_truth(), unit) == NULL &&
            (kept == NULL || kept->content == unit->content) &&
            sim_cannot_prepare(unit->requirements, sim_host_by_id(unit->target));
 }

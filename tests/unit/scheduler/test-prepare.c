@@ -251,6 +251,22 @@ static void a_later_unit_does_not_move_its_running_peer(void **state)
     world_done(&w);
 }
 
+static void a_late_failure_does_not_move_a_running_peer(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_applies_both(&w, "x.service", PLAIN, UNIT,
+                      PLAIN PREPARES "PrepareTimeoutSec=10\nMachineOf=x.service\n");
+    reports(&w, "a", "x.service", "active");
+    advance(&w, 100000);
+    has_no_room(&w, "a", UNIT);
+    advance(&w, 5000);
+    assert_string_equal(placed_on(&w, "x.service"), "a");
+    world_done(&w);
+}
+
 static void finish_rollout(struct world *w)
 {
     for (unsigned round = 0; round < 40; round++) {
@@ -305,6 +321,7 @@ int main(void)
         cmocka_unit_test(a_group_leaves_a_machine_that_cannot_prepare_a_member),
         cmocka_unit_test(a_unit_that_runs_nowhere_tries_each_machine_once),
         cmocka_unit_test(a_later_unit_does_not_move_its_running_peer),
+        cmocka_unit_test(a_late_failure_does_not_move_a_running_peer),
         cmocka_unit_test(start_first_keeps_the_spread),
     };
 
