@@ -44,7 +44,7 @@ systemdsystemunit_DATA = data/installed/fleetd.service data/installed/fleet-dns.
 	data/installed/fleet-forward.service data/installed/fleet-lease.service data/installed/fleet-pipe@.service \
 	data/installed/fleet-ports.service data/installed/fleet-resolver.service data/installed/fleet-stand-in.service
 dist_systemdsystemunit_DATA = data/fleetd.slice data/fleetd.socket data/fleet-forward.path data/fleet-mask-guard.service \
-	data/fleet-pipe-once@.service data/fleet-resolver.path
+	data/fleet-pipe-once@.service data/fleet-resolver.path data/fleet-state@.service
 networkdir = $(prefix)/lib/systemd/network
 dist_network_DATA = data/network/00-fleet.network
 dist_libexec_SCRIPTS = data/fleet-resolver

@@ -58,6 +58,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/files.c raftstore/registry/files.h \
 	raftstore/registry/images/digests.c raftstore/registry/images/digests.h \
 	raftstore/registry/index.c raftstore/registry/index.h \
+	raftstore/registry/homes/data.c raftstore/registry/homes/data.h \
 	raftstore/registry/homes/home_changes.c \
 	raftstore/registry/homes/homes.c raftstore/registry/homes/homes.h \
 	raftstore/registry/reboots/reboot_changes.c \

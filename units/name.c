@@ -115,7 +115,8 @@ bool unit_name_is_own(const char *name)
                                       "fleet.socket",   "fleet-lease.service", "fleet-stand-in.service"};
 
     return STR_INDEX(own, name) >= 0 || str_has_prefix(name, UNIT_NAME_TRIAL) ||
-           str_has_prefix(name, "fleet-pipe@") || str_has_prefix(name, "fleet-pipe-once@");
+           str_has_prefix(name, "fleet-pipe@") || str_has_prefix(name, "fleet-pipe-once@") ||
+           str_has_prefix(name, "fleet-state@");
 }
 
 static int refuse_own(const char *name, struct err *err)

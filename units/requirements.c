@@ -222,7 +222,7 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
         rd.r->prepare.needed = true;
     }
     if (rd.r->quadlet != NULL)
-        quadlet_imply_rules(rd.r, file);
+        quadlet_imply_rules(rd.r, file, name);
     if (rd.r->job.run_once)
         placement_set_job(&rd.r->placement);
     rd.r->restrictions = TAKE_PTR(rd.restrictions.text);

@@ -12,6 +12,8 @@
 /* Options and sections that begin with "X-" count: people change them to force a restart. */
 static bool is_inside(const struct unit_option *option)
 {
+    if (strstr(option->value, STATE_GUARD) != NULL)
+        return false;
     if (streq(option->section, "Unit"))
         return !streq(option->name, "Description") && !streq(option->name, "Documentation");
     if (streq(option->section, "Install"))

@@ -6,6 +6,10 @@
 
 #include "units/file.h"
 
+/* The lines with which a written unit checks its state at each start have this text. They come and go while
+ * the unit runs, and no process sees them. It is also the name of data/fleet-state@.service. */
+#define STATE_GUARD "fleet-state@"
+
 enum unit_difference {
     UNIT_DIFFERS_NOT,     /* To systemd: at most [X-Fleet] differs. */
     UNIT_DIFFERS_OUTSIDE, /* In nothing that processes see: Description=, Documentation=, Alias=, comments,

@@ -299,6 +299,7 @@ components:
       type: object
       required: [settings]
       properties:
+        warnings: {$ref: Strings, description: "After a change, for people: the units that do not follow it."}
         settings:
           type: array
           items:

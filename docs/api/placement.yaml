@@ -110,6 +110,7 @@ paths:
               version: {$ref: Count}
               desiredState: {$ref: UnitStage}
               generation: {$ref: Count}
+              warnings: {$ref: Strings, description: "For people: the units that keep using the data on the old machine."}
               stranded: {$ref: Strings, description: "Sticky units that name this one in MachineOf= and have another home."}
         409: {$ref: Failure, description: "The unit has no home or does not fit, or the machine's directories contradict state."}
 

@@ -35,6 +35,8 @@ static void print_move(struct ctl *ctl, const char *name, const json_t *reply)
     else
         print_line("Unit %s has no home any more", name);
     fflush(stdout);
+    JSON_FOREACH (warning, json_object_get(reply, "warnings"))
+        print_warning("%s", json_string_value(warning) ?: "");
     for (size_t i = 0; i < json_array_size(stranded); i++) {
         const char *other = json_string_value(json_array_get(stranded, i));
 

@@ -141,6 +141,8 @@ int verb_set(struct ctl *ctl, const struct strlist *args)
     if (r < 0)
         return fail(&err, r, "Error changing the cluster's settings");
     say_each(values, reply);
+    JSON_FOREACH (warning, json_object_get(reply, "warnings"))
+        print_warning("%s", json_string_value(warning) ?: "");
     warn_of_public_network(ctl_api_text(values, "service_network"));
     return wait_for_machines(ctl, values, reply);
 }

@@ -22,6 +22,7 @@
 #include "fleetd/agent/ports/port_map.h"
 #include "fleetd/agent/ports/surge.h"
 #include "fleetd/agent/prepare/step.h"
+#include "fleetd/agent/prepare/steps.h"
 #include "fleetd/agent/prepare/tokens.h"
 #include "fleetd/agent/prepare/written_unit.h"
 #include "fleetd/agent/systemd/call.h"
@@ -123,6 +124,7 @@ void agent_report_unit(const struct agent *agent, struct local_unit *unit, bool 
     systemd_runs_fill_report(agent, unit, &report);
     surge_fill_report(unit, &report);
     serving_fill_report(agent, message);
+    state_check_fill_report(unit, &report);
     prepare_fill_report(unit, message);
     each(message, data);
 }

@@ -81,6 +81,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/batch.c fleetd/api/units/batch.h \
 	fleetd/api/units/batch_check.c \
 	fleetd/api/units/batch_credentials.c \
+	fleetd/api/units/batch_data.c \
 	fleetd/api/units/batch_folders.c \
 	fleetd/api/units/batch_names.c \
 	fleetd/api/units/batch_places.c \

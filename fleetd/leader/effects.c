@@ -152,7 +152,7 @@ struct share_needs {
         char *environment;
         struct strlist jobs;
         struct share_credentials credentials;
-        struct strlist directories;
+        struct strlist directories, data_names;
         struct share_container container;
     } * items;
     size_t count;
@@ -165,6 +165,7 @@ static void share_needs_done(struct share_needs *needs)
         strlist_done(&needs->items[i].jobs);
         share_credentials_done(&needs->items[i].credentials);
         strlist_done(&needs->items[i].directories);
+        strlist_done(&needs->items[i].data_names);
         share_container_done(&needs->items[i].container);
     }
     free(needs->items);
@@ -192,6 +193,10 @@ static void fill_state(const struct leader *leader, const struct registry_unit *
     for (size_t i = 0; i < home->directories.count; i++)
         if (strlist_has(&requirements->state.directories, home->directories.items[i]))
             strlist_add(&needs->directories, home->directories.items[i]);
+    strlist_copy(&needs->data_names, &requirements->state.written);
+    strlist_add(&needs->data_names, unit->name);
+    ret->data_names = needs->data_names.items;
+    ret->n_data_names = needs->data_names.count;
     ret->state_directories = needs->directories.items;
     ret->n_state_directories = needs->directories.count;
 }
@@ -228,7 +233,8 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
     ret->calendar_wall_ms = unit->runs.calendar_wall_ms;
     fill_timer(leader, unit, ret, ret_timer);
     fill_state(leader, unit, part.requirements, ret, needs);
-    if (report == NULL || !streq(report->hash, part.hash) || ret->n_state_directories > 0 ||
+    if (report == NULL || !streq(report->hash, part.hash) ||
+        (part.content != NULL && part.requirements->state.directories.count > 0) ||
         (part.content != NULL && part.requirements->prepare.needed))
         ret->text = text_of(part.content);
     fill_needs(leader, part.requirements, ret, needs);

@@ -10,6 +10,8 @@
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/discovery/withdrawal.h"
+#include "fleetd/scheduler/homes/restore.h"
+#include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
@@ -165,6 +167,8 @@ static struct wait_reason wait_to_arrive(const struct scheduler *scheduler, cons
 
     if (scheduler_has_open_run(scheduler, unit->name) && host_report(host, unit->name) == NULL)
         return (struct wait_reason){.kind = WAIT_RUN};
+    if (host_report(host, unit->name) == NULL && scheduler_doubted_home(scheduler, unit) != NULL)
+        return (struct wait_reason){.kind = WAIT_DATA};
     if (holder != NULL)
         return (struct wait_reason){.kind = WAIT_HOLDER, .unit = unit->name, .holder = holder};
     other = awaited_peer(scheduler, host, unit);
@@ -174,6 +178,8 @@ static struct wait_reason wait_to_arrive(const struct scheduler *scheduler, cons
     if (other != NULL)
         return (struct wait_reason){.kind = WAIT_COLOCATED, .unit = other, .holder = holder};
     other = awaited_conflict(host, unit);
+    if (other == NULL && host_report(host, unit->name) == NULL)
+        other = scheduler_leaving_writer(scheduler, host, unit);
     return (struct wait_reason){.kind = other != NULL ? WAIT_CONFLICT : WAIT_NONE, .unit = other};
 }
 

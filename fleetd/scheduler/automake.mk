@@ -23,6 +23,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/events/notes.c fleetd/scheduler/events/notes.h \
 	fleetd/scheduler/gate.c fleetd/scheduler/gate.h \
 	fleetd/scheduler/homes/reasons.c fleetd/scheduler/homes/reasons.h \
+	fleetd/scheduler/homes/restore.c fleetd/scheduler/homes/restore.h \
 	fleetd/scheduler/homes/uses.c fleetd/scheduler/homes/uses.h \
 	fleetd/scheduler/host_index.c fleetd/scheduler/host_index.h \
 	fleetd/scheduler/images/disputes.c fleetd/scheduler/images/disputes.h \

@@ -71,6 +71,30 @@ bool copy_is_failing(const struct scheduler_report *report)
            (copy_is_launched(report) && report->parsed_sub == SUB_STATE_AUTO_RESTART);
 }
 
+/* Podman exits with 125 if it cannot create the container. */
+static bool podman_has_failed(const struct scheduler_report *report, const struct registry_unit *unit)
+{
+    return unit->requirements->quadlet != NULL && str_has_prefix(report->last_exit, "exit status 125");
+}
+
+bool copy_had_process(const struct scheduler_report *report, const struct registry_unit *unit)
+{
+    if (report == NULL || copy_serves(report))
+        return report != NULL;
+    if (report->last_exit[0] != '\0')
+        return !podman_has_failed(report, unit);
+    return unit->requirements->quadlet == NULL && (report->run != 0 || copy_is_up(report));
+}
+
+bool copy_failed_before_process(const struct scheduler_report *report, const struct registry_unit *unit)
+{
+    if (report == NULL || copy_had_process(report, unit))
+        return false;
+    return podman_has_failed(report, unit) ||
+           (report->run == 0 && !copy_is_up(report) && copy_phase(report) != PHASE_FAILED &&
+            report->result[0] != '\0' && copy_result(report) != JOB_RESULT_DONE);
+}
+
 bool copy_is_masked(const struct scheduler_report *report)
 {
     return report != NULL && streq(report->load_state, "masked");

@@ -41,6 +41,10 @@ bool copy_has_failed(const struct scheduler_report *report);     /* It is launch
 /* The copy has failed, or is launched and waits for RestartSec=. That ends when the restart is queued. */
 bool copy_is_failing(const struct scheduler_report *report);
 bool copy_is_masked(const struct scheduler_report *report);
+/* The unit's own program may have run; or its start has failed before that. Both are false while that is
+ * unknown. */
+bool copy_had_process(const struct scheduler_report *report, const struct registry_unit *unit);
+bool copy_failed_before_process(const struct scheduler_report *report, const struct registry_unit *unit);
 
 /* The machine probes the ports and the health of a copy in PHASE_SERVING. */
 bool copy_awaits_probe(const struct scheduler_report *report);

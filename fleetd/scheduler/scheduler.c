@@ -310,6 +310,8 @@ void scheduler_registry_changed(struct scheduler *scheduler, const struct regist
         scheduler_mark(scheduler, changes->credential_users.items[i])->environment = true;
     if (changes->credential_users.count > 0)
         prepare_requests_repeat(scheduler);
+    for (size_t i = 0; i < changes->state_users.count; i++)
+        scheduler_mark(scheduler, changes->state_users.items[i])->environment = true;
     scheduler_mark_templates(scheduler, changes);
     if (changes->units.count > 0)
         scheduler->placing.wanted = true;

@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/events/crashes.h"
 #include "fleetd/scheduler/events/notes.h"
 #include "fleetd/scheduler/gate.h"
+#include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/jobs/moves.h"
@@ -205,7 +206,12 @@ static const struct controller controllers[] = {
     /* PUBLISH: tells the registry, the machines and waiting clients the results. No row here marks a unit. */
     {.batch = &first_starts_batch},
     {.batch = &copy_ports_batch},
+    {.batch = &home_stages_batch},
     {.batch = &home_uses_batch},
+    {.review = scheduler_verify_homes,
+     .deadline_ms = scheduler_verify_deadline_ms,
+     .lead = scheduler_find_restored_homes,
+     .done = scheduler_forget_restored_homes},
     {.review = scheduler_assign_addresses,
      .deadline_ms = scheduler_addresses_deadline_ms,
      .lead = scheduler_check_addresses},

@@ -5,6 +5,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/members.c fleetd/worker/members.h \
 	fleetd/worker/redial.c fleetd/worker/redial.h \
 	fleetd/worker/reports.c fleetd/worker/reports.h \
+	fleetd/worker/data_uses.c fleetd/worker/data_uses.h \
 	fleetd/worker/share.c fleetd/worker/share.h \
 	fleetd/worker/state.h \
 	fleetd/worker/uplink.c fleetd/worker/uplink.h \

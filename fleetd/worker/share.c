@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/log.h"
+#include "fleetd/worker/data_uses.h"
 #include "protocol/decode.h"
 #include "protocol/share_values.h"
 
@@ -60,6 +61,7 @@ static int carry_out_share(struct worker *worker, const struct share_buffer *sha
         for (size_t j = 0; j < share->pieces[i]->n_removed; j++)
             removed[removed_count++] = share->pieces[i]->removed[j];
     }
+    data_uses_record(worker->config->files_directory, wanted, wanted_count);
     if (r >= 0)
         r = agent_want(worker->agent, wanted, wanted_count, removed, removed_count, complete, &err);
     for (size_t i = 0; i < share->count && r >= 0; i++)

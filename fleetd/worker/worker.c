@@ -19,6 +19,7 @@
 #include "fleetd/agent/trees/trees.h"
 #include "fleetd/filestore/file_store.h"
 #include "fleetd/journal/message_ids.h"
+#include "fleetd/worker/data_uses.h"
 #include "fleetd/worker/discovery/names_note.h"
 #include "fleetd/worker/members.h"
 #include "fleetd/worker/reports.h"
@@ -151,6 +152,7 @@ static Fleet__SessionOpen *on_open(void *data)
     agent_each(worker->agent, reports_add, &list);
     open->reports = list.items;
     open->n_reports = list.count;
+    data_uses_report(worker->config->files_directory, open);
     reports_clear(&worker->reports);
     return open;
 }

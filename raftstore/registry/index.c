@@ -169,6 +169,7 @@ static void find_keys(struct indexing *to, const struct registry_unit *unit)
 
         add_key(to, INDEX_WITH_INSTANCES, template);
     }
+    add_keys(to, INDEX_DATA, &r->state.used);
     add_if(to, INDEX_EXPIRING, r->job.expire_ms > 0 || r->job.is_removed);
     add_if(to, INDEX_WITH_FILES, has_files(unit));
     add_if(to, INDEX_LEASED, r->stop_ms > 0);

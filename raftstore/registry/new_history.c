@@ -36,6 +36,13 @@ static void begin_cluster(struct registry *registry, const uint8_t *cluster_id,
         registry->level = FEATURE_LEVEL_SECURE;
     for (struct registry_machine *machine = registry->machines; machine != NULL; machine = machine->hh.next)
         await_machine(machine);
+    for (const struct registry_home *home = registry_first_home(registry);
+         home != NULL && registry->level >= FEATURE_LEVEL_DATA; home = registry_next_home(registry, home)) {
+        struct registry_home *restored = (struct registry_home *)home;
+
+        restored->backup_version = home->backup_version ?: registry->version - REGISTRY_VERSION_LEAP;
+        restored->stage = HOME_USED; /* The unit may have started since. */
+    }
 }
 
 /* The new history begins on this machine, so its fleetd runs. */

@@ -23,7 +23,7 @@ static void record_run(struct registry *registry, const Fleet__Run *message)
         registry_note(registry, EVENT_RUN_FAILED, unit->name, run.machine_id, "%s", run.reason);
     strlist_add(&registry->changes.units, unit->name);
     if (is_current && streq(run.machine_id, unit->target))
-        registry_home_note_run(registry, unit, run.result == RUN_SUCCEEDED);
+        registry_home_note_run(registry, unit, &run);
     /* If the unit was placed elsewhere meanwhile, it is stopped there. */
     if (message->final && is_current && unit->desired == UNIT_STATE_LAUNCHED)
         registry_unit_finish(registry, unit, run.result);

@@ -7,11 +7,13 @@
 #include <arpa/inet.h>
 #include <string.h>
 
+#include "base/name_map.h"
 #include "protocol/message.h"
 #include "raftstore/registry/addresses.h"
 #include "raftstore/registry/clients.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/files.h"
+#include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/security.h"
@@ -97,6 +99,7 @@ struct registry {
     size_t unit_problem_count;
     struct registry_home *homes;        /* Of units that exist. */
     struct registry_home *orphan_homes; /* Oldest first. */
+    struct name_map data_owners;        /* A strlist for each name of data (homes/data.h). */
     struct registry_authorities authorities;
     struct registry_join_token *join_tokens; /* Oldest first. */
     struct registry_removed *removed;        /* Oldest first. */
@@ -322,7 +325,14 @@ void registry_homes_adopt(struct registry *registry);
 void registry_home_use(struct registry *registry, const struct registry_unit *unit);
 /* A run has ended on the unit's machine. A failed one may have written data, or not even made the
  * directories. */
-void registry_home_note_run(struct registry *registry, const struct registry_unit *unit, bool has_succeeded);
+void registry_home_note_run(struct registry *registry, const struct registry_unit *unit,
+                            const struct registry_run *run);
+/* The cluster has reached FEATURE_LEVEL_DATA. */
+void registry_homes_name_data(struct registry *registry);
+/* Reports the units that the home of this name may bind as changed. */
+void registry_home_changed(struct registry *registry, const char *name);
+/* Destroyed units on the home's machine give up the data that they share with it. */
+void registry_home_supersede(struct registry *registry, const struct registry_home *home);
 /* A unit of this name was created or destroyed. */
 void registry_home_refile(struct registry *registry, const char *name);
 struct registry_home *registry_home_set(struct registry *registry, const char *name, const char *machine_id);

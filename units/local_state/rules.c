@@ -8,7 +8,8 @@
 #include "units/name.h"
 #include "units/requirements.h"
 
-#define BLANKS " \t\r\n"
+#define DATA_NAMES_MAX 32u
+#define BLANKS         " \t\r\n"
 
 const char *state_parse_sticky(struct requirements *r, const char *value)
 {
@@ -46,6 +47,23 @@ void state_take_directory(struct state_rules *rules, char *directory)
     else if (!strlist_has(&rules->directories, directory))
         strlist_take(&rules->directories, TAKE_PTR(directory));
     free(directory);
+}
+
+void state_add_data(struct state_rules *rules, const char *name, bool writes)
+{
+    if (!state_directory_is_valid(name + (name[0] == '/')) || rules->used.count == DATA_NAMES_MAX)
+        return;
+    if (!strlist_has(&rules->used, name))
+        strlist_add(&rules->used, name);
+    if (writes && !strlist_has(&rules->written, name))
+        strlist_add(&rules->written, name);
+}
+
+char *state_describe_data(const char *name)
+{
+    if (str_has_prefix(name, QUADLET_VOLUME_PREFIX))
+        return xasprintf("the volume %s", name + strlen(QUADLET_VOLUME_PREFIX));
+    return xasprintf("%s%s", name[0] == '/' ? "" : STATE_ROOT, name);
 }
 
 /* A word is "DIRECTORY" or "DIRECTORY:LINK". */
@@ -102,15 +120,14 @@ static void read_directories(struct state_rules *rules, const char *value, const
         add_directory(rules, words.items[i], name);
 }
 
-/* Whether the unit is a lasting service on one machine, and has no Sticky=. */
-static bool may_stick(const struct requirements *r)
+bool state_may_stick(const struct requirements *r)
 {
     return r->state.sticky == STICKY_UNSET && !r->global && (!r->job.ends || r->job.remains);
 }
 
 bool state_is_sticky_by_volume(const struct requirements *r)
 {
-    return r->state.has_volume && may_stick(r);
+    return r->state.has_volume && state_may_stick(r);
 }
 
 void state_read_service(struct requirements *r, const struct unit_file *file, const char *name)
@@ -119,10 +136,14 @@ void state_read_service(struct requirements *r, const struct unit_file *file, co
 
     UNIT_OPTION_FOREACH (option, file, "Service", "StateDirectory")
         read_directories(rules, option->value, name);
-    rules->follows_setting = (rules->directories.count > 0 || rules->has_others) && may_stick(r);
+    for (size_t i = 0; i < rules->directories.count; i++)
+        state_add_data(rules, rules->directories.items[i], true);
+    rules->follows_setting = (rules->directories.count > 0 || rules->has_others) && state_may_stick(r);
 }
 
 void state_rules_done(struct state_rules *rules)
 {
     strlist_done(&rules->directories);
+    strlist_done(&rules->written);
+    strlist_done(&rules->used);
 }

@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "units/name.h"
 #include "units/options.h"
+#include "units/quadlet/flags.h"
 #include "units/quadlet/ports.h"
 #include "units/text.h"
 
@@ -48,6 +49,55 @@ static bool shares_volume(const struct unit_file *file)
     return false;
 }
 
+/* A service that only reads a path of its host is not tied to a writer: each host may have that path. */
+static void add_data(struct requirements *r, const struct quadlet_mount *mount)
+{
+    const char *source = mount->source;
+    _cleanup_(freep) char *name = NULL;
+
+    if (!quadlet_mount_has_state(&(struct quadlet_mount){.source = mount->source, .is_writable = true}) ||
+        (!mount->is_writable && !mount->is_volume && !r->job.ends))
+        return;
+    source += str_has_prefix(source, STATE_ROOT) ? strlen(STATE_ROOT) : str_has_prefix(source, "%S/") ? 3 : 0;
+    name = mount->is_volume ? xasprintf(QUADLET_VOLUME_PREFIX "%s", mount->volume ?: source)
+                            : xstrndup(source, strlen(source) - str_has_suffix(source, "/"));
+    state_add_data(&r->state, name, mount->is_writable);
+}
+
+static void add_argument_mount(struct requirements *r, const char *option, const char *value,
+                               const char *unit)
+{
+    _cleanup_(freep) char *expanded = unit != NULL ? unit_name_expand(unit, value) : xstrdup(value);
+    _cleanup_(quadlet_mount_done) struct quadlet_mount mount = quadlet_mount_read(option, expanded);
+    struct state_rules *state = &r->state;
+    const size_t before = state->directories.count;
+
+    add_data(r, &mount);
+    if (!quadlet_mount_has_state(&mount))
+        return;
+    state->has_argument_volume = true;
+    state->is_shared = state->is_shared || !unit_name_text_varies(value);
+    if (mount.is_volume)
+        state_take_directory(state, xasprintf(QUADLET_VOLUME_PREFIX "%s", mount.source));
+    else
+        state->has_others = true;
+    state->argument_count += state->directories.count - before;
+}
+
+static void imply_argument_state(struct requirements *r, const struct unit_file *file, const char *unit)
+{
+    _cleanup_(strlist_done) struct strlist flags = {0}, values = {0};
+    size_t volumes;
+
+    quadlet_own_flags(file, &flags);
+    quadlet_flag_values(&flags, "volume", &values);
+    volumes = values.count;
+    quadlet_flag_values(&flags, "mount", &values);
+    for (size_t i = 0; i < values.count && i < QUADLET_VALUES_MAX; i++)
+        if (unit_name_expanded_max(values.items[i]) <= QUADLET_VALUE_MAX)
+            add_argument_mount(r, i < volumes ? "Volume" : "Mount", values.items[i], unit);
+}
+
 static void imply_state(struct requirements *r, const struct unit_file *file)
 {
     struct state_rules *state = &r->state;
@@ -55,6 +105,7 @@ static void imply_state(struct requirements *r, const struct unit_file *file)
     for (size_t i = 0; i < r->quadlet->mount_count; i++) {
         const struct quadlet_mount *mount = &r->quadlet->mounts[i];
 
+        add_data(r, mount);
         if (!quadlet_mount_has_state(mount))
             continue;
         state->has_volume = true;
@@ -101,7 +152,7 @@ static void imply_reservation(struct requirements *r, const struct unit_file *fi
         r->reservation.memory_option = "Memory";
 }
 
-void quadlet_imply_rules(struct requirements *r, const struct unit_file *file)
+void quadlet_imply_rules(struct requirements *r, const struct unit_file *file, const char *unit)
 {
     struct requirements_metadata *podman =
         xfleet_metadata(r, QUADLET_MACHINE_KEY, strlen(QUADLET_MACHINE_KEY));
@@ -109,6 +160,7 @@ void quadlet_imply_rules(struct requirements *r, const struct unit_file *file)
     if (podman->values.count + podman->patterns.count == 0)
         strlist_add(&podman->patterns, "*");
     imply_state(r, file);
+    imply_argument_state(r, file, unit);
     quadlet_imply_ports(&r->service, r->quadlet, file);
     imply_reservation(r, file);
     for (size_t i = 0; i < r->quadlet->secrets.count; i++)

@@ -10,7 +10,7 @@
 struct requirements;
 
 /* Adds the implied rules to 'r', whose 'quadlet' is set. Called after all options were read. */
-void quadlet_imply_rules(struct requirements *r, const struct unit_file *file);
+void quadlet_imply_rules(struct requirements *r, const struct unit_file *file, const char *unit);
 
 /* Whether the container keeps data on its machine through this mount. */
 struct quadlet_mount;

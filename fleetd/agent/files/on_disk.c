@@ -164,6 +164,8 @@ static void note_content(struct local_unit *unit)
  * since is still to come. */
 static void carry_over(struct agent *agent, struct local_unit *unit)
 {
+    if (unit->file.change == FILE_CHANGE_OUTSIDE && streq(unit->record.hash, unit->hash))
+        return; /* Only fleet's additions have changed. A new generation is a request to start. */
     if (unit->link.exists && unit->link.stale == AGENT_STALE_NO)
         memcpy(unit->record.hash, unit->hash, sizeof unit->record.hash);
     if (unit->desired == AGENT_DESIRED_LAUNCHED && unit->record.launched && !unit->link.untried &&

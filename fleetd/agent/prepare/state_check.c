@@ -5,12 +5,16 @@
 
 #include "fleetd/agent/prepare/steps.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <sys/stat.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/agent/containers/commands.h"
+#include "units/name.h"
 #include "units/quadlet/quadlet.h"
+#include "units/restart.h"
 
 static bool applies(const struct preparation *p)
 {
@@ -26,27 +30,77 @@ static int look_for(const char *root, const char *directory)
     return stat(path, &status) < 0 ? errno : 0;
 }
 
+/* NULL: no directory is missing. The step "container" asks Podman for volumes. The caller owns the text. */
+static char *missing_text(const char *unit, char *const *directories, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!str_has_prefix(directories[i], QUADLET_VOLUME_PREFIX) &&
+            look_for(STATE_ROOT, directories[i]) == ENOENT &&
+            look_for(STATE_PRIVATE_ROOT, directories[i]) == ENOENT)
+            return xasprintf("its state is missing: " STATE_ROOT
+                             "%s does not exist; restore it, or start without it: fleetctl move %s --empty",
+                             directories[i], unit);
+    return NULL;
+}
+
 static enum prepare_result check(struct preparation *p, void **state)
 {
     const Fleet__ShareUnit *share = p->assignment;
+    const size_t count = p->agent->user ? 0 : share->n_state_directories;
+    _cleanup_(freep) char *missing = missing_text(p->name, share->state_directories, count);
 
-    for (size_t i = 0; i < share->n_state_directories && !p->agent->user; i++) {
-        const char *directory = share->state_directories[i];
-
-        if (str_has_prefix(directory, QUADLET_VOLUME_PREFIX)) /* The step "container" asks Podman. */
-            continue;
-        if (look_for(STATE_ROOT, directory) == ENOENT && look_for(STATE_PRIVATE_ROOT, directory) == ENOENT)
-            return prepare_fail(p,
-                                "its state is missing: " STATE_ROOT
-                                "%s does not exist; restore it, or start without it: "
-                                "fleetctl move %s --empty",
-                                directory, p->name);
-    }
-    return PREPARE_DONE;
+    for (size_t i = 0; i < count; i++)
+        if (strpbrk(share->state_directories[i], " \t\r\n\\") == NULL)
+            prepare_use(p, share->state_directories[i]);
+    return missing != NULL ? prepare_fail(p, "%s", missing) : PREPARE_DONE;
 }
 
-/* fleetd cannot see below a directory that is closed to it. There systemd checks at each start. */
-static void write_assertions(const struct preparation *p, const void *state, struct written_unit *unit)
+/* systemd does not call a unit failed if its guard has kept it from starting. */
+void state_check_fill_report(const struct local_unit *unit, struct unit_report *report)
+{
+    _cleanup_(strlist_done) struct strlist directories = {0};
+    char *missing;
+
+    if (unit->written == NULL || !unit->record.launched || unit->state.active == ACTIVE_STATE_ACTIVE)
+        return;
+    written_unit_select(revision_tokens(unit->written), "state:", &directories);
+    missing = missing_text(unit->name, directories.items, directories.count);
+    if (missing == NULL)
+        return;
+    report->message.result = "error";
+    report->message.error = unit_report_keep(report, missing);
+}
+
+/* ---- the starts that systemd makes by itself: by Restart=, a timer, a socket or a dependency ---- */
+
+static void guard_volume(const struct preparation *p, const char *volume, struct written_unit *unit)
+{
+    _cleanup_(unit_file_freep) struct unit_file *command = unit_file_new();
+    _cleanup_(podman_options_done) struct podman_options options = {0};
+
+    podman_options_read(&options, p->file, p->name, unit->directory);
+    podman_add_command(command, &options, "volume inspect", "{{if false}}" STATE_GUARD "{{end}}",
+                       PODMAN_ARGUMENTS("--", volume));
+    written_unit_add_default(unit, "Service", "ExecStartPre", "%s", command->options[0].value);
+}
+
+/* No command of the unit can check, because systemd creates the directory before each one. */
+static void guard_directory(const char *directory, struct written_unit *unit)
+{
+    _cleanup_(strbuf_done) struct strbuf name = {0};
+
+    strbuf_add(&name, STATE_GUARD);
+    for (const unsigned char *c = (const unsigned char *)directory; *c != '\0'; c++)
+        strbuf_addf(&name, isalnum(*c) ? "%c" : "\\x%02x", *c);
+    strbuf_add(&name, ".service");
+    if (unit_name_check(name.text, NULL) < 0)
+        return;
+    written_unit_add(unit, "Unit", "Requires", "%s", name.text);
+    written_unit_add(unit, "Unit", "After", "%s", name.text);
+}
+
+/* fleetd cannot see below a directory that is closed to it. There a failed assertion names the cause. */
+static void write_guards(const struct preparation *p, const void *state, struct written_unit *unit)
 {
     const Fleet__ShareUnit *share = p->assignment;
 
@@ -55,10 +109,14 @@ static void write_assertions(const struct preparation *p, const void *state, str
         const int in_private = look_for(STATE_PRIVATE_ROOT, directory),
                   in_public = look_for(STATE_ROOT, directory);
 
+        if (str_has_prefix(directory, QUADLET_VOLUME_PREFIX))
+            guard_volume(p, directory + strlen(QUADLET_VOLUME_PREFIX), unit);
+        else
+            guard_directory(directory, unit);
         if (state_directory_is_valid(directory) && in_private != 0 && in_public == EACCES)
             written_unit_add(unit, "Unit", "AssertPathIsDirectory", STATE_ROOT "%s", directory);
     }
 }
 
 const struct prepare_step state_check_step = {
-    .name = "state", .applies = applies, .prepare = check, .write = write_assertions};
+    .name = "state", .applies = applies, .prepare = check, .write = write_guards};

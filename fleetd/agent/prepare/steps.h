@@ -3,6 +3,7 @@
 #pragma once
 
 #include "fleetd/agent/prepare/step.h"
+#include "fleetd/agent/report.h"
 
 /* In the order in which they run; NULL after the last one. */
 const struct prepare_step *prepare_step_at(size_t index);
@@ -12,3 +13,6 @@ extern const struct prepare_step state_check_step;         /* prepare/state_chec
 extern const struct prepare_step prepare_credentials_step; /* credentials/step.c */
 extern const struct prepare_step health_step;              /* health/step.c */
 extern const struct prepare_step prepare_command_step;     /* prepare/command.c */
+
+/* Reports a missing state directory as the error of a unit that should run. */
+void state_check_fill_report(const struct local_unit *unit, struct unit_report *report);

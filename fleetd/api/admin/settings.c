@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/network.h"
+#include "fleetd/api/homes/homes.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "fleetd/journal/message_ids.h"
@@ -75,7 +76,7 @@ static void add_pending(const struct api_request *request, json_t *setting)
     http_json_set_array(setting, "pending", list);
 }
 
-int api_settings_get(struct api_request *request, struct err *err)
+static json_t *settings_json(const struct api_request *request)
 {
     const struct registry *registry = api_registry(request);
     json_t *json = json_object(), *list = json_array();
@@ -86,7 +87,12 @@ int api_settings_get(struct api_request *request, struct err *err)
         add_pending(request, json_array_get(list, SETTING_PRIVATE_PORTS));
     add_unknown(registry, list);
     http_json_set_array(json, "settings", list);
-    return api_answer_json(request, json);
+    return json;
+}
+
+int api_settings_get(struct api_request *request, struct err *err)
+{
+    return api_answer_json(request, settings_json(request));
 }
 
 /* ---- changing ---- */
@@ -206,12 +212,15 @@ static int check_network(const struct registry *registry, const char *value, str
 static int change_applied(struct api_request *request, struct err *err)
 {
     const struct change *change = request->work;
+    json_t *json = settings_json(request);
 
     for (size_t i = 0; i < SETTING_COUNT; i++)
         if (change->given[i])
             log_message(LOG_NOTICE, log_fields(MESSAGE_SETTING), "Cluster setting %s changed to \"%s\"",
                         settings_row((enum setting_id)i)->name, change->values[i]);
-    return api_settings_get(request, err);
+    if (change->given[SETTING_STICKY_STATE])
+        api_home_warn_of_setting(json, api_registry(request));
+    return api_answer_json(request, json);
 }
 
 static int change_propose(struct api_request *request, const struct change *change)

@@ -96,7 +96,7 @@ static int check_unit(struct home_request *work, struct err *err)
     if (home == NULL && unit->target[0] == '\0')
         return err_set(err, -EBUSY, "%s has no home and is not on one machine, so fleet knows of no state",
                        work->unit);
-    if (unit != NULL && unit->requirements->state.has_others && unit->requirements->state.has_volume)
+    if (unit != NULL && unit->requirements->state.has_others && unit->requirements->quadlet != NULL)
         return err_set(err, -EBUSY,
                        "%s writes to a directory of its host: delete the data there by hand, and then run: "
                        "fleetctl move %s --empty",

@@ -43,7 +43,7 @@ int api_homes_get(struct api_request *request, struct err *err)
             (name[0] != '\0' && !streq(home->unit, name)))
             continue;
         unit = registry_unit(registry, home->unit);
-        if (unit != NULL && !registry_is_sticky(registry, unit->requirements))
+        if (unit != NULL && registry_home_of(registry, unit) == NULL)
             continue;
         if (json_array_size(homes) < HOMES_LISTED_MAX)
             json_array_append_new(homes, home_json(registry, home));
@@ -180,12 +180,34 @@ static bool keeps_instances_apart(const char *template, const struct requirement
            requirements_glob_any(&requirements->conflicts, replica);
 }
 
+#define START_FIRST_WARNING                                                                               \
+    "is not sticky, because it has UpdateOrder=start-first, and its state stays behind if it moves: use " \
+    "stop-first, or add Sticky=no"
+
+void api_home_warn_of_setting(json_t *json, const struct registry *registry)
+{
+    const struct registry_unit *unit;
+    size_t count = 0;
+
+    REGISTRY_FOREACH (unit, registry, INDEX_ALL, "")
+        if (api_home_check_revision(registry, unit->requirements, NULL) < 0 &&
+            registry_history_owner(registry, unit) == unit && count++ < HOMES_LISTED_MAX) {
+            _cleanup_(freep) char *text = xasprintf("%s " START_FIRST_WARNING, unit->name);
+
+            http_json_add_text(json, "warnings", text);
+        }
+}
+
 void api_home_warn(json_t *json, const struct registry *registry, const char *name,
                    const struct requirements *requirements)
 {
     if (requirements == NULL || registry_level(registry) < FEATURE_LEVEL_APPLICATIONS)
         return;
-    if (requirements->state.follows_setting && !registry_is_sticky(registry, requirements))
+    if (requirements->update.start_first &&
+        (requirements->state.follows_setting ||
+         (requirements->state.has_argument_volume && state_may_stick(requirements))))
+        http_json_add_text(json, "warnings", "it " START_FIRST_WARNING);
+    else if (requirements->state.follows_setting && !registry_is_sticky(registry, requirements))
         http_json_add_text(
             json, "warnings",
             "its StateDirectory= stays behind if the unit moves to another machine: add Sticky=yes or "
@@ -194,7 +216,7 @@ void api_home_warn(json_t *json, const struct registry *registry, const char *na
         requirements->state.sticky != STICKY_NO && !requirements->job.ends &&
         !keeps_instances_apart(name, requirements))
         http_json_add_text(json, "warnings",
-                           requirements->state.has_volume
+                           requirements->quadlet != NULL
                                ? "instances on one machine share a writable volume: add %i to its name, or "
                                  "MaxPer=machine=1 to [X-Fleet]"
                                : "instances on one machine share its StateDirectory=: add %i to the name, or "

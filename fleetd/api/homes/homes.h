@@ -37,3 +37,5 @@ int api_home_check_rollback(const struct registry *registry, const Fleet__Rollou
 /* Appends warnings about the state of a unit that is stored with these requirements, which may be NULL. */
 void api_home_warn(json_t *json, const struct registry *registry, const char *name,
                    const struct requirements *requirements);
+/* Appends a warning for each unit that sticky_state=yes does not make sticky. */
+void api_home_warn_of_setting(json_t *json, const struct registry *registry);

@@ -6,10 +6,12 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/homes/homes.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
+#include "raftstore/registry/homes/data.h"
 
 #define LOOK_MS 5000u
 
@@ -31,6 +33,25 @@ static json_t *stranded_json(const struct registry *registry, const struct regis
     return names;
 }
 
+static void warn_of_users(json_t *json, const struct registry *registry, const struct registry_home *home,
+                          const char *from)
+{
+    const struct registry_unit *user;
+
+    for (size_t i = 0; i < home->data.count && !streq(from, home->machine_id); i++)
+        REGISTRY_FOREACH (user, registry, INDEX_DATA, home->data.items[i]) {
+            const struct registry_home *own = registry_home_of(registry, user);
+            _cleanup_(freep) char *what = NULL, *text = NULL;
+
+            if (from[0] == '\0' || !streq(own != NULL ? own->machine_id : user->target, from) ||
+                (own == NULL && user->requirements->machine_of.count > 0))
+                continue;
+            what = state_describe_data(home->data.items[i]);
+            text = xasprintf("%s still uses %s on the old machine: move it, too", user->name, what);
+            http_json_add_text(json, "warnings", text);
+        }
+}
+
 static int answer_moved(struct api_request *request, struct err *err)
 {
     const struct home_request *work = request->work;
@@ -43,6 +64,7 @@ static int answer_moved(struct api_request *request, struct err *err)
     if (home != NULL) {
         http_json_set_text(json, "machineID", home->machine_id);
         http_json_set_array(json, "stranded", stranded_json(registry, home));
+        warn_of_users(json, registry, home, work->from);
     }
     if (unit != NULL) {
         http_json_set_text(json, "desiredState", unit_state_to_string(unit->desired));
@@ -104,8 +126,8 @@ static int refuse_homeless(const struct registry *registry, const char *name, st
     if (unit == NULL)
         return err_set(err, -ENOENT, "unit %s does not exist", name);
     if (registry_binding(registry, unit) != NULL)
-        return err_set(err, -EBUSY, "%s moves together with %s (MachineOf=): move that unit", name,
-                       registry_binding(registry, unit)->unit);
+        return err_set(err, -EBUSY, "%s moves together with %s (%s): move that unit", name,
+                       registry_binding(registry, unit)->unit, registry_binding_cause(registry, unit));
     if (registry_is_sticky(registry, unit->requirements))
         return err_set(err, -EBUSY, "%s has no home yet: it gets one at its first start", name);
     return err_set(err, -EBUSY, "%s is not sticky, so it has no home; MachineID= or fleetctl drain moves it",
@@ -117,8 +139,9 @@ static int read_move(struct home_request *work, const json_t *body, struct err *
 {
     const struct registry *registry = api_registry(work->request);
     const struct registry_unit *unit = registry_unit(registry, work->unit);
-    const struct registry_home *home =
-        unit != NULL ? registry_home_of(registry, unit) : registry_recorded_home(registry, work->unit);
+    const struct registry_home *home = unit == NULL || registry_is_sticky(registry, unit->requirements)
+                                           ? registry_recorded_home(registry, work->unit)
+                                           : NULL;
     const char *state, *to;
     int r = http_json_get_string(body, "state", &state, err);
 

@@ -97,6 +97,8 @@ void batch_preview(const struct batch *batch, json_t *units);
 void batch_find_port_clashes(struct batch *batch);
 void batch_find_renamed_state(struct batch *batch);
 void batch_find_container_clashes(struct batch *batch);
+/* The item names data that another unit has written. */
+void batch_find_foreign_data(const struct batch *batch, struct item *item);
 
 /* Adds to the items' 'warnings' that a revision without a rollout overfills a machine. */
 void batch_find_overfills(struct batch *batch);

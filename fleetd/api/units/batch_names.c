@@ -29,13 +29,6 @@ static const char *find_missing(const struct strlist *list, const struct strlist
     return NULL;
 }
 
-static char *describe_state(const char *directory)
-{
-    return str_has_prefix(directory, QUADLET_VOLUME_PREFIX)
-               ? xasprintf("the volume %s", directory + strlen(QUADLET_VOLUME_PREFIX))
-               : xasprintf(STATE_ROOT "%s", directory);
-}
-
 /* 'name' is the item's unit, or a replica of it. */
 static void compare_state(struct item *item, const char *name, const struct strlist *before)
 {
@@ -51,8 +44,8 @@ static void compare_state(struct item *item, const char *name, const struct strl
     added = find_missing(&after->state.directories, before);
     if (dropped == NULL || added == NULL)
         return;
-    from = describe_state(dropped);
-    to = describe_state(added);
+    from = state_describe_data(dropped);
+    to = state_describe_data(added);
     strlist_take(
         &item->warnings,
         xasprintf("%s uses %s instead of %s, and fleet copies no data: to keep the data, restore the "
@@ -70,6 +63,7 @@ void batch_find_renamed_state(struct batch *batch)
 
         if (!has_new_text(item))
             continue;
+        batch_find_foreign_data(batch, item);
         unit = item->before != NULL ? registry_rollout_instance(batch->registry, item->before, 0) : NULL;
         home = registry_recorded_home(batch->registry, unit != NULL ? unit->name : item->name);
         if (home != NULL && home->directories.count > 0)

@@ -5,8 +5,10 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/problems/kinds.h"
+#include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/reboots/reboots.h"
 
 /* "its home, node1,", or for a unit that a sticky one needs: "node1, the home of db.service (MachineOf=),".
@@ -17,12 +19,13 @@ static char *describe(const struct scheduler *scheduler, const struct registry_u
     const char *name = registry_home_name(scheduler->registry, home);
 
     return streq(home->unit, unit->name) ? xasprintf("its home, %s,", name)
-                                         : xasprintf("%s, the home of %s (MachineOf=),", name, home->unit);
+                                         : xasprintf("%s, the home of %s (%s),", name, home->unit,
+                                                     registry_binding_cause(scheduler->registry, unit));
 }
 
 char *scheduler_home_advice(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    return problem_kind_advice(PROBLEM_UNIT_UNPLACED, registry_binding(scheduler->registry, unit)->unit);
+    return problem_kind_advice(PROBLEM_UNIT_UNPLACED, scheduler_binding(scheduler, unit)->unit);
 }
 
 static bool is_member(const struct scheduler *scheduler, const struct registry_home *home)
@@ -34,17 +37,21 @@ static bool is_member(const struct scheduler *scheduler, const struct registry_h
 
 bool scheduler_home_is_gone(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct registry_home *home = scheduler->leads ? registry_binding(scheduler->registry, unit) : NULL;
+    const struct registry_home *home = scheduler->leads ? scheduler_binding(scheduler, unit) : NULL;
 
-    return home != NULL && (!is_member(scheduler, home) ||
+    return home != NULL && (home->rival_id[0] != '\0' || !is_member(scheduler, home) ||
                             scheduler_machine_state(scheduler, home->machine_id) == MACHINE_LOST);
 }
 
 char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct registry_home *home = registry_binding(scheduler->registry, unit);
+    const struct registry_home *home = scheduler_binding(scheduler, unit);
     _cleanup_(freep) char *which = describe(scheduler, unit, home);
 
+    if (home->rival_id[0] != '\0')
+        return xasprintf("%s is from a backup, and %s has used the data since; choose the machine with the "
+                         "current data: fleetctl move %s MACHINE --copied",
+                         which, scheduler_hostname(scheduler, home->rival_id), home->unit);
     if (machine_is_down_as_planned(registry_machine(scheduler->registry, home->machine_id)))
         return xasprintf("%s is rebooting, and the unit waits for it", which);
     return xasprintf(
@@ -57,7 +64,7 @@ char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct r
 
 char *scheduler_home_unfit_text(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct registry_home *home = registry_binding(scheduler->registry, unit);
+    const struct registry_home *home = scheduler_binding(scheduler, unit);
     _cleanup_(freep) char *which = NULL, *why = NULL;
 
     if (home == NULL)
@@ -70,7 +77,7 @@ char *scheduler_home_unfit_text(const struct scheduler *scheduler, const struct 
 
 char *scheduler_home_stays_text(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct registry_home *home = registry_binding(scheduler->registry, unit);
+    const struct registry_home *home = scheduler_binding(scheduler, unit);
     _cleanup_(freep) char *which = NULL;
 
     if (home == NULL)

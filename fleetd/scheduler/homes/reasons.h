@@ -5,7 +5,7 @@
 
 #include "fleetd/scheduler/state.h"
 
-/* Whether the unit is bound to a home that is lost or removed; and that in words. */
+/* Whether the unit is bound to a home that is lost, removed or outdated; and that in words. */
 bool scheduler_home_is_gone(const struct scheduler *scheduler, const struct registry_unit *unit);
 char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct registry_unit *unit);
 

@@ -9,3 +9,14 @@
 #define HOME_USE_MS 1000u
 
 extern const struct unit_batch home_uses_batch;
+/* Records at once whether the first starts on a new home have got as far as a process (enum home_stage). */
+extern const struct unit_batch home_stages_batch;
+
+/* Like registry_binding(). An empty home binds, too, while its machine is silent: that may have started the
+ * unit. */
+const struct registry_home *scheduler_binding(const struct scheduler *scheduler,
+                                              const struct registry_unit *unit);
+
+/* A unit that has data in common with 'unit', and that the host is yet to stop; NULL: there is none. */
+const char *scheduler_leaving_writer(const struct scheduler *scheduler, const struct host *host,
+                                     const struct registry_unit *unit);

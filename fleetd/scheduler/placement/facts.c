@@ -8,6 +8,7 @@
 #include "base/name_hash.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
+#include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/moves/failure_limit.h"
@@ -16,6 +17,7 @@
 #include "fleetd/scheduler/placement/recheck.h"
 #include "fleetd/scheduler/prepare/old_copy.h"
 #include "fleetd/scheduler/rollouts/state.h"
+#include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/job_state.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/shared_ports.h"
@@ -215,8 +217,8 @@ static const char *planned_target(const struct scheduler *scheduler, const struc
 {
     const struct host *host = host_find(scheduler->hosts, unit->target);
 
-    if (unit->target[0] == '\0' || (host != NULL && scheduler_lease_runs_out(host, unit) &&
-                                    registry_binding(scheduler->registry, unit) == NULL))
+    if (unit->target[0] == '\0' ||
+        (host != NULL && scheduler_lease_runs_out(host, unit) && scheduler_binding(scheduler, unit) == NULL))
         return NULL;
     return unit->target;
 }
@@ -242,10 +244,15 @@ static const char *home_of(const struct scheduler *scheduler, const struct regis
 static void bind_to_home(const struct scheduler *scheduler, const struct registry_unit *unit,
                          struct plan_unit *facts)
 {
-    const struct registry_home *home = registry_binding(scheduler->registry, unit);
+    const struct registry_home *home = scheduler_binding(scheduler, unit);
 
     facts->bound_to = home != NULL ? home->machine_id : NULL;
     facts->pinned = facts->pinned || (home != NULL && streq(home->machine_id, unit->target));
+    if (home != NULL || unit->target[0] != '\0' || facts->home != NULL)
+        return;
+    home =
+        registry_data_of(scheduler->registry, unit).home; /* The unit goes there if its rules allow that. */
+    facts->home = home != NULL ? home->machine_id : NULL;
 }
 
 struct plan_unit *facts_add_unit(const struct scheduler *scheduler, const struct registry_unit *unit,

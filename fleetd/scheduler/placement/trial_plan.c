@@ -7,6 +7,7 @@
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/status.h"
+#include "raftstore/registry/homes/data.h"
 
 /* The unit's facts in the trial; NULL: there is no such unit. */
 static const struct plan_unit *find_unit(const struct scheduler *scheduler, const struct decision *changed,
@@ -38,6 +39,16 @@ static bool is_loss(const struct scheduler *scheduler, const struct decision *ch
     return true;
 }
 
+static bool ends_binding(const struct registry *registry, const struct scheduler_trial *change)
+{
+    const struct data_user after = {change->unit->name, change->requirements, change->unit->target};
+
+    if (registry_is_sticky(registry, change->unit->requirements))
+        return !registry_is_sticky(registry, change->requirements);
+    return registry_data_of(registry, change->unit).binds &&
+           !registry_find_data(registry, &after, NULL).binds;
+}
+
 static struct decision *decide_with(const struct scheduler *scheduler, const struct scheduler_trial *changes,
                                     size_t count)
 {
@@ -54,8 +65,7 @@ static struct decision *decide_with(const struct scheduler *scheduler, const str
             continue;
         }
         unit->recheck = plan_recheck_for(unit->requirements, changes[i].requirements);
-        if (registry_is_sticky(scheduler->registry, unit->requirements) &&
-            !registry_is_sticky(scheduler->registry, changes[i].requirements))
+        if (ends_binding(scheduler->registry, &changes[i]))
             unit->bound_to = NULL;
         unit->requirements = changes[i].requirements;
     }

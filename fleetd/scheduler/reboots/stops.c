@@ -9,6 +9,7 @@
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/reboots/instances.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/homes/homes.h"
 #include "units/credentials/missing.h"
 
@@ -34,9 +35,9 @@ static char *staying_reason(const struct scheduler *scheduler, const struct drai
     if (unit->requirements->global)
         return xstrdup("it is a global unit");
     if (home != NULL)
-        return streq(home->unit, unit->name)
-                   ? xstrdup("its state is there (Sticky=)")
-                   : xasprintf("it stays with the sticky unit %s (MachineOf=)", home->unit);
+        return streq(home->unit, unit->name) ? xstrdup("its state is there (Sticky=)")
+                                             : xasprintf("it stays with the sticky unit %s (%s)", home->unit,
+                                                         registry_binding_cause(scheduler->registry, unit));
     if (unit->requirements->placement.scheduler != NULL)
         return xasprintf("only its scheduler, %s, can move it", unit->requirements->placement.scheduler);
     if (unit->requirements->has_machine_id)

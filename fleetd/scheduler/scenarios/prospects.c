@@ -4,10 +4,12 @@
 #include "fleetd/scheduler/scenarios/prospects.h"
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/moves/budget.h"
 #include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/problems/missing_files.h"
+#include "raftstore/registry/homes/data.h"
 
 void scenario_find_held(const struct scheduler *scheduler, const struct scenario *scenario,
                         struct scenario_outcome *outcome)
@@ -88,13 +90,13 @@ static void add_move(struct search *search, const struct plan_unit *unit, const 
 
 static char *sticky_text(const struct scheduler *scheduler, const struct plan_unit *unit)
 {
-    const struct registry_home *home =
-        registry_binding(scheduler->registry, registry_unit(scheduler->registry, unit->name));
+    const struct registry_unit *stored = registry_unit(scheduler->registry, unit->name);
+    const struct registry_home *home = scheduler_binding(scheduler, stored);
     const char *name = registry_home_name(scheduler->registry, home);
 
-    return streq(home->unit, unit->name)
-               ? xasprintf("it is sticky, and stays with its state on %s", name)
-               : xasprintf("it stays on %s, the home of %s (MachineOf=)", name, home->unit);
+    return streq(home->unit, unit->name) ? xasprintf("it is sticky, and stays with its state on %s", name)
+                                         : xasprintf("it stays on %s, the home of %s (%s)", name, home->unit,
+                                                     registry_binding_cause(scheduler->registry, stored));
 }
 
 static bool has_lost_home(const struct search *search, const struct plan_unit *unit)

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 
+#include "base/cleanup.h"
 #include "raftstore/registry/state.h"
 
 static void leave_machine(struct registry *registry, const struct registry_unit *borrowed, const char *reason)
@@ -30,20 +31,48 @@ static void leave_old_home(struct registry *registry, const struct registry_unit
             leave_machine(registry, peers.items[i], "a unit that needs it has a new home");
 }
 
+/* Units that use the home's data and have no home follow it from the machine 'from'. If that is NULL, the
+ * services of timers follow from any machine: they may have been placed before the data existed. */
+static void gather_users(struct registry *registry, const struct registry_home *home, const char *from)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    const struct registry_unit *user;
+
+    for (size_t i = 0; i < home->data.count; i++)
+        REGISTRY_FOREACH (user, registry, INDEX_DATA, home->data.items[i])
+            if (from != NULL ? streq(user->target, from)
+                             : user->desired == UNIT_STATE_LOADED && user->requirements->job.ends)
+                strlist_add(&names, user->name);
+    for (size_t i = 0; i < names.count; i++) {
+        user = registry_unit(registry, names.items[i]);
+        if (user->target[0] != '\0' && registry_binding(registry, user) == NULL &&
+            registry_data_of(registry, user).binds)
+            leave_machine(registry, user, "its data is on another machine");
+    }
+}
+
 static void move(struct registry *registry, const Fleet__HomeChange *change)
 {
     const bool is_copied = change->step == FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED;
     const struct registry_unit *unit = registry_unit(registry, change->unit);
-    struct registry_home *home;
+    struct registry_home *home = (struct registry_home *)registry_recorded_home(registry, change->unit);
 
     registry_note(registry, EVENT_MOVED, change->unit, change->to, "from %s, %s",
-                  registry_home_name(registry, registry_recorded_home(registry, change->unit)),
+                  registry_home_name(registry, home),
                   is_copied ? "with a copy of its state" : "without its state");
+    registry_home_supersede(registry, home);
     if (change->to[0] == '\0') {
         registry_home_forget(registry, change->unit);
         return;
     }
-    home = registry_home_set(registry, change->unit, change->to);
+    registry_home_changed(registry, change->unit);
+    if (unit != NULL) /* The data of its earlier revisions does not come along. */
+        registry_data_remove(registry, home, &home->data);
+    registry_home_set(registry, change->unit, change->to);
+    home->stage = HOME_USED;
+    home->backup_version = 0;
+    home->rival_id[0] = '\0';
+    gather_users(registry, home, change->from);
     if (!is_copied) {
         strlist_done(&home->directories);
         home->directories = (struct strlist){0};
@@ -65,6 +94,7 @@ static void clean(struct registry *registry, const Fleet__HomeChange *change)
     registry_note(registry, EVENT_CLEANED, change->unit, change->from, "its state was deleted");
     if (home == NULL || !streq(home->machine_id, change->from))
         return;
+    registry_home_supersede(registry, home);
     registry_home_forget(registry, change->unit);
     if (unit != NULL)
         registry_home_update(registry, unit);
@@ -76,6 +106,31 @@ static void use(struct registry *registry, const Fleet__HomeChange *change)
 
     if (unit != NULL && unit->generation == change->since && streq(unit->target, change->from))
         registry_home_use(registry, unit);
+}
+
+/* A start counts even if the unit has changed since. A failure does not: the next start may have succeeded.
+ */
+static void learn(struct registry *registry, const Fleet__HomeChange *change)
+{
+    struct registry_home *home = (struct registry_home *)registry_recorded_home(registry, change->unit);
+    const struct registry_unit *unit = registry_unit(registry, change->unit);
+
+    if (home == NULL)
+        return;
+    if (change->step == FLEET__HOME_STEP__HOME_STEP_VERIFIED && home->backup_version != 0) {
+        home->backup_version = 0;
+        if (change->to[0] != '\0' && strlen(change->to) < MACHINE_ID_SIZE)
+            registry_copy_id(home->rival_id, change->to);
+    } else if (home->stage == HOME_USED || !streq(home->machine_id, change->from)) {
+        return;
+    } else if (change->step == FLEET__HOME_STEP__HOME_STEP_STARTED) {
+        home->stage = HOME_USED;
+        gather_users(registry, home, NULL);
+    } else if (change->step == FLEET__HOME_STEP__HOME_STEP_NOT_STARTED && unit != NULL &&
+               unit->generation == change->since) {
+        home->stage = HOME_EMPTY;
+    }
+    registry_home_changed(registry, change->unit);
 }
 
 static bool is_move(const Fleet__HomeChange *change)
@@ -114,8 +169,9 @@ int registry_apply_change_homes(struct registry *registry, const Fleet__ChangeHo
             use(registry, change);
         else if (change->step == FLEET__HOME_STEP__HOME_STEP_CLEANED)
             clean(registry, change);
-        else if (is_move(change) &&
-                 check_move(registry, change) == 0) /* The command may name a unit twice. */
+        else if (!is_move(change))
+            learn(registry, change);
+        else if (check_move(registry, change) == 0) /* The command may name a unit twice. */
             move(registry, change);
     }
     return 0;

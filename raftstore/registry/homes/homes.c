@@ -7,19 +7,10 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "raftstore/registry/state.h"
 
 /* ---- questions ---- */
-
-bool registry_is_sticky(const struct registry *registry, const struct requirements *requirements)
-{
-    if (registry->level < FEATURE_LEVEL_APPLICATIONS || requirements->global ||
-        requirements->update.start_first)
-        return false;
-    return requirements->state.sticky == STICKY_YES || state_is_sticky_by_volume(requirements) ||
-           (requirements->state.follows_setting &&
-            registry_setting_number(registry, SETTING_STICKY_STATE) != 0);
-}
 
 static struct registry_home *find_in(struct registry_home *homes, const char *name)
 {
@@ -31,20 +22,22 @@ static struct registry_home *find_in(struct registry_home *homes, const char *na
 
 static struct registry_home *find(const struct registry *registry, const char *name)
 {
-    struct registry_home *home = find_in(registry->homes, name);
-
-    return home != NULL ? home : find_in(registry->orphan_homes, name);
+    return (struct registry_home *)registry_recorded_home(registry, name);
 }
 
-const struct registry_home *registry_recorded_home(const struct registry *registry, const char *name)
+/* A unit that runs elsewhere already is not stopped for the data of another one. */
+static const struct registry_home *home_with_data(const struct registry *registry,
+                                                  const struct registry_unit *unit)
 {
-    return find(registry, name);
-}
+    const struct registry_home *own = registry_home_of(registry, unit);
+    struct data_place place;
 
-const struct registry_home *registry_home_of(const struct registry *registry,
-                                             const struct registry_unit *unit)
-{
-    return registry_is_sticky(registry, unit->requirements) ? find_in(registry->homes, unit->name) : NULL;
+    if (own != NULL)
+        return own;
+    place = registry_data_of(registry, unit);
+    return place.binds && (unit->target[0] == '\0' || streq(unit->target, place.home->machine_id))
+               ? place.home
+               : NULL;
 }
 
 static void add_tied(struct tied_units *tied, const struct registry_unit *unit)
@@ -60,10 +53,10 @@ static void add_tied(struct tied_units *tied, const struct registry_unit *unit)
 const struct registry_home *registry_binding(const struct registry *registry,
                                              const struct registry_unit *unit)
 {
-    const struct registry_home *home = registry_home_of(registry, unit);
+    const struct registry_home *home = home_with_data(registry, unit);
     struct tied_units tied;
 
-    if (home != NULL || registry->homes == NULL || unit->requirements->global)
+    if (home != NULL || registry_first_home(registry) == NULL || unit->requirements->global)
         return home;
     tied.items[0] = unit;
     tied.count = 1;
@@ -74,7 +67,7 @@ const struct registry_home *registry_binding(const struct registry *registry,
             if (follower->desired == UNIT_STATE_INACTIVE ||
                 !strlist_has(&follower->requirements->machine_of, tied.items[i]->name))
                 continue;
-            home = registry_home_of(registry, follower);
+            home = home_with_data(registry, follower);
             if (home != NULL && (unit->target[0] == '\0' || streq(unit->target, home->machine_id)))
                 return home;
             if (home == NULL && registry_index_count(registry, INDEX_NAMING, follower->name) > 0)
@@ -105,25 +98,36 @@ const struct registry_home *registry_next_home(const struct registry *registry,
     return find_in(registry->homes, home->unit) != NULL ? registry->orphan_homes : NULL;
 }
 
+/* The state directories that all hosts of this feature level see in the unit. Borrowed. */
+static struct strlist known_directories(const struct registry *registry, const struct registry_unit *unit)
+{
+    struct strlist list = unit->requirements->state.directories;
+
+    list.count -= registry->level < FEATURE_LEVEL_DATA ? unit->requirements->state.argument_count : 0;
+    return list;
+}
+
 bool registry_home_lacks_use(const struct registry *registry, const struct registry_unit *unit)
 {
-    const struct strlist *directories = &unit->requirements->state.directories;
+    const struct strlist directories = known_directories(registry, unit);
     const struct registry_home *home;
 
     if (unit->target[0] == '\0' || !registry_is_sticky(registry, unit->requirements) ||
         registry_in_handover(unit))
         return false;
     home = find_in(registry->homes, unit->name);
-    for (size_t i = 0; home != NULL && i < directories->count; i++)
-        if (!strlist_has(&home->directories, directories->items[i]))
+    for (size_t i = 0; home != NULL && i < directories.count; i++)
+        if (!strlist_has(&home->directories, directories.items[i]))
             return true;
     return home == NULL;
 }
 
 /* ---- the two tables ---- */
 
-static void home_free(struct registry_home *home)
+static void home_free(struct registry *registry, struct registry_home *home)
 {
+    registry_data_remove(registry, home, &home->data);
+    strlist_done(&home->data);
     free(home->unit);
     free(home->hostname);
     strlist_done(&home->directories);
@@ -152,21 +156,23 @@ static void put_in(struct registry *registry, struct registry_home *home)
     }
     HASH_ADD_KEYPTR(hh, registry->orphan_homes, home->unit, strlen(home->unit), home);
     if (HASH_COUNT(registry->orphan_homes) > ORPHAN_HOMES_MAX)
-        home_free(take_out(registry, registry->orphan_homes->unit));
+        registry_home_forget(registry, registry->orphan_homes->unit);
 }
 
 void registry_home_refile(struct registry *registry, const char *name)
 {
     struct registry_home *home = take_out(registry, name);
 
-    if (home != NULL)
+    if (home != NULL && home->stage == HOME_EMPTY)
+        home_free(registry, home);
+    else if (home != NULL)
         put_in(registry, home);
 }
 
 void registry_homes_clear(struct registry *registry)
 {
     while (registry_first_home(registry) != NULL)
-        home_free(take_out(registry, registry_first_home(registry)->unit));
+        home_free(registry, take_out(registry, registry_first_home(registry)->unit));
 }
 
 /* ---- changes that follow from other commands ---- */
@@ -185,65 +191,142 @@ void registry_find_peers(const struct registry *registry, const struct registry_
     }
 }
 
-void registry_home_touch_peers(struct registry *registry, const struct registry_unit *unit)
+static void touch_tied(struct registry *registry, const struct registry_unit *unit, size_t first)
 {
     struct tied_units peers;
 
-    if (registry->homes == NULL)
-        return;
     registry_find_peers(registry, unit, &peers);
-    for (size_t i = 1; i < peers.count; i++)
+    for (size_t i = first; i < peers.count; i++)
         strlist_add(&registry->changes.units, peers.items[i]->name);
 }
 
-static void note_changed(struct registry *registry, const char *name)
+/* The replicas of one template do not bind each other. */
+static void touch_data_users(struct registry *registry, const char *name)
+{
+    const struct registry_home *home = find(registry, name);
+    const size_t prefix = strcspn(name, "@") + 1;
+    const struct registry_unit *user;
+
+    for (size_t i = 0; home != NULL && i < home->data.count; i++)
+        REGISTRY_FOREACH (user, registry, INDEX_DATA, home->data.items[i])
+            if (strncmp(user->name, name, prefix) != 0 && registry_home_of(registry, user) == NULL)
+                touch_tied(registry, user, 0);
+}
+
+void registry_home_touch_peers(struct registry *registry, const struct registry_unit *unit)
+{
+    if (registry_first_home(registry) == NULL)
+        return;
+    touch_tied(registry, unit, 1);
+    touch_data_users(registry, unit->name);
+}
+
+void registry_home_changed(struct registry *registry, const char *name)
 {
     const struct registry_unit *unit = registry_unit(registry, name);
 
-    if (unit == NULL)
-        return;
-    strlist_add(&registry->changes.units, name);
-    registry_home_touch_peers(registry, unit);
+    if (unit != NULL)
+        touch_tied(registry, unit, 0);
+    touch_data_users(registry, name);
 }
 
 void registry_home_forget(struct registry *registry, const char *name)
 {
-    note_changed(registry, name);
-    home_free(take_out(registry, name));
+    registry_home_changed(registry, name);
+    home_free(registry, take_out(registry, name));
+}
+
+void registry_home_supersede(struct registry *registry, const struct registry_home *home)
+{
+    _cleanup_(strlist_done) struct strlist owners = {0};
+
+    for (size_t i = 0; i < home->data.count; i++) {
+        strlist_copy(&owners, registry_data_owners(registry, home->data.items[i]));
+        for (size_t j = 0; j < owners.count; j++) {
+            struct registry_home *orphan = find_in(registry->orphan_homes, owners.items[j]);
+
+            if (orphan == NULL || orphan == home || !streq(orphan->machine_id, home->machine_id))
+                continue;
+            registry_data_remove(registry, orphan,
+                                 &(struct strlist){.items = &home->data.items[i], .count = 1});
+            strlist_remove(&orphan->directories, home->data.items[i]);
+            if (orphan->data.count == 0)
+                registry_home_forget(registry, owners.items[j]);
+        }
+    }
+}
+
+/* Adds the data of the unit's revision to its home, with all that is known of that data on this machine. */
+static void take_data(struct registry *registry, struct registry_home *home, const struct registry_unit *unit)
+{
+    const struct data_user user = {unit->name, unit->requirements, home->machine_id};
+    const size_t before = home->data.count;
+
+    if (registry->level < FEATURE_LEVEL_DATA)
+        return;
+    registry_data_add(registry, home, &unit->requirements->state.written);
+    for (size_t i = before; i < home->data.count; i++) {
+        const char *name = home->data.items[i];
+        const struct registry_home *other = registry_find_data(registry, &user, name).home;
+
+        if (other == NULL || !streq(other->machine_id, home->machine_id))
+            continue;
+        if (other->stage == HOME_USED || registry_unit(registry, other->unit) == NULL)
+            home->stage = HOME_USED;
+        home->backup_version = home->backup_version ?: other->backup_version;
+        if (other->rival_id[0] != '\0')
+            registry_copy_id(home->rival_id, other->rival_id);
+        if (strlist_has(&other->directories, name) && !strlist_has(&home->directories, name) &&
+            home->directories.count < STATE_DIRECTORIES_MAX)
+            strlist_add(&home->directories, name);
+    }
 }
 
 struct registry_home *registry_home_set(struct registry *registry, const char *name, const char *machine_id)
 {
     const struct registry_machine *machine = registry_machine(registry, machine_id);
+    const struct registry_unit *unit = registry_unit(registry, name);
     struct registry_home *home = find(registry, name);
 
     if (home == NULL) {
         home = NEW0(struct registry_home);
+        if (registry->level >= FEATURE_LEVEL_DATA && unit != NULL && unit->token == registry->version)
+            home->stage = HOME_NEW; /* The unit has only just come to the machine. */
         home->unit = xstrdup(name);
         put_in(registry, home);
     }
     registry_copy_id(home->machine_id, machine_id);
     registry_set_string(&home->hostname, machine != NULL ? machine->hostname : "");
     home->since = registry->version;
-    note_changed(registry, name);
+    if (unit != NULL)
+        take_data(registry, home, unit);
+    registry_home_changed(registry, name);
     return home;
 }
 
 void registry_home_update(struct registry *registry, const struct registry_unit *unit)
 {
-    const struct registry_home *home = find_in(registry->homes, unit->name);
+    struct registry_home *home = find_in(registry->homes, unit->name);
 
     if (unit->target[0] == '\0')
         return;
-    if (home != NULL && !streq(home->machine_id, unit->target)) /* It was not sticky, and has moved. */
+    if (home != NULL && !streq(home->machine_id, unit->target)) { /* It was not bound, and has moved. */
         registry_home_forget(registry, unit->name);
-    else if (home == NULL && unit->desired == UNIT_STATE_LAUNCHED && !registry_in_handover(unit) &&
-             registry_is_sticky(registry, unit->requirements))
+        home = NULL;
+        if (registry->level < FEATURE_LEVEL_DATA)
+            return;
+    }
+    if (registry_in_handover(unit) || !registry_is_sticky(registry, unit->requirements))
+        return;
+    if (home != NULL)
+        take_data(registry, home, unit);
+    else if (unit->desired == UNIT_STATE_LAUNCHED)
         registry_home_set(registry, unit->name, unit->target);
 }
 
 void registry_home_use(struct registry *registry, const struct registry_unit *unit)
 {
+    const struct strlist directories = known_directories(registry, unit);
     struct registry_home *home;
 
     if (!registry_home_lacks_use(registry, unit))
@@ -251,17 +334,42 @@ void registry_home_use(struct registry *registry, const struct registry_unit *un
     home = find(registry, unit->name);
     if (home == NULL)
         home = registry_home_set(registry, unit->name, unit->target);
-    strlist_copy(&home->directories, &unit->requirements->state.directories);
-    strlist_add(&registry->changes.units, unit->name);
+    strlist_copy(&home->directories, &directories);
+    home->stage = HOME_USED;
+    registry_home_changed(registry, unit->name);
+    strlist_add(&registry->changes.state_users, unit->name);
 }
 
-void registry_home_note_run(struct registry *registry, const struct registry_unit *unit, bool has_succeeded)
+void registry_home_note_run(struct registry *registry, const struct registry_unit *unit,
+                            const struct registry_run *run)
 {
-    if (has_succeeded)
+    struct registry_home *home = find(registry, unit->name);
+
+    if (home != NULL && home->stage != HOME_USED && (run->result != RUN_FAILED || run->exit_status != 0)) {
+        home->stage = HOME_USED;
+        registry_home_changed(registry, unit->name);
+    }
+    if (run->result == RUN_SUCCEEDED)
         registry_home_use(registry, unit);
     else if (registry->level >= FEATURE_LEVEL_HOME_OF_RUN && registry_home_lacks_use(registry, unit) &&
-             find(registry, unit->name) == NULL)
+             home == NULL)
         registry_home_set(registry, unit->name, unit->target);
+}
+
+void registry_homes_name_data(struct registry *registry)
+{
+    const struct registry_unit *unit;
+
+    for (struct registry_home *home = registry->orphan_homes; home != NULL; home = home->hh.next)
+        registry_data_add(registry, home, &home->directories);
+    REGISTRY_FOREACH (unit, registry, INDEX_ALL, "") {
+        struct registry_home *home = find(registry, unit->name);
+
+        if (home != NULL)
+            registry_data_add(registry, home, &unit->requirements->state.written);
+        else if (unit->requirements->state.has_argument_volume && registry_home_lacks_use(registry, unit))
+            registry_home_set(registry, unit->name, unit->target);
+    }
 }
 
 void registry_homes_adopt(struct registry *registry)
@@ -286,6 +394,11 @@ void registry_write_homes(const struct registry *registry, struct snapshot_write
         message.directories = home->directories.items;
         message.n_directories = home->directories.count;
         message.since = home->since;
+        message.data = home->data.items;
+        message.n_data = home->data.count;
+        message.stage = home->stage;
+        message.backup_version = home->backup_version;
+        message.rival_id = (char *)home->rival_id;
         snapshot_write(writer, &message.base);
     }
 }
@@ -296,13 +409,18 @@ int registry_restore_home(struct registry *registry, const Fleet__SnapshotRecord
     struct registry_home *home;
 
     if (find(registry, message->unit) != NULL || strlen(message->machine_id) >= MACHINE_ID_SIZE ||
-        message->n_directories > STATE_DIRECTORIES_MAX)
+        message->n_directories > STATE_DIRECTORIES_MAX || message->stage > HOME_EMPTY ||
+        strlen(message->rival_id) >= MACHINE_ID_SIZE)
         return err_set(err, -EBADMSG, "the snapshot has an invalid home of a unit");
     home = NEW0(struct registry_home);
     home->unit = xstrdup(message->unit);
     registry_copy_id(home->machine_id, message->machine_id);
     home->hostname = xstrdup(message->hostname);
     home->since = message->since;
+    home->stage = (enum home_stage)message->stage;
+    home->backup_version = message->backup_version;
+    registry_copy_id(home->rival_id, message->rival_id);
+    registry_data_add(registry, home, &(struct strlist){.items = message->data, .count = message->n_data});
     for (size_t i = 0; i < message->n_directories; i++)
         strlist_add(&home->directories, message->directories[i]);
     put_in(registry, home);

@@ -124,7 +124,7 @@ class Cluster:
             host.install(DATA / "fleet-ports.service", "/etc/systemd/system/fleet-ports.service", 0o644)
         if (build / "fleetd/fleet-pipe").exists():  # Versions before 2.8 have none.
             host.install(build / "fleetd/fleet-pipe", "/usr/libexec/fleet-pipe")
-            for name in ("fleet-pipe@.service", "fleet-pipe-once@.service"):
+            for name in ("fleet-pipe@.service", "fleet-pipe-once@.service", "fleet-state@.service"):
                 host.install(TOP / "data" / name, f"/etc/systemd/system/{name}", 0o644)
         if not self.service.exists():
             raise LabError(f"{self.service} does not exist: it is what starts fleetd on a host")

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "tests/unit/support/rollout-world.h"
 
@@ -297,6 +298,149 @@ static void test_a_unit_that_never_became_active_needs_no_directory(void **state
     world_done(&w);
 }
 
+#define PG                "pg.service"
+#define ROWS(name, lines) "[X-Fleet-Quadlet]\nFile=" name ".container\n[Container]\nImage=localhost/x\n" lines
+
+static void with_podman(struct world *w)
+{
+    three_machines(w);
+    gets_metadata(w, "a", "podman", "5");
+    gets_metadata(w, "b", "podman", "5");
+    gets_metadata(w, "c", "podman", "5");
+}
+
+static void test_a_renamed_unit_continues_the_data(void **state)
+{
+    struct world w;
+
+    begin(&w, STICKY);
+    user_submits(&w, "pinned.service", ON_A, LAUNCHED);
+    user_destroys(&w, DB);
+    user_submits(&w, PG, STICKY, LAUNCHED);
+    assert_string_equal(placed_on(&w, PG), "a");
+    assert_false(is_assigned(&w, "a", PG));
+    lets_go(&w, "a", DB);
+    assert_true(is_assigned(&w, "a", PG));
+    assert_int_equal(registry_recorded_home(w.registry, PG)->directories.count, 1);
+    user_moves(&w, PG, "c");
+    user_destroys(&w, PG);
+    user_submits(&w, DB, STICKY, LAUNCHED);
+    assert_string_equal(placed_on(&w, DB), "c");
+    world_done(&w);
+}
+
+/* swarmpit#559 */
+static void test_a_renamed_unit_waits_for_the_lost_data(void **state)
+{
+    struct world w;
+
+    begin(&w, STICKY);
+    loses_power(&w, "a");
+    advance(&w, 3 * TTL_MS);
+    user_destroys(&w, DB);
+    user_submits(&w, PG, STICKY, LAUNCHED);
+    assert_reason(&w, PG, "host-a, the home of db.service (same data), is lost");
+    user_moves(&w, DB, "c");
+    assert_true(is_assigned(&w, "c", PG));
+    world_done(&w);
+}
+
+/* classicswarm#1529 */
+static void test_a_reader_follows_the_volume(void **state)
+{
+    static const char *const writers[] = {ROWS("db", "Volume=rows:/data\n"),
+                                          ROWS("db", "PodmanArgs=-v rows:/data\n"),
+                                          ROWS("db", "PodmanArgs=--mount=type=volume,src=rows,dst=/data\n")};
+    struct world w;
+
+    for (size_t i = 0; i < ARRAY_SIZE(writers); i++) {
+        with_podman(&w);
+        raise_level(&w);
+        user_submits(&w, "copy.service", ROWS("copy", "Volume=rows:/data:ro\n[Service]\nType=oneshot\n"),
+                     LOADED);
+        user_submits(&w, DB, writers[i], LAUNCHED);
+        reports(&w, "b", DB, "active");
+        advance(&w, TTL_MS);
+        assert_string_equal(placed_on(&w, "copy.service"), "b");
+        user_moves(&w, DB, "c");
+        assert_string_equal(placed_on(&w, "copy.service"), "c");
+        world_done(&w);
+    }
+}
+
+/* moby#26445 */
+static void test_units_that_are_kept_apart_have_their_own_data(void **state)
+{
+    struct world w;
+
+    begin(&w, STICKY);
+    user_submits(&w, PG, STICKY "Conflicts=db.service\n", LAUNCHED);
+    assert_string_equal(placed_on(&w, PG), "b");
+    user_applies(&w, "r@.service", PLAIN "StateDirectory=r\n[X-Fleet]\nSticky=yes\nReplicas=1\n");
+    user_scales(&w, "r@.service", 2);
+    assert_string_equal(placed_on(&w, "r@1.service"), "c");
+    assert_string_equal(placed_on(&w, "r@2.service"), "a");
+    world_done(&w);
+}
+
+static void test_a_home_binds_only_if_the_unit_may_have_started(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_submits(&w, DB, STICKY, LAUNCHED);
+    refuses(&w, "a", DB, "inactive");
+    assert_null(registry_binding(w.registry, registry_unit(w.registry, DB)));
+    loses_power(&w, "a");
+    advance(&w, 3 * TTL_MS);
+    assert_reason(&w, DB, "its home, host-a, is lost");
+    user_destroys(&w, DB);
+    user_submits(&w, DB, STICKY, LAUNCHED);
+    reports(&w, "b", DB, "active");
+    refuses(&w, "b", DB, "inactive");
+    assert_non_null(registry_binding(w.registry, registry_unit(w.registry, DB)));
+    world_done(&w);
+}
+
+static void joins_with_use(struct world *w, const char *name, uint64_t generation)
+{
+    Fleet__DataUse use = {.name = "db", .generation = generation}, *list[] = {&use};
+
+    registers(w, name, NULL);
+    scheduler_take_data_uses(w->scheduler, machine_of(w, name)->id,
+                             &(Fleet__SessionOpen){.data_uses = list, .n_data_uses = 1});
+    opens_session(w, name);
+    advance(w, 1000);
+}
+
+static void test_a_restore_starts_no_unit_on_old_data(void **state)
+{
+    struct world w;
+
+    for (unsigned has_moved = 0; has_moved < 2; has_moved++) {
+        uint64_t backup;
+
+        begin(&w, STICKY);
+        backup = registry_version(w.registry);
+        loses_power(&w, "a");
+        is_restored(&w, "a");
+        opens_session(&w, "a");
+        joins_with_use(&w, "c", 0);
+        advance(&w, 3 * TTL_MS);
+        assert_reason(&w, DB, "waits until all machines have joined");
+        joins_with_use(&w, "b", backup + has_moved);
+        assert_int_equal(is_assigned(&w, "a", DB), !has_moved);
+        assert_nowhere_else(&w);
+        if (has_moved) {
+            assert_reason(&w, DB, "its home, host-a, is from a backup, and host-b has used the data since");
+            user_moves(&w, DB, "b");
+            assert_true(is_assigned(&w, "b", DB));
+        }
+        world_done(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -312,6 +456,12 @@ int main(void)
         cmocka_unit_test(test_units_that_are_tied_to_it_stay_and_move_with_it),
         cmocka_unit_test(test_an_upgraded_cluster_moves_state_until_it_is_told_not_to),
         cmocka_unit_test(test_a_unit_that_never_became_active_needs_no_directory),
+        cmocka_unit_test(test_a_renamed_unit_continues_the_data),
+        cmocka_unit_test(test_a_renamed_unit_waits_for_the_lost_data),
+        cmocka_unit_test(test_a_reader_follows_the_volume),
+        cmocka_unit_test(test_units_that_are_kept_apart_have_their_own_data),
+        cmocka_unit_test(test_a_home_binds_only_if_the_unit_may_have_started),
+        cmocka_unit_test(test_a_restore_starts_no_unit_on_old_data),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

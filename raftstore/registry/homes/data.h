@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Where data is, by its name: a state directory, a volume or a path (units/local_state/rules.h). Each home
+ * lists the names of its data. A unit without a home goes to the home that has the data which it names
+ * (docs/design/local-state.md). The names come from unit files, and never from a machine. */
+#pragma once
+
+#include "raftstore/registry/homes/homes.h"
+
+#define HOME_DATA_MAX 64u /* Names in one home. */
+
+struct data_user {
+    const char *unit;
+    const struct requirements *requirements;
+    const char *machine_id; /* Data on this machine is preferred; "": none is. */
+};
+
+struct data_place {
+    const struct registry_home *home; /* NULL: no other unit has the data. */
+    bool binds; /* If not, the user's own rules may ask for another machine, and they count more. */
+};
+
+/* The names of the units whose homes have this data, in no defined order. */
+const struct strlist *registry_data_owners(const struct registry *registry, const char *name);
+
+/* The best home with the data 'name'; if that is NULL, with any data of the user. */
+struct data_place registry_find_data(const struct registry *registry, const struct data_user *user,
+                                     const char *name);
+struct data_place registry_data_of(const struct registry *registry, const struct registry_unit *unit);
+/* Why the home of another unit binds this one, for people. */
+const char *registry_binding_cause(const struct registry *registry, const struct registry_unit *unit);
+
+/* ---- for the registry itself ---- */
+
+void registry_data_add(struct registry *registry, struct registry_home *home, const struct strlist *names);
+/* 'names' may be the home's own list. */
+void registry_data_remove(struct registry *registry, struct registry_home *home, const struct strlist *names);

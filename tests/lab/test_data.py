@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+"""No start goes without the newest data: after a rename, from another directory, after a restore, or by Restart=."""
+
+from __future__ import annotations
+
+from containers import Image, give_podman, inside, podman
+from fleet import Cluster
+from lab import Host, wait_until
+from test_local_state import said, start, starts
+from testing import lab_test
+
+SLEEPS = "[Service]\nExecStart=/bin/sleep infinity\n"
+
+
+def apply(cluster: Cluster, files: dict[str, str], *options: str) -> str:
+    """Replaces and applies the directory of these files."""
+    host, directory = cluster.hosts[0], "/root/" + next(iter(files)).split("/")[0]
+    host.run(["rm", "-rf", directory])
+    for path, text in files.items():
+        host.write(f"/root/{path}", text)
+    result = cluster.ctl(host, "apply", *options, directory, check=False, timeout=120)
+    return f"{result.returncode}: {result.stdout}{result.stderr}"
+
+
+def expect(text: str, status: int, *pieces: str) -> None:
+    assert text.startswith(f"{status}:") and all(piece in text for piece in pieces), text
+
+
+def wait_said(cluster: Cluster, host: Host, piece: str, *arguments: str) -> None:
+    wait_until(lambda: said(cluster, host, *arguments), 40, piece, accept=lambda text: piece in text)
+
+
+def wait_guarded(host: Host, unit: str, option: str) -> None:
+    wait_until(lambda: "fleet-state@" in host.show(unit, option), 30, "the guard")
+
+
+@lab_test(hosts=2, long=True, deadline_s=240)
+def test_state_directories(cluster: Cluster) -> None:
+    home, other = start(cluster, "my-db", {"Restart": "always", "DynamicUser": "yes"})
+    wait_guarded(home, "my-db.service", "Requires")
+    assert starts(home, "my-db") == [home.name]
+    home.systemctl("kill", "-s", "KILL", "my-db")
+    wait_until(lambda: len(starts(home, "my-db")) == 2, 20, "a restart with the data")
+    for remedy, count in ((["restart", "my-db"], 3), (["move", "my-db", home.name, "--empty"], 1)):
+        home.run(["sh", "-c", "mv /var/lib/private/my-db /var/lib/away; systemctl kill -s KILL my-db"])
+        wait_said(cluster, other, "its state is missing: /var/lib/my-db", "status")
+        wait_until(lambda: home.show("my-db.service", "SubState") != "auto-restart" and not home.show("my-db.service", "Job"),
+                   20, "the restart to end")
+        assert not starts(home, "my-db")
+        if remedy[0] == "restart":
+            home.run(["mv", "/var/lib/away", "/var/lib/private/my-db"])
+        cluster.ctl(other, *remedy)
+        wait_until(lambda: len(starts(home, "my-db")) == count, 20, "the start")
+
+    expect(apply(cluster, {"a/far.service": f"{SLEEPS}StateDirectory=my-db\n[X-Fleet]\nMachineID={other.name}\n"}, "--dry-run"),
+           0, f"/var/lib/my-db has the data of my-db.service on {home.name}")
+
+    never = f"{SLEEPS}StateDirectory=never\n[X-Fleet]\nUpdateWatchSec=100ms\n"
+    expect(apply(cluster, {"n/never.service": f"{never}MachineID={home.name}\nExecPrepare=/bin/false\n"}), 1)
+    cluster.ctl(home, "destroy", "never")
+    expect(apply(cluster, {"n/never.service": f"{never}MachineID={other.name}\n"}), 0)
+
+    first = {"f/sf.service": f"{SLEEPS}StateDirectory=sf\n[X-Fleet]\nUpdateOrder=start-first\nUpdateWatchSec=100ms\n"}
+    cluster.ctl(home, "set", "sticky_state=no")
+    expect(apply(cluster, first), 0)
+    expect(said(cluster, home, "set", "sticky_state=yes"), 0, "sf.service is not sticky", "use stop-first")
+    expect(apply(cluster, first), 0, "use stop-first")
+
+
+@lab_test(hosts=2, long=True, deadline_s=240)
+def test_a_restore_after_a_move(cluster: Cluster) -> None:
+    """The new home has unloaded the unit, as a reboot would. So only its disk knows of the move."""
+    old, new = start(cluster, "db")
+    cluster.ctl(old, "backup", "/root/backup")
+    new.write("/var/lib/db/starts", old.read("/var/lib/db/starts"))
+    cluster.ctl(old, "move", "db", new.name, "--copied")
+    wait_until(lambda: len(starts(new, "db")) == 2, 20, "the start")
+    cluster.ctl(old, "unload", "db")
+    for host in cluster.hosts:
+        host.run(["sh", "-c", "systemctl stop fleetd; rm -rf /var/lib/fleet/*"], timeout=60)
+        cluster.configure(host, {"bootstrap": None, "join": None})
+    old.run(["fleetd", "--restore", "/root/backup"], timeout=60)
+    for host in cluster.hosts:
+        host.systemctl("start", "fleetd")
+    wait_said(cluster, old, "waits until all machines have joined", "status", "db")
+    new.write("/root/token", cluster.ctl(old, "join-token").stdout, 0o600)
+    cluster.ctl(new, "join", old.address, "--token-file", "/root/token")
+    wait_said(cluster, old, f"its home, {old.name}, is from a backup, and {new.name} has used the data since", "status")
+    cluster.ctl(old, "move", "db", new.name, "--copied")
+    wait_until(lambda: len(starts(new, "db")) == 3, 20, "a start with the newest data")
+    assert starts(old, "db") == [old.name]
+
+
+@lab_test(hosts=2, long=True, deadline_s=400)
+def test_volumes(cluster: Cluster) -> None:
+    image = give_podman(cluster).push("db:1", Image("db"))
+    head = f"[X-Fleet]\nUpdateWatchSec=100ms\n[Container]\nImage={image}\n"
+    db = f"{head}PodmanArgs=-v rows:/data\n"
+    expect(apply(cluster, {"d/db.container": db}), 0)
+    [home] = cluster.where_truly("db.service")
+    other, pid = cluster.others_of(home)[0], home.main_pid("db.service")
+    inside(home, "db.service", "touch /data/row")
+    wait_guarded(home, "db.service", "ExecStartPre")
+    expect(said(cluster, home, "drain", home.name), 1, "fleetctl move db.service")
+    cluster.ctl(home, "uncordon", home.name)
+    assert home.main_pid("db.service") == pid
+
+    expect(apply(cluster, {"e/backup.container": f"{head}Volume=rows:/data:ro\nExec=ls /data/row\n[Service]\nType=oneshot\n",
+                           "e/backup.timer": "[Timer]\nOnActiveSec=1\nAccuracySec=1\n"}), 0)
+    wait_said(cluster, home, "succeeded", "list-runs", "backup")
+    expect(apply(cluster, {"d/pg.container": db}, "--prune"), 0)
+    assert inside(home, "pg.service", "ls /data") == "row"
+
+    home.systemctl("stop", "pg.service")
+    podman(home, "volume", "rm", "rows")
+    assert home.run(["systemctl", "start", "pg.service"], check=False).returncode != 0
+
+    home.run(["mkdir", "-p", "/srv/db"])
+    path = f"{head}Volume=/srv/db:/data\n[Service]\nRestart=always\n[X-Fleet]\n"
+    expect(apply(cluster, {"p/path.container": f"{path}MachineID={other.name}\n"}), 1)
+    expect(apply(cluster, {"p/path.container": f"{path}MachineID={home.name}\n"}), 0)
