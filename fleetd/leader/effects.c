@@ -181,20 +181,21 @@ static void fill_needs(const struct leader *leader, const struct requirements *r
     ret->n_jobs = needs->jobs.count;
 }
 
-/* The directories that the unit has used on its home, and that this revision still has. A stop needs none. */
-static void fill_state(const struct leader *leader, const struct registry_unit *unit,
+/* The directories that exist on the unit's home, and that this revision uses. A stop needs none. */
+static void fill_state(const struct leader *leader, const char *machine_id, const struct registry_unit *unit,
                        const struct requirements *requirements, Fleet__ShareUnit *ret,
                        struct unit_needs *needs)
 {
-    const struct registry_home *home = registry_home_of(store_registry(leader->store), unit);
+    const struct registry_home *home = registry_binding(store_registry(leader->store), unit);
 
-    if (home == NULL || (unit->desired == UNIT_STATE_LOADED && unit->runs.stop > unit->runs.launch))
+    if (home == NULL || !streq(home->machine_id, machine_id) ||
+        (unit->desired == UNIT_STATE_LOADED && unit->runs.stop > unit->runs.launch))
         return;
     for (size_t i = 0; i < home->directories.count; i++)
-        if (strlist_has(&requirements->state.directories, home->directories.items[i]))
+        if (strlist_has(&requirements->state.used, home->directories.items[i]))
             strlist_add(&needs->directories, home->directories.items[i]);
     strlist_copy(&needs->data_names, &requirements->state.written);
-    strlist_add(&needs->data_names, unit->name);
+    strlist_add(&needs->data_names, home->unit);
     ret->data_names = needs->data_names.items;
     ret->n_data_names = needs->data_names.count;
     ret->state_directories = needs->directories.items;
@@ -232,7 +233,7 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
         ret->stop = unit->runs.stop > 0 ? unit->runs.stop : 1;
     ret->calendar_wall_ms = unit->runs.calendar_wall_ms;
     fill_timer(leader, unit, ret, ret_timer);
-    fill_state(leader, unit, part.requirements, ret, needs);
+    fill_state(leader, machine_id, unit, part.requirements, ret, needs);
     if (report == NULL || !streq(report->hash, part.hash) ||
         (part.content != NULL && part.requirements->state.directories.count > 0) ||
         (part.content != NULL && part.requirements->prepare.needed))

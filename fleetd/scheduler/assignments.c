@@ -167,8 +167,6 @@ static struct wait_reason wait_to_arrive(const struct scheduler *scheduler, cons
 
     if (scheduler_has_open_run(scheduler, unit->name) && host_report(host, unit->name) == NULL)
         return (struct wait_reason){.kind = WAIT_RUN};
-    if (host_report(host, unit->name) == NULL && scheduler_doubted_home(scheduler, unit) != NULL)
-        return (struct wait_reason){.kind = WAIT_DATA};
     if (holder != NULL)
         return (struct wait_reason){.kind = WAIT_HOLDER, .unit = unit->name, .holder = holder};
     other = awaited_peer(scheduler, host, unit);
@@ -212,6 +210,8 @@ struct wait_reason scheduler_wait_to_assign(const struct scheduler *scheduler, c
         plan_find_change(scheduler_plan(scheduler), unit->name) != NULL)
         return (struct wait_reason){.kind = WAIT_MOVE};
     /* Other copies no longer hold back a unit that was assigned once. */
+    if (scheduler_doubts_data(scheduler, host, unit))
+        return (struct wait_reason){.kind = WAIT_DATA};
     if (!is_assigned && !keeps_old_copy(scheduler, host, unit))
         wait = wait_to_arrive(scheduler, host, unit);
     if (wait.kind != WAIT_NONE)

@@ -93,7 +93,7 @@ static void guard_directory(const char *directory, struct written_unit *unit)
     for (const unsigned char *c = (const unsigned char *)directory; *c != '\0'; c++)
         strbuf_addf(&name, isalnum(*c) ? "%c" : "\\x%02x", *c);
     strbuf_add(&name, ".service");
-    if (unit_name_check(name.text, NULL) < 0)
+    if (name.size >= UNIT_NAME_MAX)
         return;
     written_unit_add(unit, "Unit", "Requires", "%s", name.text);
     written_unit_add(unit, "Unit", "After", "%s", name.text);

@@ -54,12 +54,15 @@ void scheduler_take_data_uses(struct scheduler *scheduler, const char *machine_i
         take_use(scheduler, machine_id, open->reports[i]->name, open->reports[i]->generation);
 }
 
-const struct registry_home *scheduler_doubted_home(const struct scheduler *scheduler,
-                                                   const struct registry_unit *unit)
+bool scheduler_doubts_data(const struct scheduler *scheduler, const struct host *host,
+                           const struct registry_unit *unit)
 {
     const struct registry_home *home = registry_binding(scheduler->registry, unit);
+    const struct scheduler_report *report = host_report(host, unit->name);
 
-    return home != NULL && (home->backup_version != 0 || home->rival_id[0] != '\0') ? home : NULL;
+    return home != NULL && (home->backup_version != 0 || home->rival_id[0] != '\0') &&
+           (report == NULL ||
+            (unit->desired == UNIT_STATE_LAUNCHED && !copy_is_launched(report) && !copy_may_run(report)));
 }
 
 /* NULL: there is none. A machine whose own home has data of the same name is no rival. */

@@ -6,13 +6,15 @@
 
 #include "fleetd/scheduler/scheduler.h"
 
+struct host;
+
 /* Called before scheduler_session_open(), with the same message. */
 void scheduler_take_data_uses(struct scheduler *scheduler, const char *machine_id,
                               const Fleet__SessionOpen *open);
 
-/* The unit's home, if the data there may be outdated; or NULL. */
-const struct registry_home *scheduler_doubted_home(const struct scheduler *scheduler,
-                                                   const struct registry_unit *unit);
+/* Whether an assignment would load or start the unit on data that may be outdated. */
+bool scheduler_doubts_data(const struct scheduler *scheduler, const struct host *host,
+                           const struct registry_unit *unit);
 
 /* The controller (turn.c). */
 void scheduler_find_restored_homes(struct scheduler *scheduler);

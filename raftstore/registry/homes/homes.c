@@ -230,9 +230,20 @@ void registry_home_changed(struct registry *registry, const char *name)
     touch_data_users(registry, name);
 }
 
+/* The same, if the directories that these units must find have changed. */
+static void directories_changed(struct registry *registry, const char *name)
+{
+    struct registry_changes *changes = &registry->changes;
+    const size_t before = changes->units.count;
+
+    registry_home_changed(registry, name);
+    for (size_t i = before; i < changes->units.count; i++)
+        strlist_add(&changes->state_users, changes->units.items[i]);
+}
+
 void registry_home_forget(struct registry *registry, const char *name)
 {
-    registry_home_changed(registry, name);
+    directories_changed(registry, name);
     home_free(registry, take_out(registry, name));
 }
 
@@ -336,8 +347,7 @@ void registry_home_use(struct registry *registry, const struct registry_unit *un
         home = registry_home_set(registry, unit->name, unit->target);
     strlist_copy(&home->directories, &directories);
     home->stage = HOME_USED;
-    registry_home_changed(registry, unit->name);
-    strlist_add(&registry->changes.state_users, unit->name);
+    directories_changed(registry, unit->name);
 }
 
 void registry_home_note_run(struct registry *registry, const struct registry_unit *unit,

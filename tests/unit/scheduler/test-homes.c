@@ -425,6 +425,7 @@ static void test_a_restore_starts_no_unit_on_old_data(void **state)
         backup = registry_version(w.registry);
         loses_power(&w, "a");
         is_restored(&w, "a");
+        leads(&w);
         opens_session(&w, "a");
         joins_with_use(&w, "c", 0);
         advance(&w, 3 * TTL_MS);
