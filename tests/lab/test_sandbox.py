@@ -37,10 +37,12 @@ KINDS = {
     "the gate": Kind("limits", ("fleetd/agent/jobs/run_update.c",), "fleetd-gate-"),
     "the relay": Kind("limits", ("data/fleet-pipe@.service",), "fleet-pipe@"),
     "the guard of a pipe": Kind("limits", ("data/fleet-pipe-once@.service",), "fleet-pipe-once@"),
+    "the guard of a state directory": Kind("limits", ("data/fleet-state@.service",), "fleet-state@"),
     "`fleet-clean`": Kind("limits", ("fleetd/worker/queries/unit_state.c", "fleetd/worker/queries/unit_actions.c"),
                           "fleetd-clean-", capabilities=0b1010, writes_etc=True),
     "a query": Kind("root", ("fleetd/worker/queries/podman_state.c",), "fleetd-ask-podman-"),
     # test_containers.py runs these. The placeholder of a job has a command, too, but a condition that is never met.
+    "the guard of a volume": Kind("root", ("fleetd/agent/prepare/state_check.c",)),
     "a task of Podman": Kind("root", tuple(f"fleetd/agent/containers/{name}.c" for name in ("commands", "generator", "task"))),
 }
 NO_PROCESS_OF_A_UNIT = ("fleetd/agent/jobs/placeholder.c", "fleetd/agent/health/probe.c", *("fleetd/agent/health/checker.c",) * 2,
@@ -181,6 +183,7 @@ def test_the_other_processes_have_none_of_the_units_settings(cluster: Cluster) -
                        ["Sticky=yes"]))
         wait_until(lambda: host.run(["curl", "-s", "--unix-socket", "/run/fleet.sock", "http://fleet/fleet/v1/homes"]).stdout, 15,
                    "the cluster to expect the directory", accept=lambda homes: "closed/db" in homes)
+        cluster.ctl(host, "restart", "db")
         cluster.ctl(host, "stop", "db")
         cluster.ctl(host, "uncordon", asked.name)
         fails(cluster.ctl(host, "move", "db", asked.name, "--copied", check=False), "lacks the state")

@@ -65,6 +65,11 @@ void state_check_fill_report(const struct local_unit *unit, struct unit_report *
         return;
     written_unit_select(revision_tokens(unit->written), "state:", &directories);
     missing = missing_text(unit->name, directories.items, directories.count);
+    for (size_t i = 0; i < directories.count && missing == NULL; i++) /* A parent may be closed to fleetd. */
+        if (streq(unit->record.result, "dependency") && look_for(STATE_ROOT, directories.items[i]) == EACCES)
+            missing =
+                xasprintf("its state is missing (" STATE_ROOT "%s), or a unit that it requires did not start",
+                          directories.items[i]);
     if (missing == NULL)
         return;
     report->message.result = "error";
@@ -93,28 +98,25 @@ static void guard_directory(const char *directory, struct written_unit *unit)
     for (const unsigned char *c = (const unsigned char *)directory; *c != '\0'; c++)
         strbuf_addf(&name, isalnum(*c) ? "%c" : "\\x%02x", *c);
     strbuf_add(&name, ".service");
-    if (name.size >= UNIT_NAME_MAX)
+    if (name.size >= UNIT_NAME_MAX) {
+        written_unit_add(unit, "Unit", "AssertPathIsDirectory", STATE_ROOT "%s", directory);
         return;
+    }
     written_unit_add(unit, "Unit", "Requires", "%s", name.text);
     written_unit_add(unit, "Unit", "After", "%s", name.text);
 }
 
-/* fleetd cannot see below a directory that is closed to it. There a failed assertion names the cause. */
 static void write_guards(const struct preparation *p, const void *state, struct written_unit *unit)
 {
     const Fleet__ShareUnit *share = p->assignment;
 
     for (size_t i = 0; i < share->n_state_directories && !p->agent->user; i++) {
         const char *directory = share->state_directories[i];
-        const int in_private = look_for(STATE_PRIVATE_ROOT, directory),
-                  in_public = look_for(STATE_ROOT, directory);
 
         if (str_has_prefix(directory, QUADLET_VOLUME_PREFIX))
             guard_volume(p, directory + strlen(QUADLET_VOLUME_PREFIX), unit);
-        else
+        else if (state_directory_is_valid(directory))
             guard_directory(directory, unit);
-        if (state_directory_is_valid(directory) && in_private != 0 && in_public == EACCES)
-            written_unit_add(unit, "Unit", "AssertPathIsDirectory", STATE_ROOT "%s", directory);
     }
 }
 
