@@ -126,3 +126,13 @@ def test_a_failed_pull_names_the_remedy(cluster: Cluster) -> None:
     said = ctl(cluster, "start", "gone.service", status=1)
     assert "pinned" in said and "apply --pull" in said, said
     ctl(cluster, "destroy", "gone.service")
+
+
+@lab_test(long=True, deadline_s=180)
+def test_apply_warns_of_a_network_that_stays_as_it_was(cluster: Cluster) -> None:
+    write(cluster, "net/user", "Network=back.network")
+    write_quadlet(cluster.hosts[0], "net/back.network")
+    assert "another version" not in ctl(cluster, "apply", "/root/net")
+    write_quadlet(cluster.hosts[0], "net/back.network", "Subnet=10.123.0.0/24")
+    assert "another version of back.network" in ctl(cluster, "apply", "/root/net")
+    ctl(cluster, "destroy", "user.service")
