@@ -214,6 +214,7 @@ static void append_other_records(struct strbuf *to, struct filler *filler, char 
     Fleet__SnapshotCredential *credential = fill(filler, &fleet__snapshot_credential__descriptor);
     Fleet__SnapshotEvent *event = fill(filler, &fleet__snapshot_event__descriptor);
     Fleet__Problem *problem = fill(filler, &fleet__problem__descriptor);
+    Fleet__SnapshotHome *home = fill(filler, &fleet__snapshot_home__descriptor);
     Fleet__SnapshotReboot *reboot = fill(filler, &fleet__snapshot_reboot__descriptor);
     Fleet__ImageDigest *digest = fill(filler, &fleet__image_digest__descriptor);
     Fleet__ImageResolution *resolution = fill(filler, &fleet__image_resolution__descriptor);
@@ -238,7 +239,8 @@ static void append_other_records(struct strbuf *to, struct filler *filler, char 
     append_record(to, credential);
     append_record(to, event);
     append_record(to, problem);
-    append_record(to, fill(filler, &fleet__snapshot_home__descriptor));
+    home->stage = HOME_NEW;
+    append_record(to, home);
     append_record(to, reboot);
     append_record(to, digest);
     append_record(to, resolution);
