@@ -100,6 +100,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/swarm/files.c \
 	tests/sim/swarm/law-commands.c \
 	tests/sim/swarm/law-copies.c \
+	tests/sim/swarm/law-data.c \
 	tests/sim/swarm/law-events.c \
 	tests/sim/swarm/law-homes.c \
 	tests/sim/swarm/law-leader.c \
@@ -107,6 +108,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/swarm/law-prepare.c \
 	tests/sim/swarm/law-revisions.c \
 	tests/sim/swarm/law-runs.c \
+	tests/sim/swarm/law-values.c \
 	tests/sim/swarm/reboots.c \
 	tests/sim/swarm/run.c \
 	tests/sim/swarm/world.c \

@@ -34,6 +34,14 @@ static bool is_wanted_on(const struct registry_unit *unit, const struct sim_host
     return sim_global_applies(unit, host);
 }
 
+/* After a restore, the user must choose between two machines that have the unit's data. */
+static bool awaits_choice(const struct registry_unit *unit)
+{
+    const struct registry_home *home = registry_binding(laws.truth, unit);
+
+    return home != NULL && home->rival_id[0] != '\0';
+}
+
 static bool is_unprepared(const struct registry_unit *unit, const struct sim_host *host)
 {
     const struct registry_copy *held = host != NULL && registry_is_held_back(unit, host->machine_id)
@@ -65,7 +73,7 @@ static bool awaits_preparation(const struct registry_unit *unit, const struct si
     for (size_t i = 0; i < count && depth < TIES_DEPTH_MAX; i++)
         if ((names(unit, units[i]) || names(units[i], unit)) && awaits_preparation(units[i], host, depth + 1))
             return true;
-    return is_unprepared(unit, host);
+    return is_unprepared(unit, host) || awaits_choice(unit);
 }
 
 bool sim_awaits_preparation(const struct registry_unit *unit)

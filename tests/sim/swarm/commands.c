@@ -123,6 +123,24 @@ static void apply_at_once(const struct sim_deed *deed)
     post_units(deed, body, true, GOAL_ROLLED_OUT, main_unit(app_of(deed)));
 }
 
+/* "apply --prune" after the file has got another name. */
+static void rename_file(const struct sim_deed *deed)
+{
+    struct app *app = app_of(deed);
+    json_t *body;
+    const char *old = app->name;
+
+    if (app->other_name == NULL || app->draft.round == 0)
+        return;
+    app->name = app->other_name;
+    app->other_name = old;
+    body = files_of(app, true);
+    if (registry_unit(sim_truth(), old) != NULL)
+        json_array_append_new(json_object_get(body, "units"),
+                              json_pack("{s:s, s:b}", "name", old, "destroy", true));
+    post_units(deed, body, true, GOAL_ROLLED_OUT, app->name);
+}
+
 /* It must change nothing, so it is no take. */
 static void dry_run(const struct sim_deed *deed)
 {
@@ -307,9 +325,12 @@ static char *instance_of(const struct sim_deed *deed)
 static void move_home(const struct sim_deed *deed)
 {
     _cleanup_(freep) char *unit = instance_of(deed);
-    json_t *body = json_pack("{s:s, s:s, s:s}", "unit", unit, "state", "empty", "machineID",
-                             deed->mask % 2 == 0 ? host_b(deed)->machine_id : "");
+    const bool copies = deed->mask % 4 == 0;
+    json_t *body = json_pack("{s:s, s:s, s:s}", "unit", unit, "state", copies ? "copied" : "empty",
+                             "machineID", deed->mask % 2 == 0 ? host_b(deed)->machine_id : "");
 
+    if (copies)
+        swarm_data_create(&sim.hosts[deed->b], unit);
     swarm_change(host_a(deed), (struct change){"POST", "homes", body, app_of(deed), .takes = true});
 }
 
@@ -459,12 +480,12 @@ static void remove_machine(const struct sim_deed *deed)
 
 /* ---- the table ---- */
 
-/* The first one gives each app its first revision, and the last one queues reboots. */
 const struct command swarm_commands[] = {
     {{"apply", 24, apply}, "POST units", 1},
     {{"apply-again", 4, apply_again}, "POST units", 3},
     {{"apply-all-at-once", 4, apply_at_once}, "POST units", 6},
     {{"apply-file", 16, apply_file}, "POST files", 3},
+    {{"rename", 1, rename_file}, "POST units", 0},
     {{"dry-run", 2, dry_run}, "POST units", 8},
     {{"start-replace", 4, replace}, "POST units", 5},
     {{"put", 3, put}, "PUT units/", 8},

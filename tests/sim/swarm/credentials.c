@@ -55,13 +55,17 @@ static json_t *draw_scope(const struct sim_deed *deed, uint64_t *chance)
 void swarm_set_credential(const struct sim_deed *deed)
 {
     uint64_t chance = deed->mask;
-    _cleanup_(freep) char *value = xasprintf(VALUE_PREFIX "%u", (unsigned)swarm_draw(&chance, 4)),
-                          *text = base64_from_bytes(value, strlen(value));
-    json_t *body = json_pack("{s:s, s:b}", "value", text, "noRestart", swarm_draw(&chance, 4) == 0);
+    const unsigned number = (unsigned)swarm_draw(&chance, 4);
+    const bool no_restart = swarm_draw(&chance, 4) == 0;
     const char *path = swarm_draw(&chance, 2) == 0 ? "credentials/work.a" : "credentials/work.b";
+    _cleanup_(freep) char *value = xasprintf(VALUE_PREFIX "%u%s%s", number, strchr(path, '.'),
+                                             no_restart ? NO_RESTART_SUFFIX : ""),
+                          *text = base64_from_bytes(value, strlen(value));
+    json_t *body = json_pack("{s:s, s:b}", "value", text, "noRestart", no_restart);
 
     if (swarm_draw(&chance, 4) == 0)
         json_object_set_new(body, "onlyOn", draw_scope(deed, &chance));
+    sim_note(host_a(deed), "client: sets %s", value);
     send_change(deed, "PUT", path, body);
 }
 

@@ -12,6 +12,7 @@
 #include "tests/sim/swarm/swarm.h"
 #include "units/name.h"
 #include "units/options.h"
+#include "units/quadlet/names.h"
 
 #define VALUES_MAX 6u
 
@@ -95,6 +96,37 @@ void swarm_choose_options(uint64_t *chance)
 
 /* ---- the file ---- */
 
+static void add_data(struct unit_file *file, const struct app *app, const struct draft *draft)
+{
+    static const struct {
+        const char *option, *before, *after, *read_only;
+    } spellings[] = {
+        {"Volume", "", ":/data", ":ro"},
+        {"Mount", "type=volume,source=", ",destination=/data", ",ro=true"},
+        {"PodmanArgs", "-v ", ":/data", ":ro"},
+    };
+    const unsigned i = draft->round % ARRAY_SIZE(spellings);
+    _cleanup_(freep) char *name = swarm_data_name(app),
+                          *value = xasprintf("%s%s%s%s", spellings[i].before, name, spellings[i].after,
+                                             app->data_owner != app ? spellings[i].read_only : "");
+
+    if (app->is_container)
+        unit_file_add(file, "Container", spellings[i].option, value);
+    else
+        unit_file_add(file, "Service", "StateDirectory", name);
+}
+
+static void add_container(struct unit_file *file, const struct app *app, const struct draft *draft)
+{
+    _cleanup_(freep) char *name = xasprintf("%.*s.container", (int)strcspn(app->name, "."), app->name);
+
+    unit_file_add(file, "Container", "Image", SIM_IMAGE);
+    unit_file_add(file, "Container", "Exec", draft->program);
+    if (draft->has_credentials)
+        unit_file_add(file, "Container", "Secret", "work.a");
+    unit_file_add(file, QUADLET_SECTION, QUADLET_FILE_OPTION, name);
+}
+
 static struct unit_file *service_file(const struct app *app, const struct draft *draft)
 {
     struct unit_file *file = unit_file_new();
@@ -102,17 +134,22 @@ static struct unit_file *service_file(const struct app *app, const struct draft 
 
     if (app->kind & (APP_JOB | APP_TIMED))
         unit_file_add(file, "Service", "Type", "oneshot");
-    unit_file_add(file, "Service", "ExecStart", draft->program);
+    if (!app->is_container)
+        unit_file_add(file, "Service", "ExecStart", draft->program);
     unit_file_add(file, "Service", "Environment", environment);
     if (draft->memory_max != NULL)
         unit_file_add(file, "Service", "MemoryMax", draft->memory_max);
-    if (draft->has_credentials)
+    if (draft->has_credentials && !app->is_container)
         unit_file_add(file, "Service", "ImportCredential", "work.*");
     if (draft->installs)
         unit_file_add(file, "Install", "WantedBy", "multi-user.target");
     for (unsigned i = 0; i < XFLEET_OPTION_COUNT; i++)
         if (draft->values[i][0] != '\0')
             unit_file_add(file, XFLEET_SECTION, xfleet_row((enum xfleet_option)i)->name, draft->values[i]);
+    if (app->data_owner != NULL)
+        add_data(file, app, draft);
+    if (app->is_container)
+        add_container(file, app, draft);
     if (draft->files != 0)
         swarm_files_add(file, draft->files);
     return file;
@@ -147,6 +184,8 @@ static bool is_valid(const struct app *app, const struct draft *draft)
     _cleanup_(unit_file_freep) struct unit_file *file = service_file(app, draft);
     _cleanup_(requirements_freep) struct requirements *rules = requirements_new(file, NULL);
 
+    if (app->data_owner == app && rules->update.start_first && rules->state.sticky != STICKY_NO)
+        return false;
     return (!rules->service.dynamic || rules->service.announces) && requirements_check(rules, NULL) == 0;
 }
 
@@ -225,7 +264,7 @@ static void edit_service(struct app *app, uint64_t *chance)
     draft->work_ms = works_ms[swarm_draw(chance, ARRAY_SIZE(works_ms))];
     draft->period_s = PERIOD_MS / 1000 / (swarm_draw(chance, 4) == 0 ? 2 : 1);
     draft->persists = swarm_draw(chance, 4) > 0;
-    draft->has_credentials = swarm_draw(chance, 3) == 0;
+    draft->has_credentials = swarm_draw(chance, 3) == 0 || swarm.all_have_credentials;
 }
 
 void swarm_edit(struct app *app, uint64_t *chance)

@@ -72,6 +72,12 @@ void swarm_events_begin(void)
     sim_after(POLL_MS, SIM_NOBODY, NULL, on_poll, NULL);
 }
 
+/* The cursor is of another cluster now. */
+void swarm_events_restored(void)
+{
+    reader = (struct reader){0};
+}
+
 void swarm_events_end(void)
 {
     const uint64_t until_ms = sim.now_ms + CATCH_UP_MS;

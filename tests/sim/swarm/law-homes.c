@@ -26,6 +26,14 @@ void swarm_homes_begin(void)
     memset(&homes, 0, sizeof homes);
 }
 
+void swarm_homes_restored(void)
+{
+    for (struct start *start = homes.starts; start < homes.starts + homes.count; start++)
+        if (!swarm_backup_knows(start->unit, start->host))
+            start->generation = 0;
+    homes.event_number = registry_last_event_number(sim_truth());
+}
+
 void swarm_homes_committed(void)
 {
     const struct registry *truth = sim_truth();

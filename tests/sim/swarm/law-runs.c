@@ -22,7 +22,7 @@ struct success {
     uint64_t planned_wall_ms; /* The newest planned time whose run has succeeded; 0: there is none. */
     uint64_t begun_wall_ms;   /* The newest planned time whose run has begun. */
     bool is_spent;            /* A user has asked for another run since. */
-    bool may_be_forgotten;    /* The host's disk was full. */
+    bool may_be_forgotten;    /* The host's disk was full, or a backup was restored. */
     struct success *next;
 };
 
@@ -85,6 +85,12 @@ void swarm_runs_at_rest(void)
     LL_FOREACH (successes, success)
         success->is_spent =
             success->is_spent || swarm_is_taken(swarm_app_of(success->unit), success->generation);
+}
+
+void swarm_runs_restored(void)
+{
+    for (struct success *success = successes; success != NULL; success = success->next)
+        success->may_be_forgotten = true;
 }
 
 /* Whether the cluster may not have heard of the success in time: it has given up one of the two hosts. */

@@ -25,6 +25,7 @@
 #define LONG_REST_MS  35000u /* Longer than the wait for Needs=, and than a slow preparation. */
 #define MOVES_REST_MS 70000u /* Longer than the pause after an automatic move, and the next look for one. */
 #define RECOVERY_MS   20000u /* From the end of faults until every host has a session, or is lost. */
+#define JOIN_MS       30000u /* From a restore until the last host joins. */
 #define SETTLE_MS     (6 * 60000u)
 #define DEADLINE_MS   (25 * 60000u) /* A rollout, and its rollback, have reached their deadlines by then. */
 
@@ -42,7 +43,9 @@ static struct {
     unsigned rounds;
     uint64_t spans_ms[ROUNDS_MAX];
     bool has_faults[ROUNDS_MAX];
-    uint64_t chance; /* For the choices between the rounds. */
+    uint64_t chance;                      /* For the choices between the rounds. */
+    unsigned backup_round, restore_round; /* Each happens after that round; 0 and 0: neither does. */
+    struct strbuf backup;
 
     struct sim_host *off; /* It stays off until the next round; may be NULL. */
     uint64_t digest, changed_ms, checked_digest, term;
@@ -149,11 +152,20 @@ static const struct kind *draw_kind(const struct menu *menu, uint64_t *chance)
     return menu->kinds[i];
 }
 
+static const struct kind *command_named(const char *name)
+{
+    const struct command *command = swarm_commands;
+
+    while (!streq(command->kind.name, name))
+        command++;
+    return &command->kind;
+}
+
 static void choose_apps(uint64_t *chance)
 {
     static const struct app all[] = {
-        {"a0.service", .kind = APP_SERVICE},
-        {"a1.service", .kind = APP_SERVICE},
+        {"a0.service", .other_name = "a0-new.service", .kind = APP_SERVICE},
+        {"a1.service", .other_name = "a1-new.service", .kind = APP_SERVICE},
         {"u@.service", .kind = APP_TEMPLATE},
         {"v@.service", .kind = APP_TEMPLATE},
         {"g2.service", .kind = APP_GLOBAL},
@@ -208,8 +220,46 @@ static void plan_round(unsigned round, const struct menu *commands, const struct
 static void plan_reboots(uint64_t chance)
 {
     for (uint64_t left = 1 + swarm_draw(&chance, 3); left > 0; left--)
-        add_step(1 + (unsigned)swarm_draw(&chance, run.rounds - 1),
-                 &swarm_commands[swarm_command_count - 1].kind, false, &chance);
+        add_step(1 + (unsigned)swarm_draw(&chance, run.rounds - 1), command_named("reboot-machines"), false,
+                 &chance);
+}
+
+/* Services write data of their own. Jobs read that of the first service, as a backup does. */
+static void plan_data(uint64_t chance)
+{
+    static const char *const commands[] = {"rename", "rename", "move", "move", "set-credential"};
+    const bool has_containers = swarm_draw(&chance, 3) > 0;
+
+    for (struct app *app = swarm.apps; app < swarm.apps + swarm.app_count; app++) {
+        app->is_container = has_containers && swarm_draw(&chance, 4) > 0;
+        if ((app->kind & (APP_SERVICE | APP_TEMPLATE)) && swarm_draw(&chance, 4) > 0)
+            app->data_owner = app;
+        if ((app->kind & (APP_JOB | APP_TIMED)) && swarm.apps[0].kind == APP_SERVICE &&
+            swarm.apps[0].is_container && app->is_container)
+            app->data_owner = swarm.apps[0].data_owner;
+    }
+    for (uint64_t left = swarm_draw(&chance, 8); left > 0; left--) {
+        const struct kind *kind = command_named(commands[swarm_draw(&chance, ARRAY_SIZE(commands))]);
+
+        add_step(1 + (unsigned)swarm_draw(&chance, run.rounds - 1), kind, false, &chance);
+    }
+    if (swarm_draw(&chance, 3) > 0)
+        return;
+    run.restore_round = 1 + (unsigned)swarm_draw(&chance, run.rounds - 1);
+    run.backup_round = (unsigned)swarm_draw(&chance, run.restore_round);
+}
+
+/* A new value meets another rollout of its unit only if the two commands are close. */
+static void plan_new_values(uint64_t chance)
+{
+    swarm.all_have_credentials = true;
+    for (unsigned round = 1; round < run.rounds; round++) {
+        const uint64_t at_ms = add_step(round, command_named("set-credential"), false, &chance)->deed.at_ms;
+        const struct kind *next = command_named(swarm_draw(&chance, 3) > 0 ? "apply" : "rollback");
+        struct step *step = add_step(round, next, false, &chance);
+
+        step->deed.at_ms = at_ms + swarm_draw(&chance, 2000);
+    }
 }
 
 static int compare_steps(const void *x, const void *y)
@@ -244,13 +294,17 @@ size_t sim_swarm_plan(uint64_t seed)
     for (unsigned round = 0; round < run.rounds; round++)
         plan_round(round, &commands, &troubles, &chance);
     for (unsigned i = 0; i < swarm.app_count; i++) {
-        struct sim_deed *deed = &add_step(0, &swarm_commands[0].kind, false, &chance)->deed;
+        struct sim_deed *deed = &add_step(0, command_named("apply"), false, &chance)->deed;
 
         deed->at_ms = i;
         snprintf(deed->unit, sizeof deed->unit, "%s", swarm.apps[i].name);
     }
     if (seed % 5 == 0)
         plan_reboots(~chance);
+    if (seed % 3 == 0)
+        plan_data(chance + 1);
+    if (seed % 7 == 0)
+        plan_new_values(chance + 2);
     qsort(run.steps, run.count, sizeof *run.steps, compare_steps);
     run.chance = chance;
     return run.count;
@@ -259,6 +313,7 @@ size_t sim_swarm_plan(uint64_t seed)
 void sim_swarm_done(void)
 {
     free(TAKE_PTR(run.steps));
+    strbuf_done(&run.backup);
 }
 
 char *sim_swarm_describe(size_t index)
@@ -294,6 +349,7 @@ static void on_step(void *data, bool lost)
 
     if (lost)
         return;
+    snprintf(deed.unit, sizeof deed.unit, "%s", swarm_app_of(step->deed.unit)->name);
     if ((deed.mask >> 32) % 4 > 0)
         *victim = find_busy_host(&deed, *victim);
     if (step->is_fault)
@@ -388,7 +444,38 @@ static void wait_for_rest(void)
     sim_note(NULL, "--- at rest");
     swarm_copies_at_rest();
     swarm_runs_at_rest();
+    swarm_values_at_rest();
     swarm_close_changes();
+}
+
+static void on_join(void *data, bool lost)
+{
+    if (!lost)
+        sim_fleetd_start(data);
+}
+
+/* The hosts join the restored cluster one by one, and their units run on meanwhile. */
+static void restore(void)
+{
+    struct sim_host *first = &sim.hosts[swarm_draw(&run.chance, swarm.host_count)];
+
+    swarm_events_end();
+    switch_on();
+    swarm.restored_ms = sim.now_ms;
+    swarm.trouble_ms = sim.now_ms + JOIN_MS + RECOVERY_MS;
+    sim_backup_restore(first, &run.backup);
+    swarm_events_restored();
+    swarm_homes_restored();
+    swarm_data_restored();
+    swarm_runs_restored();
+    for (unsigned i = 0; i < swarm.app_count; i++) {
+        swarm.apps[i].requests.count++;
+        swarm.apps[i].taken_version = sim_truth_version();
+    }
+    sim_fleetd_start(first);
+    for (unsigned i = 0; i < swarm.host_count; i++)
+        sim_after(swarm_draw(&run.chance, JOIN_MS), SIM_NOBODY, NULL, on_join, &sim.hosts[i]);
+    wait_for_rest();
 }
 
 static void play_round(unsigned round, const uint8_t *mask)
@@ -414,6 +501,10 @@ static void play_round(unsigned round, const uint8_t *mask)
     wait_for_rest();
     if (round > 0)
         swarm_check_new_leader(&run.chance);
+    if (run.restore_round > 0 && round == run.backup_round)
+        sim_backup_make(&run.backup);
+    if (run.restore_round > 0 && round == run.restore_round)
+        restore();
 }
 
 /* ---- the run ---- */
@@ -467,6 +558,7 @@ static void on_began(const struct sim_host *host, const struct sim_unit *unit)
 {
     swarm_runs_began(host, unit);
     swarm_prepare_began(host, unit);
+    swarm_data_began(host, unit);
     swarm_homes_began(host, unit);
 }
 
@@ -474,6 +566,7 @@ static void on_committed(void)
 {
     swarm_copies_committed();
     swarm_homes_committed();
+    swarm_data_committed();
     swarm_plan_committed();
     swarm_reboots_committed();
 }
@@ -488,12 +581,13 @@ static bool run_seed(uint64_t seed, const uint8_t *mask, bool checks_plans)
     sim.fails = &fails;
     sim_swarm_plan(seed);
     sim_begin(seed, swarm.host_count + 1, 3);
-    sim.sparing = sim.members_leave = sim.calm = true;
+    sim.sparing = sim.members_leave = sim.has_podman = sim.calm = true;
     sim.observer = &observer;
     swarm_copies_begin();
     swarm_runs_begin();
     swarm_events_begin();
     swarm_homes_begin();
+    swarm_data_begin();
     swarm_reboots_begin();
     swarm_plan_begin();
     if (setjmp(fails) != 0)

@@ -12,7 +12,9 @@
  * 28. A failed preparation takes no instance down (law-prepare.c).
  * 29. No machine gets a credential for a unit that it is not assigned (credentials.c).
  * 30. A plan predicts the placements that follow the loss of a machine (law-plan.c).
- * 31. A rolling reboot keeps its limits, reboots each host once, and ends (reboots.c). */
+ * 31. A rolling reboot keeps its limits, reboots each host once, and ends (reboots.c).
+ * 36. Nothing starts away from its newest data without "move" (law-data.c).
+ * 37. At rest, every copy has the present value of its credentials (law-values.c). */
 #pragma once
 
 #include <jansson.h>
@@ -53,8 +55,11 @@ struct requests {
 /* A unit file of the user's, with all its instances and its timer. */
 struct app {
     const char *name;
-    const char *timer; /* NULL: it has none. */
+    const char *timer;      /* NULL: it has none. */
+    const char *other_name; /* After the next rename; NULL: it keeps its name. */
     enum app_kind kind;
+    bool is_container;
+    const struct app *data_owner; /* It writes its own data, or reads that of another app; NULL: neither. */
     struct draft draft;
     struct requests requests;
     /* The commands that may stop its copies or start it again: how many are open, and the registry's version
@@ -72,7 +77,7 @@ struct swarm {
     unsigned app_count;
     unsigned host_count; /* Without the host that is reserved for copies. */
     bool options[XFLEET_OPTION_COUNT];
-    bool has_memory_max, has_install;
+    bool has_memory_max, has_install, all_have_credentials;
     unsigned bad_of_8; /* So many of eight revisions fail, on all hosts or on some. */
 
     unsigned last_round;
@@ -81,6 +86,7 @@ struct swarm {
     uint64_t trouble_ms;
     uint64_t reboot_ms;                 /* The same for rolling reboots. */
     uint64_t restart_ms[SIM_HOSTS_MAX]; /* The same for a restart of one fleetd. */
+    uint64_t restored_ms;               /* When a backup was restored; 0: never. */
     bool has_deadline; /* A drain had a short deadline, which ends the budget of planned moves. */
     bool may_overfill; /* A revision was brought in a way that does not check the capacity. */
 };
@@ -122,6 +128,8 @@ void swarm_files_add(struct unit_file *file, unsigned version);
 
 /* ---- credentials.c ---- */
 
+#define NO_RESTART_SUFFIX "-later" /* Of each value that is set with --no-restart. */
+
 void swarm_set_credential(const struct sim_deed *deed);
 void swarm_remove_credential(const struct sim_deed *deed);
 
@@ -141,7 +149,7 @@ bool swarm_reboots_go_on(void);
 struct command {
     struct kind kind;
     const char *route; /* "METHOD resource", with "/" behind the resource for an item. */
-    unsigned one_in;   /* One of so many seeds enables it; 0: plan_reboots() adds it. */
+    unsigned one_in;   /* One of so many seeds enables it; 0: run.c adds it. */
 };
 
 extern const struct command swarm_commands[];
@@ -200,6 +208,7 @@ void swarm_runs_end(void);
 void swarm_runs_began(const struct sim_host *host, const struct sim_unit *unit);
 void swarm_runs_succeeded(const struct sim_host *host, const struct sim_unit *unit);
 void swarm_runs_at_rest(void);
+void swarm_runs_restored(void);
 uint64_t swarm_success_ms(const char *unit); /* Of its last successful run; 0: there is none. */
 
 /* ---- law-revisions.c ---- */
@@ -228,13 +237,31 @@ void swarm_pursue(struct sim_host *at, struct change change, enum goal goal, con
 /* ---- law-events.c ---- */
 
 void swarm_events_begin(void);
+void swarm_events_restored(void);
 void swarm_events_end(void); /* Waits until the reader has all events. */
 
 /* ---- law-homes.c ---- */
 
 void swarm_homes_begin(void);
+void swarm_homes_restored(void);
 void swarm_homes_committed(void);
 void swarm_homes_began(const struct sim_host *host, const struct sim_unit *unit);
+
+/* ---- law-data.c ---- */
+
+void swarm_data_begin(void);
+void swarm_data_committed(void);
+void swarm_data_restored(void);
+/* Whether the backup that was just restored has a home of the unit, and waits for that host. */
+bool swarm_backup_knows(const char *unit, const struct sim_host *host);
+void swarm_data_began(const struct sim_host *host, const struct sim_unit *unit);
+char *swarm_data_name(const struct app *app); /* As in its unit file. The caller owns it. */
+/* Gives the host the unit's volume or directory, if the unit has one. */
+void swarm_data_create(struct sim_host *host, const char *unit);
+
+/* ---- law-values.c ---- */
+
+void swarm_values_at_rest(void);
 
 /* ---- law-plan.c ---- */
 

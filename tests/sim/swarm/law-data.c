@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Law 36: nothing starts away from its newest data without "move". The law follows the data by its name, and
+ * knows from the user's files who uses it. It reads the registry's homes only to see what a backup knows. */
+#include <config.h>
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "tests/sim/swarm/swarm.h"
+#include "units/name.h"
+
+#define INSTANCES_MAX 16u
+
+/* A volume or state directory. */
+struct datum {
+    const struct sim_host *host; /* Where it was last written; NULL: nowhere, or a user has given it up. */
+    const char *writer;          /* The unit that has done that. */
+    uint64_t since_version;      /* When it was first written there. */
+    uint64_t freed_version;      /* An assignment before this version does not bind the data. */
+};
+
+static struct {
+    struct datum items[APPS_MAX][INSTANCES_MAX];
+    uint64_t event_number;
+} data;
+
+void swarm_data_begin(void)
+{
+    memset(&data, 0, sizeof data);
+}
+
+/* NULL: the unit uses no data. */
+static struct datum *datum_of(const char *unit)
+{
+    const struct app *owner = swarm_app_of(unit)->data_owner;
+
+    if (owner == NULL || str_has_suffix(unit, ".timer"))
+        return NULL;
+    return &data.items[owner - swarm.apps][owner->kind == APP_TEMPLATE ? atoi(unit + 2) % INSTANCES_MAX : 0];
+}
+
+static bool writes(const char *unit)
+{
+    return swarm_app_of(unit)->data_owner == swarm_app_of(unit);
+}
+
+char *swarm_data_name(const struct app *app)
+{
+    const struct app *owner = app->data_owner;
+
+    return xasprintf("rows%u%s", (unsigned)(owner - swarm.apps), owner->kind == APP_TEMPLATE ? "-%i" : "");
+}
+
+void swarm_data_create(struct sim_host *host, const char *unit)
+{
+    const struct app *app = swarm_app_of(unit);
+
+    if (datum_of(unit) != NULL) {
+        _cleanup_(freep) char *pattern = swarm_data_name(app), *name = unit_name_expand(unit, pattern);
+
+        sim_file_write(host, app->is_container ? SIM_VOLUMES : SIM_DIRECTORIES, name, "");
+    }
+}
+
+/* ---- what users allow ---- */
+
+/* Whether the user has said that the unit may run without its data (docs/guide/local-state.md). */
+static bool is_loose(const char *unit, const struct requirements *rules)
+{
+    if (rules->state.sticky != STICKY_UNSET)
+        return rules->state.sticky == STICKY_NO;
+    return rules->global ||
+           (!swarm_app_of(unit)->is_container &&
+            (rules->update.start_first || registry_setting_number(sim_truth(), SETTING_STICKY_STATE) == 0));
+}
+
+static void give_up(const char *unit, uint64_t version)
+{
+    if (datum_of(unit) != NULL && writes(unit) && datum_of(unit)->freed_version != UINT64_MAX)
+        *datum_of(unit) = (struct datum){.freed_version = version};
+}
+
+void swarm_data_committed(void)
+{
+    const struct registry_event *event;
+    struct event_reader reader;
+    size_t count;
+    const struct registry_unit *const *units = registry_units(sim_truth(), &count);
+
+    event_reader_init(&reader, sim_truth(), data.event_number);
+    while ((event = event_reader_next(&reader)) != NULL)
+        if (event->kind == EVENT_MOVED || event->kind == EVENT_CLEANED)
+            give_up(event->unit, sim_truth_version());
+    data.event_number = registry_last_event_number(sim_truth());
+    for (size_t i = 0; i < count; i++)
+        if (is_loose(units[i]->name, units[i]->requirements))
+            give_up(units[i]->name, sim_truth_version() + 1);
+}
+
+bool swarm_backup_knows(const char *unit, const struct sim_host *host)
+{
+    const struct registry_machine *machine = registry_machine(sim_truth(), host->machine_id);
+    const struct registry_home *home = registry_recorded_home(sim_truth(), unit);
+
+    return home != NULL && home->stage != HOME_EMPTY && machine != NULL && machine->registered &&
+           !machine->lost;
+}
+
+/* The backup's assignments have old generations, and bind all the same. */
+void swarm_data_restored(void)
+{
+    data.event_number = registry_last_event_number(sim_truth());
+    for (unsigned i = 0; i < swarm.app_count; i++)
+        for (struct datum *datum = data.items[i]; datum < data.items[i] + INSTANCES_MAX; datum++) {
+            const struct app *app = &swarm.apps[i];
+
+            if (datum->freed_version != UINT64_MAX)
+                datum->freed_version = 0;
+            datum->since_version = sim_truth_version();
+            if (datum->host != NULL && !swarm_backup_knows(datum->writer, datum->host) &&
+                !swarm_backup_knows(app->name, datum->host) &&
+                !swarm_backup_knows(app->other_name ?: "", datum->host))
+                datum->host = NULL;
+        }
+}
+
+/* ---- the law ---- */
+
+/* The version that has last brought the unit to the host. */
+static const struct version *placement_of(const char *unit, const struct sim_host *host)
+{
+    const struct history *history = sim_history_of(unit);
+    const struct version *version = &history->versions[history->count - 1];
+
+    while (version > history->versions &&
+           (!streq(version->target, host->machine_id) || streq(version[-1].target, host->machine_id)))
+        version--;
+    return version;
+}
+
+/* Whether a unit that has not written the data itself may be elsewhere. "apply" warns of both cases: the unit
+ * had its machine before the data was there, or the user's own rules may keep it away. */
+static bool may_be_apart(const char *unit, const struct sim_host *host, const struct datum *datum)
+{
+    const struct version *placed = placement_of(unit, host);
+
+    /* Sticky=yes gives a reader a home of its own. */
+    if ((!writes(unit) &&
+         (placed->version <= datum->since_version || placed->rules->state.sticky == STICKY_YES)) ||
+        is_loose(unit, placed->rules) || placed->rules->has_machine_id ||
+        placed->rules->placement.scheduler != NULL || placed->rules->update.start_first)
+        return true;
+    return registry_unit(sim_truth(), datum->writer) != NULL &&
+           (placed->rules->machine_of.count + placed->rules->placement.limit_count > 0 ||
+            swarm.options[XFLEET_METADATA] || placed->rules->service.announces ||
+            swarm.options[XFLEET_CONFLICTS]);
+}
+
+void swarm_data_began(const struct sim_host *host, const struct sim_unit *unit)
+{
+    struct datum *datum = datum_of(unit->name);
+    const uint64_t version = unit->triggered_for_wall_ms != 0 ? sim_assigned(host, unit->name)->told_version
+                                                              : unit->since_generation;
+
+    swarm_data_create(&sim.hosts[host->index], unit->name);
+    if (datum == NULL || version < datum->freed_version || is_loose(unit->name, swarm_rules_of(unit)))
+        return;
+    if (datum->host != NULL && datum->host != host) {
+        if (streq(datum->writer, unit->name) || !may_be_apart(unit->name, host, datum))
+            sim_fail("law 36: %s starts on %s, but %s has written its newest data on %s", unit->name,
+                     host->name, datum->writer, datum->host->name);
+        give_up(unit->name, UINT64_MAX); /* Two machines have data of this name now. */
+    } else if (writes(unit->name)) {
+        datum->since_version = datum->host == NULL ? sim_truth_version() : datum->since_version;
+        datum->host = host;
+        datum->writer = sim_history_of(unit->name)->unit;
+    }
+}
