@@ -131,6 +131,8 @@ static void add_unknown(const struct host *host, struct findings *out)
 
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
         findings_add_unknown(out, kinds[i], host->id);
+    if (host_is_unknown(host))
+        findings_add_unknown(out, PROBLEM_CREDENTIAL_MISSING, "");
 }
 
 static bool systemd_restarts(const struct registry_unit *unit, const struct copy_status *copy)
