@@ -34,6 +34,11 @@ def write_unit(host: Host, name: str, command: str, *xfleet: str) -> None:
         "DynamicUser=yes", "[X-Fleet]", *xfleet, ""]))
 
 
+def checker_pids(host: Host, unit: str, names: str) -> list[str]:
+    lines = host.run(["ps", "-o", "pid=,uid=", "-C", names], check=False).stdout.splitlines()
+    return [pid for pid, user in map(str.split, lines) if user == host.show(f"{unit}.service", "UID")]
+
+
 def await_problems(cluster: Cluster, expected: dict[str, tuple[str, str]]) -> None:
     """Exactly these units have a problem, each with its kind and a part of its reason."""
     def read() -> dict[str, tuple[str, str]]:
@@ -59,7 +64,7 @@ def test_services_that_do_not_serve(cluster: Cluster) -> None:
     assert cluster.ctl(host, "is-system-running").stdout == "running\n"
     cluster.ctl(host, "destroy", "local", "idle@.service")
 
-    host.run(["kill", "-KILL", *checker_pids(host, "fleet-guard"), *checker_pids(host)])
+    host.run(["kill", "-KILL", *checker_pids(host, "unchecked", "fleet-guard,fleet-health")])
     write_unit(host, "sick", SLEEP, *CHECK)
     cluster.ctl(host, "apply", "/root/app/sick.service")
     host.run(["touch", "/run/deaf", "/run/sick"])
@@ -76,10 +81,6 @@ def test_services_that_do_not_serve(cluster: Cluster) -> None:
     assert "accepted" not in host.journal("good.service")
 
 
-def checker_pids(host: Host, name: str = "fleet-health") -> list[str]:
-    return host.run(["ps", "-o", "pid=", "-C", name], check=False).stdout.split()
-
-
 @lab_test(hosts=1, deadline_s=90, long=True)
 def test_no_signal_ends_a_health_check(cluster: Cluster) -> None:
     host = cluster.hosts[0]
@@ -87,7 +88,7 @@ def test_no_signal_ends_a_health_check(cluster: Cluster) -> None:
     cluster.ctl(host, "apply", "/root/app")
     for name in "QUIT", "TERM", "ABRT", "34":
         cluster.ctl(host, "kill", "-s", name, "web")
-    [pid] = checker_pids(host)
+    [pid] = checker_pids(host, "web", "fleet-health")
     host.run(["kill", "-KILL", pid])
     host.write("/run/deaf", "")
     wait_until(lambda: "Health check failed (3 of 3)" in host.journal("web.service"), 30, "the check to fail")
