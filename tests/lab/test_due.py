@@ -36,7 +36,8 @@ def test_a_rollback_keeps_a_new_value_due(cluster: Cluster) -> None:
 @lab_test(long=True)
 def test_a_value_set_during_a_rollout_stays_due(cluster: Cluster) -> None:
     client = cluster.hosts[0]
-    for rules, at_once in (({"Global": "yes"}, False), ({"Replicas": "3", "UpdateOrder": "start-first"}, False), ({"Replicas": "3"}, True)):
+    for rules, at_once in (({"Global": "yes"}, False), ({"Replicas": "3", "UpdateOrder": "start-first"}, False),
+                           ({"Replicas": "3"}, True)):
         name = "g.service" if "Global" in rules else "s@.service"
         set_up(cluster)
         put(cluster, "pw", "old")
@@ -145,6 +146,20 @@ def test_a_machine_that_cannot_get_a_value_is_named(cluster: Cluster) -> None:
     cluster.ctl(client, "start", "job.service")
     put(cluster, "token", "newest")
     wait_until(lambda: started_with("newest"), 10, "a start by systemd to have the value")
+
+
+@lab_test(long=True)
+def test_a_unit_without_a_value_cannot_move(cluster: Cluster) -> None:
+    client = cluster.hosts[0]
+    set_up(cluster)
+    put(cluster, "gone", "x")
+    cluster.ctl(client, "apply", reader(client, "a.service", {"LoadCredential": "gone"}))
+    loss = f"--lose={cluster.where_truly('a.service')[0].name}"
+    cluster.ctl(client, "remove-credential", "--force", "gone")
+    assert "credential gone is missing" in refused(cluster, "plan", loss)
+    wait_until(lambda: "credential gone" in cluster.ctl(client, "status", check=False).stdout, 20, "a warning")
+    put(cluster, "gone", "x")
+    cluster.ctl(client, "plan", loss)
 
 
 @lab_test(long=True)

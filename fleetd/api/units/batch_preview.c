@@ -113,7 +113,7 @@ static bool pauses_after_canary(const struct batch *batch, const struct forecast
     const size_t canary = item->requirements->update.canary;
     size_t outdated;
 
-    if (canary == 0 || batch->at_once || item->action != APPLY_CHANGE || !batch_rolls(batch, item) ||
+    if (canary == 0 || batch->at_once || item->action != APPLY_CHANGE || item->requirements->job.run_once ||
         registry_wanted_state(item->before) != UNIT_STATE_LAUNCHED)
         return false;
     outdated = count_outdated(batch, forecast, item, first, end);

@@ -4,6 +4,7 @@
 #include "fleetd/scheduler/scenarios/prospects.h"
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/moves/budget.h"
@@ -76,11 +77,14 @@ static void add_move(struct search *search, const struct plan_unit *unit, const 
     /* Changed units bring their files along. */
     const bool has_changes = search->scenario->units != NULL && search->scenario->units->count > 0;
     const char *file = has_changes ? NULL : scheduler_missing_file(search->scheduler, unit->name);
+    char *missing =
+        file != NULL
+            ? xasprintf("file %s is missing from the file store: apply the unit again to upload it", file)
+            : credentials_missing_for(search->scheduler->registry, unit->requirements);
     struct prospect *move;
 
-    if (file != NULL) {
-        add(search, unit, PROSPECT_UNPLACED, OBSTACLE_MISSING,
-            xasprintf("file %s is missing from the file store: apply the unit again to upload it", file));
+    if (missing != NULL) {
+        add(search, unit, PROSPECT_UNPLACED, OBSTACLE_MISSING, missing);
         return;
     }
     move = add(search, unit, PROSPECT_MOVES, OBSTACLE_NONE, xstrdup(change->reason));
