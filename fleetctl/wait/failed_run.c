@@ -3,6 +3,7 @@
 
 #include "fleetctl/wait/failed_run.h"
 
+#include <sys/param.h>
 #include <syslog.h>
 
 #include "base/alloc.h"
@@ -10,8 +11,9 @@
 
 #define SEARCHED_LINES 200
 #define ANSWER_MS      15000
-#define LATE_USEC      500000 /* journald may read a process's last lines after systemd's message about its end. \
-                               */
+#define LATE_USEC                                                                             \
+    500000 /* journald may read a process's last lines after systemd's message about its end. \
+            */
 
 /* 'condition' is a member of POST /journals. */
 static json_t *search(struct ctl *ctl, const char *unit, const char *machine_id, const char *condition,
@@ -49,7 +51,7 @@ json_t *failed_run_entries(struct ctl *ctl, const char *unit, const char *machin
     if (failure == NULL)
         return NULL;
     entries = search(ctl, unit, ctl_api_text(failure, "_MACHINE_ID"), "untilUsec",
-                     (json_int_t)(failed_usec + LATE_USEC));
+                     (json_int_t)MIN(failed_usec, INT64_MAX / 2) + LATE_USEC);
     JSON_FOREACH (entry, entries) {
         if (!streq(invocation_of(entry), invocation_of(failure)) &&
             (invocation_of(entry)[0] != '\0' || json_array_size(own) == 0))

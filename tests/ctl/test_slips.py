@@ -62,7 +62,8 @@ def test_slips_with_mounts(b: Bench) -> None:
 
 
 def test_slips_with_links(b: Bench) -> None:
-    given(b, {"a.service": "[Service]\nExecStart=%Y/bin/cli\n", "pkg/cli": "#!/bin/sh\n", "bin/x": "", "bin/cli": "-> ../pkg/cli"})
+    given(b, {"a.service": "[Service]\nExecStart=%Y/bin/cli\n", "pkg/cli": "#!/bin/sh\n", "bin/x": "",
+              "bin/cli": "-> ../pkg/cli"})
     os.chmod(f"{b.folder}/d/pkg/cli", 0o755)
     b.expect(["verify", "d"], 0, None, ["the program bin/cli is a link"])
     maze = {f"d{n}/{name}": f"-> ../d{n + 1}" if name != "file" else "" for n in range(29) for name in ("file", "a", "b")}

@@ -43,7 +43,8 @@ def test_a_revision_starts_with_its_own_bytes(cluster: Cluster) -> None:
 def test_a_restore_names_the_lost_files(cluster: Cluster) -> None:
     first, second = cluster.hosts
     write_app(first, "web@", 1, "Replicas=2\nAnnounce=http:2%i00\n")
-    first.write("/root/web/api.service", "[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nNeeds=web http\nUpdateWatchSec=1\n")
+    first.write("/root/web/api.service",
+                "[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nNeeds=web http\nUpdateWatchSec=1\n")
     assert "no stored unit" not in cluster.ctl(first, "apply", "/root/web").stderr
     cluster.ctl(first, "backup", "/root/fleet.backup")
     for host in cluster.hosts:

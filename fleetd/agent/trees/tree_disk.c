@@ -173,7 +173,7 @@ static int write_entry(const char *directory, const char *top, const struct mani
     if (!streq(top, NEW_NAME))
         log_warn("%s differs from its unit's revision: writing it again", path);
     unlink(part);
-    if (entry->is_large)
+    if (bytes == NULL) /* A large file. */
         r = link(large, part) < 0 ? -errno : 0;
     else
         r = write_small(part, entry, bytes);
