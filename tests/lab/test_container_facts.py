@@ -49,6 +49,28 @@ def test_a_name_has_one_owner(cluster: Cluster) -> None:
 
 
 @lab_test(long=True, deadline_s=180)
+def test_a_run_spares_a_container_of_its_name(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    for unit, command in (("long", "sleep 999"), ("short", "true")):
+        write(cluster, f"runs/{unit}", "ContainerName=task", f"Exec={command}", "StopTimeout=0", "[Service]", "Type=oneshot",
+              "TimeoutStopSec=5")
+        host.write(f"/root/runs/{unit}.timer", "[Timer]\nOnActiveSec=1h\n")
+    ctl(cluster, "apply", "/root/runs")
+    podman(host, "create", "--name=task", f"{registry_of(cluster).address}/plain:1")  # As a power cut leaves it.
+    host.systemctl("start", "--no-block", "long.service")
+    first = wait_until(lambda: podman(host, "ps", "-q", "--filter=name=task"), 30, "the first run")
+    assert host.run(["systemctl", "start", "short.service"], check=False).returncode != 0
+    variable = write(cluster, "variable", "ContainerName=${NAME}", "[Service]", "Environment=NAME=task")
+    assert "already in use" in ctl(cluster, "apply", variable, status=1)
+    ctl(cluster, "stop", "variable.service")
+    assert podman(host, "ps", "-q", "--filter=name=task") == first
+    host.systemctl("stop", "long.service")
+    host.systemctl("start", "short.service")
+    ctl(cluster, "start", "variable.service")
+    ctl(cluster, "destroy", "variable", "long.timer", "long", "short.timer", "short")
+
+
+@lab_test(long=True, deadline_s=180)
 def test_a_container_gets_its_own_port_and_a_secret_by_source(cluster: Cluster) -> None:
     [host] = cluster.hosts
     cluster.ctl(host, "set-credential", "db", input="sesame")
@@ -80,11 +102,13 @@ def test_each_run_has_its_network_and_archive(cluster: Cluster) -> None:
     [host] = cluster.hosts
     write_quadlet(host, "cron/app.network")
     Image("job").write_archive(host, "/root/cron/job.tar")
-    write(cluster, "cron/job", "Image=oci-archive:./job.tar", "Network=app.network", "Exec=true", "[Service]", "Type=oneshot")
+    write(cluster, "cron/job", "Image=oci-archive:./job.tar", "Network=app.network", "Exec=echo rows",
+          "[Service]", "Type=oneshot", "StandardOutput=append:/run/dump", "StandardError=journal")
     host.write("/root/cron/job.timer", "[Timer]\nOnActiveSec=1h\n")
     ctl(cluster, "apply", "/root/cron")
     assert "systemd-app" in podman(host, "system", "prune", "--all", "--force")
     host.systemctl("start", "job.service")
+    assert host.read("/run/dump") == "rows\n", host.read("/run/dump")
     assert podman(host, "network", "inspect", "-f", "{{.Options.isolate}}", "systemd-app") == "false"
     ctl(cluster, "destroy", "job.timer", "job.service")
 

@@ -18,6 +18,15 @@
  * command, conmon is no longer the main process. systemd refuses its own child as one, hence the shell. */
 #define DISOWN_COMMAND "-/bin/sh -c 'systemd-notify --pid=self; exit'"
 
+#define BY_ID "--cidfile=%t/%N.cid"
+
+void container_add_preliminary(struct unit_file *service, const char *command)
+{
+    _cleanup_(freep) char *line = xasprintf("-/bin/sh -c 'exec \"$$@\" >/dev/null' sh %s", command);
+
+    unit_file_add(service, "Service", "ExecStartPre", line);
+}
+
 /* ---- dynamic ports ---- */
 
 /* The announced port of the variable with this name; 0: it is another variable. */
@@ -123,6 +132,44 @@ static void align_stop_times(struct unit_file *service, char **command, const st
     }
 }
 
+/* ---- names ---- */
+
+/* Newer generators stop a container by its name, which may belong to another unit. */
+static void remove_by_id(struct unit_file *service, const char *stop, const char *removal)
+{
+    for (size_t i = 0; i < service->count; i++) {
+        struct unit_option *option = &service->options[i];
+        const bool may_fail = option->value[0] == '-';
+
+        if (str_has_prefix(option->name, "ExecStop") && streq(option->value + may_fail, stop)) {
+            free(option->value);
+            option->value = xasprintf("%s%s -f %s", may_fail ? "-" : "", removal, BY_ID);
+        }
+    }
+}
+
+/* The preparation (name.c) cannot compare a name with a variable, and does not precede a timer's run. Such a
+ * start removes only a container that has ended, so Podman refuses a name that is in use. */
+static void spare_namesake(struct unit_file *service, char **command, const char *stop, const char *name,
+                           const struct requirements *r)
+{
+    const char *flag = strstr(*command, " --replace "), *verb = strstr(stop, " rm ");
+    _cleanup_(freep) char *old = NULL, *removal = NULL, *leftover = NULL;
+
+    if (flag == NULL || verb == NULL || name == NULL || strpbrk(name, " \t\r\n\"'\\;") != NULL ||
+        (strpbrk(name, "%$") == NULL && (!r->job.ends || str_has_prefix(name, "systemd-"))))
+        return;
+    if (strstr(flag, " --cidfile") != NULL) /* PodmanArgs= would override BY_ID. */
+        return;
+    old = *command;
+    *command = xasprintf("%.*s%s%s", (int)(flag - old), old, strstr(old, BY_ID) != NULL ? "" : " " BY_ID,
+                         flag + strlen(" --replace"));
+    removal = xasprintf("%.*s rm -v -i", (int)(verb - stop), stop);
+    leftover = xasprintf("%s -- %s", removal, name);
+    remove_by_id(service, stop, removal);
+    container_add_preliminary(service, leftover);
+}
+
 /* The generator's commands follow those of the user, who may need $MAINPID. */
 void container_amend(struct unit_file *service, const struct unit_file *generated, const char *unit,
                      const struct unit_file *stored, const struct requirements *r)
@@ -149,6 +196,7 @@ void container_amend(struct unit_file *service, const struct unit_file *generate
                   ? with_inner_ports(start, &flags, &r->service)
                   : xstrdup(start);
     align_stop_times(service, &command, &flags, r);
+    spare_namesake(service, &command, stop, quadlet_flag_last(&flags, "name"), r);
     free(service->options[start_at - 1].value);
     service->options[start_at - 1].value = command;
 }

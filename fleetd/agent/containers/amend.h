@@ -4,6 +4,9 @@
 
 #include "units/requirements.h"
 
+/* Adds an ExecStartPre= that may fail. Its output is dropped, because StandardOutput= may be a job's data. */
+void container_add_preliminary(struct unit_file *service, const char *command);
+
 /* Appends the options of 'generated' to 'service', with the changes. */
 void container_amend(struct unit_file *service, const struct unit_file *generated, const char *unit,
                      const struct unit_file *stored, const struct requirements *r);

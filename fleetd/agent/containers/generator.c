@@ -127,10 +127,9 @@ static enum prepare_result run_generator(struct preparation *p, struct container
 static void run_before_start(struct unit_file *service, const struct unit_file *task)
 {
     const char *command = unit_file_last(task, "Service", "ExecStart");
-    _cleanup_(freep) char *optional = xasprintf("-%s", command);
 
     if (command[0] != '\0' && strchr(command, '$') == NULL)
-        unit_file_add(service, "Service", "ExecStartPre", optional);
+        container_add_preliminary(service, command);
 }
 
 /* A timer or Restart= starts the service without a preparation, perhaps after "podman system prune". */

@@ -220,6 +220,11 @@ static void the_command_gets_inner_ports_and_the_stop_time(void **state)
         {"", "i\nTimeoutStopSec=5", "run --name"},
         {"", "--stop-timeout 1 i\nTimeoutStopSec=60", "run --name"},
         {"", "--stop-timeout 120 i", "TimeoutStopSec=123\n"},
+        {"", "--replace i\nExecStop=podman rm -f n", "--replace i\nExecStop=podman rm -f n\n"},
+        {"", "--replace --name ${N} i\nExecStop=podman rm -f n", "sh podman rm -v -i -- ${N}\n"},
+        {"[Service]\nType=oneshot\n", "--replace i\nExecStop=podman rm -f n\nExecStopPost=-podman rm -f n",
+         "--name n --cidfile=%t/%N.cid i\nExecStop=podman rm -v -i -f --cidfile=%t/%N.cid\n"
+         "ExecStopPost=-podman rm -v -i -f --cidfile=%t/%N.cid\n"},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
