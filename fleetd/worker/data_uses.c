@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/name_map.h"
 #include "base/str.h"
@@ -56,7 +57,10 @@ void data_uses_record(const char *directory, const Fleet__ShareUnit *units, size
     NAME_MAP_FOREACH (uint64_t, generation, &uses)
         strbuf_addf(&text, "%" PRIu64 " %s\n", *generation, name_map_name(generation));
     name_map_done(&uses, NULL);
-    if (text.size > 0 && podman_file_write(path, FILE_NAME, text.text, text.size, &err) < 0)
+    if (text.size == 0)
+        return;
+    (void)file_make_directory(directory); /* The write would create it closed to the users of units. */
+    if (podman_file_write(path, FILE_NAME, text.text, text.size, &err) < 0)
         log_warn("Cannot record which data this host uses: %s", err.text);
 }
 

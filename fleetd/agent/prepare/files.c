@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/trees/trees.h"
 #include "units/files/manifest.h"
 #include "units/instances.h"
@@ -39,6 +40,28 @@ static struct files_state *request_all(struct preparation *p, const struct strli
     return state;
 }
 
+/* Whether the unit has these files without ReadOnlyPaths=, as after an upgrade. Adding the option would
+ * restart it outside of a rollout, even for a new Description=. */
+static bool runs_writable(const struct preparation *p, const char *hash)
+{
+    const struct local_unit *unit = agent_find(p->agent, p->name);
+    _cleanup_(freep) char *token = xasprintf(FILES_STEP ":%s", hash);
+
+    return unit != NULL && strlist_has(revision_tokens(unit->written), token) &&
+           !strlist_has(revision_tokens(unit->written), FILES_STEP ":" READ_ONLY_TOKEN);
+}
+
+/* A service with Delegate= runs containers, and "ip netns" keeps a namespace in a mount. */
+static bool may_mount(const struct unit_file *file)
+{
+    UNIT_OPTION_FOREACH (option, file, "Service", NULL)
+        if (streq(option->name, "Delegate") ||
+            (str_has_prefix(option->name, "Exec") &&
+             (strstr(option->value, "mount") != NULL || strstr(option->value, "netns") != NULL)))
+            return true;
+    return false;
+}
+
 /* Whether ReadOnlyPaths= is necessary and harmless. It hides the service's mounts from the host. */
 static bool needs_read_only(const struct preparation *p)
 {
@@ -49,11 +72,8 @@ static bool needs_read_only(const struct preparation *p)
     if (p->is_carried_out) /* Its unit file stays as it is. */
         return p->unit != NULL &&
                strlist_has(revision_tokens(p->unit->written), FILES_STEP ":" READ_ONLY_TOKEN);
-    UNIT_OPTION_FOREACH (option, p->file, "Service", NULL)
-        if (str_has_prefix(option->name, "Exec") && strstr(option->value, "mount") != NULL)
-            return false;
     return hash != NULL && trees_has_large(p->agent->trees, hash) && str_has_suffix(p->name, ".service") &&
-           p->requirements->quadlet == NULL &&
+           p->requirements->quadlet == NULL && !may_mount(p->file) && !runs_writable(p, hash) &&
            STR_INDEX(root, unit_file_last(p->file, "Service", "User")) >= 0 &&
            (private_mounts[0] == '\0' || xfleet_is_true(private_mounts));
 }
