@@ -31,7 +31,8 @@ static const struct feature_level levels[] = {
     [9] = {"2.9.0",
            "events, files (%Y/), credentials, ExecPrepare=, Sticky=, DynamicPort= and health checks"},
     [10] = {"2.10.0", "containers (Quadlet files) and rolling reboots"},
-    [11] = {"2.11.0", "private ports; credentials and image digests that are bound to the keys of machines"},
+    [11] = {"2.11.0", "private ports; credentials and image digests that are bound to the keys of machines; "
+                      "data by volume; instances of timers"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");
