@@ -53,15 +53,6 @@ static const struct registry_revision *find_restart(const struct registry_unit *
     return open != NULL && open->restart >= since ? open : NULL;
 }
 
-static void set_texts(json_t *json, const char *key, const struct strlist *texts)
-{
-    json_t *array = json_array();
-
-    for (size_t i = 0; i < texts->count; i++)
-        json_array_append_new(array, http_json_text(texts->items[i]));
-    http_json_set_array(json, key, array);
-}
-
 static json_t *user_json(const struct api_request *request, const struct registry_credential *credential,
                          const struct registry_unit *unit, bool is_new_value)
 {
@@ -75,7 +66,7 @@ static json_t *user_json(const struct api_request *request, const struct registr
         outdated = outdated || credential_is_outdated(request, credential, instance);
     http_json_set_text(json, "name", unit->name);
     credential_add_unreachable(request, credential, unit, is_new_value, &unreachable);
-    set_texts(json, "unreachable", &unreachable);
+    http_json_set_array(json, "unreachable", http_json_texts(&unreachable));
     if (restart != NULL)
         http_json_set_count(json, "revision", restart->number);
     else if (outdated)
@@ -140,7 +131,7 @@ static int answer_set(struct api_request *request, const struct credential_chang
             json_array_append_new(units, user_json(request, credential, unit, change->is_new_value));
     }
     http_json_set_array(json, "units", units);
-    set_texts(json, "moves", &change->moves);
+    http_json_set_array(json, "moves", http_json_texts(&change->moves));
     if (change->is_first)
         add_first_warnings(registry, warnings);
     add_scope_warnings(registry, change, credential, warnings);
