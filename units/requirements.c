@@ -197,6 +197,18 @@ static void read_stop_timeout(struct requirements *r, const struct unit_file *fi
     }
 }
 
+/* "db/logs" is part of the data "db". Not for instances: with "db/%i", each has its own. */
+static void add_parent_data(struct state_rules *state)
+{
+    for (size_t i = 0; i < state->used.count; i++) {
+        const char *name = state->used.items[i], *slash = name[0] != '/' ? strrchr(name, '/') : NULL;
+        _cleanup_(freep) char *parent = slash != NULL ? xstrndup(name, (size_t)(slash - name)) : NULL;
+
+        if (parent != NULL)
+            state_add_data(state, parent, false);
+    }
+}
+
 struct requirements *requirements_new(const struct unit_file *file, const char *name)
 {
     struct reader rd = {.r = NEW0(struct requirements), .name = name};
@@ -223,6 +235,8 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
     }
     if (rd.r->quadlet != NULL)
         quadlet_imply_rules(rd.r, file, name);
+    if (name != NULL && strchr(name, '@') == NULL)
+        add_parent_data(&rd.r->state);
     if (rd.r->job.run_once)
         placement_set_job(&rd.r->placement);
     rd.r->restrictions = TAKE_PTR(rd.restrictions.text);

@@ -95,8 +95,8 @@ static char *wait_text(const struct scheduler *scheduler, const struct host *hos
     case WAIT_MOVE: return xasprintf("about to leave %s, so the change is not applied there", name);
     case WAIT_RUN: return xstrdup("the run has ended; recording its result");
     case WAIT_DATA:
-        return xasprintf("its data on %s may have moved since the backup, so it waits until all machines "
-                         "have joined or are lost (fleetctl confirm-lost)",
+        return xasprintf("its data on %s may have moved before the restore or recovery, so it waits until "
+                         "all machines have joined or are lost (fleetctl confirm-lost)",
                          name);
     case WAIT_HOLDER:
         if (wait->holder == host)

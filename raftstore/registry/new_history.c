@@ -36,6 +36,11 @@ static void begin_cluster(struct registry *registry, const uint8_t *cluster_id,
         registry->level = FEATURE_LEVEL_SECURE;
     for (struct registry_machine *machine = registry->machines; machine != NULL; machine = machine->hh.next)
         await_machine(machine);
+}
+
+/* The lost changes may have moved a unit (fleetd/scheduler/homes/restore.h). */
+static void doubt_homes(struct registry *registry)
+{
     for (const struct registry_home *home = registry_first_home(registry);
          home != NULL && registry->level >= FEATURE_LEVEL_DATA; home = registry_next_home(registry, home)) {
         struct registry_home *restored = (struct registry_home *)home;
@@ -88,6 +93,7 @@ void registry_renew(struct registry *registry, const struct registry_renewal *re
     if (registry_is_secure(registry))
         lapse_awaited(registry);
     renew_tokens(registry);
+    doubt_homes(registry);
     registry->wall_ms = renewal->wall_ms;
     if (renewal->cluster_id != NULL)
         registry_note(registry, EVENT_CLUSTER_RESTORED, "", renewal->machine_id, "from a backup");

@@ -85,7 +85,7 @@ def test_a_restore_after_a_move(cluster: Cluster) -> None:
     wait_said(cluster, old, "waits until all machines have joined", "status", "db")
     new.write("/root/token", cluster.ctl(old, "join-token").stdout, 0o600)
     cluster.ctl(new, "join", old.ip, "--token-file", "/root/token")
-    wait_said(cluster, old, f"its home, {old.name}, is from a backup, and {new.name} has used the data since", "status")
+    wait_said(cluster, old, f"{old.name}, is from a backup or recovery, and {new.name} has used the data since", "status")
     cluster.ctl(old, "move", "db", new.name, "--copied")
     wait_until(lambda: len(starts(new, "db")) == 3, 20, "a start with the newest data")
     assert starts(old, "db") == [old.name]

@@ -7,8 +7,9 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/name_map.h"
 #include "fleetd/http/json.h"
-#include "raftstore/registry/homes/homes.h"
+#include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/replicas.h"
 #include "units/name.h"
 
@@ -53,9 +54,33 @@ static void compare_state(struct item *item, const char *name, const struct strl
                   streq(name, item->name) ? "it" : name, to, from));
 }
 
+/* 'writers' maps new data to the first item that writes it. */
+static void find_second_writer(const struct batch *batch, struct item *item, struct name_map *writers)
+{
+    const struct requirements *r = item->requirements;
+
+    if (!registry_is_sticky(batch->registry, r) || r->has_machine_id ||
+        r->machine_of.count + r->conflicts.count > 0 || strchr(item->name, '@') != NULL)
+        return;
+    for (size_t i = 0; i < r->state.written.count; i++) {
+        const char *name = r->state.written.items[i], **first = NAME_MAP_ENSURE(writers, name, const char *);
+        _cleanup_(freep) char *what = state_describe_data(name);
+
+        if (*first == NULL)
+            *first = item->name;
+        else if (registry_data_owners(batch->registry, name)->count == 0)
+            strlist_take(&item->warnings,
+                         xasprintf("%s also writes to %s, and may get the same machine: choose "
+                                   "another name, or confirm that with MachineOf=%s",
+                                   *first, what, *first));
+    }
+}
+
 /* The first replica stands for all. A home has the names with which its unit has last started. */
 void batch_find_renamed_state(struct batch *batch)
 {
+    struct name_map writers = {0};
+
     for (size_t n = 0; n < batch->count; n++) {
         struct item *item = &batch->items[n];
         const struct registry_unit *unit;
@@ -64,6 +89,7 @@ void batch_find_renamed_state(struct batch *batch)
         if (!has_new_text(item))
             continue;
         batch_find_foreign_data(batch, item);
+        find_second_writer(batch, item, &writers);
         unit = item->before != NULL ? registry_rollout_instance(batch->registry, item->before, 0) : NULL;
         home = registry_recorded_home(batch->registry, unit != NULL ? unit->name : item->name);
         if (home != NULL && home->directories.count > 0)
@@ -71,6 +97,7 @@ void batch_find_renamed_state(struct batch *batch)
         else if (unit != NULL)
             compare_state(item, unit->name, &unit->requirements->state.directories);
     }
+    name_map_done(&writers, NULL);
 }
 
 /* ---- containers ---- */

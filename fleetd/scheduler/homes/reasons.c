@@ -49,8 +49,8 @@ char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct r
     _cleanup_(freep) char *which = describe(scheduler, unit, home);
 
     if (home->rival_id[0] != '\0')
-        return xasprintf("%s is from a backup, and %s has used the data since; choose the machine with the "
-                         "current data: fleetctl move %s MACHINE --copied",
+        return xasprintf("%s is from a backup or recovery, and %s has used the data since; choose the "
+                         "machine with the current data: fleetctl move %s MACHINE --copied",
                          which, scheduler_hostname(scheduler, home->rival_id), home->unit);
     if (machine_is_down_as_planned(registry_machine(scheduler->registry, home->machine_id)))
         return xasprintf("%s is rebooting, and the unit waits for it", which);

@@ -6,6 +6,8 @@
 #include "base/alloc.h"
 #include "raftstore/registry/homes/data.h"
 
+#define WRITER_CHAIN_MAX 16u
+
 /* Whether the unit serves or has a run on its machine, and that is news to the registry. */
 static bool uses_home(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
@@ -92,6 +94,80 @@ const struct registry_home *scheduler_binding(const struct scheduler *scheduler,
         (host->state != MACHINE_READY || reported_stage(scheduler, unit, home) == HOME_USED))
         return home;
     return registry_binding(scheduler->registry, unit);
+}
+
+/* ---- new data ---- */
+
+/* NULL unless the change gives a machine to a unit that has none. */
+static const struct registry_unit *arriving_unit(const struct registry *registry,
+                                                 const struct plan_change *change)
+{
+    const struct registry_unit *unit = registry_unit(registry, change->unit);
+
+    return change->to != NULL && unit->target[0] == '\0' && !registry_in_handover(unit) ? unit : NULL;
+}
+
+/* NULL: there is none. A unit cannot wait if other changes of the plan depend on its own. */
+static const struct registry_unit *awaited_writer(const struct plan *plan, const struct name_map *writers,
+                                                  const struct registry_unit *unit)
+{
+    const struct requirements *r = unit->requirements;
+
+    if (r->machine_of.count + r->replaces.count > 0 || plan_follower(plan, unit->name, 0) != NULL)
+        return NULL;
+    for (size_t i = 0; i < r->state.used.count; i++) {
+        const struct registry_unit **writer = name_map_get(writers, r->state.used.items[i]);
+
+        if (writer != NULL && strncmp((*writer)->name, unit->name, strcspn(unit->name, "@") + 1) != 0)
+            return *writer;
+    }
+    return NULL;
+}
+
+/* Of units that wait for each other, the first by name goes ahead. */
+static bool is_early(const struct plan *plan, const struct name_map *writers,
+                     const struct registry_unit *unit)
+{
+    const struct registry_unit *writer = unit;
+    bool is_first = true;
+
+    for (size_t i = 0; i < WRITER_CHAIN_MAX; i++) {
+        writer = awaited_writer(plan, writers, writer);
+        if (writer == NULL)
+            return i > 0;
+        is_first = is_first && strcmp(unit->name, writer->name) <= 0;
+    }
+    return !is_first;
+}
+
+void scheduler_find_early_users(const struct scheduler *scheduler, const struct plan *plan,
+                                struct name_set *ret)
+{
+    const struct registry *registry = scheduler->registry;
+    struct name_map writers = {0};
+
+    if (registry_level(registry) < FEATURE_LEVEL_DATA)
+        return;
+    for (size_t i = plan->change_count; i-- > 0;) {
+        const struct registry_unit *unit = arriving_unit(registry, &plan->changes[i]);
+
+        if (unit == NULL || unit->desired != UNIT_STATE_LAUNCHED ||
+            !registry_is_sticky(registry, unit->requirements))
+            continue;
+        for (size_t j = 0; j < unit->requirements->state.written.count; j++) {
+            const char *name = unit->requirements->state.written.items[j];
+
+            if (registry_data_owners(registry, name)->count == 0)
+                *NAME_MAP_ENSURE(&writers, name, const struct registry_unit *) = unit;
+        }
+    }
+    for (size_t i = 0; i < plan->change_count && name_map_count(&writers) > 0; i++) {
+        const struct registry_unit *unit = arriving_unit(registry, &plan->changes[i]);
+
+        if (unit != NULL && is_early(plan, &writers, unit))
+            name_set_add(ret, unit->name);
+    }
+    name_map_done(&writers, NULL);
 }
 
 /* ---- renames ---- */

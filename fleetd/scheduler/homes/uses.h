@@ -20,3 +20,8 @@ const struct registry_home *scheduler_binding(const struct scheduler *scheduler,
 /* A unit that has data in common with 'unit', and that the host is yet to stop; NULL: there is none. */
 const char *scheduler_leaving_writer(const struct scheduler *scheduler, const struct host *host,
                                      const struct registry_unit *unit);
+
+/* Adds the units that the plan places together with the first writer of their data. They are left for the
+ * next decision, which knows the writer's home. At least one change of the plan remains. */
+void scheduler_find_early_users(const struct scheduler *scheduler, const struct plan *plan,
+                                struct name_set *ret);

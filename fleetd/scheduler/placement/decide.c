@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/tries.h"
@@ -162,16 +163,20 @@ static bool add_planned_moves(struct scheduler *scheduler, struct schedule *sche
 static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
 {
     const struct plan *plan = scheduler_plan(scheduler);
+    _cleanup_(name_set_done) struct name_set early = {0};
 
+    scheduler_find_early_users(scheduler, plan, &early);
     for (size_t i = 0; i < plan->change_count; i++) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, plan->changes[i].unit);
 
+        if (name_set_has(&early, unit->name))
+            continue;
         if (!add_move(scheduler, schedule, unit, plan->changes[i].to, plan->changes[i].reason,
                       continues_handover(scheduler, unit)))
             return false;
     }
     scheduler->budget.spent = false;
-    if (plan->incomplete)
+    if (plan->incomplete || name_set_count(&early) > 0)
         return false;
     if (plan->change_count > 0)
         return true;

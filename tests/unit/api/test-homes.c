@@ -229,6 +229,11 @@ static void test_warnings(void **state)
     assert_has(world, "instances on one machine share its StateDirectory=");
     ask(world, "POST", V1 "/units", BATCH("b@.service", WITH_STATE("b-%i", AND("Replicas", "2"))));
     assert_lacks(world, "warnings");
+    ask(world, "POST", V1 "/units",
+        BATCH("x.service",
+              WITH_STATE("x", "") "},{\"name\":\"y.service\",\"desiredState\":\"launched\"," WITH_STATE("x",
+                                                                                                        "")));
+    assert_has(world, "x.service also writes to /var/lib/x");
     set_setting(world, "sticky_state", "no");
     ask(world, "POST", V1 "/units", BATCH("c.service", WITH_STATE("c", "")));
     assert_has(world, "its StateDirectory= stays behind");

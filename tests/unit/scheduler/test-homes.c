@@ -434,12 +434,63 @@ static void test_a_restore_starts_no_unit_on_old_data(void **state)
         assert_int_equal(is_assigned(&w, "a", DB), !has_moved);
         assert_nowhere_else(&w);
         if (has_moved) {
-            assert_reason(&w, DB, "its home, host-a, is from a backup, and host-b has used the data since");
+            assert_reason(
+                &w, DB, "its home, host-a, is from a backup or recovery, and host-b has used the data since");
             user_moves(&w, DB, "b");
             assert_true(is_assigned(&w, "b", DB));
         }
         world_done(&w);
     }
+}
+
+static void test_a_recovery_starts_no_unit_on_old_data(void **state)
+{
+    struct world w;
+
+    for (unsigned has_moved = 0; has_moved < 2; has_moved++) {
+        uint64_t last;
+
+        begin(&w, STICKY);
+        last = registry_version(w.registry);
+        loses_power(&w, "a");
+        registry_renew(w.registry, &(struct registry_renewal){.history = {1, {5}}, .machine_id = "none"});
+        leads(&w);
+        opens_session(&w, "a");
+        joins_with_use(&w, "c", 0);
+        joins_with_use(&w, "b", last + has_moved);
+        assert_int_equal(is_assigned(&w, "a", DB), !has_moved);
+        world_done(&w);
+    }
+}
+
+static void test_units_of_one_request_meet_at_new_data(void **state)
+{
+    static const char *const pairs[][2] = {
+        {STICKY, STICKY},
+        {ROWS("db", "Volume=rows:/data:ro\n"), ROWS("pg", "Volume=rows:/data\n")},
+        {ROWS("db", "Volume=x:/x\nVolume=y:/y:ro\n"), ROWS("pg", "Volume=x:/x:ro\nVolume=y:/y\n")},
+    };
+    struct world w;
+
+    for (size_t i = 0; i < ARRAY_SIZE(pairs); i++) {
+        with_podman(&w);
+        raise_level(&w);
+        user_applies_both(&w, DB, pairs[i][0], PG, pairs[i][1]);
+        assert_true(is_assigned(&w, placed_on(&w, DB), PG));
+        world_done(&w);
+    }
+}
+
+static void test_a_subdirectory_is_part_of_the_data(void **state)
+{
+    struct world w;
+
+    begin(&w, STICKY);
+    user_submits(&w, PG, PLAIN "StateDirectory=db/logs/old\n", LAUNCHED);
+    assert_string_equal(placed_on(&w, PG), "a");
+    user_submits(&w, "r@1.service", PLAIN "StateDirectory=db/%i\n", LAUNCHED);
+    assert_string_equal(placed_on(&w, "r@1.service"), "b");
+    world_done(&w);
 }
 
 int main(void)
@@ -463,6 +514,9 @@ int main(void)
         cmocka_unit_test(test_units_that_are_kept_apart_have_their_own_data),
         cmocka_unit_test(test_a_home_binds_only_if_the_unit_may_have_started),
         cmocka_unit_test(test_a_restore_starts_no_unit_on_old_data),
+        cmocka_unit_test(test_a_recovery_starts_no_unit_on_old_data),
+        cmocka_unit_test(test_units_of_one_request_meet_at_new_data),
+        cmocka_unit_test(test_a_subdirectory_is_part_of_the_data),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
