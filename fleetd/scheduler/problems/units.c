@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/credentials.h"
+#include "fleetd/scheduler/homes/reasons.h"
 #include "fleetd/scheduler/images/disputes.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/moves/drain.h"
@@ -539,6 +540,8 @@ static void find_in_wanted(const struct scheduler *scheduler, const struct regis
 
     if (host != NULL && host->state != MACHINE_READY && host->state != MACHINE_LOST) {
         add_silent(host, out);
+        if (scheduler_home_is_gone(scheduler, unit))
+            findings_add_unknown(out, PROBLEM_UNIT_UNPLACED, "");
         return;
     }
     status = examine(scheduler, unit->name, out);
