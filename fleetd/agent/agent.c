@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/agent/containers/step.h"
+#include "fleetd/agent/credentials/grant.h"
 #include "fleetd/agent/files/on_disk.h"
 #include "fleetd/agent/health/serving.h"
 #include "fleetd/agent/jobs/clock_watch.h"
@@ -389,6 +390,16 @@ static void on_file(const char *name, const char *text, size_t size, void *data)
         agent_unit_adopt(data, name, text, size);
 }
 
+/* A new value of a credential changes the unit's file, but not its revision. So the record does not tell
+ * whether systemd has read the file. */
+static bool has_values(const struct local_unit *unit)
+{
+    _cleanup_(strlist_done) struct strlist granted = {0};
+
+    written_unit_select(revision_tokens(unit->written), GRANT_STEP ":", &granted);
+    return granted.count > 0;
+}
+
 /* Continues what an earlier fleetd had begun: files that were written, but that systemd has not loaded. */
 static void adopt_files(struct agent *agent)
 {
@@ -402,7 +413,9 @@ static void adopt_files(struct agent *agent)
         agent_files_links(agent->links, agent->directory, on_leftover, agent);
     HASH_ITER (hh, agent->units, unit, tmp) {
         unit->link.exists = !unit->file.is_missing && revision_has_hash(unit->written, unit->record.hash);
-        unit->link.stale = unit->link.exists && !unit->record.halfway ? AGENT_STALE_NO : AGENT_STALE_UNKNOWN;
+        unit->link.stale = unit->link.exists && !unit->record.halfway && !has_values(unit)
+                               ? AGENT_STALE_NO
+                               : AGENT_STALE_UNKNOWN;
         if (agent_dropin_notes(&unit->dropin)) /* systemd may still have the command of an older form. */
             unit->link.stale = AGENT_STALE_UNKNOWN;
         unit->link.untried = !unit->link.exists;
