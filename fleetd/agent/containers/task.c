@@ -59,10 +59,15 @@ static void begin(struct podman_task *task)
 {
     struct agent *agent = task->agent;
     const struct strlist no_tokens = {0};
+    struct helper *left = helper_find_leftover(agent, task->name);
+    _cleanup_(freep) char *output = left != NULL ? podman_file_read(task->directory, OUTPUT_FILE) : NULL;
     struct err err = {0};
     int r;
 
-    if (helper_find_leftover(agent, task->name) == NULL)
+    /* The previous fleetd has removed the output, and has ended before it could stop the helper. */
+    if (left != NULL && output == NULL)
+        helper_stop(agent, left);
+    if (output == NULL)
         podman_file_remove(agent->podman.directory, task->name);
     r = podman_directory_make(task->directory, &err);
     if (r >= 0 && task->registry_auth.len > 0)

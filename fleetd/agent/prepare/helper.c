@@ -261,9 +261,9 @@ void helpers_find_leftovers(struct agent *agent)
         helper_files_scan(agent->links, on_found, agent);
 }
 
-const struct helper *helper_find_leftover(const struct agent *agent, const char *name)
+struct helper *helper_find_leftover(const struct agent *agent, const char *name)
 {
-    const struct helper *helper = find(agent, name);
+    struct helper *helper = find(agent, name);
 
     return helper != NULL && helper->state == HELPER_LEFTOVER ? helper : NULL;
 }

@@ -70,7 +70,7 @@ void helpers_note_state(struct agent *agent, const char *name, const char *activ
 void helpers_connection_lost(struct agent *agent);
 
 void helpers_find_leftovers(struct agent *agent);
-const struct helper *helper_find_leftover(const struct agent *agent, const char *name);
+struct helper *helper_find_leftover(const struct agent *agent, const char *name);
 bool helpers_have_leftovers(const struct agent *agent);
 void helpers_stop_leftovers(struct agent *agent);
 
