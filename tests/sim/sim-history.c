@@ -176,6 +176,13 @@ const struct requirements *sim_rules(const char *hash, const char *unit)
     return rules->requirements;
 }
 
+static const char *announced_port(const struct content *content)
+{
+    const char *value = unit_file_last(content->file, "X-Fleet", "Announce");
+
+    return value + strcspn(value, "0123456789");
+}
+
 /* Some options of [X-Fleet] change the unit's processes. */
 static bool is_written_alike(const struct content *a, const struct content *b)
 {
@@ -183,6 +190,9 @@ static bool is_written_alike(const struct content *a, const struct content *b)
                                                       *y = requirements_new(b->file, NULL);
     _cleanup_(freep) char *x_check = health_arguments(&x->health), *y_check = health_arguments(&y->health);
 
+    /* A container publishes its announced port. */
+    if (x->quadlet != NULL && !streq(announced_port(a), announced_port(b)))
+        return false;
     return streq(x_check, y_check) && !service_variables_differ(&x->service, &y->service);
 }
 

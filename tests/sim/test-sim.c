@@ -296,6 +296,19 @@ static void test_the_swarm_draws_everything(void **state)
 
 static void test_swarm(void **state)
 {
+    static const uint64_t found[] = {
+        252,  /* A new leader closes the problem of a credential that a restore has lost. */
+        658,  /* A rollback ends the restart for a new value. */
+        896,  /* An old copy with an old value is not listed as outdated. */
+        927,  /* A new leader closes the problem of a disputed home whose fleetd is stopped. */
+        1022, /* The launched service of a timer never gets a new value. */
+        1158, /* A new fleetd joins a task of Podman whose output is gone. */
+        2226, /* A new fleetd restarts a unit before systemd has read the file with its new value. */
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(found); i++)
+        if (!sim_swarm_run(found[i], NULL))
+            fail_msg("swarm seed %llu: %s", (unsigned long long)found[i], sim.fault);
     run_seeds(&swarm_mode, effort_part(SWARM_SEEDS));
 }
 

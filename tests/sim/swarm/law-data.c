@@ -62,6 +62,11 @@ void swarm_data_create(struct sim_host *host, const char *unit)
     }
 }
 
+bool swarm_fails_in_podman(const struct sim_host *host, const struct sim_unit *unit)
+{
+    return swarm_app_of(unit->name)->is_container && sim_text_fails_on(host, sim_process_text(unit));
+}
+
 /* ---- what users allow ---- */
 
 /* Whether the user has said that the unit may run without its data (docs/guide/local-state.md). */
@@ -170,7 +175,7 @@ void swarm_data_began(const struct sim_host *host, const struct sim_unit *unit)
             sim_fail("law 36: %s starts on %s, but %s has written its newest data on %s", unit->name,
                      host->name, datum->writer, datum->host->name);
         give_up(unit->name, UINT64_MAX); /* Two machines have data of this name now. */
-    } else if (writes(unit->name)) {
+    } else if (writes(unit->name) && !swarm_fails_in_podman(host, unit)) {
         datum->since_version = datum->host == NULL ? sim_truth_version() : datum->since_version;
         datum->host = host;
         datum->writer = sim_history_of(unit->name)->unit;

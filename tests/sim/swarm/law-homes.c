@@ -57,7 +57,8 @@ void swarm_homes_began(const struct sim_host *host, const struct sim_unit *unit)
     const uint64_t freed = swarm_app_of(unit->name)->freed_version;
     struct start *last = homes.starts;
 
-    if (unit->running_hash[0] == '\0' || swarm_rules_of(unit)->state.sticky != STICKY_YES)
+    if (unit->running_hash[0] == '\0' || swarm_rules_of(unit)->state.sticky != STICKY_YES ||
+        swarm_fails_in_podman(host, unit))
         return;
     while (last < homes.starts + homes.count && !streq(last->unit, unit->name))
         last++;

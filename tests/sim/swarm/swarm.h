@@ -254,6 +254,9 @@ void swarm_data_committed(void);
 void swarm_data_restored(void);
 /* Whether the backup that was just restored has a home of the unit, and waits for that host. */
 bool swarm_backup_knows(const char *unit, const struct sim_host *host);
+/* A container that fails has no exit status here. It stands for one that has never run, and writes nothing.
+ */
+bool swarm_fails_in_podman(const struct sim_host *host, const struct sim_unit *unit);
 void swarm_data_began(const struct sim_host *host, const struct sim_unit *unit);
 char *swarm_data_name(const struct app *app); /* As in its unit file. The caller owns it. */
 /* Gives the host the unit's volume or directory, if the unit has one. */
