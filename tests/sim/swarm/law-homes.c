@@ -34,6 +34,17 @@ void swarm_homes_restored(void)
     homes.event_number = registry_last_event_number(sim_truth());
 }
 
+/* "move" also stops the units that the moved one needs on its machine. */
+static void take_peers(const char *name, unsigned depth)
+{
+    const struct registry_unit *unit = depth < APPS_MAX ? registry_unit(sim_truth(), name) : NULL;
+
+    for (size_t i = 0; unit != NULL && i < unit->requirements->machine_of.count; i++) {
+        swarm_app_of(unit->requirements->machine_of.items[i])->taken_version = sim_truth_version();
+        take_peers(unit->requirements->machine_of.items[i], depth + 1);
+    }
+}
+
 void swarm_homes_committed(void)
 {
     const struct registry *truth = sim_truth();
@@ -46,9 +57,12 @@ void swarm_homes_committed(void)
         if (units[i]->requirements->state.sticky != STICKY_YES || registry_in_handover(units[i]))
             swarm_app_of(units[i]->name)->freed_version = registry_version(truth);
     event_reader_init(&reader, truth, homes.event_number);
-    while ((event = event_reader_next(&reader)) != NULL)
+    while ((event = event_reader_next(&reader)) != NULL) {
+        if (event->kind == EVENT_MOVED)
+            take_peers(event->unit, 0);
         if (event->kind == EVENT_MOVED || event->kind == EVENT_CLEANED)
             swarm_app_of(event->unit)->freed_version = registry_version(truth);
+    }
     homes.event_number = registry_last_event_number(truth);
 }
 
