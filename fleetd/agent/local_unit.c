@@ -153,11 +153,23 @@ bool agent_unit_runs_alike(const struct local_unit *unit)
 }
 
 /* Without a record nothing is known but that the unit is running: it is adopted, not restarted. */
-bool agent_unit_needs_restart(const struct local_unit *unit)
+static bool is_restart_requested(const struct local_unit *unit)
 {
     bool remembered = unit->record.generation != 0 || unit->record.asked != 0;
 
-    return unit->record.restart || (remembered && unit->record.asked < unit->restart);
+    return remembered && unit->record.asked < unit->restart;
+}
+
+bool agent_unit_needs_restart(const struct local_unit *unit)
+{
+    return unit->record.restart || is_restart_requested(unit);
+}
+
+/* New content restarts no target, but a user's request does. A slice may hold the host's own units. */
+static bool start_suffices(const struct local_unit *unit)
+{
+    return str_has_suffix(unit->name, ".target") ? !is_restart_requested(unit)
+                                                 : !unit_name_restarts(unit->name);
 }
 
 /* fleetd was stopped after it had removed the cluster's unit, and before it had started the host's own.
@@ -204,7 +216,7 @@ struct agent_facts agent_facts(const struct local_unit *unit)
                                        unit->state.load != LOAD_STATE_NONE || unit->written == NULL),
         .linked = unit->link.exists,
         .restart = agent_unit_needs_restart(unit) && !unit->has_succeeded,
-        .start_suffices = !unit_name_restarts(unit->name),
+        .start_suffices = start_suffices(unit),
         .unstoppable = unit->job.unstoppable || !unit_name_stops(unit->name) || is_host_unit_again(unit),
         .asked = unit->has_succeeded || (!unit->lease.has_ended && !unit->record.halfway &&
                                          unit->record.launched && unit->record.asked == unit->generation),
