@@ -51,6 +51,13 @@ static bool is_skipped(const struct registry_unit *instance, const struct schedu
     return status->skipped.count > 0 && !instance->requirements->global && !instance->requirements->job.ends;
 }
 
+/* Whether a service that is to run on is inactive without a failure. */
+static bool has_ended(const struct registry_unit *instance, const struct scheduler_status *status)
+{
+    return status->outcome == OUTCOME_FINISHED && status->skipped.count == 0 &&
+           str_has_suffix(instance->name, ".service") && !instance->requirements->job.ends;
+}
+
 bool apply_is_healthy(const struct registry *registry, const struct scheduler *scheduler,
                       const struct registry_unit *unit)
 {
@@ -99,6 +106,8 @@ char *apply_failure(const struct registry *registry, const struct scheduler *sch
             *waiting = xasprintf("%s has not settled: %s", instance->name, status->reason);
         if (is_skipped(instance, status))
             return xasprintf("%s does not run: %s", instance->name, status->reason);
+        if (has_ended(instance, status))
+            return xasprintf("%s does not run: it has exited or was stopped on its host", instance->name);
     }
     return NULL;
 }
