@@ -19,6 +19,24 @@ static const struct plan_unit *find_unit(const struct scheduler *scheduler, cons
     return kept_plan_unit(scheduler->planning.kept, name);
 }
 
+/* Whether a chain of MachineOf= leads from the unit to one that is missing or inactive. */
+static bool lacks_peer(const struct scheduler *scheduler, const struct decision *changed, const char *name)
+{
+    _cleanup_(strlist_done) struct strlist chain = {0};
+
+    strlist_add(&chain, name);
+    for (size_t i = 0; i < chain.count; i++) {
+        const struct plan_unit *unit = find_unit(scheduler, changed, chain.items[i]);
+
+        if (unit == NULL || unit->desired == UNIT_STATE_INACTIVE)
+            return true;
+        for (size_t j = 0; j < unit->requirements->machine_of.count; j++)
+            if (!strlist_has(&chain, unit->requirements->machine_of.items[j]))
+                strlist_add(&chain, unit->requirements->machine_of.items[j]);
+    }
+    return false;
+}
+
 /* Whether the change stops a unit for lack of a machine. The plan cannot tell for another scheduler, or if a
  * peer (MachineOf=) is yet to come. */
 static bool is_loss(const struct scheduler *scheduler, const struct decision *changed,
@@ -30,13 +48,7 @@ static bool is_loss(const struct scheduler *scheduler, const struct decision *ch
     if (change->to != NULL || unit->desired != UNIT_STATE_LAUNCHED || r->global ||
         r->placement.scheduler != NULL)
         return false;
-    for (size_t i = 0; i < r->machine_of.count; i++) {
-        const struct plan_unit *peer = find_unit(scheduler, changed, r->machine_of.items[i]);
-
-        if (peer == NULL || peer->desired == UNIT_STATE_INACTIVE)
-            return false;
-    }
-    return true;
+    return !lacks_peer(scheduler, changed, unit->name);
 }
 
 static bool ends_binding(const struct registry *registry, const struct scheduler_trial *change)
