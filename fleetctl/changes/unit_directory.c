@@ -117,7 +117,8 @@ char *unit_directory_why_unused(const char *path)
         return NULL;
     if (quadlet_kind_of(path) != QUADLET_NONE)
         return xstrdup(quadlet_refusal(quadlet_kind_of(path))
-                           ?: "none of the containers and pods that are applied names it");
+                           ?: "none of the containers and pods that are applied names it: write this file's "
+                              "name in their Network= or Volume=");
     if (type != NULL)
         return xasprintf("its name does not end in a unit type: did you mean %s?", type);
     if (str_has_suffix(path, ".conf"))

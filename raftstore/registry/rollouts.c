@@ -52,8 +52,9 @@ static int check_state(struct registry *registry, const struct registry_unit *un
         if (change->back_to > 0)
             return registry_refuse(registry, -EINVAL, "unit %s has no revision %u with a different unit file",
                                    unit->name, change->back_to);
-        return registry_refuse(registry, -EINVAL, "unit %s has no earlier revision that was healthy",
-                               unit->name);
+        return registry_refuse(
+            registry, -EINVAL,
+            "unit %s has no earlier revision that was healthy and has a different unit file", unit->name);
     default: return registry_refuse(registry, -EINVAL, "%s", "unknown rollout step");
     }
 }
