@@ -160,3 +160,16 @@ def test_apply_warns_of_a_network_that_stays_as_it_was(cluster: Cluster) -> None
     write_quadlet(cluster.hosts[0], "net/back.network", "Subnet=10.123.0.0/24")
     assert "another version of back.network" in ctl(cluster, "apply", "/root/net")
     ctl(cluster, "destroy", "user.service")
+
+
+@lab_test(long=True, deadline_s=180)
+def test_apply_warns_of_a_volume_with_other_options(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    write(cluster, "vol/mounter", "Volume=bare.volume:/a", "Volume=same.volume:/b")
+    podman(host, "volume", "create", "systemd-bare")
+    podman(host, "volume", "create", "--opt=device=/root/vol", "--opt=type=none", "--opt=o=bind", "systemd-same")
+    for name in ("bare", "same"):
+        write_quadlet(host, f"vol/{name}.volume", "Device=/root/vol", "Type=none", "Options=bind")
+    for said in (ctl(cluster, "apply", "/root/vol"), ctl(cluster, "status", "mounter.service")):
+        assert "version of bare.volume" in said and "version of same.volume" not in said, said
+    ctl(cluster, "destroy", "mounter.service")

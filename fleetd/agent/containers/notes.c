@@ -32,9 +32,10 @@ char *container_warning(const struct revision *written)
     for (size_t i = 0; i < files.count; i++) {
         const char *kind = str_has_suffix(files.items[i], ".network") ? "network" : "volume";
 
-        strlist_take(&parts, xasprintf("the host's %s was made from another version of %s, and Podman cannot "
-                                       "change it: use a new name, or remove it with podman %s rm",
-                                       kind, files.items[i], kind));
+        strlist_take(&parts,
+                     xasprintf("the host's %s was made by other means or from another version of %s, "
+                               "and Podman cannot change it: use a new name, or remove it with podman %s rm",
+                               kind, files.items[i], kind));
     }
     return strlist_join(&parts, "; ");
 }

@@ -42,6 +42,35 @@ enum prepare_result container_check_volumes(struct preparation *p, struct contai
     return PREPARE_DONE;
 }
 
+#define OPTIONS_FORMAT                                                 \
+    "options Driver={{.Driver}} Device={{index .Options \"device\"}} " \
+    "Type={{index .Options \"type\"}} Options={{index .Options \"o\"}} ."
+
+/* For a volume that fleet has not made from a file. A value with a specifier only has to be set. */
+static bool lacks_options(const struct input_file *file, const char *output)
+{
+    static const char *const names[] = {"Device", "Driver", "Options", "Type"};
+    _cleanup_(unit_file_freep) struct unit_file *wanted = NULL;
+    _cleanup_(strlist_done) struct strlist lines = {0};
+    struct err err = {0};
+
+    podman_output_values(output, "options", &lines);
+    if (lines.count == 0 || unit_file_parse(file->text, strlen(file->text), &wanted, &err) < 0)
+        return false;
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        _cleanup_(freep) char *value = quadlet_last(wanted, "Volume", names[i]),
+                              *set = xasprintf("%s=%s ", names[i], value),
+                              *unset = xasprintf("%s= ", names[i]);
+        /* User= and Group= become further mount options. */
+        const char *expected = streq(names[i], "Options") ? value : set;
+
+        if (value[0] != '\0' && (strstr(lines.items[0], unset) != NULL ||
+                                 (strchr(value, '%') == NULL && strstr(lines.items[0], expected) == NULL)))
+            return true;
+    }
+    return false;
+}
+
 static enum prepare_result make_resource(struct preparation *p, struct container_state *state,
                                          const struct input_file *file)
 {
@@ -60,11 +89,14 @@ static enum prepare_result make_resource(struct preparation *p, struct container
     podman_add_command(service, &state->options, verb,
                        "checksum {{index .Labels \"" INPUT_CHECKSUM_LABEL "\"}}",
                        PODMAN_ARGUMENTS("--", file->resource));
+    if (file->kind == QUADLET_VOLUME)
+        podman_add_command(service, &state->options, verb, OPTIONS_FORMAT,
+                           PODMAN_ARGUMENTS("--", file->resource));
     result = container_run(p, state, service, doing, what);
     if (result != PREPARE_DONE)
         return result;
     podman_output_values(state->output, "checksum", &checksums);
-    if (checksums.count > 0 && !strlist_has(&checksums, file->checksum))
+    if (checksums.count > 0 ? !strlist_has(&checksums, file->checksum) : lacks_options(file, state->output))
         strlist_take(&state->differing, container_note(NOTE_DIFFERS, file->source));
     return PREPARE_DONE;
 }
