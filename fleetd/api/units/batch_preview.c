@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/name_set.h"
 #include "constraints/forecast.h"
 #include "fleetd/api/units/batch.h"
 #include "fleetd/api/units/overfill.h"
@@ -128,9 +129,10 @@ static bool stays_paused(const struct item *item)
     return rollout != NULL && rollout->state == ROLLOUT_PAUSED && rollout->paused_for_needs == 0;
 }
 
-/* The item's instances are the units of the forecast from 'first' to 'end'. */
+/* The item's instances are the units of the forecast from 'first' to 'end'. Adds those that restart to
+ * 'restarted'. */
 static void describe(const struct batch *batch, const struct forecast *forecast, const struct item *item,
-                     size_t first, size_t end, json_t *json)
+                     size_t first, size_t end, json_t *json, struct strlist *restarted)
 {
     _cleanup_(freep) char *unplaced = NULL;
     size_t restarts = 0;
@@ -142,6 +144,8 @@ static void describe(const struct batch *batch, const struct forecast *forecast,
         _cleanup_(freep) char *why = unplaced == NULL ? forecast_why_unplaced(forecast, unit) : NULL;
 
         restarts += impact == IMPACT_RESTART;
+        if (impact == IMPACT_RESTART)
+            strlist_add(restarted, unit->name);
         runs = runs || impact == IMPACT_RUN;
         if (why != NULL)
             unplaced = xasprintf("%s would have no machine: %s", unit->name, why);
@@ -267,14 +271,53 @@ void batch_find_overfills(struct batch *batch)
     }
 }
 
+static void count_restart(const struct batch *batch, const char *name, json_t *units)
+{
+    _cleanup_(freep) char *template = unit_name_template(name);
+    const struct item *item;
+    json_t *json;
+
+    HASH_FIND_STR(batch->by_name, name, item);
+    if (item == NULL && template != NULL)
+        HASH_FIND_STR(batch->by_name, template, item);
+    if (item == NULL || item->destroy)
+        return;
+    json = json_array_get(units, (size_t)(item - batch->items));
+    http_json_set_count(json, "restarts", (size_t)json_integer_value(json_object_get(json, "restarts")) + 1);
+}
+
+/* systemd also restarts the units that require a restarted one on their machine. */
+static void add_dependents(const struct batch *batch, struct strlist *restarted, json_t *units)
+{
+    _cleanup_(name_set_done) struct name_set seen = {0};
+
+    for (size_t i = 0; i < restarted->count; i++)
+        name_set_add(&seen, restarted->items[i]);
+    for (size_t i = 0; i < restarted->count; i++) {
+        const struct registry_unit *unit = registry_unit(batch->registry, restarted->items[i]), *other;
+
+        REGISTRY_FOREACH (other, batch->registry, INDEX_NAMING, unit->name)
+            if (other->desired == UNIT_STATE_LAUNCHED && !other->requirements->job.ends &&
+                (unit->requirements->global || streq(other->target, unit->target)) &&
+                strlist_has(&other->requirements->dependencies.required, unit->name) &&
+                name_set_add(&seen, other->name)) {
+                strlist_add(restarted, other->name);
+                count_restart(batch, other->name, units);
+            }
+    }
+}
+
 void batch_preview(const struct batch *batch, json_t *units)
 {
     _cleanup_(forecast_done) struct forecast forecast = {0};
     _cleanup_(freep) size_t *bounds = run_forecast(batch, &forecast);
+    _cleanup_(strlist_done) struct strlist restarted = {0};
 
     for (size_t i = 0; i < batch->count; i++)
         if (changes(&batch->items[i]))
-            describe(batch, &forecast, &batch->items[i], bounds[i], bounds[i + 1], json_array_get(units, i));
+            describe(batch, &forecast, &batch->items[i], bounds[i], bounds[i + 1], json_array_get(units, i),
+                     &restarted);
         else
             http_json_set_if_true(json_array_get(units, i), "pauses", stays_paused(&batch->items[i]));
+    add_dependents(batch, &restarted, units);
 }

@@ -11,7 +11,10 @@
 
 #define RUNS(program)      OPTION("Service", "ExecStart", program)
 #define FLEET(name, value) "," OPTION("X-Fleet", name, value)
-#define WEB                "web@.service"
+#define REQUIRES(unit)     OPTION("Unit", "Requires", unit) "," RUNS("/bin/a")
+#define ITEM(name, options) \
+    "{\"name\":\"" name "\",\"apply\":true,\"desiredState\":\"launched\",\"options\":[" options "]}"
+#define WEB "web@.service"
 
 static void send_apply(struct world *world, const char *name, const char *state, const char *options,
                        bool dry)
@@ -312,6 +315,24 @@ static void a_plan_checks_its_question(void **state)
     assert_error(world, 404, "no machine has the metadata key zone");
 }
 
+static void a_dry_run_follows_requires(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, "db.service", RUNS("/bin/a"));
+    applies(world, "app.service", REQUIRES("db.service"));
+    applies(world, WEB, REQUIRES("app.service") FLEET("Replicas", "3"));
+    place(world, "db.service", ID_A);
+    place(world, "app.service", ID_A);
+    place(world, "web@1.service", ID_A);
+    place(world, "web@2.service", ID_A);
+    place(world, "web@3.service", ID_B);
+    ask(world, "POST", V1 "/units",
+        "{\"dryRun\":true,\"units\":[" ITEM("db.service", RUNS("/bin/b")) "," ITEM(
+            WEB, REQUIRES("app.service") FLEET("Replicas", "3")) "]}");
+    assert_has(world, "\"restarts\":2");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -328,6 +349,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_plan_waits_for_a_leader_that_cannot_tell_yet, setup,
                                         world_teardown),
         cmocka_unit_test_setup_teardown(a_plan_checks_its_question, setup, world_teardown),
+        cmocka_unit_test_setup_teardown(a_dry_run_follows_requires, setup, world_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
