@@ -555,8 +555,10 @@ static void status_placed(struct scheduler_status *status, const struct schedule
         status_settled(status, scheduler, unit, outcome);
     if (status->outcome == OUTCOME_FINISHED && report->skipped[0] != '\0') {
         machine_reasons_add(&status->skipped, scheduler, host->id, report->skipped);
-        set_outcome(status, OUTCOME_FINISHED,
-                    xasprintf("systemd did not start it: %s is not met", report->skipped));
+        if (!scheduler_is_drained(scheduler, unit) ||
+            status->reason[0] == '\0') /* Or it says why it stays. */
+            set_outcome(status, OUTCOME_FINISHED,
+                        xasprintf("systemd did not start it: %s is not met", report->skipped));
     }
     status->done_count = status->outcome != OUTCOME_WAITING && status->outcome != OUTCOME_FAILED;
 }

@@ -172,21 +172,43 @@ void scheduler_find_early_users(const struct scheduler *scheduler, const struct 
 
 /* ---- renames ---- */
 
+static bool is_former_writer(const struct registry *registry, const char *name, const char *data)
+{
+    const struct registry_unit *unit = registry_unit(registry, name);
+    const struct registry_home *home =
+        unit == NULL || unit->desired == UNIT_STATE_INACTIVE ? registry_recorded_home(registry, name) : NULL;
+
+    return home != NULL && strlist_has(&home->data, data);
+}
+
+/* Searches the shorter list: the owners of the data, or the units of the host. */
+static const char *former_writer_on(const struct registry *registry, const struct host *host,
+                                    const char *data)
+{
+    const struct strlist *owners = registry_data_owners(registry, data);
+
+    if (owners->count <= HASH_COUNT(host->reports) + HASH_COUNT(host->assignments)) {
+        for (size_t i = 0; i < owners->count; i++)
+            if (is_former_writer(registry, owners->items[i], data) && host_may_have(host, owners->items[i]))
+                return owners->items[i];
+        return NULL;
+    }
+    for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next)
+        if (is_former_writer(registry, entry->unit, data))
+            return entry->unit;
+    for (const struct assignment *entry = host->assignments; entry != NULL; entry = entry->hh.next)
+        if (is_former_writer(registry, entry->unit, data))
+            return entry->unit;
+    return NULL;
+}
+
 const char *scheduler_leaving_writer(const struct scheduler *scheduler, const struct host *host,
                                      const struct registry_unit *unit)
 {
     const struct strlist *written = &unit->requirements->state.written;
+    const char *writer = NULL;
 
-    for (size_t i = 0; i < written->count; i++) {
-        const struct strlist *owners = registry_data_owners(scheduler->registry, written->items[i]);
-
-        for (size_t j = 0; j < owners->count; j++) {
-            const struct registry_unit *owner = registry_unit(scheduler->registry, owners->items[j]);
-
-            if ((owner == NULL || owner->desired == UNIT_STATE_INACTIVE) &&
-                host_may_have(host, owners->items[j]))
-                return owners->items[j];
-        }
-    }
-    return NULL;
+    for (size_t i = 0; i < written->count && writer == NULL; i++)
+        writer = former_writer_on(scheduler->registry, host, written->items[i]);
+    return writer;
 }

@@ -123,7 +123,7 @@ static bool is_better(const struct data_user *user, const struct data_place *a, 
 static bool has_heir(const struct registry *registry, const struct data_user *user,
                      const struct registry_home *orphan, const struct strlist *owners)
 {
-    for (size_t i = 0; i < owners->count; i++) {
+    for (size_t i = owners->count; i-- > 0;) {
         const struct registry_home *other = registry_recorded_home(registry, owners->items[i]);
 
         if (other->since > orphan->since && streq(other->machine_id, orphan->machine_id) &&
@@ -138,7 +138,8 @@ static void search(const struct registry *registry, const struct data_user *user
 {
     const struct strlist *owners = registry_data_owners(registry, name);
 
-    for (size_t i = 0; i < owners->count; i++) {
+    /* The newest homes tend to be last. With them first, few others need the search for an heir. */
+    for (size_t i = owners->count; i-- > 0;) {
         struct data_place place;
         const struct registry_unit *owner;
 
@@ -147,10 +148,10 @@ static void search(const struct registry *registry, const struct data_user *user
         owner = registry_unit(registry, owners->items[i]);
         place.home = owner != NULL ? registry_home_of(registry, owner)
                                    : registry_recorded_home(registry, owners->items[i]);
-        if (place.home == NULL || (owner == NULL && has_heir(registry, user, place.home, owners)))
+        if (place.home == NULL)
             continue;
         place.binds = !may_want_other_machine(user, owner);
-        if (is_better(user, &place, best))
+        if (is_better(user, &place, best) && (owner != NULL || !has_heir(registry, user, place.home, owners)))
             *best = place;
     }
 }

@@ -207,10 +207,20 @@ static void touch_data_users(struct registry *registry, const char *name)
     const size_t prefix = strcspn(name, "@") + 1;
     const struct registry_unit *user;
 
-    for (size_t i = 0; home != NULL && i < home->data.count; i++)
-        REGISTRY_FOREACH (user, registry, INDEX_DATA, home->data.items[i])
-            if (strncmp(user->name, name, prefix) != 0 && registry_home_of(registry, user) == NULL)
-                touch_tied(registry, user, 0);
+    for (size_t i = 0; home != NULL && i < home->data.count; i++) {
+        struct ordered_cursor at = registry_index_seek(registry, INDEX_DATA, home->data.items[i], "");
+
+        while ((user = ordered_next_pointer(&at)) != NULL) {
+            if (strncmp(user->name, name, prefix) != 0) {
+                if (registry_home_of(registry, user) == NULL)
+                    touch_tied(registry, user, 0);
+            } else if (name[prefix - 1] == '@') {
+                _cleanup_(freep) char *after = xasprintf("%.*s%c", (int)prefix - 1, name, '@' + 1);
+
+                at = registry_index_seek(registry, INDEX_DATA, home->data.items[i], after);
+            }
+        }
+    }
 }
 
 void registry_home_touch_peers(struct registry *registry, const struct registry_unit *unit)

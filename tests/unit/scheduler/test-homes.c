@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "tests/unit/support/rollout-world.h"
+#include "tests/unit/support/scheduler-world-parts.h"
 
 #define DB       "db.service"
 #define STATEFUL PLAIN "StateDirectory=db\n"
@@ -493,6 +494,44 @@ static void test_a_subdirectory_is_part_of_the_data(void **state)
     world_done(&w);
 }
 
+static void test_a_drain_says_why_a_skipped_unit_stays(void **state)
+{
+    struct world w;
+    Fleet__UnitReport *report;
+
+    begin(&w, STICKY "[Service]\nType=oneshot\n");
+    strcpy(item_of(machine_of(&w, "a"), DB)->active, "inactive");
+    report = report_new(item_of(machine_of(&w, "a"), DB), false, machine_of(&w, "a")->shares_taken);
+    report->skipped = xstrdup("ConditionPathExists=/x");
+    deliver_report(&w, machine_of(&w, "a"), report);
+    assert_reason(&w, DB, "ConditionPathExists=/x");
+    becomes(&w, "a", DRAINING);
+    advance(&w, TTL_MS);
+    assert_reason(&w, DB, "fleetctl move db.service MACHINE");
+    world_done(&w);
+}
+
+static void test_a_rename_among_many_owners(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    for (unsigned i = 1; i <= 30; i++) {
+        _cleanup_(freep) char *name = xasprintf("db@%u.service", i);
+
+        user_submits(&w, name, STICKY, LAUNCHED);
+    }
+    all_report(&w, "active");
+    user_destroys(&w, "db@30.service");
+    user_submits(&w, "pg@30.service", STICKY, LAUNCHED);
+    assert_string_equal(placed_on(&w, "pg@30.service"), "c");
+    assert_false(is_assigned(&w, "c", "pg@30.service"));
+    lets_go(&w, "c", "db@30.service");
+    assert_true(is_assigned(&w, "c", "pg@30.service"));
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -517,6 +556,8 @@ int main(void)
         cmocka_unit_test(test_a_recovery_starts_no_unit_on_old_data),
         cmocka_unit_test(test_units_of_one_request_meet_at_new_data),
         cmocka_unit_test(test_a_subdirectory_is_part_of_the_data),
+        cmocka_unit_test(test_a_drain_says_why_a_skipped_unit_stays),
+        cmocka_unit_test(test_a_rename_among_many_owners),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
