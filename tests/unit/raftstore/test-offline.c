@@ -32,6 +32,7 @@
 #include "raftstore/registry/events/events.h"
 #include "raftstore/registry/events/problems.h"
 #include "raftstore/registry/files.h"
+#include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/homes/homes.h"
 #include "raftstore/registry/images/digests.h"
 #include "raftstore/registry/job_state.h"
@@ -962,6 +963,36 @@ static void test_a_store_with_identities(void **state)
     offline_log_done(&log);
 }
 
+static void test_a_store_with_names_of_data(void **state)
+{
+    static const uint8_t cluster[CLUSTER_ID_SIZE] = {0x7e, 0xe6, 0x82, 0x61, 0xa4, 0xc9, 0xd6, 0xb8,
+                                                     0x6a, 0xb0, 0x62, 0xf6, 0x73, 0x16, 0xec, 0xf1};
+    static const char node1[] = "4d72221a733540f49c06e34ea37d4f7d";
+    const struct registry_home *home;
+    const struct registry_copy *copy;
+    const struct registry_unit *unit;
+    struct offline_log log;
+    struct err err = {0};
+
+    if (offline_read(SOURCE_DIR "/tests/data/store-11-data", cluster, 0x2d613c8092ec39bc, &log, &err) < 0)
+        fail_msg("%s", err.text);
+    home = registry_recorded_home(log.registry, "db.service");
+    assert_string_equal(home->machine_id, node1);
+    assert_int_equal(home->stage, HOME_USED);
+    assert_true(strlist_has(&home->data, "db"));
+    assert_null(registry_unit(log.registry, "old.service"));
+    assert_true(strlist_has(registry_data_owners(log.registry, "old"), "old.service"));
+
+    copy = registry_copy_on(registry_unit(log.registry, "web.service"), node1);
+    assert_int_equal(copy->port_count, 1);
+    assert_int_equal(copy->ports[0], 80 << 16 | 23005);
+
+    unit = registry_unit(log.registry, "bk@home.service");
+    assert_string_equal(unit->timer, "bk.timer");
+    assert_int_equal(registry_last_run(unit)->result, RUN_SUCCEEDED);
+    offline_log_done(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -985,6 +1016,7 @@ int main(void)
         cmocka_unit_test(test_a_store_with_identities),
         cmocka_unit_test_setup_teardown(test_a_new_log_lives, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_power_cut_in_between, setup, teardown),
+        cmocka_unit_test(test_a_store_with_names_of_data),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -101,6 +101,7 @@ static void test_samples_are_written_as_before(void **state)
         {"store-9", "6a5845095ab187e55a92df6f3777c448"},
         {"store-10", "17b7d49da37b131c64f8ad179cc51974"},
         {"store-11", "688125fb6c93702d0757b1c0649381d3"},
+        {"store-11-data", "1b5d44a2ad09a551743649935970820c"},
     };
     size_t changed = 0;
 
