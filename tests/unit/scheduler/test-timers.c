@@ -330,6 +330,29 @@ static void a_global_timer_is_left_to_its_machines(void **state)
     world_done(&w);
 }
 
+static void a_run_ends_before_its_service_follows_new_data(void **state)
+{
+    struct world w;
+
+    running(&w, PLAIN_JOB "StateDirectory=db\n");
+    item_of(machine_of(&w, "a"), "job.service")->launched = false; /* Only its timer starts it. */
+    works(&w, "a", 2, 2 * (uint64_t)HOUR + 1000);
+    user_submits(&w, "db.service", PLAIN "StateDirectory=db\n[X-Fleet]\nSticky=yes\n", LAUNCHED);
+    reports(&w, "b", "db.service", "active");
+    advance(&w, 3 * TTL_MS);
+    assert_string_equal(placed_on(&w, "job.service"), "b");
+    assert_true(is_assigned(&w, "a", "job.service"));
+    assert_false(is_assigned(&w, "b", "job.service"));
+    lets_go(&w, "a", "job.timer");
+    assert_true(is_assigned(&w, "a", "job.service"));
+    succeeds(&w, "a", 2);
+    assert_false(is_assigned(&w, "a", "job.service"));
+    lets_go(&w, "a", "job.service");
+    advance(&w, TTL_MS);
+    assert_true(is_assigned(&w, "b", "job.service") && is_assigned(&w, "b", "job.timer"));
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -345,6 +368,7 @@ int main(void)
         cmocka_unit_test(a_revision_for_another_machine_waits_for_the_run),
         cmocka_unit_test(a_global_timer_is_left_to_its_machines),
         cmocka_unit_test(a_job_returns_to_its_timer_on_a_cordoned_machine),
+        cmocka_unit_test(a_run_ends_before_its_service_follows_new_data),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
