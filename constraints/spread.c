@@ -99,11 +99,35 @@ void spread_gather(struct planner *p, size_t index, uint32_t value)
     p->spread.gather[index].number = value;
 }
 
+/* Whether another instance is moving away from the machine, and may have to return to its copy there. Two
+ * instances that took each other's place would both wait for the other's old copy to stop. */
+static bool is_held_by_sibling(const struct planner *p, uint32_t machine)
+{
+    const uint32_t id = p->spread.unit;
+    const struct cluster_template *template = p->cluster.units[id].template;
+    const struct id_list *copies = &p->rooms[machine].copies;
+    bool is_held = false;
+
+    if (template == NULL || p->places[id].machine == machine || p->places[id].origin == machine)
+        return false;
+    for (size_t i = 0; i < copies->count; i++) {
+        const struct cluster_unit *other = &p->cluster.units[copies->items[i]];
+
+        if (copies->items[i] == id)
+            return false;
+        if (other->template == template && other->facts->keeps_copy && other->facts->last_resort == NULL &&
+            streq(other->facts->copies[0].machine, p->cluster.machines[machine]->id))
+            is_held = true;
+    }
+    return is_held;
+}
+
 static bool is_full(const struct planner *p, const struct spread_key *limit, uint32_t machine)
 {
     const uint32_t value = limit->domain->value_of[machine];
 
-    return value == 0 || spread_others(p, limit->domain, value) >= limit->number;
+    return value == 0 || spread_others(p, limit->domain, value) >= limit->number ||
+           (limit->domain == p->spread.machines && limit->number == 1 && is_held_by_sibling(p, machine));
 }
 
 static bool is_apart(const struct spread_key *gather, uint32_t machine)

@@ -476,6 +476,7 @@ void waiting_park(struct planner *p, uint32_t id, bool dormant, const struct id_
                      p->places[id].origin == NONE && cordoned_home(p, id) == NULL;
     class->events = class->dormant ? 0
                                    : events_of(unit) | (counts_instances ? WAKE_INSTANCES : 0) |
+                                         (placement_keeps_apart(rules) ? WAKE_RIVALS : 0) |
                                          (unit->job && unit->reserves ? WAKE_QUEUE : 0);
     class->events |= machine_events(p, id, dormant, confines);
     class->machine = confines != NULL && confines->count == 1 ? confines->items[0] : NONE;
