@@ -83,6 +83,12 @@ const struct unit_batch home_stages_batch = {
     .add = add_stage,
 };
 
+/* A container may write data long before it is ready. Only the end of its start tells whether it has run. */
+static bool may_be_writing(const struct scheduler_report *report)
+{
+    return (copy_is_up(report) || copy_phase(report) == PHASE_STOPPING) && !copy_awaits_restart(report);
+}
+
 const struct registry_home *scheduler_binding(const struct scheduler *scheduler,
                                               const struct registry_unit *unit)
 {
@@ -91,7 +97,8 @@ const struct registry_home *scheduler_binding(const struct scheduler *scheduler,
         home != NULL && home->stage == HOME_EMPTY ? host_find(scheduler->hosts, unit->target) : NULL;
 
     if (host != NULL && registry_is_sticky(scheduler->registry, unit->requirements) &&
-        (host->state != MACHINE_READY || reported_stage(scheduler, unit, home) == HOME_USED))
+        (host->state != MACHINE_READY || reported_stage(scheduler, unit, home) == HOME_USED ||
+         may_be_writing(host_report(host, unit->name))))
         return home;
     return registry_binding(scheduler->registry, unit);
 }

@@ -12,8 +12,8 @@ extern const struct unit_batch home_uses_batch;
 /* Records at once whether the first starts on a new home have got as far as a process (enum home_stage). */
 extern const struct unit_batch home_stages_batch;
 
-/* Like registry_binding(). An empty home binds, too, while its machine is silent: that may have started the
- * unit. */
+/* Like registry_binding(). An empty home binds, too, while the unit starts or stops there, or while its
+ * machine is silent: that may have started the unit. */
 const struct registry_home *scheduler_binding(const struct scheduler *scheduler,
                                               const struct registry_unit *unit);
 

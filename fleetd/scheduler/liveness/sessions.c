@@ -145,6 +145,14 @@ static bool may_return_to(const struct scheduler *scheduler, const struct host *
     return scheduler_avoids(scheduler, unit, unit->target) != NULL && scheduler_home(scheduler, unit) == host;
 }
 
+/* Whether the host's report decides if the unit is bound to it (scheduler_binding()). */
+static bool is_empty_home(const struct scheduler *scheduler, const struct host *host, const char *unit)
+{
+    const struct registry_home *home = registry_recorded_home(scheduler->registry, unit);
+
+    return home != NULL && home->stage == HOME_EMPTY && streq(home->machine_id, host->id);
+}
+
 /* A report that differs from the unit's last one was stored. 'was_failing' and 'was_busy' describe the
  * last one. */
 static void handle_report(struct scheduler *scheduler, struct host *host, const char *name, bool was_failing,
@@ -159,7 +167,7 @@ static void handle_report(struct scheduler *scheduler, struct host *host, const 
         scheduler_replan(scheduler);
     if (!copy_may_run(report) && may_free_awaited_room(scheduler, host))
         scheduler_replan(scheduler); /* Perhaps for what the unit has used. */
-    if (unit != NULL && may_return_to(scheduler, host, unit))
+    if (unit != NULL && (may_return_to(scheduler, host, unit) || is_empty_home(scheduler, host, name)))
         scheduler_replan(scheduler);
     if (report == NULL)
         spare_room_note_change(scheduler);

@@ -404,6 +404,25 @@ static void test_a_home_binds_only_if_the_unit_may_have_started(void **state)
     world_done(&w);
 }
 
+static void test_an_empty_home_binds_while_its_container_starts(void **state)
+{
+    struct world w;
+
+    with_podman(&w);
+    raise_level(&w);
+    user_submits(&w, DB, ROWS("db", "Volume=rows:/data\n"), LAUNCHED);
+    refuses(&w, "a", DB, "inactive");
+    assert_int_equal(registry_recorded_home(w.registry, DB)->stage, HOME_EMPTY);
+    reports_sub(&w, "a", DB, "activating", "start");
+    becomes(&w, "a", DRAINING);
+    advance(&w, 3 * TTL_MS);
+    assert_string_equal(placed_on(&w, DB), "a");
+    refuses(&w, "a", DB, "inactive");
+    advance(&w, 3 * TTL_MS);
+    assert_string_equal(placed_on(&w, DB), "b");
+    world_done(&w);
+}
+
 static void joins_with_use(struct world *w, const char *name, uint64_t generation)
 {
     Fleet__DataUse use = {.name = "db", .generation = generation}, *list[] = {&use};
@@ -552,6 +571,7 @@ int main(void)
         cmocka_unit_test(test_a_reader_follows_the_volume),
         cmocka_unit_test(test_units_that_are_kept_apart_have_their_own_data),
         cmocka_unit_test(test_a_home_binds_only_if_the_unit_may_have_started),
+        cmocka_unit_test(test_an_empty_home_binds_while_its_container_starts),
         cmocka_unit_test(test_a_restore_starts_no_unit_on_old_data),
         cmocka_unit_test(test_a_recovery_starts_no_unit_on_old_data),
         cmocka_unit_test(test_units_of_one_request_meet_at_new_data),
