@@ -303,7 +303,10 @@ static void test_swarm(void **state)
         927,  /* A new leader closes the problem of a disputed home whose fleetd is stopped. */
         1022, /* The launched service of a timer never gets a new value. */
         1158, /* A new fleetd joins a task of Podman whose output is gone. */
+        1328, /* Law 25: a unit whose global peer cannot be prepared tries other machines again later. */
         2226, /* A new fleetd restarts a unit before systemd has read the file with its new value. */
+        3155, /* Two replicas with MaxPer=machine=1 swap machines, and wait for each other. */
+        3669, /* Law 36: a volume in PodmanArgs= with start-first gets a warning, and no home. */
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(found); i++)

@@ -74,7 +74,7 @@ static bool is_loose(const char *unit, const struct requirements *rules)
 {
     if (rules->state.sticky != STICKY_UNSET)
         return rules->state.sticky == STICKY_NO;
-    return rules->global ||
+    return rules->global || (rules->state.has_argument_volume && rules->update.start_first) ||
            (!swarm_app_of(unit)->is_container &&
             (rules->update.start_first || registry_setting_number(sim_truth(), SETTING_STICKY_STATE) == 0));
 }

@@ -25,6 +25,21 @@ static bool has_failed_somewhere(const struct registry_unit *unit)
     return false;
 }
 
+/* A unit also waits for the preparation of the global units in its MachineOf=. */
+static bool cannot_be_prepared(const struct registry_unit *unit, const struct sim_host *host)
+{
+    const struct strlist *peers = &unit->requirements->machine_of;
+    const struct sim_unit *there = host != NULL ? sim_systemd_unit(host, unit->name) : NULL;
+
+    for (size_t i = 0; i < peers->count && (there == NULL || !there->running); i++) {
+        const struct registry_unit *peer = registry_unit(sim_truth(), peers->items[i]);
+
+        if (peer != NULL && peer->requirements->global && sim_cannot_prepare(peer->requirements, host))
+            return true;
+    }
+    return sim_cannot_prepare(unit->requirements, host);
+}
+
 /* Whether the unit is placed on a machine that cannot prepare it. It tries the other machines again later. */
 static bool has_failed_to_move(const struct registry_unit *unit)
 {
@@ -32,7 +47,7 @@ static bool has_failed_to_move(const struct registry_unit *unit)
 
     return unit->target[0] != '\0' && registry_binding(sim_truth(), unit) == NULL &&
            (kept == NULL || kept->content == unit->content) &&
-           sim_cannot_prepare(unit->requirements, sim_host_by_id(unit->target));
+           cannot_be_prepared(unit, sim_host_by_id(unit->target));
 }
 
 /* Whether a new fleetd on the unit's machine may come to another result of a failed preparation. It begins to
