@@ -350,8 +350,8 @@ struct registry_renewal {
     uint64_t wall_ms;                  /* The present time, for the event. */
 };
 
-/* Makes the registry the beginning of a new history. Units, contents, desired states, placements, tokens,
- * settings and the facts about machines stay.
+/* Makes the registry the beginning of a new history. Units, contents, desired states, placements, settings
+ * and the facts about machines stay. Placed units get new fencing tokens.
  *
  * In a new cluster the machines of the old one are awaited: each must join again to be a member. The new
  * cluster forgets the old one's requests, join tokens and certificates. */
