@@ -47,7 +47,8 @@ def test_even_again_after_a_drain(cluster: Cluster) -> None:
     done = cluster.ctl(two, "rebalance")
     assert loads(cluster) == [2, 2, 2], done
     assert [line.split()[0] for line in done.stdout.splitlines()[:-1]] == [move["unit"] for move in plan], done
-    assert done.stdout.endswith("\n2 units moved\n") and done.stderr == "", done
+    assert done.stdout.endswith("\n2 units moved\n"), done
+    assert re.fullmatch(r"(web@\d\.service: waiting for .*\n)*", done.stderr), done  # A slow move shows its progress.
     after = lives(cluster.hosts, "web@*")
     assert {unit for unit in before if before[unit] != after[unit]} == {move["unit"] for move in plan}
     past = cluster.ctl(one, "history", plan[0]["unit"]).stdout
