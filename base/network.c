@@ -9,8 +9,8 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/parse.h"
 #include "base/hostname.h"
+#include "base/parse.h"
 
 static unsigned bits_of(int family)
 {

@@ -46,7 +46,7 @@ def test_the_runs_of_an_instance_count(cluster: Cluster) -> None:
     wait_entry(cluster, two, "queued", f"the job {unit} is running")
     cluster.ctl(one, "reboot", "--cancel")
     assert one.run(["timeout", "3", "fleetctl", "drain", "node2"], check=False).returncode == 124
-    wait_until(lambda: two.write("/run/go", "") or marks(one, unit), 60, "a run on the other host")
+    wait_until(lambda: two.run(["touch", "/run/go"]) and marks(one, unit), 60, "a run on the other host")
     assert marks(two, unit)[-1] == "end" and "interrupted" not in results(cluster, unit)
 
     cluster.ctl(one, "destroy", "bk@home.timer")
@@ -105,7 +105,7 @@ def test_an_inhibited_reboot_is_cancelled(cluster: Cluster) -> None:
     lock = two.popen(["systemd-inhibit", "--what=shutdown", "--who=zypper", "cat"], stdin=subprocess.PIPE)
     wait_until(lambda: "zypper" in two.run(["systemd-inhibit", "--list"]).stdout, 10, "the lock")
     two.write("/run/reboot-needed", "")
-    for names in ([], ["node2"]):
+    for names in [[], ["node2"]]:
         assert "Queued: node2" in cluster.ctl(one, "reboot", "--required", "--no-block", "--allow-downtime").stdout
         wait_entry(cluster, two, "rebooting", "inhibits the reboot")
         assert cluster.ctl(one, "reboot", "--cancel", *names).stdout == "Cancelled: node2\n"

@@ -131,6 +131,8 @@ static bool search_below(int parent, const char *name, bool is_inside, unsigned 
 {
     _cleanup_(closedirp) DIR *dir = depth < GROUP_DEPTH_MAX ? directory_open_at(parent, name, 0) : NULL;
 
+    if (dir == NULL)
+        return false;
     DIRECTORY_FOREACH (entry, dir) {
         const char *child = entry->d_name;
         /* systemd puts "_" before a name that could be one of the kernel's. */

@@ -36,7 +36,8 @@ static struct datum *datum_of(const char *unit)
 
     if (owner == NULL || str_has_suffix(unit, ".timer"))
         return NULL;
-    return &data.items[owner - swarm.apps][owner->kind == APP_TEMPLATE ? atoi(unit + 2) % INSTANCES_MAX : 0];
+    return &data.items[owner - swarm.apps]
+                      [owner->kind == APP_TEMPLATE ? strtol(unit + 2, NULL, 10) % INSTANCES_MAX : 0];
 }
 
 static bool writes(const char *unit)

@@ -2,6 +2,7 @@
 /* The bytes of snapshots. Hosts with different versions exchange them, so they must not change. */
 #include <config.h>
 
+#include <assert.h>
 #include <glob.h>
 
 #include "base/alloc.h"
@@ -70,6 +71,8 @@ static struct strbuf read_sample(const char *name)
 /* Appends and frees the snapshot. Leaves out fleet's version, and the checksum that depends on it. */
 static void append_without_version(struct strbuf *to, struct strbuf snapshot)
 {
+    assert(snapshot.text != NULL);
+
     const uint8_t *bytes = (const uint8_t *)snapshot.text;
     const size_t header_size = 4 + get_be32(bytes);
     Fleet__SnapshotRecord *record = decode(&fleet__snapshot_record__descriptor, bytes + 4, header_size - 4);
