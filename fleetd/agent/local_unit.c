@@ -165,7 +165,7 @@ bool agent_unit_needs_restart(const struct local_unit *unit)
     return unit->record.restart || is_restart_requested(unit);
 }
 
-/* New content restarts no target, but a user's request does. A slice may hold the host's own units. */
+/* A new revision restarts no target, but a user's request does. A slice may hold the host's own units. */
 static bool start_suffices(const struct local_unit *unit)
 {
     return str_has_suffix(unit->name, ".target") ? !is_restart_requested(unit)

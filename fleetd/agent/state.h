@@ -137,7 +137,7 @@ struct unit_link {
     bool not_found;    /* The unit's error is that systemd did not find its file. */
 };
 
-/* Changes that somebody on this host makes to the unit's files (files/edited_files.c). */
+/* Local changes to the unit's files (files/edited_files.c). */
 struct unit_edits {
     struct agent_file_id file_id, dropin_id; /* Their identities when they were last found intact. */
     bool must_check;                         /* systemd has reloaded since the files were last compared. */
@@ -197,7 +197,7 @@ struct unit_job {
     uint64_t ending_generation;                    /* The generation for which a stop was requested. */
     char ending_invocation[AGENT_INVOCATION_SIZE]; /* The run that this stop ends; "": none. */
     bool signalled;                                /* systemd has signalled a state since the last start. */
-    bool unstoppable;                              /* systemd has refused for good to stop the unit. */
+    bool unstoppable;                              /* systemd has permanently refused to stop the unit. */
 };
 
 /* The update without a reload (systemd/unload.h). It begins when systemd has loaded an older revision.

@@ -140,7 +140,7 @@ static void note_restart(struct agent *agent, struct local_unit *unit)
     agent_unit_save_record(agent, unit);
 }
 
-/* The file gets a new content: link, enable and load it again. */
+/* The file gets a new revision: link, enable and load it again. */
 static void note_content(struct local_unit *unit)
 {
     enum agent_install install = agent_files_install(revision_file(unit->wanted));

@@ -16,7 +16,7 @@ void agent_unit_renew_dropin(struct agent *agent, struct local_unit *unit);
 /* Writes the variables that the leader has sent, or removes older ones. */
 void agent_unit_write_environment(struct agent *agent, struct local_unit *unit);
 
-/* Writes the unit's file again if somebody has removed it. Returns false if the file is there, or its text is
+/* Writes the unit's file again if it was removed. Returns false if the file is there, or its text is
  * unknown. */
 bool agent_unit_repair(struct agent *agent, struct local_unit *unit);
 
