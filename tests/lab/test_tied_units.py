@@ -20,9 +20,9 @@ def test_a_restart_of_a_target_restarts_its_parts(cluster: Cluster) -> None:
     host.write("/root/group/all.target", target)
     write(host, "group/part", "all.target", "[Unit]\nPartOf=all.target")
     cluster.ctl(host, "apply", "/root/group")
-    for options in [["--all-at-once"], []]:
+    for options in ("--all-at-once", ""):
         before = host.main_pid("part.service")
-        cluster.ctl(host, "restart", *options, "all.target")
+        cluster.ctl(host, "restart", *options.split(), "all.target")
         wait_until(lambda: host.main_pid("part.service") not in (0, before), 5, "the part to restart")
 
     before = host.main_pid("part.service")

@@ -105,10 +105,10 @@ def test_an_inhibited_reboot_is_cancelled(cluster: Cluster) -> None:
     lock = two.popen(["systemd-inhibit", "--what=shutdown", "--who=zypper", "cat"], stdin=subprocess.PIPE)
     wait_until(lambda: "zypper" in two.run(["systemd-inhibit", "--list"]).stdout, 10, "the lock")
     two.write("/run/reboot-needed", "")
-    for names in [[], ["node2"]]:
+    for names in ("", "node2"):
         assert "Queued: node2" in cluster.ctl(one, "reboot", "--required", "--no-block", "--allow-downtime").stdout
         wait_entry(cluster, two, "rebooting", "inhibits the reboot")
-        assert cluster.ctl(one, "reboot", "--cancel", *names).stdout == "Cancelled: node2\n"
+        assert cluster.ctl(one, "reboot", "--cancel", *names.split()).stdout == "Cancelled: node2\n"
     lock.communicate()
     cluster.ctl(one, "run", "--wait", "--machine=node2", "sleep", "6")  # Longer than the pause between two orders.
     assert boots(two) == 1
