@@ -99,6 +99,8 @@ static void test_who_hears_of_it(void **state)
     assert_int_equal(listeners_told, 1);
     credentials_done(&machine.credentials);
     free(machine.registration.roots);
+    for (size_t i = 0; i < machine.registration.n_metadata; i++)
+        free(machine.registration.metadata[i]);
     free(machine.registration.metadata);
     remove_files(directory);
 }
