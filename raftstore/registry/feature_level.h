@@ -18,7 +18,7 @@
  * - Let level_of_command() return N for the commands that need it.
  * - Give new fields of SnapshotHeader (protocol/fleet.proto) higher numbers than all existing ones. An older
  *   version computes the snapshot's checksum with unknown fields last. */
-#define FEATURE_LEVEL 11u /* Of this version. */
+#define FEATURE_LEVEL 12u /* Of this version. */
 /* A secure cluster begins with this level, because older hosts cannot be in one. */
 #define FEATURE_LEVEL_SECURE 1u
 #define FEATURE_LEVEL_TRUST  2u /* Each machine is trusted with the data separately. */
