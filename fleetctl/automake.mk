@@ -158,7 +158,7 @@ CLEANFILES += fleetctl/dashboard/files.c
 EXTRA_DIST += fleetctl/dashboard/embed.sh $(DASHBOARD_FILES) fleetctl/dashboard/page/types.d.ts
 
 FLEETCTL_LIBS = fleetctl/libfleetctl.a dns/client/libdnsclient.a protocol/libprotocol.a units/libunits.a pki/libpki.a base/libbase.a \
-	$(GNUTLS_LIBS) $(NETTLE_LIBS) $(CURL_LIBS) $(JANSSON_LIBS) $(MICROHTTPD_LIBS) -lresolv -lpthread
+	$(GNUTLS_LIBS) $(NETTLE_LIBS) $(CURL_LIBS) $(YAML_LIBS) $(JANSSON_LIBS) $(MICROHTTPD_LIBS) -lresolv -lpthread
 
 bin_PROGRAMS += fleetctl/fleetctl
 fleetctl_fleetctl_SOURCES = fleetctl/main.c
