@@ -57,6 +57,7 @@ verb_run verb_check_host;
 verb_run verb_clean;
 verb_run verb_client_cert;
 verb_run verb_confirm_lost;
+verb_run verb_convert;
 verb_run verb_cordon;
 verb_run verb_dashboard;
 verb_run verb_demote;
