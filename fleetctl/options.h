@@ -23,7 +23,7 @@
 
 /* A set of options is a list of names with blanks between them. "all:run" is --all with the help text of its
  * variant "run". "message:unlisted" is not in the help: the verb ignores it, or refuses it with advice. */
-#define OPTIONS_APPLY      "all-at-once if-unchanged prune pull"
+#define OPTIONS_APPLY      "all-at-once force if-unchanged prune pull"
 #define OPTIONS_SHORT_HELP "endpoint tunnel request-timeout debug help version"
 #define OPTIONS_GLOBAL                                                                                  \
     OPTIONS_SHORT_HELP " ca-file cert-file key-file ssh-username ssh-timeout strict-host-key-checking " \

@@ -203,22 +203,6 @@ static void add_pods(struct reader *rd)
 
 /* ---- directories ---- */
 
-/* The path within a git checkout, as "./prod/units", which is the same in every clone. The top of a checkout
- * has its own name. Any other folder has its whole path. */
-static char *folder_name(const char *real)
-{
-    for (size_t size = strlen(real); size > 0; size--) {
-        _cleanup_(freep) char *git = NULL;
-
-        if (real[size] != '/' && real[size] != '\0')
-            continue;
-        git = xasprintf("%.*s/.git", (int)size, real);
-        if (access(git, F_OK) == 0)
-            return xasprintf(".%s", real[size] != '\0' ? real + size : strrchr(real, '/'));
-    }
-    return xstrdup(real);
-}
-
 static int add_folder_name(struct apply_files *files, const char *path, struct err *err)
 {
     _cleanup_(freep) char *real = realpath(path, NULL), *name = NULL, *origin = NULL;
@@ -226,7 +210,7 @@ static int add_folder_name(struct apply_files *files, const char *path, struct e
 
     if (real == NULL || uname(&host) < 0)
         return err_set(err, -EIO, "%s: %s", path, strerror(errno));
-    name = folder_name(real);
+    name = unit_directory_name(real);
     origin = xasprintf("%s:%s", host.nodename, real);
     strlist_take(&files->folders, utf8_plain(name, SIZE_MAX));
     strlist_take(&files->origins, utf8_plain(origin, SIZE_MAX));

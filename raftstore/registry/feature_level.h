@@ -85,6 +85,8 @@
 #define FEATURE_LEVEL_SHARED_PORTS 11u
 /* A reboot that its host has put off can be cancelled. */
 #define FEATURE_LEVEL_RECALL_REBOOT 11u
+/* Units record the name of their directory (applications.h). */
+#define FEATURE_LEVEL_APPLICATION_NAMES 12u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -110,7 +110,8 @@ struct registry_unit {
     /* Of an instance that the cluster keeps for a timer (timer_instances.h): that timer, and the [X-Fleet]
      * section that places the instance. NULL for other units. */
     char *timer, *timer_rules;
-    uint64_t set; /* Units of one folder that are applied together have the same; 0: none. */
+    uint64_t set;    /* Identifies its application (applications.h); 0: none. */
+    char *directory; /* The name of that application's directory; NULL: unknown. */
     /* The newest one last. Replicas have none, but their template has. */
     struct registry_revision *revisions;
     size_t revision_count, revision_capacity;

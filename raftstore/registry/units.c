@@ -80,6 +80,7 @@ void registry_unit_remove(struct registry *registry, struct registry_unit *unit)
     free(unit->reason);
     free(unit->timer);
     free(unit->timer_rules);
+    free(unit->directory);
     free(unit);
 }
 
@@ -379,6 +380,8 @@ void registry_unit_change(struct registry *registry, const Fleet__UnitChange *ch
         unit->set = change->set;
         strlist_add(&registry->changes.units, unit->name);
     }
+    if (change->directory[0] != '\0')
+        registry_set_string(&unit->directory, change->directory);
     if (is_stop(registry, unit, change))
         unit->runs.stop = registry->version;
     if (unit_set_desired(registry, unit, change->desired))

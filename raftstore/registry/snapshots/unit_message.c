@@ -111,6 +111,8 @@ static uint8_t *pack_unit(const struct registry *registry, const struct registry
         fill_old_copies(unit, &message);
     message.anywhere = unit->was_global;
     message.reason = unit->reason;
+    if (unit->directory != NULL)
+        message.directory = unit->directory;
     if (unit->timer != NULL) {
         message.timer_name = unit->timer;
         message.timer_rules = unit->timer_rules;
@@ -271,6 +273,8 @@ int registry_restore_unit(struct registry *registry, const Fleet__SnapshotRecord
     for (size_t i = 0; i < message->n_replica_numbers; i++)
         registry_replicas_add_number(&unit->replicas, message->replica_numbers[i]);
     registry_set_string(&unit->reason, message->reason);
+    if (message->directory[0] != '\0')
+        registry_set_string(&unit->directory, message->directory);
     for (size_t i = 0; i < message->n_revisions && r == 0; i++)
         r = restore_revision(registry, unit, message->revisions[i], err);
     for (size_t i = 0; i < message->n_copies && r == 0; i++)
