@@ -20,6 +20,12 @@ dist_guestbookweb_SCRIPTS = examples/guestbook/web/cgi-bin/index.cgi
 guestbookstoredir = $(guestbookdir)/store/cgi-bin
 dist_guestbookstore_SCRIPTS = examples/guestbook/store/cgi-bin/index.cgi
 
+backupdir = $(docdir)/examples/backup
+dist_backup_DATA = \
+	examples/backup/README.md examples/backup/backup.env \
+	examples/backup/db-backup.service examples/backup/db-backup.timer
+dist_backup_SCRIPTS = examples/backup/restore examples/backup/snapshot
+
 # The files of docs/guide/automation.md. They keep their directories.
 automationdir = $(docdir)
 nobase_dist_automation_DATA = \
