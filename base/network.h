@@ -26,6 +26,8 @@ bool network_has(const struct network *network, const char *address);
  * caller owns the text. */
 char *network_find(const struct network *network, const char *address, const char *host_port);
 
+bool network_overlaps(const struct network *a, const struct network *b);
+
 /* Whether the network is within a range that the Internet does not route. */
 bool network_is_private(const struct network *network);
 

@@ -111,9 +111,9 @@ struct ctl_options {
     int uses, voters;                              /* 0: not given. */
     bool list, force, show_status, cancel;
     bool dry_run, at_once, prune, pull, fatal_warnings;
-    char *message, *if_unchanged; /* NULL: not given. */
-    int to;                       /* A revision; 0: not given. */
-    struct strlist revisions;     /* --revision */
+    char *message, *if_unchanged, *as; /* NULL: not given. */
+    int to;                            /* A revision; 0: not given. */
+    struct strlist revisions;          /* --revision */
     bool generated;
     int max_moves;                   /* 0: not given. */
     bool once;                       /* This and the next two: for top. */

@@ -35,8 +35,10 @@ struct service_rules {
     size_t port_count, port_capacity;
     struct announced_port *published; /* The further ports that a container takes on its host. No names. */
     size_t published_count, published_capacity;
-    struct strlist needs; /* The services in Needs=. */
-    struct strlist jobs;  /* The jobs in Needs=: unit names. */
+    struct strlist needs;   /* The services in Needs= for which the unit waits. */
+    struct strlist known;   /* All services in Needs=, also those with a "-". */
+    struct strlist aliases; /* "SERVICE:ALIAS" */
+    struct strlist jobs;    /* The jobs in Needs=: unit names. */
 };
 
 /* Parsers for the table in options.h. */
@@ -69,6 +71,9 @@ bool service_shares_port(const struct service_rules *rules, const struct service
 
 /* Whether a word of Needs= names a job instead of a service. */
 bool service_need_is_job(const char *word);
+
+/* Appends the names by which a unit knows a service of its Needs=: the service's own, then its aliases. */
+void service_add_local_names(const struct service_rules *rules, const char *service, struct strlist *names);
 
 /* A warning that no 'searched' ("unit file") provides the service or job. The caller owns it. */
 char *service_missing_need_text(const char *need, const char *searched);

@@ -77,11 +77,12 @@ void ended_run_done(struct ended_run *run);
 struct host_health {
     bool known; /* This leader has had a heartbeat. */
     bool systemd_lost, disk_low, reboot_required;
-    bool renewal_overdue;  /* Of its certificate. */
-    uint64_t disk_free;    /* With 'disk_low': in bytes. */
-    bool private_ports;    /* The value of the setting that it follows. */
-    unsigned open_ports;   /* Its private ports that other hosts can reach. */
-    char ports_error[200]; /* Why its rules are not as the setting says; "": they are. */
+    bool renewal_overdue;   /* Of its certificate. */
+    uint64_t disk_free;     /* With 'disk_low': in bytes. */
+    bool private_ports;     /* The value of the setting that it follows. */
+    unsigned open_ports;    /* Its private ports that other hosts can reach. */
+    uint32_t routed_ranges; /* protocol/service_ranges.h */
+    char ports_error[200];  /* Why its rules are not as the setting says; "": they are. */
     char lost_ip[HOST_IP_SIZE], lost_ip_key[HOST_IP_SIZE], present_ip[HOST_IP_SIZE]; /* As in HostHealth. */
 };
 
@@ -129,6 +130,10 @@ struct host {
     uint64_t stand_in_ms;
     /* While it is MISSING: when it becomes LOST if it stays silent; 0: the brake is on. */
     uint64_t give_up_ms;
+
+    /* discovery/pings.h */
+    unsigned missed_pings; /* Rounds since its last message. */
+    bool is_unresponsive;
 
     struct machine_capacity capacity; /* As it was last told. */
     struct host_health health;

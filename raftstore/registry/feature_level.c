@@ -75,6 +75,8 @@ static unsigned level_of_unit(const Fleet__UnitChange *change)
 {
     if (change->directory[0] != '\0')
         return FEATURE_LEVEL_APPLICATION_NAMES;
+    if (change->has_names)
+        return FEATURE_LEVEL_NAMES;
     if (change->n_resolutions > 0)
         return FEATURE_LEVEL_RESOLUTIONS;
     if (change->is_quadlet || change->digest[0] != '\0')

@@ -63,6 +63,10 @@
 #define FEATURE_LEVEL_COPY_PORTS 11u
 /* Homes have the names of their data and a stage, and are verified after a restore. */
 #define FEATURE_LEVEL_DATA 11u
+/* Units give services further names, as in Needs=SERVICE:ALIAS. */
+#define FEATURE_LEVEL_NAMES 12u
+/* A machine responds to Ping. */
+#define FEATURE_LEVEL_PINGS 12u
 /* The setting private_ports exists. */
 #define FEATURE_LEVEL_PRIVATE_PORTS 11u
 /* The event of the latest backup stays in its ring. */

@@ -168,7 +168,8 @@ void quadlet_imply_rules(struct requirements *r, const struct unit_file *file, c
     UNIT_OPTION_FOREACH (option, file, NULL, "Secret")
         if (unit_name_text_varies(option->value))
             r->credentials.vary = true;
-    r->era = REQUIREMENTS_CONTAINERS;
+    if (r->era < REQUIREMENTS_CONTAINERS)
+        r->era = REQUIREMENTS_CONTAINERS;
     r->prepare.needed = true;
 }
 

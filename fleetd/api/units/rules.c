@@ -125,6 +125,7 @@ void api_change_describe_options(const struct requirements *requirements, Fleet_
     change->needs_jobs = era >= REQUIREMENTS_NEEDED_JOBS;
     change->is_application = era >= REQUIREMENTS_APPLICATIONS;
     change->is_quadlet = era >= REQUIREMENTS_CONTAINERS;
+    change->has_names = era >= REQUIREMENTS_NAMES;
 }
 
 void api_change_describe(const struct registry *registry, const struct requirements *requirements,

@@ -37,6 +37,7 @@ struct service_member {
 struct service_link {
     struct service_unit *unit;
     struct service *service;
+    bool is_optional;                 /* Needs=-NAME */
     struct service_link *prev, *next; /* The next unit that does the same. */
 };
 
@@ -90,6 +91,9 @@ struct services {
     bool used_up;             /* Some service has found no free address. */
     struct strlist withdrawn; /* Units that are about to be stopped or changed (withdrawal.h). */
     uint64_t withdrawn_due_ms;
+    struct name_set pinged; /* The ids of the machines that get pings (pings.h). */
+    bool is_pinged_outdated;
+    uint64_t pings_due_ms; /* Of the next round; 0: this leader has made none. */
     uint64_t needs_due_ms; /* When a unit has waited long enough for others; UINT64_MAX: none waits. */
     uint64_t
         due_ms; /* When a service that is held back must be looked at again; UINT64_MAX: there is none. */

@@ -74,6 +74,9 @@ void scheduler_set_cluster_health(struct scheduler *scheduler, const struct clus
 size_t scheduler_voter_count(const struct scheduler *scheduler, size_t *ret_away);
 /* Whether the machine is ready, and has sent a heartbeat since it booted. */
 bool scheduler_knows_health(const struct scheduler *scheduler, const char *machine_id);
+
+/* The ranges of protocol/service_ranges.h that the routes of any machine overlap. */
+uint32_t scheduler_routed_ranges(const struct scheduler *scheduler);
 bool scheduler_reboot_required(const struct scheduler *scheduler, const char *machine_id);
 /* Why the machine's ports may not be as private_ports says; NULL: they are. Borrowed. */
 const char *scheduler_ports_obstacle(const struct scheduler *scheduler,
