@@ -10,38 +10,40 @@
 #include "units/name.h"
 #include "units/xfleet.h"
 
-static void add_service(struct strlist *list, const char *word, const char *name)
+static void add_unit(struct strlist *list, const char *word, const char *name, const char *suffix)
 {
-    _cleanup_(freep) char *service = NULL;
+    _cleanup_(freep) char *other = NULL;
 
     if (list->count >= DEPENDENCIES_MAX || strlen(word) >= UNIT_NAME_MAX)
         return;
-    service = name != NULL ? unit_name_expand(name, word) : xstrdup(word);
-    if (str_has_suffix(service, ".service") && unit_name_check(service, NULL) == 0 &&
-        !unit_name_is_template(service) && (name == NULL || !streq(service, name)) &&
-        !strlist_has(list, service))
-        strlist_take(list, TAKE_PTR(service));
+    other = name != NULL ? unit_name_expand(name, word) : xstrdup(word);
+    if (str_has_suffix(other, suffix) && unit_name_check(other, NULL) == 0 && !unit_name_is_template(other) &&
+        (name == NULL || !streq(other, name)) && !strlist_has(list, other))
+        strlist_take(list, TAKE_PTR(other));
 }
 
 static void read_option(const struct unit_file *file, const char *option_name, const char *name,
-                        struct strlist *list)
+                        const char *suffix, struct strlist *list)
 {
     UNIT_OPTION_FOREACH (option, file, "Unit", option_name) {
         _cleanup_(strlist_done) struct strlist words = {0};
 
         xfleet_split_words(option->value, &words);
         for (size_t j = 0; j < words.count; j++)
-            add_service(list, words.items[j], name);
+            add_unit(list, words.items[j], name, suffix);
     }
 }
 
 void dependencies_read(struct dependencies *dependencies, const struct unit_file *file, const char *name)
 {
     static const char *const options[] = {"Requires", "Wants", "After", "Needs"};
+    static const char *const restarting[] = {"Requires", "Requisite", "BindsTo", "PartOf"};
 
-    read_option(file, "Requires", name, &dependencies->required);
-    read_option(file, "Wants", name, &dependencies->wanted);
-    read_option(file, "After", name, &dependencies->after);
+    read_option(file, "Requires", name, ".service", &dependencies->required);
+    read_option(file, "Wants", name, ".service", &dependencies->wanted);
+    read_option(file, "After", name, ".service", &dependencies->after);
+    for (size_t i = 0; i < ARRAY_SIZE(restarting); i++)
+        read_option(file, restarting[i], name, "", &dependencies->restarts_with);
     for (size_t i = 0; i < file->count; i++)
         if (STR_INDEX(options, file->options[i].name) >= 0 && strchr(file->options[i].value, '%') != NULL)
             dependencies->vary = true;
@@ -52,4 +54,5 @@ void dependencies_done(struct dependencies *dependencies)
     strlist_done(&dependencies->required);
     strlist_done(&dependencies->wanted);
     strlist_done(&dependencies->after);
+    strlist_done(&dependencies->restarts_with);
 }

@@ -12,6 +12,7 @@
 
 struct dependencies {
     struct strlist required, wanted, after; /* Requires=, Wants=, After=; each name once. */
+    struct strlist restarts_with;           /* Units of any type whose restart systemd passes on. */
     bool vary; /* One of these options, or Needs=, has a specifier: instances may differ. */
 };
 

@@ -171,6 +171,8 @@ struct scheduler {
     struct detector detector;
     struct brakes brakes;
     struct name_map unverified_homes; /* homes/restore.h */
+    struct name_map lost_uses;        /* The uses of data in changes that a restore has lost. */
+    struct name_set data_waits;       /* Units that wait for the machines to report those. */
 
     struct marks marks;
     struct blocked_units blocked;

@@ -79,10 +79,16 @@ static void renew_tokens(struct registry *registry)
     registry_close_units(registry);
 }
 
+uint64_t registry_lost_since(const struct registry *registry)
+{
+    return registry->lost_since;
+}
+
 void registry_renew(struct registry *registry, const struct registry_renewal *renewal)
 {
     struct registry_machine *own;
 
+    registry->lost_since = registry->version;
     registry->version += REGISTRY_VERSION_LEAP;
     registry->history = renewal->history;
     if (renewal->cluster_id != NULL)

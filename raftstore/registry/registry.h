@@ -212,6 +212,7 @@ struct registry_changes {
     bool machines;              /* These, the feature level or the certificate authority have changed. */
     bool settings;              /* The cluster's settings. */
     struct strlist state_users; /* Units whose assignments have new state directories. */
+    struct strlist left_homes;  /* Pairs of a machine id and a unit whose home that machine was. */
     bool everything;            /* A snapshot was restored, or a credential is for other machines. */
 };
 
@@ -338,6 +339,10 @@ int registry_restore(struct registry *registry, const void *bytes, size_t size, 
 /* The registry's version grows by this much when a new history begins. The lost part of the old history
  * cannot have used up as many versions, so no generation and no fencing token is ever given twice. */
 #define REGISTRY_VERSION_LEAP (UINT64_C(1) << 32)
+
+/* The last version before the latest restore or recovery; 0: there was none. Older versions of fleet drop
+ * it, so no command's effect may depend on it. */
+uint64_t registry_lost_since(const struct registry *registry);
 
 struct registry_renewal {
     struct cluster_history history; /* The new history. */

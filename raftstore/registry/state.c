@@ -212,5 +212,6 @@ void registry_changes_done(struct registry_changes *changes)
     strlist_done(&changes->services);
     strlist_done(&changes->credential_users);
     strlist_done(&changes->state_users);
+    strlist_done(&changes->left_homes);
     strlist_done(&changes->machine_ids);
 }

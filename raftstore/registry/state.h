@@ -71,6 +71,7 @@ struct registry {
     uint8_t cluster_id[CLUSTER_ID_SIZE];
     struct cluster_history history;
     uint64_t version;
+    uint64_t lost_since;
     uint64_t wall_ms;   /* The leader's wall clock when it received the command that is being applied. */
     const char *user;   /* Who has asked for that command; NULL or "": no user has. */
     char *const *muted; /* Its Command.muted. */

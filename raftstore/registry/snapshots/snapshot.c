@@ -9,7 +9,7 @@
 #include "raftstore/registry/snapshots/sealing.h"
 #include "raftstore/registry/state.h"
 
-#define HEADER_FIELDS(F) F(version), F(level), F(lease_ms)
+#define HEADER_FIELDS(F) F(version), F(level), F(lease_ms), F(lost_since)
 #define COUNT(field)     offsetof(Fleet__SnapshotHeader, field)
 
 /* The sections of the tail. Their order is a part of the format, so a new one goes last. */
