@@ -173,6 +173,12 @@ void port_close(struct port *port, void (*done)(void *data), void *data);
  * not open; -EMSGSIZE: the frame is larger than FRAME_MAX. */
 int conn_send(struct conn *conn, const void *bytes, size_t size);
 
+/* For PURPOSE_STREAM, right after port_dial(): sets the id for the Hello. Borrowed until on_close. */
+void conn_set_stream_id(struct conn *conn, const char *id);
+/* For PURPOSE_STREAM, in on_open or on_accepted: from now on the connection carries the bytes of the stream
+ * socket 'fd' (pump.h), and owns it. on_close follows when both directions have ended. */
+void conn_splice(struct conn *conn, int fd);
+
 size_t conn_queued(const struct conn *conn); /* Bytes that the kernel does not have yet. */
 
 /* Closes the connection. No message arrives any more. Queued frames are sent for up to PORT_LINGER_MS, and

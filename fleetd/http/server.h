@@ -48,6 +48,7 @@ struct http_request {
     unsigned content_type_count;
     const char *user_agent; /* "" if there is none. */
     const char *host;       /* The header "Host"; NULL: there is none. */
+    const char *upgrade;    /* The header "Upgrade"; NULL: there is none. */
     bool has_origin;        /* The request has the header "Origin". */
     /* The headers of protocol/api_headers.h; NULL: the request has none. */
     const char *idempotency_key, *retry_since;
@@ -103,6 +104,10 @@ void http_server_remove(struct http_server *server, int fd);
 /* Sends the response and ends the request. 'body' is copied. 'content_type' NULL: no such header. */
 void http_reply(struct http_request *request, unsigned status, const char *content_type, const void *body,
                 size_t size);
+
+/* Responds with status 101, ends the request, and returns its connection, which the caller then owns. Not to
+ * be called inside on_request(). After a negative errno the request is still open. */
+int http_upgrade(struct http_request *request, const char *protocol);
 
 /* For metrics: the number of responses with this status (less than HTTP_STATUSES), and of open
  * connections. */

@@ -14,6 +14,7 @@
 #include "fleetd/worker/queries/unit_queries.h"
 #include "fleetd/worker/shutdown/delay.h"
 #include "fleetd/worker/shutdown/stop_notice.h"
+#include "fleetd/worker/streams/streams.h"
 #include "fleetd/worker/uplink.h"
 #include "fleetd/worker/usage/usage.h"
 #include "fleetd/worker/worker.h"
@@ -34,6 +35,7 @@ struct worker {
     struct trees *trees;
     struct file_store *file_store;
     struct unit_queries *queries;
+    struct streams streams;
     struct usage *usage;
     struct names *names;
     struct shutdown_delay *shutdown_delay;

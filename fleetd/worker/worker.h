@@ -62,3 +62,5 @@ struct uplink *worker_uplink(const struct worker *worker); /* NULL: no member, o
 bool worker_is_connected(const struct worker *worker);     /* Whether the session to the leader is open. */
 /* Reports that the leader does not have yet; borrowed. */
 Fleet__UnitReport *const *worker_reports(const struct worker *worker, size_t *ret_count);
+
+struct streams *worker_streams(struct worker *worker);

@@ -93,6 +93,8 @@
 #define FEATURE_LEVEL_RECALL_REBOOT 11u
 /* Units record the name of their directory (applications.h). */
 #define FEATURE_LEVEL_APPLICATION_NAMES 12u
+/* PURPOSE_STREAM, and its event. */
+#define FEATURE_LEVEL_STREAMS 12u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -39,6 +39,7 @@ static const struct {
     [EVENT_RUN_FAILED] = {"run.failed", SEVERITY_ERROR, ORIGIN_MACHINE},
     [EVENT_IMAGE_RESOLVED] = {"image.resolved", SEVERITY_INFO, ORIGIN_USER},
     [EVENT_ORDER_SENT] = {"order.sent", SEVERITY_INFO, ORIGIN_USER},
+    [EVENT_STREAM_OPENED] = {"stream.opened", SEVERITY_INFO, ORIGIN_USER},
     [EVENT_MACHINE_JOINED] = {"machine.joined", SEVERITY_INFO, ORIGIN_TOKEN},
     [EVENT_MACHINE_REBOOTED] = {"machine.rebooted", SEVERITY_INFO, ORIGIN_MACHINE},
     [EVENT_MACHINE_CHANGED] = {"machine.changed", SEVERITY_INFO, ORIGIN_MACHINE},

@@ -17,6 +17,7 @@ static const struct {
     {FLEET__PURPOSE__PURPOSE_SESSION, {&fleet__session_up__descriptor}},
     {FLEET__PURPOSE__PURPOSE_JOIN, {&fleet__join_request__descriptor}},
     {FLEET__PURPOSE__PURPOSE_IDENTIFY, {NULL}},
+    {FLEET__PURPOSE__PURPOSE_STREAM, {NULL}},
     {FLEET__PURPOSE__PURPOSE_FILE_TRANSFER, {&fleet__piece_request__descriptor, &fleet__piece__descriptor}},
     {FLEET__PURPOSE__PURPOSE_FILE_STORE, {&fleet__store_report__descriptor}},
 };
