@@ -30,6 +30,7 @@ struct ctl {
     bool stale;               /* Without a leader: one host answers from its own registry. */
     json_t *hostnames;        /* Host name -> how many of 'machines' have it. */
     json_t *machines;         /* Machine id -> machine; NULL: not read yet. */
+    json_t *applications;     /* Argument -> the application that it names; NULL: none does. */
     struct read_meter read_meter;
     json_t *results;         /* See wait/results.h; NULL: the verb has no use for them. */
     struct strlist uploaded; /* The SHA-256 of each large file that the file store has lacked. */

@@ -121,6 +121,7 @@ verb_run verb_unload;
 verb_run verb_verify;
 verb_run verb_version;
 
-extern const struct listing client_certs_listing, credentials_listing, join_tokens_listing, machines_listing,
-    members_listing, reboots_listing, revisions_listing, rollouts_listing, runs_listing, services_listing,
-    settings_listing, timers_listing, unit_files_listing, units_listing;
+extern const struct listing applications_listing, client_certs_listing, credentials_listing,
+    join_tokens_listing, machines_listing, members_listing, reboots_listing, revisions_listing,
+    rollouts_listing, runs_listing, services_listing, settings_listing, timers_listing, unit_files_listing,
+    units_listing;

@@ -189,5 +189,9 @@ api_step api_problems_get;
 api_step api_cluster_metrics_get;
 api_step api_targets_get;
 
+/* applications/ */
+api_step api_applications_list;
+api_step api_application_get;
+
 /* overview/ */
 api_step api_overview_get;
