@@ -21,7 +21,7 @@ static int check_services(const char *name, const struct unit_file *file, struct
     for (size_t i = 0; i < own->error_count && r == 0; i++)
         if (xfleet_row(own->errors[i].option)->syntax == XFLEET_INSTANCE_WORDS)
             return err_set(err, -EINVAL, "%s", own->errors[i].text);
-    return r;
+    return r < 0 ? r : publish_check(own, err);
 }
 
 int unit_check_instance(const char *name, const struct unit_file *file, struct err *err)

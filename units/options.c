@@ -134,6 +134,11 @@ static const char *parse_replicas(struct requirements *r, const char *value)
     return NULL;
 }
 
+static const char *parse_may_set(struct requirements *r, const char *value)
+{
+    return credential_uses_add_settable(&r->credentials, value);
+}
+
 /* ---- options that a rollout checks again ---- */
 
 static bool has_new_item(const struct strlist *before, const struct strlist *after)
@@ -268,6 +273,10 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"PrepareTimeoutSec", NULL, XFLEET_LINE, prepare_parse_timeout, .era = REQUIREMENTS_APPLICATIONS},
     [XFLEET_DYNAMIC_PORT] =
         {"DynamicPort", NULL, XFLEET_LINE, service_parse_dynamic, .era = REQUIREMENTS_APPLICATIONS, .restricts = true},
+    [XFLEET_PUBLISH] =
+        {"Publish", NULL, XFLEET_LINE, publish_parse, .era = REQUIREMENTS_NAMES, .is_list = true},
+    [XFLEET_MAY_SET_CREDENTIAL] =
+        {"MaySetCredential", NULL, XFLEET_INSTANCE_WORDS, parse_may_set, .era = REQUIREMENTS_NAMES, .is_list = true},
 };
 /* clang-format on */
 

@@ -138,6 +138,8 @@ static void read_instance_words(struct reader *rd, const char *line)
             rd->r->era = REQUIREMENTS_NEEDED_JOBS;
         if (!is_open)
             parse_value(rd, word);
+        else if (rd->option == XFLEET_ANNOUNCE)
+            rd->r->service.has_open_ports = true;
     }
 }
 
@@ -230,7 +232,8 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
     rd.r->timer_starts = timer_starts(file, name);
     rd.r->timer_persists = timer_options_read(file).persistent;
     if (manifest_of_unit(file) != NULL) {
-        rd.r->era = REQUIREMENTS_APPLICATIONS;
+        if (rd.r->era < REQUIREMENTS_APPLICATIONS)
+            rd.r->era = REQUIREMENTS_APPLICATIONS;
         rd.r->prepare.needed = true;
     }
     if (rd.r->quadlet != NULL)
@@ -273,6 +276,7 @@ void requirements_free(struct requirements *r)
     health_done(&r->health);
     placement_done(&r->placement);
     service_done(&r->service);
+    publish_done(&r->publish);
     state_rules_done(&r->state);
     strlist_done(&r->prepare.commands);
     dependencies_done(&r->dependencies);

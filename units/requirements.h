@@ -26,6 +26,7 @@
 #include "units/local_state/rules.h"
 #include "units/placement.h"
 #include "units/prepare/rules.h"
+#include "units/publish.h"
 #include "units/quadlet/quadlet.h"
 #include "units/reservation.h"
 #include "units/service.h"
@@ -91,6 +92,7 @@ struct requirements {
     struct job_rules job;
     struct state_rules state;
     struct service_rules service;
+    struct publish_rules publish;
     struct prepare_rules prepare;
     struct dependencies dependencies;
     struct credential_uses credentials;

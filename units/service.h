@@ -31,6 +31,7 @@ struct announced_port {
 struct service_rules {
     bool announces; /* There is an Announce=, though perhaps not a valid one. */
     bool dynamic;   /* DynamicPort=yes: each copy serves the announced ports on free ports of its host. */
+    bool has_open_ports; /* A word of Announce= depends on an instance that is not known yet. */
     struct announced_port *ports;
     size_t port_count, port_capacity;
     struct announced_port *published; /* The further ports that a container takes on its host. No names. */

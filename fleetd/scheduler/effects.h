@@ -18,6 +18,7 @@ enum proposal_kind {
     PROPOSAL_STARTS,     /* First starts of units that wait for others (discovery/starts.h). */
     PROPOSAL_PORTS,      /* Dynamic ports of copies (discovery/ports.h). */
     PROPOSAL_ADDRESSES,  /* Addresses of services (discovery/addresses.h). */
+    PROPOSAL_ROUTES,     /* The route table, and restarts of the units that load it (discovery/routes.h). */
     PROPOSAL_LEASE,      /* The longest lease (liveness/leases.h). */
     PROPOSAL_HOMES,      /* Sticky units that have started (homes/uses.h). */
     PROPOSAL_STAGES,     /* Whether new homes may have data (homes/uses.h). */

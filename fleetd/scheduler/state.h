@@ -190,6 +190,7 @@ struct scheduler {
     struct jobs *jobs;                 /* jobs/state.h */
     struct problems *problems;         /* problems/subjects.h */
     struct services *services;         /* discovery/index.h */
+    struct routes *routes;             /* discovery/routes.h */
     struct notes *notes;               /* events/notes.h */
     struct name_map crashes;           /* events/crashes.h */
     struct name_map digest_offers;     /* prepare/digests.h */

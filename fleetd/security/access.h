@@ -25,6 +25,7 @@
 #include "base/err.h"
 #include "pki/pki.h"
 #include "protocol/fleet.pb-c.h"
+#include "units/name.h"
 
 enum access_kind {
     ACCESS_UNKNOWN, /* Passed on by an older version. */
@@ -42,6 +43,7 @@ struct access_caller {
     enum pki_role role;           /* As claimed by the host with the connection. */
     /* The certificate's fingerprint; zeroes: passed on by an older version. */
     uint8_t fingerprint[PKI_FINGERPRINT_SIZE];
+    char unit[UNIT_NAME_MAX + 1]; /* ACCESS_LOCAL: the system unit of the process; "": unknown. */
 };
 
 /* What the registry knows about a client's certificate. */

@@ -31,6 +31,8 @@ enum registry_index {
     INDEX_DATA,           /* Key: the name of data that it uses. */
     INDEX_EXPIRING,       /* It has ExpireSec= or RemoveAfterSec=. */
     INDEX_WITH_FILES,     /* Its unit file has a manifest, or one of its revisions or copies has. */
+    INDEX_ROUTES,         /* Key: a route that one of its revisions claims (route_table.h). */
+    INDEX_PROXIES,        /* It loads the route table. */
     INDEX_COUNT,
 };
 

@@ -111,6 +111,7 @@ struct registry {
     struct registry_result last;
     struct registry_changes changes;
     struct registry_list *indexes[INDEX_COUNT]; /* Each by key. */
+    uint64_t route_changes;                     /* See registry_route_changes(). */
     /* A command may change any unit that it looks up. These are opened, and get a new record at its end. */
     bool applying;
     struct registry_unit *opened;

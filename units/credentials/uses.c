@@ -231,11 +231,34 @@ void credential_uses_add_secret(struct credential_uses *uses, const char *name)
         uses->items[count].is_secret = true;
 }
 
+const char *credential_uses_add_settable(struct credential_uses *uses, const char *word)
+{
+    _cleanup_(freep) char *stem = xstrndup(word, strlen(word) - credential_is_pattern(word));
+
+    if (credential_name_check(stem, NULL) < 0)
+        return "expected the name of a credential, or its beginning and \"*\", as in MaySetCredential=shop.*";
+    if (streq(word, CREDENTIAL_ROUTES))
+        return "only the leader writes the route table";
+    if (uses->settable.count == CREDENTIAL_USES_MAX)
+        return "there are too many names: use PREFIX*";
+    strlist_add(&uses->settable, word);
+    return NULL;
+}
+
+bool credential_uses_may_set(const struct credential_uses *uses, const char *name)
+{
+    for (size_t i = 0; i < uses->settable.count; i++)
+        if (credential_matches(uses->settable.items[i], name))
+            return true;
+    return false;
+}
+
 void credential_uses_done(struct credential_uses *uses)
 {
     while (uses->count > 0)
         remove_use(uses, uses->count - 1);
     free(uses->items);
     strlist_done(&uses->loaded_ids);
+    strlist_done(&uses->settable);
     *uses = (struct credential_uses){0};
 }

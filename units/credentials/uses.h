@@ -20,6 +20,8 @@
 #define CREDENTIALS_UNIT_MAX (1024u * 1024) /* Bytes of all values of a unit: systemd's limit. */
 #define CREDENTIAL_USES_MAX  256u           /* Lines of a unit file. */
 
+#define CREDENTIAL_ROUTES "fleet.routes" /* The route table, which only the leader writes. */
+
 struct credential_use {
     char *name;     /* In the cluster or the host's store. That of an import may end in '*'. */
     char *id;       /* The file name that the unit sees. With a '*': what replaces the text before it. */
@@ -33,16 +35,20 @@ struct credential_uses {
     struct credential_use *items;
     size_t count, capacity;
     struct strlist loaded_ids; /* Of all LoadCredential= lines, which win over imports. */
+    struct strlist settable;   /* The names and patterns of MaySetCredential=. */
     const char *section;       /* Of the lines: "Service", "Socket", ... Static; NULL without any. */
     bool vary;                 /* The instances of a template ask for different names. */
     bool too_many;             /* Lines beyond CREDENTIAL_USES_MAX were left out. */
 };
 
 /* Replaces specifiers for the unit 'name'. For a template, or if 'name' is NULL, names that depend on the
- * instance are left out. 'uses' must be all zero. */
+ * instance are left out. 'uses' must have no items. */
 void credential_uses_read(struct credential_uses *uses, const struct unit_file *file, const char *name);
 /* Adds the use of a container's Secret=. */
 void credential_uses_add_secret(struct credential_uses *uses, const char *name);
+/* Adds a word of MaySetCredential=. Returns NULL, or a static text that says what is wrong with it. */
+const char *credential_uses_add_settable(struct credential_uses *uses, const char *word);
+bool credential_uses_may_set(const struct credential_uses *uses, const char *name);
 void credential_uses_done(struct credential_uses *uses);
 
 bool credential_is_pattern(const char *name); /* It ends in '*'. */

@@ -14,7 +14,7 @@
 
 #define RUN_INVOCATION_SIZE 33 /* 32 hex digits and a NUL. */
 #define RUN_LINK_PREFIX     ".succeeded-"
-#define RUN_REASON_SIZE     160
+#define RUN_REASON_SIZE     480
 #define RUN_NOTE_SIZE       1024 /* Of a note, with its NUL. */
 
 struct agent_run {

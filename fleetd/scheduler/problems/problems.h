@@ -65,6 +65,8 @@ struct cluster_health {
     size_t voter_count;
     uint64_t authority_end_wall_ms; /* When the CA expires; 0: there is none. */
     bool authority_ends_soon;
+    char ending_credentials[EVENT_REASON_MAX]; /* Which ones hold an ending certificate, for people; "": none.
+                                                */
 };
 
 /* To be called about once a second. */

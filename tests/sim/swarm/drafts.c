@@ -72,6 +72,8 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
     [XFLEET_PREPARE_TIMEOUT] = {6, ANY, 0, {"10s", "1h"}},
     [XFLEET_DYNAMIC_PORT] = {2, LASTING, 0, {"yes", "yes", "yes", "no"}},
     [XFLEET_STICKY] = {5, PLACED, 0, {"yes", "yes", "yes", "no"}},
+    [XFLEET_PUBLISH] = {8, LASTING, 0, {"https://a.test", "https://a.test/api", "http://b.test http"}},
+    [XFLEET_MAY_SET_CREDENTIAL] = {16, ANY, 0, {"own.*", "own.%p"}},
 };
 
 char *sim_swarm_missing_option(void)
