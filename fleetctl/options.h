@@ -126,6 +126,7 @@ struct ctl_options {
     struct dashboard_options dashboard;
     struct reboot_options reboot;
     struct plan_options plan;
+    bool with_state;       /* For drain. */
     bool empty, copied;    /* For move. */
     char *what;            /* For clean; NULL: not given. */
     bool tty, interactive; /* For exec. */

@@ -118,6 +118,7 @@ static const struct kind {
     /* A link of root's may lead to any disk. */
     [PROCESS_CLEAN] = {.capabilities = CAPABILITY(CAP_DAC_OVERRIDE) | CAPABILITY(CAP_FOWNER)},
     [PROCESS_QUERY] = {.is_unlimited = true},
+    [PROCESS_MOVE] = {.is_unlimited = true},
 };
 
 bool sandbox_inherits(enum process_kind kind, const struct unit_file *settings,

@@ -22,6 +22,7 @@ enum process_kind {
     PROCESS_RECORDER,
     PROCESS_GATE,
     PROCESS_CLEAN,
+    PROCESS_MOVE,  /* Confines rsync by itself. */
     PROCESS_QUERY, /* Looks where fleetd's sandbox cannot, or has Podman remove a volume. */
 };
 

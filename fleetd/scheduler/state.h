@@ -195,6 +195,7 @@ struct scheduler {
     struct name_map crashes;           /* events/crashes.h */
     struct name_map digest_offers;     /* prepare/digests.h */
     struct reboot_watches *reboots;    /* reboots/watches.h */
+    struct name_map move_runs;         /* homes/mover.h */
 };
 
 /* What this host's clock counts at most while another host's clock counts 'ms': the clocks of two hosts

@@ -35,6 +35,7 @@ struct worker {
     struct trees *trees;
     struct file_store *file_store;
     struct unit_queries *queries;
+    struct move_stream *move_streams; /* move/tasks.h */
     struct streams streams;
     struct usage *usage;
     struct names *names;

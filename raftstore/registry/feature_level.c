@@ -195,6 +195,7 @@ unsigned level_of_command(const Fleet__Command *command)
     case FLEET__COMMAND__BODY_COMPACT_LOG: return FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_NOTE_EVENTS: return FEATURE_LEVEL_EVENTS;
     case FLEET__COMMAND__BODY_CHANGE_HOMES: return FEATURE_LEVEL_APPLICATIONS;
+    case FLEET__COMMAND__BODY_CHANGE_MOVE: return FEATURE_LEVEL_MOVES;
     case FLEET__COMMAND__BODY_CHANGE_REBOOTS:
         return command->change_reboots->action == FLEET__REBOOT_ACTION__REBOOT_ACTION_CANCEL &&
                        command->change_reboots->n_steps > 0

@@ -100,6 +100,7 @@ void registry_renew(struct registry *registry, const struct registry_renewal *re
         lapse_awaited(registry);
     renew_tokens(registry);
     doubt_homes(registry);
+    registry_moves_restored(registry);
     registry->wall_ms = renewal->wall_ms;
     if (renewal->cluster_id != NULL)
         registry_note(registry, EVENT_CLUSTER_RESTORED, "", renewal->machine_id, "from a backup");

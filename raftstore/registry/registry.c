@@ -150,6 +150,7 @@ static int apply_body(struct registry *registry, const Fleet__Command *command)
         return registry_apply_revoke_client(registry, command->revoke_client);
     case FLEET__COMMAND__BODY_CHANGE_HOMES:
         return registry_apply_change_homes(registry, command->change_homes);
+    case FLEET__COMMAND__BODY_CHANGE_MOVE: return registry_apply_change_move(registry, command->change_move);
     case FLEET__COMMAND__BODY_PIN_IMAGES: return registry_apply_pin_images(registry, command->pin_images);
     case FLEET__COMMAND__BODY_CHANGE_REBOOTS:
         return registry_apply_change_reboots(registry, command->change_reboots);
@@ -334,6 +335,7 @@ void registry_clear(struct registry *registry)
     registry_events_clear(registry);
     registry_problems_clear(registry);
     registry_homes_clear(registry);
+    registry_moves_clear(registry);
     registry_security_clear(registry);
     registry_clients_clear(registry);
     registry_credentials_clear(registry);

@@ -14,6 +14,7 @@
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/files.h"
 #include "raftstore/registry/homes/data.h"
+#include "raftstore/registry/homes/moves.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/security.h"
@@ -101,6 +102,7 @@ struct registry {
     struct registry_home *homes;        /* Of units that exist. */
     struct registry_home *orphan_homes; /* Oldest first. */
     struct name_map data_owners;        /* A strlist for each name of data (homes/data.h). */
+    struct registry_move *open_moves, *past_moves;
     struct registry_authorities authorities;
     struct registry_join_token *join_tokens; /* Oldest first. */
     struct registry_removed *removed;        /* Oldest first. */
@@ -347,6 +349,23 @@ void registry_homes_clear(struct registry *registry);
 /* ---- home_changes.c ---- */
 
 int registry_apply_change_homes(struct registry *registry, const Fleet__ChangeHomes *command);
+/* The move's target becomes the home of its units, and they leave the source. */
+void registry_homes_commit_move(struct registry *registry, const struct registry_move *move);
+
+/* ---- moves.c, move_changes.c ---- */
+
+void registry_move_add(struct registry *registry, struct registry_move *move); /* Takes it over. */
+void registry_move_forget(struct registry *registry, struct registry_move *move);
+/* The move keeps its first reason. */
+void registry_move_set_phase(struct registry *registry, struct registry_move *move, enum move_phase phase,
+                             const char *reason);
+/* The registry is from a backup or a recovery. Only committed moves go on. */
+void registry_moves_restored(struct registry *registry);
+int registry_apply_change_move(struct registry *registry, const Fleet__ChangeMove *command);
+
+section_writer registry_write_moves;
+section_reader registry_restore_move;
+void registry_moves_clear(struct registry *registry);
 
 /* ---- reboots.c ---- */
 

@@ -40,10 +40,40 @@ bool state_directory_is_valid(const char *name)
     }
 }
 
+static bool is_within(const char *inner, const char *outer)
+{
+    return str_has_prefix(inner, outer) && (inner[strlen(outer)] == '\0' || inner[strlen(outer)] == '/');
+}
+
+bool state_is_within_any(const char *name, const struct strlist *directories)
+{
+    for (size_t i = 0; i < directories->count; i++)
+        if (is_within(name, directories->items[i]))
+            return true;
+    return false;
+}
+
+bool state_overlaps(const struct strlist *a, const struct strlist *b)
+{
+    for (size_t i = 0; i < a->count; i++)
+        for (size_t j = 0; j < b->count; j++)
+            if (is_within(a->items[i], b->items[j]) || is_within(b->items[j], a->items[i]))
+                return true;
+    return false;
+}
+
+const char *state_find_fleet_directory(const struct strlist *directories)
+{
+    for (size_t i = 0; i < directories->count; i++)
+        if (is_within(directories->items[i], "fleet") || is_within(directories->items[i], "fleet-files"))
+            return directories->items[i];
+    return NULL;
+}
+
 void state_take_directory(struct state_rules *rules, char *directory)
 {
     if (!state_directory_is_valid(directory) || rules->directories.count == STATE_DIRECTORIES_MAX)
-        rules->has_others = true;
+        rules->has_others = rules->has_unnamed = true;
     else if (!strlist_has(&rules->directories, directory))
         strlist_take(&rules->directories, TAKE_PTR(directory));
     free(directory);
@@ -51,8 +81,10 @@ void state_take_directory(struct state_rules *rules, char *directory)
 
 void state_add_data(struct state_rules *rules, const char *name, bool writes)
 {
-    if (!state_directory_is_valid(name + (name[0] == '/')) || rules->used.count == DATA_NAMES_MAX)
+    if (!state_directory_is_valid(name + (name[0] == '/')) || rules->used.count == DATA_NAMES_MAX) {
+        rules->has_unnamed = rules->has_unnamed || writes;
         return;
+    }
     if (!strlist_has(&rules->used, name))
         strlist_add(&rules->used, name);
     if (writes && !strlist_has(&rules->written, name))
@@ -109,7 +141,7 @@ static void read_directories(struct state_rules *rules, const char *value, const
     _cleanup_(strlist_done) struct strlist words = {0};
 
     if (!split_words(value, &words)) {
-        rules->has_others = true;
+        rules->has_others = rules->has_unnamed = true;
         return;
     }
     if (words.count == 0) {

@@ -29,6 +29,7 @@ struct state_rules {
     bool has_volume;            /* It is a container or pod with a writable volume. */
     struct strlist directories; /* Below STATE_ROOT; also named volumes, with QUADLET_VOLUME_PREFIX. */
     bool has_others;            /* There are further directories, whose names only systemd can tell. */
+    bool has_unnamed;           /* It writes data that is not in 'written'. */
     bool is_shared;             /* Some directory is the same for all instances of a template. */
     /* PodmanArgs= has a writable volume, and has added the last 'argument_count' of 'directories'. Older
      * feature levels know neither. */
@@ -60,3 +61,9 @@ bool state_is_sticky_by_volume(const struct requirements *r);
 
 /* Whether the name can be one of 'directories': a plain relative path that stays below STATE_ROOT. */
 bool state_directory_is_valid(const char *name);
+
+/* Whether the name of data is one of the directories, or below one. */
+bool state_is_within_any(const char *name, const struct strlist *directories);
+bool state_overlaps(const struct strlist *a, const struct strlist *b);
+/* One of the directories in which fleet keeps its own data; NULL: none is. */
+const char *state_find_fleet_directory(const struct strlist *directories);

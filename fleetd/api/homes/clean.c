@@ -35,20 +35,6 @@ static int on_refused(struct api_request *request, const struct registry_result 
     return answer_cleaned(request, NULL);
 }
 
-static bool is_within(const char *inner, const char *outer)
-{
-    return str_has_prefix(inner, outer) && (inner[strlen(outer)] == '\0' || inner[strlen(outer)] == '/');
-}
-
-static bool overlaps(const struct strlist *a, const struct strlist *b)
-{
-    for (size_t i = 0; i < a->count; i++)
-        for (size_t j = 0; j < b->count; j++)
-            if (is_within(a->items[i], b->items[j]) || is_within(b->items[j], a->items[i]))
-                return true;
-    return false;
-}
-
 /* Another unit that has one of the directories on that machine; NULL: none. A destroyed unit does not count.
  */
 static const char *find_sharer(const struct home_request *work)
@@ -58,27 +44,19 @@ static const char *find_sharer(const struct home_request *work)
 
     REGISTRY_FOREACH (unit, registry, INDEX_ON_MACHINE, work->from)
         if (!streq(unit->name, work->unit) &&
-            overlaps(&unit->requirements->state.directories, &work->directories))
+            state_overlaps(&unit->requirements->state.directories, &work->directories))
             return unit->name;
     REGISTRY_FOREACH (unit, registry, INDEX_GLOBAL, "")
         if (!streq(unit->name, work->unit) &&
-            overlaps(&unit->requirements->state.directories, &work->directories) &&
+            state_overlaps(&unit->requirements->state.directories, &work->directories) &&
             scheduler_report(api_scheduler(work->request), work->from, unit->name) != NULL)
             return unit->name;
     for (const struct registry_home *home = registry_first_home(registry); home != NULL;
          home = registry_next_home(registry, home))
         if (streq(home->machine_id, work->from) && !streq(home->unit, work->unit) &&
-            overlaps(&home->directories, &work->directories) && registry_unit(registry, home->unit) != NULL)
+            state_overlaps(&home->directories, &work->directories) &&
+            registry_unit(registry, home->unit) != NULL)
             return home->unit;
-    return NULL;
-}
-
-/* One of the directories in which fleet keeps its own data; NULL: none is. */
-static const char *find_own_directory(const struct strlist *directories)
-{
-    for (size_t i = 0; i < directories->count; i++)
-        if (is_within(directories->items[i], "fleet") || is_within(directories->items[i], "fleet-files"))
-            return directories->items[i];
     return NULL;
 }
 
@@ -116,7 +94,7 @@ static int check_unit(struct home_request *work, struct err *err)
                        "%s was destroyed, and no StateDirectory= of it is known: submit its file and repeat "
                        "the command, or delete its data on %s by hand and run: fleetctl move %s --empty",
                        work->unit, registry_home_name(registry, home), work->unit);
-    own = find_own_directory(&work->directories);
+    own = state_find_fleet_directory(&work->directories);
     if (own != NULL)
         return err_set(err, -EBUSY,
                        "%s shares " STATE_ROOT "%s with fleet itself: delete the unit's files there by hand",

@@ -51,7 +51,7 @@ static void gather_users(struct registry *registry, const struct registry_home *
     }
 }
 
-static void move(struct registry *registry, const Fleet__HomeChange *change)
+static void change_home(struct registry *registry, const Fleet__HomeChange *change)
 {
     const bool is_copied = change->step == FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED;
     const struct registry_unit *unit = registry_unit(registry, change->unit);
@@ -83,6 +83,34 @@ static void move(struct registry *registry, const Fleet__HomeChange *change)
         registry_unit_touch(registry, (struct registry_unit *)unit); /* Its machine tries it again. */
     else
         leave_old_home(registry, unit, change->from);
+}
+
+void registry_homes_commit_move(struct registry *registry, const struct registry_move *move)
+{
+    Fleet__HomeChange change = FLEET__HOME_CHANGE__INIT;
+
+    change.step = FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED;
+    change.from = (char *)move->from;
+    change.to = (char *)move->to;
+    for (size_t i = 0; i < move->group.units.count; i++) {
+        const struct registry_unit *unit = registry_unit(registry, move->group.units.items[i]);
+
+        change.unit = unit->name;
+        if (registry_home_of(registry, unit) != NULL)
+            change_home(registry, &change);
+        else if (streq(unit->target, move->from))
+            leave_machine(registry, unit, "it moves with a unit that has a new home");
+    }
+}
+
+/* This is the way out of a committed move whose target does not return. */
+static void move_by_hand(struct registry *registry, const Fleet__HomeChange *change)
+{
+    struct registry_move *move = (struct registry_move *)registry_move_of(registry, change->unit);
+
+    if (move != NULL)
+        registry_move_set_phase(registry, move, MOVE_DISCARDING, "a user has chosen another home");
+    change_home(registry, change);
 }
 
 /* The state is gone, whatever has happened to the unit meanwhile. */
@@ -150,6 +178,16 @@ static int check_move(struct registry *registry, const Fleet__HomeChange *change
         return registry_refuse(registry, -ESTALE, "unit %s exists, and needs a new home", change->unit);
     if (change->to[0] != '\0' && (machine == NULL || !machine->registered))
         return registry_refuse(registry, -ENOENT, "machine %s does not exist", change->to);
+    for (const struct registry_move *move = registry->open_moves; move != NULL; move = move->next) {
+        if (!strlist_has(&move->group.units, change->unit))
+            continue;
+        if (move->phase < MOVE_INSTALLING)
+            return registry_refuse(registry, -EBUSY, "%s " MOVE_IS_BUSY, change->unit, change->unit);
+        if (move->phase == MOVE_RETIRING && streq(move->from, change->to))
+            return registry_refuse(
+                registry, -EBUSY, "that machine is yet to put its outdated copy of %s aside: try again later",
+                change->unit);
+    }
     return 0;
 }
 
@@ -172,7 +210,7 @@ int registry_apply_change_homes(struct registry *registry, const Fleet__ChangeHo
         else if (!is_move(change))
             learn(registry, change);
         else if (check_move(registry, change) == 0) /* The command may name a unit twice. */
-            move(registry, change);
+            move_by_hand(registry, change);
     }
     return 0;
 }

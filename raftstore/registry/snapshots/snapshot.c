@@ -37,6 +37,7 @@ static const struct section {
     {RECORD_KIND(RESOLUTION), COUNT(resolutions), registry_write_resolutions, registry_restore_resolution,
      true},
     {RECORD_KIND(ADDRESS), COUNT(addresses), registry_write_addresses, registry_restore_address, true},
+    {RECORD_KIND(MOVE), COUNT(moves), registry_write_moves, registry_restore_move, true},
 };
 
 static uint64_t *count_of(Fleet__SnapshotHeader *header, const struct section *section)

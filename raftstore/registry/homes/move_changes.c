@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The command ChangeMove: a user begins or cancels a move, or the leader takes it to its next phase
+ * (moves.h). */
+#include <config.h>
+
+#include <errno.h>
+
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "raftstore/registry/state.h"
+
+static const bool allowed[MOVE_FORGOTTEN][MOVE_FORGOTTEN + 1] = {
+    [MOVE_COPYING] = {[MOVE_STOPPING] = true, [MOVE_DISCARDING] = true},
+    [MOVE_STOPPING] = {[MOVE_INSTALLING] = true, [MOVE_DISCARDING] = true},
+    [MOVE_INSTALLING] = {[MOVE_RETIRING] = true},
+    [MOVE_RETIRING] = {[MOVE_DONE] = true},
+    [MOVE_DISCARDING] = {[MOVE_FAILED] = true},
+    [MOVE_DONE] = {[MOVE_FORGOTTEN] = true},
+};
+
+static const char *source_of(const struct registry *registry, const struct move_group *group)
+{
+    return registry_recorded_home(registry, group->units.items[0])->machine_id;
+}
+
+static int check_target(const struct registry *registry, const struct move_group *group, const char *to,
+                        struct err *err)
+{
+    const struct registry_machine *machine = registry_machine(registry, to);
+    const char *sharer;
+
+    if (machine == NULL || !machine->registered)
+        return err_set(err, -EBUSY, "machine %.64s does not exist", to);
+    if (streq(source_of(registry, group), to))
+        return err_set(err, -EBUSY, "%s is its home already", machine->hostname);
+    sharer = move_group_sharer(registry, group, to);
+    return sharer != NULL
+               ? err_set(err, -EBUSY, "%s uses state of the same name on %s: choose another machine", sharer,
+                         machine->hostname)
+               : 0;
+}
+
+int registry_check_new_move(const struct registry *registry, const struct move_group *group, const char *to,
+                            struct err *err)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < group->units.count; i++)
+        if (registry_move_of(registry, group->units.items[i]) != NULL)
+            return err_set(err, -EBUSY, "%s " MOVE_IS_BUSY, group->units.items[i], group->units.items[i]);
+    for (const struct registry_move *move = registry->open_moves; move != NULL; move = move->next, count++)
+        if (streq(to, move->phase == MOVE_RETIRING ? move->from : move->to) &&
+            state_overlaps(&move->group.directories, &group->directories))
+            return err_set(err, -EBUSY,
+                           "an earlier move of %s has not ended on that machine: try again later",
+                           move_unit(move));
+    if (count >= OPEN_MOVES_MAX)
+        return err_set(err, -EBUSY, "%u moves are in progress, which is the limit: try again later",
+                       OPEN_MOVES_MAX);
+    return check_target(registry, group, to, err);
+}
+
+static int begin(struct registry *registry, const Fleet__ChangeMove *command)
+{
+    struct move_group group = {0};
+    struct registry_move *move, *next;
+    struct err err = {0};
+
+    if (move_group_find(registry, command->unit, &group, &err) < 0 ||
+        registry_check_new_move(registry, &group, command->to, &err) < 0) {
+        move_group_done(&group);
+        return registry_refuse(registry, -EBUSY, "%s", err.text);
+    }
+    DL_FOREACH_SAFE (registry->past_moves, move, next)
+        if (move->phase == MOVE_FAILED && streq(move_unit(move), command->unit))
+            registry_move_forget(registry, move);
+    move = NEW0(struct registry_move);
+    *move = (struct registry_move){.id = ++registry->version, .group = group, .reason = xstrdup("")};
+    registry_copy_id(move->from, source_of(registry, &group));
+    registry_copy_id(move->to, command->to);
+    registry_move_add(registry, move);
+    registry_move_set_phase(registry, move, MOVE_COPYING, "");
+    registry_note(registry, EVENT_MOVE_STARTED, command->unit, move->to, "from %s",
+                  registry_home_name(registry, registry_recorded_home(registry, command->unit)));
+    return 0;
+}
+
+/* Units may have come or gone since the move began. Fails unless the data to move is still the same. */
+static int update_group(struct registry *registry, struct registry_move *move, struct err *err)
+{
+    _cleanup_(move_group_done) struct move_group now = {0};
+    bool is_same;
+
+    if (move_group_find(registry, move_unit(move), &now, err) < 0 ||
+        check_target(registry, &now, move->to, err) < 0)
+        return -EBUSY;
+    is_same = streq(source_of(registry, &now), move->from) &&
+              now.directories.count == move->group.directories.count;
+    for (size_t i = 0; i < now.directories.count; i++)
+        is_same = is_same && strlist_has(&move->group.directories, now.directories.items[i]);
+    if (!is_same)
+        return err_set(err, -EBUSY, "its directories or volumes have changed during the move");
+    for (size_t i = 0; i < move->group.units.count; i++) /* A unit that leaves the group is released. */
+        strlist_add(&registry->changes.units, move->group.units.items[i]);
+    strlist_copy(&move->group.units, &now.units);
+    return 0;
+}
+
+/* Only a user gives no reason. */
+static void abandon(struct registry *registry, struct registry_move *move, const char *reason)
+{
+    registry_move_set_phase(registry, move, MOVE_DISCARDING, reason[0] != '\0' ? reason : "it was cancelled");
+    registry_note(registry, reason[0] != '\0' ? EVENT_MOVE_FAILED : EVENT_MOVE_CANCELLED, move_unit(move),
+                  move->to, "%s", reason);
+}
+
+int registry_apply_change_move(struct registry *registry, const Fleet__ChangeMove *command)
+{
+    struct registry_move *move = (struct registry_move *)registry_move(registry, command->id);
+    const enum move_phase phase = (enum move_phase)command->phase;
+    struct err err = {0};
+
+    if (command->id == 0)
+        return begin(registry, command);
+    if (move == NULL || command->phase > MOVE_FORGOTTEN || !allowed[move->phase][phase])
+        return registry_refuse(registry, -ESTALE, "%s", "the move has gone on in the meantime");
+    registry->version++;
+    if (phase == MOVE_FORGOTTEN) {
+        registry_note(registry, EVENT_MOVE_CLEANED, move_unit(move), move->from, "its old copy was deleted");
+        registry_move_forget(registry, move);
+    } else if (phase == MOVE_DISCARDING) {
+        abandon(registry, move, command->reason);
+    } else if (phase <= MOVE_INSTALLING && update_group(registry, move, &err) < 0) {
+        abandon(registry, move, err.text);
+    } else {
+        registry_move_set_phase(registry, move, phase, command->reason);
+        if (phase == MOVE_INSTALLING)
+            registry_homes_commit_move(registry, move);
+    }
+    return 0;
+}

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The units and directories that move together (moves.h). */
+#include <config.h>
+
+#include <errno.h>
+
+#include "base/cleanup.h"
+#include "raftstore/registry/state.h"
+
+#define BY_HAND "stop the unit, copy its data, and use --copied"
+
+void move_group_done(struct move_group *group)
+{
+    strlist_done(&group->units);
+    strlist_done(&group->directories);
+}
+
+bool move_group_is_used_by(const struct move_group *group, const struct registry_unit *unit)
+{
+    const struct state_rules *state = &unit->requirements->state;
+
+    for (size_t i = 0; i < state->used.count; i++)
+        if (state_is_within_any(state->used.items[i], &group->directories))
+            return true;
+    return state_overlaps(&state->written, &group->directories);
+}
+
+const char *move_group_sharer(const struct registry *registry, const struct move_group *group,
+                              const char *machine_id)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, registry, INDEX_ON_MACHINE, machine_id)
+        if (streq(unit->target, machine_id) && move_group_is_used_by(group, unit) &&
+            !strlist_has(&group->units, unit->name))
+            return unit->name;
+    REGISTRY_FOREACH (unit, registry, INDEX_GLOBAL, "")
+        if (unit->requirements->global &&
+            state_overlaps(&unit->requirements->state.written, &group->directories))
+            return unit->name;
+    for (const struct registry_home *home = registry->homes; home != NULL; home = home->hh.next)
+        if (streq(home->machine_id, machine_id) && !strlist_has(&group->units, home->unit) &&
+            move_group_is_used_by(group, registry_unit(registry, home->unit)))
+            return home->unit;
+    return NULL;
+}
+
+/* ---- the units ---- */
+
+static void add_unit(const struct registry *registry, const char *name, const char *from,
+                     struct strlist *units)
+{
+    const struct registry_unit *unit = name != NULL ? registry_unit(registry, name) : NULL;
+    const struct registry_home *home = unit != NULL ? registry_home_of(registry, unit) : NULL;
+
+    if (unit != NULL && streq(home != NULL ? home->machine_id : unit->target, from) &&
+        units->count <= TIED_MAX && !strlist_has(units, name))
+        strlist_add(units, name);
+}
+
+/* Adds the co-located units, timers and their services, and the units that follow the unit's data. */
+static void add_tied(const struct registry *registry, const struct registry_unit *unit, const char *from,
+                     struct strlist *units)
+{
+    const struct requirements *r = unit->requirements;
+    const struct registry_unit *other;
+
+    for (size_t i = 0; i < r->machine_of.count; i++)
+        add_unit(registry, r->machine_of.items[i], from, units);
+    add_unit(registry, r->timer_starts, from, units);
+    REGISTRY_FOREACH (other, registry, INDEX_NAMING, unit->name)
+        if (strlist_has(&other->requirements->machine_of, unit->name) ||
+            streq(other->requirements->timer_starts ?: "", unit->name))
+            add_unit(registry, other->name, from, units);
+    for (size_t i = 0; i < r->state.written.count && registry_home_of(registry, unit) != NULL; i++)
+        REGISTRY_FOREACH (other, registry, INDEX_DATA, r->state.written.items[i])
+            if (registry_home_of(registry, other) == NULL && registry_data_of(registry, other).binds)
+                add_unit(registry, other->name, from, units);
+}
+
+/* ---- their data ---- */
+
+static int check_data(const struct registry_unit *unit, const struct registry_home *home, struct err *err)
+{
+    const struct state_rules *state = &unit->requirements->state;
+
+    if (home->backup_version != 0 || home->rival_id[0] != '\0')
+        return err_set(err, -EBUSY,
+                       "the data of %s may be outdated since the restore: see fleetctl status %s", unit->name,
+                       unit->name);
+    for (size_t i = 0; i < state->written.count; i++)
+        if (!state_is_within_any(state->written.items[i], &state->directories)) {
+            _cleanup_(freep) char *what = state_describe_data(state->written.items[i]);
+
+            return err_set(err, -EBUSY,
+                           "%s writes to %s, which is no StateDirectory= or named volume: " BY_HAND,
+                           unit->name, what);
+        }
+    if (state->has_unnamed || state->directories.count == 0)
+        return err_set(err, -EBUSY, "fleet cannot tell where %s has all its data: " BY_HAND, unit->name);
+    if (state_find_fleet_directory(&state->directories) != NULL)
+        return err_set(err, -EBUSY, "%s shares a directory with fleet itself: " BY_HAND, unit->name);
+    return 0;
+}
+
+static void add_all(struct strlist *to, const struct strlist *from)
+{
+    for (size_t i = 0; i < from->count; i++)
+        strlist_add(to, from->items[i]);
+}
+
+/* 'known' are the directories that exist. */
+static void set_directories(struct move_group *group, struct strlist *all, const struct strlist *known)
+{
+    _cleanup_(strlist_done) struct strlist optional = {0};
+
+    strlist_sort(all); /* An outer directory comes before those inside it. */
+    for (size_t i = 0; i < all->count; i++) {
+        const struct strlist one = {.items = &all->items[i], .count = 1};
+
+        if (!state_overlaps(&one, &group->directories) && !state_overlaps(&one, &optional))
+            strlist_add(state_overlaps(&one, known) ? &group->directories : &optional, all->items[i]);
+    }
+    group->required_count = group->directories.count;
+    add_all(&group->directories, &optional);
+}
+
+static int find_directories(const struct registry *registry, struct move_group *group, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist all = {0}, known = {0};
+
+    for (size_t i = 0; i < group->units.count; i++) {
+        const struct registry_unit *unit = registry_unit(registry, group->units.items[i]);
+        const struct registry_home *home = registry_home_of(registry, unit);
+
+        if (home == NULL)
+            continue;
+        if (check_data(unit, home, err) < 0)
+            return -EBUSY;
+        add_all(&all, &unit->requirements->state.directories);
+        add_all(&known, &home->directories);
+    }
+    set_directories(group, &all, &known);
+    return 0;
+}
+
+int move_group_find(const struct registry *registry, const char *name, struct move_group *group,
+                    struct err *err)
+{
+    const struct registry_unit *unit = registry_unit(registry, name);
+    const struct registry_home *home = unit != NULL ? registry_home_of(registry, unit) : NULL;
+    const char *sharer;
+
+    if (home == NULL)
+        return err_set(err, -EBUSY, "%s %s", name, unit != NULL ? "has no home" : "was destroyed");
+    strlist_add(&group->units, name);
+    for (size_t i = 0; i < group->units.count; i++)
+        add_tied(registry, registry_unit(registry, group->units.items[i]), home->machine_id, &group->units);
+    if (find_directories(registry, group, err) < 0)
+        return -EBUSY;
+    if (group->units.count > TIED_MAX || group->directories.count > HOME_DATA_MAX)
+        return err_set(err, -EBUSY, "more than %u units or %u directories would move together: " BY_HAND,
+                       TIED_MAX, HOME_DATA_MAX);
+    sharer = move_group_sharer(registry, group, home->machine_id);
+    if (sharer != NULL)
+        return err_set(err, -EBUSY,
+                       "%s shares its state with %s, which would stay behind: tie the two by MachineOf=, or "
+                       "give each its own directory",
+                       name, sharer);
+    return 0;
+}
