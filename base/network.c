@@ -49,16 +49,20 @@ char *network_format(const struct network *network)
     return xasprintf("%s/%u", inet_ntop(network->family, network->bytes, text, sizeof text), network->prefix);
 }
 
+bool network_overlaps(const struct network *a, const struct network *b)
+{
+    for (unsigned i = 0; i < a->prefix && i < b->prefix; i++)
+        if ((a->bytes[i / 8] ^ b->bytes[i / 8]) & (0x80u >> i % 8))
+            return false;
+    return a->family == b->family;
+}
+
 bool network_has(const struct network *network, const char *address)
 {
-    uint8_t bytes[16];
+    struct network host = {.family = network->family, .prefix = bits_of(network->family)};
 
-    if (network->family == 0 || inet_pton(network->family, address, bytes) != 1)
-        return false;
-    for (unsigned i = 0; i < network->prefix; i++)
-        if ((bytes[i / 8] ^ network->bytes[i / 8]) & (0x80u >> i % 8))
-            return false;
-    return true;
+    return host.family != 0 && inet_pton(host.family, address, host.bytes) == 1 &&
+           network_overlaps(network, &host);
 }
 
 char *network_find(const struct network *network, const char *address, const char *host_port)

@@ -9,6 +9,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/history.c protocol/history.h \
 	protocol/limits.h \
 	protocol/message.h \
+	protocol/service_ranges.c protocol/service_ranges.h \
 	protocol/metrics_port.h \
 	protocol/pipe.h \
 	protocol/port_check.h \

@@ -123,6 +123,17 @@ static void read_words(struct reader *rd, const char *line, bool only_one)
         parse_value(rd, words.items[i]);
 }
 
+static enum requirements_era era_of_word(enum xfleet_option option, const char *word)
+{
+    if (option == XFLEET_ANNOUNCE && strchr(word, ':') != strrchr(word, ':'))
+        return REQUIREMENTS_NAMES;
+    if (option != XFLEET_NEEDS)
+        return REQUIREMENTS_FIRST;
+    if (service_need_is_job(word))
+        return REQUIREMENTS_NEEDED_JOBS;
+    return word[0] == '-' || strchr(word, ':') != NULL ? REQUIREMENTS_NAMES : REQUIREMENTS_JOBS;
+}
+
 static void read_instance_words(struct reader *rd, const char *line)
 {
     _cleanup_(strlist_done) struct strlist words = {0};
@@ -134,8 +145,8 @@ static void read_instance_words(struct reader *rd, const char *line)
             strchr(words.items[i], '%') != NULL &&
             (rd->name == NULL || (unit_name_is_template(rd->name) && unit_name_text_varies(words.items[i])));
 
-        if (rd->option == XFLEET_NEEDS && service_need_is_job(word) && rd->r->era < REQUIREMENTS_NEEDED_JOBS)
-            rd->r->era = REQUIREMENTS_NEEDED_JOBS;
+        if (rd->r->era < era_of_word(rd->option, word))
+            rd->r->era = era_of_word(rd->option, word);
         if (!is_open)
             parse_value(rd, word);
         else if (rd->option == XFLEET_ANNOUNCE)

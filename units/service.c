@@ -24,6 +24,26 @@ static char *lower(const char *text, size_t size)
     return copy;
 }
 
+/* Whether the text can be a service's name: letters, digits, "-" and "_", and no "-" or "_" at an end. */
+static bool service_name_is_valid(const char *name)
+{
+    const size_t size = strlen(name);
+
+    if (size == 0 || size > SERVICE_NAME_MAX || strchr("-_", name[0]) != NULL ||
+        strchr("-_", name[size - 1]) != NULL)
+        return false;
+    for (const char *c = name; *c != '\0'; c++)
+        if (!isalnum((unsigned char)*c) && *c != '-' && *c != '_')
+            return false;
+    return true;
+}
+
+/* NAME.machine is the name of a machine. */
+static bool is_free(const char *name)
+{
+    return service_name_is_valid(name) && !streq(name, "machine");
+}
+
 /* ---- Announce= ---- */
 
 /* RFC 6335, section 5.1, without its rule for two hyphens in a row. */
@@ -80,14 +100,22 @@ const char *service_parse_announce(struct requirements *r, const char *value)
 {
     struct service_rules *service = &r->service;
     struct announced_port port = {0};
-    const char *why = read_port(value, &port);
+    const char *colon = strchr(value, ':'), *why;
 
+    if (colon != NULL && strchr(colon + 1, ':') != NULL) {
+        port.service = lower(value, (size_t)(colon - value));
+        value = colon + 1;
+    }
+    why = read_port(value, &port);
+    if (why == NULL && port.service != NULL && !is_free(port.service))
+        why = "expected a service before the port's name, as in Announce=shop-cache:redis:6379";
     if (why == NULL)
         why = find_double(service, &port);
     if (why == NULL && service->port_count >= ANNOUNCED_PORTS_MAX)
         why = "a unit announces at most 32 ports";
     if (why != NULL) {
         free(port.name);
+        free(port.service);
         return why;
     }
     GROW(service->ports, service->port_capacity, service->port_count + 1);
@@ -143,20 +171,6 @@ static int check_dynamic(const struct service_rules *service, const char *unit, 
 
 /* ---- Needs= ---- */
 
-/* Whether the text can be a service's name: letters, digits, "-" and "_", and no "-" or "_" at an end. */
-static bool service_name_is_valid(const char *name)
-{
-    const size_t size = strlen(name);
-
-    if (size == 0 || size > SERVICE_NAME_MAX || strchr("-_", name[0]) != NULL ||
-        strchr("-_", name[size - 1]) != NULL)
-        return false;
-    for (const char *c = name; *c != '\0'; c++)
-        if (!isalnum((unsigned char)*c) && *c != '-' && *c != '_')
-            return false;
-    return true;
-}
-
 bool service_announces(const struct service_rules *rules, const struct announced_port *port)
 {
     for (size_t i = 0; i < service_taken_count(rules); i++)
@@ -178,20 +192,79 @@ bool service_need_is_job(const char *word)
     return str_has_suffix(word, ".service");
 }
 
-const char *service_parse_need(struct requirements *r, const char *value)
-{
-    const bool is_job = service_need_is_job(value);
-    _cleanup_(freep) char *name = is_job ? xstrdup(value) : lower(value, strlen(value));
-    struct strlist *list = is_job ? &r->service.jobs : &r->service.needs;
+#define NEED_EXPECTED "expected a service, as in Needs=redis, or a job, as in Needs=migrate.service"
 
-    if (is_job ? unit_name_check(name, NULL) < 0 : !service_name_is_valid(name))
-        return "expected a service, as in Needs=redis, or a job, as in Needs=migrate.service";
+static bool is_alias(const char *name)
+{
+    const size_t size = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-_.");
+
+    return name[size] == '\0' && size <= SERVICE_NAME_MAX && isalnum((unsigned char)name[0]) &&
+           !streq(name, "localhost");
+}
+
+void service_add_local_names(const struct service_rules *rules, const char *service, struct strlist *names)
+{
+    _cleanup_(freep) char *prefix = xasprintf("%s:", service);
+
+    strlist_add(names, service);
+    for (size_t i = 0; i < rules->aliases.count; i++)
+        if (str_has_prefix(rules->aliases.items[i], prefix))
+            strlist_add(names, rules->aliases.items[i] + strlen(prefix));
+}
+
+static bool has_alias(const struct service_rules *rules, const char *name)
+{
+    for (size_t i = 0; i < rules->aliases.count; i++)
+        if (streq(strchr(rules->aliases.items[i], ':') + 1, name))
+            return true;
+    return false;
+}
+
+static const char *add_need(struct service_rules *rules, struct strlist *list, const char *name)
+{
     if (strlist_has(list, name))
         return NULL;
-    if (r->service.needs.count + r->service.jobs.count >= NEEDED_SERVICES_MAX)
+    if (has_alias(rules, name))
+        return "this name is the alias of another service";
+    if (rules->known.count + rules->jobs.count >= NEEDED_SERVICES_MAX)
         return "a unit needs at most " TEXT_OF_VALUE(NEEDED_SERVICES_MAX) " services and jobs";
     strlist_add(list, name);
     return NULL;
+}
+
+static const char *add_alias(struct service_rules *rules, const char *service, const char *alias)
+{
+    _cleanup_(freep) char *pair = xasprintf("%s:%s", service, alias);
+
+    if (!is_alias(alias))
+        return "expected a host name other than localhost after the colon, as in Needs=shop-db:db";
+    if (streq(alias, service) || strlist_has(&rules->aliases, pair))
+        return NULL;
+    if (has_alias(rules, alias) || strlist_has(&rules->known, alias))
+        return "the alias is a name of another needed service";
+    if (rules->aliases.count >= NEEDED_SERVICES_MAX)
+        return "a unit has at most " TEXT_OF_VALUE(NEEDED_SERVICES_MAX) " aliases";
+    strlist_add(&rules->aliases, pair);
+    return NULL;
+}
+
+/* JOB.service or [-]SERVICE[:ALIAS] */
+const char *service_parse_need(struct requirements *r, const char *value)
+{
+    struct service_rules *rules = &r->service;
+    const bool is_optional = value[0] == '-';
+    _cleanup_(freep) char *word = lower(value, strlen(value));
+    char *alias = word + is_optional;
+    const char *name = strsep(&alias, ":"), *why;
+
+    if (service_need_is_job(value))
+        return unit_name_check(value, NULL) == 0 ? add_need(rules, &rules->jobs, value) : NEED_EXPECTED;
+    why = service_name_is_valid(name) ? add_need(rules, &rules->known, name) : NEED_EXPECTED;
+    if (why != NULL)
+        return why;
+    if (!is_optional && !strlist_has(&rules->needs, name))
+        strlist_add(&rules->needs, name);
+    return alias != NULL ? add_alias(rules, name, alias) : NULL;
 }
 
 char *service_missing_need_text(const char *need, const char *searched)
@@ -215,21 +288,24 @@ char *service_not_a_job_text(const char *unit)
 
 void service_done(struct service_rules *service)
 {
-    for (size_t i = 0; i < service->port_count; i++)
+    for (size_t i = 0; i < service->port_count; i++) {
         free(service->ports[i].name);
+        free(service->ports[i].service);
+    }
     free(service->ports);
     free(service->published);
     strlist_done(&service->needs);
+    strlist_done(&service->known);
+    strlist_done(&service->aliases);
     strlist_done(&service->jobs);
     *service = (struct service_rules){0};
 }
 
 /* ---- the names of a unit ---- */
 
-/* NAME.machine is the name of a machine. */
-static bool is_free(const char *name)
+static const char *service_of_port(const struct announced_port *port)
 {
-    return service_name_is_valid(name) && !streq(name, "machine");
+    return port->service ?: port->name;
 }
 
 char *service_name_of(const char *unit)
@@ -253,15 +329,16 @@ void service_add_names(const struct service_rules *service, const char *unit, st
     if (own != NULL)
         strlist_take(names, own);
     for (size_t i = 0; i < service->port_count; i++)
-        if (is_free(service->ports[i].name) && !strlist_has(names, service->ports[i].name))
-            strlist_add(names, service->ports[i].name);
+        if (is_free(service_of_port(&service->ports[i])) &&
+            !strlist_has(names, service_of_port(&service->ports[i])))
+            strlist_add(names, service_of_port(&service->ports[i]));
 }
 
 bool service_has_port(const char *name, const char *unit, const struct announced_port *port)
 {
     _cleanup_(freep) char *own = service_name_of(unit);
 
-    return streq(port->name, name) || (own != NULL && streq(own, name));
+    return streq(service_of_port(port), name) || (own != NULL && streq(own, name));
 }
 
 int service_check_unit(const struct service_rules *service, const char *unit, struct err *err)
@@ -278,9 +355,9 @@ int service_check_unit(const struct service_rules *service, const char *unit, st
     if (name != NULL && service->announces && strlist_has(&service->needs, name))
         return err_set(err, -EINVAL, "Needs=%s: the unit announces this service itself", name);
     for (size_t i = 0; i < service->port_count; i++)
-        if (strlist_has(&service->needs, service->ports[i].name))
+        if (strlist_has(&service->needs, service_of_port(&service->ports[i])))
             return err_set(err, -EINVAL,
                            "Needs=%s: the unit announces this service itself, by the name of port %u",
-                           service->ports[i].name, service->ports[i].port);
+                           service_of_port(&service->ports[i]), service->ports[i].port);
     return service->dynamic ? check_dynamic(service, unit, err) : 0;
 }

@@ -22,7 +22,8 @@
 #define PORT_NAME_MAX       15 /* RFC 6335, section 5.1. */
 
 struct announced_port {
-    char *name; /* "": it has none. */
+    char *name;    /* "": it has none. */
+    char *service; /* The service that it forms with ports of other units; NULL: that of its name. */
     unsigned port;
     bool udp;
     bool is_private; /* Of a container or pod: fleet publishes it on the host, and no PublishPort= does. */

@@ -21,7 +21,7 @@ struct member {
 static bool needs(const struct member *client, const struct member *server)
 {
     for (size_t i = 0; i < server->services.count; i++)
-        if (strlist_has(&client->requirements->service.needs, server->services.items[i]))
+        if (strlist_has(&client->requirements->service.known, server->services.items[i]))
             return true;
     return false;
 }
@@ -82,7 +82,7 @@ static void check_discovery(const struct member *member)
     const struct strlist *networks = &member->requirements->quadlet->networks;
     bool is_open = networks->count == 0;
 
-    if (!service->announces && service->needs.count == 0)
+    if (!service->announces && service->known.count == 0)
         return;
     for (size_t i = 0; i < networks->count; i++)
         is_open = check_options(member->file->local, networks->items[i]) || is_open;

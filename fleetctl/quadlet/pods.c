@@ -106,6 +106,18 @@ static void add_announced(const struct unit_file *file, struct strlist *ret)
     requirements_free(r);
 }
 
+/* The containers share the pod's /etc/hosts. */
+static void add_without_waiting(struct unit_file *pod, const struct strlist *names,
+                                const struct strlist *except)
+{
+    for (size_t i = 0; i < names->count; i++) {
+        _cleanup_(freep) char *word = xasprintf("-%s", names->items[i]);
+
+        if (!strlist_has(except, names->items[i]))
+            add_line(pod, XFLEET_NEEDS, word);
+    }
+}
+
 void pods_add_needs(struct unit_file *pod, struct local_file *const *members, size_t count)
 {
     _cleanup_(strlist_done) struct strlist inside = {0};
@@ -119,6 +131,8 @@ void pods_add_needs(struct unit_file *pod, struct local_file *const *members, si
         for (size_t j = 0; j < r->service.needs.count; j++)
             if (!strlist_has(&inside, r->service.needs.items[j]))
                 add_line(pod, XFLEET_NEEDS, r->service.needs.items[j]);
+        add_without_waiting(pod, &r->service.known, &r->service.needs);
+        add_without_waiting(pod, &r->service.aliases, &r->service.needs);
     }
 }
 

@@ -174,7 +174,7 @@ static void share_needs_done(struct share_needs *needs)
 static void fill_needs(const struct leader *leader, const struct requirements *requirements,
                        Fleet__ShareUnit *ret, struct unit_needs *needs)
 {
-    if (requirements->service.needs.count > 0)
+    if (requirements->service.known.count > 0)
         ret->environment = needs->environment = scheduler_environment(leader->scheduler, requirements);
     scheduler_add_pulled_jobs(leader->scheduler, requirements, &needs->jobs);
     ret->jobs = needs->jobs.items;

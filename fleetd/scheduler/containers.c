@@ -42,16 +42,19 @@ static void add_kept_images(const struct registry_unit *owner, const char *machi
     }
 }
 
-static void add_needed_hosts(const struct registry *registry, const struct strlist *needs,
+static void add_needed_hosts(const struct registry *registry, const struct service_rules *rules,
                              struct strlist *ret)
 {
     _cleanup_(freep) char *domain = registry_setting_text(registry, SETTING_DNS_DOMAIN);
 
-    for (size_t i = 0; i < needs->count; i++) {
-        const char *address = registry_service_address(registry, needs->items[i]);
+    for (size_t i = 0; i < rules->known.count; i++) {
+        const char *service = rules->known.items[i], *address = registry_service_address(registry, service);
+        _cleanup_(strlist_done) struct strlist names = {0};
 
-        if (address != NULL)
-            strlist_take(ret, xasprintf("%s.%s:%s", needs->items[i], domain, address));
+        strlist_take(&names, xasprintf("%s.%s", service, domain));
+        service_add_local_names(rules, service, &names);
+        for (size_t j = 0; j < names.count && address != NULL; j++)
+            strlist_take(ret, xasprintf("%s:%s", names.items[j], address));
     }
 }
 
@@ -69,7 +72,7 @@ void share_container_fill(const struct registry *registry, const char *machine_i
     if (lists->registry_auth != NULL)
         ret->registry_auth =
             (ProtobufCBinaryData){strlen(lists->registry_auth), (uint8_t *)lists->registry_auth};
-    add_needed_hosts(registry, &requirements->service.needs, &lists->needed_hosts);
+    add_needed_hosts(registry, &requirements->service, &lists->needed_hosts);
     ret->needed_hosts = lists->needed_hosts.items;
     ret->n_needed_hosts = lists->needed_hosts.count;
     add_kept_images(registry_history_owner(registry, unit), machine_id, &lists->kept_images);

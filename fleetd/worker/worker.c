@@ -267,6 +267,7 @@ static void fill_health(Fleet__HostHealth *health, void *data)
     health->systemd_lost = !agent_bus_connected(worker->agent);
     health->disk_low = state->disk_low;
     health->disk_free = state->disk_low ? state->disk_free : 0;
+    health->routed_ranges = state->routed_ranges;
     health->reboot_required = state->reboot_required;
     health->certificate_end_wall_ms = local_machine_credentials(worker->machine)->info.not_after_ms;
     private_ports_fill_health(worker->agent, health);

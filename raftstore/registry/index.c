@@ -127,7 +127,7 @@ static void find_service_keys(struct indexing *to, const struct registry_unit *u
 
     service_add_names(service, unit->name, &names);
     add_keys(to, INDEX_ANNOUNCING, &names);
-    add_if(to, INDEX_SERVICES, service->port_count + service->needs.count > 0 || has_other_revision(unit));
+    add_if(to, INDEX_SERVICES, service->port_count + service->known.count > 0 || has_other_revision(unit));
     add_if(to, INDEX_NEEDING,
            service->needs.count + service->jobs.count > 0 &&
                (service->port_count > 0 || unit->requirements->job.run_once));

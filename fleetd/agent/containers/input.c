@@ -311,6 +311,22 @@ static void complete_container(struct unit_file *file, const struct input_reques
         add(file, "Container", "HealthLogDestination", "events_logger");
 }
 
+/* The unit's own AddHost= wins. */
+static void add_hosts(struct unit_file *file, const char *section, const struct strlist *hosts)
+{
+    _cleanup_(strlist_done) struct strlist own = {0};
+
+    quadlet_list(file, section, "AddHost", &own);
+    for (size_t i = 0; i < own.count; i++)
+        *strchrnul(own.items[i], ':') = '\0';
+    for (size_t i = 0; i < hosts->count; i++) {
+        _cleanup_(freep) char *name = xstrndup(hosts->items[i], strcspn(hosts->items[i], ":"));
+
+        if (!strlist_has(&own, name))
+            add(file, section, "PodmanArgs", "--add-host=%s", hosts->items[i]);
+    }
+}
+
 static int add_unit(struct generator_input *input, const struct input_request *request, struct err *err)
 {
     const struct quadlet *quadlet = request->requirements->quadlet;
@@ -332,8 +348,8 @@ static int add_unit(struct generator_input *input, const struct input_request *r
         /* Otherwise the restart of its only container would stop the pod. */
         add(file, section, "PodmanArgs", "--exit-policy=continue");
     }
-    for (size_t i = 0; i < request->hosts->count && quadlet_has_own_network(quadlet); i++)
-        add(file, section, "PodmanArgs", "--add-host=%s", request->hosts->items[i]);
+    if (quadlet_has_own_network(quadlet))
+        add_hosts(file, section, request->hosts);
     publish_private_ports(file, &request->requirements->service, section);
     added = add_file(input, name, NULL);
     added->service = xstrdup(request->unit);

@@ -106,7 +106,7 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
     add_warnings(json, &item->warnings);
     add_warnings(json, &item->credential_warnings);
     api_needs_warn(json, item->requirements, &batch->missing_needs);
-    api_ports_warn(json, batch->registry, item->requirements, has_srv_client(batch, item));
+    api_ports_warn(json, batch->registry, batch->scheduler, item->requirements, has_srv_client(batch, item));
     api_home_warn(json, batch->registry, item->name, item->requirements);
     return json;
 }

@@ -410,7 +410,7 @@ static int check_needs(struct batch *batch, struct err *err)
 
     for (size_t i = 0; i < batch->count; i++)
         after[i] = after_item(batch, &batch->items[i]);
-    r = api_needs_check(batch->registry, after, batch->count, err);
+    r = api_needs_check(batch->registry, batch->scheduler, after, batch->count, err);
     if (r >= 0)
         api_needs_add_missing(batch->registry, after, batch->count, &batch->pruned, &batch->missing_needs);
     return r;

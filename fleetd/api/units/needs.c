@@ -9,11 +9,50 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/problems/problems.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
 #include "fleetd/scheduler/scheduler.h"
+#include "protocol/service_ranges.h"
 #include "raftstore/registry/job_state.h"
 #include "raftstore/registry/replicas.h"
 #include "units/name.h"
+
+/* ---- the service network ---- */
+
+static bool has_service_network(const struct registry *registry)
+{
+    const char *network = registry_setting(registry, "service_network");
+
+    return network != NULL && network[0] != '\0';
+}
+
+static const char *suggest_network(const struct registry *registry, const struct scheduler *scheduler)
+{
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(registry, &count);
+    const bool is_ipv6 = count > 0 && strchr(machines[0]->public_ip, ':') != NULL;
+
+    return service_ranges_find_free(scheduler_routed_ranges(scheduler), is_ipv6) ?: "UNUSED-RANGE";
+}
+
+int api_require_service_network(const struct registry *registry, const struct scheduler *scheduler,
+                                const char *feature, struct err *err)
+{
+    if (has_service_network(registry))
+        return 0;
+    return err_set(err, -EINVAL,
+                   "%s needs a service network, and the cluster has none; set one first: fleetctl set "
+                   "service_network=%s",
+                   feature, suggest_network(registry, scheduler));
+}
+
+/* Whether the unit relies on names that only /etc/hosts can give it. A plain Needs= gets a warning instead,
+ * because it may only order the units. */
+static bool needs_addresses(const struct requirements *r)
+{
+    return r->quadlet != NULL &&
+           (r->service.aliases.count > 0 || r->service.known.count > r->service.needs.count);
+}
 
 /* ---- checks ---- */
 
@@ -55,13 +94,16 @@ static int check_job(const struct registry *registry, const struct api_unit_afte
         name);
 }
 
-int api_needs_check(const struct registry *registry, struct api_unit_after *changed, size_t count,
-                    struct err *err)
+int api_needs_check(const struct registry *registry, const struct scheduler *scheduler,
+                    struct api_unit_after *changed, size_t count, struct err *err)
 {
     qsort(changed, count, sizeof *changed, api_unit_after_compare);
     for (size_t i = 0; i < count; i++) {
         const struct strlist *jobs = changed[i].has_text ? &changed[i].requirements->service.jobs : NULL;
 
+        if (changed[i].has_text && needs_addresses(changed[i].requirements) &&
+            api_require_service_network(registry, scheduler, "a container with Needs=", err) < 0)
+            return err_prefix(err, -EINVAL, "unit %s", changed[i].name);
         for (size_t j = 0; jobs != NULL && j < jobs->count; j++) {
             const int r = check_job(registry, &changed[i], jobs->items[j],
                                     find_changed(changed, count, jobs->items[j]), err);
@@ -168,23 +210,29 @@ void api_needs_warn(json_t *json, const struct requirements *requirements, const
     }
 }
 
-void api_ports_warn(json_t *json, const struct registry *registry, const struct requirements *requirements,
-                    bool has_srv_client)
+static void warn_of_network(json_t *json, const char *lack, const char *network)
 {
-    const char *network = registry_setting(registry, "service_network");
+    _cleanup_(freep) char *text = xasprintf("%s: fleetctl set service_network=%s)", lack, network);
 
-    if (requirements != NULL && requirements->service.dynamic && !has_srv_client &&
-        (network == NULL || network[0] == '\0'))
-        http_json_add_text(json, "warnings",
-                           "DynamicPort=yes: the cluster has no service network, so clients find the "
-                           "ports only in SRV records (to get an address with the announced ports: "
-                           "fleetctl set service_network=10.96.0.0/16)");
-    if (requirements != NULL && requirements->quadlet != NULL && requirements->service.needs.count > 0 &&
-        !strlist_has(&requirements->quadlet->networks, "host") && (network == NULL || network[0] == '\0'))
-        http_json_add_text(
-            json, "warnings",
-            "Needs=: the cluster has no service network, so the names of services may not resolve "
-            "in the container (to get one: fleetctl set service_network=10.96.0.0/16)");
+    http_json_add_text(json, "warnings", text);
+}
+
+void api_ports_warn(json_t *json, const struct registry *registry, const struct scheduler *scheduler,
+                    const struct requirements *requirements, bool has_srv_client)
+{
+    if (requirements == NULL || has_service_network(registry))
+        return;
+    if (requirements->service.dynamic && !has_srv_client)
+        warn_of_network(json,
+                        "DynamicPort=yes: the cluster has no service network, so clients find the "
+                        "ports only in SRV records (to get an address with the announced ports",
+                        suggest_network(registry, scheduler));
+    if (requirements->quadlet != NULL && requirements->service.needs.count > 0 &&
+        !strlist_has(&requirements->quadlet->networks, "host"))
+        warn_of_network(json,
+                        "Needs=: the cluster has no service network, so the names of services may not "
+                        "resolve in the container (to get one",
+                        suggest_network(registry, scheduler));
 }
 
 static json_t *cause_json(const struct need_cause *cause)

@@ -312,7 +312,7 @@ static int put_check_peers(const struct api_request *request, const struct requi
     struct put_peers peers = {api_registry(request), request->name, requirements};
     struct api_unit_after after = {
         .name = request->name, .requirements = requirements, .has_text = true, .replaces_at_once = is_new};
-    int r = api_needs_check(peers.registry, &after, 1, err);
+    int r = api_needs_check(peers.registry, api_scheduler(request), &after, 1, err);
 
     if (r < 0)
         return r;

@@ -195,10 +195,12 @@ static void add_links(struct scheduler *scheduler, struct service_unit *unit,
     for (size_t i = 0; i < unit->announce_count; i++)
         DL_APPEND(unit->announces[i].service->announcers, &unit->announces[i]);
     check_addresses(scheduler, unit);
-    unit->needs = new_links(scheduler, unit, &rules->needs);
-    unit->need_count = rules->needs.count;
-    for (size_t i = 0; i < unit->need_count; i++)
+    unit->needs = new_links(scheduler, unit, &rules->known);
+    unit->need_count = rules->known.count;
+    for (size_t i = 0; i < unit->need_count; i++) {
+        unit->needs[i].is_optional = !strlist_has(&rules->needs, rules->known.items[i]);
         DL_APPEND(unit->needs[i].service->needers, &unit->needs[i]);
+    }
 }
 
 /* Units that need what this one announces must get to know its ports, if they know those of no other
@@ -288,7 +290,7 @@ void service_index_unit(struct scheduler *scheduler, const char *name)
         return;
     if (unit != NULL)
         mark_environments(scheduler, unit);
-    if (rules->port_count == 0 && older_names.count == 0 && rules->needs.count == 0) {
+    if (rules->port_count == 0 && older_names.count == 0 && rules->known.count == 0) {
         if (unit != NULL)
             service_forget_unit(scheduler, unit);
         return;

@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/records.h"
 #include "fleetd/scheduler/jobs/dependents.h"
+#include "raftstore/registry/addresses.h"
 #include "raftstore/registry/replicas.h"
 
 /* ---- starting ---- */
@@ -101,7 +102,7 @@ static bool is_started(const struct scheduler *scheduler, const struct registry_
 static bool may_wait(const struct registry_unit *unit)
 {
     const struct requirements *r = unit->requirements;
-    const size_t needed = r->service.needs.count + r->service.jobs.count,
+    const size_t needed = r->service.known.count + r->service.jobs.count,
                  pulled = r->dependencies.required.count + r->dependencies.wanted.count;
 
     return unit->desired == UNIT_STATE_LAUNCHED && needed + pulled > 0;
@@ -159,6 +160,28 @@ static void add_needs_of_held_back(const struct scheduler *scheduler, const stru
     scheduler_add_unfinished_jobs(scheduler, unit->name, requirements, needs);
 }
 
+static bool has_service_network(const struct scheduler *scheduler)
+{
+    const char *network = registry_setting(scheduler->registry, "service_network");
+
+    return network != NULL && network[0] != '\0';
+}
+
+/* A container reads its addresses only when it starts. So it waits for those that are being assigned. */
+static void add_awaited_addresses(const struct scheduler *scheduler, const struct requirements *r,
+                                  struct strlist *needs)
+{
+    if (r->quadlet == NULL || !has_service_network(scheduler) || scheduler->services->used_up)
+        return;
+    for (size_t i = 0; i < r->service.known.count; i++) {
+        const char *name = r->service.known.items[i];
+
+        if (service_announcer(scheduler, name) != NULL &&
+            registry_service_address(scheduler->registry, name) == NULL)
+            strlist_add(needs, name);
+    }
+}
+
 char *scheduler_awaited_need(const struct scheduler *scheduler, const struct host *host,
                              const struct registry_unit *unit)
 {
@@ -174,6 +197,7 @@ char *scheduler_awaited_need(const struct scheduler *scheduler, const struct hos
         if (!may_start_alone(scheduler, host, unit))
             scheduler_add_missing_services(scheduler, unit->requirements, 0, &needs);
         scheduler_add_awaited_jobs(scheduler, unit, &needs);
+        add_awaited_addresses(scheduler, unit->requirements, &needs);
     }
     return needs.count > 0 ? xstrdup(needs.items[0]) : NULL;
 }
@@ -220,7 +244,7 @@ const char *scheduler_awaited_client(const struct scheduler *scheduler, const st
     for (size_t i = 0; i < unit->announce_count; i++)
         for (const struct service_link *need = unit->announces[i].service->needers; need != NULL;
              need = need->next)
-            if (need->unit != unit && is_to_stop(scheduler, need->unit->name) &&
+            if (need->unit != unit && !need->is_optional && is_to_stop(scheduler, need->unit->name) &&
                 still_runs(scheduler, need->unit->name))
                 return need->unit->name;
     return NULL;
@@ -333,10 +357,7 @@ static const struct registry_unit *first_announcer(const struct scheduler *sched
 /* Without a service network, no address has the announced ports of a unit with DynamicPort=yes. */
 static bool needs_instance(const struct scheduler *scheduler, const struct registry_unit *announcer)
 {
-    const char *network = registry_setting(scheduler->registry, "service_network");
-
-    return announcer != NULL && announcer->requirements->service.dynamic &&
-           (network == NULL || network[0] == '\0');
+    return announcer != NULL && announcer->requirements->service.dynamic && !has_service_network(scheduler);
 }
 
 /* The instance with the lowest name whose ports are known; NULL: none. */
@@ -358,7 +379,7 @@ static const struct registry_unit *find_instance(const struct scheduler *schedul
 }
 
 /* 'reported': the ports of the unit's machine; NULL: the announced ones count. */
-static void add_ports(const char *service, const struct registry_unit *unit,
+static void add_ports(const char *service, const char *alias, const struct registry_unit *unit,
                       const struct reported_ports *reported, struct strbuf *text)
 {
     const struct service_rules *rules = &unit->requirements->service;
@@ -371,20 +392,20 @@ static void add_ports(const char *service, const struct registry_unit *unit,
         if (port == 0 || !service_has_port(service, unit->name, &rules->ports[i]))
             continue;
         if (first) {
-            add_variable(text, service, "PORT", "");
+            add_variable(text, alias, "PORT", "");
             strbuf_addf(text, "%u\n", port);
         }
         first = false;
         if (rules->ports[i].name[0] == '\0')
             continue;
-        add_variable(text, service, "PORT", rules->ports[i].name);
+        add_variable(text, alias, "PORT", rules->ports[i].name);
         strbuf_addf(text, "%u\n", port);
     }
 }
 
-/* The ports are those of the first unit that announces the service. */
-static void add_service(const struct scheduler *scheduler, const char *name, const char *domain,
-                        struct strbuf *text)
+/* The ports are those of the first unit that announces the service. 'alias' names the variables. */
+static void add_service(const struct scheduler *scheduler, const char *name, const char *alias,
+                        const char *domain, struct strbuf *text)
 {
     const struct service *service = service_find(scheduler, name);
     const struct registry_unit *announcer = first_announcer(scheduler, service);
@@ -394,13 +415,13 @@ static void add_service(const struct scheduler *scheduler, const char *name, con
         instance != NULL ? registry_machine(scheduler->registry, instance->target) : NULL;
     _cleanup_(freep) char *host = machine != NULL ? service_machine_name(machine) : NULL;
 
-    add_variable(text, name, "HOST", "");
+    add_variable(text, alias, "HOST", "");
     strbuf_addf(text, "%s.%s\n", host != NULL ? host : name, domain);
     if (host != NULL)
-        add_ports(name, instance, &scheduler_report(scheduler, instance->target, instance->name)->ports,
-                  text);
+        add_ports(name, alias, instance,
+                  &scheduler_report(scheduler, instance->target, instance->name)->ports, text);
     else if (announcer != NULL && !is_direct)
-        add_ports(name, announcer, NULL, text);
+        add_ports(name, alias, announcer, NULL, text);
 }
 
 void scheduler_review_variables(struct scheduler *scheduler, struct service *service)
@@ -409,7 +430,7 @@ void scheduler_review_variables(struct scheduler *scheduler, struct service *ser
 
     if (!needs_instance(scheduler, first_announcer(scheduler, service)))
         return;
-    add_service(scheduler, service->name, "", &text);
+    add_service(scheduler, service->name, service->name, "", &text);
     if (service->variables != NULL && streq(service->variables, text.text))
         return;
     free(service->variables);
@@ -420,12 +441,17 @@ void scheduler_review_variables(struct scheduler *scheduler, struct service *ser
 
 char *scheduler_environment(const struct scheduler *scheduler, const struct requirements *requirements)
 {
-    const struct strlist *needs = &requirements->service.needs;
+    const struct strlist *needs = &requirements->service.known;
     _cleanup_(freep) char *domain =
         needs->count > 0 ? registry_setting_text(scheduler->registry, SETTING_DNS_DOMAIN) : NULL;
     struct strbuf text = {0};
 
-    for (size_t i = 0; i < needs->count; i++)
-        add_service(scheduler, needs->items[i], domain, &text);
+    for (size_t i = 0; i < needs->count; i++) {
+        _cleanup_(strlist_done) struct strlist names = {0};
+
+        service_add_local_names(&requirements->service, needs->items[i], &names);
+        for (size_t j = 0; j < names.count; j++)
+            add_service(scheduler, needs->items[i], names.items[j], domain, &text);
+    }
     return strbuf_take(&text);
 }

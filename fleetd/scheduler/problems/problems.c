@@ -73,6 +73,7 @@ void scheduler_set_health(struct scheduler *scheduler, const char *machine_id,
         health.systemd_lost = message->systemd_lost;
         health.disk_low = message->disk_low;
         health.disk_free = message->disk_free;
+        health.routed_ranges = message->routed_ranges;
         health.reboot_required = message->reboot_required;
         health.private_ports = message->private_ports;
         health.open_ports = message->open_ports;
@@ -124,6 +125,15 @@ bool scheduler_knows_health(const struct scheduler *scheduler, const char *machi
     const struct host *host = host_find(scheduler->hosts, machine_id);
 
     return host != NULL && host->state == MACHINE_READY && host->health.known;
+}
+
+uint32_t scheduler_routed_ranges(const struct scheduler *scheduler)
+{
+    uint32_t ranges = 0;
+
+    for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        ranges |= host->health.routed_ranges;
+    return ranges;
 }
 
 const char *scheduler_ports_obstacle(const struct scheduler *scheduler,

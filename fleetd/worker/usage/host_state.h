@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a host tells the leader of its disk, and whether it needs a reboot. */
+/* What a host tells the leader of its disk and routes, and whether it needs a reboot. */
 #pragma once
 
 #include <stdbool.h>
@@ -12,6 +12,7 @@ struct host_state {
     bool disk_low;
     uint64_t disk_free; /* In bytes. */
     bool reboot_required;
+    uint32_t routed_ranges; /* protocol/service_ranges.h */
 };
 
 /* Whether less than a twentieth and less than 1 GiB is free, or so little that the store soon refuses

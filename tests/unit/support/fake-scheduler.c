@@ -543,6 +543,11 @@ bool scheduler_reboot_required(const struct scheduler *scheduler, const char *ma
     return false;
 }
 
+uint32_t scheduler_routed_ranges(const struct scheduler *scheduler)
+{
+    return 0;
+}
+
 bool scheduler_knows_health(const struct scheduler *scheduler, const char *machine_id)
 {
     return scheduler_machine_state(scheduler, machine_id) == MACHINE_READY;

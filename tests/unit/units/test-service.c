@@ -60,9 +60,10 @@ static void test_continuation_lines(void **state)
     assert_int_equal(r->error_count, 0);
 }
 
-#define PORT "expected a port up to 65535, as in Announce=8080, Announce=http:8080 or Announce=dns:53/udp"
-#define NAME "a port name has 1 to 15 letters, digits and \"-\", with at least one letter"
-#define NEED "expected a service, as in Needs=redis, or a job, as in Needs=migrate.service"
+#define PORT  "expected a port up to 65535, as in Announce=8080, Announce=http:8080 or Announce=dns:53/udp"
+#define NAME  "a port name has 1 to 15 letters, digits and \"-\", with at least one letter"
+#define ALIAS "expected a host name other than localhost after the colon, as in Needs=shop-db:db"
+#define NEED  "expected a service, as in Needs=redis, or a job, as in Needs=migrate.service"
 
 static void test_invalid_values(void **state)
 {
@@ -81,7 +82,16 @@ static void test_invalid_values(void **state)
         {"Announce=80 81", "Announce=\"81\": a second port needs a name, as in Announce=admin:8081"},
         {"Needs=redis.socket", "Needs=\"redis.socket\": " NEED},
         {"Needs=.service", "Needs=\".service\": " NEED},
-        {"Needs=-a", "Needs=\"-a\": " NEED},
+        {"Needs=--a", "Needs=\"--a\": " NEED},
+        {"Needs=:a", "Needs=\":a\": " NEED},
+        {"Needs=a.service:b", "Needs=\"a.service:b\": " NEED},
+        {"Needs=a:", "Needs=\"a:\": " ALIAS},
+        {"Needs=a:b:c", "Needs=\"a:b:c\": " ALIAS},
+        {"Needs=a:b;c", "Needs=\"a:b;c\": " ALIAS},
+        {"Needs=a:localhost", "Needs=\"a:localhost\": " ALIAS},
+        {"Needs=a:db b:DB", "Needs=\"b:DB\": the alias is a name of another needed service"},
+        {"Needs=db a:db", "Needs=\"a:db\": the alias is a name of another needed service"},
+        {"Needs=a:db -db", "Needs=\"-db\": this name is the alias of another service"},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
@@ -163,9 +173,13 @@ static void test_one_unit(void **state)
         {"my.app.service", "Needs=redis", 0},
         {"web.service", "Announce=80\nNeeds=web", -EINVAL},
         {"web.service", "Announce=80\nNeeds=db", 0},
+        {"web.service", "Announce=80\nNeeds=-web:www a:db a:db a:1_db.local a:a", 0},
         {"web.service", "Needs=db Migrate@1.service", 0},
         {"web.service", "Needs=web.service", -EINVAL},
         {"cache.service", "Announce=redis:6379\nNeeds=redis", -EINVAL},
+        {"cache.service", "Announce=a-redis:redis:6379\nNeeds=redis", 0},
+        {"cache.service", "Announce=a-redis:redis:6379\nNeeds=a-redis", -EINVAL},
+        {"cache.service", "Announce=:redis:6379", -EINVAL},
         {"web@.service", "Announce=80%i\nNeeds=web", -EINVAL},
     };
 
