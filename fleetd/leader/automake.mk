@@ -17,6 +17,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/leader.c fleetd/leader/leader.h \
 	fleetd/leader/leader_proof.c fleetd/leader/leader_proof.h \
 	fleetd/leader/lease_grants.c fleetd/leader/lease_grants.h \
+	fleetd/leader/left_homes.c fleetd/leader/left_homes.h \
 	fleetd/leader/machine_list.c fleetd/leader/machine_list.h \
 	fleetd/leader/members.c fleetd/leader/members.h \
 	fleetd/leader/outbox.c fleetd/leader/outbox.h \

@@ -14,6 +14,7 @@
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
+#include "fleetd/leader/left_homes.h"
 #include "fleetd/leader/resolve_image.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/containers.h"
@@ -461,6 +462,7 @@ void leader_apply_changes(struct leader *leader)
     port_set_level_needed(leader->port, registry_level(store_registry(leader->store)));
     scheduler_set_wall_clock(leader->scheduler, wall_ms(), now_ms());
     scheduler_registry_changed(leader->scheduler, &changes, now_ms(), &effects);
+    left_homes_announce(leader, &changes);
     removals_changed(leader->removals, &changes);
     machine_list_note(leader->machine_list, store_registry(leader->store), &changes);
     machine_list_flush(leader->machine_list, now_ms());

@@ -14,6 +14,7 @@
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
 #include "fleetd/leader/effects.h"
+#include "fleetd/leader/left_homes.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/machine_budget.h"
@@ -168,6 +169,7 @@ static void on_session(const char *machine_id, uint64_t session_id, const Fleet_
     certifier_opened(leader->certifier, machine_id, downlink_peer_info(leader->downlink, machine_id));
     scheduler_set_wall_clock(leader->scheduler, wall_ms(), now_ms());
     scheduler_set_capacity(leader->scheduler, machine_id, open->capacity, now_ms(), &effects);
+    left_homes_catch_up(leader, machine_id, open);
     scheduler_take_data_uses(leader->scheduler, machine_id, open);
     scheduler_session_open(leader->scheduler, machine_id, session_id, open->reports, open->n_reports,
                            was_booted, open->shutting_down, now_ms(), &effects);

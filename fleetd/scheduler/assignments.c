@@ -232,6 +232,8 @@ static bool begin_wait(struct scheduler *scheduler, struct host *host, const cha
         host->conflict_waits = true;
     else if (wait.kind == WAIT_NEED || wait.kind == WAIT_CLIENT)
         scheduler_begin_need(scheduler, unit);
+    else if (wait.kind == WAIT_DATA)
+        scheduler_await_data(scheduler, unit);
     else if (wait.kind == WAIT_WITHDRAWAL)
         scheduler_withdraw(scheduler, host, unit);
     wait_reason_done(&wait);

@@ -14,13 +14,20 @@
 #include "fleetd/agent/containers/disk.h"
 
 #define SUBDIRECTORY ".data"
-#define FILE_NAME    "uses" /* Lines of "GENERATION NAME", the oldest first. */
-#define USES_MAX     1024u
+#define FILE_NAME                                                                            \
+    "uses" /* Lines of "GENERATION NAME", or "GENERATION>NAME" if it has left; oldest first. \
+            */
+#define USES_MAX 1024u
 
-static void set_use(struct name_map *uses, const char *name, uint64_t generation)
+struct use {
+    uint64_t generation;
+    bool has_left;
+};
+
+static void set_use(struct name_map *uses, const char *name, struct use use)
 {
     name_map_remove(uses, name_map_get(uses, name));
-    *NAME_MAP_ENSURE(uses, name, uint64_t) = generation;
+    *NAME_MAP_ENSURE(uses, name, struct use) = use;
     if (name_map_count(uses) > USES_MAX)
         name_map_remove(uses, name_map_first(uses));
 }
@@ -36,32 +43,53 @@ static void load(const char *directory, struct name_map *uses)
         char *end;
         const uint64_t generation = strtoull(lines.items[i], &end, 10);
 
-        if (*end == ' ')
-            set_use(uses, end + 1, generation);
+        if (*end == ' ' || *end == '>')
+            set_use(uses, end + 1, (struct use){generation, *end == '>'});
     }
 }
 
-void data_uses_record(const char *directory, const Fleet__ShareUnit *units, size_t count)
+static void save(uv_loop_t *loop, const char *directory, const struct name_map *uses)
 {
-    _cleanup_(freep) char *path = xasprintf("%s/" SUBDIRECTORY, directory);
+    _cleanup_(freep) char *path = xasprintf("%s/" SUBDIRECTORY, directory),
+                          *old = podman_file_read(path, FILE_NAME);
     _cleanup_(strbuf_done) struct strbuf text = {0};
-    struct name_map uses = {0};
     struct err err = {0};
+
+    NAME_MAP_FOREACH (struct use, use, uses)
+        strbuf_addf(&text, "%" PRIu64 "%c%s\n", use->generation, use->has_left ? '>' : ' ',
+                    name_map_name(use));
+    if (old != NULL && streq(old, text.text))
+        return;
+    (void)file_make_directory(directory); /* The write would create it closed to the users of units. */
+    if (podman_file_write(path, FILE_NAME, text.text, text.size, &err) < 0)
+        log_warn("Cannot record which data this host uses: %s", err.text);
+    else
+        podman_file_sync(loop, path, FILE_NAME);
+}
+
+void data_uses_record(uv_loop_t *loop, const char *directory, const Fleet__ShareUnit *units, size_t count)
+{
+    struct name_map uses = {0};
 
     for (size_t i = 0; i < count; i++)
         for (size_t j = 0; j < units[i].n_data_names; j++) {
             if (name_map_count(&uses) == 0)
                 load(directory, &uses);
-            set_use(&uses, units[i].data_names[j], units[i].generation);
+            set_use(&uses, units[i].data_names[j], (struct use){.generation = units[i].generation});
         }
-    NAME_MAP_FOREACH (uint64_t, generation, &uses)
-        strbuf_addf(&text, "%" PRIu64 " %s\n", *generation, name_map_name(generation));
+    if (name_map_count(&uses) > 0)
+        save(loop, directory, &uses);
     name_map_done(&uses, NULL);
-    if (text.size == 0)
-        return;
-    (void)file_make_directory(directory); /* The write would create it closed to the users of units. */
-    if (podman_file_write(path, FILE_NAME, text.text, text.size, &err) < 0)
-        log_warn("Cannot record which data this host uses: %s", err.text);
+}
+
+void data_uses_leave(uv_loop_t *loop, const char *directory, const Fleet__DataUse *left)
+{
+    struct name_map uses = {0};
+
+    load(directory, &uses);
+    set_use(&uses, left->name, (struct use){left->generation, .has_left = true});
+    save(loop, directory, &uses);
+    name_map_done(&uses, NULL);
 }
 
 void data_uses_report(const char *directory, Fleet__SessionOpen *open)
@@ -70,12 +98,13 @@ void data_uses_report(const char *directory, Fleet__SessionOpen *open)
 
     load(directory, &uses);
     open->data_uses = xcalloc(name_map_count(&uses), sizeof(Fleet__DataUse *));
-    NAME_MAP_FOREACH (uint64_t, generation, &uses) {
+    NAME_MAP_FOREACH (struct use, recorded, &uses) {
         Fleet__DataUse *use = NEW0(Fleet__DataUse);
 
         fleet__data_use__init(use);
-        use->name = xstrdup(name_map_name(generation));
-        use->generation = *generation;
+        use->name = xstrdup(name_map_name(recorded));
+        use->generation = recorded->generation;
+        use->left = recorded->has_left;
         open->data_uses[open->n_data_uses++] = use;
     }
     name_map_done(&uses, NULL);

@@ -4,7 +4,11 @@
  * outlives a reboot and the host's membership. */
 #pragma once
 
+#include <uv.h>
+
 #include "protocol/fleet.pb-c.h"
 
-void data_uses_record(const char *directory, const Fleet__ShareUnit *units, size_t count);
+void data_uses_record(uv_loop_t *loop, const char *directory, const Fleet__ShareUnit *units, size_t count);
+/* Records that this host is no longer the unit's home. */
+void data_uses_leave(uv_loop_t *loop, const char *directory, const Fleet__DataUse *left);
 void data_uses_report(const char *directory, Fleet__SessionOpen *open);

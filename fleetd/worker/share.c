@@ -61,7 +61,7 @@ static int carry_out_share(struct worker *worker, const struct share_buffer *sha
         for (size_t j = 0; j < share->pieces[i]->n_removed; j++)
             removed[removed_count++] = share->pieces[i]->removed[j];
     }
-    data_uses_record(worker->config->files_directory, wanted, wanted_count);
+    data_uses_record(worker->loop, worker->config->files_directory, wanted, wanted_count);
     if (r >= 0)
         r = agent_want(worker->agent, wanted, wanted_count, removed, removed_count, complete, &err);
     for (size_t i = 0; i < share->count && r >= 0; i++)

@@ -335,6 +335,9 @@ static void on_message(const Fleet__SessionDown *message, void *data)
         if (worker->trees != NULL)
             trees_receive(worker->trees, message->files_reply);
         break;
+    case FLEET__SESSION_DOWN__MESSAGE_DATA_LEFT:
+        data_uses_leave(worker->loop, worker->config->files_directory, message->data_left);
+        break;
     case FLEET__SESSION_DOWN__MESSAGE_RUNS_NOTED: on_runs_noted(worker, message->runs_noted); break;
     case FLEET__SESSION_DOWN__MESSAGE_GOODBYE_NOTED: stop_notice_answered(worker); break;
     case FLEET__SESSION_DOWN__MESSAGE_SHUTDOWN_READY: shutdown_delay_ready(worker->shutdown_delay); break;

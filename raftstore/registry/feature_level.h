@@ -63,7 +63,8 @@
 #define FEATURE_LEVEL_COPY_PORTS 11u
 /* Homes have the names of their data and a stage, and are verified after a restore. */
 #define FEATURE_LEVEL_DATA 11u
-/* An empty home becomes new again, and a new one can be disputed. */
+/* An empty home becomes new again, and a new one can be disputed. A volume in PodmanArgs= outranks
+ * start-first. */
 #define FEATURE_LEVEL_NEW_HOMES 12u
 /* Units give services further names, as in Needs=SERVICE:ALIAS. */
 #define FEATURE_LEVEL_NAMES 12u

@@ -41,11 +41,11 @@ static void begin_cluster(struct registry *registry, const uint8_t *cluster_id,
 /* The lost changes may have moved a unit (fleetd/scheduler/homes/restore.h). */
 static void doubt_homes(struct registry *registry)
 {
-    for (const struct registry_home *home = registry_first_home(registry);
-         home != NULL && registry->level >= FEATURE_LEVEL_DATA; home = registry_next_home(registry, home)) {
+    for (const struct registry_home *home = registry_first_home(registry); home != NULL;
+         home = registry_next_home(registry, home)) {
         struct registry_home *restored = (struct registry_home *)home;
 
-        restored->backup_version = home->backup_version ?: registry->version - REGISTRY_VERSION_LEAP;
+        restored->backup_version = home->backup_version ?: registry->lost_since;
         restored->stage = HOME_USED; /* The unit may have started since. */
     }
 }

@@ -95,7 +95,8 @@ static int apply_set_level(struct registry *registry, const Fleet__SetLevel *com
         registry_events_requeue(registry);
     registry_settings_keep_old_defaults(registry, before);
     review_units(registry, before);
-    if (before < FEATURE_LEVEL_DATA && registry->level >= FEATURE_LEVEL_DATA)
+    if ((before < FEATURE_LEVEL_DATA && registry->level >= FEATURE_LEVEL_DATA) ||
+        (before < FEATURE_LEVEL_NEW_HOMES && registry->level >= FEATURE_LEVEL_NEW_HOMES))
         registry_homes_name_data(registry);
     if (registry->level > before)
         registry_note(registry, EVENT_CLUSTER_UPGRADED, "", "", "to feature level %u", registry->level);

@@ -101,7 +101,7 @@ struct registry {
     size_t unit_problem_count;
     struct registry_home *homes;        /* Of units that exist. */
     struct registry_home *orphan_homes; /* Oldest first. */
-    struct name_map data_owners;        /* A strlist for each name of data (homes/data.h). */
+    struct name_map data_owners;        /* The homes with each name of data (homes/data.h). */
     struct registry_move *open_moves, *past_moves;
     struct registry_authorities authorities;
     struct registry_join_token *join_tokens; /* Oldest first. */

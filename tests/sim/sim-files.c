@@ -79,6 +79,10 @@ int podman_file_write(const char *directory, const char *name, const void *bytes
     return 0;
 }
 
+void podman_file_sync(uv_loop_t *loop, const char *directory, const char *name)
+{
+}
+
 void podman_file_remove(const char *directory, const char *name)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);

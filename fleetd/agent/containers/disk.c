@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
+#include "base/log.h"
 
 char *podman_file_read(const char *directory, const char *name)
 {
@@ -47,6 +48,34 @@ int podman_file_write(const char *directory, const char *name, const void *bytes
     if (r >= 0 && rename(fresh, path) < 0)
         r = -errno;
     return r < 0 ? err_set(err, r, "cannot write %s: %s", path, strerror(-r)) : 0;
+}
+
+static void on_sync(uv_work_t *work)
+{
+    char *path = work->data, *slash;
+
+    for (unsigned i = 0; i < 3 && (slash = strrchr(path, '/')) != NULL; i++) {
+        _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+        if (fd < 0 || fsync(fd) < 0)
+            log_warn("Cannot sync %s: %m", path);
+        *slash = '\0';
+    }
+}
+
+static void on_synced(uv_work_t *work, int status)
+{
+    free(work->data);
+    free(work);
+}
+
+void podman_file_sync(uv_loop_t *loop, const char *directory, const char *name)
+{
+    uv_work_t *work = NEW0(uv_work_t);
+
+    work->data = xasprintf("%s/%s", directory, name);
+    if (uv_queue_work(loop, work, on_sync, on_synced) < 0)
+        abort(); /* Fails only without a callback. */
 }
 
 void podman_file_remove(const char *directory, const char *name)

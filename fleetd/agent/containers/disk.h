@@ -4,6 +4,8 @@
 
 #include <stddef.h>
 
+#include <uv.h>
+
 #include "base/err.h"
 #include "base/str.h"
 
@@ -16,6 +18,9 @@ char *podman_file_read(const char *directory, const char *name);
 int podman_directory_make(const char *directory, struct err *err);
 int podman_file_write(const char *directory, const char *name, const void *bytes, size_t size,
                       struct err *err);
+
+/* Has a thread sync a written file, its directory and the parent of that. The loop runs until it is done. */
+void podman_file_sync(uv_loop_t *loop, const char *directory, const char *name);
 
 /* Removes a file, or a directory that has only files. */
 void podman_file_remove(const char *directory, const char *name);

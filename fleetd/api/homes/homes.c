@@ -203,9 +203,13 @@ void api_home_warn(json_t *json, const struct registry *registry, const char *na
 {
     if (requirements == NULL || registry_level(registry) < FEATURE_LEVEL_APPLICATIONS)
         return;
-    if (requirements->update.start_first &&
-        (requirements->state.follows_setting ||
-         (requirements->state.has_argument_volume && state_may_stick(requirements))))
+    if (requirements->update.start_first && registry_is_sticky(registry, requirements))
+        http_json_add_text(json, "warnings",
+                           "its writable volume makes it sticky, so UpdateOrder=start-first uses no other "
+                           "machine: use stop-first, or add Sticky=no if the volume is a cache");
+    else if (requirements->update.start_first &&
+             (requirements->state.follows_setting ||
+              (requirements->state.has_argument_volume && state_may_stick(requirements))))
         http_json_add_text(json, "warnings", "it " START_FIRST_WARNING);
     else if (requirements->state.follows_setting && !registry_is_sticky(registry, requirements))
         http_json_add_text(

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/problems/kinds.h"
@@ -39,7 +40,7 @@ bool scheduler_home_is_gone(const struct scheduler *scheduler, const struct regi
 {
     const struct registry_home *home = scheduler->leads ? scheduler_binding(scheduler, unit) : NULL;
 
-    return home != NULL && (home->rival_id[0] != '\0' || !is_member(scheduler, home) ||
+    return home != NULL && (scheduler_rival(scheduler, home) != NULL || !is_member(scheduler, home) ||
                             scheduler_machine_state(scheduler, home->machine_id) == MACHINE_LOST);
 }
 
@@ -47,11 +48,20 @@ char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct r
 {
     const struct registry_home *home = scheduler_binding(scheduler, unit);
     _cleanup_(freep) char *which = describe(scheduler, unit, home);
+    const char *rival = scheduler_rival(scheduler, home);
 
-    if (home->rival_id[0] != '\0')
+    if (rival != NULL && home->stage != HOME_USED)
+        return xasprintf("%s is new, and %s has had the data before the restore or recovery; choose a "
+                         "machine: fleetctl move %s MACHINE --copied|--empty",
+                         which, scheduler_hostname(scheduler, rival), home->unit);
+    if (rival != NULL && streq(rival, home->machine_id))
+        return xasprintf("%s is from a backup or recovery, and the data was moved or deleted since; join the "
+                         "machine that has it, and run: fleetctl move %s MACHINE --copied|--empty",
+                         which, home->unit);
+    if (rival != NULL)
         return xasprintf("%s is from a backup or recovery, and %s has used the data since; choose the "
                          "machine with the current data: fleetctl move %s MACHINE --copied",
-                         which, scheduler_hostname(scheduler, home->rival_id), home->unit);
+                         which, scheduler_hostname(scheduler, rival), home->unit);
     if (machine_is_down_as_planned(registry_machine(scheduler->registry, home->machine_id)))
         return xasprintf("%s is rebooting, and the unit waits for it", which);
     return xasprintf(

@@ -10,10 +10,13 @@
 #include "protocol/limits.h"
 #include "raftstore/registry/homes/data.h"
 
-/* The values of 'unverified_homes', by the name of a unit or of its data. */
+#define LOST_USES_MAX 65536u
+
+/* The values of 'unverified_homes' and 'lost_uses', by the name of a unit or of its data. */
 struct last_use {
     uint64_t generation;
     char machine_id[MACHINE_ID_SIZE];
+    bool has_left; /* The unit's home says that it has ceased to be that since the backup. */
 };
 
 void scheduler_find_restored_homes(struct scheduler *scheduler)
@@ -31,17 +34,46 @@ void scheduler_find_restored_homes(struct scheduler *scheduler)
 void scheduler_forget_restored_homes(struct scheduler *scheduler)
 {
     name_map_done(&scheduler->unverified_homes, NULL);
+    name_map_done(&scheduler->lost_uses, NULL);
+    name_set_done(&scheduler->data_waits);
 }
 
-static void take_use(struct scheduler *scheduler, const char *machine_id, const char *name,
-                     uint64_t generation)
-{
-    struct last_use *last = name_map_get(&scheduler->unverified_homes, name);
+/* ---- what the machines say ---- */
 
+/* 'last' may be NULL. */
+static void keep_later(struct last_use *last, const char *machine_id, uint64_t generation)
+{
     if (last == NULL || generation <= last->generation)
         return;
     last->generation = generation;
     snprintf(last->machine_id, sizeof last->machine_id, "%s", machine_id);
+}
+
+/* A version beyond the registry's is from an earlier restore of the same backup. */
+static bool is_lost_version(const struct registry *registry, uint64_t version)
+{
+    const uint64_t since = registry_lost_since(registry);
+
+    return since != 0 && version > since &&
+           (version < since + REGISTRY_VERSION_LEAP || version > registry_version(registry));
+}
+
+static void take_use(struct scheduler *scheduler, const char *machine_id, const Fleet__DataUse *use)
+{
+    const struct registry_home *home = registry_recorded_home(scheduler->registry, use->name);
+    struct last_use *last = name_map_get(&scheduler->unverified_homes, use->name);
+
+    if (use->left) {
+        if (last != NULL && home != NULL && streq(home->machine_id, machine_id))
+            last->has_left = use->generation > home->backup_version;
+        return;
+    }
+    keep_later(last, machine_id, use->generation);
+    if (is_lost_version(scheduler->registry, use->generation) &&
+        name_map_count(&scheduler->lost_uses) < LOST_USES_MAX &&
+        strlen(use->name) <= STATE_DIRECTORY_SIZE_MAX + 1)
+        keep_later(NAME_MAP_ENSURE(&scheduler->lost_uses, use->name, struct last_use), machine_id,
+                   use->generation);
 }
 
 /* The reports count, too, because the host may have lost its record. */
@@ -49,54 +81,153 @@ void scheduler_take_data_uses(struct scheduler *scheduler, const char *machine_i
                               const Fleet__SessionOpen *open)
 {
     for (size_t i = 0; i < open->n_data_uses; i++)
-        take_use(scheduler, machine_id, open->data_uses[i]->name, open->data_uses[i]->generation);
+        take_use(scheduler, machine_id, open->data_uses[i]);
     for (size_t i = 0; i < open->n_reports; i++)
-        take_use(scheduler, machine_id, open->reports[i]->name, open->reports[i]->generation);
+        keep_later(name_map_get(&scheduler->unverified_homes, open->reports[i]->name), machine_id,
+                   open->reports[i]->generation);
+}
+
+static bool awaits_machines(const struct scheduler *scheduler)
+{
+    HOST_FOREACH (host, &scheduler->index.silent)
+        if (host_is_unknown(host) && !host->removed &&
+            (host->state == MACHINE_EXPECTED || host->state == MACHINE_MISSING))
+            return true;
+    return false;
+}
+
+/* ---- rivals ---- */
+
+/* Asks whether another machine has used a unit's data last. */
+struct rival_query {
+    const struct name_map *uses;
+    const char *unit, *machine_id;
+    const struct strlist *data;
+    uint64_t since;
+};
+
+/* NULL: there is none. A machine whose own home has data of the same name is no rival. */
+static const char *rival_for(const struct registry *registry, const struct rival_query *query,
+                             const char *name)
+{
+    const struct last_use *last = name_map_get(query->uses, name);
+    const struct strlist *owners = registry_data_owners(registry, name);
+
+    if (last == NULL || last->generation <= query->since || streq(last->machine_id, query->machine_id))
+        return NULL;
+    for (size_t i = 0; i < owners->count; i++)
+        if (streq(registry_recorded_home(registry, owners->items[i])->machine_id, last->machine_id))
+            return NULL;
+    return last->machine_id;
+}
+
+/* A replica that was added after the backup has its own data, even under the same name. */
+static const char *find_rival(const struct registry *registry, const struct rival_query *query)
+{
+    const struct registry_unit *unit = registry_unit(registry, query->unit);
+    const bool is_shared =
+        strchr(query->unit, '@') != NULL && (unit == NULL || unit->requirements->state.is_shared);
+    const char *rival = rival_for(registry, query, query->unit);
+
+    for (size_t i = 0; i < query->data->count && rival == NULL && !is_shared; i++)
+        rival = rival_for(registry, query, query->data->items[i]);
+    return rival;
+}
+
+static const char *rival_of_restored(const struct scheduler *scheduler, const struct registry_home *home)
+{
+    const struct rival_query query = {&scheduler->unverified_homes, home->unit, home->machine_id, &home->data,
+                                      home->backup_version};
+    const struct last_use *last = name_map_get(query.uses, home->unit);
+
+    return find_rival(scheduler->registry, &query)
+               ?: last != NULL && last->has_left ? home->machine_id
+                                                 : NULL;
+}
+
+/* Whether the unit is about to create data that it may have had in the lost changes. MachineID= says where
+ * the data is. */
+static bool may_start_anew(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_home *home;
+    const struct host *host;
+
+    if (registry_lost_since(scheduler->registry) == 0 || unit->requirements->has_machine_id ||
+        !registry_is_sticky(scheduler->registry, unit->requirements) || registry_in_handover(unit))
+        return false;
+    home = registry_recorded_home(scheduler->registry, unit->name);
+    host = host_find(scheduler->hosts, unit->target);
+    return (home == NULL || (home->stage != HOME_USED && home->rival_id[0] == '\0')) && host != NULL &&
+           host->session_id != 0 && !host_may_have(host, unit->name);
+}
+
+const char *scheduler_rival_of_new(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct rival_query query = {&scheduler->lost_uses, unit->name, unit->target,
+                                      &unit->requirements->state.written, 0};
+
+    return may_start_anew(scheduler, unit) && !awaits_machines(scheduler)
+               ? find_rival(scheduler->registry, &query)
+               : NULL;
+}
+
+/* An older feature level cannot record the result of a verification, so each leader finds it again. */
+static bool is_verified_in_memory(const struct scheduler *scheduler, const struct registry_home *home)
+{
+    return home->backup_version != 0 && registry_level(scheduler->registry) < FEATURE_LEVEL_DATA &&
+           !awaits_machines(scheduler);
+}
+
+const char *scheduler_rival(const struct scheduler *scheduler, const struct registry_home *home)
+{
+    const struct registry_unit *unit;
+
+    if (home->rival_id[0] != '\0')
+        return home->rival_id;
+    if (is_verified_in_memory(scheduler, home))
+        return rival_of_restored(scheduler, home);
+    unit = home->stage != HOME_USED ? registry_unit(scheduler->registry, home->unit) : NULL;
+    return unit != NULL ? scheduler_rival_of_new(scheduler, unit) : NULL;
 }
 
 bool scheduler_doubts_data(const struct scheduler *scheduler, const struct host *host,
                            const struct registry_unit *unit)
 {
     const struct registry_home *home = registry_binding(scheduler->registry, unit);
+    const struct registry_unit *owner = home != NULL ? registry_unit(scheduler->registry, home->unit) : unit;
     const struct scheduler_report *report = host_report(host, unit->name);
 
-    return home != NULL && (home->backup_version != 0 || home->rival_id[0] != '\0') &&
-           (report == NULL ||
-            (unit->desired == UNIT_STATE_LAUNCHED && !copy_is_launched(report) && !copy_may_run(report)));
+    if (report != NULL &&
+        (unit->desired != UNIT_STATE_LAUNCHED || copy_is_launched(report) || copy_may_run(report)))
+        return false;
+    if (owner != NULL && may_start_anew(scheduler, owner) &&
+        (awaits_machines(scheduler) || scheduler_rival_of_new(scheduler, owner) != NULL))
+        return true;
+    return home != NULL && (scheduler_rival(scheduler, home) != NULL ||
+                            (home->backup_version != 0 && !is_verified_in_memory(scheduler, home)));
 }
 
-/* NULL: there is none. A machine whose own home has data of the same name is no rival. */
-static const char *rival_for(const struct scheduler *scheduler, const struct registry_home *home,
-                             const char *name)
-{
-    const struct last_use *last = name_map_get(&scheduler->unverified_homes, name);
-    const struct strlist *owners = registry_data_owners(scheduler->registry, name);
+/* ---- the controllers ---- */
 
-    if (last == NULL || last->generation <= home->backup_version || streq(last->machine_id, home->machine_id))
-        return NULL;
-    for (size_t i = 0; i < owners->count; i++)
-        if (streq(registry_recorded_home(scheduler->registry, owners->items[i])->machine_id,
-                  last->machine_id))
-            return NULL;
-    return last->machine_id;
+void scheduler_await_data(struct scheduler *scheduler, const char *unit)
+{
+    if (awaits_machines(scheduler))
+        name_set_add(&scheduler->data_waits, unit);
 }
 
-/* A replica that was added after the backup has its own data, even under the same name. */
-static const char *find_rival(const struct scheduler *scheduler, const struct registry_home *home)
+void scheduler_review_data_waits(struct scheduler *scheduler, struct effects *out)
 {
-    const struct registry_unit *unit = registry_unit(scheduler->registry, home->unit);
-    const bool is_shared =
-        strchr(home->unit, '@') != NULL && (unit == NULL || unit->requirements->state.is_shared);
-    const char *rival = rival_for(scheduler, home, home->unit);
-
-    for (size_t i = 0; i < home->data.count && rival == NULL && !is_shared; i++)
-        rival = rival_for(scheduler, home, home->data.items[i]);
-    return rival ?: "";
+    if (name_set_count(&scheduler->data_waits) == 0 || awaits_machines(scheduler))
+        return;
+    NAME_SET_FOREACH (entry, &scheduler->data_waits)
+        scheduler_mark(scheduler, entry->name);
+    name_set_done(&scheduler->data_waits);
 }
 
 uint64_t scheduler_verify_deadline_ms(const struct scheduler *scheduler)
 {
-    if (name_map_count(&scheduler->unverified_homes) == 0)
+    if (name_map_count(&scheduler->unverified_homes) == 0 ||
+        registry_level(scheduler->registry) < FEATURE_LEVEL_DATA)
         return UINT64_MAX;
     for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
         if (host_is_unknown(host))
@@ -120,10 +251,10 @@ void scheduler_verify_homes(struct scheduler *scheduler, struct effects *out)
         change = PROPOSAL_ADD(&body, changes, fleet__home_change__init);
         change->step = FLEET__HOME_STEP__HOME_STEP_VERIFIED;
         change->unit = xstrdup(home->unit);
-        change->to = xstrdup(find_rival(scheduler, home));
+        change->to = xstrdup(rival_of_restored(scheduler, home) ?: "");
     }
     if (body.n_changes > 0)
         scheduler_propose(scheduler, PROPOSAL_VERIFIED, &body.base, out);
     else
-        scheduler_forget_restored_homes(scheduler);
+        name_map_done(&scheduler->unverified_homes, NULL);
 }

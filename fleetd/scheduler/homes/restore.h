@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Verifies the homes from a backup: a unit may have moved since, and left old data behind. When all machines
  * have called or are lost, the registry learns whether another one has used a home's data last. Until then,
- * and after that if one has, no unit comes to the home (docs/design/local-state.md). */
+ * and after that if one has, no unit comes to the home. A unit that the backup lacks is checked in the same
+ * way before its first start (docs/design/local-state.md). */
 #pragma once
 
 #include "fleetd/scheduler/scheduler.h"
@@ -16,7 +17,16 @@ void scheduler_take_data_uses(struct scheduler *scheduler, const char *machine_i
 bool scheduler_doubts_data(const struct scheduler *scheduler, const struct host *host,
                            const struct registry_unit *unit);
 
-/* The controller (turn.c). */
+/* Has such a unit marked when the machines have called. */
+void scheduler_await_data(struct scheduler *scheduler, const char *unit);
+
+/* The home's 'rival_id', also if the registry does not have it yet; NULL: none is known. */
+const char *scheduler_rival(const struct scheduler *scheduler, const struct registry_home *home);
+/* The rival of a unit that has not started yet, unless the registry has it. */
+const char *scheduler_rival_of_new(const struct scheduler *scheduler, const struct registry_unit *unit);
+
+/* The controllers (turn.c). */
+void scheduler_review_data_waits(struct scheduler *scheduler, struct effects *out);
 void scheduler_find_restored_homes(struct scheduler *scheduler);
 void scheduler_verify_homes(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_verify_deadline_ms(const struct scheduler *scheduler);

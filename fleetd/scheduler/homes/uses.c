@@ -4,9 +4,29 @@
 #include "fleetd/scheduler/homes/uses.h"
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/homes/restore.h"
 #include "raftstore/registry/homes/data.h"
 
 #define WRITER_CHAIN_MAX 16u
+
+/* A container may write data long before it is ready. Only the end of its start tells whether it has run. */
+static bool may_be_writing(const struct scheduler_report *report)
+{
+    return (copy_is_up(report) || copy_phase(report) == PHASE_STOPPING) && !copy_awaits_restart(report);
+}
+
+static Fleet__HomeChange *add_change(void *body, const struct registry_unit *unit, const char *from,
+                                     Fleet__HomeStep step)
+{
+    Fleet__HomeChange *change = PROPOSAL_ADD((Fleet__ChangeHomes *)body, changes, fleet__home_change__init);
+
+    change->step = step;
+    change->unit = xstrdup(unit->name);
+    change->from = xstrdup(from);
+    change->since = unit->generation;
+    return change;
+}
 
 /* Whether the unit serves or has a run on its machine, and that is news to the registry. */
 static bool uses_home(const struct scheduler *scheduler, const struct registry_unit *unit)
@@ -20,17 +40,35 @@ static bool uses_home(const struct scheduler *scheduler, const struct registry_u
            (copy_serves(report) || copy_has_run(report)) && copy_result(report) != JOB_RESULT_ERROR;
 }
 
+/* A destroy or a reboot may keep the leader from hearing how this start ends. */
+static bool is_in_first_start(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_home *home = registry_recorded_home(scheduler->registry, unit->name);
+
+    return home != NULL && home->stage != HOME_USED && streq(home->machine_id, unit->target) &&
+           may_be_writing(scheduler_report(scheduler, unit->target, unit->name));
+}
+
+static bool may_use_home(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return uses_home(scheduler, unit) || is_in_first_start(scheduler, unit);
+}
+
 static bool add_use(const struct scheduler *scheduler, const struct registry_unit *unit, void *body)
 {
-    const struct host *host = host_find(scheduler->hosts, unit->target);
-    Fleet__HomeChange *change;
+    const uint64_t since_ms = host_report_since_ms(host_find(scheduler->hosts, unit->target), unit->name);
 
-    if (scheduler->now_ms < host_report_since_ms(host, unit->name) + HOME_USE_MS)
+    if (scheduler->now_ms < since_ms + HOME_USE_MS)
         return false;
-    change = PROPOSAL_ADD((Fleet__ChangeHomes *)body, changes, fleet__home_change__init);
-    change->unit = xstrdup(unit->name);
-    change->from = xstrdup(unit->target);
-    change->since = unit->generation;
+    if (uses_home(scheduler, unit))
+        add_change(body, unit, unit->target, FLEET__HOME_STEP__HOME_STEP_USED);
+    else if (scheduler->now_ms >= since_ms + HOME_LONG_START_MS)
+        add_change(body, unit, unit->target, FLEET__HOME_STEP__HOME_STEP_STARTED);
+    else if (registry_recorded_home(scheduler->registry, unit->name)->stage == HOME_EMPTY &&
+             registry_level(scheduler->registry) >= FEATURE_LEVEL_NEW_HOMES)
+        add_change(body, unit, unit->target, FLEET__HOME_STEP__HOME_STEP_RETRIED);
+    else
+        return false;
     return true;
 }
 
@@ -38,7 +76,7 @@ const struct unit_batch home_uses_batch = {
     .kind = PROPOSAL_HOMES,
     .body = &fleet__change_homes__descriptor,
     .delay_ms = HOME_USE_MS,
-    .is_due = uses_home,
+    .is_due = may_use_home,
     .add = add_use,
 };
 
@@ -51,28 +89,37 @@ static enum home_stage reported_stage(const struct scheduler *scheduler, const s
 
     if (copy_had_process(report, unit))
         return HOME_USED;
+    if (may_be_writing(report)) /* The report may still have the exit status of the start before. */
+        return home->stage;
     return copy_is_at(report, unit->generation) && copy_failed_before_process(report, unit) ? HOME_EMPTY
                                                                                             : home->stage;
+}
+
+static bool is_disputed(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return registry_level(scheduler->registry) >= FEATURE_LEVEL_NEW_HOMES &&
+           scheduler_rival_of_new(scheduler, unit) != NULL;
 }
 
 static bool has_new_stage(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct registry_home *home = registry_recorded_home(scheduler->registry, unit->name);
 
-    return home != NULL && home->stage != HOME_USED && reported_stage(scheduler, unit, home) != home->stage;
+    return is_disputed(scheduler, unit) ||
+           (home != NULL && home->stage != HOME_USED && reported_stage(scheduler, unit, home) != home->stage);
 }
 
 static bool add_stage(const struct scheduler *scheduler, const struct registry_unit *unit, void *body)
 {
     const struct registry_home *home = registry_recorded_home(scheduler->registry, unit->name);
-    Fleet__HomeChange *change = PROPOSAL_ADD((Fleet__ChangeHomes *)body, changes, fleet__home_change__init);
 
-    change->step = reported_stage(scheduler, unit, home) == HOME_USED
-                       ? FLEET__HOME_STEP__HOME_STEP_STARTED
-                       : FLEET__HOME_STEP__HOME_STEP_NOT_STARTED;
-    change->unit = xstrdup(unit->name);
-    change->from = xstrdup(home->machine_id);
-    change->since = unit->generation;
+    if (is_disputed(scheduler, unit))
+        add_change(body, unit, unit->target, FLEET__HOME_STEP__HOME_STEP_DISPUTED)->to =
+            xstrdup(scheduler_rival_of_new(scheduler, unit));
+    else if (reported_stage(scheduler, unit, home) == HOME_USED)
+        add_change(body, unit, home->machine_id, FLEET__HOME_STEP__HOME_STEP_STARTED);
+    else
+        add_change(body, unit, home->machine_id, FLEET__HOME_STEP__HOME_STEP_NOT_STARTED);
     return true;
 }
 
@@ -82,12 +129,6 @@ const struct unit_batch home_stages_batch = {
     .is_due = has_new_stage,
     .add = add_stage,
 };
-
-/* A container may write data long before it is ready. Only the end of its start tells whether it has run. */
-static bool may_be_writing(const struct scheduler_report *report)
-{
-    return (copy_is_up(report) || copy_phase(report) == PHASE_STOPPING) && !copy_awaits_restart(report);
-}
 
 const struct registry_home *scheduler_binding(const struct scheduler *scheduler,
                                               const struct registry_unit *unit)
@@ -114,43 +155,84 @@ static const struct registry_unit *arriving_unit(const struct registry *registry
     return change->to != NULL && unit->target[0] == '\0' && !registry_in_handover(unit) ? unit : NULL;
 }
 
-/* NULL: there is none. A unit cannot wait if other changes of the plan depend on its own. */
-static const struct registry_unit *awaited_writer(const struct plan *plan, const struct name_map *writers,
-                                                  const struct registry_unit *unit)
+static void add_if_changed(const struct plan *plan, const char *unit, struct name_set *group)
 {
-    const struct requirements *r = unit->requirements;
+    if (plan_find_change(plan, unit) != NULL)
+        name_set_add(group, unit);
+}
 
-    if (r->machine_of.count + r->replaces.count > 0 || plan_follower(plan, unit->name, 0) != NULL)
-        return NULL;
-    for (size_t i = 0; i < r->state.used.count; i++) {
-        const struct registry_unit **writer = name_map_get(writers, r->state.used.items[i]);
+/* Adds the unit and the co-located units that the plan changes. Returns the first of their names. */
+static const char *find_group(const struct registry *registry, const struct plan *plan, const char *unit,
+                              struct name_set *group)
+{
+    const char *first = unit, *follower;
 
-        if (writer != NULL && strncmp((*writer)->name, unit->name, strcspn(unit->name, "@") + 1) != 0)
-            return *writer;
+    name_set_add(group, unit);
+    NAME_SET_FOREACH (entry, group) {
+        const struct registry_unit *member = registry_unit(registry, entry->name);
+
+        first = strcmp(member->name, first) < 0 ? member->name : first;
+        for (size_t i = 0; i < member->requirements->machine_of.count; i++)
+            add_if_changed(plan, member->requirements->machine_of.items[i], group);
+        for (size_t i = 0; (follower = plan_follower(plan, member->name, i)) != NULL; i++)
+            add_if_changed(plan, follower, group);
+    }
+    return first;
+}
+
+/* A unit outside the group that is the first to write data of a member; NULL: there is none. */
+static const char *awaited_writer(const struct registry *registry, const struct name_map *writers,
+                                  const struct name_set *group)
+{
+    NAME_SET_FOREACH (entry, group) {
+        const struct strlist *used = &registry_unit(registry, entry->name)->requirements->state.used;
+
+        for (size_t i = 0; i < used->count; i++) {
+            const struct registry_unit **writer = name_map_get(writers, used->items[i]);
+
+            if (writer != NULL && !name_set_has(group, (*writer)->name) &&
+                strncmp((*writer)->name, entry->name, strcspn(entry->name, "@") + 1) != 0)
+                return (*writer)->name;
+        }
     }
     return NULL;
 }
 
-/* Of units that wait for each other, the first by name goes ahead. */
-static bool is_early(const struct plan *plan, const struct name_map *writers,
-                     const struct registry_unit *unit)
+/* Of groups that wait for each other, the first by name goes ahead. 'own' is the first name of a group. */
+static bool is_early(const struct registry *registry, const struct plan *plan, const struct name_map *writers,
+                     const char *own)
 {
-    const struct registry_unit *writer = unit;
+    const char *writer = own;
     bool is_first = true;
 
     for (size_t i = 0; i < WRITER_CHAIN_MAX; i++) {
-        writer = awaited_writer(plan, writers, writer);
+        _cleanup_(name_set_done) struct name_set group = {0};
+
+        is_first = strcmp(own, find_group(registry, plan, writer, &group)) <= 0 && is_first;
+        writer = awaited_writer(registry, writers, &group);
         if (writer == NULL)
             return i > 0;
-        is_first = is_first && strcmp(unit->name, writer->name) <= 0;
     }
     return !is_first;
+}
+
+/* The units that it would drive away (Replaces=) stay, because it may get another machine. */
+static void defer(const struct registry *registry, const struct plan *plan, const char *unit,
+                  struct name_set *ret)
+{
+    const struct strlist *replaces = &registry_unit(registry, unit)->requirements->replaces;
+
+    name_set_add(ret, unit);
+    for (size_t i = 0; i < plan->change_count && replaces->count > 0; i++)
+        if (plan->changes[i].from != NULL && requirements_glob_any(replaces, plan->changes[i].unit))
+            find_group(registry, plan, plan->changes[i].unit, ret);
 }
 
 void scheduler_find_early_users(const struct scheduler *scheduler, const struct plan *plan,
                                 struct name_set *ret)
 {
     const struct registry *registry = scheduler->registry;
+    _cleanup_(name_set_done) struct name_set seen = {0};
     struct name_map writers = {0};
 
     if (registry_level(registry) < FEATURE_LEVEL_DATA)
@@ -170,10 +252,20 @@ void scheduler_find_early_users(const struct scheduler *scheduler, const struct 
     }
     for (size_t i = 0; i < plan->change_count && name_map_count(&writers) > 0; i++) {
         const struct registry_unit *unit = arriving_unit(registry, &plan->changes[i]);
+        _cleanup_(name_set_done) struct name_set group = {0};
+        bool waits;
 
-        if (unit != NULL && is_early(plan, &writers, unit))
-            name_set_add(ret, unit->name);
+        if (unit == NULL || name_set_has(&seen, unit->name))
+            continue;
+        waits = is_early(registry, plan, &writers, find_group(registry, plan, unit->name, &group));
+        NAME_SET_FOREACH (entry, &group) {
+            name_set_add(&seen, entry->name);
+            if (waits)
+                defer(registry, plan, entry->name, ret);
+        }
     }
+    if (name_set_count(ret) == plan->change_count) /* A writer is tied to a unit that is driven away. */
+        name_set_done(ret);
     name_map_done(&writers, NULL);
 }
 

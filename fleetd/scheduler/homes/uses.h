@@ -7,6 +7,8 @@
 
 /* systemd reports a service as active before it has created the directories, and may fail before that. */
 #define HOME_USE_MS 1000u
+/* If Podman cannot create a container, it fails sooner than this. */
+#define HOME_LONG_START_MS 10000u
 
 extern const struct unit_batch home_uses_batch;
 /* Records at once whether the first starts on a new home have got as far as a process (enum home_stage). */

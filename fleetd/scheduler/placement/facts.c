@@ -240,6 +240,22 @@ static const char *home_of(const struct scheduler *scheduler, const struct regis
     return home;
 }
 
+/* The home with data of the unit, or of a unit that comes with it, such as a container of a pod. */
+static const struct registry_home *preferred_home(const struct registry *registry,
+                                                  const struct registry_unit *unit)
+{
+    struct data_place place = registry_data_of(registry, unit);
+    const struct registry_unit *follower;
+
+    if (place.home != NULL || unit->requirements->global || registry_first_home(registry) == NULL)
+        return place.home;
+    REGISTRY_FOREACH (follower, registry, INDEX_NAMING, unit->name)
+        if (!place.attracts && follower->desired != UNIT_STATE_INACTIVE &&
+            strlist_has(&follower->requirements->machine_of, unit->name))
+            place = registry_data_of(registry, follower);
+    return place.attracts ? place.home : NULL;
+}
+
 /* A unit stays placed on its home while that is lost or drained. */
 static void bind_to_home(const struct scheduler *scheduler, const struct registry_unit *unit,
                          struct plan_unit *facts)
@@ -250,8 +266,7 @@ static void bind_to_home(const struct scheduler *scheduler, const struct registr
     facts->pinned = facts->pinned || (home != NULL && streq(home->machine_id, unit->target));
     if (home != NULL || unit->target[0] != '\0' || facts->home != NULL)
         return;
-    home =
-        registry_data_of(scheduler->registry, unit).home; /* The unit goes there if its rules allow that. */
+    home = preferred_home(scheduler->registry, unit); /* The unit goes there if its rules allow that. */
     facts->home = home != NULL ? home->machine_id : NULL;
 }
 

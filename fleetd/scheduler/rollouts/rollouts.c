@@ -37,12 +37,14 @@
 
 /* ---- what is remembered ---- */
 
-static void read_policy(struct rollout_view *view, const struct registry_content *content)
+static void read_policy(const struct registry *registry, struct rollout_view *view,
+                        const struct registry_content *content)
 {
     _cleanup_(requirements_freep) struct requirements *requirements =
         registry_content_requirements(content, NULL);
 
     view->policy = requirements->update;
+    view->policy.start_first = view->policy.start_first && !registry_is_sticky(registry, requirements);
     view->prepare_ms = requirements->prepare.needed ? prepare_timeout_ms(&requirements->prepare) : 0;
 }
 
@@ -75,7 +77,7 @@ static struct rollout_view *get_view(struct scheduler *scheduler, const struct r
         .before_ms = rollout->stalled_ms,
         .waits_for = xstrdup(""),
     };
-    read_policy(view, rollout->content);
+    read_policy(scheduler->registry, view, rollout->content);
     return view;
 }
 

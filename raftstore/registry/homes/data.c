@@ -3,15 +3,18 @@
 
 #include "raftstore/registry/homes/data.h"
 
+#include "base/alloc.h"
 #include "raftstore/registry/state.h"
 
 /* ---- by the name of a unit (homes.h) ---- */
 
 bool registry_is_sticky(const struct registry *registry, const struct requirements *requirements)
 {
-    if (registry->level < FEATURE_LEVEL_APPLICATIONS || requirements->global ||
-        requirements->update.start_first)
+    if (registry->level < FEATURE_LEVEL_APPLICATIONS || requirements->global)
         return false;
+    if (requirements->update.start_first) /* Only this spelling of a volume is accepted with it. */
+        return registry->level >= FEATURE_LEVEL_NEW_HOMES && requirements->state.has_argument_volume &&
+               state_may_stick(requirements);
     return requirements->state.sticky == STICKY_YES || state_is_sticky_by_volume(requirements) ||
            (registry->level >= FEATURE_LEVEL_DATA && requirements->state.has_argument_volume &&
             state_may_stick(requirements)) ||
@@ -41,11 +44,48 @@ const struct registry_home *registry_home_of(const struct registry *registry,
 
 /* ---- by the name of data ---- */
 
+struct data_owners {
+    struct strlist units; /* In the order of is_newer(), the newest home last. */
+    bool is_mixed;        /* They have not always been instances of one template. */
+};
+
+static bool is_same_family(const char *a, const char *b)
+{
+    return strncmp(a, b, strcspn(b, "@") + 1) == 0;
+}
+
+static bool is_newer(const struct registry_home *a, const struct registry_home *b)
+{
+    return a->since != b->since ? a->since > b->since : strcmp(a->unit, b->unit) < 0;
+}
+
 const struct strlist *registry_data_owners(const struct registry *registry, const char *name)
 {
     static const struct strlist none;
+    const struct data_owners *owners = name_map_get(&registry->data_owners, name);
 
-    return name_map_get(&registry->data_owners, name) ?: (const void *)&none;
+    return owners != NULL ? &owners->units : &none;
+}
+
+static void add_owner(struct registry *registry, const char *name, const struct registry_home *home)
+{
+    struct data_owners *owners = NAME_MAP_ENSURE(&registry->data_owners, name, struct data_owners);
+    struct strlist *units = &owners->units;
+    char *unit = xstrdup(home->unit);
+    size_t low = 0, high = units->count;
+
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+
+        if (is_newer(home, registry_recorded_home(registry, units->items[middle])))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    strlist_take(units, unit);
+    owners->is_mixed = owners->is_mixed || !is_same_family(unit, units->items[0]);
+    memmove(&units->items[low + 1], &units->items[low], (units->count - 1 - low) * sizeof *units->items);
+    units->items[low] = unit;
 }
 
 void registry_data_add(struct registry *registry, struct registry_home *home, const struct strlist *names)
@@ -54,22 +94,22 @@ void registry_data_add(struct registry *registry, struct registry_home *home, co
         if (strlist_has(&home->data, names->items[i]))
             continue;
         strlist_add(&home->data, names->items[i]);
-        strlist_add(NAME_MAP_ENSURE(&registry->data_owners, names->items[i], struct strlist), home->unit);
+        add_owner(registry, names->items[i], home);
     }
 }
 
 void registry_data_remove(struct registry *registry, struct registry_home *home, const struct strlist *names)
 {
     for (size_t i = home->data.count; i-- > 0;) {
-        struct strlist *owners = name_map_get(&registry->data_owners, home->data.items[i]);
+        struct data_owners *owners = name_map_get(&registry->data_owners, home->data.items[i]);
 
         if (!strlist_has(names, home->data.items[i]))
             continue;
         strlist_remove(&home->data, name_map_name(owners));
-        strlist_remove(owners, home->unit);
-        if (owners->count > 0)
+        strlist_remove(&owners->units, home->unit);
+        if (owners->units.count > 0)
             continue;
-        strlist_done(owners);
+        strlist_done(&owners->units);
         name_map_remove(&registry->data_owners, owners);
     }
 }
@@ -82,7 +122,7 @@ static bool is_self_or_sibling(const struct data_user *user, const char *owner)
 {
     const char *own = strchr(user->unit, '@');
 
-    if (strncmp(user->unit, owner, strcspn(owner, "@") + 1) == 0)
+    if (is_same_family(user->unit, owner))
         return true;
     return own != NULL && user->requirements->state.is_shared && !user->requirements->job.ends &&
            !streq(own, strchr(owner, '@') ?: "@1.service");
@@ -99,8 +139,8 @@ static bool may_want_other_machine(const struct data_user *user, const struct re
         (placement_keeps_apart(&r->placement) || r->conflicts.count + service_taken_count(&r->service) > 0))
         return true;
     return owner != NULL &&
-           (r->machine_of.count > 0 || r->metadata_count > (r->quadlet != NULL ? 1u : 0u) ||
-            placement_keeps_apart(&r->placement) || requirements_glob_any(&r->conflicts, owner->name) ||
+           (r->metadata_count > (r->quadlet != NULL ? 1u : 0u) || placement_keeps_apart(&r->placement) ||
+            requirements_glob_any(&r->conflicts, owner->name) ||
             requirements_glob_any(&owner->requirements->conflicts, user->unit) ||
             service_shares_port(&r->service, &owner->requirements->service));
 }
@@ -115,8 +155,14 @@ static bool is_better(const struct data_user *user, const struct data_place *a, 
         return is_here;
     if (a->binds != b->binds)
         return a->binds;
-    return a->home->since != b->home->since ? a->home->since > b->home->since
-                                            : strcmp(a->home->unit, b->home->unit) < 0;
+    return is_newer(a->home, b->home);
+}
+
+/* Whether only a newer home can be better. */
+static bool is_ideal(const struct data_user *user, const struct data_place *place)
+{
+    return place->home != NULL && (place->binds || may_want_other_machine(user, NULL)) &&
+           (user->machine_id[0] == '\0' || streq(place->home->machine_id, user->machine_id));
 }
 
 /* Whether a later unit has taken over the data of a destroyed one. */
@@ -126,8 +172,9 @@ static bool has_heir(const struct registry *registry, const struct data_user *us
     for (size_t i = owners->count; i-- > 0;) {
         const struct registry_home *other = registry_recorded_home(registry, owners->items[i]);
 
-        if (other->since > orphan->since && streq(other->machine_id, orphan->machine_id) &&
-            !streq(other->unit, user->unit))
+        if (other->since <= orphan->since)
+            break;
+        if (streq(other->machine_id, orphan->machine_id) && !streq(other->unit, user->unit))
             return true;
     }
     return false;
@@ -136,9 +183,11 @@ static bool has_heir(const struct registry *registry, const struct data_user *us
 static void search(const struct registry *registry, const struct data_user *user, const char *name,
                    struct data_place *best)
 {
-    const struct strlist *owners = registry_data_owners(registry, name);
+    const struct data_owners *entry = name_map_get(&registry->data_owners, name);
+    const struct strlist *owners = entry != NULL ? &entry->units : NULL;
 
-    /* The newest homes tend to be last. With them first, few others need the search for an heir. */
+    if (entry == NULL || (!entry->is_mixed && is_same_family(user->unit, owners->items[0])))
+        return;
     for (size_t i = owners->count; i-- > 0;) {
         struct data_place place;
         const struct registry_unit *owner;
@@ -150,7 +199,10 @@ static void search(const struct registry *registry, const struct data_user *user
                                    : registry_recorded_home(registry, owners->items[i]);
         if (place.home == NULL)
             continue;
-        place.binds = !may_want_other_machine(user, owner);
+        if (is_ideal(user, best) && !is_newer(place.home, best->home))
+            return;
+        place.attracts = !may_want_other_machine(user, owner);
+        place.binds = place.attracts && (owner == NULL || user->requirements->machine_of.count == 0);
         if (is_better(user, &place, best) && (owner != NULL || !has_heir(registry, user, place.home, owners)))
             *best = place;
     }

@@ -16,10 +16,11 @@ struct data_user {
 
 struct data_place {
     const struct registry_home *home; /* NULL: no other unit has the data. */
-    bool binds; /* If not, the user's own rules may ask for another machine, and they count more. */
+    bool binds;    /* If not, the user's own rules may ask for another machine, and they count more. */
+    bool attracts; /* No rule but MachineOf= does that. */
 };
 
-/* The names of the units whose homes have this data, in no defined order. */
+/* The names of the units whose homes have this data, the newest home last. */
 const struct strlist *registry_data_owners(const struct registry *registry, const char *name);
 
 /* The best home with the data 'name'; if that is NULL, with any data of the user. */

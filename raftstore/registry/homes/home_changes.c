@@ -31,6 +31,21 @@ static void leave_old_home(struct registry *registry, const struct registry_unit
             leave_machine(registry, peers.items[i], "a unit that needs it has a new home");
 }
 
+/* Whether the start of another unit has gathered the users of this data already. */
+static bool was_gathered(const struct registry *registry, const struct registry_home *home, const char *data)
+{
+    const struct strlist *owners = registry_data_owners(registry, data);
+
+    for (size_t i = 0; i < owners->count && registry->level >= FEATURE_LEVEL_NEW_HOMES; i++) {
+        const struct registry_unit *owner = registry_unit(registry, owners->items[i]);
+        const struct registry_home *other = owner != NULL ? registry_home_of(registry, owner) : NULL;
+
+        if (other != NULL && other != home && other->stage == HOME_USED)
+            return true;
+    }
+    return false;
+}
+
 /* Units that use the home's data and have no home follow it from the machine 'from'. If that is NULL, the
  * services of timers follow from any machine: they may have been placed before the data existed. */
 static void gather_users(struct registry *registry, const struct registry_home *home, const char *from)
@@ -38,11 +53,14 @@ static void gather_users(struct registry *registry, const struct registry_home *
     _cleanup_(strlist_done) struct strlist names = {0};
     const struct registry_unit *user;
 
-    for (size_t i = 0; i < home->data.count; i++)
+    for (size_t i = 0; i < home->data.count; i++) {
+        if (from == NULL && was_gathered(registry, home, home->data.items[i]))
+            continue;
         REGISTRY_FOREACH (user, registry, INDEX_DATA, home->data.items[i])
             if (from != NULL ? streq(user->target, from)
                              : user->desired == UNIT_STATE_LOADED && user->requirements->job.ends)
                 strlist_add(&names, user->name);
+    }
     for (size_t i = 0; i < names.count; i++) {
         user = registry_unit(registry, names.items[i]);
         if (user->target[0] != '\0' && registry_binding(registry, user) == NULL &&
@@ -157,8 +175,24 @@ static void learn(struct registry *registry, const Fleet__HomeChange *change)
     } else if (change->step == FLEET__HOME_STEP__HOME_STEP_NOT_STARTED && unit != NULL &&
                unit->generation == change->since) {
         home->stage = HOME_EMPTY;
+    } else if (change->step == FLEET__HOME_STEP__HOME_STEP_RETRIED) {
+        home->stage = HOME_NEW;
     }
     registry_home_changed(registry, change->unit);
+}
+
+/* A unit that is only loaded gets a home here, so that a user can move it. */
+static void dispute(struct registry *registry, const Fleet__HomeChange *change)
+{
+    const struct registry_unit *unit = registry_unit(registry, change->unit);
+    struct registry_home *home;
+
+    if (unit == NULL || unit->generation != change->since || unit->target[0] == '\0' ||
+        registry_in_handover(unit))
+        return;
+    home = registry_home_set(registry, unit->name, unit->target);
+    home->stage = HOME_NEW;
+    registry_copy_id(home->rival_id, change->to);
 }
 
 static bool is_move(const Fleet__HomeChange *change)
@@ -207,6 +241,8 @@ int registry_apply_change_homes(struct registry *registry, const Fleet__ChangeHo
             use(registry, change);
         else if (change->step == FLEET__HOME_STEP__HOME_STEP_CLEANED)
             clean(registry, change);
+        else if (change->step == FLEET__HOME_STEP__HOME_STEP_DISPUTED)
+            dispute(registry, change);
         else if (!is_move(change))
             learn(registry, change);
         else if (check_move(registry, change) == 0) /* The command may name a unit twice. */

@@ -251,8 +251,15 @@ static void directories_changed(struct registry *registry, const char *name)
         strlist_add(&changes->state_users, changes->units.items[i]);
 }
 
+static void note_departure(struct registry *registry, const struct registry_home *home)
+{
+    strlist_add(&registry->changes.left_homes, home->machine_id);
+    strlist_add(&registry->changes.left_homes, home->unit);
+}
+
 void registry_home_forget(struct registry *registry, const char *name)
 {
+    note_departure(registry, find(registry, name));
     directories_changed(registry, name);
     home_free(registry, take_out(registry, name));
 }
@@ -308,6 +315,7 @@ struct registry_home *registry_home_set(struct registry *registry, const char *n
     const struct registry_machine *machine = registry_machine(registry, machine_id);
     const struct registry_unit *unit = registry_unit(registry, name);
     struct registry_home *home = find(registry, name);
+    _cleanup_(strlist_done) struct strlist data = {0};
 
     if (home == NULL) {
         home = NEW0(struct registry_home);
@@ -315,10 +323,15 @@ struct registry_home *registry_home_set(struct registry *registry, const char *n
             home->stage = HOME_NEW; /* The unit has only just come to the machine. */
         home->unit = xstrdup(name);
         put_in(registry, home);
+    } else if (!streq(home->machine_id, machine_id)) {
+        note_departure(registry, home);
     }
     registry_copy_id(home->machine_id, machine_id);
     registry_set_string(&home->hostname, machine != NULL ? machine->hostname : "");
+    strlist_copy(&data, &home->data);
+    registry_data_remove(registry, home, &data); /* The owners of data are sorted by 'since'. */
     home->since = registry->version;
+    registry_data_add(registry, home, &data);
     if (unit != NULL)
         take_data(registry, home, unit);
     registry_home_changed(registry, name);

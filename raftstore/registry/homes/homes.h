@@ -35,8 +35,9 @@ struct registry_home {
     uint64_t since;      /* The registry's version when it became the home. */
     struct strlist data; /* The names of all data that the unit may have written there (data.h). */
     enum home_stage stage;
-    uint64_t backup_version;        /* It is from a backup of this version, and not verified yet; or 0. */
-    char rival_id[MACHINE_ID_SIZE]; /* This machine has used the data since that backup; "": none has. */
+    uint64_t backup_version; /* It is from a backup of this version, and not verified yet; or 0. */
+    /* This machine has used the data since that backup; "": none has; 'machine_id': an unknown one has. */
+    char rival_id[MACHINE_ID_SIZE];
     UT_hash_handle hh;
 };
 

@@ -5,6 +5,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <time.h>
 
 #include <cmocka.h>
 
@@ -12,6 +13,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
+#include "raftstore/registry/homes/data.h"
 #include "tests/unit/support/rollout-world.h"
 #include "tests/unit/support/scheduler-world-parts.h"
 
@@ -415,7 +417,7 @@ static void test_an_empty_home_binds_while_its_container_starts(void **state)
     assert_int_equal(registry_recorded_home(w.registry, DB)->stage, HOME_EMPTY);
     reports_sub(&w, "a", DB, "activating", "start");
     becomes(&w, "a", DRAINING);
-    advance(&w, 3 * TTL_MS);
+    advance(&w, HOME_LONG_START_MS / 2);
     assert_string_equal(placed_on(&w, DB), "a");
     refuses(&w, "a", DB, "inactive");
     advance(&w, 3 * TTL_MS);
@@ -423,15 +425,193 @@ static void test_an_empty_home_binds_while_its_container_starts(void **state)
     world_done(&w);
 }
 
-static void joins_with_use(struct world *w, const char *name, uint64_t generation)
+static void test_a_start_without_an_end_may_have_written_data(void **state)
 {
-    Fleet__DataUse use = {.name = "db", .generation = generation}, *list[] = {&use};
+    struct world w;
+
+    for (unsigned reboots = 0; reboots < 2; reboots++) {
+        with_podman(&w);
+        raise_level(&w);
+        user_submits(&w, DB, ROWS("db", "Volume=rows:/data\n"), LAUNCHED);
+        refuses(&w, "a", DB, "inactive");
+        reports_sub(&w, "a", DB, "activating", "start");
+        advance(&w, reboots ? 12000 : 2500);
+        if (reboots)
+            refuses(&w, "a", DB, "inactive");
+        user_destroys(&w, DB);
+        assert_non_null(registry_recorded_home(w.registry, DB));
+        world_done(&w);
+    }
+}
+
+static void joins_with(struct world *w, const char *name, Fleet__DataUse use)
+{
+    Fleet__DataUse *list[] = {&use};
 
     registers(w, name, NULL);
     scheduler_take_data_uses(w->scheduler, machine_of(w, name)->id,
                              &(Fleet__SessionOpen){.data_uses = list, .n_data_uses = 1});
     opens_session(w, name);
     advance(w, 1000);
+}
+
+static void joins_with_use(struct world *w, const char *name, uint64_t generation)
+{
+    joins_with(w, name, (Fleet__DataUse){.name = "db", .generation = generation});
+}
+
+/* Returns the version of the backup. */
+static uint64_t restore_on_a(struct world *w)
+{
+    const uint64_t backup = registry_version(w->registry);
+
+    loses_power(w, "a");
+    is_restored(w, "a");
+    leads(w);
+    return backup;
+}
+
+static void test_a_backup_of_an_older_level_is_verified(void **state)
+{
+    Fleet__SetLevel body = FLEET__SET_LEVEL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    struct world w;
+
+    body.level = FEATURE_LEVEL_DATA - 1;
+    command.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
+    command.set_level = &body;
+    for (unsigned has_moved = 0; has_moved < 2; has_moved++) {
+        uint64_t backup;
+
+        three_machines(&w);
+        applies(&w, &command);
+        user_submits(&w, DB, STICKY, LAUNCHED);
+        backup = restore_on_a(&w);
+        opens_session(&w, "a");
+        joins_with_use(&w, "c", 0);
+        assert_false(is_assigned(&w, "a", DB));
+        joins_with(&w, "b", (Fleet__DataUse){.name = DB, .generation = backup + has_moved});
+        assert_int_equal(is_assigned(&w, "a", DB), !has_moved);
+        raise_level(&w);
+        advance(&w, TTL_MS);
+        assert_int_equal(is_assigned(&w, "a", DB), !has_moved);
+        assert_int_equal(registry_recorded_home(w.registry, DB)->rival_id[0] != '\0', has_moved);
+        world_done(&w);
+    }
+}
+
+static void test_only_a_home_can_say_that_its_data_has_left(void **state)
+{
+    struct world w;
+
+    for (unsigned is_home = 0; is_home < 2; is_home++) {
+        uint64_t backup;
+
+        begin(&w, STICKY);
+        backup = restore_on_a(&w);
+        joins_with(&w, is_home ? "a" : "b",
+                   (Fleet__DataUse){.name = DB, .generation = backup + 1, .left = true});
+        joins_with_use(&w, is_home ? "b" : "a", 0);
+        joins_with_use(&w, "c", 0);
+        assert_int_equal(is_assigned(&w, "a", DB), !is_home);
+        if (is_home)
+            assert_reason(&w, DB, "the data was moved or deleted since");
+        world_done(&w);
+    }
+}
+
+static void test_a_unit_that_the_backup_lacks_does_not_start_empty(void **state)
+{
+    struct world w;
+
+    for (unsigned i = 0; i < 4; i++) {
+        const bool had_data = i % 2;
+        uint64_t backup;
+
+        three_machines(&w);
+        raise_level(&w);
+        backup = restore_on_a(&w);
+        opens_session(&w, "a");
+        advance(&w, 3 * TTL_MS);
+        user_submits(&w, DB, STICKY, i < 2 ? LAUNCHED : LOADED);
+        joins_with_use(&w, "c", 0);
+        assert_reason(&w, DB, "waits until all machines have joined");
+        joins_with_use(&w, "b", backup + had_data);
+        assert_int_equal(is_assigned(&w, "a", DB), !had_data);
+        if (had_data) {
+            leads(&w);
+            opens_session(&w, "a");
+            opens_session(&w, "b");
+            opens_session(&w, "c");
+            assert_reason(&w, DB, "host-b has had the data before the restore");
+            assert_nowhere_else(&w);
+            user_moves(&w, DB, "b");
+            assert_true(is_assigned(&w, "b", DB));
+        }
+        world_done(&w);
+    }
+}
+
+static void test_a_volume_in_the_arguments_outranks_start_first(void **state)
+{
+    struct world w;
+
+    with_podman(&w);
+    raise_level(&w);
+    user_applies(&w, DB, ROWS("db", "PodmanArgs=-v rows:/data\n[X-Fleet]\nUpdateOrder=start-first\n"));
+    all_report(&w, "active");
+    advance(&w, TTL_MS);
+    user_applies(&w, DB, ROWS("db", "PodmanArgs=-v rows:/new\n[X-Fleet]\nUpdateOrder=start-first\n"));
+    advance(&w, TTL_MS);
+    loses_power(&w, "a");
+    advance(&w, 3 * TTL_MS);
+    assert_string_equal(placed_on(&w, DB), "a");
+    world_done(&w);
+}
+
+static void test_a_group_meets_the_writer_of_new_data(void **state)
+{
+    static const char *const groups[][2] = {
+        {ROWS("copy", "Volume=rows:/data:ro\n"), WITH("copy.service")},
+        {PLAIN, ROWS("log", "Volume=rows:/data:ro\n[X-Fleet]\nMachineOf=copy.service\n")},
+        {ROWS("copy", "Volume=rows:/data:ro\n[X-Fleet]\nReplaces=log.service\n"), PLAIN},
+    };
+    struct world w;
+
+    for (size_t i = 0; i < ARRAY_SIZE(groups); i++) {
+        with_podman(&w);
+        raise_level(&w);
+        user_submits(&w, "log.service", groups[i][1], LAUNCHED);
+        user_applies_both(&w, "copy.service", groups[i][0], DB, ROWS("db", "Volume=rows:/data\n"));
+        assert_string_not_equal(placed_on(&w, DB), "");
+        assert_string_equal(placed_on(&w, "copy.service"), placed_on(&w, DB));
+        world_done(&w);
+    }
+}
+
+/* The processor time of many searches among this many owners of one directory. */
+static clock_t time_searches(unsigned owners)
+{
+    struct world w;
+    clock_t spent;
+
+    begin(&w, STICKY);
+    for (unsigned i = 0; i < owners; i++) {
+        _cleanup_(freep) char *name = xasprintf("db%u.service", i);
+
+        user_submits(&w, name, STICKY, LAUNCHED);
+    }
+    spent = clock();
+    for (unsigned i = 0; i < 10000; i++)
+        assert_true(registry_data_of(w.registry, registry_unit(w.registry, DB)).binds);
+    spent = clock() - spent;
+    world_done(&w);
+    return spent;
+}
+
+static void test_a_search_does_not_visit_all_owners(void **state)
+{
+    assert_true(time_searches(60) < 8 * time_searches(2));
 }
 
 static void test_a_restore_starts_no_unit_on_old_data(void **state)
@@ -572,6 +752,13 @@ int main(void)
         cmocka_unit_test(test_units_that_are_kept_apart_have_their_own_data),
         cmocka_unit_test(test_a_home_binds_only_if_the_unit_may_have_started),
         cmocka_unit_test(test_an_empty_home_binds_while_its_container_starts),
+        cmocka_unit_test(test_a_start_without_an_end_may_have_written_data),
+        cmocka_unit_test(test_a_backup_of_an_older_level_is_verified),
+        cmocka_unit_test(test_only_a_home_can_say_that_its_data_has_left),
+        cmocka_unit_test(test_a_unit_that_the_backup_lacks_does_not_start_empty),
+        cmocka_unit_test(test_a_volume_in_the_arguments_outranks_start_first),
+        cmocka_unit_test(test_a_group_meets_the_writer_of_new_data),
+        cmocka_unit_test(test_a_search_does_not_visit_all_owners),
         cmocka_unit_test(test_a_restore_starts_no_unit_on_old_data),
         cmocka_unit_test(test_a_recovery_starts_no_unit_on_old_data),
         cmocka_unit_test(test_units_of_one_request_meet_at_new_data),
