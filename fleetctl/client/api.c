@@ -375,6 +375,8 @@ static void set_way(struct ctl_api *api)
     if (certificates->authorities != NULL) { /* Only these, not the system's. */
         curl_easy_setopt(easy, CURLOPT_CAINFO, certificates->authorities);
         curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+    } else if (curl_version_info(CURLVERSION_NOW)->cainfo == NULL) { /* The portable build. */
+        curl_easy_setopt(easy, CURLOPT_CAINFO, certificates_system_path());
     }
     if (certificates->certificate != NULL) {
         curl_easy_setopt(easy, CURLOPT_SSLCERT, certificates->certificate);

@@ -238,6 +238,22 @@ char *certificates_default_path(void)
     return given(home) ? xasprintf("%s/.config/" CERTIFICATES_DEFAULT, home) : NULL;
 }
 
+const char *certificates_system_path(void)
+{
+    static const char *const paths[] = {
+        "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Ubuntu, Arch, Flatcar */
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora, RHEL */
+        "/etc/pki/tls/certs/ca-bundle.crt",
+        "/etc/ssl/ca-bundle.pem", /* openSUSE */
+        "/etc/ssl/cert.pem",
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
+        if (access(paths[i], R_OK) == 0)
+            return paths[i];
+    return NULL;
+}
+
 int certificates_load(const struct ctl_options *o, struct certificates *ret, struct err *err)
 {
     _cleanup_(freep) char *fallback = certificates_default_path();

@@ -26,3 +26,7 @@ void certificates_done(struct certificates *certificates);
 
 /* Returns the path of CERTIFICATES_DEFAULT; NULL if there is no home directory. The caller owns it. */
 char *certificates_default_path(void);
+
+/* The system's trust store, for a libcurl that was built without a path to it; NULL: there is none. Static.
+ */
+const char *certificates_system_path(void);
