@@ -13,6 +13,7 @@ base_libbase_a_SOURCES = \
 	base/hex.c base/hex.h \
 	base/hostname.c base/hostname.h \
 	base/ini_limits.c base/ini_limits.h \
+	base/libexec.c base/libexec.h \
 	base/listen.c base/listen.h \
 	base/log.c base/log.h \
 	base/name_hash.c base/name_hash.h \
@@ -24,6 +25,7 @@ base_libbase_a_SOURCES = \
 	base/origin.c base/origin.h \
 	base/parse.c base/parse.h \
 	base/pattern.c base/pattern.h \
+	base/podman_generator.c base/podman_generator.h \
 	base/size.c base/size.h \
 	base/str.c base/str.h \
 	base/times.c base/times.h \

@@ -20,6 +20,7 @@ static const char *const words[FIT_COUNT] = {
     [FIT_HOME] = "not its home",
     [FIT_MACHINE_ID] = "MachineID",
     [FIT_PODMAN] = "no Podman",
+    [FIT_PODMAN_VERSION] = "Podman too old",
     [FIT_METADATA] = "MachineMetadata",
     [FIT_CREDENTIAL] = "credential not allowed",
     [FIT_MACHINE_OF] = "MachineOf",
@@ -170,29 +171,44 @@ static enum fit fit_credentials(const struct cluster *c, const struct requiremen
     return FIT_CREDENTIAL;
 }
 
+static enum fit fit_podman(const struct plan_machine *m, const struct quadlet *quadlet, struct strbuf *why)
+{
+    const char *version;
+
+    if (quadlet == NULL)
+        return FIT_YES;
+    version = fit_find_label(m, QUADLET_MACHINE_KEY);
+    if (version == NULL) {
+        if (why != NULL)
+            strbuf_add(why,
+                       "no Podman with the Quadlet generator (install the package podman, 4.9 or newer)");
+        return FIT_PODMAN;
+    }
+    if (!podman_is_older(version, quadlet->podman.version))
+        return FIT_YES;
+    if (why != NULL)
+        strbuf_addf(why, "%s needs Podman %s or newer (this machine has %s)", quadlet->podman.cause,
+                    quadlet->podman.version, version);
+    return FIT_PODMAN_VERSION;
+}
+
 bool fit_has_metadata(const struct plan_machine *m, const struct requirements *r)
 {
     for (size_t i = 0; i < r->metadata_count; i++)
         if (!fit_value(&r->metadata[i], fit_find_label(m, r->metadata[i].key)))
             return false;
-    return true;
+    return fit_podman(m, r->quadlet, NULL) == FIT_YES;
 }
 
 enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint32_t machine, bool placed,
                      struct strbuf *why)
 {
-    if (r->has_machine_id) {
-        enum fit fit = fit_id(c, r->machine_id, machine, placed, why);
+    enum fit fit = r->has_machine_id ? fit_id(c, r->machine_id, machine, placed, why) : FIT_YES;
 
-        if (fit != FIT_YES)
-            return fit;
-    }
-    if (r->quadlet != NULL && fit_find_label(c->machines[machine], QUADLET_MACHINE_KEY) == NULL) {
-        if (why != NULL)
-            strbuf_add(why,
-                       "no Podman with the Quadlet generator (install the package podman, 4.4 or newer)");
-        return FIT_PODMAN;
-    }
+    if (fit == FIT_YES)
+        fit = fit_podman(c->machines[machine], r->quadlet, why);
+    if (fit != FIT_YES)
+        return fit;
     for (size_t i = 0; i < r->metadata_count; i++) {
         const char *value = fit_find_label(c->machines[machine], r->metadata[i].key);
 

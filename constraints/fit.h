@@ -14,6 +14,7 @@ enum fit {
     FIT_HOME, /* The unit is bound to another machine. */
     FIT_MACHINE_ID,
     FIT_PODMAN,
+    FIT_PODMAN_VERSION,
     FIT_METADATA,
     FIT_CREDENTIAL,
     FIT_MACHINE_OF,
@@ -44,7 +45,7 @@ const char *fit_to_string(enum fit fit);
 enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint32_t machine, bool placed,
                      struct strbuf *why);
 
-/* Checks only MachineMetadata. */
+/* Checks only MachineMetadata and Podman's version. */
 bool fit_has_metadata(const struct plan_machine *m, const struct requirements *r);
 
 /* Which credential keeps the unit off the machine, if any. 'placed': the unit is there. */

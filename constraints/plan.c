@@ -317,6 +317,7 @@ static bool any_fits(const struct cluster *c, const struct requirements *r)
 static char *unmet_option(const struct cluster *c, const struct requirements *r)
 {
     const struct requirements id = {.has_machine_id = r->has_machine_id, .machine_id = r->machine_id};
+    struct requirements any_podman = *r;
     _cleanup_(freep) char *text = NULL;
 
     if (any_fits(c, r))
@@ -325,7 +326,11 @@ static char *unmet_option(const struct cluster *c, const struct requirements *r)
         if (fit_machine(c, r, m, false, NULL) == FIT_CREDENTIAL)
             return xasprintf("both access to credential %s and what the unit requires",
                              fit_denied_credential(c->machines[m], r, false).credential);
-    if (r->quadlet != NULL && !any_fits(c, &(struct requirements){.quadlet = r->quadlet}))
+    any_podman.quadlet = &(struct quadlet){.podman.version = ""};
+    if (r->quadlet != NULL && any_fits(c, &any_podman))
+        return xasprintf("Podman %s or newer, which %s needs", r->quadlet->podman.version,
+                         r->quadlet->podman.cause);
+    if (r->quadlet != NULL && !any_fits(c, &(struct requirements){.quadlet = any_podman.quadlet}))
         return xstrdup("Podman with the Quadlet generator");
     if (!any_fits(c, &id))
         return xasprintf("MachineID=%s", r->has_machine_id ? r->machine_id : "");

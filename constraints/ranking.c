@@ -197,6 +197,7 @@ static void make_key(const struct cluster_unit *unit, const struct grouping *gro
                                 r->placement.preferred.count};
 
     strbuf_add_bytes(key, numbers, sizeof numbers);
+    add_text(key, r->quadlet != NULL ? r->quadlet->podman.version : "");
     for (size_t i = 0; i < r->metadata_count; i++) {
         add_text(key, r->metadata[i].key);
         add_texts(key, &r->metadata[i].values);

@@ -368,6 +368,11 @@ static char *count_reasons(struct planner *p, uint32_t id)
         add_port(p, id, &b);
     if (counts[FIT_CREDENTIAL] > 0)
         add_lapsed_credential(p, id, &b);
+    if (counts[FIT_PODMAN_VERSION] > 0) {
+        const struct podman_need *need = &p->cluster.units[id].facts->requirements->quadlet->podman;
+
+        strbuf_addf(&b, "; %s needs Podman %s or newer", need->cause, need->version);
+    }
     return strbuf_take(&b);
 }
 

@@ -36,6 +36,7 @@ units_libunits_a_SOURCES = \
 	units/quadlet/quadlet.c units/quadlet/quadlet.h \
 	units/quadlet/rules.c units/quadlet/rules.h \
 	units/quadlet/values.c units/quadlet/values.h \
+	units/quadlet/version.c units/quadlet/version.h \
 	units/quadlet/warnings.c units/quadlet/warnings.h \
 	units/reading.c units/reading.h \
 	units/requirements.c units/requirements.h \

@@ -11,6 +11,7 @@
 #include "base/utf8.h"
 #include "fleetctl/output/amount.h"
 #include "protocol/port_check.h"
+#include "units/quadlet/version.h"
 
 #define SYSTEMD_MIN    252
 #define CLOCK_OFF_MS   2000
@@ -78,11 +79,15 @@ static json_t *check_systemd(const struct host_facts *f)
 static json_t *check_podman(const struct host_facts *f)
 {
     if (f->quadlet.is_missing)
-        return WARNING("for containers, install Podman 4.4 or later", "%s, so this host gets no containers",
+        return WARNING("for containers, install Podman 4.9 or later", "%s, so this host gets no containers",
                        f->has_podman ? "Podman has no Quadlet generator" : "Podman is not installed");
     if (f->quadlet.text == NULL || !f->has_podman)
         return UNFIT("install Podman again", "its installation is damaged (%s)",
                      f->has_podman ? f->quadlet.error : "the program podman is missing");
+    if (podman_is_older(f->quadlet.text, "5.3"))
+        return WARNING("for those, install Podman 5.3 or later",
+                       "with version %s, this host gets no pods, and no containers with newer options",
+                       f->quadlet.text);
     return OK("version %s", f->quadlet.text);
 }
 

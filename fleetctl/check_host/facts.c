@@ -14,11 +14,11 @@
 #include <sys/timex.h>
 
 #include "base/alloc.h"
+#include "base/podman_generator.h"
 #include "base/times.h"
 #include "dns/client/lookup.h"
 #include "fleetctl/program.h"
 #include "protocol/port_check.h"
-#include "units/quadlet/quadlet.h"
 
 #define TOOL_MS      20000u
 #define FILE_MAX     16384u
@@ -77,7 +77,7 @@ static void gather_system(struct host_facts *facts)
     facts->is_root = geteuid() == 0;
     facts->runs_systemd = access("/run/systemd/system", F_OK) == 0;
     ASK(&facts->systemd, "systemctl", "show", "--property=Version", "--value");
-    ASK(&facts->quadlet, QUADLET_GENERATOR, "-version");
+    ASK(&facts->quadlet, podman_generator_find(), "-version");
     ASK(&podman, "podman", "--version");
     facts->has_podman = !podman.is_missing;
     facts->controllers = read_file("/sys/fs/cgroup/cgroup.controllers");

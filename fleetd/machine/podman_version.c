@@ -11,15 +11,15 @@
 #include <sys/wait.h>
 
 #include "base/cleanup.h"
+#include "base/podman_generator.h"
 #include "base/str.h"
-#include "units/quadlet/quadlet.h"
 
 #define ANSWER_MS 2000
 
 /* Returns the generator's process, or a negative errno. */
 static pid_t spawn_generator(int output_fd)
 {
-    char *const argv[] = {QUADLET_GENERATOR, "-version", NULL}, *const environment[] = {NULL};
+    char *const argv[] = {(char *)podman_generator_find(), "-version", NULL}, *const environment[] = {NULL};
     posix_spawn_file_actions_t actions;
     pid_t pid;
     int r = posix_spawn_file_actions_init(&actions);
@@ -59,7 +59,7 @@ bool podman_version_refresh(struct podman_version *version)
     struct podman_version now = {0};
     bool changed;
 
-    if (stat(QUADLET_GENERATOR, &now.file) < 0 && errno != ENOENT && errno != ENOTDIR)
+    if (stat(podman_generator_find(), &now.file) < 0 && errno != ENOENT && errno != ENOTDIR)
         return false;
     if (now.file.st_ino == version->file.st_ino && now.file.st_size == version->file.st_size &&
         now.file.st_ctime == version->file.st_ctime)

@@ -10,7 +10,7 @@ struct podman_version {
     struct stat file; /* The generator when it was asked. */
 };
 
-/* Returns whether 'text' has changed. Costs one stat(2), unless the generator is new. Then it waits for the
+/* Returns whether 'text' has changed. Only calls stat(2), unless the generator is new. Then it waits for the
  * generator, which answers within milliseconds. A generator that does not answer has the version "unknown":
  * without the metadata, the machine would lose its containers. */
 bool podman_version_refresh(struct podman_version *version);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/podman_generator.h"
 #include "fleetd/machine/podman_version.h"
 #include "tests/sim/sim-systemd.h"
 #include "units/quadlet/quadlet.h"
@@ -23,6 +24,11 @@ bool podman_version_refresh(struct podman_version *version)
 }
 
 /* ---- the generator ---- */
+
+const char *podman_generator_find(void)
+{
+    return PODMAN_GENERATOR_DEFAULT;
+}
 
 static struct unit_file *parse(const char *text)
 {
@@ -89,7 +95,7 @@ static void run_command(struct sim_host *host, const char *line, struct strbuf *
 {
     char path[256], name[64];
 
-    if (sscanf(line, QUADLET_GENERATOR " -no-kmsg-log%*[ \"]%255[^\"]", path) == 1) {
+    if (sscanf(line, PODMAN_GENERATOR_DEFAULT " -no-kmsg-log%*[ \"]%255[^\"]", path) == 1) {
         generate(host, path);
     } else if (str_has_prefix(line, "podman pull ")) {
         sim_file_write(host, IMAGES, IMAGE_ID, "");

@@ -227,6 +227,7 @@ struct quadlet *quadlet_new(const struct unit_file *file, const char *name)
     read_mounts(&rd, "Volume");
     read_ports(&rd);
     read_networks(&rd);
+    rd.quadlet->podman = quadlet_podman_need(rd.quadlet, file);
     return rd.quadlet;
 }
 

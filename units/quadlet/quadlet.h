@@ -10,8 +10,7 @@
 #include "units/file.h"
 #include "units/quadlet/names.h"
 #include "units/quadlet/values.h"
-
-#define QUADLET_GENERATOR "/usr/libexec/podman/quadlet"
+#include "units/quadlet/version.h"
 
 /* The metadata of a machine with Podman's generator. The value is Podman's version. */
 #define QUADLET_MACHINE_KEY "podman"
@@ -63,7 +62,8 @@ struct quadlet {
     size_t port_count, port_capacity;
     struct strlist secrets;  /* The names in Secret=. */
     struct strlist networks; /* Network=, without the options behind a colon. */
-    bool too_large;          /* Values beyond the limits were left out. */
+    struct podman_need podman;
+    bool too_large; /* Values beyond the limits were left out. */
 };
 
 /* Reads a stored unit file. NULL: it is an ordinary unit. %n, %N, %p and %i are replaced for the unit 'name',

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/directory.h"
+#include "base/podman_generator.h"
 #include "fleetd/agent/containers/amend.h"
 #include "fleetd/agent/containers/disk.h"
 #include "fleetd/agent/containers/notes.h"
@@ -103,7 +104,7 @@ static enum prepare_result run_generator(struct preparation *p, struct container
     _cleanup_(freep) char *search = xasprintf("QUADLET_UNIT_DIRS=%s", directory),
                           *variable = exec_line_quote(search, false),
                           *path = exec_line_quote(directory, false),
-                          *command = xasprintf(":" QUADLET_GENERATOR " -no-kmsg-log %s", path),
+                          *command = xasprintf(":%s -no-kmsg-log %s", podman_generator_find(), path),
                           *what = xasprintf("translate %s with Podman %s",
                                             p->requirements->quadlet->file_name, p->agent->podman.version);
     enum prepare_result result;

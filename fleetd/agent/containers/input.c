@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "units/name.h"
 #include "units/quadlet/ports.h"
+#include "units/quadlet/version.h"
 #include "units/xfleet.h"
 
 /* The variables that fleet passes into a container. The unit's own Environment= and EnvironmentFile= win. */
@@ -327,6 +328,42 @@ static void add_hosts(struct unit_file *file, const char *section, const struct 
     }
 }
 
+/* ---- older generators ---- */
+
+/* Before 5.3, the generator accepts only numbers in PublishPort=. */
+static void publish_by_flags(struct unit_file *file)
+{
+    _cleanup_(strlist_done) struct strlist ports = {0};
+    bool varies = false;
+
+    quadlet_list(file, "Container", "PublishPort", &ports);
+    for (size_t i = 0; i < ports.count; i++)
+        varies = varies || strpbrk(ports.items[i], "$%") != NULL;
+    if (!varies)
+        return;
+    unit_file_remove(file, "Container", "PublishPort");
+    for (size_t i = 0; i < ports.count; i++)
+        add(file, "Container", "PodmanArgs", "--publish %s", ports.items[i]);
+}
+
+/* The input of newer generators stays as it is, and so do their services. */
+static void adapt_to_generator(struct unit_file *file, const struct input_request *request)
+{
+    _cleanup_(freep) char *notify = quadlet_last(file, "Container", "Notify");
+
+    if (podman_is_older(request->podman_version, "5.3"))
+        publish_by_flags(file);
+    if (podman_is_older(request->podman_version, "5.0") && strchr(request->unit, '@') != NULL &&
+        !has_option(file, "Container", "ContainerName"))
+        add(file, "Container", "ContainerName", "systemd-%%p_%%i"); /* The default would have an "@". */
+    /* Before 5.0, the generator reads "healthy" as "no". So does, perhaps, one of an unknown version. */
+    if ((podman_is_older(request->podman_version, "5.0") || streq(request->podman_version, "unknown")) &&
+        strcasecmp(notify, "healthy") == 0 && !streq(unit_file_last(file, "Service", "Type"), "oneshot"))
+        add(file, "Container", "PodmanArgs", "--sdnotify=healthy");
+}
+
+/* ---- all files ---- */
+
 static int add_unit(struct generator_input *input, const struct input_request *request, struct err *err)
 {
     const struct quadlet *quadlet = request->requirements->quadlet;
@@ -351,6 +388,8 @@ static int add_unit(struct generator_input *input, const struct input_request *r
     if (quadlet_has_own_network(quadlet))
         add_hosts(file, section, request->hosts);
     publish_private_ports(file, &request->requirements->service, section);
+    if (quadlet->kind == QUADLET_CONTAINER)
+        adapt_to_generator(file, request);
     added = add_file(input, name, NULL);
     added->service = xstrdup(request->unit);
     return serialize(file, &added->text, err);

@@ -44,7 +44,7 @@ static enum prepare_result prepare(struct preparation *p, void **state)
     enum prepare_result result = PREPARE_DONE;
 
     if (p->agent->podman.version[0] == '\0')
-        return prepare_fail(p, "this host has no " QUADLET_GENERATOR ": install Podman 4.4 or later");
+        return prepare_fail(p, "this host has no Quadlet generator: install Podman 4.9 or later");
     if (*state == NULL)
         *state = state_new(p);
     for (size_t i = 0; i < ARRAY_SIZE(parts) && result == PREPARE_DONE; i++)

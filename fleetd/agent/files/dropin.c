@@ -13,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/libexec.h"
 #include "base/str.h"
 #include "fleetd/agent/files/log_limit.h"
 #include "fleetd/agent/files/unit_files.h"
@@ -112,7 +113,7 @@ static void add_recorder(struct strbuf *text, const char *unit, const struct age
                 "SyslogLevel=err\nLogLevelMax=err\n",
                 unit, unit, unit);
     sandbox_add_limits(text, PROCESS_RECORDER, writable);
-    strbuf_add(text, "ExecStart=-" LIBEXEC_DIR "/fleet-job-done");
+    strbuf_addf(text, "ExecStart=-%s/fleet-job-done", libexec_directory());
     add_argument(text, dropin->notes);
     add_argument(text, unit);
     strbuf_addf(text, " %" PRIu64 " %s", dropin->job, dropin->hash);

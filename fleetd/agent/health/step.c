@@ -4,12 +4,13 @@
 
 #include "fleetd/agent/prepare/steps.h"
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/libexec.h"
 #include "fleetd/agent/prepare/settings.h"
 #include "fleetd/agent/sandbox.h"
 #include "units/xfleet.h"
 
-#define CHECKER       LIBEXEC_DIR "/fleet-health"
 #define BOUND_CHECKER "/run/fleet-health" /* In a root of the unit's own, /run is writable for systemd. */
 
 static const char *option(const struct unit_file *file, const char *name)
@@ -54,24 +55,26 @@ static bool checks_own_port(const struct preparation *p)
     return !sandbox_has_outside_sockets(settings);
 }
 
-/* Returns the checker's path within the unit's sandbox. */
-static const char *make_checker_reachable(const struct unit_file *file, struct written_unit *unit)
+/* Returns the checker's path within the unit's sandbox. The caller owns it. */
+static char *make_checker_reachable(const struct unit_file *file, struct written_unit *unit)
 {
     const bool has_own_root =
         is_set(file, "RootDirectory") || is_set(file, "RootImage") || is_set(file, "TemporaryFileSystem");
+    _cleanup_(freep) char *checker = xasprintf("%s/fleet-health", libexec_directory());
 
     if (has_own_root)
-        written_unit_add(unit, "Service", "BindReadOnlyPaths", CHECKER ":" BOUND_CHECKER);
+        written_unit_add(unit, "Service", "BindReadOnlyPaths", "%s:" BOUND_CHECKER, checker);
     if (is_set(file, "NoExecPaths"))
-        written_unit_add(unit, "Service", "ExecPaths", "%s", has_own_root ? "+" BOUND_CHECKER : CHECKER);
-    return has_own_root ? BOUND_CHECKER : CHECKER;
+        written_unit_add(unit, "Service", "ExecPaths", "%s", has_own_root ? "+" BOUND_CHECKER : checker);
+    return xstrdup(has_own_root ? BOUND_CHECKER : checker);
 }
 
 static void write_unit(const struct preparation *p, const void *state, struct written_unit *unit)
 {
     const struct unit_file *file = p->file;
-    _cleanup_(freep) char *arguments = health_arguments(&p->requirements->health);
-    const char *checker = make_checker_reachable(file, unit), *mode = option(file, "KillMode");
+    _cleanup_(freep) char *arguments = health_arguments(&p->requirements->health),
+                          *checker = make_checker_reachable(file, unit);
+    const char *mode = option(file, "KillMode");
     const bool spares_checker = streq(mode, "process") || streq(mode, "none");
 
     written_unit_add(unit, "Service", "ExecStartPost", "%s%s%s %s", checker,

@@ -43,6 +43,14 @@ static bool selects_same_machines(const struct requirements *a, const struct req
     return lists_equal(&a->machine_of, &b->machine_of);
 }
 
+static bool has_older_podman(const struct registry_machine *machine, const struct quadlet *quadlet)
+{
+    for (size_t i = 0; quadlet != NULL && machine != NULL && i < machine->label_count; i++)
+        if (streq(machine->labels[i].key, QUADLET_MACHINE_KEY))
+            return podman_is_older(machine->labels[i].value, quadlet->podman.version);
+    return false;
+}
+
 /* The host on which the new revision will replace the instance's working copy; NULL: there is no such copy,
  * or the new revision may start on another host. That host then prepares it before the old copy stops. */
 static const struct host *find_host(const struct review *r, const struct rollout_instance *instance)
@@ -54,14 +62,18 @@ static const struct host *find_host(const struct review *r, const struct rollout
     const bool works = instance->state == INSTANCE_GOOD ||
                        (instance->state == INSTANCE_STARTING && r->rollout->restart > 0 &&
                         copy_serves(host_report(host, unit->name)));
+    const struct requirements *next;
 
     if (!instance->outdated || !works || unit->desired == UNIT_STATE_INACTIVE || host == NULL ||
         host->state != MACHINE_READY || !host_is_assigned(host, unit->name, 0))
         return NULL;
     if (global)
         return host;
+    next = registry_requirements(unit, r->rollout->content);
+    if (has_older_podman(registry_machine(r->scheduler->registry, unit->target), next->quadlet))
+        return NULL;
     return !r->view->policy.start_first && !registry_in_handover(unit) &&
-                   selects_same_machines(unit->requirements, registry_requirements(unit, r->rollout->content))
+                   selects_same_machines(unit->requirements, next)
                ? host
                : NULL;
 }

@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/directory.h"
+#include "base/libexec.h"
 #include "base/times.h"
 #include "fleetd/http/json.h"
 #include "fleetd/worker/queries/podman_state.h"
@@ -101,7 +102,7 @@ static bool is_inside_another(const Fleet__HostRequest *request, const char *nam
 static int make_command(const Fleet__HostRequest *request, const char *verb, struct strlist *argv,
                         struct err *err)
 {
-    strlist_add(argv, LIBEXEC_DIR "/fleet-clean");
+    strlist_take(argv, xasprintf("%s/fleet-clean", libexec_directory()));
     strlist_add(argv, verb);
     for (size_t i = 0; i < request->n_state_directories; i++) {
         const char *name = request->state_directories[i];
