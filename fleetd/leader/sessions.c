@@ -22,6 +22,7 @@
 #include "fleetd/scheduler/problems/problems.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/registry/peers.h"
 
 /* ---- the machine's budget ---- */
 
@@ -364,6 +365,18 @@ static bool must_discard_log(const char *machine_id, void *data)
                FLEET__CONSENSUS_PART__CONSENSUS_PART_NONE;
 }
 
+/* Whether the caller was removed, and another host has its machine id now. */
+static bool is_replaced(const struct registry *registry, const struct registry_machine *machine,
+                        const struct conn *conn, uint64_t server_id)
+{
+    const struct registry_removed *removed =
+        machine != NULL && !peers_is_server_of(registry, machine, server_id)
+            ? registry_removed_server(registry, server_id)
+            : NULL;
+
+    return removed != NULL && admission_check_removed_key(removed, conn, NULL) == 0;
+}
+
 int leader_accept_session(struct leader *leader, struct conn *conn, const Fleet__Hello *hello,
                           const struct conn_callbacks **ret, void **ret_data, struct err *err)
 {
@@ -382,7 +395,8 @@ int leader_accept_session(struct leader *leader, struct conn *conn, const Fleet_
         *ret = downlink_accept(leader->downlink, conn, hello->machine_id, ret_data);
         return 0;
     }
-    if (admission_is_out(leader, hello->machine_id)) {
+    if (admission_is_out(leader, hello->machine_id) ||
+        is_replaced(store_registry(leader->store), machine, conn, hello->server_id)) {
         *ret = downlink_accept_removed();
         return 0;
     }

@@ -194,6 +194,7 @@ uint64_t scheduler_machine_silent_ms(const struct scheduler *scheduler, const ch
 struct scheduler_trial {
     const struct registry_unit *unit;
     struct requirements *requirements; /* Of its new content; NULL: it is removed. */
+    bool at_once;                      /* No rollout checks its machine again. */
 };
 /* Plans with these changes, if any of them asks more of its machine (constraints/recheck.h). Returns NULL, or
  * which launched unit would lose its machine, and why. The caller owns the text. */

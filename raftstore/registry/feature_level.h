@@ -84,6 +84,8 @@
 /* The registry keeps server ids apart (peers.h), and a host with a new key inherits neither the credentials
  * nor the events of its machine id (scopes.h). */
 #define FEATURE_LEVEL_IDENTITY 11u
+/* The record of a removed host stays when another host joins with its machine id. */
+#define FEATURE_LEVEL_KEPT_REMOVALS 12u
 /* HOST_QUESTION_CONNECT, and the problem port-unreachable. */
 #define FEATURE_LEVEL_PORT_CHECKS 11u
 /* The instance that a timer starts is a unit of the cluster (timer_instances.h). */

@@ -6,12 +6,14 @@
 #include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <nettle/sha2.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/hash_free.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/state.h"
@@ -407,6 +409,20 @@ static void note_key(struct registry_machine *machine, const Fleet__RegisterMach
         memcpy(machine->key, command->key.data, FINGERPRINT_SIZE);
 }
 
+/* The removed host may not have heard of its removal yet. Its record stays, under its server id. */
+static void release_machine_id(struct registry *registry, struct registry_removed *removed)
+{
+    _cleanup_(freep) char *hostname = xstrdup(removed->hostname);
+    struct registry_removed kept = *removed;
+
+    removed_forget(registry, removed);
+    snprintf(kept.machine_id, sizeof kept.machine_id, "%016" PRIx64, kept.server_id);
+    kept.hostname = hostname;
+    kept.boot_id = "";
+    if (kept.server_id != 0)
+        registry_remember_removed(registry, &kept);
+}
+
 /* Called after registry_check_join(), and before the machine gets the command's values. */
 void registry_note_join(struct registry *registry, struct registry_machine *machine,
                         const Fleet__RegisterMachine *command)
@@ -418,7 +434,10 @@ void registry_note_join(struct registry *registry, struct registry_machine *mach
     if (!command->joins)
         return;
     HASH_FIND_STR(registry->removed, machine->id, removed);
-    if (removed != NULL)
+    if (removed != NULL && removed->server_id != command->server_id &&
+        registry->level >= FEATURE_LEVEL_KEPT_REMOVALS)
+        release_machine_id(registry, removed);
+    else if (removed != NULL)
         removed_forget(registry, removed);
     if (token == NULL)
         return;

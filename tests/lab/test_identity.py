@@ -105,6 +105,26 @@ def check_copied_machine_id(cluster: Cluster) -> None:
     assert listed(cluster, "dbroot")["version"] == 1
 
 
+def test_a_removed_host_stops_its_units_although_its_id_has_joined_again(cluster: Cluster) -> None:
+    client, old, copy = cluster.lab.hosts
+    client.write("/root/web.service", f"[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nMachineID={old.machine_id}\n")
+    cluster.ctl(client, "start", "/root/web.service")
+    old.freeze()
+    wait_text(cluster, "lost", "list-machines", "--all", "--fields=state")
+    cluster.ctl(client, "remove-machine", "--force", old.name)
+    copy.power_cut()
+    copy.write("/etc/machine-id", f"{old.machine_id}\n")
+    copy.boot()
+    cluster.configure_joining(copy, client)
+    cluster.install(copy)
+    copy.write(TOKEN_FILE, cluster.ctl(client, "join-token").stdout, 0o600)
+    copy.systemctl("start", "fleetd")
+    wait_until(lambda: copy.is_active("web.service"), 30, "the new host to run the unit")
+    old.thaw()
+    wait_until(lambda: not old.is_active("web.service"), 15, "the removed host to stop the unit")
+    assert copy.is_active("web.service")
+
+
 def test_a_scope_does_not_follow_a_machine_id(cluster: Cluster) -> None:
     check_copied_machine_id(cluster)
 
