@@ -19,6 +19,9 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/dashboard/server.c fleetctl/dashboard/server.h \
 	fleetctl/dashboard/site.c fleetctl/dashboard/site.h \
 	fleetctl/dashboard/upstream.c fleetctl/dashboard/upstream.h \
+	fleetctl/applications/arguments.c fleetctl/applications/arguments.h \
+	fleetctl/applications/list.c \
+	fleetctl/applications/report.c fleetctl/applications/report.h \
 	fleetctl/events/cursor_file.c fleetctl/events/cursor_file.h \
 	fleetctl/events/events.c \
 	fleetctl/events/output.c fleetctl/events/output.h \

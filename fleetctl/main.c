@@ -5,6 +5,7 @@
 #include <locale.h>
 
 #include "base/log.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/ctl.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
@@ -54,6 +55,15 @@ static int read_options(struct ctl *ctl, const struct verb *verb, struct err *er
     return r;
 }
 
+/* Each verb that takes patterns of units takes applications. */
+static int resolve_applications(struct ctl *ctl, const struct verb *verb, const struct strlist *args)
+{
+    if (strstr(verb->args, "UNIT|PATTERN") == NULL)
+        return CTL_EXIT_DONE;
+    return applications_resolve(ctl, args, verb->run == verb_destroy)
+               ?: applications_resolve(ctl, &ctl->options.units, false);
+}
+
 static int run_verb(struct ctl *ctl, const struct verb *verb, const struct strlist *args)
 {
     const struct strlist all = {.items = (char *[]){(char *)"*"}, .count = 1};
@@ -70,6 +80,9 @@ static int run_verb(struct ctl *ctl, const struct verb *verb, const struct strli
         if (r < 0)
             return ctl_fail(&err, r, "Unable to initialize client");
     }
+    r = resolve_applications(ctl, verb, args);
+    if (r != CTL_EXIT_DONE)
+        return r;
     if (ctl->selector.count > 0 && args->count == 0 && ctl->options.units.count == 0)
         args = &all; /* A label without names means all units that have it. */
     if (verb->run != NULL)

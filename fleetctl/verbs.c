@@ -73,8 +73,9 @@ const struct verb verbs[] = {
      "Other machines become voters first, and one of them takes over the leadership if necessary. The "
      "command is refused if too few voters would remain.",
      1, ANY, "No machines given", "automatic no-block deadline full", .run = verb_demote},
-    {"destroy", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from the cluster", NULL, 1, ANY,
-     "No units given", WAIT "label", .run = verb_destroy},
+    {"destroy", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from the cluster",
+     "Deletes no data. For an application, such as shop/, names the data and credentials that remain.", 1,
+     ANY, "No units given", WAIT "label", .run = verb_destroy},
     {"diff", VERBS_UPDATES, "FILE|DIR...", "Compare local unit files with the stored ones",
      "Changes nothing. Also prints the warnings of \"apply\" with the same options, and the units that it "
      "would restart. Exit status: 0 if there are no differences, 1 if there are, 2 on error. With "
@@ -142,6 +143,11 @@ const struct verb verbs[] = {
      "Drains the machine, removes it from the cluster, and waits until it has deleted its membership data. "
      "It needs a new token to join again.",
      0, 0, NULL, "force deadline full", .run = verb_leave},
+    {"list-applications", VERBS_UNITS, "", "List applications and their state",
+     "An application is the set of units that were applied from one directory, and has the directory's name. "
+     "In place of a PATTERN, commands take that name with a slash: \"fleetctl status shop/\". Fields: "
+     "{fields}.",
+     0, 0, NULL, LIST, .listing = &applications_listing},
     {"list-client-certs", VERBS_CLUSTER, "", "List client certificates for the remote API",
      "Fields: {fields}.", 0, 0, NULL, LIST, .listing = &client_certs_listing},
     {"list-credentials", VERBS_UNITS, "[NAME|PATTERN...]", "List credentials and the units that use them",
@@ -361,6 +367,7 @@ static bool came_later(const char *name)
         "show",
         "top",
         "try-restart",
+        "list-applications",
         "list-credentials",
         "list-reboots",
         "remove-credential",

@@ -48,6 +48,7 @@ raftstore_raft_libconsensus_a_SOURCES = \
 noinst_LIBRARIES += raftstore/registry/libregistry.a
 raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/addresses.c raftstore/registry/addresses.h \
+	raftstore/registry/applications.c raftstore/registry/applications.h \
 	raftstore/registry/clients.c raftstore/registry/clients.h \
 	raftstore/registry/contents.c raftstore/registry/contents.h \
 	raftstore/registry/copies.c raftstore/registry/copies.h \

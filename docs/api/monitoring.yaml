@@ -179,6 +179,7 @@ components:
       required: [kind, severity, unit, machineID, hostname, since, summary, reason, advice, affectedCount, affectedUnits]
       properties:
         kind: {type: string, description: "docs/guide/monitoring.md lists the kinds."}
+        cause: {type: string, description: "Only in GET /overview: the unit, template or machine ID that related problems share."}
         severity: {type: string, enum: [error, warning]}
         unit: {type: string}
         machineID: {type: string}

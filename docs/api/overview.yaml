@@ -20,13 +20,14 @@ paths:
           in: query
           schema: {$ref: Strings}
           description: >-
-            Only these lists, of problems (with the rollouts), machines and units. With an empty value, the response has only the
+            Only these lists, of problems (with rollouts and applications), machines and units. With an empty value, the response has only the
             counts.
         - name: pattern
           in: query
           schema: {type: string}
           description: Only matching instances and machines. A pattern without wildcards matches any part of a name, in any case.
         - {name: machineID, in: query, schema: {type: string}, description: "Only this machine, and the instances on it."}
+        - {name: applicationID, in: query, schema: {type: string}, description: "Only this application, and its instances."}
         - {$ref: label, description: "Only instances with these labels."}
         - {name: state, in: query, schema: {$ref: UnitCondition}, description: "Only rows in this state."}
         - {name: unit, in: query, schema: {type: string}, description: "Only this template, unit or instance. The response lists its instances."}
@@ -52,6 +53,9 @@ components:
         leftOut: {$ref: Count}
         problems: {type: array, items: {$ref: Problem}}
         rollouts: {type: array, items: {$ref: Rollout}, description: "Those that are running or paused."}
+        causeCount: {$ref: Count, description: "The number of problems, if those with the same cause count as one."}
+        applications: {type: array, items: {$ref: Application}, description: "The worst first."}
+        applicationCount: {$ref: Count}
         leader: {type: object, properties: {machineID: {type: string}, hostname: {type: string}}}
         voters: {$ref: Count}
         votersAway: {$ref: Count}
@@ -106,6 +110,8 @@ components:
       properties:
         name: {type: string}
         template: {type: string, description: "If the parameter unit names an instance."}
+        application: {type: string}
+        applicationID: {type: string}
         description: {type: string}
         labels: {$ref: Labels}
         state: {$ref: UnitCondition, description: "That of the worst instance."}

@@ -334,6 +334,8 @@ components:
         warnings:
           $ref: Strings
           description: For example about a Needs= that no unit provides, or a global unit whose announced port is taken on a machine.
+        taken: {type: boolean, description: "The request takes the unit from another application. A warning names both."}
+        directory: {type: string, description: "With apply and without folder, if the unit changes: the directory of its application."}
         pausedRevision: {$ref: Count, description: "With restart and allAtOnce: the revision whose rollout stays paused."}
         action:
           type: string

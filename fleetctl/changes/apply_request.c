@@ -4,7 +4,9 @@
 #include "fleetctl/changes/apply_request.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/parse.h"
@@ -197,6 +199,39 @@ static int try_first(struct apply_request *request, struct ctl *ctl, struct err 
     return r;
 }
 
+int apply_request_check_taken(struct apply_request *request, struct ctl *ctl, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *replies = json_array();
+    struct change_request dry = {
+        .units = request->units, .more = request->change.more, .dry_run = true, .replies = replies};
+    const bool asks = !ctl->options.force && request->files.folders.count > 0 && isatty(STDOUT_FILENO);
+    const int r = asks ? change_send(ctl->api, &dry, err) : 0;
+
+    JSON_FOREACH (unit, replies)
+        if (ctl_api_flag(unit, "taken")) {
+            apply_request_print_warnings(request, replies);
+            return err_set(err, -EEXIST,
+                           "nothing was changed, because units belong to another application: rename them, "
+                           "use --as=NAME, or take them over with --force");
+        }
+    return r;
+}
+
+/* A file that is an argument itself takes no unit over, but it may replace that of another application. */
+static void warn_of_single_files(const struct apply_request *request)
+{
+    JSON_FOREACH (unit, request->change.replies) {
+        const char *owner = ctl_api_text(unit, "directory");
+        const struct apply_file *file = apply_files_find(&request->files, ctl_api_text(unit, "name"));
+        _cleanup_(freep) char *path = file != NULL && owner[0] != '\0' ? xstrdup(file->local->path) : NULL,
+                              *parent = path != NULL ? realpath(dirname(path), NULL) : NULL;
+
+        if (parent != NULL && !streq(local_file_name(parent), local_file_name(owner)))
+            print_warning("%s: it belongs to application %s (%s), and %s replaces its file", file->name,
+                          local_file_name(owner), owner, file->local->path);
+    }
+}
+
 /* An earlier version, or "start", has made a unit of a link. It would run beside the unit, and take its name
  * on a host that has both. */
 static int check_aliases(const struct apply_files *files, struct ctl *ctl, struct err *err)
@@ -232,6 +267,7 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
     request->change.dry_run = dry_run;
     r = change_send(ctl->api, &request->change, err);
     apply_request_print_warnings(request, request->change.replies);
+    warn_of_single_files(request);
     return r;
 }
 

@@ -32,6 +32,10 @@ int apply_request_read_level(struct ctl *ctl, json_int_t *ret, struct err *err);
 /* Sends the request, sets change.replies, and prints the cluster's warnings. Fails like change_send(). */
 int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_run, struct err *err);
 
+/* On a terminal and without --force, names the units that the request would take from other applications,
+ * and fails if there are any. */
+int apply_request_check_taken(struct apply_request *request, struct ctl *ctl, struct err *err);
+
 /* Prints the cluster's warnings in the array 'replies', each only once. */
 void apply_request_print_warnings(struct apply_request *request, const json_t *replies);
 

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/labels.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/stored_names.h"
@@ -62,7 +63,7 @@ int cluster_units_get(struct cluster_units *s, const char *name, const json_t **
 
 bool cluster_units_is_pattern(const char *arg)
 {
-    return strpbrk(arg, "*?[") != NULL;
+    return strpbrk(arg, "*?[") != NULL || application_is_argument(arg);
 }
 
 bool cluster_units_is_choice(const struct ctl *ctl, const char *arg)
@@ -165,7 +166,9 @@ int cluster_units_resolve(struct cluster_units *s, const char *arg, struct strli
         if (r < 0)
             return r;
         json_object_foreach (s->units, name, unit)
-            if (json_is_object(unit) && (matches(wanted, name) || matches_quadlet(wanted, unit)) &&
+            if (json_is_object(unit) &&
+                (matches(wanted, name) || matches_quadlet(wanted, unit) ||
+                 application_has(s->ctl, arg, name)) &&
                 cluster_units_has_labels(s->ctl, unit))
                 strlist_add(&found, name);
         strlist_sort(&found);

@@ -26,7 +26,7 @@ void cluster_units_done(struct cluster_units *s);
 /* Reads the unit; *ret is NULL if it is not stored. Borrowed from 's'. */
 int cluster_units_get(struct cluster_units *s, const char *name, const json_t **ret, struct err *err);
 
-/* Whether 'arg' is a pattern like systemctl's, with *, ? or [. */
+/* Whether 'arg' is a pattern like systemctl's, with *, ? or [, or names an application. */
 bool cluster_units_is_pattern(const char *arg);
 
 /* Whether 'arg' chooses among the stored units, and may match none: it is a pattern, or there is --label.

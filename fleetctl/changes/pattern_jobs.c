@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/cleanup.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/output/output.h"
 #include "units/name.h"
 #include "units/timer.h"
@@ -77,9 +78,13 @@ int pattern_jobs_skip(struct cluster_units *stored, const char *arg, enum patter
         return r;
     for (size_t i = 0; i < names->count; i++) {
         const char *name = names->items[i];
+        const char *starter = json_string_value(json_object_get(timers, name));
+        const json_t *unit = json_object_get(stored->units, name);
 
-        if (!skips(verb, json_object_get(stored->units, name),
-                   json_string_value(json_object_get(timers, name)), to_load))
+        if (starter == NULL && application_triggers(stored->ctl, arg, name) &&
+            !streq(ctl_api_text(unit, "desiredState"), "launched"))
+            starter = "another unit";
+        if (!skips(verb, unit, starter, to_load))
             strlist_add(&kept, name);
     }
     strlist_done(names);

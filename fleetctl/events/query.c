@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/output/timestamp.h"
@@ -37,7 +38,7 @@ static void add_units(struct events_query *query, struct ctl *ctl, const struct 
 {
     for (size_t i = 0; i < words->count; i++) {
         _cleanup_(freep) char *name = cluster_units_is_pattern(words->items[i])
-                                          ? xstrdup(words->items[i])
+                                          ? application_pattern(ctl, words->items[i])
                                           : stored_names_unit(ctl, words->items[i]);
 
         add(query, "unit", name);

@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/labels.h"
 #include "fleetctl/output/amount.h"
@@ -358,7 +359,10 @@ static int fail_to_read(const struct listing *l, int r, struct err *err)
 
 bool listing_selects_unit(const struct ctl *ctl, const struct strlist *args, const json_t *entity)
 {
-    return cluster_units_matches(args, ctl_api_text(entity, "name")) && cluster_units_has_labels(ctl, entity);
+    const char *name = ctl_api_text(entity, "name");
+
+    return (cluster_units_matches(args, name) || applications_have(ctl, name)) &&
+           cluster_units_has_labels(ctl, entity);
 }
 
 int listing_read(struct ctl *ctl, const struct listing *l, const struct strlist *args, json_t **ret)

@@ -326,8 +326,10 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
 static int submit(struct ctl *ctl, struct apply_request *request, json_t *pruned, struct err *err)
 {
     const bool dry_run = ctl->options.dry_run;
-    const int r = ctl->options.prune && !dry_run ? announce_pruned(ctl, &request->change, pruned, err) : 0;
+    int r = apply_request_check_taken(request, ctl, err);
 
+    if (r == 0 && ctl->options.prune && !dry_run)
+        r = announce_pruned(ctl, &request->change, pruned, err);
     return r == 0 ? apply_request_send(request, ctl, dry_run, err) : r;
 }
 

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/journal_reader.h"
 #include "fleetctl/machine.h"
@@ -44,8 +45,8 @@ static void find_patterns(struct journal *j, const struct strlist *words)
 {
     for (size_t i = 0; i < words->count && j->ctl->options.follow && j->ctl->options.past_run == 0; i++) {
         const bool is_pattern = cluster_units_is_pattern(words->items[i]);
-        _cleanup_(freep) char *name =
-            is_pattern ? xstrdup(words->items[i]) : stored_names_unit(j->ctl, words->items[i]);
+        _cleanup_(freep) char *name = is_pattern ? application_pattern(j->ctl, words->items[i])
+                                                 : stored_names_unit(j->ctl, words->items[i]);
 
         if (is_pattern || unit_name_is_template(name))
             json_array_append_new(j->patterns, json_string(name));

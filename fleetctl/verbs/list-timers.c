@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/timestamp.h"
@@ -35,6 +36,7 @@ static char *cell_passed(struct ctl *ctl, const json_t *entity)
 static bool selects_timer(const struct ctl *ctl, const struct strlist *args, const json_t *entity)
 {
     return (cluster_units_matches(args, ctl_api_text(entity, "name")) ||
+            applications_have(ctl, ctl_api_text(entity, "name")) ||
             cluster_units_matches(args, ctl_api_text(entity, "activates"))) &&
            cluster_units_has_labels(ctl, entity);
 }

@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include "base/cleanup.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/labels.h"
 #include "fleetctl/output/output.h"
@@ -37,8 +38,8 @@ static void add_choice(struct ctl *ctl, char *arg, enum step step, const json_t 
     JSON_FOREACH (rollout, rollouts) {
         const char *name = ctl_api_text(rollout, "name");
 
-        if (!cluster_units_matches(&args, name) || !cluster_units_has_labels(ctl, rollout) ||
-            !is_meant(ctl, step, rollout))
+        if (!(cluster_units_matches(&args, name) || application_has(ctl, arg, name)) ||
+            !cluster_units_has_labels(ctl, rollout) || !is_meant(ctl, step, rollout))
             continue;
         found = true;
         if (!strlist_has(names, name))

@@ -11,6 +11,8 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "base/utf8.h"
+#include "fleetctl/applications/arguments.h"
+#include "fleetctl/applications/report.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/unit_questions.h"
 #include "fleetctl/client/old_texts.h"
@@ -505,7 +507,7 @@ int verb_status(struct ctl *ctl, const struct strlist *args)
     _cleanup_(json_decrefp) json_t *answers = json_array(), *known = json_object(),
                                    *templates = json_object(), *codes = json_object();
     struct strlist names = {0};
-    int code;
+    int code, of_applications;
 
     if (ctl->options.lines < 0)
         return ctl_usage("--lines must not be negative");
@@ -519,12 +521,15 @@ int verb_status(struct ctl *ctl, const struct strlist *args)
         r = show_unit(ctl, names.items[i], i == 0, json_object_get(known, names.items[i]), answers);
         json_object_set_new(known, names.items[i], json_null()); /* The answer is not needed any more. */
         json_object_set_new(codes, names.items[i], json_integer(r));
-        code = r > code ? r : code;
+        /* An application's state counts instead: its jobs and handlers need not be active. */
+        if (r != CTL_EXIT_NOT_ACTIVE || !applications_have(ctl, names.items[i]))
+            code = r > code ? r : code;
     }
     if (ctl->options.output != OUTPUT_TEXT)
         listing_print_json(ctl, answers);
     else
         print_templates(templates, codes);
     strlist_done(&names);
-    return code;
+    of_applications = applications_report_states(ctl);
+    return of_applications > code ? of_applications : code;
 }

@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetctl/applications/report.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/triggers.h"
@@ -260,7 +261,10 @@ static int take_down(struct ctl *ctl, const struct strlist *args, enum wait_for 
     if (r < 0)
         return ctl_fail(&err, r, "Error %s units", actions[what].doing);
     forget_ignored(&m, generations);
-    return follow(&m, generations);
+    r = follow(&m, generations);
+    if (what == WAIT_DESTROY && ctl->selector.count == 0)
+        applications_report_remains(ctl);
+    return r;
 }
 
 int verb_stop(struct ctl *ctl, const struct strlist *args)

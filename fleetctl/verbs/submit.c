@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/pattern_jobs.h"
@@ -107,7 +108,8 @@ static bool is_left_out(const char *arg, const json_t *unit)
     const bool has_replicas = json_object_get(unit, "replicas") != NULL;
 
     if (!cluster_units_is_pattern(arg) || !unit_name_is_template(name) ||
-        (has_replicas && !streq(ctl_api_text(unit, "desiredState"), "inactive")))
+        (has_replicas &&
+         (application_is_argument(arg) || !streq(ctl_api_text(unit, "desiredState"), "inactive"))))
         return false;
     if (has_replicas)
         print_error("Skipping template %s: it is inactive, and must be started by name", name);
@@ -154,7 +156,7 @@ static int expand(struct ctl *ctl, const struct strlist *args, enum unit_state d
         const char *arg = args->items[i];
 
         if (desired != UNIT_STATE_INACTIVE && cluster_units_is_choice(ctl, arg) &&
-            (ctl->selector.count > 0 || strchr(arg, '/') == NULL))
+            (ctl->selector.count > 0 || strchr(arg, '/') == NULL || application_is_argument(arg)))
             r = add_matches(&stored, arg, desired, names, to_load, &err);
         else
             strlist_add(names, arg);

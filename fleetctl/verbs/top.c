@@ -43,7 +43,7 @@ static int print_once(struct ctl *ctl, const struct strlist *args)
 
     if (r < 0)
         return ctl_fail(&err, r, "Unable to query the machines");
-    rows = top_rows(machines, args, (struct top_order){TOP_CPU, false});
+    rows = top_rows(ctl, machines, args, (struct top_order){TOP_CPU, false});
     if (ctl->options.output != OUTPUT_TEXT) {
         listing_print_json(ctl, rows);
         return CTL_EXIT_DONE;
@@ -83,7 +83,7 @@ static void draw(const struct live *live)
 {
     static const char *const keys[] = {
         [TOP_CPU] = "CPU", [TOP_MEMORY] = "memory", [TOP_TIME] = "time", [TOP_NAME] = "name"};
-    _cleanup_(json_decrefp) json_t *rows = top_rows(live->machines, live->args, live->order);
+    _cleanup_(json_decrefp) json_t *rows = top_rows(live->ctl, live->machines, live->args, live->order);
     _cleanup_(freep) char *tables = NULL, *text = NULL;
     const size_t machines = json_array_size(json_object_get(rows, "machines")),
                  units = json_array_size(json_object_get(rows, "units"));

@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/utf8.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/client/api.h"
 #include "fleetctl/output/amount.h"
@@ -44,13 +45,14 @@ static json_t *machine_row(const json_t *machine)
     return row;
 }
 
-static void add_units(const json_t *machine, const struct strlist *patterns, json_t *units)
+static void add_units(const struct ctl *ctl, const json_t *machine, const struct strlist *patterns,
+                      json_t *units)
 {
     JSON_FOREACH (unit, json_object_get(machine, "units")) {
         const char *name = ctl_api_text(unit, "name");
         json_t *row;
 
-        if (!cluster_units_matches(patterns, name))
+        if (!cluster_units_matches(patterns, name) && !applications_have(ctl, name))
             continue;
         row = new_row(machine, unit, unit_numbers, ARRAY_SIZE(unit_numbers));
         json_object_set_new(row, "unit", json_string(name));
@@ -111,13 +113,14 @@ static json_t *sort(json_t *rows, struct top_order order)
     return result;
 }
 
-json_t *top_rows(const json_t *machines, const struct strlist *patterns, struct top_order order)
+json_t *top_rows(const struct ctl *ctl, const json_t *machines, const struct strlist *patterns,
+                 struct top_order order)
 {
     json_t *rows = json_object(), *all = json_array(), *units = json_array();
 
     JSON_FOREACH (machine, machines) {
         json_array_append_new(all, machine_row(machine));
-        add_units(machine, patterns, units);
+        add_units(ctl, machine, patterns, units);
     }
     json_object_set_new(rows, "machines", sort(all, order));
     json_object_set_new(rows, "units", sort(units, order));

@@ -8,6 +8,7 @@
 #include <stddef.h>
 
 #include "base/str.h"
+#include "fleetctl/ctl.h"
 
 enum top_key {
     TOP_CPU,
@@ -23,7 +24,8 @@ struct top_order {
 
 /* Returns {"machines":[...],"units":[...]}, both sorted; the caller owns it. Every row has all of its keys;
  * what is not known is null. 'patterns' choose the units; none: all. */
-json_t *top_rows(const json_t *machines, const struct strlist *patterns, struct top_order order);
+json_t *top_rows(const struct ctl *ctl, const json_t *machines, const struct strlist *patterns,
+                 struct top_order order);
 
 /* Returns both tables as text; the caller owns it. 'lines': how many lines it may have; 0: any number. Then
  * the rest of each table is only counted. */

@@ -2,6 +2,9 @@
 noinst_LIBRARIES += fleetd/api/libapi.a
 fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/api.c fleetd/api/api.h \
+	fleetd/api/applications/applications.c \
+	fleetd/api/applications/remains.c fleetd/api/applications/remains.h \
+	fleetd/api/applications/summary.c fleetd/api/applications/summary.h \
 	fleetd/api/authorize.c fleetd/api/authorize.h \
 	fleetd/api/credentials/change.c fleetd/api/credentials/change.h \
 	fleetd/api/credentials/change_check.c \
@@ -53,6 +56,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/monitoring/instances.c fleetd/api/monitoring/instances.h \
 	fleetd/api/monitoring/problems.c fleetd/api/monitoring/problems.h \
 	fleetd/api/monitoring/targets.c \
+	fleetd/api/overview/causes.c \
 	fleetd/api/overview/machines.c \
 	fleetd/api/overview/overview.c fleetd/api/overview/overview.h \
 	fleetd/api/overview/survey.c fleetd/api/overview/survey.h \

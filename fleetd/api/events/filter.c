@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/labels.h"
+#include "raftstore/registry/applications.h"
 #include "units/name.h"
 
 static int read_values(const struct api_request *request, const char *key, struct strlist *values,
@@ -99,6 +100,15 @@ void event_filter_done(struct event_filter *filter)
     selector_done(&filter->labels);
 }
 
+static bool matches_application(const struct event_filter *filter, const struct registry *registry,
+                                const char *name)
+{
+    for (size_t i = 0; i < filter->units.count; i++)
+        if (registry_application_matches(registry, filter->units.items[i], name))
+            return true;
+    return false;
+}
+
 /* A template stands for its instances, too. A replica that is gone has the labels of its template. */
 static bool matches_unit(const struct event_filter *filter, const struct registry *registry, const char *name)
 {
@@ -111,7 +121,7 @@ static bool matches_unit(const struct event_filter *filter, const struct registr
         return false;
     template = unit_name_template(name);
     if (filter->units.count > 0 && !strlist_has(&filter->units, name) &&
-        !requirements_glob_any(&filter->units, name) &&
+        !requirements_glob_any(&filter->units, name) && !matches_application(filter, registry, name) &&
         (template == NULL || !strlist_has(&filter->units, template)))
         return false;
     unit = registry_unit(registry, name);

@@ -61,11 +61,15 @@ static json_t *rollouts_json(const struct api_request *request)
 static json_t *content_json(const struct overview_view *view, const struct unit_survey *survey)
 {
     const struct api_request *request = view->request;
-    json_t *json =
-        api_problems_json(request, view->lists_problems ? OVERVIEW_ROWS_MAX : 0, OVERVIEW_LIST_BYTES_MAX / 6);
+    json_t *json = api_problems_json(request, OVERVIEW_ROWS_MAX, OVERVIEW_LIST_BYTES_MAX / 6);
 
+    overview_add_causes(view, json);
     if (view->lists_problems)
         json_object_set_new(json, "rollouts", rollouts_json(request));
+    else /* Only the number of causes was needed. */
+        json_object_update_new(json, api_problems_json(request, 0, 0));
+    if (view->lists_problems || view->application_id[0] != '\0')
+        overview_add_applications(view, survey, json);
     http_json_set_count(json, "index", registry_version(api_registry(request)));
     overview_add_machines(view, survey, json);
     overview_add_units(view, survey, json);

@@ -11,6 +11,8 @@
 #include "base/cleanup.h"
 #include "base/hash_free.h"
 #include "fleetd/api/monitoring/instances.h"
+#include "fleetd/scheduler/copy_state.h"
+#include "raftstore/registry/applications.h"
 #include "units/name.h"
 
 static const char *const words[CONDITION_COUNT] = {
@@ -60,6 +62,31 @@ static void count_on_machine(struct unit_survey *survey, const struct survey_ins
     counts[instance->condition]++;
 }
 
+/* NULL: the unit has no application. */
+static struct application_summary *summary_of(struct unit_survey *survey, const struct registry *registry,
+                                              const char *unit)
+{
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    registry_application_of(registry, unit, id);
+    return id[0] != '\0' ? NAME_MAP_ENSURE(&survey->applications, id, struct application_summary) : NULL;
+}
+
+static void count_in_application(struct application_summary *summary, const struct scheduler *scheduler,
+                                 const struct registry_unit *unit, const struct survey_instance *instance)
+{
+    const char *fault =
+        instance->condition == CONDITION_ACTIVE
+            ? copy_serving_fault(scheduler_report(scheduler, instance->machine_id, unit->name))
+            : NULL;
+
+    /* An application is not running while one of its units does not serve. */
+    application_summary_add(summary, unit, fault != NULL ? CONDITION_STUCK : instance->condition,
+                            fault ?: instance->reason);
+    summary->wanted += instance->is_wanted;
+    summary->active += instance->is_active;
+}
+
 /* 'machine_id': as for scheduler_condition(). */
 static void add_instance(struct survey_row *row, const struct scheduler *scheduler,
                          const struct registry_unit *unit, const char *machine_id)
@@ -82,6 +109,7 @@ static size_t add_unit(struct unit_survey *survey, const struct registry *regist
                        const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     struct survey_row *row = row_of(survey, unit->name);
+    struct application_summary *summary = summary_of(survey, registry, unit->name);
     const size_t before = row->count;
     size_t count = 0;
     const struct registry_machine *const *machines =
@@ -89,6 +117,8 @@ static size_t add_unit(struct unit_survey *survey, const struct registry *regist
 
     if (unit_name_is_template(unit->name)) {
         row->condition = scheduler_condition(scheduler, unit, "", &row->reason);
+        if (summary != NULL)
+            application_summary_add(summary, unit, row->condition, row->reason);
         return 1;
     }
     for (size_t i = 0; i < count; i++)
@@ -99,6 +129,8 @@ static size_t add_unit(struct unit_survey *survey, const struct registry *regist
         add_instance(row, scheduler, unit, "");
     for (size_t i = before; i < row->count; i++)
         count_on_machine(survey, &row->instances[i]);
+    for (size_t i = before; i < row->count && summary != NULL; i++)
+        count_in_application(summary, scheduler, unit, &row->instances[i]);
     /* The status of a unit without a machine may look at every machine. */
     return count > 0 || (unit->target[0] == '\0' && unit->desired != UNIT_STATE_INACTIVE)
                ? 1 + registry_machine_count(registry)
@@ -115,7 +147,24 @@ bool unit_survey_step(struct unit_survey *survey, const struct registry *registr
         cost += add_unit(survey, registry, scheduler, unit);
     free(survey->next);
     survey->next = unit != NULL ? xstrdup(unit->name) : NULL;
-    return unit == NULL;
+    if (unit != NULL)
+        return false;
+    NAME_MAP_FOREACH (struct application_summary, summary, &survey->applications)
+        application_summary_finish(summary, registry, name_map_name(summary));
+    return true;
+}
+
+struct unit_survey *unit_survey_application(const struct registry *registry,
+                                            const struct scheduler *scheduler, const char *id)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    struct unit_survey *survey = NEW0(struct unit_survey);
+
+    registry_application_add_units(registry, id, &names);
+    for (size_t i = 0; i < names.count; i++)
+        add_unit(survey, registry, scheduler, registry_unit(registry, names.items[i]));
+    application_summary_finish(name_map_get(&survey->applications, id), registry, id);
+    return survey;
 }
 
 struct unit_survey *unit_survey_new(void)
@@ -144,6 +193,7 @@ void unit_survey_free(struct unit_survey *survey)
         return;
     HASH_FREE_ALL(survey->rows, row_free);
     name_map_done(&survey->machines, NULL);
+    name_map_done(&survey->applications, application_summary_done);
     free(survey->next);
     free(survey);
 }

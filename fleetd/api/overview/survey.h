@@ -9,6 +9,7 @@
 #include <uthash.h>
 
 #include "base/name_map.h"
+#include "fleetd/api/applications/summary.h"
 #include "fleetd/scheduler/problems/conditions.h"
 #include "fleetd/scheduler/scheduler.h"
 
@@ -35,9 +36,10 @@ struct survey_row {
 };
 
 struct unit_survey {
-    struct name_map machines; /* Machine id -> the number of its instances, for each condition. */
-    struct survey_row *rows;  /* A hash by name, in the order of the units' names. */
-    char *next;               /* The unit with which the next slice begins; NULL: the survey is complete. */
+    struct name_map machines;     /* Machine id -> the number of its instances, for each condition. */
+    struct name_map applications; /* ID -> struct application_summary. */
+    struct survey_row *rows;      /* A hash by name, in the order of the units' names. */
+    char *next; /* The unit with which the next slice begins; NULL: the survey is complete. */
 };
 
 struct unit_survey *unit_survey_new(void);
@@ -46,6 +48,10 @@ void unit_survey_free(struct unit_survey *survey);
 /* Surveys the next slice. Returns whether the survey is complete. */
 bool unit_survey_step(struct unit_survey *survey, const struct registry *registry,
                       const struct scheduler *scheduler);
+
+/* A complete survey of one application's units. */
+struct unit_survey *unit_survey_application(const struct registry *registry,
+                                            const struct scheduler *scheduler, const char *id);
 
 /* The number of instances on the machine, for each condition. */
 const size_t *unit_survey_counts_on(const struct unit_survey *survey, const char *machine_id);

@@ -13,6 +13,7 @@
 #include "fleetd/api/overview/view.h"
 #include "fleetd/api/units/rollouts.h"
 #include "fleetd/http/json.h"
+#include "raftstore/registry/applications.h"
 #include "units/name.h"
 
 #define DESCRIPTION_MAX 256u
@@ -31,6 +32,8 @@ static bool chooses(const struct overview_view *view, const struct survey_row *r
 {
     return (view->unit[0] == '\0' || streq(view->unit, row->name) || streq(view->unit, name)) &&
            (view->machine_id[0] == '\0' || streq(view->machine_id, machine_id)) &&
+           (view->application_id[0] == '\0' ||
+            registry_application_has(api_registry(view->request), view->application_id, name)) &&
            (view->pattern[0] == '\0' || overview_matches(view, name) || overview_matches(view, row->name)) &&
            (view->labels.count == 0 ||
             api_labels_fit(&view->labels, registry_unit(api_registry(view->request), name)));
@@ -111,6 +114,19 @@ static void set_definition(const struct overview_view *view, json_t *json, const
         json_object_set_new(json, "rollout", api_rollout_json(view->request, unit));
 }
 
+static void set_application(const struct registry *registry, json_t *json, const char *unit)
+{
+    char id[REGISTRY_SET_KEY_SIZE];
+    const char *directory;
+
+    registry_application_of(registry, unit, id);
+    directory = registry_application_directory(registry, id);
+    if (directory == NULL)
+        return;
+    http_json_set_text(json, "application", application_name(directory));
+    http_json_set_text(json, "applicationID", id);
+}
+
 static json_t *row_json(const struct overview_view *view, const struct survey_row *row)
 {
     const struct registry *registry = api_registry(view->request);
@@ -130,6 +146,7 @@ static json_t *row_json(const struct overview_view *view, const struct survey_ro
     http_json_set_count(json, "wanted", tally.wanted);
     http_json_set_count(json, "active", tally.active);
     http_json_set_count(json, "restarts", tally.restarts);
+    set_application(registry, json, unit == NULL && tally.first != NULL ? tally.first->name : name);
     if (tally.count == 1)
         set_machine(view, json, tally.first->machine_id);
     if (unit != NULL)
@@ -236,6 +253,32 @@ static void list_rows(const struct overview_view *view, const struct unit_survey
     }
     json_object_set_new(json, "units", rows.items);
     json_object_set_new(json, "instances", instances.items);
+}
+
+void overview_add_applications(const struct overview_view *view, const struct unit_survey *survey,
+                               json_t *json)
+{
+    struct overview_list list = {.items = json_array(), .max = OVERVIEW_ROWS_MAX};
+    size_t count = 0;
+
+    for (unsigned state = APPLICATION_STATE_COUNT; state-- > 0;)
+        NAME_MAP_FOREACH (const struct application_summary, summary, &survey->applications) {
+            const char *id = name_map_name(summary);
+            const bool is_chosen = summary->state == state &&
+                                   (view->application_id[0] == '\0' || streq(view->application_id, id));
+            const char *directory =
+                is_chosen ? registry_application_directory(api_registry(view->request), id) : NULL;
+            json_t *item;
+
+            count += directory != NULL;
+            if (directory == NULL || !overview_list_has_room(&list))
+                continue;
+            item = application_summary_json(view->request, id, directory, summary);
+            json_object_set_new(item, "instances", overview_counts_json(summary->counts));
+            overview_list_add(&list, item);
+        }
+    json_object_set_new(json, "applications", list.items);
+    http_json_set_count(json, "applicationCount", count);
 }
 
 void overview_add_units(const struct overview_view *view, const struct unit_survey *survey, json_t *json)

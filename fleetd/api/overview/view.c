@@ -45,6 +45,7 @@ static int read_filter(const struct api_request *request, struct overview_view *
     view->pattern = api_query(request, "pattern");
     view->unit = api_query(request, "unit");
     view->machine_id = api_query(request, "machineID");
+    view->application_id = api_query(request, "applicationID");
     view->condition = condition_from_string(state);
     if (view->condition < 0 && state[0] != '\0')
         return err_set(err, -EINVAL, "\"%.64s\" is not a unit state (see UnitCondition in openapi.json)",

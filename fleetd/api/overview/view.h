@@ -14,13 +14,13 @@
 
 #define OVERVIEW_ROWS_MAX     200u /* Units, instances, problems and rollouts, each. */
 #define OVERVIEW_MACHINES_MAX 1000u
-/* Of each list, as it is printed. A response has five lists, and must fit into one frame. */
+/* Of each list, as it is printed. A response has six lists, and must fit into one frame. */
 #define OVERVIEW_LIST_BYTES_MAX (API_BODY_MAX / 8)
 
 /* The texts are borrowed from the request; "" chooses everything. */
 struct overview_view {
     const struct api_request *request;
-    const char *pattern, *unit, *machine_id;
+    const char *pattern, *unit, *machine_id, *application_id;
     struct selector labels;
     int condition; /* -1: any. */
     uint64_t offset;
@@ -47,5 +47,8 @@ void overview_list_add(struct overview_list *list, json_t *item); /* Takes over 
 json_t *overview_counts_json(const size_t counts[CONDITION_COUNT]);
 
 /* These set their members of the response. */
+void overview_add_causes(const struct overview_view *view, json_t *json); /* To the problems that it has. */
+void overview_add_applications(const struct overview_view *view, const struct unit_survey *survey,
+                               json_t *json);
 void overview_add_units(const struct overview_view *view, const struct unit_survey *survey, json_t *json);
 void overview_add_machines(const struct overview_view *view, const struct unit_survey *survey, json_t *json);

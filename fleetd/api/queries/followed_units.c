@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "fleetd/api/labels.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/applications.h"
 #include "raftstore/registry/replicas.h"
 #include "units/name.h"
 
@@ -22,7 +23,7 @@ static bool matches(const char *pattern, const struct registry *registry, const 
 {
     const struct registry_unit *template;
 
-    if (fnmatch(pattern, name, FNM_NOESCAPE) == 0)
+    if (fnmatch(pattern, name, FNM_NOESCAPE) == 0 || registry_application_matches(registry, pattern, name))
         return true;
     template = unit_name_is_template(pattern) ? registry_replica_template(registry, name) : NULL;
     return template != NULL && streq(template->name, pattern);

@@ -97,6 +97,9 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
     http_json_set_text(json, "failure", item->failure);
     http_json_set_text(json, "waiting", item->waiting);
     http_json_set_if_true(json, "waitsForNeeds", item->waits_for_needs);
+    http_json_set_if_true(json, "taken", item->is_taken);
+    if (item->action == APPLY_CHANGE && item->set == 0 && unit != NULL)
+        http_json_set_text(json, "directory", unit->directory);
     set_replicas(json, item, unit);
     /* A restart at once has no part in the rollout that the unit may have. */
     if (rollout != NULL && (item->apply || (item->restart && rollout->restart > 0 && !batch->at_once)))
@@ -156,6 +159,13 @@ static void fill_rollout(const struct batch *batch, const struct item *item, Fle
         item->before != NULL && apply_is_healthy(batch->registry, batch->scheduler, item->before);
 }
 
+static void fill_application(const struct item *item, Fleet__UnitChange *change)
+{
+    change->set = item->set;
+    if (item->directory != NULL)
+        change->directory = (char *)item->directory;
+}
+
 static void fill_change(const struct batch *batch, const struct item *item, Fleet__UnitChange *change)
 {
     fleet__unit_change__init(change);
@@ -167,7 +177,7 @@ static void fill_change(const struct batch *batch, const struct item *item, Flee
                            item->desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED &&
                            registry_level(batch->registry) >= FEATURE_LEVEL_NEEDED_JOBS;
     change->keep_run = item->keep_run && item->desired == FLEET__DESIRED_STATE__DESIRED_LOADED;
-    change->set = item->set;
+    fill_application(item, change);
     change->desired = item->desired;
     change->if_absent = item->if_absent;
     change->if_hash = (char *)item->if_hash;
@@ -216,11 +226,12 @@ static void fill_release(struct item *item, Fleet__UnitChange *release)
 /* The unit stays as it is, but belongs to its folder from now on. */
 static bool fill_set(const struct item *item, Fleet__UnitChange *change)
 {
-    if (item->set == 0 || item->before == NULL || item->before->set == item->set)
+    if (item->set == 0 || item->before == NULL ||
+        (item->before->set == item->set && streq(item->before->directory ?: "", item->directory ?: "")))
         return false;
     fleet__unit_change__init(change);
     change->name = (char *)item->name;
-    change->set = item->set;
+    fill_application(item, change);
     return true;
 }
 

@@ -18,12 +18,14 @@ struct item {
     const char *name, *state, *if_hash; /* Borrowed from the body. */
     const json_t *options;
     bool destroy, if_absent, restart, again, stop, apply;
-    uint64_t if_launched_by;            /* Refused if it was started after this version; 0: no condition. */
-    enum apply_action action;           /* Of an item with 'apply'. */
-    uint64_t folder;                    /* The file is in this one of 'folders'; UINT64_MAX: in none. */
-    uint64_t set;                       /* Of the units of that folder; 0: no change. */
-    uint64_t replicas;                  /* Of a template, from now on; UINT64_MAX: not given. */
-    unsigned replicas_before;           /* With 'apply': how many it had; 0: none. */
+    uint64_t if_launched_by;  /* Refused if it was started after this version; 0: no condition. */
+    enum apply_action action; /* Of an item with 'apply'. */
+    uint64_t folder;          /* The file is in this one of 'folders'; UINT64_MAX: in none. */
+    uint64_t set;             /* Of the units of that folder; 0: no change. */
+    const char *directory;    /* The name to store with 'set'; NULL: none. Borrowed from the body. */
+    bool is_taken;            /* It belongs to another application, so a user should confirm the request. */
+    uint64_t replicas;        /* Of a template, from now on; UINT64_MAX: not given. */
+    unsigned replicas_before; /* With 'apply': how many it had; 0: none. */
     const struct registry_unit *before; /* Borrowed; valid until the change is proposed. */
     bool created;
     bool keep_run;        /* The desired state "loaded" stops no run. */

@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "raftstore/registry/applications.h"
 
 /* FNV-1a. It is stored: all versions must get the same. */
 static uint32_t hash_name(const char *name)
@@ -122,6 +123,50 @@ static int prune(struct batch *batch, const char *name, uint64_t set, bool at_or
     return r;
 }
 
+/* Directories in two git repositories may have one name, such as "./deploy". This one is hardly a clone if it
+ * brings new units, and lacks half of the stored ones. */
+static bool is_namesake(const struct batch *batch, uint64_t set)
+{
+    char id[REGISTRY_SET_KEY_SIZE];
+    size_t shared = 0, created = 0;
+
+    for (size_t i = 0; i < batch->count; i++) {
+        shared += batch->items[i].before != NULL && batch->items[i].before->set == set;
+        created += batch->items[i].set == set && batch->items[i].created;
+    }
+    registry_set_key(set, id);
+    return created > 0 && 2 * shared <= registry_index_count(batch->registry, INDEX_SET, id);
+}
+
+static void note_taken(struct item *item, const char *directory)
+{
+    const char *former = item->before->directory, *name = application_name(directory);
+
+    /* A directory that was only moved or copied needs no confirmation. */
+    item->is_taken =
+        item->action != APPLY_NOTHING || former == NULL || !streq(application_name(former), name);
+    strlist_take(&item->warnings, xasprintf("it belongs to %s%s (%s), and application %s (%s) takes it over",
+                                            former != NULL ? "application " : "another application",
+                                            former != NULL ? application_name(former) : "",
+                                            former ?: "applied by an earlier version", name, directory));
+}
+
+/* Gives the units of a folder its name, and warns about those that it takes from another application. */
+static void name_units(struct batch *batch, uint64_t folder, const char *name, bool is_foreign)
+{
+    for (size_t i = 0; i < batch->count; i++) {
+        struct item *item = &batch->items[i];
+
+        if (item->folder != folder)
+            continue;
+        if (registry_level(batch->registry) >= FEATURE_LEVEL_APPLICATION_NAMES)
+            item->directory = application_stored_directory(name);
+        if (item->before != NULL && item->before->set != 0 &&
+            (item->before->set != item->set || (is_foreign && item->action == APPLY_CHANGE)))
+            note_taken(item, application_stored_directory(name));
+    }
+}
+
 int batch_assign_folders(struct batch *batch, struct err *err)
 {
     for (size_t i = 0; i < batch->count; i++) {
@@ -143,6 +188,7 @@ int batch_assign_folders(struct batch *batch, struct err *err)
         for (size_t j = i; j < batch->count; j++)
             if (batch->items[j].folder == folder)
                 batch->items[j].set = set;
+        name_units(batch, folder, name, set != own && is_namesake(batch, set));
         r = batch->prune ? prune(batch, name, set, set == own, err) : 0;
         if (r < 0)
             return r;

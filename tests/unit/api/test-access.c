@@ -203,6 +203,8 @@ static const struct {
     {"GET", "credentials", false, VIEWER},
     {"PUT", "credentials", true, OPERATE},
     {"DELETE", "credentials", true, OPERATE},
+    {"GET", "applications", false, VIEWER},
+    {"GET", "applications", true, VIEWER},
     {"GET", "problems", false, VIEWER},
     {"GET", "overview", false, VIEWER},
     {"GET", "targets", false, VIEWER},

@@ -272,6 +272,64 @@ static void a_folder_prunes_nothing_of_another_one(void **state)
     assert_units(world, "a1 b1");
 }
 
+static void taken_units_are_named(void **state)
+{
+    static const struct {
+        const char *folder, *units, *program;
+        bool warns, is_taken;
+    } steps[] = {
+        {"./shop", "db web", "/bin/a", false, false},
+        {"./shop", "db web cache", "/bin/b", false, false},   /* A clone. */
+        {"/srv/shop", "db web cache", "/bin/b", true, false}, /* It was only moved. */
+        {"/srv/staging/shop", "db web cache", "/bin/c", true, true},
+        {"./deploy", "db web", "/bin/c", true, true},  /* It was renamed. */
+        {"./deploy", "db wiki", "/bin/d", true, true}, /* Another repository. */
+    };
+    struct world *world = *state;
+
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        apply_folder(world, steps[i].folder, steps[i].units, steps[i].program, "");
+        assert_int_equal(world->status, 200);
+        assert_int_equal(strstr(world->body, "takes it over") != NULL, steps[i].warns);
+        assert_int_equal(strstr(world->body, "\"taken\":true") != NULL, steps[i].is_taken);
+    }
+}
+
+static void set_level(struct world *world, unsigned level)
+{
+    Fleet__SetLevel body = FLEET__SET_LEVEL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.level = level;
+    command.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
+    command.set_level = &body;
+    world_apply(world, &command);
+}
+
+static void units_get_their_application_name_after_an_upgrade(void **state)
+{
+    struct world *world = *state;
+    uint64_t generation, version;
+
+    set_level(world, FEATURE_LEVEL_APPLICATION_NAMES - 1);
+    apply_folder(world, "./shop", "db", "/bin/true", "");
+    generation = registry_unit(world->registry, "db.service")->generation;
+    ask(world, "GET", V1 "/applications", NULL);
+    assert_non_null(strstr(world->body, "2.12.0 or newer"));
+    set_level(world, FEATURE_LEVEL_APPLICATION_NAMES);
+    ask(world, "GET", V1 "/applications", NULL);
+    assert_null(strstr(world->body, "shop"));
+
+    apply_folder(world, "./shop", "db", "/bin/true", "");
+    assert_null(strstr(world->body, "warnings"));
+    assert_int_equal(registry_unit(world->registry, "db.service")->generation, generation);
+    ask(world, "GET", V1 "/applications", NULL);
+    assert_non_null(strstr(world->body, "\"name\":\"shop\""));
+    version = registry_version(world->registry);
+    apply_folder(world, "./shop", "db", "/bin/true", "");
+    assert_int_equal(registry_version(world->registry), version);
+}
+
 static void most_units_of_a_folder_are_never_pruned(void **state)
 {
     struct world *world = *state;
@@ -512,6 +570,9 @@ int main(void)
         ROLLOUT_TEST(finished_replicas_run_again_only_with_new_content),
         ROLLOUT_TEST(what_needs_a_free_machine_is_refused_if_there_is_none),
         ROLLOUT_TEST(a_folder_prunes_nothing_of_another_one),
+        ROLLOUT_TEST(taken_units_are_named),
+        cmocka_unit_test_setup_teardown(units_get_their_application_name_after_an_upgrade, world_setup,
+                                        world_teardown),
         ROLLOUT_TEST(most_units_of_a_folder_are_never_pruned),
         ROLLOUT_TEST(a_unit_that_was_changed_since_is_not_pruned),
         ROLLOUT_TEST(a_restart_brings_no_paused_content),

@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/applications/arguments.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "fleetctl/changes/unit_directory.h"
+#include "fleetctl/output/output.h"
+
+bool application_is_argument(const char *arg)
+{
+    return str_has_suffix(arg, "/");
+}
+
+/* "/prod/units" for "./prod//units/". The caller owns it. */
+static char *normalize(const char *path)
+{
+    _cleanup_(strlist_done) struct strlist parts = {0};
+    _cleanup_(freep) char *joined = NULL;
+
+    strlist_add_split(&parts, path, '/');
+    strlist_remove(&parts, ".");
+    joined = strlist_join(&parts, "/");
+    return xasprintf("/%s", joined);
+}
+
+/* Appends the applications whose directory is 'path' or, unless 'exactly', ends like it. */
+static int find(struct ctl *ctl, const char *path, bool exactly, json_t *found, struct err *err)
+{
+    _cleanup_(freep) char *wanted = normalize(path), *name = ctl_api_escape(strrchr(wanted, '/') + 1),
+                          *resource = xasprintf("applications?name=%s", name);
+    _cleanup_(json_decrefp) json_t *all = NULL;
+    const int r = ctl_read_all(ctl, resource, "applications", true, &all, err);
+
+    JSON_FOREACH (application, all) {
+        const char *directory = ctl_api_text(application, "directory");
+        _cleanup_(freep) char *stored = normalize(directory);
+        const bool is_in_checkout = directory[0] == '.' && path[0] == '/' && str_has_suffix(wanted, stored);
+
+        if (exactly ? streq(directory, path)
+                    : str_has_suffix(stored, wanted) || is_in_checkout ||
+                          streq(wanted + 1, ctl_api_text(application, "id")))
+            json_array_append(found, application);
+    }
+    return r == -ENOENT ? err_set(err, r, APPLICATIONS_TOO_OLD) : r;
+}
+
+static int refuse(const char *arg, const json_t *found)
+{
+    _cleanup_(strbuf_done) struct strbuf choices = {0};
+
+    JSON_FOREACH (application, found)
+        strbuf_addf(&choices, "%s%s/ (ID %s/)", choices.size > 0 ? ", " : "",
+                    ctl_api_text(application, "directory"), ctl_api_text(application, "id"));
+    if (choices.size > 0)
+        return ctl_error("%s names several applications; give the directory or the ID of one: %s", arg,
+                         choices.text);
+    print_error("Application %s not found (see fleetctl list-applications; units of earlier versions get "
+                "their application's name at the next apply)",
+                arg);
+    return CTL_EXIT_NO_UNIT;
+}
+
+static void index_names(json_t *application, const char *key)
+{
+    json_t *set = json_object();
+
+    JSON_FOREACH (name, json_object_get(application, key))
+        json_object_set_new(set, json_string_value(name), json_true());
+    json_object_set_new(application, key, set);
+}
+
+static int resolve(struct ctl *ctl, const char *arg, bool destroys)
+{
+    _cleanup_(freep) char *real = realpath(arg, NULL),
+                          *local = real != NULL ? unit_directory_name(real) : NULL;
+    _cleanup_(freep) char *id = NULL, *path = NULL;
+    _cleanup_(json_decrefp) json_t *found = json_array(), *application = NULL;
+    struct err err = {0};
+    int r = local != NULL ? find(ctl, local, true, found, &err) : 0;
+    const bool is_local = json_array_size(found) > 0;
+
+    if (r == 0 && !is_local)
+        r = find(ctl, arg, false, found, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving application %s", arg);
+    if (json_array_size(found) != 1)
+        return refuse(arg, found);
+    id = ctl_api_escape(ctl_api_text(json_array_get(found, 0), "id"));
+    if (destroys && local != NULL && !is_local)
+        return ctl_error(
+            "Application %s was applied from %s, not from %s; to destroy it anyway: fleetctl destroy %s/",
+            arg, ctl_api_text(json_array_get(found, 0), "directory"), local, id);
+    path = xasprintf("applications/%s", id);
+    r = ctl_read(ctl, path, &application, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error retrieving application %s", arg);
+    json_object_update(application, json_array_get(found, 0));
+    index_names(application, "units");
+    index_names(application, "triggered");
+    if (ctl->applications == NULL)
+        ctl->applications = json_object();
+    json_object_set_nocheck(ctl->applications, arg, application);
+    return CTL_EXIT_DONE;
+}
+
+int applications_resolve(struct ctl *ctl, const struct strlist *args, bool destroys)
+{
+    int code = CTL_EXIT_DONE;
+
+    for (size_t i = 0; i < args->count && code == CTL_EXIT_DONE; i++)
+        if (application_is_argument(args->items[i]))
+            code = resolve(ctl, args->items[i], destroys);
+    return code;
+}
+
+bool application_has(const struct ctl *ctl, const char *arg, const char *unit)
+{
+    return ctl_api_flag(json_object_get(json_object_get(ctl->applications, arg), "units"), unit);
+}
+
+bool applications_have(const struct ctl *ctl, const char *unit)
+{
+    const char *arg;
+    json_t *application;
+
+    json_object_foreach (ctl->applications, arg, application)
+        if (application_has(ctl, arg, unit))
+            return true;
+    return false;
+}
+
+bool application_triggers(const struct ctl *ctl, const char *arg, const char *unit)
+{
+    return ctl_api_flag(json_object_get(json_object_get(ctl->applications, arg), "triggered"), unit);
+}
+
+char *application_pattern(const struct ctl *ctl, const char *arg)
+{
+    const json_t *application = json_object_get(ctl->applications, arg);
+
+    return application != NULL ? xasprintf("%s/", ctl_api_text(application, "id")) : xstrdup(arg);
+}

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/applications/summary.h"
+
+#include "base/alloc.h"
+#include "fleetd/api/units/rollouts.h"
+#include "fleetd/http/json.h"
+#include "raftstore/registry/applications.h"
+#include "units/name.h"
+
+static const char *const words[APPLICATION_STATE_COUNT] = {
+    [APPLICATION_STOPPED] = "stopped", [APPLICATION_FINISHED] = "finished",
+    [APPLICATION_RUNNING] = "running", [APPLICATION_CHANGING] = "changing",
+    [APPLICATION_UNKNOWN] = "unknown", [APPLICATION_DEGRADED] = "degraded",
+};
+
+static const enum application_state of_condition[CONDITION_COUNT] = {
+    [CONDITION_FAILED] = APPLICATION_DEGRADED,   [CONDITION_FLAPPING] = APPLICATION_DEGRADED,
+    [CONDITION_UNPLACED] = APPLICATION_DEGRADED, [CONDITION_STUCK] = APPLICATION_DEGRADED,
+    [CONDITION_UNKNOWN] = APPLICATION_UNKNOWN,   [CONDITION_WAITING] = APPLICATION_CHANGING,
+    [CONDITION_RUNNING] = APPLICATION_RUNNING,   [CONDITION_ACTIVE] = APPLICATION_RUNNING,
+    [CONDITION_FINISHED] = APPLICATION_FINISHED, [CONDITION_LOADED] = APPLICATION_STOPPED,
+    [CONDITION_INACTIVE] = APPLICATION_STOPPED,
+};
+
+void application_summary_done(void *data)
+{
+    struct application_summary *summary = data;
+
+    free(summary->reason);
+    strlist_done(&summary->idle);
+}
+
+static void worsen(struct application_summary *summary, enum application_state state, const char *unit,
+                   const char *reason)
+{
+    if (state <= summary->state)
+        return;
+    summary->state = state;
+    free(summary->reason);
+    summary->reason = reason != NULL ? xasprintf("%s: %s", unit, reason) : NULL;
+}
+
+void application_summary_add(struct application_summary *summary, const struct registry_unit *unit,
+                             enum condition condition, const char *reason)
+{
+    const bool is_template = unit_name_is_template(unit->name);
+    const bool is_idle =
+        is_template ? unit->requirements->has_replicas && unit->replicas.desired != UNIT_STATE_LAUNCHED
+                    : condition >= CONDITION_LOADED;
+
+    if (is_idle && !unit->requirements->job.ends && unit->timer == NULL)
+        strlist_add(&summary->idle, unit->name);
+    if (!is_template || condition <= CONDITION_STUCK) {
+        /* The first failure explains more than a unit that is stuck behind it. */
+        if (condition == CONDITION_FAILED && summary->counts[condition] == 0)
+            summary->state = APPLICATION_STOPPED;
+        summary->counts[condition]++;
+        worsen(summary, of_condition[condition], unit->name, reason);
+    }
+    if (!is_idle && api_rollout_is_open(unit))
+        worsen(summary, APPLICATION_CHANGING, unit->name, "its rollout has not ended");
+}
+
+void application_summary_finish(struct application_summary *summary, const struct registry *registry,
+                                const char *id)
+{
+    _cleanup_(strlist_done) struct strlist triggered = {0};
+
+    if (summary->idle.count > 0 && summary->state == APPLICATION_FINISHED)
+        summary->state = APPLICATION_STOPPED;
+    if (summary->idle.count == 0 || summary->state != APPLICATION_RUNNING)
+        return;
+    registry_application_add_triggered(registry, id, &triggered);
+    strlist_sort(&triggered);
+    for (size_t i = 0; i < summary->idle.count; i++)
+        if (!strlist_sorted_has(&triggered, summary->idle.items[i]))
+            worsen(summary, APPLICATION_DEGRADED, summary->idle.items[i], "it is stopped");
+}
+
+json_t *application_summary_json(const struct api_request *request, const char *id, const char *directory,
+                                 const struct application_summary *summary)
+{
+    json_t *json = json_object(), *urls = json_array();
+
+    http_json_set_text_or_empty(json, "name", application_name(directory));
+    http_json_set_text(json, "id", id);
+    http_json_set_text(json, "directory", directory);
+    http_json_set_text(json, "state", words[summary->state]);
+    http_json_set_text_or_empty(json, "reason", summary->reason ?: "");
+    http_json_set_count(json, "unitCount", registry_index_count(api_registry(request), INDEX_SET, id));
+    http_json_set_count(json, "wanted", summary->wanted);
+    http_json_set_count(json, "active", summary->active);
+    json_object_set_new(json, "urls", urls);
+    return json;
+}

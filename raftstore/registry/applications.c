@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "raftstore/registry/applications.h"
+
+#include "base/alloc.h"
+#include "units/directory/starts.h"
+#include "units/name.h"
+
+const char *application_stored_directory(const char *directory)
+{
+    const size_t size = strlen(directory);
+    const char *end;
+
+    if (size <= APPLICATION_DIRECTORY_MAX)
+        return directory;
+    end = directory + size - APPLICATION_DIRECTORY_MAX;
+    return strchr(end, '/') ?: end;
+}
+
+const char *application_name(const char *directory)
+{
+    const char *slash = strrchr(directory, '/');
+
+    return slash != NULL ? slash + 1 : directory;
+}
+
+void registry_application_of(const struct registry *registry, const char *unit,
+                             char ret[REGISTRY_SET_KEY_SIZE])
+{
+    const struct registry_unit *owner = registry_unit(registry, unit);
+    _cleanup_(freep) char *template = owner == NULL || owner->set == 0 ? unit_name_template(unit) : NULL;
+
+    if (template != NULL)
+        owner = registry_unit(registry, template);
+    ret[0] = '\0';
+    if (owner != NULL && owner->set != 0)
+        registry_set_key(owner->set, ret);
+}
+
+bool registry_application_has(const struct registry *registry, const char *id, const char *unit)
+{
+    char own[REGISTRY_SET_KEY_SIZE];
+
+    registry_application_of(registry, unit, own);
+    return own[0] != '\0' && streq(own, id);
+}
+
+bool registry_application_matches(const struct registry *registry, const char *pattern, const char *unit)
+{
+    _cleanup_(freep) char *id = str_has_suffix(pattern, "/") ? xstrndup(pattern, strlen(pattern) - 1) : NULL;
+
+    return id != NULL && registry_application_has(registry, id, unit);
+}
+
+const char *registry_application_directory(const struct registry *registry, const char *id)
+{
+    const struct registry_unit *unit;
+
+    /* A unit has none if its file was removed before the upgrade. */
+    REGISTRY_FOREACH (unit, registry, INDEX_SET, id)
+        if (unit->directory != NULL)
+            return unit->directory;
+    return NULL;
+}
+
+/* Leaves out the instances that were applied with a file of their own. */
+static void add_instances(const struct registry *registry, const char *template, struct strlist *to)
+{
+    _cleanup_(freep) char *prefix = xstrndup(template, strcspn(template, "@") + 1);
+    struct ordered_cursor at = registry_index_seek(registry, INDEX_ALL, "", prefix);
+    const struct registry_unit *unit;
+
+    while ((unit = ordered_next_pointer(&at)) != NULL && str_has_prefix(unit->name, prefix))
+        if (unit->set == 0 && str_has_suffix(unit->name, template + strlen(prefix)))
+            strlist_add(to, unit->name);
+}
+
+void registry_application_add_units(const struct registry *registry, const char *id, struct strlist *to)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, registry, INDEX_SET, id) {
+        strlist_add(to, unit->name);
+        if (unit_name_is_template(unit->name))
+            add_instances(registry, unit->name, to);
+    }
+}
+
+void registry_application_add_triggered(const struct registry *registry, const char *id, struct strlist *to)
+{
+    const size_t most = registry_index_count(registry, INDEX_SET, id);
+    _cleanup_(freep) struct starts_unit *units = xcalloc(most, sizeof *units);
+    _cleanup_(freep) struct starts_unit **list = xcalloc(most, sizeof(struct starts_unit *));
+    const struct registry_unit *unit;
+    size_t count = 0;
+
+    REGISTRY_FOREACH (unit, registry, INDEX_SET, id) {
+        struct starts_unit *next = &units[count];
+
+        next->name = unit->name;
+        next->is_implicit = unit_name_is_instance(unit->name) && unit->runs.first_start_wall_ms == 0;
+        if (unit_file_parse(unit->content->text, unit->content->text_size, &next->file, NULL) >= 0)
+            list[count++] = next;
+    }
+    starts_free(starts_new(list, count));
+    for (size_t i = 0; i < count; i++) {
+        if (units[i].starter != NULL || units[i].is_implicit)
+            strlist_add(to, units[i].name);
+        if (units[i].starter != NULL && unit_name_is_template(units[i].name))
+            add_instances(registry, units[i].name, to);
+        unit_file_free(units[i].file);
+    }
+}

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An application is the set of units that were last applied from one directory, together with the instances
+ * of its templates. It exists as long as it has a unit. Its ID is the key of INDEX_SET; its name is the last
+ * part of the directory, and need not be unique (docs/design/apply.md). Pure. */
+#pragma once
+
+#include "raftstore/registry/registry.h"
+
+/* Bytes. Each unit of a command has the directory, and the largest request must still fit into one. */
+#define APPLICATION_DIRECTORY_MAX 160u
+
+/* The end of 'directory' that the registry stores. */
+const char *application_stored_directory(const char *directory);
+const char *application_name(const char *directory);
+
+/* Writes the ID of the unit's application; "": it has none. An instance need not exist. */
+void registry_application_of(const struct registry *registry, const char *unit,
+                             char ret[REGISTRY_SET_KEY_SIZE]);
+bool registry_application_has(const struct registry *registry, const char *id, const char *unit);
+
+/* Whether 'pattern' is "ID/" for the unit's application. */
+bool registry_application_matches(const struct registry *registry, const char *pattern, const char *unit);
+
+/* NULL: there is no such application, or it was last applied below FEATURE_LEVEL_APPLICATION_NAMES. */
+const char *registry_application_directory(const struct registry *registry, const char *id);
+
+void registry_application_add_units(const struct registry *registry, const char *id, struct strlist *to);
+
+/* Adds the units that "apply" does not start, because an event or another unit does. Parses all files. */
+void registry_application_add_triggered(const struct registry *registry, const char *id, struct strlist *to);
