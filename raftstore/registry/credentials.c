@@ -11,6 +11,7 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
 
 /* ---- questions ---- */
@@ -102,6 +103,42 @@ unsigned registry_compactions_due(const struct registry *registry)
     return registry->credentials.compactions_due;
 }
 
+/* ---- restarts ---- */
+
+bool credential_restarts(const struct registry_unit *unit)
+{
+    const struct requirements *wanted = registry_requirements(unit, registry_wanted_content(unit));
+
+    return registry_wanted_state(unit) == UNIT_STATE_LAUNCHED && !wanted->job.run_once &&
+           (!wanted->job.ends || wanted->job.remains);
+}
+
+bool credential_meets_pause(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout = registry_rollout(unit);
+    const struct registry_unit *instance;
+
+    if (rollout == NULL || rollout->state != ROLLOUT_PAUSED)
+        return false;
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
+        if (instance->content != rollout->content)
+            return true;
+        for (const struct registry_copy *copy = registry_first_copy(instance); copy != NULL;
+             copy = registry_next_copy(copy))
+            if (copy->content != NULL && copy->content != rollout->content)
+                return true;
+    }
+    return false;
+}
+
+bool credential_has_restarted(const struct registry_credential *credential, const struct registry_unit *unit)
+{
+    for (size_t i = 0; i < unit->revision_count; i++)
+        if (unit->revisions[i].restart >= credential->since)
+            return true;
+    return false;
+}
+
 /* ---- lists ---- */
 
 void credential_list_done(struct credential_list *list)
@@ -165,15 +202,32 @@ static bool add_matches(const struct registry *registry, const struct credential
     return ret->count > before;
 }
 
+/* A proxy may start before the first route exists. */
+static const struct registry_credential *find_named(const struct registry *registry, const char *name)
+{
+    static const struct registry_credential no_routes = {
+        .name = (char *)CREDENTIAL_ROUTES,
+        .state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_SET,
+        .value = (uint8_t *)"",
+        .since = 1,
+    };
+    const struct registry_credential *found = find(registry, name);
+
+    return found == NULL && registry->level >= FEATURE_LEVEL_NAMES && streq(name, CREDENTIAL_ROUTES)
+               ? &no_routes
+               : found;
+}
+
 void registry_credentials_for(const struct registry *registry, const struct credential_uses *uses,
                               struct credential_list *ret)
 {
     for (size_t i = 0; i < uses->count; i++) {
         const struct credential_use *use = &uses->items[i];
 
-        if (!credential_is_pattern(use->name) && is_given(uses, use, find(registry, use->name)))
-            list_add(ret, find(registry, use->name));
-        else if (credential_is_pattern(use->name) && !add_matches(registry, uses, use, false, ret))
+        if (!credential_is_pattern(use->name) && is_given(uses, use, find_named(registry, use->name)))
+            list_add(ret, find_named(registry, use->name));
+        else if (credential_is_pattern(use->name) && !add_matches(registry, uses, use, false, ret) &&
+                 !use->has_default)
             add_matches(registry, uses, use, true, ret);
     }
     list_sort_unique(ret);

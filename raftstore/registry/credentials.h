@@ -27,6 +27,7 @@
 #define CREDENTIAL_COMPACTIONS 3u
 
 struct registry;
+struct registry_unit;
 
 struct registry_credential {
     char *name;
@@ -56,7 +57,7 @@ void registry_list_credentials(const struct registry *registry, struct credentia
 bool registry_has_credentials(const struct registry *registry);
 
 /* The credentials that a unit needs from the cluster, each once, by name. A pattern does not need a removed
- * credential, unless it matches no other. */
+ * credential, unless it matches no other and has no default. */
 void registry_credentials_for(const struct registry *registry, const struct credential_uses *uses,
                               struct credential_list *ret);
 
@@ -82,6 +83,17 @@ const struct registry_credential *registry_lapsed_credential(const struct regist
  * -ENOSPC. The leader asks first, because the value of a refused command would stay in the log. */
 int registry_check_credential(const struct registry *registry, const char *name, size_t size, size_t machines,
                               struct err *err);
+
+/* Whether a new value restarts the unit. Jobs, commands that do not stay active, and units that are not
+ * launched get it at their next start. */
+bool credential_restarts(const struct registry_unit *unit);
+
+/* Whether the unit's rollout is paused, and some instance has another revision than the newest one. A restart
+ * would bring the paused revision to all of them. */
+bool credential_meets_pause(const struct registry *registry, const struct registry_unit *unit);
+
+/* Whether a rolling restart of the unit has begun since the credential got its value. */
+bool credential_has_restarted(const struct registry_credential *credential, const struct registry_unit *unit);
 
 /* How many CompactLog commands the leader has yet to propose. */
 unsigned registry_compactions_due(const struct registry *registry);

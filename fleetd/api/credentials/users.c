@@ -39,14 +39,6 @@ void credential_add_users(const struct registry *registry, const char *name, str
     strlist_sort(ret);
 }
 
-bool credential_restarts(const struct registry_unit *unit)
-{
-    const struct requirements *wanted = registry_requirements(unit, registry_wanted_content(unit));
-
-    return registry_wanted_state(unit) == UNIT_STATE_LAUNCHED && !wanted->job.run_once &&
-           (!wanted->job.ends || wanted->job.remains);
-}
-
 bool credential_is_outdated(const struct api_request *request, const struct registry_credential *credential,
                             const struct registry_unit *unit)
 {
@@ -133,22 +125,4 @@ json_t *credential_warnings(const struct api_request *request, const char *unit,
                                             credential->version, credential->name));
     }
     return warnings;
-}
-
-bool credential_meets_pause(const struct registry *registry, const struct registry_unit *unit)
-{
-    const struct registry_revision *rollout = registry_rollout(unit);
-    const struct registry_unit *instance;
-
-    if (rollout == NULL || rollout->state != ROLLOUT_PAUSED)
-        return false;
-    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
-        if (instance->content != rollout->content)
-            return true;
-        for (const struct registry_copy *copy = registry_first_copy(instance); copy != NULL;
-             copy = registry_next_copy(copy))
-            if (copy->content != NULL && copy->content != rollout->content)
-                return true;
-    }
-    return false;
 }

@@ -11,10 +11,6 @@ bool credential_is_used_by(const struct registry_unit *unit, const char *name);
 /* Adds the names of those units, sorted. A template stands for its replicas. */
 void credential_add_users(const struct registry *registry, const char *name, struct strlist *ret);
 
-/* Whether a new value restarts the unit. Jobs, commands that do not stay active, and units that are not
- * launched get it at their next start. */
-bool credential_restarts(const struct registry_unit *unit);
-
 /* Whether a process of the unit runs without the credential's current value. */
 bool credential_is_outdated(const struct api_request *request, const struct registry_credential *credential,
                             const struct registry_unit *unit);
@@ -27,7 +23,3 @@ void credential_add_unreachable(const struct api_request *request,
 /* What is wrong with the credentials of the unit's copy on a machine, as an array of texts. The caller owns
  * it. */
 json_t *credential_warnings(const struct api_request *request, const char *unit, const char *machine_id);
-
-/* Whether the unit's rollout is paused, and some instance has another revision than the newest one. A restart
- * would bring the paused revision to all of them. */
-bool credential_meets_pause(const struct registry *registry, const struct registry_unit *unit);
