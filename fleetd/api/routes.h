@@ -46,6 +46,9 @@ api_step api_homes_get;
 api_begin api_homes_post;
 api_begin api_clean_begin;
 api_step api_clean_ask;
+api_step api_moves_get;
+api_begin api_moves_post;
+api_step api_clean_moved_ask;
 
 /* images/pull.c */
 api_begin api_pull_begin;

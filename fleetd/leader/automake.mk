@@ -20,6 +20,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/left_homes.c fleetd/leader/left_homes.h \
 	fleetd/leader/machine_list.c fleetd/leader/machine_list.h \
 	fleetd/leader/members.c fleetd/leader/members.h \
+	fleetd/leader/move_tasks.c fleetd/leader/move_tasks.h \
 	fleetd/leader/outbox.c fleetd/leader/outbox.h \
 	fleetd/leader/port_checks.c fleetd/leader/port_checks.h \
 	fleetd/leader/prober.c fleetd/leader/prober.h \

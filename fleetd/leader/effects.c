@@ -15,6 +15,7 @@
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
 #include "fleetd/leader/left_homes.h"
+#include "fleetd/leader/move_tasks.h"
 #include "fleetd/leader/resolve_image.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/containers.h"
@@ -435,6 +436,7 @@ void leader_carry_out(struct leader *leader, struct effects *effects)
             break;
         case EFFECT_PREPARE: do_prepare(leader, effect); break;
         case EFFECT_RESOLVE: leader_resolve_image(leader, effect); break;
+        case EFFECT_MOVE_TASK: leader_send_move_task(leader, effect); break;
         case EFFECT_RUNS_NOTED: do_runs_noted(leader, effect); break;
         case EFFECT_SHUTDOWN_READY: do_shutdown_ready(leader, effect); break;
         case EFFECT_SERVICES:

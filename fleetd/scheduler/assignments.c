@@ -10,6 +10,7 @@
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/discovery/withdrawal.h"
+#include "fleetd/scheduler/homes/mover.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/dependents.h"
@@ -51,7 +52,7 @@ static bool keeps_old_copy(const struct scheduler *scheduler, const struct host 
 static uint64_t wanted_generation(const struct scheduler *scheduler, const struct host *host,
                                   const struct registry_unit *unit)
 {
-    if (unit == NULL || host->removed)
+    if (unit == NULL || host->removed || mover_hold(scheduler, host, unit) != NULL)
         return 0;
     /* The old machine keeps the generation that this leader has assigned to it, if any. */
     if (keeps_old_copy(scheduler, host, unit) || scheduler_finishes_run(scheduler, host, unit))

@@ -22,6 +22,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/events/crashes.c fleetd/scheduler/events/crashes.h \
 	fleetd/scheduler/events/notes.c fleetd/scheduler/events/notes.h \
 	fleetd/scheduler/gate.c fleetd/scheduler/gate.h \
+	fleetd/scheduler/homes/mover.c fleetd/scheduler/homes/mover.h \
 	fleetd/scheduler/homes/reasons.c fleetd/scheduler/homes/reasons.h \
 	fleetd/scheduler/homes/restore.c fleetd/scheduler/homes/restore.h \
 	fleetd/scheduler/homes/uses.c fleetd/scheduler/homes/uses.h \

@@ -49,6 +49,9 @@ enum effect_kind {
     /* Ask machine_id for the digest of the image in the unit file with the hash names[1], a revision of
      * names[0]. Then call scheduler_take_pull_reply(). */
     EFFECT_RESOLVE,
+    /* Send machine_id the task 'move_task' of the move 'move_id'; 'text' is the id of its stream. Then call
+     * mover_take_reply() with 'request'. */
+    EFFECT_MOVE_TASK,
     EFFECT_RUNS_NOTED, /* Tell machine_id that the registry has its runs 'invocations'. */
     EFFECT_LOG, /* Write 'text' to the journal: a decision that was carried out. It is about machine_id and
                    names[0], if these are set. */
@@ -84,7 +87,9 @@ struct effect {
     size_t invocation_count, invocation_capacity;
     uint8_t *records; /* SERVICES: an encoded ServiceRecords message. */
     size_t records_size;
-    int priority; /* LOG: the syslog level. */
+    uint64_t move_id;
+    unsigned move_task; /* protocol/move_task.h */
+    int priority;       /* LOG: the syslog level. */
     enum scheduler_news news;
     char *text;   /* LOG: the whole message. */
     char *reason; /* LOG: the reason alone; "": 'text' says all. */

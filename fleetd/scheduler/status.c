@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/assignments.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/needs.h"
+#include "fleetd/scheduler/homes/mover.h"
 #include "fleetd/scheduler/homes/reasons.h"
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/jobs/moves.h"
@@ -370,8 +371,11 @@ static void status_settled(struct scheduler_status *status, const struct schedul
     _cleanup_(freep) char *kept = kept_by_job_text(scheduler, unit);
     const struct move_wait *wait = move != NULL ? scheduler_move_wait(scheduler, unit->name) : NULL;
     const struct prepare_request *ahead = prepare_request_find(scheduler, unit->name, "");
+    const struct registry_move *with_state = registry_move_of(scheduler->registry, unit->name);
 
-    if (wait != NULL && wait->stuck)
+    if (with_state != NULL)
+        set_outcome(status, outcome, mover_describe(scheduler, with_state));
+    else if (wait != NULL && wait->stuck)
         set_outcome(status, outcome,
                     xasprintf("%s; it leaves %s when that is fixed, or at the drain's deadline", wait->reason,
                               scheduler_hostname(scheduler, unit->target)));
@@ -518,6 +522,10 @@ static void status_placed(struct scheduler_status *status, const struct schedule
                               scheduler->placing.off
                                   ? "scheduling is disabled: the leader has disable_engine set"
                                   : "rescheduling the unit"));
+        return;
+    }
+    if (mover_hold(scheduler, host, unit) != NULL) {
+        set_outcome(status, OUTCOME_WAITING, mover_describe(scheduler, mover_hold(scheduler, host, unit)));
         return;
     }
     if (host->state == MACHINE_READY && status_unprepared(status, scheduler, unit))

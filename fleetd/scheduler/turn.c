@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/events/crashes.h"
 #include "fleetd/scheduler/events/notes.h"
 #include "fleetd/scheduler/gate.h"
+#include "fleetd/scheduler/homes/mover.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/dependents.h"
@@ -201,6 +202,7 @@ static const struct controller controllers[] = {
      .done = scheduler_forget_rollouts,
      .outcome = scheduler_end_rollout_steps,
      .proposal = PROPOSAL_ROLLOUTS},
+    {.review = mover_review, .deadline_ms = mover_deadline_ms, .done = mover_done},
     {.review = scheduler_send_requests, .init = scheduler_init_requests, .done = scheduler_forget_requests},
     {.review = scheduler_review_kept_copies},
 

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/homes/mover.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/placement/plan.h"
@@ -49,7 +50,10 @@ char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct r
     const struct registry_home *home = scheduler_binding(scheduler, unit);
     _cleanup_(freep) char *which = describe(scheduler, unit, home);
     const char *rival = scheduler_rival(scheduler, home);
+    const struct registry_move *move = registry_move_of(scheduler->registry, home->unit);
 
+    if (move != NULL && move->phase == MOVE_INSTALLING && !move->is_restored)
+        return mover_describe(scheduler, move);
     if (rival != NULL && home->stage != HOME_USED)
         return xasprintf("%s is new, and %s has had the data before the restore or recovery; choose a "
                          "machine: fleetctl move %s MACHINE --copied|--empty",

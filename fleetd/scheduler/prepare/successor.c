@@ -8,6 +8,7 @@
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/prepare/old_copy.h"
+#include "raftstore/registry/homes/moves.h"
 
 #define GROUP_MAX 64u /* Units that move together. Further ones are not waited for. */
 /* Machines that a unit without an old copy avoids at a time. The cause may be the same on thousands. */
@@ -179,6 +180,8 @@ static void review_unit(struct scheduler *scheduler, const char *name, struct ef
     struct prepare_request *request = prepare_request_find(scheduler, name, "");
     const bool had_request = request != NULL && request->since == 0;
 
+    if (registry_move_of(scheduler->registry, name) != NULL) /* The request belongs to that move. */
+        return;
     if (unit != NULL)
         review_assigned(scheduler, unit, out);
     if (unit == NULL || !needs_request(scheduler, unit)) {

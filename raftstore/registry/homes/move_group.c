@@ -15,6 +15,15 @@ void move_group_done(struct move_group *group)
     strlist_done(&group->directories);
 }
 
+void move_group_fill_query(const struct move_group *group, Fleet__MoveTask *task, Fleet__HostRequest *query)
+{
+    task->required_count = group->required_count;
+    query->question = FLEET__HOST_QUESTION__HOST_QUESTION_MOVE;
+    query->move = task;
+    query->state_directories = group->directories.items;
+    query->n_state_directories = group->directories.count;
+}
+
 bool move_group_is_used_by(const struct move_group *group, const struct registry_unit *unit)
 {
     const struct state_rules *state = &unit->requirements->state;
@@ -80,14 +89,10 @@ static void add_tied(const struct registry *registry, const struct registry_unit
 
 /* ---- their data ---- */
 
-static int check_data(const struct registry_unit *unit, const struct registry_home *home, struct err *err)
+static int check_data(const struct registry_unit *unit, struct err *err)
 {
     const struct state_rules *state = &unit->requirements->state;
 
-    if (home->backup_version != 0 || home->rival_id[0] != '\0')
-        return err_set(err, -EBUSY,
-                       "the data of %s may be outdated since the restore: see fleetctl status %s", unit->name,
-                       unit->name);
     for (size_t i = 0; i < state->written.count; i++)
         if (!state_is_within_any(state->written.items[i], &state->directories)) {
             _cleanup_(freep) char *what = state_describe_data(state->written.items[i]);
@@ -135,7 +140,7 @@ static int find_directories(const struct registry *registry, struct move_group *
 
         if (home == NULL)
             continue;
-        if (check_data(unit, home, err) < 0)
+        if (check_data(unit, err) < 0)
             return -EBUSY;
         add_all(&all, &unit->requirements->state.directories);
         add_all(&known, &home->directories);

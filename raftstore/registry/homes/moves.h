@@ -71,6 +71,8 @@ const struct registry_move *registry_holding_move(const struct registry *registr
 int move_group_find(const struct registry *registry, const char *name, struct move_group *group,
                     struct err *err);
 void move_group_done(struct move_group *group);
+/* Makes 'query' ask for 'task' on the group's directories. It borrows from both. */
+void move_group_fill_query(const struct move_group *group, Fleet__MoveTask *task, Fleet__HostRequest *query);
 /* Whether the unit reads or writes the group's directories, on whatever machine. */
 bool move_group_is_used_by(const struct move_group *group, const struct registry_unit *unit);
 /* A unit outside the group that uses these directories on the machine; NULL: none does. */

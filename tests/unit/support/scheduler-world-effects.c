@@ -518,6 +518,7 @@ void carry_out(struct world *w, struct effects *effects)
         case EFFECT_RUNS_NOTED: w->noted += (unsigned)effect->invocation_count; break;
         case EFFECT_PREPARE: do_prepare(w, effect); break;
         case EFFECT_RESOLVE: strlist_add(&w->resolving, effect->machine_id); break;
+        case EFFECT_MOVE_TASK:
         case EFFECT_PROPOSE: break;
         }
     }
