@@ -48,7 +48,9 @@ def back_up_and_lose(cluster: Cluster, query: Query) -> None:
 
     def fails_to_back_up(reason: str) -> None:
         result = cluster.ctl(vault, "start", "db-backup.service", check=False, timeout=120)
-        assert result.returncode == 1 and reason in result.stdout + result.stderr, result
+        assert result.returncode == 1, result
+        wait_until(lambda: cluster.ctl(vault, "journal", "--run=-1", "db-backup").stdout, 30, reason,
+                   accept=lambda output: reason in output)
 
     wait_until(lambda: query(home, "CREATE TABLE orders AS SELECT 42 AS id"), 60, "the database")
     Reader(cluster, TOP / "docs/guide/backups.md").follow()
@@ -58,7 +60,7 @@ def back_up_and_lose(cluster: Cluster, query: Query) -> None:
     fails_to_back_up("Permission denied")
     query(home, "DROP TABLE orders")
     fails_to_back_up("has no tables")
-    wait_until(lambda: "run-failed" in cluster.ctl(vault, "list-problems", "-o", "json", check=False).stdout, 30, "the problem")
+    wait_until(lambda: "run-failed" in cluster.ctl(vault, "status", "-o", "json", check=False).stdout, 30, "the problem")
     assert "is active" in restore().stderr
 
     cluster.wait_voters(3)

@@ -59,6 +59,7 @@ VARIABLE = [
 ]
 # Which details a progress line catches depends on timing, and so does the part of a journal that is shown after a failure.
 PROGRESS = re.compile(r"(?P<step>\S+\.\w+: \d+ of \d+ [^;]*)(;.*)?")
+SLOW_JOB = re.compile(r"\S+: in progress on .*")
 JOURNAL = re.compile(r"\w{3} [ \d]\d \d\d:\d\d:\d\d node\d .*")
 
 
@@ -105,7 +106,7 @@ def shortened(output: str) -> str:
 
 def essence(output: str) -> Counter[str]:
     """The lines without ids, times and the choice of hosts, in any order: their order depends on that choice."""
-    lines = [line for line in output.splitlines() if not JOURNAL.fullmatch(line)]
+    lines = [line for line in output.splitlines() if not JOURNAL.fullmatch(line) and not SLOW_JOB.fullmatch(line)]
     progress = {re.sub(r"\d+ of", "N of", found["step"]) for found in map(PROGRESS.fullmatch, lines) if found}
     output = "\n".join([*progress, *(line for line in lines if not PROGRESS.fullmatch(line))])
     for pattern, word in VARIABLE:
