@@ -29,7 +29,8 @@ static char *find_obstacle(const struct review *r, bool is_first, const struct r
         const struct registry_unit *unit =
             registry_unit(r->scheduler->registry, r->instances[step->update[i]].target);
 
-        changes[i] = (struct scheduler_trial){unit, requirements_new(file, unit->name)};
+        changes[i] =
+            (struct scheduler_trial){.unit = unit, .requirements = requirements_new(file, unit->name)};
         is_stricter =
             is_stricter || plan_rechecks(plan_recheck_for(unit->requirements, changes[i].requirements));
     }
