@@ -23,6 +23,7 @@
 #include "fleetd/parts.h"
 #include "fleetd/startup_timeout.h"
 #include "fleetd/worker/shutdown/stand_in.h"
+#include "fleetd/worker/streams/streams.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/security.h"
 
@@ -289,6 +290,8 @@ static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct 
     struct cluster *cluster = data;
     int r;
 
+    if (hello->purpose == FLEET__PURPOSE__PURPOSE_STREAM)
+        return streams_accept(worker_streams(cluster->parts->worker), conn, hello, ret, ret_data, err);
     if (cluster->store == NULL)
         return err_set(err, -EAGAIN, "this host %s",
                        local_machine_superseded(cluster->parts->machine) != NULL

@@ -23,6 +23,7 @@
 #include "fleetd/reload.h"
 #include "fleetd/worker/members.h"
 #include "fleetd/worker/shutdown/stop_notice.h"
+#include "fleetd/worker/streams/streams.h"
 
 #define CHORES_MS      1000u
 #define IDENTITY_TURNS 60u  /* In seconds. */
@@ -153,6 +154,7 @@ static void on_chores(uv_timer_t *timer)
         removal_tick(parts->membership);
         leader_tick(parts->leader);
         file_store_tick(parts->file_store);
+        streams_expire(worker_streams(parts->worker), now_ms());
     }
     status_update(parts->status);
     heap_tick();

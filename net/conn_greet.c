@@ -52,8 +52,8 @@ void conn_send_hello(struct conn *conn)
                                     ? conn_prove(conn, &proof, &own)
                                     : NULL;
     size_t size;
-    _cleanup_(freep) uint8_t *bytes =
-        greeting_pack_hello(&conn->port->identity, conn->purpose, conn->to_server_id, shown, &size);
+    _cleanup_(freep) uint8_t *bytes = greeting_pack_hello(&conn->port->identity, conn->purpose,
+                                                          conn->to_server_id, conn->stream_id, shown, &size);
 
     conn_queue_frame(conn, bytes, size);
     pki_blob_done(&own.signature);

@@ -32,10 +32,12 @@ static const struct tls_protocol protocols[] = {
     {.name = "fleet-join/1", .demand = TLS_DEMAND_NOTHING},
     {.name = "fleet-file-transfer/1", .demand = TLS_DEMAND_CERTIFICATE},
     {.name = "fleet-file-store/1", .demand = TLS_DEMAND_CERTIFICATE},
+    {.name = "fleet-stream/1", .demand = TLS_DEMAND_CERTIFICATE},
 };
 static const Fleet__Purpose purposes[] = {
-    FLEET__PURPOSE__PURPOSE_RAFT, FLEET__PURPOSE__PURPOSE_SESSION,       FLEET__PURPOSE__PURPOSE_IDENTIFY,
-    FLEET__PURPOSE__PURPOSE_JOIN, FLEET__PURPOSE__PURPOSE_FILE_TRANSFER, FLEET__PURPOSE__PURPOSE_FILE_STORE,
+    FLEET__PURPOSE__PURPOSE_RAFT,   FLEET__PURPOSE__PURPOSE_SESSION,       FLEET__PURPOSE__PURPOSE_IDENTIFY,
+    FLEET__PURPOSE__PURPOSE_JOIN,   FLEET__PURPOSE__PURPOSE_FILE_TRANSFER, FLEET__PURPOSE__PURPOSE_FILE_STORE,
+    FLEET__PURPOSE__PURPOSE_STREAM,
 };
 
 static const struct tls_protocol *protocol_of(Fleet__Purpose purpose)

@@ -13,7 +13,9 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/log.h"
+#include "net/pump.h"
 #include "protocol/decode.h"
 
 #define STRANGER_LOG_MS 10000u /* At most one message about unknown peers in this time. */
@@ -189,6 +191,9 @@ void conn_shut(struct conn *conn, const char *reason)
     conn_leave_lane(conn);
     if (conn->resolving)
         uv_cancel((uv_req_t *)&conn->resolve);
+    pump_stop(TAKE_PTR(conn->pump));
+    if (conn->is_spliced)
+        close(conn->spliced_fd);
     conn_close_tcp(conn, on_tcp_closed);
     conn->timer_state = HANDLE_CLOSING;
     uv_close((uv_handle_t *)&conn->timer, on_timer_closed);

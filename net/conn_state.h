@@ -122,6 +122,11 @@ struct conn {
     uint8_t *writing_records;         /* The same, encrypted, if there is TLS. */
     size_t queued;                    /* Bytes in 'queue'. */
     uv_write_t write;
+
+    const char *stream_id; /* See conn_set_stream_id(). */
+    bool is_spliced;       /* The connection owns 'spliced_fd'. */
+    int spliced_fd;
+    struct pump *pump; /* Starts when the greeting is sent. Then only the pump uses 'tcp' and 'tls'. */
 };
 
 struct port_listener {

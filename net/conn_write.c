@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "net/conn_state.h"
+#include "net/pump.h"
 
 #define BLOCK_SIZE       (16u * 1024) /* Small frames share a block. A full block fills a TLS record. */
 #define FIRST_BLOCK_SIZE 960u         /* Mostly a turn sends no more. malloc() keeps such blocks at hand. */
@@ -147,6 +148,22 @@ static bool write_small(struct conn *conn, uv_buf_t *buf)
     return buf->len == 0;
 }
 
+static void on_pump_end(const char *why, void *data)
+{
+    conn_shut(data, why);
+}
+
+static void start_pump(struct conn *conn)
+{
+    struct pump_ends ends = {.local = conn->spliced_fd, .tls = conn->tls, .dialled = conn->dialled};
+    int r = uv_fileno((uv_handle_t *)&conn->tcp, &ends.network);
+
+    if (r == 0)
+        r = pump_start(conn->port->loop, &ends, on_pump_end, conn, &conn->pump);
+    if (r < 0)
+        conn_shut(conn, strerror(-r));
+}
+
 static void conn_flush(struct conn *conn)
 {
     uv_buf_t bufs[BLOCKS_PER_WRITE];
@@ -154,7 +171,7 @@ static void conn_flush(struct conn *conn)
     unsigned n;
     int r;
 
-    if (is_writing(conn) || conn->state == CONN_CLOSED)
+    if (is_writing(conn) || conn->state == CONN_CLOSED || conn->pump != NULL)
         return;
     n = take_output(conn, bufs, &err);
     if (err.text[0] != '\0') {
@@ -165,10 +182,12 @@ static void conn_flush(struct conn *conn)
     if (n == 0) {
         if (conn->state == CONN_LINGERING)
             conn_end_output(conn);
+        else if (conn->is_spliced)
+            start_pump(conn);
         return;
     }
-    if (conn->state == CONN_OPEN && conn->queue == NULL && n == 1 && bufs[0].len <= SMALL_SIZE &&
-        write_small(conn, &bufs[0])) {
+    if (conn->state == CONN_OPEN && !conn->is_spliced && conn->queue == NULL && n == 1 &&
+        bufs[0].len <= SMALL_SIZE && write_small(conn, &bufs[0])) {
         conn_written(conn);
         if (conn->callbacks->on_drain != NULL)
             conn->callbacks->on_drain(conn, conn->data);
@@ -286,6 +305,19 @@ int conn_send(struct conn *conn, const void *bytes, size_t size)
     }
     conn_queue_frame(conn, bytes, size);
     return 0;
+}
+
+void conn_set_stream_id(struct conn *conn, const char *id)
+{
+    conn->stream_id = id;
+}
+
+void conn_splice(struct conn *conn, int fd)
+{
+    conn->is_spliced = true;
+    conn->spliced_fd = fd;
+    uv_read_stop((uv_stream_t *)&conn->tcp);
+    port_mark_dirty(conn->port, conn);
 }
 
 void conn_close(struct conn *conn, const char *reason)

@@ -12,7 +12,8 @@
 #include "base/str.h"
 
 uint8_t *greeting_pack_hello(const struct port_identity *identity, Fleet__Purpose purpose,
-                             uint64_t to_server_id, const Fleet__Proof *proof, size_t *ret_size)
+                             uint64_t to_server_id, const char *stream_id, const Fleet__Proof *proof,
+                             size_t *ret_size)
 {
     Fleet__Hello hello = FLEET__HELLO__INIT;
     uint8_t *bytes;
@@ -34,6 +35,7 @@ uint8_t *greeting_pack_hello(const struct port_identity *identity, Fleet__Purpos
     hello.history = history_id(&identity->history);
     hello.has_log = identity->has_log;
     hello.moved = identity->moved;
+    hello.stream_id = (char *)stream_id;
     hello.proof = (Fleet__Proof *)proof;
 
     bytes = xmalloc(fleet__hello__get_packed_size(&hello));
@@ -155,6 +157,7 @@ int greeting_check_hello(const struct port_identity *identity, const Fleet__Hell
     if (hello->purpose != FLEET__PURPOSE__PURPOSE_RAFT && hello->purpose != FLEET__PURPOSE__PURPOSE_SESSION &&
         hello->purpose != FLEET__PURPOSE__PURPOSE_JOIN &&
         hello->purpose != FLEET__PURPOSE__PURPOSE_IDENTIFY &&
+        hello->purpose != FLEET__PURPOSE__PURPOSE_STREAM &&
         hello->purpose != FLEET__PURPOSE__PURPOSE_FILE_TRANSFER &&
         hello->purpose != FLEET__PURPOSE__PURPOSE_FILE_STORE)
         return err_set(err, -EPROTO, "unknown connection purpose %d", (int)hello->purpose);

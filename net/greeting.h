@@ -8,7 +8,8 @@
 
 /* Both functions return the message for the frame; the caller frees it. 'proof' may be NULL. */
 uint8_t *greeting_pack_hello(const struct port_identity *identity, Fleet__Purpose purpose,
-                             uint64_t to_server_id, const Fleet__Proof *proof, size_t *ret_size);
+                             uint64_t to_server_id, const char *stream_id, const Fleet__Proof *proof,
+                             size_t *ret_size);
 /* Adds the identity to 'welcome'. 'ours': the peer is a member of this cluster. */
 uint8_t *greeting_pack_welcome(const struct port_identity *identity, bool ours, Fleet__Welcome welcome,
                                size_t *ret_size);

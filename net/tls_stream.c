@@ -18,6 +18,8 @@ struct tls_stream {
     size_t in_size;
     uint8_t *out;
     size_t out_size, out_capacity;
+    uint8_t *lent; /* Takes turns with 'out', because reading may add records. */
+    size_t lent_capacity;
 };
 
 static ssize_t on_pull(gnutls_transport_ptr_t ptr, void *to, size_t size)
@@ -71,6 +73,7 @@ void tls_stream_free(struct tls_stream *stream)
     gnutls_deinit(stream->session);
     tls_credentials_unref(stream->credentials);
     free(stream->out);
+    free(stream->lent);
     free(stream);
 }
 
@@ -153,4 +156,17 @@ uint8_t *tls_stream_take(struct tls_stream *stream, size_t *ret_size)
     stream->out = NULL;
     stream->out_size = stream->out_capacity = 0;
     return bytes;
+}
+
+const uint8_t *tls_stream_lend(struct tls_stream *stream, size_t *ret_size)
+{
+    const struct tls_stream before = *stream;
+
+    stream->lent = before.out;
+    stream->lent_capacity = before.out_capacity;
+    stream->out = before.lent;
+    stream->out_capacity = before.lent_capacity;
+    stream->out_size = 0;
+    *ret_size = before.out_size;
+    return stream->lent;
 }

@@ -47,3 +47,6 @@ size_t tls_stream_pending(const struct tls_stream *stream);
 
 /* Takes all records to send; the caller frees them. NULL: there are none. */
 uint8_t *tls_stream_take(struct tls_stream *stream, size_t *ret_size);
+
+/* Like tls_stream_take(), but the stream keeps the buffer for later records. Valid until the next call. */
+const uint8_t *tls_stream_lend(struct tls_stream *stream, size_t *ret_size);

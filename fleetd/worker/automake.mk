@@ -36,6 +36,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/shutdown/stand_in_note.c \
 	fleetd/worker/shutdown/reboot.c fleetd/worker/shutdown/reboot.h \
 	fleetd/worker/shutdown/stop_notice.c fleetd/worker/shutdown/stop_notice.h \
+	fleetd/worker/streams/streams.c fleetd/worker/streams/streams.h \
 	fleetd/worker/usage/capacity.c fleetd/worker/usage/capacity.h \
 	fleetd/worker/usage/cpu_rate.c fleetd/worker/usage/cpu_rate.h \
 	fleetd/worker/usage/host_state.c fleetd/worker/usage/host_state.h \

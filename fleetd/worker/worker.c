@@ -373,6 +373,7 @@ void worker_connect(struct worker *worker, struct port *port)
     };
     struct followed_leader leader;
 
+    worker->streams.port = port;
     worker->uplink = uplink_new(worker->loop, port, &callbacks, worker);
     if (followed_leader_read(worker->directory, local_machine_member(worker->machine)->cluster_id, &leader))
         uplink_set_followed(worker->uplink, &leader);
@@ -535,6 +536,7 @@ void worker_close(struct worker *worker, void (*done)(void *data), void *data)
 {
     worker->closed = done;
     worker->closed_data = data;
+    streams_expire(&worker->streams, UINT64_MAX);
     unit_queries_close(worker->queries, on_queries_closed, worker);
 }
 
@@ -574,4 +576,9 @@ Fleet__UnitReport *const *worker_reports(const struct worker *worker, size_t *re
 {
     *ret_count = worker->reports.count;
     return worker->reports.items;
+}
+
+struct streams *worker_streams(struct worker *worker)
+{
+    return &worker->streams;
 }

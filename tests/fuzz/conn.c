@@ -236,3 +236,13 @@ void port_set_level_needed(struct port *port, uint32_t level)
 void port_set_credentials(struct port *port, struct tls_credentials *credentials)
 {
 }
+
+/* Streams are not simulated: without its id, each is refused. */
+void conn_set_stream_id(struct conn *conn, const char *id)
+{
+}
+
+void conn_splice(struct conn *conn, int fd)
+{
+    abort();
+}

@@ -794,3 +794,13 @@ void sim_net_died(struct sim_host *host, bool silently)
             put(conn, (struct frame){.kind = FRAME_END, .text = xstrdup("reset by the other side")});
     }
 }
+
+/* Streams are not simulated: without its id, each is refused. */
+void conn_set_stream_id(struct conn *conn, const char *id)
+{
+}
+
+void conn_splice(struct conn *conn, int fd)
+{
+    abort();
+}

@@ -417,7 +417,7 @@ uint8_t *hello_frame(const struct port_identity *identity, Fleet__Purpose purpos
                      size_t *ret_size)
 {
     size_t size;
-    _cleanup_(freep) uint8_t *hello = greeting_pack_hello(identity, purpose, to, NULL, &size);
+    _cleanup_(freep) uint8_t *hello = greeting_pack_hello(identity, purpose, to, NULL, NULL, &size);
     uint8_t *frame = xmalloc(size + FRAME_HEADER_SIZE);
 
     frame_header_put(frame, size);
