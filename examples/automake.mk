@@ -8,6 +8,8 @@ dist_shop_DATA = \
 	examples/shop/migrate.service examples/shop/schema.sql \
 	examples/shop/proxy.service examples/shop/haproxy.cfg \
 	examples/shop/web@.service examples/shop/web.env
+shopstagingdir = $(shopdir)/staging/proxy.service.d
+dist_shopstaging_DATA = examples/shop/staging/proxy.service.d/port.conf
 shopprogramsdir = $(shopdir)/bin
 dist_shopprograms_SCRIPTS = examples/shop/bin/backup examples/shop/bin/db examples/shop/bin/web
 

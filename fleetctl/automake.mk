@@ -30,6 +30,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/files/private_files.c fleetctl/files/private_files.h \
 	fleetctl/files/tree_checks.c fleetctl/files/tree_checks.h \
 	fleetctl/files/local_tree.c fleetctl/files/local_tree.h \
+	fleetctl/files/overlay.c fleetctl/files/overlay.h \
 	fleetctl/files/progress.c fleetctl/files/progress.h \
 	fleetctl/files/read_meter.c fleetctl/files/read_meter.h \
 	fleetctl/files/store_upload.c fleetctl/files/store_upload.h \
@@ -51,6 +52,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/program.c fleetctl/program.h \
 	fleetctl/revisions.c fleetctl/revisions.h \
 	fleetctl/verbs.c fleetctl/verbs.h \
+	fleetctl/changes/apply_as.c fleetctl/changes/apply_as.h \
 	fleetctl/changes/apply_files.c fleetctl/changes/apply_files.h \
 	fleetctl/changes/apply_report.c fleetctl/changes/apply_report.h \
 	fleetctl/changes/apply_request.c fleetctl/changes/apply_request.h \

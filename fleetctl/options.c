@@ -99,6 +99,7 @@ static const struct row {
     {"all-at-once", 0, BOOL, FIELD(at_once), NULL, "skip the rolling update and change all instances now"},
     {"if-unchanged", 0, TEXT, FIELD(if_unchanged), "INDEX",
      "apply only if the units are unchanged since --dry-run printed this index"},
+    {"as", 0, TEXT, FIELD(as), "NAME", "make a separate application, with NAME- before all its names"},
     {"prune", 0, BOOL, FIELD(prune), NULL, "destroy units whose files were removed from these directories"},
     {"pull", 0, BOOL, FIELD(pull), NULL,
      "resolve image tags again, and update the containers whose image has changed"},

@@ -16,7 +16,7 @@
 #define LIST   "full no-legend fields output "
 #define WAIT   "no-block block-attempts deadline full "
 #define CREATE "replace sign full "
-#define APPLY  OPTIONS_APPLY " "
+#define APPLY  OPTIONS_APPLY " as "
 
 #define CREATE_DETAIL                                                                                 \
     "A unit that is not stored yet is read from the file of that name, or created from its template " \

@@ -26,6 +26,9 @@ units_libunits_a_SOURCES = \
 	units/option_warnings.h \
 	units/options.c units/options.h \
 	units/placement.c units/placement.h \
+	units/prefix/leaks.c units/prefix/leaks.h \
+	units/prefix/names.c units/prefix/names.h \
+	units/prefix/rewrite.c units/prefix/rewrite.h \
 	units/prepare/rules.c units/prepare/rules.h \
 	units/quadlet/check.c units/quadlet/check.h \
 	units/quadlet/flags.c units/quadlet/flags.h \

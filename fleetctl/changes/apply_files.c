@@ -14,10 +14,12 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "base/utf8.h"
+#include "fleetctl/changes/apply_as.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/unit_directory.h"
 #include "fleetctl/files/attach.h"
+#include "fleetctl/files/overlay.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/timestamp.h"
 #include "fleetctl/quadlet/local_names.h"
@@ -69,7 +71,7 @@ static void leave_out(const char *path, const char *why)
 
 static void mark_used(struct reader *rd, const char *path)
 {
-    _cleanup_(freep) char *real = realpath(path, NULL);
+    _cleanup_(freep) char *found = overlay_find(path), *real = realpath(found, NULL);
 
     if (real != NULL)
         json_object_set_new_nocheck(rd->used, real, json_true());
@@ -88,7 +90,7 @@ static void mark_files_used(struct reader *rd, const struct local_tree *tree)
 
 static bool is_used(const struct reader *rd, const char *path)
 {
-    _cleanup_(freep) char *real = realpath(path, NULL);
+    _cleanup_(freep) char *found = overlay_find(path), *real = realpath(found, NULL);
 
     return real != NULL && json_object_get(rd->used, real) != NULL;
 }
@@ -123,6 +125,7 @@ static void find_links(struct reader *rd, const char *path, const char *name, st
 
 static int read_unit(struct reader *rd, const char *path, struct apply_file *file, struct err *err)
 {
+    _cleanup_(freep) char *found = overlay_find(path);
     int r = unit_name_check(file->name, err);
 
     if (r == 0) {
@@ -135,13 +138,13 @@ static int read_unit(struct reader *rd, const char *path, struct apply_file *fil
         return err_set(err, r, "%s: %s%s", path, strerror(ENOENT), misnamed);
     }
     if (file->local == NULL)
-        return err_prefix(err, r, "%s", path);
+        return err_prefix(err, r, "%s", found);
     for (size_t i = 0; i < file->local->directories.count; i++)
         mark_used(rd, file->local->directories.items[i]);
     mark_files_used(rd, &file->local->tree);
     for (size_t i = 0; i < file->local->companion_paths.count; i++)
         mark_used(rd, file->local->companion_paths.items[i]);
-    return r < 0 ? err_prefix(err, r, "%s%s", path, file->local->parts.count > 0 ? " with its drop-ins" : "")
+    return r < 0 ? err_prefix(err, r, "%s%s", found, file->local->parts.count > 0 ? " with its drop-ins" : "")
                  : 0;
 }
 
@@ -238,7 +241,7 @@ static int add_instance(struct reader *rd, const char *path, int folder, struct 
                           *own = template != NULL ? local_file_template_path(path, name) : NULL, *unit = NULL,
                           *unit_template = NULL;
 
-    if (file == NULL || access(own, F_OK) == 0 || access(file, F_OK) < 0 || dropin_files_is_masked(file))
+    if (file == NULL || overlay_has(own) || !overlay_has(file) || dropin_files_is_masked(file))
         return 0;
     if (quadlet_kind_of(name) != QUADLET_NONE && !quadlet_is_scheduled(quadlet_kind_of(name)))
         return 0;
@@ -253,18 +256,19 @@ static int add_instance(struct reader *rd, const char *path, int folder, struct 
 
 static int add_entry(struct reader *rd, const char *path, int folder, struct err *err)
 {
+    _cleanup_(freep) char *found = overlay_find(path);
     struct stat st;
 
     if (!unit_directory_is_unit(path)) {
-        strlist_add(&rd->others, path);
+        strlist_add(&rd->others, found);
         return add_instance(rd, path, folder, err);
     }
-    if (!dropin_files_is_masked(path) || stat(path, &st) < 0)
+    if (!dropin_files_is_masked(path) || stat(found, &st) < 0)
         return add_file(rd, path, folder, err);
     /* A failed download or a full disk must not destroy a unit. */
     if (rd->files->prunes && S_ISREG(st.st_mode))
-        return err_set(err, -EINVAL, "%s is empty: to prune its unit, remove the file", path);
-    leave_out(path, S_ISREG(st.st_mode) ? "it is masked (an empty file)" : "it is masked");
+        return err_set(err, -EINVAL, "%s is empty: to prune its unit, remove the file", found);
+    leave_out(found, S_ISREG(st.st_mode) ? "it is masked (an empty file)" : "it is masked");
     return 0;
 }
 
@@ -445,7 +449,13 @@ int apply_files_read(struct apply_files *files, struct ctl *ctl, const struct st
                                                .aliases = json_object(),
                                                .used = json_object(),
                                                .said = json_object()};
+    _cleanup_(apply_as_done) struct apply_as as = {0};
+    struct err why = {0};
 
+    if (ctl->options.as != NULL)
+        report(&rd, apply_as_begin(&as, ctl, args, !files->may_repeat, &why), &why);
+    if (rd.result < 0)
+        return rd.result;
     for (size_t i = 0; i < args->count; i++) {
         struct err err = {0};
 
@@ -454,6 +464,8 @@ int apply_files_read(struct apply_files *files, struct ctl *ctl, const struct st
             return -E2BIG;
     }
     add_pods(&rd);
+    if (ctl->options.as != NULL && rd.result == 0)
+        rd.result = apply_as_rename(&as, files);
     if (files->count > 1)
         qsort(files->items, files->count, sizeof *files->items, compare_files);
     find_starters(files);
@@ -486,6 +498,7 @@ struct apply_file *apply_files_find(const struct apply_files *files, const char 
 
 void apply_files_done(struct apply_files *files)
 {
+    overlay_end();
     starts_free(files->starts);
     for (size_t i = 0; i < files->count; i++)
         file_done(&files->items[i]);

@@ -24,6 +24,7 @@
 #define LEVEL_ROLLOUTS 4
 /* Below this one, a unit that an earlier "apply" has launched stays so, and would run on each new machine. */
 #define LEVEL_EVENTS 8
+#define LEVEL_AS     12
 
 /* ---- building ---- */
 
@@ -163,6 +164,10 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
         return r;
     if (ctl->options.prune && !request->is_whole)
         return refuse_prune(err);
+    if (ctl->options.as != NULL && level < LEVEL_AS)
+        return err_set(err, -EPROTO,
+                       "--as requires fleet 2.12.0 or newer on all machines (fleetctl list-machines shows "
+                       "the older ones)");
     if (level >= LEVEL_ROLLOUTS)
         return 0;
     return err_set(
@@ -204,7 +209,8 @@ int apply_request_check_taken(struct apply_request *request, struct ctl *ctl, st
     _cleanup_(json_decrefp) json_t *replies = json_array();
     struct change_request dry = {
         .units = request->units, .more = request->change.more, .dry_run = true, .replies = replies};
-    const bool asks = !ctl->options.force && request->files.folders.count > 0 && isatty(STDOUT_FILENO);
+    const bool asks = !ctl->options.force && request->files.folders.count > 0 &&
+                      (ctl->options.as != NULL || isatty(STDOUT_FILENO));
     const int r = asks ? change_send(ctl->api, &dry, err) : 0;
 
     JSON_FOREACH (unit, replies)
@@ -212,7 +218,13 @@ int apply_request_check_taken(struct apply_request *request, struct ctl *ctl, st
             apply_request_print_warnings(request, replies);
             return err_set(err, -EEXIST,
                            "nothing was changed, because units belong to another application: rename them, "
-                           "use --as=NAME, or take them over with --force");
+                           "use %s--as=NAME, or take them over with --force",
+                           ctl->options.as != NULL ? "another " : "");
+        } else if (ctl_api_flag(unit, "lacksServiceNetwork")) {
+            apply_request_print_warnings(request, replies);
+            return err_set(err, -EINVAL,
+                           "nothing was changed, because a container needs a service network: set one as "
+                           "shown above, or use --force");
         }
     return r;
 }

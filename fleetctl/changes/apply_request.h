@@ -32,8 +32,8 @@ int apply_request_read_level(struct ctl *ctl, json_int_t *ret, struct err *err);
 /* Sends the request, sets change.replies, and prints the cluster's warnings. Fails like change_send(). */
 int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_run, struct err *err);
 
-/* On a terminal and without --force, names the units that the request would take from other applications,
- * and fails if there are any. */
+/* Fails if the request would take units from other applications, or a container lacks a service network.
+ * Scripts of earlier versions only get warnings, so this needs a terminal or --as. --force skips it. */
 int apply_request_check_taken(struct apply_request *request, struct ctl *ctl, struct err *err);
 
 /* Prints the cluster's warnings in the array 'replies', each only once. */

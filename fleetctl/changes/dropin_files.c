@@ -11,12 +11,13 @@
 #include "base/alloc.h"
 #include "base/directory.h"
 #include "fleetctl/changes/unit_like.h"
+#include "fleetctl/files/overlay.h"
 #include "units/directory/dropins.h"
 #include "units/instances.h"
 #include "units/name.h"
 #include "units/quadlet/quadlet.h"
 
-int dropin_files_list(const char *directory, struct strlist *ret)
+static int list_directory(const char *directory, struct strlist *ret)
 {
     _cleanup_(closedirp) DIR *dir = opendir(directory);
 
@@ -29,11 +30,28 @@ int dropin_files_list(const char *directory, struct strlist *ret)
     return 0;
 }
 
+int dropin_files_list(const char *directory, struct strlist *ret)
+{
+    _cleanup_(freep) char *upper = overlay_upper(directory);
+    _cleanup_(strlist_done) struct strlist added = {0};
+    int r = list_directory(directory, ret);
+
+    if (upper == NULL || (r < 0 && r != -ENOENT))
+        return r;
+    r = list_directory(upper, &added);
+    for (size_t i = 0; i < added.count; i++)
+        if (!strlist_has(ret, added.items[i]))
+            strlist_add(ret, added.items[i]);
+    strlist_sort(ret);
+    return r;
+}
+
 bool dropin_files_is_masked(const char *path)
 {
+    _cleanup_(freep) char *found = overlay_find(path);
     struct stat st;
 
-    return stat(path, &st) == 0 && (S_ISCHR(st.st_mode) || (S_ISREG(st.st_mode) && st.st_size == 0));
+    return stat(found, &st) == 0 && (S_ISCHR(st.st_mode) || (S_ISREG(st.st_mode) && st.st_size == 0));
 }
 
 /* Finds the entries of the unit's directories with this suffix. Of several with one name, the first counts.
@@ -53,7 +71,8 @@ static int find_entries(struct local_file *unit, const struct strlist *stems, co
             return err_set(err, -EIO, "%s: %s", directory, strerror(-r));
         strlist_add(&unit->directories, directory);
         for (size_t j = 0; j < found.count; j++) {
-            _cleanup_(freep) char *path = xasprintf("%s/%s", directory, found.items[j]);
+            _cleanup_(freep) char *entry = xasprintf("%s/%s", directory, found.items[j]),
+                                  *path = overlay_find(entry);
 
             if (json_object_get(paths, found.items[j]) != NULL)
                 continue;

@@ -16,6 +16,7 @@
 #include "base/file.h"
 #include "base/str.h"
 #include "fleetctl/files/local_tree.h"
+#include "fleetctl/files/overlay.h"
 #include "fleetctl/output/output.h"
 #include "units/check.h"
 #include "units/quadlet/names.h"
@@ -159,14 +160,14 @@ void local_file_update_hash(struct local_file *s)
 int local_file_read(const char *path, const char *unit_path, struct local_file **ret, struct err *err)
 {
     _cleanup_(local_file_freep) struct local_file *s = NULL;
-    _cleanup_(freep) char *text = NULL;
+    _cleanup_(freep) char *found = overlay_find(path), *text = NULL;
     size_t size;
     int r;
 
-    r = read_text(path, &text, &size, err);
+    r = read_text(found, &text, &size, err);
     if (r < 0)
         return r;
-    if (linked_file_is_foreign(path, unit_path) && !linked_file_is_unit(text, size))
+    if (linked_file_is_foreign(found, unit_path) && !linked_file_is_unit(text, size))
         return err_set(
             err, -EINVAL,
             "a link leads out of the directory, or to a hidden file, and its target is no valid unit file, "

@@ -11,8 +11,10 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/local_files.h"
 #include "fleetctl/changes/unit_like.h"
+#include "fleetctl/files/overlay.h"
 #include "units/directory/dropins.h"
 #include "units/name.h"
 #include "units/quadlet/names.h"
@@ -37,10 +39,11 @@ char *unit_directory_name(const char *real)
 bool unit_directory_is_unit(const char *path)
 {
     const char *name = local_file_name(path);
+    _cleanup_(freep) char *found = overlay_find(path);
 
     if (quadlet_kind_of(name) != QUADLET_NONE)
         return quadlet_kind_of(name) == QUADLET_CONTAINER ||
-               (quadlet_kind_of(name) == QUADLET_POD && unit_like_file(path));
+               (quadlet_kind_of(name) == QUADLET_POD && unit_like_file(found));
     return strrchr(name, '.') != NULL && unit_name_may_end_in(name);
 }
 
@@ -63,17 +66,19 @@ static bool can_be_alias(const char *alias, const char *unit)
 /* The last name in the chain of links that the directory has for the same file is the unit's own. */
 char *unit_directory_alias_of(const char *path)
 {
-    _cleanup_(freep) char *step = xstrdup(path), *unit = NULL;
+    _cleanup_(freep) char *link = overlay_find(path), *step = xstrdup(link), *unit = NULL;
     char target[PATH_MAX];
     ssize_t size;
 
     for (size_t i = 0; i < LINKS_MAX && (size = readlink(step, target, sizeof target - 1)) > 0; i++) {
-        _cleanup_(freep) char *before = TAKE_PTR(step), *sibling = NULL;
+        _cleanup_(freep) char *before = TAKE_PTR(step), *sibling = NULL, *found = NULL;
 
         target[size] = '\0';
         step = target[0] == '/' ? xstrdup(target) : local_file_template_path(before, target);
         sibling = local_file_template_path(path, local_file_name(step));
-        if (can_be_alias(local_file_name(path), local_file_name(step)) && is_same_file(path, sibling)) {
+        found = overlay_find(sibling);
+        if (can_be_alias(local_file_name(path), local_file_name(step)) &&
+            (is_same_file(link, sibling) || is_same_file(link, found))) {
             free(unit);
             unit = xstrdup(local_file_name(step));
         }
@@ -100,15 +105,35 @@ json_t *unit_directory_aliases(const char *path, const struct strlist *names)
     return aliases;
 }
 
+/* Whether a subdirectory only overrides the units beside it, as one for "apply --as" does. */
+static bool is_overlay(const char *path)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    bool overrides = false;
+
+    dropin_files_list(path, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        _cleanup_(freep) char *stem = dropin_stem_of(names.items[i]),
+                              *lower = local_file_template_path(path, names.items[i]);
+        const bool is_unit = unit_directory_is_unit(lower) || quadlet_kind_of(lower) != QUADLET_NONE;
+
+        if (is_unit && access(lower, F_OK) < 0)
+            return false;
+        overrides |= is_unit || stem != NULL;
+    }
+    return overrides;
+}
+
 static char *why_directory_is_unused(const char *path)
 {
     _cleanup_(freep) char *stem = dropin_stem_of(local_file_name(path));
 
     if (stem != NULL)
         return xstrdup("it belongs to none of the units that are applied from this directory");
-    return unit_like_directory(path) ? xstrdup("subdirectories are not searched, and its name is not that of "
-                                               "a unit with .d")
-                                     : NULL;
+    return !is_overlay(path) && unit_like_directory(path)
+               ? xstrdup("subdirectories are not searched, and its name is not that of "
+                         "a unit with .d")
+               : NULL;
 }
 
 static bool is_missing_directory(const char *path)

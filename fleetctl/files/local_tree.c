@@ -16,6 +16,7 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/hex.h"
+#include "fleetctl/files/overlay.h"
 #include "units/files/named_paths.h"
 
 #define READ_SIZE   ((size_t)256 * 1024)
@@ -43,9 +44,16 @@ void local_tree_done(struct local_tree *tree)
     *tree = (struct local_tree){0};
 }
 
-static char *path_in(const struct local_tree *tree, const char *path)
+static char *lower_path(const struct local_tree *tree, const char *path)
 {
     return xasprintf("%s%s%s", tree->directory, streq(tree->directory, "/") ? "" : "/", path);
+}
+
+static char *path_in(const struct local_tree *tree, const char *path)
+{
+    _cleanup_(freep) char *lower = lower_path(tree, path);
+
+    return overlay_find(lower);
 }
 
 char *local_tree_path(const struct local_tree *tree, const struct manifest_entry *entry)
@@ -68,12 +76,12 @@ const char *local_tree_below(const char *path, const char *directory)
 
 /* ---- the named paths ---- */
 
-/* Appends the paths in 'directory' that match one component of a pattern, with its slash if it has one. */
-static void match_component(const struct local_tree *tree, const char *directory, const char *pattern,
-                            size_t size, struct strlist *ret)
+/* Appends the paths in 'directory' that match one component of a pattern, with its slash if it has one.
+ * 'prefix' is that directory on the disk. */
+static void match_component(const char *prefix, const char *directory, const char *pattern, size_t size,
+                            struct strlist *ret)
 {
     static const char *const dots[] = {".", "./", "..", "../"};
-    _cleanup_(freep) char *prefix = path_in(tree, directory);
     _cleanup_(strbuf_done) struct strbuf whole = {0};
     glob_t matches = {0};
 
@@ -100,7 +108,12 @@ static void add_matches(struct walk *walk, const char *pattern, struct strlist *
         *ret = (struct strlist){0};
         size = strcspn(pattern, "/") + (strchr(pattern, '/') != NULL);
         for (size_t i = 0; i < directories.count && !walk->is_too_wide; i++) {
-            match_component(walk->tree, directories.items[i], pattern, size, ret);
+            _cleanup_(freep) char *lower = lower_path(walk->tree, directories.items[i]),
+                                  *upper = overlay_upper(lower);
+
+            match_component(lower, directories.items[i], pattern, size, ret);
+            if (upper != NULL)
+                match_component(upper, directories.items[i], pattern, size, ret);
             walk->is_too_wide = ret->count > MANIFEST_ENTRIES_MAX;
         }
     }
@@ -172,20 +185,35 @@ static bool leads_upwards(const struct local_tree *tree, const char *path, const
     return real_parent != NULL && local_tree_below(real_parent, real) != NULL;
 }
 
-static int visit_directory(struct walk *walk, const char *path, const char *real, struct err *err)
+static int list_directory(const struct local_tree *tree, const char *path, const char *real,
+                          struct strlist *ret, struct err *err)
 {
     _cleanup_(closedirp) DIR *dir = opendir(real);
-    _cleanup_(strlist_done) struct strlist paths = {0};
     const struct dirent *entry;
 
     if (dir == NULL)
         return err_set(err, -EINVAL, "%s", strerror(errno));
-    if (leads_upwards(walk->tree, path, real))
+    if (leads_upwards(tree, path, real))
         return err_set(err, -EINVAL, "it is a link to a directory that contains it");
-    while (paths.count <= MANIFEST_ENTRIES_MAX && (entry = directory_next(dir)) != NULL)
-        strlist_take(&paths, xasprintf("%s/%s", path, entry->d_name));
-    if (paths.count <= MANIFEST_ENTRIES_MAX && errno != 0)
-        return err_set(err, -EINVAL, "%s", strerror(errno));
+    while (ret->count <= MANIFEST_ENTRIES_MAX && (entry = directory_next(dir)) != NULL)
+        strlist_take(ret, xasprintf("%s/%s", path, entry->d_name));
+    return ret->count <= MANIFEST_ENTRIES_MAX && errno != 0 ? err_set(err, -EINVAL, "%s", strerror(errno))
+                                                            : 0;
+}
+
+static int visit_directory(struct walk *walk, const char *path, const char *real, struct err *err)
+{
+    _cleanup_(freep) char *lower = lower_path(walk->tree, path), *upper = overlay_upper(lower);
+    _cleanup_(strlist_done) struct strlist paths = {0}, below = {0};
+    struct stat st;
+    int r = list_directory(walk->tree, path, real, &paths, err);
+
+    if (r == 0 && upper != NULL && stat(lower, &st) == 0 && S_ISDIR(st.st_mode))
+        r = list_directory(walk->tree, path, lower, &below, err);
+    if (r < 0)
+        return r;
+    for (size_t i = 0; i < below.count; i++)
+        strlist_add(&paths, below.items[i]);
     strlist_sort(&paths);
     for (size_t i = 0; i < paths.count; i++)
         enqueue(walk, paths.items[i]);

@@ -94,7 +94,7 @@ static int add_files(struct ctl *ctl, const struct strlist *args, struct apply_r
 int verb_plan(struct ctl *ctl, const struct strlist *args)
 {
     const struct plan_options *options = &ctl->options.plan;
-    const char *apply_option = ctl_options_given(&ctl->options, OPTIONS_APPLY);
+    const char *apply_option = ctl_options_given(&ctl->options, OPTIONS_APPLY " as");
     _cleanup_(apply_request_done) struct apply_request request = {0};
     _cleanup_(json_decrefp) json_t *body = json_object(), *plan = NULL;
     int code = add_losses(options->lose_any, body);

@@ -5,18 +5,13 @@
 
 #include <errno.h>
 #include <fnmatch.h>
-#include <unistd.h>
 
 #include "base/alloc.h"
 #include "fleetctl/changes/dropin_files.h"
+#include "fleetctl/files/overlay.h"
 #include "units/name.h"
 #include "units/options.h"
 #include "units/quadlet/names.h"
-
-static bool exists(const char *path)
-{
-    return access(path, F_OK) == 0;
-}
 
 static bool is_compose_file(const char *path)
 {
@@ -40,7 +35,7 @@ bool local_names_has_file(const char *path)
 {
     _cleanup_(freep) char *template = local_names_template_path(path);
 
-    return exists(path) || (template != NULL && exists(template));
+    return overlay_has(path) || (template != NULL && overlay_has(template));
 }
 
 char *local_names_path(const char *arg)
@@ -50,7 +45,7 @@ char *local_names_path(const char *arg)
     if (!str_has_suffix(path, ".service") || local_names_has_file(path))
         return TAKE_PTR(path);
     if (quadlet_is_scheduled(quadlet_kind_of(arg)) ||
-        ((quadlet_kind_of(arg) != QUADLET_NONE || is_compose_file(arg)) && exists(arg)))
+        ((quadlet_kind_of(arg) != QUADLET_NONE || is_compose_file(arg)) && overlay_has(arg)))
         return xstrdup(arg);
     container = container_path(path);
     return local_names_has_file(container) ? TAKE_PTR(container) : TAKE_PTR(path);

@@ -5,9 +5,12 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "tests/fuzz/fuzz.h"
 #include "units/check.h"
 #include "units/files/named_paths.h"
+#include "units/prefix/leaks.h"
+#include "units/prefix/rewrite.h"
 #include "units/requirements.h"
 #include "units/warnings.h"
 
@@ -39,6 +42,22 @@ static void check_as(struct unit_file *file, const char *file_name, const char *
     unit_file_remove(file, QUADLET_SECTION, QUADLET_FILE_OPTION);
 }
 
+static void add_prefix(struct unit_file *file)
+{
+    _cleanup_(prefix_names_done) struct prefix_names names = {.prefix = xstrdup("a-"),
+                                                              .domain = xstrdup(".b")};
+    _cleanup_(strlist_done) struct strlist resources = {0};
+
+    unit_file_add(file, QUADLET_SECTION, QUADLET_FILE_OPTION, "web@.container");
+    prefix_names_add(&names, "web@.service", file);
+    prefix_rewrite(&names, "web@.service", file);
+    UNIT_OPTION_FOREACH (option, file, NULL, NULL) {
+        prefix_list_resources(option, &resources);
+        free(prefix_leak_in_option(&names, option));
+        free(prefix_leak_in_line(&names, option->value, false));
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
@@ -51,5 +70,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         free(quadlet_anchor_paths(&file->options[i]));
         free(quadlet_repository(file->options[i].value));
     }
+    add_prefix(file);
     return 0;
 }

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/changes/apply_as.h"
+
+#include <ctype.h>
+#include <errno.h>
+
+#include "base/alloc.h"
+#include "dns/client/names_conf.h"
+#include "fleetctl/changes/dropin_files.h"
+#include "fleetctl/changes/unit_directory.h"
+#include "fleetctl/files/overlay.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/local_names.h"
+#include "units/name.h"
+#include "units/prefix/leaks.h"
+#include "units/prefix/rewrite.h"
+#include "units/quadlet/names.h"
+
+#define AS_NAME_MAX       32u
+#define SEARCHED_SIZE_MAX ((uint64_t)16 << 20)
+#define FILE_LEAKS_MAX    10u /* Lines of one file that are printed. */
+
+/* systemd derives the names of these units from their paths. */
+static bool has_fixed_name(const char *unit)
+{
+    static const char *const types[] = {".automount", ".device", ".mount", ".swap"};
+
+    return STR_INDEX(types, strrchr(unit, '.')) >= 0;
+}
+
+/* ---- the original ---- */
+
+/* Its names count even where the overlay hides them: a reference to a masked unit must not reach the
+ * original. */
+static void read_original(struct apply_as *as, const char *path)
+{
+    const bool is_unit = unit_directory_is_unit(path);
+    _cleanup_(freep) char *name = is_unit ? local_names_unit(path) : xstrdup(local_file_name(path));
+    _cleanup_(local_file_freep) struct local_file *local = NULL;
+    _cleanup_(strlist_done) struct strlist resources = {0};
+
+    if (is_unit && !has_fixed_name(name) && !dropin_files_is_masked(path))
+        dropin_files_read_unit(path, name, NULL, &local, NULL);
+    else if (local_names_is_companion(path))
+        dropin_files_read_quadlet(path, name, &local, NULL);
+    if (local == NULL)
+        return; /* The second reading reports errors. */
+    prefix_names_add(&as->names, name, local->file);
+    UNIT_OPTION_FOREACH (option, local->file, NULL, NULL)
+        if (prefix_option_counts(local->file, option))
+            prefix_list_resources(option, &resources);
+    for (size_t i = 0; i < resources.count; i++)
+        name_set_add(&as->resources, resources.items[i]);
+}
+
+static int read_domain(struct apply_as *as, bool needs_cluster, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    const char *domain = NAMES_DOMAIN;
+    const int r = as->ctl->api != NULL ? ctl_read(as->ctl, "settings", &reply, err) : 0;
+
+    JSON_FOREACH (setting, json_object_get(reply, "settings"))
+        if (streq(ctl_api_text(setting, "name"), "dns_domain"))
+            domain = ctl_api_text(setting, "value");
+    as->names.domain = xasprintf(".%s", domain);
+    return needs_cluster && r != -ENOENT ? r : 0;
+}
+
+int apply_as_begin(struct apply_as *as, struct ctl *ctl, const struct strlist *args, bool needs_cluster,
+                   struct err *err)
+{
+    const char *name = ctl->options.as;
+    const size_t size = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-");
+    _cleanup_(strlist_done) struct strlist entries = {0};
+
+    if (name[size] != '\0' || size > AS_NAME_MAX || !islower((unsigned char)name[0]) || name[size - 1] == '-')
+        return err_set(err, -EINVAL,
+                       "--as: \"%.64s\" cannot begin a DNS name: use up to %u lower-case letters, digits and "
+                       "inner dashes, with a letter first",
+                       name, AS_NAME_MAX);
+    if (args->count != 1 || dropin_files_list(args->items[0], &entries) < 0)
+        return err_set(err, -EINVAL, "--as renames a whole application: name one readable directory");
+    as->ctl = ctl;
+    as->names.prefix = xasprintf("%s-", name);
+    for (size_t i = 0; i < entries.count; i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", args->items[0], entries.items[i]);
+
+        read_original(as, path);
+    }
+    overlay_begin(args->items[0], name);
+    return read_domain(as, needs_cluster, err);
+}
+
+void apply_as_done(struct apply_as *as)
+{
+    prefix_names_done(&as->names);
+    name_set_done(&as->resources);
+    name_set_done(&as->seen);
+}
+
+/* ---- leaks ---- */
+
+/* Takes over 'text'. */
+static void report(struct apply_as *as, const char *path, unsigned line, char *text, bool is_error)
+{
+    _cleanup_(freep) char *own = text, *message = xasprintf("%s: line %u: %s", path, line, own);
+
+    as->has_failed |= is_error;
+    if (name_set_add(&as->seen, message))
+        (is_error ? print_error : print_warning)("%s", message);
+}
+
+/* A drop-in of the overlay is written for this application alone, so what it shares is meant. */
+static void check_option(struct apply_as *as, const struct local_file *local,
+                         const struct unit_option *option)
+{
+    const unsigned part = option->line / LOCAL_FILE_PART_LINES, line = option->line % LOCAL_FILE_PART_LINES;
+    const char *name = as->ctl->options.as;
+    _cleanup_(freep) char *path =
+                              part > 0 ? xstrdup(local->parts.items[part - 1]) : overlay_find(local->path),
+                          *below = xasprintf("%s/", name),
+                          *upper = local_file_template_path(local->path, below);
+    const bool is_upper = str_has_prefix(path, upper),
+               is_meant = is_upper && part > 0 && !streq(option->name, "Publish");
+    _cleanup_(strlist_done) struct strlist resources = {0};
+    char *leak = prefix_leak_in_option(&as->names, option);
+
+    prefix_list_resources(option, &resources);
+    for (size_t i = 0; i < resources.count && leak == NULL; i++) {
+        const char *resource = resources.items[i];
+
+        if (name_set_has(&as->resources, resource) ||
+            (!is_upper && strstr(resource, as->names.prefix) == NULL))
+            leak = xasprintf("the original application uses %s, too: in %s%s.d/%s.conf, write an empty %s=, "
+                             "and then one with another value",
+                             resource, upper, local_file_name(local->path), name, option->name);
+    }
+    if (leak != NULL)
+        report(as, path, line, leak, !is_meant);
+}
+
+static void rewrite_and_check(struct apply_as *as, const char *name, struct local_file *local)
+{
+    prefix_rewrite(&as->names, name, local->file);
+    UNIT_OPTION_FOREACH (option, local->file, NULL, NULL)
+        if (prefix_option_counts(local->file, option))
+            check_option(as, local, option);
+}
+
+static void search_file(struct apply_as *as, const struct local_file *unit,
+                        const struct manifest_entry *entry)
+{
+    const bool is_for_container = quadlet_stored_name(unit->file) != NULL;
+    _cleanup_(freep) char *path = local_tree_path(&unit->tree, entry),
+                          *key = xasprintf("%d%s", is_for_container, path);
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+    char *rest;
+
+    if (entry->size == 0 || entry->size > SEARCHED_SIZE_MAX ||
+        json_object_get(unit->tree.texts, entry->path) != NULL || !name_set_add(&as->seen, key) ||
+        local_tree_load(&unit->tree, entry, &text, NULL) < 0 || strlen(text.text) < text.size)
+        return;
+    rest = text.text;
+    for (unsigned line = 1, count = 0; rest != NULL && count < FILE_LEAKS_MAX; line++) {
+        char *leak = prefix_leak_in_line(&as->names, strsep(&rest, "\n"), is_for_container);
+
+        count += leak != NULL;
+        if (leak != NULL)
+            report(as, path, line, leak, true);
+    }
+}
+
+/* ---- renaming ---- */
+
+/* Returns the Quadlet files that travel with the unit, renamed. */
+static json_t *rename_companions(struct apply_as *as, const struct local_file *unit)
+{
+    json_t *texts = json_object(), *text;
+    const char *name;
+
+    json_object_foreach (unit->tree.texts, name, text) {
+        _cleanup_(freep) char *path = local_file_template_path(unit->path, name),
+                              *renamed = xasprintf("%s%s", as->names.prefix, name), *options = NULL;
+        _cleanup_(local_file_freep) struct local_file *source = NULL;
+        _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+        const char *section = quadlet_section(quadlet_kind_of(name));
+
+        /* Only the source has the lines for a message. */
+        if (local_names_is_companion(name) && dropin_files_read_quadlet(path, name, &source, NULL) == 0)
+            rewrite_and_check(as, name, source);
+        if (unit_file_parse(json_string_value(text), json_string_length(text), &file, NULL) < 0)
+            continue; /* The cluster refuses a unit that lacks a file. */
+        prefix_rewrite(&as->names, name, file);
+        options = unit_file_serialize(file, NULL);
+        json_object_set_new_nocheck(texts, renamed,
+                                    unit_file_get(file, section, NULL) != NULL
+                                        ? json_string_nocheck(options)
+                                        : json_sprintf("%s[%s]\n", options, section));
+    }
+    return texts;
+}
+
+static int rename_files(struct apply_as *as, struct local_file *unit, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *texts = rename_companions(as, unit);
+    int r;
+
+    if (json_object_size(texts) == 0)
+        return 0;
+    local_tree_done(&unit->tree);
+    manifest_set_in_unit(unit->file, NULL);
+    r = local_tree_read(unit->path, unit->file, &as->ctl->read_meter, texts, &unit->tree, err);
+    if (r == 0)
+        manifest_set_in_unit(unit->file, unit->tree.hash);
+    return r;
+}
+
+static void replace(char **text, char *replacement)
+{
+    free(*text);
+    *text = replacement;
+}
+
+static int rename_unit(struct apply_as *as, struct apply_file *file, struct err *err)
+{
+    struct local_file *unit = file->local;
+    int r;
+
+    if (has_fixed_name(file->name))
+        return err_set(err, -EINVAL,
+                       "a unit of this type cannot be renamed: mask it by a link to /dev/null in %s/",
+                       as->ctl->options.as);
+    rewrite_and_check(as, file->name, unit);
+    for (size_t i = 0; i < unit->tree.manifest.count; i++)
+        search_file(as, unit, &unit->tree.manifest.entries[i]);
+    replace(&file->name, xasprintf("%s%s", as->names.prefix, file->name));
+    for (size_t i = 0; i < file->links.count; i++)
+        replace(&file->links.items[i], xasprintf("%s%s", as->names.prefix, file->links.items[i]));
+    if (prefix_names_match(&as->names.units, file->name))
+        return err_set(err, -EINVAL,
+                       "the original application has a unit %s, too: choose another name for --as",
+                       file->name);
+    r = unit_name_check(file->name, err);
+    if (r == 0)
+        r = rename_files(as, unit, err);
+    local_file_update_hash(unit);
+    return r < 0 ? r : local_file_check(unit, file->name, err);
+}
+
+int apply_as_rename(struct apply_as *as, struct apply_files *files)
+{
+    const char *name = as->ctl->options.as;
+
+    if (files->folders.count != 1) {
+        print_error("--as renames a whole application: name a directory with unit files");
+        return -EINVAL;
+    }
+    replace(&files->folders.items[0], xasprintf("%s/%s", files->folders.items[0], name));
+    replace(&files->origins.items[0], xasprintf("%s as %s", files->origins.items[0], name));
+    for (size_t i = 0; i < files->count; i++)
+        prefix_names_add(&as->names, files->items[i].name, files->items[i].local->file);
+    for (size_t i = 0; i < files->count; i++) {
+        struct local_file *unit = files->items[i].local;
+        struct err err = {0};
+        const int r = rename_unit(as, &files->items[i], &err);
+
+        replace(&unit->path, overlay_find(unit->path));
+        if (r < 0)
+            print_error("%s: %s", unit->path, err_text(&err, r));
+        as->has_failed |= r < 0;
+    }
+    return as->has_failed ? -EINVAL : 0;
+}
