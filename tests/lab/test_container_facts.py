@@ -46,6 +46,11 @@ def test_a_name_has_one_owner(cluster: Cluster) -> None:
     ctl(cluster, "apply", "--prune", "/root/names")
     assert host.is_active("c.service")
     ctl(cluster, "destroy", "c.service")
+    host.write("/root/name.env", "NAME=am\n")
+    ctl(cluster, "apply", write(cluster, "d", "ContainerName=s${NAME}e", "[Service]", "EnvironmentFile=/root/name.env"))
+    assert "d.service has the name same" in ctl(cluster, "apply", "/root/names", status=1)
+    assert host.is_active("d.service")
+    ctl(cluster, "destroy", "c.service", "d.service")
 
 
 @lab_test(long=True, deadline_s=180)

@@ -148,7 +148,7 @@ static void remove_by_id(struct unit_file *service, const char *stop, const char
     }
 }
 
-/* The preparation (name.c) cannot compare a name with a variable, and does not precede a timer's run. Such a
+/* The preparation (name.c) may not know the value of a variable, and does not precede a timer's run. Such a
  * start removes only a container that has ended, so Podman refuses a name that is in use. */
 static void spare_namesake(struct unit_file *service, char **command, const char *stop, const char *name,
                            const struct requirements *r)

@@ -4,6 +4,8 @@
 
 #include "fleetd/agent/containers/state.h"
 
+#include <ctype.h>
+
 #include "base/alloc.h"
 #include "fleetd/agent/containers/generator.h"
 #include "fleetd/agent/containers/notes.h"
@@ -71,20 +73,47 @@ static enum prepare_result check_name(struct preparation *p, const char *name, c
     return PREPARE_DONE;
 }
 
-static enum prepare_result take_name(struct preparation *p, const char *name)
+static enum prepare_result take_name(struct preparation *p, const char *name, bool replaces)
 {
     _cleanup_(freep) char *note = container_note(
                               p->requirements->quadlet->kind == QUADLET_POD ? NOTE_POD : NOTE_NAME, name),
                           *token = xasprintf(CONTAINER_STEP ":%s", note);
     enum prepare_result result;
 
-    /* Only systemd knows the value of a variable or specifier, and a token cuts a long name. */
-    if (strpbrk(name, "%$") != NULL || !str_has_suffix(note, name))
+    /* A token cuts a long name. */
+    if (name[0] == '\0' || !str_has_suffix(note, name))
         return PREPARE_DONE;
-    result = check_name(p, name, token);
+    result = replaces ? check_name(p, name, token) : PREPARE_DONE;
     if (result == PREPARE_DONE)
         prepare_use(p, note);
     return result;
+}
+
+/* Only systemd knows the values of variables and specifiers, so a task prints the name. It prints none if it
+ * lacks a variable, such as $PORT. Specifiers of the unit's name would be those of the task. */
+static enum prepare_result resolve_name(struct preparation *p, struct container_state *state,
+                                        const char *name)
+{
+    _cleanup_(unit_file_freep) struct unit_file *service = podman_service_new(&state->options);
+    _cleanup_(strbuf_done) struct strbuf command = {0};
+    _cleanup_(strlist_done) struct strlist names = {0};
+    enum prepare_result result;
+
+    strbuf_add(&command, "-/bin/sh -uc 'echo \"name ");
+    for (const char *c = name; *c != '\0'; c++) {
+        if (*c == '%' ? c[1] == '\0' || strchr("Hlm", c[1]) == NULL
+                      : !isalnum((unsigned char)*c) && strchr("_.-${}", *c) == NULL)
+            return PREPARE_DONE;
+        strbuf_addf(&command, "%s%c", *c == '$' ? "$" : "", *c);
+    }
+    strbuf_add(&command, "\"'");
+    unit_file_add(service, "Service", "ExecStart", command.text);
+    result = container_run(p, state, service, "resolving its name", "resolve its name");
+    if (result != PREPARE_DONE)
+        return result;
+    podman_output_values(state->output, "name", &names);
+    state->resolved_name = xstrdup(names.count > 0 ? names.items[0] : "");
+    return PREPARE_DONE;
 }
 
 enum prepare_result container_take_name(struct preparation *p, struct container_state *state)
@@ -92,11 +121,18 @@ enum prepare_result container_take_name(struct preparation *p, struct container_
     _cleanup_(unit_file_freep) struct unit_file *generated = NULL;
     _cleanup_(strlist_done) struct strlist flags = {0};
     struct err err = {0};
+    enum prepare_result result;
     const char *name;
 
     if (container_read_generated(p, state, p->name, &generated, &err) < 0)
         return prepare_fail(p, "%s", err.text);
     quadlet_generated_flags(generated, p->name, &flags);
     name = quadlet_flag_last(&flags, "name");
-    return name != NULL ? take_name(p, name) : PREPARE_DONE;
+    if (name == NULL || strpbrk(name, "%$") == NULL)
+        return take_name(p, name ?: "", true);
+    result = state->resolved_name == NULL ? resolve_name(p, state, name) : PREPARE_DONE;
+    if (result != PREPARE_DONE)
+        return result;
+    /* Such a container starts without --replace (amend.c). */
+    return take_name(p, state->resolved_name ?: "", p->requirements->quadlet->kind == QUADLET_POD);
 }

@@ -28,6 +28,7 @@ struct container_state {
     bool has_secrets;
     struct strlist bridges; /* Of all networks of Podman, if the unit names one. */
     bool has_bridges;
+    char *resolved_name; /* Of a name with a variable; NULL: not asked; "": unknown. */
 };
 
 /* Starts the task, unless it is under way. 'doing' is the progress, and 'what' follows "cannot" in the

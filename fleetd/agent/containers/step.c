@@ -69,6 +69,7 @@ static void release(struct preparation *p, void *data)
     free(state->wanted);
     free(state->image_name);
     free(state->service);
+    free(state->resolved_name);
     free(state);
 }
 

@@ -567,8 +567,57 @@ static void on_adopted(struct agent *agent, struct local_unit *unit)
         watch->has_ended = add_noted(agent, unit);
 }
 
+/* Whether a timer's run may have ended while fleetd was down. No recorder has noted it. */
+static bool may_have_run_unseen(const struct local_unit *unit)
+{
+    return unit->watch != NULL && unit->watch->has_timer && !unit->watch->is_followed &&
+           !agent_dropin_notes(&unit->dropin) && unit->record.generation != 0 && agent_unit_is_down(unit);
+}
+
+/* The timer keeps the service loaded, so systemd still has its last run. The leader ignores a known one. */
+static void on_last_run(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    const char *id = "", *result = "";
+    char invocation[RUN_INVOCATION_SIZE] = "";
+    uint64_t begin_us = 0, end_us = 0;
+    struct run_end end = {0};
+    struct local_unit *unit;
+    struct agent_run run;
+    const struct systemd_property properties[] = {
+        {"Id", &id, "s", NULL},
+        {"InvocationID", invocation, NULL, systemd_read_invocation},
+        {"InactiveExitTimestamp", &begin_us, "t", NULL},
+        {"InactiveEnterTimestamp", &end_us, "t", NULL},
+        {"Result", &result, "s", NULL},
+        {"ExecMainCode", &end.code, "i", NULL},
+        {"ExecMainStatus", &end.status, "i", NULL},
+    };
+
+    if (error != NULL || systemd_read_properties(m, properties, ARRAY_SIZE(properties)) < 0 ||
+        invocation[0] == '\0' || begin_us == 0 || end_us < begin_us)
+        return;
+    unit = agent_find(call->agent, id);
+    if (unit == NULL || !may_have_run_unseen(unit) ||
+        (unit->watch->has_ended && streq(unit->watch->invocation, invocation)))
+        return;
+    memcpy(unit->watch->invocation, invocation, sizeof invocation);
+    unit->watch->has_begun = unit->watch->has_ended = true;
+    unit->watch->begin_ms = begin_us / 1000;
+    unit->watch->planned_ms = 0;
+    unit->watch->generation = generation_of(unit);
+    run = new_run(call->agent, unit);
+    run.end_ms = end_us / 1000;
+    run.result = RUN_SUCCEEDED;
+    snprintf(end.result, sizeof end.result, "%s", result);
+    if (!streq(result, "success") || end.code == CLD_KILLED)
+        run_end_explain(&end, &run);
+    agent_runs_add(call->agent, &run, false);
+}
+
 void systemd_runs_adopt(struct agent *agent, struct local_unit *unit)
 {
+    if (may_have_run_unseen(unit))
+        systemd_send(agent, systemd_new_get_all(agent, unit->name, ""), on_last_run, NULL, 0);
     if (unit->watch == NULL || unit->watch->is_adopted || unit->on_recorded != NULL ||
         !agent_dropin_notes(&unit->dropin))
         return;

@@ -70,7 +70,7 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
  * which run that is. The unit must be idle. */
 void systemd_runs_identify(struct agent *agent, struct local_unit *unit);
 bool systemd_runs_is_being_identified(const struct local_unit *unit);
-/* Checks the recorder of a job that this fleetd has not followed so far. */
+/* Checks the recorder of a job, or the last run of a timer's service, that this fleetd has not followed. */
 void systemd_runs_adopt(struct agent *agent, struct local_unit *unit);
 void systemd_runs_job_removed(struct agent *agent, struct local_unit *unit, const char *result);
 

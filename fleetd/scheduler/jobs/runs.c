@@ -167,7 +167,8 @@ static bool is_known(const struct registry_unit *unit, const struct registry_run
 {
     const struct registry_run *known = registry_run_of(unit, run->invocation);
 
-    return known != NULL && known->result == run->result;
+    /* A new fleetd repeats the last run of a timer's service, and cannot tell whether it was stopped. */
+    return known != NULL && (known->result == run->result || !scheduler_is_job(unit));
 }
 
 /* The last run of a global unit on a machine is kept here only: there may be one on each machine every
