@@ -91,6 +91,32 @@ def test_a_restore_after_a_move(cluster: Cluster) -> None:
     assert starts(old, "db") == [old.name]
 
 
+@lab_test(hosts=2, spare=1, long=True, deadline_s=240)
+def test_a_backup_that_lacks_a_machine_and_a_unit(cluster: Cluster) -> None:
+    old, new = cluster.lab.hosts
+    for unit in ("db", "late"):
+        old.write(f"/root/{unit}.service", f"{SLEEPS}StateDirectory={unit}\n")
+    cluster.ctl(old, "start", "/root/db.service")
+    cluster.ctl(old, "backup", "/root/backup")
+    cluster.add(new)
+    cluster.ctl(old, "start", "/root/late.service")
+    assert new.is_active("late.service")
+    cluster.ctl(old, "move", "db", new.name, "--empty")
+    for host in cluster.hosts:
+        host.run(["sh", "-c", "systemctl stop fleetd; rm -rf /var/lib/fleet/*"], timeout=60)
+        cluster.configure(host, {"bootstrap": None, "join": None})
+    old.run(["fleetd", "--restore", "/root/backup"], timeout=60)
+    for host in cluster.hosts:
+        host.systemctl("start", "fleetd")
+    wait_said(cluster, old, "the data was moved or deleted since", "status", "db")
+    new.write("/root/token", cluster.ctl(old, "join-token").stdout, 0o600)
+    cluster.ctl(new, "join", old.ip, "--token-file", "/root/token")
+    cluster.ctl(old, "move", "db", new.name, "--copied")
+    expect(said(cluster, old, "start", "/root/late.service"), 1, f"{new.name} has had the data before the restore")
+    cluster.ctl(old, "move", "late", new.name, "--copied")
+    assert new.is_active("db.service") and new.is_active("late.service") and "late" not in old.run(["ls", "/var/lib"]).stdout.split()
+
+
 @lab_test(hosts=2, long=True, deadline_s=400)
 def test_volumes(cluster: Cluster) -> None:
     image = give_podman(cluster).push("db:1", Image("db"))

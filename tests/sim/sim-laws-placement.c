@@ -258,9 +258,15 @@ static bool is_checked_again(const struct registry_unit *unit)
             rules->service.announces || rules->placement.limit_count + rules->placement.gather_by.count > 0);
 }
 
+/* A service that runs where it was first placed does not leave for a revision that cannot be prepared. */
 static bool is_unprepared(const struct registry_unit *unit)
 {
-    return sim_cannot_prepare(unit->requirements, sim_host_by_id(unit->target));
+    const struct sim_host *host = sim_host_by_id(unit->target);
+    const struct sim_unit *there = host != NULL ? sim_systemd_unit(host, unit->name) : NULL;
+
+    return sim_cannot_prepare(unit->requirements, host) &&
+           (there == NULL || !there->running || unit->requirements->job.run_once ||
+            registry_first_previous(unit) != NULL);
 }
 
 static bool leaves_with_unprepared(const struct registry_unit *unit, const char *reason,

@@ -259,6 +259,9 @@ static bool brings_new_value(const struct version *version, const struct sim_uni
 {
     _cleanup_(credential_list_done) struct credential_list all = {0};
 
+    if (unit->since_generation < laws.restored_version && version->version >= laws.restored_version &&
+        unit->credentials.count > 0 && !streq(version->hash, unit->running_hash))
+        return true; /* The backup's revision comes with the backup's values. */
     registry_list_credentials(laws.truth, &all);
     for (size_t i = 0; i < all.count && !streq(version->hash, unit->running_hash); i++)
         if (credential_uses_have(&version->rules->credentials, all.items[i]->name) &&

@@ -189,18 +189,6 @@ static void note_rolled(const struct registry_unit *unit, const Fleet__RolloutCh
         sim_history_of(change->instances[i])->rolled = registry_version(laws.truth) + 1;
 }
 
-static bool follows_rollout(const struct registry_unit *unit)
-{
-    for (size_t i = 0; i < unit->requirements->machine_of.count; i++) {
-        const struct registry_unit *peer = registry_unit(laws.truth, unit->requirements->machine_of.items[i]);
-
-        if (peer != NULL && registry_rollout(peer) != NULL &&
-            registry_rollout(peer)->since == registry_rollout(unit)->since)
-            return true;
-    }
-    return false;
-}
-
 void sim_check_rollout(const Fleet__RolloutChange *change)
 {
     const struct registry_unit *unit = registry_unit(laws.truth, change->unit), *instance;
@@ -225,9 +213,7 @@ void sim_check_rollout(const Fleet__RolloutChange *change)
                   instance->desired == UNIT_STATE_LAUNCHED && !is_named(change, instance->name) &&
                   (instance->target[0] != '\0' || (!rollout->resumed && !rollout->back)) &&
                   !has_shown_itself(instance->name);
-    /* Replicas that follow one unit are updated together with it (docs/design/rollouts.md). */
-    if (trying > budget_of(unit) && !follows_rollout(unit) &&
-        policy->on_failure != UPDATE_ON_FAILURE_CONTINUE)
+    if (trying > budget_of(unit) && policy->on_failure != UPDATE_ON_FAILURE_CONTINUE)
         sim_fail("law 12: %zu instances of %s are updated at a time, not %zu", trying, unit->name,
                  budget_of(unit));
     note_rolled(unit, change);

@@ -119,8 +119,11 @@ static bool goes_on(const struct preparation *p)
     /* No rollout restarts a command, and a timer may start it again. */
     if (p->requirements->job.ends && !p->requirements->job.remains && !share->job)
         return false;
-    if (!has_revision(p) || !assignment_launches(share) || !unit->record.launched ||
-        unit->record.asked < share->restart)
+    if (!has_revision(p) || !assignment_launches(share))
+        return false;
+    if (unit->work.busy && unit->job.generation == share->generation)
+        return true; /* systemd has not answered the start yet. */
+    if (!unit->record.launched || unit->record.asked < share->restart)
         return false;
     return unit->record.asked == share->generation || !unit->state.known || !agent_unit_is_down(unit);
 }

@@ -145,14 +145,13 @@ static const char *rival_of_restored(const struct scheduler *scheduler, const st
                                                  : NULL;
 }
 
-/* Whether the unit is about to create data that it may have had in the lost changes. MachineID= says where
- * the data is. */
+/* Whether the unit is about to create data that it may have had in the lost changes. */
 static bool may_start_anew(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct registry_home *home;
     const struct host *host;
 
-    if (registry_lost_since(scheduler->registry) == 0 || unit->requirements->has_machine_id ||
+    if (registry_lost_since(scheduler->registry) == 0 ||
         !registry_is_sticky(scheduler->registry, unit->requirements) || registry_in_handover(unit))
         return false;
     home = registry_recorded_home(scheduler->registry, unit->name);
@@ -161,12 +160,18 @@ static bool may_start_anew(const struct scheduler *scheduler, const struct regis
            host->session_id != 0 && !host_may_have(host, unit->name);
 }
 
+/* With MachineID=, the user has said where the data is. */
+static bool awaits_uses(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return !unit->requirements->has_machine_id && awaits_machines(scheduler);
+}
+
 const char *scheduler_rival_of_new(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct rival_query query = {&scheduler->lost_uses, unit->name, unit->target,
                                       &unit->requirements->state.written, 0};
 
-    return may_start_anew(scheduler, unit) && !awaits_machines(scheduler)
+    return may_start_anew(scheduler, unit) && !awaits_uses(scheduler, unit)
                ? find_rival(scheduler->registry, &query)
                : NULL;
 }
@@ -201,7 +206,7 @@ bool scheduler_doubts_data(const struct scheduler *scheduler, const struct host 
         (unit->desired != UNIT_STATE_LAUNCHED || copy_is_launched(report) || copy_may_run(report)))
         return false;
     if (owner != NULL && may_start_anew(scheduler, owner) &&
-        (awaits_machines(scheduler) || scheduler_rival_of_new(scheduler, owner) != NULL))
+        (awaits_uses(scheduler, owner) || scheduler_rival_of_new(scheduler, owner) != NULL))
         return true;
     return home != NULL && (scheduler_rival(scheduler, home) != NULL ||
                             (home->backup_version != 0 && !is_verified_in_memory(scheduler, home)));

@@ -32,6 +32,16 @@ static bool is_tied(const struct scheduler *scheduler, const struct registry_uni
            !plan_leads_into_circle(scheduler_plan(scheduler), unit->name);
 }
 
+/* Replicas that all follow one unit are updated after it, within their own UpdateParallel= and UpdateCanary=.
+ */
+static bool is_one_of_many(const struct registry *registry, const struct registry_unit *follower,
+                           const char *peer)
+{
+    const struct registry_unit *template = registry_history_owner(registry, follower);
+
+    return template->replicas.number_count > 1 && strlist_has(&template->requirements->machine_of, peer);
+}
+
 /* The next follower that is updated together with the unit; NULL behind the last one. */
 static const struct registry_unit *next_follower(const struct scheduler *scheduler,
                                                  const struct registry_unit *unit, size_t *index,
@@ -43,7 +53,7 @@ static const struct registry_unit *next_follower(const struct scheduler *schedul
         const struct registry_unit *follower = registry_unit(scheduler->registry, name);
 
         *ret_rollout = find_tied_rollout(scheduler, unit, follower);
-        if (*ret_rollout != NULL)
+        if (*ret_rollout != NULL && !is_one_of_many(scheduler->registry, follower, unit->name))
             return follower;
     }
     return NULL;

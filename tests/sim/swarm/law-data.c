@@ -75,7 +75,7 @@ static bool is_loose(const char *unit, const struct requirements *rules)
 {
     if (rules->state.sticky != STICKY_UNSET)
         return rules->state.sticky == STICKY_NO;
-    return rules->global || (rules->state.has_argument_volume && rules->update.start_first) ||
+    return rules->global ||
            (!swarm_app_of(unit)->is_container &&
             (rules->update.start_first || registry_setting_number(sim_truth(), SETTING_STICKY_STATE) == 0));
 }
@@ -108,8 +108,9 @@ bool swarm_backup_knows(const char *unit, const struct sim_host *host)
     const struct registry_machine *machine = registry_machine(sim_truth(), host->machine_id);
     const struct registry_home *home = registry_recorded_home(sim_truth(), unit);
 
-    return home != NULL && home->stage != HOME_EMPTY && machine != NULL && machine->registered &&
-           !machine->lost;
+    /* The backup may have the unit from a time when it was not sticky. */
+    return (home != NULL || registry_unit(sim_truth(), unit) == NULL) && machine != NULL &&
+           machine->registered && !machine->lost;
 }
 
 /* The backup's assignments have old generations, and bind all the same. */
@@ -118,14 +119,10 @@ void swarm_data_restored(void)
     data.event_number = registry_last_event_number(sim_truth());
     for (unsigned i = 0; i < swarm.app_count; i++)
         for (struct datum *datum = data.items[i]; datum < data.items[i] + INSTANCES_MAX; datum++) {
-            const struct app *app = &swarm.apps[i];
-
             if (datum->freed_version != UINT64_MAX)
                 datum->freed_version = 0;
             datum->since_version = sim_truth_version();
-            if (datum->host != NULL && !swarm_backup_knows(datum->writer, datum->host) &&
-                !swarm_backup_knows(app->name, datum->host) &&
-                !swarm_backup_knows(app->other_name ?: "", datum->host))
+            if (datum->host != NULL && !swarm_backup_knows(datum->writer, datum->host))
                 datum->host = NULL;
         }
 }

@@ -45,10 +45,14 @@ static void check_name(const json_t *services, const char *name, const struct si
 {
     const json_t *instance =
         find(json_object_get(find(services, "name", name, NULL), "instances"), "unit", unit->name, host);
+    const struct registry_unit *stored = registry_unit(sim_truth(), unit->name);
     const json_t *listed = find(json_object_get(instance, "ports"), "name", port->name, NULL);
     const unsigned own =
         swarm_rules_of(unit)->service.dynamic ? port_map_find(&unit->running_ports, port->port) : port->port;
 
+    if (instance == NULL && unit->began_ms < swarm.restored_ms && stored != NULL &&
+        registry_find_content(sim_truth(), stored, unit->running_hash) == NULL)
+        return; /* The backup lacks the running revision, and so its ports. */
     if (instance == NULL)
         sim_fail("law 23: %s is active on %s, and the name %s does not lead there", unit->name, host->name,
                  name);

@@ -610,9 +610,28 @@ static void an_instance_that_moves_keeps_its_content(void **state)
     world_done(&w);
 }
 
+static void replicas_of_one_peer_keep_their_own_pace(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_applies_both(&w, "db.service", PLAIN, WEB, FIRST "MachineOf=db.service\n");
+    all_report(&w, "active");
+    advance(&w, 3 * TTL_MS);
+    user_applies_both(&w, "db.service", OTHER, WEB, SECOND "MachineOf=db.service\n");
+    for (size_t i = 1; i <= 3; i++) {
+        advance(&w, TTL_MS);
+        assert_int_equal(count_updated(&w), i);
+        all_report(&w, "active");
+    }
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(replicas_of_one_peer_keep_their_own_pace),
         cmocka_unit_test(start_first_restarts_in_place_if_no_other_machine_fits),
         cmocka_unit_test(a_program_that_starts_again_and_again_is_a_failure),
         cmocka_unit_test(content_that_fits_nowhere_is_a_failure),
