@@ -49,6 +49,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/quadlet/pods.c fleetctl/quadlet/pods.h \
 	fleetctl/quadlet/pull.c fleetctl/quadlet/pull.h \
 	fleetctl/quadlet/stored_names.c fleetctl/quadlet/stored_names.h \
+	fleetctl/quadlet/volume_files.c fleetctl/quadlet/volume_files.h \
 	fleetctl/program.c fleetctl/program.h \
 	fleetctl/revisions.c fleetctl/revisions.h \
 	fleetctl/verbs.c fleetctl/verbs.h \
@@ -62,6 +63,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/changes/local_files.c fleetctl/changes/local_files.h \
 	fleetctl/changes/missing_needs.c fleetctl/changes/missing_needs.h \
 	fleetctl/changes/pattern_jobs.c fleetctl/changes/pattern_jobs.h \
+	fleetctl/changes/peer_graph.c fleetctl/changes/peer_graph.h \
 	fleetctl/changes/triggers.c fleetctl/changes/triggers.h \
 	fleetctl/changes/unit_directory.c fleetctl/changes/unit_directory.h \
 	fleetctl/changes/unit_like.c fleetctl/changes/unit_like.h \

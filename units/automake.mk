@@ -5,6 +5,7 @@ units_libunits_a_SOURCES = \
 	units/check.c units/check.h \
 	units/credentials/missing.c units/credentials/missing.h \
 	units/credentials/uses.c units/credentials/uses.h \
+	units/cycle.c units/cycle.h \
 	units/dependencies.c units/dependencies.h \
 	units/directory/dropins.c units/directory/dropins.h \
 	units/directory/starts.c units/directory/starts.h \

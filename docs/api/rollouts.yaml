@@ -30,13 +30,14 @@ paths:
             toRevision: {$ref: Count, description: "For a rollback. The default is the last healthy revision."}
             message: {type: string, description: "A message for the history."}
             warnings: {type: boolean, description: "Asks for status 200 if a rollback overfills machines."}
+            group: {type: boolean, description: "Also resumes the rollouts that began together, of co-located and required units."}
       responses:
         200:
-          description: The rollback has begun, and overfills machines.
+          description: The rollback has begun, and overfills machines; or a group was resumed.
           schema:
             type: object
-            required: [warnings]
             properties:
+              resumed: {$ref: Strings}
               warnings: {$ref: Strings}
         204: {$ref: Done}
         400: {$ref: Failure, description: "One of the units has no such rollout or revision."}

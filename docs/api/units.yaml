@@ -345,7 +345,9 @@ components:
         fileReplicas: {$ref: Count, description: "With apply: the number of replicas in the unit file."}
         replicas: {$ref: Count, description: "With apply: the number of replicas in effect."}
         replicasBefore: {$ref: Count, description: "With apply, if the template had replicas."}
-        failure: {type: string, description: "For an unchanged unit: an instance that has failed, has no machine or was skipped, and why."}
+        failure: {type: string, description: "For an unchanged unit: an instance that has failed, has no machine or was skipped, and why.
+          For a restart: why the unit is left as it is."}
+        restartedBy: {type: string, description: "With apply: systemd restarts the unit together with this one."}
         waiting: {type: string, description: "For an unchanged unit: an instance that has not settled, and why."}
         waitsForNeeds: {type: boolean, description: "An instance waits for a service or a job."}
         restarts: {$ref: Count, description: "In a dry run of apply: the running instances that would restart; 1 for a global unit."}

@@ -149,6 +149,14 @@ static int read_stored(struct apply_files *files, struct ctl *ctl, struct err *e
     return r;
 }
 
+static void warn_of_separation(const struct apply_files *files)
+{
+    _cleanup_(peer_graph_done) struct peer_graph graph = peer_graph_of(files);
+
+    networks_warn(files, &graph);
+    neighbours_warn(files, &graph);
+}
+
 int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_int_t level, struct err *err)
 {
     int r = level >= LEVEL_EVENTS ? read_stored(&request->files, ctl, err) : 0;
@@ -156,8 +164,7 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
     if (r == 0 && ctl->options.pull)
         r = pull_images(&request->files, ctl, err);
     apply_files_place(&request->files, level == APPLY_LEVEL_UNKNOWN || level >= LEVEL_EVENTS);
-    networks_warn(&request->files);
-    neighbours_warn(&request->files);
+    warn_of_separation(&request->files);
     request->change.units = request->units = make_units(&request->files);
     request->is_whole = change_fits(request->units);
     if (r < 0)

@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/files/overlay.h"
+#include "fleetctl/quadlet/volume_files.h"
 #include "units/name.h"
 #include "units/options.h"
 #include "units/quadlet/names.h"
@@ -121,6 +122,8 @@ void local_names_translate(struct unit_file *file, const char *path)
 {
     const bool is_quadlet = quadlet_stored_name(file) != NULL;
 
+    if (is_quadlet)
+        volume_files_link(file, path);
     for (size_t i = 0; i < file->count; i++) {
         struct unit_option *option = &file->options[i];
         _cleanup_(freep) char *before = NULL;

@@ -23,7 +23,8 @@ bool local_names_is_companion(const char *path);
 /* Refuses a path that names a Compose file, or a kind of Quadlet file that fleet does not run: -EINVAL. */
 int local_names_check(const char *path, struct err *err);
 
-/* Where the file at 'path' names a Quadlet file as a unit (MachineOf=db.container), writes its service. */
+/* Where the file at 'path' names a Quadlet file as a unit (MachineOf=db.container), writes its service.
+ * Also calls volume_files_link(). */
 void local_names_translate(struct unit_file *file, const char *path);
 
 /* Whether the file exists, or that of its template. */

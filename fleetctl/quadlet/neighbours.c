@@ -37,17 +37,18 @@ char *neighbours_anchor(const struct apply_files *files, const struct apply_file
     return xstrdup(file->name);
 }
 
-static bool may_be_apart(const struct apply_files *files, const struct apply_file *a,
-                         const struct apply_file *b)
+/* Whether 'a' may be apart from 'b', and should name it in MachineOf=. Records that advice. */
+static bool advise_tie(const struct apply_files *files, struct peer_graph *graph, const struct apply_file *a,
+                       const struct apply_file *b)
 {
     _cleanup_(freep) char *x = neighbours_anchor(files, a), *y = neighbours_anchor(files, b);
 
-    return x != NULL && y != NULL && !streq(x, y);
+    return x != NULL && y != NULL && !streq(x, y) && peer_graph_advise(graph, a->name, b->name);
 }
 
 /* 'firsts' has the first user of each thing, and null for the things that were reported. */
-static void check_shared(const struct apply_files *files, const struct apply_file *file, const char *thing,
-                         json_t *firsts)
+static void check_shared(const struct apply_files *files, struct peer_graph *graph,
+                         const struct apply_file *file, const char *thing, json_t *firsts)
 {
     const json_t *first = json_object_get(firsts, thing);
     const struct apply_file *other =
@@ -55,7 +56,7 @@ static void check_shared(const struct apply_files *files, const struct apply_fil
 
     if (first == NULL)
         json_object_set_new_nocheck(firsts, thing, json_string(file->name));
-    if (other == NULL || !may_be_apart(files, file, other))
+    if (other == NULL || !advise_tie(files, graph, file, other))
         return;
     print_warning("%s: it shares %s with %s, but each machine has its own: add MachineOf=%s to "
                   "[X-Fleet]",
@@ -80,7 +81,8 @@ static void check_name(const struct apply_file *file, json_t *owners)
         json_object_set_new_nocheck(owners, name, json_string_nocheck(local_file_name(file->local->path)));
 }
 
-static void check_required(const struct apply_files *files, const struct apply_file *file)
+static void check_required(const struct apply_files *files, struct peer_graph *graph,
+                           const struct apply_file *file)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
     const struct unit_file *text = file->local->file;
@@ -94,7 +96,7 @@ static void check_required(const struct apply_files *files, const struct apply_f
         _cleanup_(requirements_freep) struct requirements *r =
             other != NULL ? requirements_new(other->local->file, other->name) : NULL;
 
-        if (other != NULL && !r->job.run_once && may_be_apart(files, file, other))
+        if (other != NULL && !r->job.run_once && advise_tie(files, graph, file, other))
             print_warning("%s: it requires %s, and does not start on a machine without it: add "
                           "MachineOf=%s to [X-Fleet], or use Announce= and Needs= instead",
                           file->local->path, other->name, other->name);
@@ -112,8 +114,8 @@ static bool is_placed_by(const struct apply_file *file, const struct apply_file 
 }
 
 /* systemd passes a stop, restart or reload on only to the units of its own host. */
-static void check_group(const struct apply_files *files, const struct apply_file *file,
-                        const struct unit_option *option)
+static void check_group(const struct apply_files *files, struct peer_graph *graph,
+                        const struct apply_file *file, const struct unit_option *option)
 {
     static const char *const ties[] = {"PartOf", "PropagatesReloadTo", "PropagatesStopTo",
                                        "ReloadPropagatedFrom", "StopPropagatedFrom"};
@@ -125,7 +127,7 @@ static void check_group(const struct apply_files *files, const struct apply_file
         const struct apply_file *other = find_file(files, names.items[i]);
 
         if (other != NULL && !is_placed_by(file, other) && !is_placed_by(other, file) &&
-            may_be_apart(files, file, other))
+            advise_tie(files, graph, file, other))
             print_warning("%s: %s=%s has no effect while the two are on different machines: add MachineOf=%s "
                           "to [X-Fleet]",
                           file->local->path, option->name, names.items[i], names.items[i]);
@@ -149,7 +151,7 @@ static void check_instances(const struct apply_files *files, const struct apply_
     }
 }
 
-void neighbours_warn(const struct apply_files *files)
+void neighbours_warn(const struct apply_files *files, struct peer_graph *graph)
 {
     _cleanup_(json_decrefp) json_t *firsts = json_object(), *owners = json_object();
 
@@ -159,7 +161,7 @@ void neighbours_warn(const struct apply_files *files)
 
         check_instances(files, file);
         for (size_t j = 0; j < file->local->file->count; j++)
-            check_group(files, file, &file->local->file->options[j]);
+            check_group(files, graph, file, &file->local->file->options[j]);
         if (quadlet == NULL)
             continue;
         for (size_t j = 0; j < quadlet->mount_count; j++) {
@@ -167,9 +169,9 @@ void neighbours_warn(const struct apply_files *files)
                 quadlet->mounts[j].is_volume ? xasprintf("the volume %s", quadlet->mounts[j].source) : NULL;
 
             if (thing != NULL)
-                check_shared(files, file, thing, firsts);
+                check_shared(files, graph, file, thing, firsts);
         }
-        check_required(files, file);
+        check_required(files, graph, file);
         check_name(file, owners);
     }
 }

@@ -33,7 +33,8 @@ static bool are_tied(const struct member *a, const struct member *b)
 }
 
 /* Warns unless a chain of ties leads from members[first] to all others in the network. */
-static void check_shared(const struct member *members, size_t count, size_t first, const char *network)
+static void check_shared(struct peer_graph *graph, const struct member *members, size_t count, size_t first,
+                         const char *network)
 {
     _cleanup_(freep) size_t *queue = xcalloc(count, sizeof *queue);
     _cleanup_(freep) bool *is_apart = xcalloc(count, sizeof *is_apart);
@@ -48,7 +49,8 @@ static void check_shared(const struct member *members, size_t count, size_t firs
                 queue[queued++] = i;
             }
     for (size_t i = 0; i < count; i++)
-        if (is_apart[i] && members[i].anchor != NULL) {
+        if (is_apart[i] && members[i].anchor != NULL &&
+            peer_graph_advise(graph, members[i].file->name, members[first].file->name)) {
             print_warning("%s: it shares %s with %s, but each machine has its own: add MachineOf=%s to "
                           "[X-Fleet], or use Announce= and Needs=",
                           members[i].file->local->path, network,
@@ -94,7 +96,7 @@ static void check_discovery(const struct member *member)
                       networks->items[0]);
 }
 
-void networks_warn(const struct apply_files *files)
+void networks_warn(const struct apply_files *files, struct peer_graph *graph)
 {
     _cleanup_(freep) struct member *members = xcalloc(files->count, sizeof *members);
     _cleanup_(name_set_done) struct name_set checked = {0};
@@ -120,7 +122,7 @@ void networks_warn(const struct apply_files *files)
         for (size_t j = 0; j < networks->count && members[i].anchor != NULL; j++)
             if (quadlet_kind_of(networks->items[j]) == QUADLET_NETWORK &&
                 name_set_add(&checked, networks->items[j]))
-                check_shared(members, count, i, networks->items[j]);
+                check_shared(graph, members, count, i, networks->items[j]);
     }
     for (size_t i = 0; i < count; i++) {
         requirements_free(members[i].requirements);

@@ -2,6 +2,6 @@
 /* Warns about Podman networks that keep containers from reaching each other in a cluster. */
 #pragma once
 
-#include "fleetctl/changes/apply_files.h"
+#include "fleetctl/changes/peer_graph.h"
 
-void networks_warn(const struct apply_files *files);
+void networks_warn(const struct apply_files *files, struct peer_graph *graph);

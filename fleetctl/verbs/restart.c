@@ -34,6 +34,7 @@ struct restart {
     json_t *before;    /* Name -> the unit's generation before. */
     json_t *revisions; /* Name -> the revision whose rollout restarts the unit. */
     json_t *paused;    /* Name -> the revision whose rollout stays paused. */
+    json_t *failures;  /* Name -> why the unit is left as it is. */
     int code;
 };
 
@@ -58,6 +59,7 @@ static void restart_done(struct restart *m)
     json_decref(m->before);
     json_decref(m->revisions);
     json_decref(m->paused);
+    json_decref(m->failures);
     strlist_done(&m->named);
     strlist_done(&m->paths);
     strlist_done(&m->matched);
@@ -206,6 +208,8 @@ static int commit(struct restart *m, json_t *generations, struct err *err)
             change_collect(replies, "generation", generations);
             change_collect(replies, "revision", m->revisions);
             change_collect(replies, "pausedRevision", m->paused);
+            JSON_FOREACH (unit, replies)
+                json_object_set(m->failures, ctl_api_text(unit, "name"), json_object_get(unit, "failure"));
         }
         if (!change_try_again(&retry, r))
             return r;
@@ -247,6 +251,20 @@ static void say_paused(const struct restart *m)
     }
 }
 
+/* A pattern means only the units that can be restarted. */
+static void say_failures(struct restart *m)
+{
+    const char *name;
+    json_t *failure;
+
+    json_object_foreach (m->failures, name, failure) {
+        print_error("Unit %s", ctl_api_text(m->failures, name));
+        strlist_remove(&m->targets, name);
+        if (!strlist_has(&m->matched, name))
+            m->code = CTL_EXIT_FAILED;
+    }
+}
+
 static int follow(struct restart *m, const json_t *generations)
 {
     struct strlist done = {0}, at_once = {0};
@@ -255,6 +273,7 @@ static int follow(struct restart *m, const json_t *generations)
     for (size_t i = 0; i < m->notes.count; i++)
         print_error("%s", m->notes.items[i]);
     say_paused(m);
+    say_failures(m);
     for (size_t i = 0; i < m->triggers.count; i++)
         print_line("%s", m->triggers.items[i]);
     fflush(stdout);
@@ -280,7 +299,7 @@ static int follow(struct restart *m, const json_t *generations)
 int verb_restart(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(restart_done) struct restart m = {
-        .ctl = ctl, .revisions = json_object(), .paused = json_object()};
+        .ctl = ctl, .revisions = json_object(), .paused = json_object(), .failures = json_object()};
     _cleanup_(json_decrefp) json_t *generations = json_object();
     struct err err = {0};
     int r = resolve(&m, args, &err);

@@ -109,7 +109,8 @@ static const char *advice(enum step step)
                             : " (fleetctl list-rollouts shows the states)";
 }
 
-static int change(struct ctl *ctl, const struct strlist *names, enum step step)
+/* Adds the units that the cluster resumes together with 'names'. */
+static int change(struct ctl *ctl, struct strlist *names, enum step step)
 {
     _cleanup_(json_decrefp)
         json_t *body = json_pack("{s:o, s:s}", "units", ctl_api_array(names), "action", step_words[step]),
@@ -123,7 +124,14 @@ static int change(struct ctl *ctl, const struct strlist *names, enum step step)
         json_object_set_new(body, "toRevision", json_integer(ctl->options.to));
     if (step == ROLLBACK)
         json_object_set_new(body, "warnings", json_true());
+    if (step == RESUME)
+        json_object_set_new(body, "group", json_true());
     r = ctl_api_call(ctl->api, "POST", "rollouts", body, 0, &reply, &err);
+    JSON_FOREACH (name, json_object_get(reply, "resumed"))
+        if (json_is_string(name) && !strlist_has(names, json_string_value(name))) {
+            print_line("The rollout of %s is resumed, too", json_string_value(name));
+            strlist_add(names, json_string_value(name));
+        }
     JSON_FOREACH (warning, json_object_get(reply, "warnings"))
         if (json_is_string(warning))
             print_warning("%s", json_string_value(warning));

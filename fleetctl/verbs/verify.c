@@ -6,6 +6,7 @@
 
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/missing_needs.h"
+#include "fleetctl/changes/peer_graph.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 
@@ -39,6 +40,17 @@ static int read_and_probe(struct apply_request *request, struct ctl *ctl, const 
     return code;
 }
 
+static bool check_cycles(const struct apply_files *files)
+{
+    _cleanup_(peer_graph_done) struct peer_graph graph = peer_graph_of(files);
+    struct err err = {0};
+
+    if (peer_graph_check(&graph, &err) == 0)
+        return true;
+    print_error("%s; remove one of these lines", err.text);
+    return false;
+}
+
 int verb_verify(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(apply_request_done) struct apply_request request = {.files.may_repeat = true};
@@ -47,7 +59,7 @@ int verb_verify(struct ctl *ctl, const struct strlist *args)
 
     if (code != CTL_EXIT_DONE)
         return code;
-    if (!missing_needs_check(&request.files, level < LEVEL_CHECKS_NEEDS))
+    if (!missing_needs_check(&request.files, level < LEVEL_CHECKS_NEEDS) || !check_cycles(&request.files))
         return CTL_EXIT_FAILED;
     apply_request_preview(&request, ctl, level);
     JSON_FOREACH (unit, request.change.replies)

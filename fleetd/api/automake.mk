@@ -86,6 +86,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/batch_check.c \
 	fleetd/api/units/batch_credentials.c \
 	fleetd/api/units/batch_data.c \
+	fleetd/api/units/batch_dependents.c \
 	fleetd/api/units/batch_folders.c \
 	fleetd/api/units/batch_names.c \
 	fleetd/api/units/batch_places.c \
@@ -99,6 +100,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/needs_cycle.c \
 	fleetd/api/units/overfill.c fleetd/api/units/overfill.h \
 	fleetd/api/units/restart_compat.c fleetd/api/units/restart_compat.h \
+	fleetd/api/units/rollout_group.c fleetd/api/units/rollout_group.h \
 	fleetd/api/units/rollouts.c fleetd/api/units/rollouts.h \
 	fleetd/api/units/rules.c fleetd/api/units/rules.h \
 	fleetd/api/units/runs.c fleetd/api/units/runs.h \

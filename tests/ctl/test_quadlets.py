@@ -56,6 +56,24 @@ def test_instances_come_from_links_drop_ins_and_the_template(b: Bench) -> None:
         assert "File=web@.container" in sent(b)["web@c.service"][1] and "shop-pod@c.service" in sent(b)
 
 
+def test_a_volume_file_with_a_source_counts_under_podmans_name(b: Bench) -> None:
+    given(b, {"web.container": WEB + "Volume=systemd-a:/a\nMount=type=volume,source=share,dst=/share\nVolume=systemd-c:/c\n",
+              "a.volume": "[Volume]\nDevice=/dev/a\n", "b.volume": "[Volume]\nVolumeName=share\nType=nfs\nDevice=x:/\n",
+              "c.volume": "[Volume]\nLabel=a=b\n"})
+    b.expect(["apply", "--no-block", "d"], 0, None, ["c.volume: ignored"])
+    assert sent(b)["web.service"][1][1:4] == ["Volume=a.volume:/a", "Mount=type=volume,source=b.volume,dst=/share", "Volume=systemd-c:/c"]
+
+
+def test_verify_advises_no_cycle(b: Bench) -> None:
+    given(b, {"app.container": WEB + "Volume=v:/v\n[Unit]\nRequires=db.service\n", "db.container": WEB + "Volume=v:/v\n"})
+    assert "MachineOf=app" not in str(b.expect(["verify", "d"], 0, None, ["add MachineOf=db.service"]))
+
+
+def test_verify_refuses_a_cycle(b: Bench) -> None:
+    given(b, {f"{unit}.container": f"{WEB}[X-Fleet]\nMachineOf={peer}.service\n" for unit, peer in ("ab", "ba")})
+    b.expect(["verify", "d"], 1, None, ["MachineOf forms a cycle"])
+
+
 def test_networks_volumes_and_relative_files_travel_with_the_unit(b: Bench) -> None:
     text = WEB + "Volume=data.volume:/data\nVolume=./conf:/etc/web:ro\nNetwork=app.network\nEnvironmentFile=web.env\n"
     travelling = {"app.network": b"[Network]\n", "conf/a": b"a",

@@ -60,3 +60,80 @@ def test_the_first_unit_of_a_chain_can_be_renamed(cluster: Cluster) -> None:
         cluster.ctl(host, "apply", "--prune", "/root/chain")
         assert all(host.is_active(f"{unit}.service") for unit in (name, "app", "ui", "proxy"))
     assert not host.is_active("db.service")
+
+
+@lab_test(hosts=1, long=True)
+def test_apply_waits_for_the_units_that_restart_with_another(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    write(host, "app/db")
+    for unit, option, cause in (("api", "BindsTo", "db"), ("ui", "PartOf", "api")):
+        write(host, f"app/{unit}", more=f"ExecStartPre=/bin/sh -c 'test ! -e /run/slow || {{ sleep 2; test %N = api; }}'\n"
+                                        f"[Unit]\n{option}={cause}.service\nAfter={cause}.service")
+    cluster.ctl(host, "apply", "/root/app")
+    host.write("/run/slow", "")
+    write(host, "app/db", more="Nice=1")
+    planned = cluster.ctl(host, "apply", "--dry-run", "/root/app").stdout
+    done = cluster.ctl(host, "apply", "/root/app", check=False)
+    assert done.returncode == 1 and "ui.service failed" in done.stderr, done
+    assert "api.service is restarted together with db.service" in done.stdout and "ui.service would be restarted" in planned
+
+
+@lab_test(hosts=1, long=True)
+def test_other_types_have_no_false_success(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    units = {"web.socket": "[Socket]\nListenStream=/run/web", "web.timer": "[Timer]\nOnActiveSec=1d", "web.slice": "[Slice]\nTasksMax=9"}
+    write(host, "types/web")
+    for name, text in units.items():
+        host.write(f"/root/types/{name}", f"{text}\n[X-Fleet]\nUpdateWatchSec=100ms\n")
+    cluster.ctl(host, "apply", "/root/types")
+    restart = cluster.ctl(host, "restart", "web.slice", check=False)
+    host.systemctl("stop", *units)
+    wait_until(lambda: cluster.ctl(host, "apply", "/root/types", check=False), 5, f"apply to fail, after {restart}",
+               accept=lambda done: done.returncode == 1 and all(f"{unit} does not run" in done.stderr for unit in units))
+    assert restart.returncode == 1 and "web.slice was not restarted" in restart.stderr, restart
+    cluster.ctl(host, "restart", *units)
+    cluster.ctl(host, "restart", "*.slice")
+    cluster.ctl(host, "apply", "/root/types")
+
+
+@lab_test(hosts=1, long=True)
+def test_replace_stops_no_unit_for_a_file_that_fits_nowhere(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    write(host, "db")
+    write(host, "web")
+    cluster.ctl(host, "start", "/root/db.service", "/root/web.service")
+    before = host.main_pid("web.service")
+    for line in ("MachineMetadata=disk=none", "MachineID=nowhere", "Conflicts=db.service"):
+        write(host, "web", more=f"[X-Fleet]\n{line}")
+        done = cluster.ctl(host, "start", "--replace", "--no-block", "/root/web.service", check=False)
+        assert done.returncode == 1 and "would be stopped" in done.stderr, (line, done)
+    assert host.main_pid("web.service") == before
+
+
+@lab_test(hosts=1, long=True)
+def test_one_resume_continues_a_group(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    for status, line in enumerate(("", "ExecStartPre=/bin/test -e /run/mended")):
+        write(host, "group/db", more=line)
+        write(host, "group/web", "db.service", f"Nice={status}\n[Unit]\nRequires=db.service\nAfter=db.service")
+        assert cluster.ctl(host, "apply", "/root/group", check=False).returncode == status
+    host.write("/run/mended", "")
+    cluster.ctl(host, "start", "db.service", "web.service")
+    assert "web.service is resumed, too" in cluster.ctl(host, "resume", "db.service").stdout
+    assert "paused" not in cluster.ctl(host, "list-rollouts").stdout
+    cluster.ctl(host, "resume", "web.service")  # As older scripts do.
+
+
+@lab_test(hosts=1, long=True)
+def test_a_run_is_recorded_although_fleetd_was_down(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    host.write("/root/timed/task.service", "[Service]\nType=oneshot\nExecStart=/bin/mkdir /run/once\n")
+    host.write("/root/timed/task.timer", "[Timer]\nOnActiveSec=1d\n[X-Fleet]\nUpdateWatchSec=100ms\n")
+    cluster.ctl(host, "apply", "/root/timed")
+    for verb, results in (("start", ["succeeded"]), ("status", ["succeeded"]), ("start", ["failed", "succeeded"])):
+        host.systemctl("stop", "fleetd")
+        host.systemctl(verb, "task.service", check=False)
+        host.systemctl("start", "fleetd")
+        cluster.wait_ready()
+        wait_until(lambda: sorted(cluster.ctl(host, "list-runs", "--no-legend", "--fields=result", "task.service").stdout.split()),
+                   5, f"the runs {results}", accept=results.__eq__)

@@ -51,11 +51,23 @@ static bool is_skipped(const struct registry_unit *instance, const struct schedu
     return status->skipped.count > 0 && !instance->requirements->global && !instance->requirements->job.ends;
 }
 
-/* Whether a service that is to run on is inactive without a failure. */
+/* Whether a unit that is to stay active is inactive without a failure. */
 static bool has_ended(const struct registry_unit *instance, const struct scheduler_status *status)
 {
-    return status->outcome == OUTCOME_FINISHED && status->skipped.count == 0 &&
-           str_has_suffix(instance->name, ".service") && !instance->requirements->job.ends;
+    const struct requirements *r = instance->requirements;
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    const char *remains;
+
+    if (status->outcome != OUTCOME_FINISHED || status->skipped.count > 0 || r->job.run_once ||
+        (r->job.ends && !r->job.remains))
+        return false;
+    if (str_has_suffix(instance->name, ".service") && !r->job.ends)
+        return true;
+    file = registry_content_parse(instance->content);
+    remains = unit_file_last(file, "Timer", "RemainAfterElapse");
+    return (remains[0] == '\0' || !xfleet_is_false(remains)) &&
+           unit_file_get(file, "Service", "ExecCondition") == NULL &&
+           !xfleet_is_true(unit_file_last(file, "Unit", "StopWhenUnneeded"));
 }
 
 bool apply_is_healthy(const struct registry *registry, const struct scheduler *scheduler,

@@ -95,6 +95,7 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
     if (item->apply && !repeated)
         http_json_set_text(json, "action", apply_action_word(item->action));
     http_json_set_text(json, "failure", item->failure);
+    http_json_set_text(json, "restartedBy", item->restarted_by);
     http_json_set_text(json, "waiting", item->waiting);
     http_json_set_if_true(json, "waitsForNeeds", item->waits_for_needs);
     http_json_set_if_true(json, "taken", item->is_taken);

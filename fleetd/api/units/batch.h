@@ -29,9 +29,10 @@ struct item {
     const struct registry_unit *before; /* Borrowed; valid until the change is proposed. */
     bool created;
     bool keep_run;        /* The desired state "loaded" stops no run. */
-    char *failure;        /* With 'apply': why an unchanged unit does not run; NULL: it has not failed. */
+    char *failure;        /* Why an unchanged unit does not run, or a restart does nothing; or NULL. */
     char *waiting;        /* With 'apply': what an unchanged unit waits for; NULL: nothing. */
     bool waits_for_needs; /* With 'apply': an unchanged unit has not started yet because of its Needs=. */
+    char *restarted_by;   /* With 'apply': systemd restarts it with this unit; NULL: with none. */
     char *scaling;        /* With 'replicas': the numbers, for the history; NULL: none. */
     struct strlist warnings, credential_warnings;
     Fleet__DesiredState desired;
@@ -93,6 +94,11 @@ void batch_add_to_forecast(const struct batch *batch, struct forecast *forecast)
 
 /* Completes 'units', the response to a dry run, which has an object for each item. */
 void batch_preview(const struct batch *batch, json_t *units);
+
+/* Sets the items' 'restarted_by'. */
+void batch_find_dependents(struct batch *batch);
+/* Adds the instances that restart with those in 'restarted' to the counts of a dry run. */
+void batch_count_dependents(const struct batch *batch, const struct strlist *restarted, json_t *units);
 
 /* These add to the items' 'warnings': a port of a global unit is taken; a state directory has a new name; a
  * unit outside the request has the same ContainerName=. */

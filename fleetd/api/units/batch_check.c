@@ -18,6 +18,7 @@
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/replicas.h"
+#include "units/cycle.h"
 #include "units/name.h"
 
 void batch_free(void *data)
@@ -29,6 +30,7 @@ void batch_free(void *data)
         free(batch->items[i].failure);
         free(batch->items[i].waiting);
         free(batch->items[i].scaling);
+        free(batch->items[i].restarted_by);
         strlist_done(&batch->items[i].warnings);
         strlist_done(&batch->items[i].credential_warnings);
         api_text_done(&batch->items[i].text);
@@ -168,6 +170,20 @@ static int check_paused(const struct batch *batch, const struct item *item, stru
         rollout->number);
 }
 
+/* A slice may hold the host's own units, and systemd cannot stop a device. Both are only started. */
+static char *why_not_restarted(const struct batch *batch, const char *name)
+{
+    _cleanup_(scheduler_status_freep) struct scheduler_status *status =
+        unit_name_restarts(name) || str_has_suffix(name, ".target")
+            ? NULL
+            : scheduler_status_brief(batch->scheduler, name);
+
+    if (status == NULL || status->outcome != OUTCOME_ACTIVE)
+        return NULL;
+    return xasprintf("%s was not restarted, because it is an active %s: restart the units that use it", name,
+                     strrchr(name, '.') + 1);
+}
+
 static int check_restart(const struct batch *batch, struct item *item, struct err *err)
 {
     if (item->state[0] != '\0' || json_array_size(item->options) > 0)
@@ -177,6 +193,7 @@ static int check_restart(const struct batch *batch, struct item *item, struct er
     if (registry_wanted_state(item->before) == UNIT_STATE_INACTIVE)
         return err_set(err, -EINVAL, "it is inactive: it cannot be restarted");
     item->desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
+    item->failure = why_not_restarted(batch, item->name);
     return check_paused(batch, item, err);
 }
 
@@ -379,7 +396,7 @@ static int check_peers(struct batch *batch, struct item *item, struct err *err)
     if (item->requirements == NULL || item->requirements->machine_of.count == 0 ||
         unit_name_is_template(item->name))
         return 0;
-    return api_cycle_check("MachineOf", item->name, peers_of, batch, err);
+    return cycle_check("MachineOf", item->name, peers_of, batch, err);
 }
 
 static struct api_unit_after after_item(const struct batch *batch, const struct item *item)
@@ -452,6 +469,7 @@ int batch_check(struct batch *batch, struct err *err)
         r = batch_check_scale(batch, err);
     if (r < 0)
         return r;
+    batch_find_dependents(batch);
     batch_find_port_clashes(batch);
     batch_find_overfills(batch);
     batch_find_renamed_state(batch);

@@ -39,13 +39,24 @@ static void add_instances(struct trial *trial, const struct registry *registry,
     }
 }
 
+/* Whether the item gives a unit that stays launched a new file without a rollout, as "start --replace" does.
+ */
+static bool replaces(const struct item *item)
+{
+    return !item->apply && item->before != NULL && item->requirements != NULL &&
+           !item->requirements->job.run_once && !streq(item->before->content->hash, item->text.hash) &&
+           (item->desired == FLEET__DESIRED_STATE__DESIRED_LAUNCHED ||
+            item->desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED);
+}
+
 static void add_item(struct trial *trial, const struct batch *batch, const struct item *item)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
 
     if (item->destroy)
         add_instances(trial, batch->registry, item->before, NULL, 0);
-    else if (item->apply && item->action == APPLY_CHANGE && !item->requirements->job.run_once &&
+    else if ((replaces(item) ||
+              (item->apply && item->action == APPLY_CHANGE && !item->requirements->job.run_once)) &&
              unit_file_parse(item->text.text, item->text.size, &file, NULL) >= 0)
         add_instances(trial, batch->registry, item->before, file,
                       unit_name_is_template(item->name) ? apply_replicas(item->before, item->requirements)
@@ -77,11 +88,17 @@ int batch_check_places(const struct batch *batch, struct err *err)
     _cleanup_(freep) char *why = NULL;
 
     for (size_t i = 0; i < batch->count; i++) {
+        struct item *item = &batch->items[i];
         const size_t first = trial.count;
 
-        add_item(&trial, batch, &batch->items[i]);
-        if (trial.count > first)
-            warn_if_in_place(batch, &batch->items[i], &trial.changes[first]);
+        if (replaces(item) &&
+            apply_check_machines(batch->registry, item->before, item->text.text, item->text.size, err) < 0)
+            return err_prefix(err, -EINVAL, "unit %s", item->name);
+        add_item(&trial, batch, item);
+        for (size_t j = first; j < trial.count; j++)
+            trial.changes[j].at_once = !item->apply;
+        if (trial.count > first && item->apply)
+            warn_if_in_place(batch, item, &trial.changes[first]);
     }
     for (size_t i = 0; i < batch->pruned.count; i++)
         add_instances(&trial, batch->registry, registry_unit(batch->registry, batch->pruned.items[i]), NULL,

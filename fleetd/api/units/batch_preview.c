@@ -7,7 +7,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/name_set.h"
 #include "constraints/forecast.h"
 #include "fleetd/api/units/batch.h"
 #include "fleetd/api/units/overfill.h"
@@ -271,42 +270,6 @@ void batch_find_overfills(struct batch *batch)
     }
 }
 
-static void count_restart(const struct batch *batch, const char *name, json_t *units)
-{
-    _cleanup_(freep) char *template = unit_name_template(name);
-    const struct item *item;
-    json_t *json;
-
-    HASH_FIND_STR(batch->by_name, name, item);
-    if (item == NULL && template != NULL)
-        HASH_FIND_STR(batch->by_name, template, item);
-    if (item == NULL || item->destroy)
-        return;
-    json = json_array_get(units, (size_t)(item - batch->items));
-    http_json_set_count(json, "restarts", (size_t)json_integer_value(json_object_get(json, "restarts")) + 1);
-}
-
-/* systemd also restarts the units that require a restarted one on their machine. */
-static void add_dependents(const struct batch *batch, struct strlist *restarted, json_t *units)
-{
-    _cleanup_(name_set_done) struct name_set seen = {0};
-
-    for (size_t i = 0; i < restarted->count; i++)
-        name_set_add(&seen, restarted->items[i]);
-    for (size_t i = 0; i < restarted->count; i++) {
-        const struct registry_unit *unit = registry_unit(batch->registry, restarted->items[i]), *other;
-
-        REGISTRY_FOREACH (other, batch->registry, INDEX_NAMING, unit->name)
-            if (other->desired == UNIT_STATE_LAUNCHED && !other->requirements->job.ends &&
-                (unit->requirements->global || streq(other->target, unit->target)) &&
-                strlist_has(&other->requirements->dependencies.required, unit->name) &&
-                name_set_add(&seen, other->name)) {
-                strlist_add(restarted, other->name);
-                count_restart(batch, other->name, units);
-            }
-    }
-}
-
 void batch_preview(const struct batch *batch, json_t *units)
 {
     _cleanup_(forecast_done) struct forecast forecast = {0};
@@ -319,5 +282,5 @@ void batch_preview(const struct batch *batch, json_t *units)
                      &restarted);
         else
             http_json_set_if_true(json_array_get(units, i), "pauses", stays_paused(&batch->items[i]));
-    add_dependents(batch, &restarted, units);
+    batch_count_dependents(batch, &restarted, units);
 }

@@ -8,6 +8,7 @@
 #include "base/name_map.h"
 #include "fleetd/api/units/rules.h"
 #include "raftstore/registry/contents.h"
+#include "units/cycle.h"
 
 /* 'nodes' has a struct strlist with the needs of each job, and one for all units that announce a service.
  * Other units are in no cycle. */
@@ -109,7 +110,7 @@ int api_needs_check_cycles(const struct registry *registry, const struct api_uni
         if (may_close_cycle(changed[i].requirements))
             add_names(changed[i].name, changed[i].requirements, &names);
         if (names.count > 0)
-            r = api_cycle_check("Needs", names.items[0], needs_of, &nodes, err);
+            r = cycle_check("Needs", names.items[0], needs_of, &nodes, err);
         if (r < 0)
             err_prefix(err, r, "unit %s", changed[i].name);
     }

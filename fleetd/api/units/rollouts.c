@@ -19,6 +19,7 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/api/units/needs.h"
 #include "fleetd/api/units/overfill.h"
+#include "fleetd/api/units/rollout_group.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/jobs/expiry.h"
 #include "protocol/api_reasons.h"
@@ -399,6 +400,7 @@ struct wish {
     Fleet__RolloutStep step;
     uint64_t back_to;
     bool warns; /* The client takes a response with warnings. */
+    bool resumes_group;
 };
 
 static void wish_done(struct wish *wish)
@@ -421,6 +423,7 @@ static int read_wish(const Fleet__ApiRequest *message, struct wish *wish, const 
         {"message", .text = &wish->message},
         {"toRevision", .count = &wish->back_to},
         {"warnings", .flag = &wish->warns},
+        {"group", .flag = &wish->resumes_group},
         {"units", .array = ret_units},
     };
     int i, r = api_read_body(message, members, ARRAY_SIZE(members), &wish->body, err);
@@ -431,6 +434,7 @@ static int read_wish(const Fleet__ApiRequest *message, struct wish *wish, const 
     if (i < 0)
         return err_set(err, -EINVAL, "\"action\" must be one of pause, resume, rollback");
     wish->step = (Fleet__RolloutStep)i;
+    wish->resumes_group = wish->resumes_group && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME;
     return api_check_list(*ret_units, "units", CHANGES_PER_COMMAND_MAX, err);
 }
 
@@ -474,9 +478,9 @@ static char *make_reason(const struct api_request *request, const struct wish *w
                      wish->message);
 }
 
-static void free_warnings(void *warnings)
+static void free_list(void *list)
 {
-    json_decref(warnings);
+    json_decref(list);
 }
 
 static int on_applied(struct api_request *request, struct err *err)
@@ -484,6 +488,11 @@ static int on_applied(struct api_request *request, struct err *err)
     if (json_array_size(request->work) > 0)
         return api_answer_json(request, json_pack("{s:O}", "warnings", request->work));
     return api_answer_empty(request, 204);
+}
+
+static int on_resumed(struct api_request *request, struct err *err)
+{
+    return api_answer_json(request, json_pack("{s:O}", "resumed", request->work));
 }
 
 static int propose(struct api_request *request, const struct wish *wish, const json_t *units, struct err *err)
@@ -510,10 +519,10 @@ static int propose(struct api_request *request, const struct wish *wish, const j
     body.message = (char *)wish->message;
     if (wish->warns && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK) {
         request->work = overfill_find(api_registry(request), api_scheduler(request), &body);
-        request->work_free = free_warnings;
+        request->work_free = free_list;
         json_array_extend(request->work, warnings);
     }
-    return api_propose(request, &body.base, on_applied);
+    return api_propose(request, &body.base, wish->resumes_group ? on_resumed : on_applied);
 }
 
 int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
@@ -527,5 +536,11 @@ int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *mess
     if (api_earlier(request) != NULL)
         return api_answer_earlier(request, api_answer_done);
     wish.reason = make_reason(request, &wish);
+    if (wish.resumes_group) {
+        units = request->work = rollout_group_to_resume(api_registry(request), units);
+        request->work_free = free_list;
+        if (json_array_size(units) == 0)
+            return on_resumed(request, err);
+    }
     return propose(request, &wish, units, err);
 }

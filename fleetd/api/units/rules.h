@@ -63,12 +63,6 @@ int api_change_check_room(const struct registry *registry, size_t created, size_
  * unit becomes inactive in between, in the same command. */
 bool api_change_becomes_global(const struct registry_unit *before, const struct requirements *after);
 
-/* Refuses what forms a circle by an option: units by their MachineOf could never be placed, and services by
- * the Needs of their units never started. 'peers' returns the list that a unit or service will have, or NULL
- * if it will not exist. */
-typedef const struct strlist *api_peers(const char *name, void *data);
-int api_cycle_check(const char *option, const char *name, api_peers *peers, void *data, struct err *err);
-
 /* Whether the unit gets a MachineOf= or Needs=, from 'options' or its template. Two such requests can close a
  * cycle without having a unit in common, so each also takes the turn API_CYCLE_TURN (unit_turns.h). */
 #define API_CYCLE_TURN "/cycles"

@@ -17,6 +17,7 @@
 #include "fleetd/http/json.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
+#include "units/cycle.h"
 #include "units/name.h"
 
 /* ---- reading ---- */
@@ -318,7 +319,7 @@ static int put_check_peers(const struct api_request *request, const struct requi
         return r;
     if (requirements->machine_of.count == 0 || unit_name_is_template(request->name))
         return 0;
-    return api_cycle_check("MachineOf", request->name, peers_of, &peers, err);
+    return cycle_check("MachineOf", request->name, peers_of, &peers, err);
 }
 
 /* Adds the text to the change, even if the unit already has it: then the result is what the client

@@ -76,13 +76,26 @@ static struct decision *decide_with(const struct scheduler *scheduler, const str
             unit->desired = UNIT_STATE_INACTIVE;
             continue;
         }
-        unit->recheck = plan_recheck_for(unit->requirements, changes[i].requirements);
+        if (!changes[i].at_once)
+            unit->recheck = plan_recheck_for(unit->requirements, changes[i].requirements);
         if (ends_binding(scheduler->registry, &changes[i]))
             unit->bound_to = NULL;
         unit->requirements = changes[i].requirements;
     }
     decision->plan = scheduler_try_plan(scheduler, decision);
     return decision;
+}
+
+static bool may_lose_machine(const struct registry *registry, const struct scheduler_trial *change)
+{
+    const struct requirements *before = change->unit->requirements, *after = change->requirements;
+
+    if (after->machine_of.count > 0 && registry_home_of(registry, change->unit) != NULL)
+        return true;
+    if (change->at_once)
+        return after->has_machine_id ||
+               after->machine_of.count + after->conflicts.count + after->metadata_count > 0;
+    return plan_rechecks(plan_recheck_for(before, after));
 }
 
 char *scheduler_try_changes(const struct scheduler *scheduler, const struct scheduler_trial *changes,
@@ -93,11 +106,7 @@ char *scheduler_try_changes(const struct scheduler *scheduler, const struct sche
     char *why = NULL;
 
     for (size_t i = 0; i < count && !is_stricter; i++)
-        is_stricter =
-            changes[i].requirements != NULL &&
-            (plan_rechecks(plan_recheck_for(changes[i].unit->requirements, changes[i].requirements)) ||
-             (changes[i].requirements->machine_of.count > 0 &&
-              registry_home_of(scheduler->registry, changes[i].unit) != NULL));
+        is_stricter = changes[i].requirements != NULL && may_lose_machine(scheduler->registry, &changes[i]);
     if (!is_stricter)
         return NULL;
     scheduler_refresh_plan(scheduler);

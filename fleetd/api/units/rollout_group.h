@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The rollouts that one request has begun for units that are co-located or require each other. One failure
+ * pauses all of them, so one "resume" continues them. */
+#pragma once
+
+#include <jansson.h>
+
+#include "raftstore/registry/registry.h"
+
+/* The units to resume for 'names'. Adds the paused rollouts of their groups, and leaves out a unit that was
+ * resumed with its group already. The caller owns the array. */
+json_t *rollout_group_to_resume(const struct registry *registry, const json_t *names);
