@@ -26,6 +26,7 @@ unsigned inbox_cost(const Fleet__SessionUp *message)
     switch (message->message_case) {
     case FLEET__SESSION_UP__MESSAGE__NOT_SET: /* Of a newer version. */
     case FLEET__SESSION_UP__MESSAGE_HEARTBEAT:
+    case FLEET__SESSION_UP__MESSAGE_PONG:
     case FLEET__SESSION_UP__MESSAGE_API_REQUEST:
     case FLEET__SESSION_UP__MESSAGE_API_CANCEL:
     case FLEET__SESSION_UP__MESSAGE_HOST_REPLY:

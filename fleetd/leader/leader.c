@@ -23,6 +23,7 @@
 #include "fleetd/leader/reboots.h"
 #include "fleetd/leader/sessions.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/scheduler/discovery/pings.h"
 #include "fleetd/scheduler/events/notes.h"
 #include "fleetd/scheduler/problems/missing_files.h"
 #include "fleetd/scheduler/problems/problems.h"
@@ -92,6 +93,21 @@ static void probe(struct leader *leader)
             targets[wanted++] =
                 (struct prober_target){machines[i]->id, machines[i]->cluster_address, machines[i]->server_id};
     prober_tick(leader->prober, targets, wanted);
+}
+
+static void send_pings(struct leader *leader)
+{
+    struct store_server servers[RAFT_SERVERS_MAX];
+    const size_t count = store_servers(leader->store, servers, RAFT_SERVERS_MAX);
+    uint64_t ids[RAFT_SERVERS_MAX] = {0};
+    _cleanup_(strlist_done) struct strlist machines = {0};
+    Fleet__Ping ping = FLEET__PING__INIT;
+
+    for (size_t i = 0; i < count; i++)
+        ids[i] = servers[i].id;
+    scheduler_ping_round(leader->scheduler, ids, count, now_ms(), &machines);
+    for (size_t i = 0; i < machines.count; i++)
+        downlink_send(leader->downlink, machines.items[i], SESSION_DOWN(PING, .ping = &ping));
 }
 
 /* ---- hosts that reconnect ---- */
@@ -273,6 +289,8 @@ uint64_t leader_deadline_ms(const struct leader *leader)
 
     if (scheduler_leads(leader->scheduler) && throttle_deadline_ms(&leader->throttle) < deadline)
         deadline = throttle_deadline_ms(&leader->throttle);
+    if (scheduler_pings_due_ms(leader->scheduler) < deadline)
+        deadline = scheduler_pings_due_ms(leader->scheduler);
     if (api < deadline)
         deadline = api;
     return lease_grants < deadline ? lease_grants : deadline;
@@ -282,6 +300,8 @@ void leader_timeout(struct leader *leader)
 {
     struct effects effects = {0};
 
+    if (now_ms() >= scheduler_pings_due_ms(leader->scheduler))
+        send_pings(leader);
     scheduler_tick(leader->scheduler, now_ms(), &effects);
     leader_carry_out(leader, &effects);
     api_tick(leader->api, now_ms());

@@ -12,6 +12,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/discovery/index.c fleetd/scheduler/discovery/index.h \
 	fleetd/scheduler/discovery/machine_address.c fleetd/scheduler/discovery/machine_address.h \
 	fleetd/scheduler/discovery/needs.c fleetd/scheduler/discovery/needs.h \
+	fleetd/scheduler/discovery/pings.c fleetd/scheduler/discovery/pings.h \
 	fleetd/scheduler/discovery/ports.c fleetd/scheduler/discovery/ports.h \
 	fleetd/scheduler/discovery/records.c fleetd/scheduler/discovery/records.h \
 	fleetd/scheduler/discovery/services.c fleetd/scheduler/discovery/services.h \

@@ -378,6 +378,10 @@ static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, voi
     case FLEET__SESSION_DOWN__MESSAGE_ACCEPTED: on_accepted(uplink, message->accepted); break;
     case FLEET__SESSION_DOWN__MESSAGE_SHARE: on_share(uplink, message->share); break;
     case FLEET__SESSION_DOWN__MESSAGE_HEARTBEAT: on_heartbeat_answer(uplink, message->heartbeat); break;
+    case FLEET__SESSION_DOWN__MESSAGE_PING:
+        if (uplink->state == UPLINK_OPEN)
+            send_up(uplink, SESSION_UP(PONG, .pong = message->ping));
+        break;
     case FLEET__SESSION_DOWN__MESSAGE_PRIVATE_PORTS:
     case FLEET__SESSION_DOWN__MESSAGE_MEMBERS:
     case FLEET__SESSION_DOWN__MESSAGE_HOST_REQUEST:

@@ -41,7 +41,7 @@ void service_mark(struct scheduler *scheduler, struct service *service)
     const char *address = registry_service_address(scheduler->registry, service->name);
     struct service *same = address != NULL ? service_find(scheduler, address) : NULL;
 
-    service->outdated = true;
+    service->outdated = scheduler->services->is_pinged_outdated = true;
     list(scheduler, service);
     if (same == NULL)
         return;
@@ -426,6 +426,7 @@ void service_index_done(struct scheduler *scheduler)
         service_forget_machine(scheduler, machine);
     strlist_done(&services->unchecked);
     name_set_done(&services->due_watchers);
+    name_set_done(&services->pinged);
     name_set_done(&services->on_loopback);
     strlist_done(&services->withdrawn);
     free(services);

@@ -25,8 +25,9 @@
 
 enum presence {
     ABSENT,
-    STARTING, /* It is not active yet. */
-    LEAVING,  /* It is active, but only for now, or it has stopped serving. */
+    STARTING,     /* It is not active yet. */
+    UNRESPONSIVE, /* It was active when its machine responded last (pings.h). */
+    LEAVING,      /* It is active, but only for now, or it has stopped serving. */
     PRESENT,
 };
 
@@ -136,7 +137,8 @@ struct place {
 
 struct place_list {
     struct place *items;
-    size_t count, capacity, present;
+    size_t count, capacity;
+    enum presence best; /* Clients get the instances that have it. */
 };
 
 static bool announces(const struct service_rules *rules, const char *unit, const struct service *service)
@@ -181,9 +183,12 @@ static void add_place(const struct scheduler *scheduler, const struct service *s
         place.rules = &scheduler_requirements_on(scheduler, host, unit)->service;
     if (!announces(place.rules, unit->name, service) || (place.presence != STARTING && !has_ports(&place)))
         return;
+    if (place.presence != STARTING && host->is_unresponsive)
+        place.presence = UNRESPONSIVE;
     GROW(list->items, list->capacity, list->count + 1);
     list->items[list->count++] = place;
-    list->present += place.presence == PRESENT;
+    if (place.presence > list->best)
+        list->best = place.presence;
 }
 
 static bool is_everywhere(const struct registry_unit *unit)
@@ -248,25 +253,28 @@ bool service_has_other(const struct scheduler *scheduler, const struct service *
     return has_place(scheduler, service, is_other, &own);
 }
 
-static bool is_awaited(const struct scheduler *scheduler, const char *machine_id)
+/* The other instances need not wait for an unresponsive machine. */
+static bool is_awaited(const struct host *host, bool has_others)
 {
-    const struct host *host = host_find(scheduler->hosts, machine_id);
-
-    return host != NULL && host->state == MACHINE_EXPECTED;
+    return host != NULL && host->state == MACHINE_EXPECTED && !(host->is_unresponsive && has_others);
 }
 
 bool service_is_unknown(const struct scheduler *scheduler, const struct service *service)
 {
+    const bool has_others = service_is_active(scheduler, service);
+
     for (const struct service_link *link = service->announcers; link != NULL; link = link->next) {
         const struct registry_unit *known = registry_unit(scheduler->registry, link->unit->name);
 
         if (known == NULL)
             continue;
-        if (is_everywhere(known) && scheduler->detector.expecting)
-            return true;
+        for (const struct host *host = is_everywhere(known) ? scheduler->hosts : NULL; host != NULL;
+             host = host->hh.next)
+            if (is_awaited(host, has_others))
+                return true;
         for (const struct registry_copy *copy = registry_first_copy(known); copy != NULL;
              copy = registry_next_copy(copy))
-            if (is_awaited(scheduler, copy->machine_id))
+            if (is_awaited(host_find(scheduler->hosts, copy->machine_id), has_others))
                 return true;
     }
     return false;
@@ -457,7 +465,7 @@ static void fill_service(const struct scheduler *scheduler, const struct service
         if (address != NULL)
             set_groups(&groups, instance);
         bytes += fleet__service_instance__get_packed_size(instance);
-        if (list.items[i].presence == PRESENT || list.present == 0)
+        if (list.items[i].presence == list.best)
             record->instances[record->n_instances++] = instance;
         else
             record->leaving[record->n_leaving++] = instance;

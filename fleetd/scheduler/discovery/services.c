@@ -89,6 +89,12 @@ static void mark_services_in(struct scheduler *scheduler, enum registry_index in
     }
 }
 
+void scheduler_mark_services_on(struct scheduler *scheduler, const char *machine_id)
+{
+    mark_services_in(scheduler, INDEX_ON_MACHINE, machine_id);
+    mark_services_in(scheduler, INDEX_GLOBAL, "");
+}
+
 static void mark_name(struct scheduler *scheduler, const char *name)
 {
     struct service *service = name != NULL ? service_find(scheduler, name) : NULL;
@@ -116,8 +122,7 @@ static void note_machine(struct scheduler *scheduler, const char *id, const stru
     known->name = exists ? service_machine_name(machine) : NULL;
     known->facts = TAKE_PTR(facts);
     mark_name(scheduler, known->name);
-    mark_services_in(scheduler, INDEX_ON_MACHINE, id);
-    mark_services_in(scheduler, INDEX_GLOBAL, "");
+    scheduler_mark_services_on(scheduler, id);
 }
 
 static void read_machine(struct scheduler *scheduler, const char *id)

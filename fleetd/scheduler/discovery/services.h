@@ -10,6 +10,9 @@
 
 #include "fleetd/scheduler/state.h"
 
+/* The records with an instance on this machine may have to change. */
+void scheduler_mark_services_on(struct scheduler *scheduler, const char *machine_id);
+
 /* Marks the units that have waited for a service (needs.h). */
 void scheduler_note_services(struct scheduler *scheduler, struct effects *out);
 /* Adds an EFFECT_SERVICES for each record that has changed, and for new watches. */

@@ -61,6 +61,11 @@ static bool still_answers(const struct scheduler *scheduler, const struct host *
     return scheduler->now_ms < answer_end_ms(scheduler, host);
 }
 
+bool scheduler_answers_probes(const struct scheduler *scheduler, const struct host *host)
+{
+    return still_answers(scheduler, host) && host->answered_ms >= host->heard_ms;
+}
+
 /* Until when the machine's stand-in, or its fleetd, may be about to answer probes; 0: nothing suggests that.
  */
 static uint64_t awaited_answer_ms(const struct scheduler *scheduler, const struct host *host)

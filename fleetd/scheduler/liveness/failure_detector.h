@@ -9,6 +9,9 @@
  * is not given up. It may be switched off for good, or run all the units that it had. */
 bool scheduler_is_unjoined(const struct scheduler *scheduler, const struct host *host);
 
+/* Whether probes have shown since the machine's last message that its host is up. */
+bool scheduler_answers_probes(const struct scheduler *scheduler, const struct host *host);
+
 /* Whether the mass-failure brake would hold if the machines with these ids fell silent now. */
 bool scheduler_would_brake(const struct scheduler *scheduler, const struct name_set *ids);
 

@@ -75,6 +75,8 @@ void scheduler_session_open(struct scheduler *scheduler, const char *machine_id,
     host->stand_in_ms = 0;
     host->diagnosis.trouble[0] = '\0';
     host->called = true;
+    host->missed_pings = 0;
+    host->is_unresponsive = false;
     host->heard_ms = now_ms;
     scheduler_mark_held(scheduler, host);
     jobs = scheduler_running_jobs(scheduler, host, &job_count);
@@ -240,6 +242,7 @@ void scheduler_session_heard(struct scheduler *scheduler, const char *machine_id
         return;
     scheduler_begin_turn(scheduler, now_ms, 0);
     host->heard_ms = now_ms;
+    host->missed_pings = 0;
     scheduler_watch_silence(scheduler, host);
 }
 

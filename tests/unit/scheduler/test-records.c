@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/discovery/pings.h"
 #include "tests/unit/support/rollout-world.h"
 #include "tests/unit/support/scheduler-world.h"
 
@@ -97,12 +98,99 @@ static void test_a_machine_name_leads_to_one_machine(void **state)
     world_done(&w);
 }
 
+/* ---- unresponsive machines ---- */
+
+/* Time passes, and the machines with these letters return their pings. All are Raft servers. */
+static void ping(struct world *w, uint64_t ms, const char *responding)
+{
+    static const uint64_t servers[] = {1 + 'a', 1 + 'b', 1 + 'c'};
+
+    for (const uint64_t end_ms = w->now_ms + ms; w->now_ms < end_ms; advance(w, 50)) {
+        _cleanup_(strlist_done) struct strlist ids = {0};
+
+        if (w->now_ms >= scheduler_pings_due_ms(w->scheduler))
+            scheduler_ping_round(w->scheduler, servers, ARRAY_SIZE(servers), w->now_ms, &ids);
+        for (size_t i = 0; i < ids.count; i++)
+            if (strchr(responding, ids.items[i][0]) != NULL)
+                sends_heartbeat(w, (char[]){ids.items[i][0], '\0'});
+    }
+    watches(w, "a", "web"); /* Makes a turn. */
+}
+
+static void web_on_b_and_c(struct world *w)
+{
+    web_on_c(w, "10.0.0.1", "10.0.0.2");
+    has_address(w, "c", "host-c", "10.0.0.3");
+    ping(w, 500, "");
+    assert_true(scheduler_pings_due_ms(w->scheduler) == UINT64_MAX);
+    user_submits(w, "web@2.service", ON_B "Announce=80\n", LAUNCHED);
+    reports(w, "b", "web@2.service", "active");
+    ping(w, 3000, "bc");
+    assert_string_equal(knows(w, "a", "web"), "c b");
+    world_forget(w);
+}
+
+static void test_an_unresponsive_machine_leaves_while_others_serve(void **state)
+{
+    struct world w;
+
+    web_on_b_and_c(&w);
+    falls_silent(&w, "c");
+    ping(&w, 1550, "b");
+    assert_string_equal(knows(&w, "a", "web"), "b (c)");
+    falls_silent(&w, "b");
+    ping(&w, 1550, "");
+    assert_string_equal(knows(&w, "a", "web"), "c b");
+    sends_heartbeat(&w, "c");
+    ping(&w, 300, "c");
+    assert_string_equal(knows(&w, "a", "web"), "c (b)");
+    assert_int_equal(w.schedules, 0);
+    world_done(&w);
+}
+
+static void test_a_slow_leader_or_a_stopped_daemon_changes_no_record(void **state)
+{
+    struct world w;
+
+    web_on_b_and_c(&w);
+    stands_still(&w, 4000);
+    ping(&w, 50, "bc");
+    assert_string_equal(knows(&w, "a", "web"), "c b");
+    is_stopped(&w, "c");
+    accepts_probes(&w, "c", true);
+    for (int i = 0; i < 30; i++) {
+        ping(&w, 500, "b");
+        assert_string_equal(knows(&w, "a", "web"), "c b");
+    }
+    world_done(&w);
+}
+
+static void test_an_election_empties_no_service(void **state)
+{
+    struct world w;
+
+    web_on_b_and_c(&w);
+    leads(&w);
+    opens_session(&w, "a");
+    ping(&w, 2000, "");
+    assert_string_equal(knows(&w, "a", "web"), "c b");
+    leads(&w);
+    opens_session(&w, "a");
+    opens_session(&w, "b");
+    ping(&w, 300, "b");
+    assert_string_equal(knows(&w, "a", "web"), "b (c)");
+    world_done(&w);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_record_leads_clients_to_their_own_host),
         cmocka_unit_test(test_a_cluster_on_loopback_has_its_addresses),
         cmocka_unit_test(test_a_machine_name_leads_to_one_machine),
+        cmocka_unit_test(test_an_unresponsive_machine_leaves_while_others_serve),
+        cmocka_unit_test(test_a_slow_leader_or_a_stopped_daemon_changes_no_record),
+        cmocka_unit_test(test_an_election_empties_no_service),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
