@@ -28,6 +28,13 @@ dist_polkit_DATA = data/polkit-1/rules.d/50-fleet.rules
 tmpfilesdir = $(prefix)/lib/tmpfiles.d
 dist_tmpfiles_DATA = data/tmpfiles.d/fleet.conf
 
+firewallddir = $(prefix)/lib/firewalld/services
+dist_firewalld_DATA = data/firewalld/fleet.xml
+ufwdir = $(sysconfdir)/ufw/applications.d
+dist_ufw_DATA = data/ufw/fleet
+selinuxdir = $(pkgdatadir)
+dist_selinux_DATA = data/selinux/fleet.cil
+
 # The one in the source tree names /usr/sbin and works as it is; the installed one names where fleetd really is.
 EXTRA_DIST += data/fleetd.service data/fleet-dns.service data/fleet-forward.service data/fleet-lease.service \
 	data/fleet-pipe@.service data/fleet-ports.service data/fleet-resolver.service data/fleet-stand-in.service
@@ -47,7 +54,7 @@ dist_systemdsystemunit_DATA = data/fleetd.slice data/fleetd.socket data/fleet-fo
 	data/fleet-pipe-once@.service data/fleet-resolver.path data/fleet-state@.service
 networkdir = $(prefix)/lib/systemd/network
 dist_network_DATA = data/network/00-fleet.network
-dist_libexec_SCRIPTS = data/fleet-resolver
+dist_libexec_SCRIPTS = data/fleet-resolver data/fleet-setup
 CLEANFILES += $(systemdsystemunit_DATA)
 data/installed/fleet-%.service: data/fleet-%.service Makefile
 	$(AM_V_GEN)$(MKDIR_P) data/installed && sed 's,/usr/libexec/,$(libexecdir)/,' $< >$@
