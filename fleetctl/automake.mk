@@ -143,6 +143,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/top_table.c fleetctl/verbs/top_table.h \
 	fleetctl/verbs/verify.c \
 	fleetctl/verbs/version.c \
+	fleetctl/wait/delivery.c fleetctl/wait/delivery.h \
 	fleetctl/wait/failed_run.c fleetctl/wait/failed_run.h \
 	fleetctl/wait/failure_log.c fleetctl/wait/failure_log.h \
 	fleetctl/wait/interrupt.c fleetctl/wait/interrupt.h \

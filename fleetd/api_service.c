@@ -123,6 +123,11 @@ static int router_admit(const struct access_caller *caller, enum pki_role needed
                                  .via = local_machine_identity(service->parts->machine)->hostname,
                                  .via_role = PKI_ROLE_ADMIN};
 
+    if (needed == PKI_ROLE_NONE) /* The leader decides, but other local processes must not reach it. */
+        return agent_owns(worker_agent(service->parts->worker), caller->unit)
+                   ? 0
+                   : err_set(err, -EACCES, "the process has no role, and %s is not a unit of the cluster",
+                             caller->unit);
     if (registry != NULL)
         facts.certificate = api_certificate_here(registry, store_leader_id(store), caller, wall_ms());
     /* It may just have been made: the leader knows. */
@@ -194,6 +199,17 @@ static void on_gone(struct http_request *request, void *data)
 
 /* ---- life ---- */
 
+static void listen_for_units(struct api_service *service)
+{
+    const char *units = service->parts->config->units_directory;
+    _cleanup_(freep) char *path = xasprintf("%.*s/units.sock", (int)(strrchr(units, '/') - units), units);
+    struct err err = {0};
+    const int r = listeners_open_for_units(service->listeners, path, &err);
+
+    if (r < 0)
+        log_warn("MaySetCredential= does not work on this host: %s", err_text(&err, r));
+}
+
 static int start_listeners(struct api_service *service, struct err *err)
 {
     char **names = NULL;
@@ -206,6 +222,7 @@ static int start_listeners(struct api_service *service, struct err *err)
     for (int i = 0; i < count; i++)
         free(names[i]);
     free(names);
+    listen_for_units(service);
     r = listeners_set_socket(service->listeners, service->parts->config->api_socket,
                              http_find_group(service->parts->config->api_socket_group),
                              service->parts->config->api_socket_others, err);

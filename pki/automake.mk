@@ -2,6 +2,7 @@
 noinst_LIBRARIES += pki/libpki.a
 pki_libpki_a_SOURCES = \
 	pki/certificate.c \
+	pki/foreign.c pki/foreign.h \
 	pki/gnutls.c \
 	pki/key.c \
 	pki/name.c \

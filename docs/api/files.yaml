@@ -152,6 +152,25 @@ paths:
               credentials: {type: array, items: {$ref: Credential}}
               nextPageToken: {$ref: PageToken}
 
+  /fleet/v1/deliveries/{name}:
+    parameters:
+      - {name: name, in: path, required: true, description: The name of a credential., schema: {type: string}}
+    get:
+      operationId: getDelivery
+      summary: Tell whether the units that use a credential run with its value
+      description: A unit whose MaySetCredential= has the name needs no role for this on /run/fleet/units.sock, nor for setCredential.
+      x-role: viewer
+      responses:
+        200:
+          description: The worst state among those units.
+          schema:
+            type: object
+            required: [state]
+            properties:
+              state: {$ref: DeliveryState}
+              reason: {type: string}
+        404: {$ref: Failure, description: "The credential does not exist, or has no value."}
+
   /fleet/v1/credentials/{name}:
     parameters:
       - {name: name, in: path, required: true, schema: {type: string}}

@@ -175,6 +175,23 @@ paths:
               services: {type: array, items: {$ref: Service}}
               nextPageToken: {$ref: PageToken}
 
+  /fleet/v1/urls/{name}:
+    parameters:
+      - {name: name, in: path, required: true, description: The name of a unit., schema: {type: string}}
+    get:
+      operationId: listURLs
+      summary: List the URLs of a unit's Publish=, with their states
+      x-role: viewer
+      responses:
+        200:
+          description: The URLs of the newest revision.
+          schema:
+            type: object
+            required: [urls]
+            properties:
+              urls: {type: array, items: {$ref: PublishedURL}}
+        404: {$ref: Failure, description: "The unit does not exist."}
+
 components:
   schemas:
     UnitOption:
@@ -403,6 +420,7 @@ components:
         address: {type: string, description: "The service address; empty if service_network is not set."}
         ports: {$ref: Ports}
         units: {$ref: Strings}
+        urls: {type: array, items: {$ref: PublishedURL}}
         instances:
           type: array
           items:
@@ -417,6 +435,27 @@ components:
               leaving:
                 type: boolean
                 description: The instance is about to leave its machine. The DNS name resolves to it only if there is no other instance.
+
+    PublishedURL:
+      type: object
+      required: [url, service, state, certificate]
+      properties:
+        url: {type: string}
+        service: {type: string}
+        state: {$ref: DeliveryState}
+        certificate:
+          type: string
+          enum: [valid, pending, expired, none]
+          description: Of the credentials publish.cert.* and publish.own.*. The chain is not verified. It is "none" for http.
+        certificateEnd: {type: integer, description: Milliseconds since 1970.}
+        reason: {type: string, description: What the URL lacks. Absent if it is served as it should be.}
+
+    DeliveryState:
+      type: string
+      enum: [active, pending, failed, unknown, unused]
+      description: >-
+        Whether the launched services that load a credential, such as the route table, run with its value. It is "unknown" if a
+        machine does not respond, and "unused" if there is no such service.
 
     Ports:
       type: array

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <nettle/base64.h>
 
@@ -14,10 +15,12 @@
 #include "fleetctl/machine.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/wait/delivery.h"
 #include "fleetctl/wait/rollout.h"
 #include "fleetctl/wait/wait.h"
 #include "units/credentials/uses.h"
 
+#define UNITS_SOCKET "/run/fleet/units.sock"
 #define ALL_MACHINES "*"
 #define TOO_OLD      "the leader's fleetd is too old for credentials; upgrade all hosts"
 
@@ -156,6 +159,35 @@ static bool check_name(const char *verb, const char *name)
     return false;
 }
 
+/* Whether the API's socket has refused a process of a unit. Then the unit may have MaySetCredential=. */
+static bool may_ask_as_unit(const struct ctl *ctl, int r)
+{
+    const bool is_locked_out =
+        r == -ENOTCONN && access(OPTIONS_ENDPOINT_DEFAULT + strlen("unix://"), W_OK) < 0;
+
+    return (is_locked_out || ctl_api_status(ctl->api) == 403) &&
+           streq(ctl->options.endpoint, OPTIONS_ENDPOINT_DEFAULT) && ctl->options.tunnel == NULL &&
+           getenv("INVOCATION_ID") != NULL && access(UNITS_SOCKET, W_OK) == 0;
+}
+
+static int set_as_unit(struct ctl *ctl, const char *name, const char *path, const json_t *body)
+{
+    _cleanup_(json_decrefp) json_t *answer = NULL;
+    struct err err = {0};
+    int r;
+
+    ctl_api_free(TAKE_PTR(ctl->api));
+    free(ctl->options.endpoint);
+    ctl->options.endpoint = xstrdup("unix://" UNITS_SOCKET);
+    r = ctl_api_new(&ctl->options, &ctl->api, &err);
+    if (r >= 0)
+        r = ctl_api_call(ctl->api, "PUT", path, body, 0, &answer, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error setting credential %s", name);
+    print_outcome(answer);
+    return ctl->options.no_block || ctl->options.no_restart ? CTL_EXIT_DONE : delivery_wait(ctl, name);
+}
+
 int verb_set_credential(struct ctl *ctl, const struct strlist *args)
 {
     const char *name = args->items[0];
@@ -184,6 +216,8 @@ int verb_set_credential(struct ctl *ctl, const struct strlist *args)
     if (r < 0)
         return ctl_fail(&err, r, "Error setting credential %s", name);
     r = ctl_api_call(ctl->api, "PUT", path, body, 0, &answer, &err);
+    if (r < 0 && may_ask_as_unit(ctl, r))
+        return set_as_unit(ctl, name, path, body);
     if (r == -ENOENT)
         r = err_set(&err, -ENOTSUP, TOO_OLD);
     return r < 0 ? ctl_fail(&err, r, "Error setting credential %s", name) : follow(ctl, answer);

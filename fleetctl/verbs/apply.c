@@ -11,6 +11,7 @@
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/wait/delivery.h"
 #include "fleetctl/wait/remaining.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/rollout.h"
@@ -415,6 +416,8 @@ int verb_apply(struct ctl *ctl, const struct strlist *args)
         code = follow(ctl, &request.files, request.change.replies);
         if (!ctl->options.no_block && (code == CTL_EXIT_DONE || code == CTL_EXIT_FAILED))
             unit_warnings_print(ctl, &request.files);
+        if (code == CTL_EXIT_DONE)
+            code = delivery_wait_for_urls(ctl, &request.files);
     }
     apply_report_end(ctl, is_accepted ? &request.change : NULL, code);
     return code;

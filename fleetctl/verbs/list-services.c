@@ -65,6 +65,19 @@ static char *cell_units(struct ctl *ctl, const json_t *entity)
     return strbuf_take(&text);
 }
 
+/* "https://a.example.com https://b.example.com (no certificate yet)" */
+static char *cell_urls(struct ctl *ctl, const json_t *entity)
+{
+    struct strbuf text = {0};
+
+    JSON_FOREACH (url, json_object_get(entity, "urls")) {
+        strbuf_addf(&text, "%s%s", text.size > 0 ? " " : "", ctl_api_text(url, "url"));
+        if (json_object_get(url, "reason") != NULL)
+            strbuf_addf(&text, " (%s)", ctl_api_text(url, "reason"));
+    }
+    return strbuf_take(&text);
+}
+
 static const struct listing_field fields[] = {
     {"service", CELL_TEXT, .key = "name"},
     {"ports", .compute = cell_ports},
@@ -74,6 +87,7 @@ static const struct listing_field fields[] = {
     {"units", .compute = cell_units},
     {"address", CELL_TEXT, .key = "address", .remark = "also a default if service_network is set"},
     {"hostname", .compute = cell_hostnames},
+    {"urls", .compute = cell_urls, .remark = "also a default if a unit has Publish="},
 };
 
 const struct listing services_listing = {
@@ -93,6 +107,20 @@ static const struct listing addressed = {
     .default_fields = "service,address,ports,active,addresses,units",
     .terminal_fields = "service,address,ports,active,addresses?,units",
 };
+
+static const struct listing published = {
+    LISTING_FIELDS(fields),
+    .default_fields = "service,address,ports,active,addresses,units,urls",
+    .terminal_fields = "service,address,ports,active,addresses?,units?,urls",
+};
+
+static bool has_urls(const json_t *list)
+{
+    JSON_FOREACH (service, list)
+        if (json_object_get(service, "urls") != NULL)
+            return true;
+    return false;
+}
 
 static size_t count_addresses(const json_t *list)
 {
@@ -115,7 +143,7 @@ int verb_list_services(struct ctl *ctl, const struct strlist *args)
             json_array_append(wanted, service);
     if (count_addresses(list) == 0)
         return listing_print(ctl, &services_listing, wanted);
-    r = listing_print(ctl, &addressed, wanted);
+    r = listing_print(ctl, has_urls(list) ? &published : &addressed, wanted);
     if (count_addresses(wanted) < json_array_size(wanted))
         print_warning(
             "a service has no address if it is very new or if service_network is exhausted; its DNS "

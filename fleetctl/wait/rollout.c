@@ -334,6 +334,16 @@ static void follow_back(struct follower *f, const char *name, const json_t *hist
     f->code = CTL_EXIT_FAILED;
 }
 
+/* Whether the newest revision only restarts the awaited one, as for a new route or certificate. A restart
+ * that replaces a restart may also have replaced its value. */
+static bool is_continued(const struct follower *f, const json_t *awaited, const json_t *newest)
+{
+    const char *hash = ctl_api_text(awaited, "hash"), *state = ctl_api_text(awaited, "state");
+
+    return hash[0] != '\0' && streq(hash, ctl_api_text(newest, "hash")) &&
+           (streq(state, "done") || (streq(state, "replaced") && f->kind != ROLLOUT_KIND_RESTART));
+}
+
 /* The unit has a newer revision than the one that was waited for. */
 static int explain_newer(struct follower *f, const char *name, const json_t *newest, struct err *err)
 {
@@ -344,6 +354,10 @@ static int explain_newer(struct follower *f, const char *name, const json_t *new
     if (r < 0)
         return r;
     JSON_FOREACH (revision, json_object_get(history, "revisions")) {
+        if (ctl_api_number(revision, "revision") == goal && is_continued(f, revision, newest)) {
+            json_object_set(f->goals, name, json_object_get(newest, "revision"));
+            return 0;
+        }
         if (ctl_api_number(revision, "revision") != goal || !streq(ctl_api_text(revision, "state"), "failed"))
             continue;
         follow_back(f, name, history, revision, newest);

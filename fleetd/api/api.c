@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "fleetd/api/admin/backup.h"
 #include "fleetd/api/authorize.h"
+#include "fleetd/api/credentials/certificates.h"
 #include "fleetd/api/images/pull.h"
 #include "fleetd/api/overview/overview.h"
 #include "fleetd/api/placement/cluster.h"
@@ -306,6 +307,7 @@ void api_free(struct api *api)
     api_cluster_forget(api);
     api_overview_forget(api);
     api_pull_forget(api);
+    api_certificates_forget(api);
     api_restart_free(api);
     catalog_free(api->catalog);
     free(api->cluster_metrics);

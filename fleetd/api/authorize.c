@@ -82,6 +82,37 @@ static enum pki_role role_of_via(const struct api *api, const struct registry *r
     return api_host_role(registry, servers, api->backend.servers(servers, RAFT_SERVERS_MAX, api->data), via);
 }
 
+/* The revision that the registry has for the unit on this machine, or NULL. The machine's reports do not
+ * count. */
+static const struct registry_content *content_on(const struct api_request *request,
+                                                 const struct registry_unit *unit)
+{
+    const struct registry_copy *copy = registry_copy_on(unit, request->via);
+    const bool is_wanted = scheduler_leads(api_scheduler(request)) &&
+                           scheduler_machine_wants(api_scheduler(request), request->via, unit);
+
+    if (copy != NULL && copy->content != NULL && (is_wanted || !unit->requirements->global))
+        return copy->content;
+    return is_wanted ? unit->content : NULL;
+}
+
+/* The request is about the credential request->name. */
+static int admit_unit(const struct api_request *request, struct err *err)
+{
+    const struct registry *registry = api_registry(request);
+    const struct registry_unit *unit = registry_unit(registry, request->caller.unit);
+    const struct registry_content *content = unit != NULL ? content_on(request, unit) : NULL;
+
+    if (content == NULL)
+        return err_set(err, -EACCES, "the cluster does not run %s on this machine", request->caller.unit);
+    if (registry_level(registry) < FEATURE_LEVEL_NAMES ||
+        !credential_uses_may_set(&registry_requirements(unit, content)->credentials, request->name))
+        return err_set(err, -EACCES,
+                       "unit %s has no MaySetCredential= for this credential; add it to [X-Fleet]",
+                       unit->name);
+    return 0;
+}
+
 int api_admit(const struct api_request *request, enum pki_role needed, struct err *err)
 {
     const struct api *api = request->api;
@@ -94,6 +125,8 @@ int api_admit(const struct api_request *request, enum pki_role needed, struct er
         if (is_removed(api, registry, request->via))
             return err_set(err, -EACCES,
                            "this machine was removed from the cluster, so its requests are refused");
+        if (needed == PKI_ROLE_NONE)
+            return admit_unit(request, err);
         facts.via = host_name(registry, request->via);
         facts.via_role = role_of_via(api, registry, request->via);
     }
@@ -101,7 +134,7 @@ int api_admit(const struct api_request *request, enum pki_role needed, struct er
         request->via == NULL
             ? api_certificate_here(registry, api->backend.leader_id(api->data), &request->caller, now)
             : api_certificate(registry, &request->caller, now);
-    return access_check(&request->caller, &facts, needed, err);
+    return access_check(&request->caller, &facts, needed != PKI_ROLE_NONE ? needed : PKI_ROLE_OPERATOR, err);
 }
 
 int api_admit_scheduler(const struct api_request *request, const char *scheduler, struct err *err)

@@ -4,7 +4,8 @@
 
 #include "fleetd/api/request.h"
 
-/* Whether the request's caller has the role 'needed'. Returns 0, or -EACCES with the reason. */
+/* Whether the request's caller has the role 'needed'. With PKI_ROLE_NONE, whether its unit may set the
+ * request's credential. Returns 0, or -EACCES with the reason. */
 int api_admit(const struct api_request *request, enum pki_role needed, struct err *err);
 
 /* Whether the caller may deal with the units of 'scheduler' (NULL: of fleet's own). The role "scheduler" is

@@ -6,10 +6,12 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/applications/remains.c fleetd/api/applications/remains.h \
 	fleetd/api/applications/summary.c fleetd/api/applications/summary.h \
 	fleetd/api/authorize.c fleetd/api/authorize.h \
+	fleetd/api/credentials/certificates.c fleetd/api/credentials/certificates.h \
 	fleetd/api/credentials/change.c fleetd/api/credentials/change.h \
 	fleetd/api/credentials/change_check.c \
 	fleetd/api/credentials/change_read.c \
 	fleetd/api/credentials/check.c fleetd/api/credentials/check.h \
+	fleetd/api/credentials/delivery.c fleetd/api/credentials/delivery.h \
 	fleetd/api/credentials/list.c \
 	fleetd/api/credentials/survey.c fleetd/api/credentials/survey.h \
 	fleetd/api/credentials/users.c fleetd/api/credentials/users.h \
@@ -108,5 +110,6 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/states.c \
 	fleetd/api/units/timers.c \
 	fleetd/api/units/units.c \
+	fleetd/api/units/urls.c fleetd/api/units/urls.h \
 	fleetd/api/units/wait.c fleetd/api/units/wait.h
 fleetd/api/openapi.$(OBJEXT): data/openapi.inc

@@ -295,7 +295,8 @@ static void fill_message(struct pending *pending)
     message->peer = (char *)request->peer;
     message->user_agent = (char *)request->user_agent;
     access_to_wire(request->caller, &pending->caller);
-    if (request->caller->kind == ACCESS_LOCAL && request->caller->uid != 0 && api_request_changes(message)) {
+    if (request->caller->kind == ACCESS_LOCAL && request->caller->uid != 0 &&
+        request->caller->unit[0] == '\0' && api_request_changes(message)) {
         user_name_find(request->caller->uid, pending->user_name);
         pending->caller.name = pending->user_name;
     }

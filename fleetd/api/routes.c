@@ -108,6 +108,7 @@ static const struct route routes[] = {
     {"applications", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_applications_list}}},
     {"applications", ITEM, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_application_get}}},
+    {"deliveries", ITEM, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, leader_only, api_delivery_get}}},
     {"problems", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, leader_only, api_problems_get}}},
     {"overview", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_WAIT, leader_only, api_overview_get}}},
     {"targets", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, leader_only, api_targets_get}}},
@@ -141,6 +142,7 @@ static const struct route routes[] = {
     {"placements", COLLECTION,
      .methods = {{"POST", PKI_ROLE_OPERATOR, API_CHANGE, api_placements_post, NULL}}, .schedulers = true},
     {"services", COLLECTION, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, leader_only, api_services_get}}},
+    {"urls", ITEM, .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, leader_only, api_urls_get}}},
     {"settings", COLLECTION,
      .methods = {{"GET", PKI_ROLE_VIEWER, API_READ, NULL, api_settings_get},
                  {"PATCH", PKI_ROLE_ADMIN, API_CHANGE, api_settings_patch, NULL}}},
@@ -263,6 +265,9 @@ enum pki_role api_role_needed(const char *path, const char *method_name, const s
         return PKI_ROLE_OPERATOR;
     if (method == NULL)
         return PKI_ROLE_VIEWER;
+    if (caller->unit[0] != '\0' &&
+        (method->begin == api_credential_put || method->answer == api_delivery_get))
+        return PKI_ROLE_NONE; /* The unit's MaySetCredential= decides. */
     return route->schedulers && caller->role == PKI_ROLE_SCHEDULER ? PKI_ROLE_SCHEDULER : method->needs;
 }
 

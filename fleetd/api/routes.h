@@ -147,6 +147,7 @@ api_step api_timers_get;
 
 /* services.c */
 api_step api_services_get;
+api_step api_urls_get, api_delivery_get;
 
 /* settings.c */
 api_step api_settings_get;

@@ -290,6 +290,16 @@ int listeners_set_socket(struct listeners *l, const char *path, gid_t group, boo
     return 0;
 }
 
+int listeners_open_for_units(struct listeners *l, const char *path, struct err *err)
+{
+    const int fd = http_listen_unix(path, HTTP_NO_GROUP, true, err);
+    const int r = fd < 0 ? fd : http_server_add(l->server, fd, err);
+
+    if (r >= 0)
+        http_server_set_role(l->server, fd, PKI_ROLE_NONE);
+    return r;
+}
+
 /* ---- TCP ---- */
 
 static int place_open(struct listeners *l, const struct tcp_place *place, const char *address,

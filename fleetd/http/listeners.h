@@ -40,6 +40,9 @@ void listeners_take_passed(struct listeners *listeners, int first, int count, ch
 int listeners_set_socket(struct listeners *listeners, const char *path, gid_t group, bool others,
                          struct err *err);
 
+/* Opens the socket for MaySetCredential=. All users can connect, and none has a role there. */
+int listeners_open_for_units(struct listeners *listeners, const char *path, struct err *err);
+
 /* Replaces the address of 'api_listen' ("": none). On failure the old one stays. */
 int listeners_set_address(struct listeners *listeners, const char *address, struct err *err);
 

@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <systemd/sd-login.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
@@ -58,7 +59,17 @@ static bool is_of_group(int fd, gid_t primary)
     return primary == st.st_gid || has_group(fd, st.st_gid);
 }
 
-static void read_unix(int fd, bool others_read, struct peer *ret)
+/* The process may have ended since it connected. Its pid must not have gone to another user's unit. */
+static void read_unit(int fd, const struct ucred *cred, struct access_caller *ret)
+{
+    _cleanup_(freep) char *unit = NULL, *process = xasprintf("/proc/%d", cred->pid);
+    struct stat st;
+
+    if (sd_peer_get_unit(fd, &unit) >= 0 && stat(process, &st) == 0 && st.st_uid == cred->uid)
+        snprintf(ret->unit, sizeof ret->unit, "%s", unit);
+}
+
+static void read_unix(int fd, bool others_read, bool is_for_units, struct peer *ret)
 {
     struct ucred cred;
     socklen_t size = sizeof cred;
@@ -69,7 +80,10 @@ static void read_unix(int fd, bool others_read, struct peer *ret)
     owner = cred.uid == 0 || cred.uid == geteuid() || is_of_group(fd, cred.gid);
     ret->caller.kind = ACCESS_LOCAL;
     ret->caller.uid = cred.uid;
-    ret->caller.role = access_local_role(owner, others_read);
+    if (is_for_units)
+        read_unit(fd, &cred, &ret->caller);
+    else
+        ret->caller.role = access_local_role(owner, others_read);
     snprintf(ret->text, sizeof ret->text, "uid %u pid %d", cred.uid, cred.pid);
 }
 
@@ -82,7 +96,7 @@ void peer_address_text(const struct sockaddr_storage *address, char ret[PEER_TEX
         snprintf(ret, PEER_TEXT_SIZE, strchr(host, ':') != NULL ? "[%s]:%s" : "%s:%s", host, port);
 }
 
-void peer_read(int fd, bool others_read, enum pki_role tcp, struct peer *ret)
+void peer_read(int fd, bool others_read, enum pki_role role, struct peer *ret)
 {
     struct sockaddr_storage addr = {0};
     socklen_t size = sizeof addr;
@@ -92,10 +106,10 @@ void peer_read(int fd, bool others_read, enum pki_role tcp, struct peer *ret)
         return;
     ret->is_unix = addr.ss_family == AF_UNIX;
     if (ret->is_unix) {
-        read_unix(fd, others_read, ret);
+        read_unix(fd, others_read, role == PKI_ROLE_NONE, ret);
         return;
     }
     ret->caller.kind = ACCESS_OPEN;
-    ret->caller.role = tcp;
+    ret->caller.role = role;
     peer_address_text(&addr, ret->text);
 }

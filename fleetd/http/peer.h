@@ -19,8 +19,9 @@ struct peer {
 };
 
 /* Identifies the client of an accepted socket. 'others_read': users who do not own a Unix socket may read.
- * 'tcp': the role of all TCP clients. */
-void peer_read(int fd, bool others_read, enum pki_role tcp, struct peer *ret);
+ * 'role' is that of all TCP clients. With PKI_ROLE_NONE, the client of a Unix socket has its unit instead of
+ * a role. */
+void peer_read(int fd, bool others_read, enum pki_role role, struct peer *ret);
 
 struct sockaddr_storage;
 void peer_address_text(const struct sockaddr_storage *address, char ret[PEER_TEXT_SIZE]);

@@ -87,7 +87,7 @@ void http_server_set_others(struct http_server *server, bool read);
  * now on, even on failure. */
 int http_server_add(struct http_server *server, int fd, struct err *err);
 
-/* Sets the role of all TCP clients of the added socket 'fd'; the default is PKI_ROLE_ADMIN. */
+/* Sets the role of the added socket 'fd' for peer_read(); the default is PKI_ROLE_ADMIN. */
 void http_server_set_role(struct http_server *server, int fd, enum pki_role role);
 
 /* Checks that 'fd' is a listening stream socket, and makes it non-blocking. */

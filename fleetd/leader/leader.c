@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/times.h"
+#include "fleetd/api/credentials/certificates.h"
 #include "fleetd/filestore/catalog/catalog.h"
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/admission.h"
@@ -171,6 +172,9 @@ static void report_cluster_health(struct leader *leader)
             health.voters[health.voter_count++] =
                 (struct voter_health){servers[i].id, servers[i].id == self ? 0 : servers[i].silent_ms};
     scheduler_set_wall_clock(leader->scheduler, wall_ms(), now_ms());
+    if (scheduler_leads(leader->scheduler))
+        api_certificates_find_ending(leader->api, health.ending_credentials,
+                                     sizeof health.ending_credentials);
     scheduler_set_cluster_health(leader->scheduler, &health);
     if (scheduler_leads(leader->scheduler) && catalog_find_missing(api_catalog(leader->api), &view, &missing))
         scheduler_set_missing_files(leader->scheduler, &missing);

@@ -15,6 +15,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/discovery/pings.c fleetd/scheduler/discovery/pings.h \
 	fleetd/scheduler/discovery/ports.c fleetd/scheduler/discovery/ports.h \
 	fleetd/scheduler/discovery/records.c fleetd/scheduler/discovery/records.h \
+	fleetd/scheduler/discovery/routes.c fleetd/scheduler/discovery/routes.h \
 	fleetd/scheduler/discovery/services.c fleetd/scheduler/discovery/services.h \
 	fleetd/scheduler/discovery/starts.c fleetd/scheduler/discovery/starts.h \
 	fleetd/scheduler/discovery/withdrawal.c fleetd/scheduler/discovery/withdrawal.h \

@@ -7,6 +7,7 @@
 #include "fleetd/scheduler/discovery/addresses.h"
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/ports.h"
+#include "fleetd/scheduler/discovery/routes.h"
 #include "fleetd/scheduler/discovery/services.h"
 #include "fleetd/scheduler/discovery/starts.h"
 #include "fleetd/scheduler/events/crashes.h"
@@ -218,6 +219,12 @@ static const struct controller controllers[] = {
     {.review = scheduler_assign_addresses,
      .deadline_ms = scheduler_addresses_deadline_ms,
      .lead = scheduler_check_addresses},
+    /* These two share a proposal, so no proxy restarts for a table that is being replaced. */
+    {.review = scheduler_write_routes,
+     .deadline_ms = scheduler_routes_deadline_ms,
+     .init = scheduler_init_routes,
+     .done = scheduler_forget_routes},
+    {.batch = &proxy_restarts_batch},
     {.batch = &timer_jobs_batch},
     {.review = scheduler_send_services,
      .deadline_ms = scheduler_services_deadline_ms,

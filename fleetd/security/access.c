@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
@@ -47,7 +48,9 @@ bool access_has_certificate(const struct access_caller *caller,
 char *access_describe(const struct access_caller *caller)
 {
     switch (caller->kind) {
-    case ACCESS_LOCAL: return xasprintf("uid %u", caller->uid);
+    case ACCESS_LOCAL:
+        return caller->unit[0] != '\0' ? xasprintf("unit %s", caller->unit)
+                                       : xasprintf("uid %u", caller->uid);
     case ACCESS_CLIENT: return xasprintf("client %s", caller->name);
     case ACCESS_MACHINE: return xasprintf("machine %s", caller->name);
     case ACCESS_OPEN: return xstrdup("a client without TLS");
@@ -102,6 +105,9 @@ static int refuse_role(const struct access_caller *caller, enum pki_role needed,
 {
     _cleanup_(freep) char *who = access_describe(caller);
 
+    if (caller->unit[0] != '\0')
+        return err_set(err, -EACCES, "this needs the role %s, but %s has no role on this socket",
+                       pki_role_name(needed), who);
     if (caller->kind == ACCESS_LOCAL && caller->role == PKI_ROLE_NONE)
         return err_set(err, -EACCES,
                        "uid %u is neither root nor in the group that may use the API here "
@@ -159,6 +165,7 @@ void access_to_wire(const struct access_caller *caller, Fleet__Caller *ret)
     ret->uid = caller->uid;
     ret->name = (char *)caller->name;
     ret->serial = (char *)caller->serial;
+    ret->unit = (char *)caller->unit;
     ret->role = caller->role;
     if (has_fingerprint(caller))
         ret->fingerprint =
@@ -191,5 +198,8 @@ void access_from_wire(const Fleet__Caller *message, struct access_caller *ret)
     strcpy(ret->serial, message->serial);
     if (message->fingerprint.len > 0)
         memcpy(ret->fingerprint, message->fingerprint.data, sizeof ret->fingerprint);
+    if (kind == ACCESS_LOCAL && message->role == PKI_ROLE_NONE &&
+        unit_name_check_stored(message->unit, NULL) >= 0)
+        snprintf(ret->unit, sizeof ret->unit, "%s", message->unit);
     ret->role = (enum pki_role)message->role;
 }

@@ -49,6 +49,7 @@ static bool add(struct registry *registry, const Fleet__ServiceAddress *message)
 int registry_apply_assign_addresses(struct registry *registry, const Fleet__AssignAddresses *command)
 {
     registry->version++;
+    registry->route_changes++;
     for (size_t i = 0; i < command->n_addresses; i++) {
         struct registry_address *old = find(registry, command->addresses[i]->service);
 

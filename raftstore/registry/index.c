@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/route_table.h"
 #include "raftstore/registry/state.h"
 #include "units/instances.h"
 
@@ -72,6 +73,7 @@ static void add_key(struct indexing *to, enum registry_index index, const char *
         list->index = index;
         list->key = xstrdup(key);
         HASH_ADD_KEYPTR(hh, to->registry->indexes[index], list->key, strlen(key), list);
+        to->registry->route_changes += index == INDEX_ROUTES;
     }
     if (list->visit == LIST_HAS_UNIT)
         return;
@@ -123,10 +125,13 @@ static bool has_files(const struct registry_unit *unit)
 static void find_service_keys(struct indexing *to, const struct registry_unit *unit)
 {
     const struct service_rules *service = &unit->requirements->service;
-    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(strlist_done) struct strlist names = {0}, claims = {0};
 
     service_add_names(service, unit->name, &names);
     add_keys(to, INDEX_ANNOUNCING, &names);
+    route_add_claims(unit, &claims);
+    add_keys(to, INDEX_ROUTES, &claims);
+    add_if(to, INDEX_PROXIES, credential_uses_have(&unit->requirements->credentials, CREDENTIAL_ROUTES));
     add_if(to, INDEX_SERVICES, service->port_count + service->known.count > 0 || has_other_revision(unit));
     add_if(to, INDEX_NEEDING,
            service->needs.count + service->jobs.count > 0 &&
@@ -184,6 +189,7 @@ static void leave_list(struct registry *registry, struct registry_list *list, co
     if (list->units.count > 0)
         return;
     HASH_DEL(registry->indexes[list->index], list);
+    registry->route_changes += list->index == INDEX_ROUTES;
     ordered_done(&list->units);
     free(list->key);
     free(list);

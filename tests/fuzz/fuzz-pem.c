@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <errno.h>
 
+#include "pki/foreign.h"
 #include "pki/pki.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -50,6 +51,10 @@ static void read_key(const uint8_t *data, size_t size)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    _cleanup_(foreign_certificate_done) struct foreign_certificate foreign = {0};
+
+    foreign_certificate_read(data, size, &foreign);
+    assert(foreign.begin_wall_ms <= foreign.end_wall_ms);
     read_certificates(data, size);
     read_key(data, size);
     return 0;

@@ -81,6 +81,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     assert(requirements_check(plain, &err) == 0 || err.text[0] != '\0');
     for (size_t i = 0; i < plain->conflicts.count; i++)
         requirements_glob(plain->conflicts.items[i], "prefix@instance.service");
+    for (size_t i = 0; i < named->publish.count; i++) {
+        _cleanup_(freep) char *url = published_url_text(&named->publish.urls[i]);
+
+        assert(strpbrk(url, " \t\r\n#$%\"'\\{},;") == NULL);
+    }
     unit_warnings_find(file, "prefix@instance.service", &warnings);
     for (size_t i = 0; i < warnings.count; i++) {
         _cleanup_(freep) char *said = unit_warning_text(&warnings.items[i]);

@@ -89,6 +89,11 @@ int listeners_set_socket(struct listeners *listeners, const char *path, gid_t gr
     return 0;
 }
 
+int listeners_open_for_units(struct listeners *listeners, const char *path, struct err *err)
+{
+    return 0;
+}
+
 int listeners_set_address(struct listeners *listeners, const char *address, struct err *err)
 {
     return 0;

@@ -14,6 +14,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "base/utf8.h"
 #include "fleetd/agent/jobs/planned_time.h"
 #include "fleetd/agent/jobs/recorder.h"
 #include "fleetd/agent/jobs/run_disk.h"
@@ -107,16 +108,25 @@ static void add_run(struct agent *agent, struct local_unit *unit, enum run_resul
 
 /* ---- the reason of a failure ---- */
 
-#define ANSWERS 8 /* The InvocationID, and the properties in ask(). */
+#define ANSWERS 9 /* The InvocationID, and the properties in ask(). */
 
 /* Runs whose units are "failed". systemd answers the questions in their order. */
 struct run_question {
     struct agent_run run;
     struct run_end end;
+    char status[RUN_REASON_SIZE]; /* The last STATUS= of sd_notify(3). */
     size_t answers;
     bool is_retried; /* systemd starts the unit again: it has not given up. */
     struct run_question *next;
 };
+
+static void add_status(struct agent_run *run, const char *status)
+{
+    _cleanup_(freep) char *text = xasprintf("%s: %s", run->reason, status),
+                          *plain = utf8_plain(text, sizeof run->reason - 1);
+
+    snprintf(run->reason, sizeof run->reason, "%s", plain);
+}
 
 static void answer(struct agent *agent, struct run_question *question)
 {
@@ -131,6 +141,8 @@ static void answer(struct agent *agent, struct run_question *question)
     run_end_explain(&question->end, &question->run);
     if (unit != NULL && unit->exit.cause != NULL && question->run.result == RUN_FAILED)
         snprintf(question->run.reason, sizeof question->run.reason, "%s", unit->exit.cause);
+    if (question->status[0] != '\0' && question->run.result != RUN_SUCCEEDED)
+        add_status(&question->run, question->status);
     if (!question->is_retried)
         agent_runs_add(agent, &question->run, false);
     free(question);
@@ -201,7 +213,9 @@ static void on_answer(struct systemd_call *call, sd_bus_message *m, const sd_bus
         run->cpu_usec = number / 1000;
     else if (index == 5 && sd_bus_message_read(m, "v", "t", &number) >= 0 && number != UINT64_MAX)
         run->memory_peak = number;
-    if (index >= 6)
+    else if (index == 6 && sd_bus_message_read(m, "v", "s", &text) >= 0)
+        snprintf(question->status, sizeof question->status, "%s", text);
+    if (index >= 7)
         end->commands_succeeded = end->commands_succeeded && error == NULL && read_commands_succeeded(m);
     systemd_runs_step(call->agent);
 }
@@ -209,7 +223,7 @@ static void on_answer(struct systemd_call *call, sd_bus_message *m, const sd_bus
 static void ask(struct agent *agent, struct local_unit *unit)
 {
     static const char *const properties[] = {"Result",     "ExecMainCode", "ExecMainStatus", "CPUUsageNSec",
-                                             "MemoryPeak", "ExecStart",    "ExecStartPost"};
+                                             "MemoryPeak", "StatusText",   "ExecStart",      "ExecStartPost"};
     struct run_question *question = NEW0(struct run_question);
 
     question->run = new_run(agent, unit);

@@ -183,8 +183,15 @@ static int check_network(const struct registry *registry, const char *value, str
 {
     size_t count;
     const struct registry_machine *const *machines = registry_machines(registry, &count);
+    _cleanup_(strlist_done) struct strlist routes = {0};
     struct network network;
 
+    if (value != NULL && *value == '\0')
+        registry_index_add_keys(registry, INDEX_ROUTES, &routes);
+    if (routes.count > 0)
+        return err_set(err, -EINVAL,
+                       "service_network: units with Publish= need it (fleetctl list-services); remove those "
+                       "lines first");
     if (value == NULL || *value == '\0' || network_parse(value, &network, err) < 0)
         return 0;
     for (size_t i = 0; i < count; i++) {

@@ -39,6 +39,15 @@ static bool take_turn(struct api_request *request, const Fleet__ApiRequest *mess
     return api_request_take_turn(request, message, &names);
 }
 
+static int check_writable(const struct api_request *request, struct err *err)
+{
+    if (streq(request->name, CREDENTIAL_ROUTES) &&
+        registry_level(api_registry(request)) >= FEATURE_LEVEL_NAMES)
+        return err_set(err, -EINVAL,
+                       "only the leader writes the route table; change the units' Publish= instead");
+    return 0;
+}
+
 /* ---- the answer to PUT ---- */
 
 /* The rolling restart that began with the value, or a later one that is still open; or NULL. */
@@ -117,13 +126,17 @@ static int answer_set(struct api_request *request, const struct credential_chang
 {
     const struct registry *registry = api_registry(request);
     const struct registry_credential *credential = registry_credential(registry, change->name);
-    json_t *json = json_object(), *units = json_array(), *warnings = json_array();
+    json_t *json = json_object(), *units, *warnings;
 
     http_json_set_text(json, "name", change->name);
     json_object_set_new(json, "valueChanged", json_boolean(change->is_new_value));
     json_object_set_new(json, "machinesChanged", json_boolean(change->is_new_scope));
     if (credential != NULL)
         http_json_set_count(json, "version", credential->version);
+    if (request->caller.unit[0] != '\0') /* It may not read the cluster's units and machines. */
+        return api_answer_json(request, json);
+    units = json_array();
+    warnings = json_array();
     for (size_t i = 0; i < change->users.count && credential != NULL; i++) {
         const struct registry_unit *unit = registry_unit(registry, change->users.items[i]);
 
@@ -222,6 +235,8 @@ int api_credential_put(struct api_request *request, const Fleet__ApiRequest *mes
     if (r >= 0)
         r = credential_name_check(change->name, err);
     if (r >= 0)
+        r = check_writable(request, err);
+    if (r >= 0)
         r = credential_change_read(change, message, err);
     if (r < 0)
         return r;
@@ -247,13 +262,51 @@ static bool is_in_use(const struct api_request *request, const char *name)
            scheduler_template_is_needed(api_scheduler(request), name);
 }
 
+static bool has_other_match(const struct credential_list *list, const char *pattern, const char *name)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (!streq(list->items[i]->name, name) && credential_matches(pattern, list->items[i]->name))
+            return true;
+    return false;
+}
+
+/* Whether only patterns give the revision this credential, and it can start without it. */
+static bool can_spare(const struct registry *registry, const struct credential_uses *uses, const char *name)
+{
+    _cleanup_(credential_list_done) struct credential_list given = {0};
+
+    registry_credentials_for(registry, uses, &given);
+    for (size_t i = 0; i < uses->count; i++) {
+        const struct credential_use *use = &uses->items[i];
+
+        if (credential_matches(use->name, name) &&
+            !(credential_is_pattern(use->name) &&
+              (use->has_default || has_other_match(&given, use->name, name))))
+            return false;
+    }
+    return true;
+}
+
+static bool needs_credential(const struct api_request *request, const char *name)
+{
+    const struct registry *registry = api_registry(request);
+    const struct registry_unit *unit = registry_unit(registry, name), *instance = unit;
+
+    for (size_t i = 0; instance != NULL; instance = registry_rollout_instance(registry, unit, i++))
+        if (!can_spare(registry, &instance->requirements->credentials, request->name))
+            return true;
+    return !can_spare(registry, &registry_requirements(unit, registry_wanted_content(unit))->credentials,
+                      request->name);
+}
+
 static int check_unused(const struct api_request *request, const struct strlist *users, struct err *err)
 {
     _cleanup_(strbuf_done) struct strbuf names = {0};
     size_t count = 0;
 
     for (size_t i = 0; i < users->count; i++)
-        if (is_in_use(request, users->items[i]) && count++ < USERS_NAMED_MAX)
+        if (is_in_use(request, users->items[i]) && needs_credential(request, users->items[i]) &&
+            count++ < USERS_NAMED_MAX)
             strbuf_addf(&names, "%s%s", count > 1 ? ", " : "", users->items[i]);
     if (count > USERS_NAMED_MAX)
         strbuf_addf(&names, " and %zu more", count - USERS_NAMED_MAX);
@@ -291,7 +344,9 @@ int api_credential_delete(struct api_request *request, const Fleet__ApiRequest *
     credential_add_users(api_registry(request), request->name, &users);
     if (!take_turn(request, message, &users))
         return 0;
-    r = check_removal(request, &users, err);
+    r = check_writable(request, err);
+    if (r >= 0)
+        r = check_removal(request, &users, err);
     if (r < 0)
         return r;
     body.name = request->name;

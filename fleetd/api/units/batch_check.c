@@ -15,6 +15,7 @@
 #include "fleetd/api/request.h"
 #include "fleetd/api/units/launch.h"
 #include "fleetd/api/units/needs.h"
+#include "fleetd/api/units/urls.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/replicas.h"
@@ -428,6 +429,8 @@ static int check_needs(struct batch *batch, struct err *err)
     for (size_t i = 0; i < batch->count; i++)
         after[i] = after_item(batch, &batch->items[i]);
     r = api_needs_check(batch->registry, batch->scheduler, after, batch->count, err);
+    if (r >= 0)
+        r = api_urls_check(batch->registry, batch->scheduler, after, batch->count, &batch->pruned, err);
     if (r >= 0)
         api_needs_add_missing(batch->registry, after, batch->count, &batch->pruned, &batch->missing_needs);
     return r;

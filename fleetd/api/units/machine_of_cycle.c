@@ -18,7 +18,7 @@ bool api_cycle_is_possible(const struct registry *registry, const char *name, co
         const char *key = json_string_value(json_object_get(json_array_get(options, i), "name"));
 
         if (key != NULL && xfleet_find(key, &option) &&
-            (option == XFLEET_MACHINE_OF || option == XFLEET_NEEDS))
+            (option == XFLEET_MACHINE_OF || option == XFLEET_NEEDS || option == XFLEET_PUBLISH))
             return true;
     }
     return template != NULL && template->requirements->machine_of.count +

@@ -20,6 +20,7 @@
 #include "fleetd/api/units/needs.h"
 #include "fleetd/api/units/overfill.h"
 #include "fleetd/api/units/rollout_group.h"
+#include "fleetd/api/units/urls.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/jobs/expiry.h"
 #include "protocol/api_reasons.h"
@@ -517,6 +518,9 @@ static int propose(struct api_request *request, const struct wish *wish, const j
     body.changes = list;
     body.n_changes = count;
     body.message = (char *)wish->message;
+    if (wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK &&
+        api_urls_check_rollbacks(request, &body, err) < 0)
+        return -EINVAL;
     if (wish->warns && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK) {
         request->work = overfill_find(api_registry(request), api_scheduler(request), &body);
         request->work_free = free_list;

@@ -64,7 +64,8 @@ int api_change_check_room(const struct registry *registry, size_t created, size_
 bool api_change_becomes_global(const struct registry_unit *before, const struct requirements *after);
 
 /* Whether the unit gets a MachineOf= or Needs=, from 'options' or its template. Two such requests can close a
- * cycle without having a unit in common, so each also takes the turn API_CYCLE_TURN (unit_turns.h). */
+ * cycle without having a unit in common, so each also takes the turn API_CYCLE_TURN (unit_turns.h). So does a
+ * Publish=, because two requests can claim one URL. */
 #define API_CYCLE_TURN "/cycles"
 bool api_cycle_is_possible(const struct registry *registry, const char *name, const json_t *options);
 

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/api/units/urls.h"
 #include "fleetd/http/json.h"
 #include "units/service.h"
 
@@ -180,12 +181,16 @@ static json_t *service_json(const struct api_request *request, const struct sele
     _cleanup_(freep) char *domain = registry_setting_text(registry, SETTING_DNS_DOMAIN),
                           *full = xasprintf("%s.%s", announcers->service, domain);
     json_t *json = json_object(), *ports = json_array(), *units = json_array(), *instances = json_array();
+    json_t *urls = json_array();
 
     for (size_t i = 0; i < count; i++) {
         const struct registry_unit *unit = announcers[i].unit;
+        _cleanup_(freep) char *own = service_name_of(unit->name);
         const struct revision_list revisions = find_revisions(request, unit);
 
         json_array_append_new(units, http_json_text(unit->name));
+        if (own != NULL && streq(own, announcers->service))
+            api_urls_add(request, unit, urls);
         for (size_t j = 0; j < revisions.count; j++)
             add_ports_of(&announcers[i], revisions.items[j], ports);
         free((void *)revisions.items);
@@ -198,6 +203,7 @@ static json_t *service_json(const struct api_request *request, const struct sele
     json_object_set_new(json, "ports", ports);
     json_object_set_new(json, "units", units);
     json_object_set_new(json, "instances", instances);
+    http_json_set_array(json, "urls", urls);
     fleet__service_record__free_unpacked(record, NULL);
     return json;
 }

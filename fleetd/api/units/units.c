@@ -14,6 +14,7 @@
 #include "fleetd/api/units/needs.h"
 #include "fleetd/api/units/restart_compat.h"
 #include "fleetd/api/units/rules.h"
+#include "fleetd/api/units/urls.h"
 #include "fleetd/http/json.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
@@ -315,6 +316,8 @@ static int put_check_peers(const struct api_request *request, const struct requi
         .name = request->name, .requirements = requirements, .has_text = true, .replaces_at_once = is_new};
     int r = api_needs_check(peers.registry, api_scheduler(request), &after, 1, err);
 
+    if (r >= 0)
+        r = api_urls_check(peers.registry, api_scheduler(request), &after, 1, &(struct strlist){0}, err);
     if (r < 0)
         return r;
     if (requirements->machine_of.count == 0 || unit_name_is_template(request->name))

@@ -294,12 +294,17 @@ static void find_in_certificates(const struct scheduler *scheduler, const struct
     }
     if (count > 1)
         strbuf_addf(&reason, ", and %zu more within 30 days", count - 1);
+    if (health->ending_credentials[0] != '\0')
+        strbuf_addf(&reason, "%s%s", reason.size > 0 ? "; " : "", health->ending_credentials);
     if (health->authority_ends_soon)
         findings_add(out, PROBLEM_CERTIFICATE_ENDING, "", strbuf_take(&reason))->advice =
             xstrdup("fleetctl rotate-authority");
     else if (client != NULL)
         findings_add(out, PROBLEM_CERTIFICATE_ENDING, "", strbuf_take(&reason))->advice =
             xasprintf("fleetctl client-cert %s", client->name);
+    else if (reason.size > 0)
+        findings_add(out, PROBLEM_CERTIFICATE_ENDING, "", strbuf_take(&reason))->advice =
+            xstrdup("fleetctl list-credentials");
 }
 
 /* ---- the cluster ---- */

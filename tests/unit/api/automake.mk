@@ -24,6 +24,7 @@ API_TESTS = \
 	tests/unit/api/test-services \
 	tests/unit/api/test-small-files \
 	tests/unit/api/test-truth \
+	tests/unit/api/test-urls \
 	tests/unit/api/test-usage \
 	tests/unit/api/test-wait \
 	tests/unit/api/test-wire

@@ -230,6 +230,8 @@ static const struct {
     {"GET", "cluster", false, VIEWER},
     {"POST", "placements", false, OPERATE},
     {"GET", "services", false, VIEWER},
+    {"GET", "urls", true, VIEWER},
+    {"GET", "deliveries", true, VIEWER},
     {"GET", "settings", false, VIEWER},
     {"PATCH", "settings", false, ADMIN},
 };

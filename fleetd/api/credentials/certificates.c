@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/credentials/certificates.h"
+
+#include <stdio.h>
+
+#include "base/alloc.h"
+#include "base/times.h"
+#include "fleetd/api/request.h"
+#include "pki/foreign.h"
+#include "raftstore/registry/credentials.h"
+
+#define READS_MAX                                                                            \
+    256u /* Certificates that one call parses, so that a new leader's loop stays responsive. \
+          */
+
+/* An entry of api->certificates, by the credential's name. */
+struct held {
+    uint64_t since;                         /* Of the value that was read. */
+    struct foreign_certificate certificate; /* All zero: the value is none. */
+};
+
+static void held_done(void *data)
+{
+    struct held *held = data;
+
+    foreign_certificate_done(&held->certificate);
+}
+
+void api_certificates_forget(struct api *api)
+{
+    name_map_done(&api->certificates, held_done);
+}
+
+static void refresh(struct api *api)
+{
+    const struct registry *registry = api->backend.registry(api->data);
+    _cleanup_(credential_list_done) struct credential_list all = {0};
+    size_t reads = 0;
+
+    if (api->certificates_version == registry_version(registry))
+        return;
+    NAME_MAP_FOREACH (struct held, held, &api->certificates) {
+        const struct registry_credential *credential = registry_credential(registry, name_map_name(held));
+
+        if (!registry_credential_is_set(credential) || credential->since != held->since) {
+            held_done(held);
+            name_map_remove(&api->certificates, held);
+        }
+    }
+    registry_list_credentials(registry, &all);
+    for (size_t i = 0; i < all.count && reads < READS_MAX; i++) {
+        const struct registry_credential *credential = all.items[i];
+        struct held *held;
+
+        if (!registry_credential_is_set(credential) ||
+            name_map_get(&api->certificates, credential->name) != NULL)
+            continue;
+        held = NAME_MAP_ENSURE(&api->certificates, credential->name, struct held);
+        held->since = credential->since;
+        reads += foreign_certificate_read(credential->value, credential->size, &held->certificate);
+    }
+    if (reads < READS_MAX)
+        api->certificates_version = registry_version(registry);
+}
+
+static bool is_for_proxies(const char *credential)
+{
+    return str_has_prefix(credential, "publish.cert.") || str_has_prefix(credential, "publish.own.");
+}
+
+uint64_t api_certificate_end_ms(struct api *api, const char *name)
+{
+    const uint64_t wall_ms = api_wall_ms(api);
+    uint64_t end_ms = 0;
+
+    refresh(api);
+    NAME_MAP_FOREACH (const struct held, held, &api->certificates) {
+        const struct foreign_certificate *certificate = &held->certificate;
+
+        if (certificate->has_key && certificate->begin_wall_ms <= wall_ms &&
+            certificate->end_wall_ms > end_ms && is_for_proxies(name_map_name(held)) &&
+            foreign_certificate_covers(certificate, name))
+            end_ms = certificate->end_wall_ms;
+    }
+    return end_ms;
+}
+
+void api_certificates_find_ending(struct api *api, char *ret, size_t size)
+{
+    const uint64_t wall_ms = api_wall_ms(api);
+    _cleanup_(freep) char *end = NULL, *more = NULL;
+    const struct held *first = NULL;
+    size_t count = 0;
+
+    refresh(api);
+    NAME_MAP_FOREACH (const struct held, held, &api->certificates) {
+        const uint64_t end_ms = held->certificate.end_wall_ms;
+
+        if (end_ms == 0 || wall_ms < end_ms - (end_ms - held->certificate.begin_wall_ms) / 6)
+            continue;
+        count++;
+        if (first == NULL || end_ms < first->certificate.end_wall_ms)
+            first = held;
+    }
+    ret[0] = '\0';
+    if (first == NULL)
+        return;
+    end = wall_format(first->certificate.end_wall_ms);
+    more = count > 1 ? xasprintf(", and %zu more are near or past their end", count - 1) : xstrdup("");
+    snprintf(ret, size, "the certificate in credential %s %s at %s%s", name_map_name(first),
+             first->certificate.end_wall_ms > wall_ms ? "expires" : "expired", end, more);
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The certificates that credentials hold. The leader parses each value once. Only their times leave it. */
+#pragma once
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct api;
+
+/* The latest end of the proxies' certificates for this name that have begun; 0: there is none. */
+uint64_t api_certificate_end_ms(struct api *api, const char *name);
+
+/* Says which credentials hold a certificate in the last sixth of its life; "": none. */
+void api_certificates_find_ending(struct api *api, char *ret, size_t size);
+
+void api_certificates_forget(struct api *api);

@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/units/urls.h"
+
+#include <errno.h>
+
+#include "base/alloc.h"
+#include "base/name_set.h"
+#include "fleetd/api/credentials/certificates.h"
+#include "fleetd/api/credentials/delivery.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/api/units/needs.h"
+#include "fleetd/http/json.h"
+#include "raftstore/registry/addresses.h"
+#include "raftstore/registry/route_table.h"
+
+static const struct requirements *newest_of(const struct registry_unit *unit)
+{
+    return registry_requirements(unit, registry_wanted_content(unit));
+}
+
+/* ---- checks ---- */
+
+/* The URLs that the cluster has after a change. */
+struct owners {
+    struct name_map by_place; /* Name and path -> struct owner. */
+    size_t url_count;
+};
+
+struct owner {
+    const char *unit;
+    bool has_scheme[2]; /* By 'is_https'. */
+};
+
+static void owners_done(struct owners *owners)
+{
+    name_map_done(&owners->by_place, NULL);
+}
+
+static bool is_same_service(const char *unit, const char *other)
+{
+    _cleanup_(freep) char *a = service_name_of(unit), *b = service_name_of(other);
+
+    return a != NULL && b != NULL && streq(a, b);
+}
+
+/* Adds all URLs, also after an error. */
+static int claim(struct owners *owners, const char *unit, const struct publish_rules *rules, struct err *err)
+{
+    int r = 0;
+
+    for (size_t i = 0; i < rules->count; i++) {
+        const struct published_url *url = &rules->urls[i];
+        _cleanup_(freep) char *place = xasprintf("%s%s", url->name, url->path),
+                              *text = published_url_text(url);
+        struct owner *owner = NAME_MAP_ENSURE(&owners->by_place, place, struct owner);
+
+        if (owner->unit == NULL)
+            owner->unit = unit;
+        else if (r == 0 && !is_same_service(unit, owner->unit))
+            r = err_set(err, -EINVAL,
+                        "Publish=%s: it is taken by %s; choose another name or path, or remove it there",
+                        text, owner->unit);
+        owners->url_count += !owner->has_scheme[url->is_https];
+        owner->has_scheme[url->is_https] = true;
+    }
+    if (r == 0 && owners->url_count > ROUTES_MAX)
+        return err_set(err, -E2BIG, "Publish=: the cluster would have more than %u URLs, which is the limit",
+                       ROUTES_MAX);
+    return r;
+}
+
+/* Adds the stored units whose files the request leaves alone. */
+static void claim_stored(struct owners *owners, const struct registry *registry,
+                         const struct api_unit_after *changed, size_t count, const struct strlist *pruned)
+{
+    _cleanup_(strlist_done) struct strlist keys = {0};
+    _cleanup_(name_set_done) struct name_set seen = {0};
+    const struct registry_unit *instance;
+
+    registry_index_add_keys(registry, INDEX_ROUTES, &keys);
+    for (size_t i = 0; i < keys.count; i++)
+        REGISTRY_FOREACH (instance, registry, INDEX_ROUTES, keys.items[i]) {
+            const struct registry_unit *unit = registry_history_owner(registry, instance);
+            const struct api_unit_after *after =
+                bsearch(&(struct api_unit_after){.name = unit->name}, changed, count, sizeof *changed,
+                        api_unit_after_compare);
+            const bool stays = after == NULL || (after->requirements != NULL && !after->has_text);
+
+            if (stays && !name_set_has(&seen, unit->name) && !strlist_has(pruned, unit->name))
+                claim(owners, unit->name, &newest_of(unit)->publish, NULL);
+            name_set_add(&seen, unit->name);
+        }
+}
+
+int api_urls_check(const struct registry *registry, const struct scheduler *scheduler,
+                   const struct api_unit_after *changed, size_t count, const struct strlist *pruned,
+                   struct err *err)
+{
+    _cleanup_(owners_done) struct owners owners = {0};
+
+    for (size_t i = 0; i < count; i++) {
+        int r;
+
+        if (!changed[i].has_text || changed[i].requirements->publish.count == 0)
+            continue;
+        if (owners.url_count == 0)
+            claim_stored(&owners, registry, changed, count, pruned);
+        r = api_require_service_network(registry, scheduler, "Publish=", err);
+        if (r >= 0)
+            r = claim(&owners, changed[i].name, &changed[i].requirements->publish, err);
+        if (r < 0)
+            return err_prefix(err, r, "unit %s", changed[i].name);
+    }
+    return 0;
+}
+
+int api_urls_check_rollbacks(const struct api_request *request, const Fleet__ChangeRollouts *rollbacks,
+                             struct err *err)
+{
+    _cleanup_(freep) struct api_unit_after *after = xcalloc(rollbacks->n_changes, sizeof *after);
+    size_t count = 0;
+
+    for (size_t i = 0; i < rollbacks->n_changes; i++) {
+        const Fleet__RolloutChange *change = rollbacks->changes[i];
+        const struct registry_unit *unit = registry_unit(api_registry(request), change->unit);
+        const struct registry_revision *to =
+            change->back_to > 0 ? registry_revision(unit, change->back_to) : registry_revision_before(unit);
+
+        if (to != NULL)
+            after[count++] = (struct api_unit_after){.name = unit->name,
+                                                     .requirements = registry_requirements(unit, to->content),
+                                                     .has_text = true};
+    }
+    qsort(after, count, sizeof *after, api_unit_after_compare);
+    return api_urls_check(api_registry(request), api_scheduler(request), after, count, &(struct strlist){0},
+                          err);
+}
+
+/* ---- states ---- */
+
+static void find_proxies(const struct api_request *request, struct delivery *ret)
+{
+    const struct registry_credential *table = registry_credential(api_registry(request), CREDENTIAL_ROUTES);
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, api_registry(request), INDEX_PROXIES, "")
+        delivery_add_unit(ret, request, table, unit);
+    if (ret->state == DELIVERY_UNUSED)
+        ret->reason = xstrdup("no proxy loads " CREDENTIAL_ROUTES);
+}
+
+static void set_certificate(json_t *json, struct api *api, const struct published_url *url)
+{
+    const uint64_t end_ms = url->is_https ? api_certificate_end_ms(api, url->name) : 0;
+    const bool is_valid = end_ms > api_wall_ms(api);
+
+    http_json_set_text(json, "certificate",
+                       !url->is_https ? "none"
+                       : is_valid     ? "valid"
+                       : end_ms == 0  ? "pending"
+                                      : "expired");
+    http_json_set_nonzero(json, "certificateEnd", end_ms);
+    if (url->is_https && !is_valid && json_object_get(json, "reason") == NULL)
+        http_json_set_text(json, "reason",
+                           end_ms == 0 ? "no certificate yet" : "its certificate has expired");
+}
+
+static json_t *url_json(const struct api_request *request, const struct published_url *url,
+                        const char *service, const struct delivery *proxies)
+{
+    const struct registry *registry = api_registry(request);
+    _cleanup_(delivery_done) struct delivery route = {proxies->state, xstrdup(proxies->reason)};
+    _cleanup_(freep) char *text = published_url_text(url);
+    json_t *json = json_pack("{s:s, s:s}", "url", text, "service", service);
+
+    if (route.state != DELIVERY_UNUSED && !registry_has_route(registry, url, service))
+        delivery_note(&route, DELIVERY_PENDING,
+                      xstrdup(registry_service_address(registry, service) == NULL
+                                  ? "the service has no address yet"
+                                  : "not in the route table yet; another service may still have it"));
+    delivery_set_json(json, &route);
+    set_certificate(json, request->api, url);
+    return json;
+}
+
+static void append_once(json_t *array, json_t *item)
+{
+    for (size_t i = 0; i < json_array_size(array); i++)
+        if (json_equal(json_array_get(array, i), item))
+            return;
+    json_array_append(array, item);
+}
+
+void api_urls_add(const struct api_request *request, const struct registry_unit *unit, json_t *array)
+{
+    const struct publish_rules *rules = &newest_of(unit)->publish;
+    _cleanup_(freep) char *service = rules->count > 0 ? service_name_of(unit->name) : NULL;
+    _cleanup_(delivery_done) struct delivery proxies = {0};
+
+    if (service == NULL || registry_history_owner(api_registry(request), unit) != unit)
+        return;
+    find_proxies(request, &proxies);
+    for (size_t i = 0; i < rules->count; i++) {
+        _cleanup_(http_json_decrefp) json_t *json = url_json(request, &rules->urls[i], service, &proxies);
+
+        append_once(array, json);
+    }
+}
+
+int api_urls_get(struct api_request *request, struct err *err)
+{
+    const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
+    json_t *urls;
+
+    if (unit == NULL)
+        return err_set(err, -ENOENT, "unit does not exist");
+    urls = json_array();
+    api_urls_add(request, registry_history_owner(api_registry(request), unit), urls);
+    return api_answer_json(request, json_pack("{s:o}", "urls", urls));
+}

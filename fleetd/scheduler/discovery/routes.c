@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/discovery/routes.h"
+
+#include "base/cleanup.h"
+#include "fleetd/scheduler/credentials.h"
+#include "fleetd/scheduler/state.h"
+#include "raftstore/registry/credentials.h"
+#include "raftstore/registry/route_table.h"
+
+#define WRITER   "the leader"
+#define RETRY_MS 10000u /* If the cluster has no capacity for the table. */
+
+struct routes {
+    uint64_t seen_changes; /* registry_route_changes() when the credential was last found current. */
+    uint64_t retry_ms;
+};
+
+void scheduler_init_routes(struct scheduler *scheduler)
+{
+    scheduler->routes = NEW0(struct routes);
+    scheduler->routes->seen_changes = UINT64_MAX;
+}
+
+void scheduler_forget_routes(struct scheduler *scheduler)
+{
+    free(scheduler->routes);
+}
+
+/* ---- the table ---- */
+
+uint64_t scheduler_routes_deadline_ms(const struct scheduler *scheduler)
+{
+    if (registry_level(scheduler->registry) < FEATURE_LEVEL_NAMES ||
+        scheduler->routes->seen_changes == registry_route_changes(scheduler->registry))
+        return UINT64_MAX;
+    return later_ms(scheduler->routes->retry_ms, proposal_next_ms(&scheduler->proposals[PROPOSAL_ROUTES]));
+}
+
+/* Until the first route, there is no credential, or one that a user of an earlier version has named so. */
+static bool is_current(const struct registry_credential *stored, const char *table)
+{
+    if (table[0] == '\0' && (stored == NULL || !streq(stored->user, WRITER)))
+        return true;
+    return registry_credential_has_value(stored, table, strlen(table));
+}
+
+void scheduler_write_routes(struct scheduler *scheduler, struct effects *out)
+{
+    const struct registry *registry = scheduler->registry;
+    Fleet__SetCredential body = FLEET__SET_CREDENTIAL__INIT;
+    _cleanup_(freep) char *table = NULL;
+
+    if (scheduler->now_ms < scheduler_routes_deadline_ms(scheduler))
+        return;
+    table = registry_route_table(registry);
+    if (is_current(registry_credential(registry, CREDENTIAL_ROUTES), table)) {
+        scheduler->routes->seen_changes = registry_route_changes(registry);
+        return;
+    }
+    body.value.len = strlen(table);
+    if (registry_check_credential(registry, CREDENTIAL_ROUTES, body.value.len, 0, NULL) < 0) {
+        scheduler->routes->retry_ms = scheduler->now_ms + RETRY_MS;
+        return;
+    }
+    body.name = xstrdup(CREDENTIAL_ROUTES);
+    body.user = xstrdup(WRITER);
+    body.value.data = (uint8_t *)TAKE_PTR(table);
+    scheduler_propose(scheduler, PROPOSAL_ROUTES, &body.base, out);
+}
+
+/* ---- restarts ---- */
+
+/* A unit is restarted at most once for each table, whatever its machines report. */
+static bool needs_restart(const struct scheduler *scheduler, const struct registry_unit *instance)
+{
+    const struct registry *registry = scheduler->registry;
+    const struct registry_credential *table;
+    const struct registry_revision *rollout;
+    const struct registry_unit *unit;
+
+    if (!credential_uses_have(&instance->requirements->credentials, CREDENTIAL_ROUTES))
+        return false;
+    table = registry_credential(registry, CREDENTIAL_ROUTES);
+    unit = registry_history_owner(registry, instance);
+    rollout = registry_rollout(unit);
+    if (!registry_credential_is_set(table) || !streq(table->user, WRITER) || !credential_restarts(unit) ||
+        credential_has_restarted(table, unit) || (rollout != NULL && rollout->state == ROLLOUT_RUNNING) ||
+        credential_meets_pause(registry, unit))
+        return false;
+    /* The previous table may be the cause of a pause. */
+    return (rollout != NULL && rollout->state == ROLLOUT_PAUSED && rollout->since < table->since) ||
+           scheduler_lacks_value(scheduler, registry, instance, table);
+}
+
+static bool add_restart(const struct scheduler *scheduler, const struct registry_unit *instance, void *data)
+{
+    const struct registry_unit *unit = registry_history_owner(scheduler->registry, instance);
+    Fleet__ChangeUnits *body = data;
+    Fleet__UnitChange *change;
+
+    for (size_t i = 0; i < body->n_changes; i++)
+        if (streq(body->changes[i]->name, unit->name))
+            return true;
+    if (body->n_changes == 0)
+        body->message = xasprintf("credential " CREDENTIAL_ROUTES ", version %u",
+                                  registry_credential(scheduler->registry, CREDENTIAL_ROUTES)->version);
+    change = PROPOSAL_ADD(body, changes, fleet__unit_change__init);
+    change->name = xstrdup(unit->name);
+    change->if_generation = unit->generation;
+    change->restart = change->roll = true;
+    change->file_replicas = unit->replicas.file;
+    return true;
+}
+
+const struct unit_batch proxy_restarts_batch = {
+    .kind = PROPOSAL_ROUTES,
+    .body = &fleet__change_units__descriptor,
+    .is_due = needs_restart,
+    .add = add_restart,
+};

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The route table: the value of the credential CREDENTIAL_ROUTES, as it follows from the units' Publish= and
+ * the service addresses. It has sorted lines such as
+ *
+ *      https shop.example.com /api web 10.96.3.7 8080
+ *
+ * Each stored or running revision *claims* its routes. If several services claim a name and path, the one in
+ * the present table keeps it. Pure. */
+#pragma once
+
+#include "raftstore/registry/registry.h"
+
+#define ROUTES_MAX 500u /* So many of the longest lines fit into a credential. */
+
+/* Adds the unit's keys for INDEX_ROUTES. They may repeat. */
+void route_add_claims(const struct registry_unit *unit, struct strlist *keys);
+
+/* Grows whenever registry_route_table() may have changed. It is not replicated. */
+uint64_t registry_route_changes(const struct registry *registry);
+
+/* The table that the credential is to have. The caller owns it. */
+char *registry_route_table(const struct registry *registry);
+
+/* Whether the credential has a route from the URL to the service. */
+bool registry_has_route(const struct registry *registry, const struct published_url *url,
+                        const char *service);

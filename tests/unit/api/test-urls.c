@@ -1,0 +1,220 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Publish=, the route table that follows from it, and MaySetCredential=. */
+#include <config.h>
+
+#include "base/alloc.h"
+#include "raftstore/registry/route_table.h"
+#include "tests/unit/support/api-world.h"
+
+#define SERVICE(name, value) "," OPTION("Service", name, value)
+#define FLEET(name, value)   "," OPTION("X-Fleet", name, value)
+#define PUBLISH(url)         FLEET("Announce", "admin:81 http:80 dns:53/udp") FLEET("Publish", url)
+#define UNIT(name, options)                                                                     \
+    "{\"name\":\"" name "\",\"apply\":true,\"desiredState\":\"launched\",\"options\":[" OPTION( \
+        "Service", "ExecStart", "/bin/work") options "]}"
+
+static const struct access_caller root = {.kind = ACCESS_LOCAL, .role = PKI_ROLE_ADMIN};
+
+static void give_address(struct world *world, const char *service, const char *address)
+{
+    Fleet__ServiceAddress item = FLEET__SERVICE_ADDRESS__INIT, *items[] = {&item};
+    Fleet__AssignAddresses body = FLEET__ASSIGN_ADDRESSES__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    item.service = (char *)service;
+    item.address = (char *)address;
+    body.addresses = items;
+    body.n_addresses = 1;
+    command.body_case = FLEET__COMMAND__BODY_ASSIGN_ADDRESSES;
+    command.assign_addresses = &body;
+    world_apply(world, &command);
+}
+
+static int setup(void **state)
+{
+    const int r = world_setup_newest(state);
+    struct world *world = *state;
+
+    world->secure = true;
+    add_machine(world, ID_A, "host-a", "10.0.0.1", 1);
+    add_machine(world, ID_B, "host-b", "10.0.0.2", 2);
+    set_setting(world, "service_network", "10.96.0.0/16");
+    give_address(world, "api", "10.96.0.1");
+    give_address(world, "web", "10.96.0.2");
+    return r;
+}
+
+static void expect(struct world *world, unsigned status, struct ask ask)
+{
+    ask.caller = ask.caller ?: &root;
+    ask.content_type = "application/json";
+    ask.content_type_count = 1;
+    world->status = 0;
+    ask_raw(world, &ask);
+    if (world->status != status)
+        fail_msg("%s %s: %u %s", ask.path, ask.body ?: "", world->status, world->body);
+}
+
+static void apply(struct world *world, unsigned status, const char *units)
+{
+    _cleanup_(freep) char *body = xasprintf("{\"units\":[%s]}", units);
+
+    expect(world, status, (struct ask){"POST", V1 "/units", .body = body});
+}
+
+/* Also stores the table, as the scheduler does. */
+static void assert_table(struct world *world, const char *expected)
+{
+    _cleanup_(freep) char *table = registry_route_table(world->registry);
+    Fleet__SetCredential body = FLEET__SET_CREDENTIAL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    assert_string_equal(table, expected);
+    body.name = (char *)CREDENTIAL_ROUTES;
+    body.value = (ProtobufCBinaryData){.len = strlen(table), .data = (uint8_t *)table};
+    command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
+    command.set_credential = &body;
+    world_apply(world, &command);
+}
+
+static void test_malformed_urls_are_refused(void **state)
+{
+    static const char *const values[] = {
+        "a.test",
+        "ftp://a.test",
+        "https://",
+        "https://a..test",
+        "https://a.test.",
+        "https://-a.test",
+        "https://a_b.test",
+        "https://a.test:8443",
+        "https://u@a.test",
+        "https://10.0.0.1",
+        "https://*",
+        "https://a.*.test",
+        "https://%i.test",
+        "https://b\xc3\xbc.test",
+        "https://a.test,b.test",
+        "https://a.test//",
+        "https://a.test/a/../b",
+        "https://a.test/?a",
+        "https://a.test/#",
+        "https://a.test/%0a",
+        "https://a.test/${A}",
+        "\\\"https://a.test/a b\\\"",
+        "https://a.test https://b.test",
+        "https://a.test http more",
+        "https://a.test dns",
+        "https://a.test other",
+    };
+    struct world *world = *state;
+
+    for (size_t i = 0; i < ARRAY_SIZE(values); i++) {
+        _cleanup_(freep) char *unit = xasprintf(UNIT("web.service", PUBLISH("%s")), values[i]);
+
+        apply(world, 400, unit);
+        assert_has(world, "Publish=");
+    }
+    apply(world, 400, UNIT("web.service", FLEET("Publish", "https://a.test")));
+    set_setting(world, "service_network", "");
+    apply(world, 400, UNIT("web.service", PUBLISH("https://a.test")));
+    assert_has(world, "fleetctl set service_network=");
+    assert_int_equal(registry_unit_count(world->registry), 0);
+}
+
+static void test_the_table(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200,
+          UNIT("web.service", PUBLISH("https://A.test/") FLEET("Publish", "http://a.test admin")));
+    apply(world, 200,
+          UNIT("api@.service",
+               FLEET("Replicas", "2") FLEET("Announce", "80%i") FLEET("Publish", "https://a.test/v1/")));
+    assert_table(world, "http a.test / web 10.96.0.2 81\n"
+                        "https a.test / web 10.96.0.2 80\n"
+                        "https a.test /v1 api 10.96.0.1 801\n");
+    expect(world, 200, (struct ask){"GET", .path = V1 "/urls/api@1.service"});
+    assert_has(world, "\"state\":\"unused\",\"url\":\"https://a.test/v1\"");
+    expect(world, 400, (struct ask){"PUT", V1 "/credentials/fleet.routes", .body = "{\"value\":\"\"}"});
+    expect(world, 400, (struct ask){"DELETE", V1 "/credentials/fleet.routes", .query = "force=yes"});
+}
+
+static void test_a_name_has_one_service(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 400,
+          UNIT("web.service", PUBLISH("https://a.test")) "," UNIT("api.service", PUBLISH("https://a.test")));
+    apply(world, 200, UNIT("web.service", PUBLISH("https://a.test")));
+    place(world, "web.service", ID_A);
+    assert_table(world, "https a.test / web 10.96.0.2 80\n");
+    apply(world, 400, UNIT("api.service", PUBLISH("http://A.test/")));
+    assert_has(world, "taken by web.service");
+
+    /* One request can move the name. It stays with the revision that still runs. */
+    apply(world, 200,
+          UNIT("web.service", SERVICE("Nice", "1") PUBLISH("https://b.test")) "," UNIT(
+              "api.service", PUBLISH("https://a.test")));
+    assert_table(world, "https a.test / web 10.96.0.2 80\nhttps b.test / web 10.96.0.2 80\n");
+    expect(world, 400,
+           (struct ask){"POST", V1 "/rollouts",
+                        .body = "{\"action\":\"rollback\",\"toRevision\":1,\"units\":[\"web.service\"]}"});
+    assert_has(world, "taken by api.service");
+    apply(world, 200, "{\"name\":\"web.service\",\"destroy\":true}");
+    assert_table(world, "https a.test / api 10.96.0.1 80\n");
+}
+
+static void test_a_unit_sets_only_its_credentials(void **state)
+{
+    static const struct access_caller job = {.kind = ACCESS_LOCAL, .unit = "job.service"},
+                                      other = {.kind = ACCESS_LOCAL, .unit = "other.service"};
+    static const char value[] = "{\"value\":\"YQ==\"}";
+    struct world *world = *state;
+    const struct ask refused[] = {
+        {"PUT", V1 "/credentials/own.a", .body = value, .caller = &job, .via = ID_A},
+        {"PUT", V1 "/credentials/own.a", .body = value, .caller = &other, .via = ID_B},
+        {"PUT", V1 "/credentials/next", .body = value, .caller = &job, .via = ID_B},
+        {"PUT", V1 "/credentials/own.a", .body = "{\"value\":\"\",\"onlyOn\":[\"" ID_B "\"]}", .caller = &job,
+         .via = ID_B},
+        {"DELETE", V1 "/credentials/own.a", .caller = &job, .via = ID_B},
+        {"GET", V1 "/deliveries/next", .caller = &job, .via = ID_B},
+        {"GET", V1 "/units", .caller = &job, .via = ID_B},
+    };
+
+    set_setting(world, "host_role", "none");
+    apply(world, 200, UNIT("job.service", FLEET("MaySetCredential", "own.*")) "," UNIT("other.service", ""));
+    place(world, "job.service", ID_B);
+    place(world, "other.service", ID_B);
+    /* The rollout has not brought this revision to the machine yet. */
+    apply(world, 200, UNIT("job.service", SERVICE("Nice", "1") FLEET("MaySetCredential", "next")));
+    expect(world, 200,
+           (struct ask){"PUT", V1 "/credentials/own.a", .body = value, .caller = &job, .via = ID_B});
+    expect(world, 200, (struct ask){"GET", V1 "/deliveries/own.a", .caller = &job, .via = ID_B});
+    for (size_t i = 0; i < ARRAY_SIZE(refused); i++)
+        expect(world, 403, refused[i]);
+}
+
+static void test_a_pattern_keeps_only_its_last_match(void **state)
+{
+    struct world *world = *state;
+
+    expect(world, 200, (struct ask){"PUT", V1 "/credentials/own.a", .body = "{\"value\":\"\"}"});
+    expect(world, 200, (struct ask){"PUT", V1 "/credentials/own.b", .body = "{\"value\":\"\"}"});
+    apply(world, 200, UNIT("web.service", SERVICE("ImportCredential", "own.*")));
+    expect(world, 204, (struct ask){"DELETE", .path = V1 "/credentials/own.a"});
+    expect(world, 409, (struct ask){"DELETE", .path = V1 "/credentials/own.b"});
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_malformed_urls_are_refused, setup, world_teardown),
+        cmocka_unit_test_setup_teardown(test_the_table, setup, world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_name_has_one_service, setup, world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_unit_sets_only_its_credentials, setup, world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_pattern_keeps_only_its_last_match, setup, world_teardown),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
