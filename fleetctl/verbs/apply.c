@@ -297,36 +297,22 @@ static int await_loaded(struct ctl *ctl, const struct apply_files *files, const 
     return names.count > 0 ? wait_until_prepared(ctl, &names) : CTL_EXIT_DONE;
 }
 
-/* Waits for the units that systemd restarts together with others. A unit looks finished while its start is
- * queued, so it is awaited only after its cause. */
+/* Waits for the units that systemd has restarted together with those of the rollouts. */
 static int await_dependents(struct ctl *ctl, const json_t *replies)
 {
-    _cleanup_(json_decrefp) json_t *causes = json_object();
-    int code = CTL_EXIT_DONE;
+    _cleanup_(strlist_done) struct strlist names = {0};
+    struct err err = {0};
+    int r;
 
     JSON_FOREACH (unit, replies)
         if (streq(ctl_api_text(unit, "desiredState"), "launched") &&
             json_object_get(unit, "restartedBy") != NULL)
-            json_object_set(causes, ctl_api_text(unit, "name"), json_object_get(unit, "restartedBy"));
-    while (json_object_size(causes) > 0 && code == CTL_EXIT_DONE) {
-        _cleanup_(strlist_done) struct strlist next = {0};
-        struct err err = {0};
-        const char *name;
-        json_t *cause;
-        int r;
-
-        json_object_foreach (causes, name, cause)
-            if (json_object_get(causes, ctl_api_text(causes, name)) == NULL)
-                strlist_add(&next, name);
-        if (next.count == 0) /* Templates can form a cycle. */
-            strlist_add(&next, json_object_iter_key(json_object_iter(causes)));
-        for (size_t i = 0; i < next.count; i++)
-            json_object_del(causes, next.items[i]);
-        r = expand_templates(ctl, &next, &err);
-        code = r < 0 ? ctl_fail(&err, r, "Error waiting for units")
-                     : wait_for_units(ctl, WAIT_START, &next, NULL, NULL);
-    }
-    return code;
+            strlist_add(&names, ctl_api_text(unit, "name"));
+    if (names.count == 0)
+        return CTL_EXIT_DONE;
+    r = expand_templates(ctl, &names, &err);
+    return r < 0 ? ctl_fail(&err, r, "Error waiting for units")
+                 : wait_for_units(ctl, WAIT_START, &names, NULL, NULL);
 }
 
 static int follow(struct ctl *ctl, const struct apply_files *files, const json_t *replies)

@@ -101,6 +101,10 @@ void agent_report_unit(const struct agent *agent, struct local_unit *unit, bool 
      * reported as running only if systemd has confirmed it. */
     message->active_state = !unit->state.known && agent_lease_applies(unit) ? "" : unit->state.active_word;
     message->sub_state = unit->state.sub_word;
+    if (unit->job.is_queued && unit->state.known && unit->record.launched && unit->watch == NULL) {
+        message->active_state = "activating"; /* As "inactive", it would count as finished. */
+        message->sub_state = "waiting";
+    }
     message->hash = (char *)revision_hash(unit->written);
     message->generation = unit->lease.has_ended || unit->timer.held_ms != 0 ? 0 : unit->record.generation;
     message->result = unit->record.result;

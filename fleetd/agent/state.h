@@ -198,6 +198,8 @@ struct unit_job {
     char ending_invocation[AGENT_INVOCATION_SIZE]; /* The run that this stop ends; "": none. */
     bool signalled;                                /* systemd has signalled a state since the last start. */
     bool unstoppable;                              /* systemd has permanently refused to stop the unit. */
+    bool is_queued; /* The inactive unit has a job from elsewhere, such as the restart of a unit that it
+                       requires. */
 };
 
 /* The update without a reload (systemd/unload.h). It begins when systemd has loaded an older revision.

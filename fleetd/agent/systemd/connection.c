@@ -82,6 +82,7 @@ static void lost(struct agent *agent, const char *why)
         systemd_runs_doubt(unit);
         unit->job.type = AGENT_JOB_NONE;
         unit->job.id = 0;
+        unit->job.is_queued = false;
         if (unit->link.stale == AGENT_STALE_NO && unit->written != NULL &&
             !revision_has_hash(unit->written, unit->record.hash))
             unit->link.stale = AGENT_STALE_UNKNOWN;

@@ -102,6 +102,13 @@ static void start_job_removed(struct agent *agent, struct local_unit *unit, cons
     agent_unit_set_result(agent, unit, unit->job.generation, result);
 }
 
+static void set_queued(struct agent *agent, struct local_unit *unit, bool is_queued)
+{
+    if (unit->job.is_queued != is_queued)
+        agent_unit_mark_unreported(agent, unit);
+    unit->job.is_queued = is_queued;
+}
+
 static int on_job_removed(sd_bus_message *m, void *data, sd_bus_error *ret_error)
 {
     struct agent *agent = data;
@@ -118,6 +125,7 @@ static int on_job_removed(sd_bus_message *m, void *data, sd_bus_error *ret_error
         recorder_job_removed(agent, name);
         helpers_job_removed(agent, name, id, result);
     } else if (!agent_unit_is_foreign(unit)) {
+        set_queued(agent, unit, false);
         systemd_runs_job_removed(agent, unit, result);
     }
     if (unit == NULL || agent_unit_is_foreign(unit) || unit->job.type == AGENT_JOB_NONE || unit->job.id != id)
@@ -264,6 +272,10 @@ static int on_properties(sd_bus_message *m, void *data, sd_bus_error *ret_error)
     run = is_run_ahead_of_state(unit, &c) ? 0 : first_bytes(c.invocation);
     agent_edit_note_start(agent, unit, c.state);
     agent_unit_set_states(agent, unit, NULL, c.active, c.sub);
+    if (c.active != NULL)
+        set_queued(agent, unit,
+                   c.state == ACTIVE_STATE_INACTIVE && c.job != 0 && unit->job.type == AGENT_JOB_NONE &&
+                       !unit->work.busy);
     if (run != 0 && run != unit->state.run) {
         unit->state.run = run;
         agent_unit_mark_unreported(agent, unit);
