@@ -6,6 +6,16 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/check_host/facts.c fleetctl/check_host/facts.h \
 	fleetctl/check_host/firewall.c fleetctl/check_host/firewall.h \
 	fleetctl/check_host/member.c fleetctl/check_host/member.h \
+	fleetctl/convert/compose.c fleetctl/convert/compose.h \
+	fleetctl/convert/draft.c fleetctl/convert/draft.h \
+	fleetctl/convert/keys.c fleetctl/convert/keys.h \
+	fleetctl/convert/links.c fleetctl/convert/links.h \
+	fleetctl/convert/mounts.c fleetctl/convert/mounts.h \
+	fleetctl/convert/node.c fleetctl/convert/node.h \
+	fleetctl/convert/passwords.c fleetctl/convert/passwords.h \
+	fleetctl/convert/process.c fleetctl/convert/process.h \
+	fleetctl/convert/project.c fleetctl/convert/project.h \
+	fleetctl/convert/variables.c fleetctl/convert/variables.h \
 	fleetctl/credentials/list.c \
 	fleetctl/credentials/set.c \
 	fleetctl/credentials/value.c fleetctl/credentials/value.h \
@@ -105,6 +115,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/backup.c \
 	fleetctl/verbs/cat.c \
 	fleetctl/verbs/client-cert.c \
+	fleetctl/verbs/convert.c \
 	fleetctl/verbs/diff.c \
 	fleetctl/verbs/explain.c \
 	fleetctl/verbs/fd-forward.c \

@@ -63,6 +63,11 @@ const struct verb verbs[] = {
      "OnDisconnect=stop while a lost machine may run an older revision of it. This command reschedules the "
      "units of the named machines now. Make sure that these machines are powered off.",
      1, ANY, "No machines given", "full", .run = verb_confirm_lost},
+    {"convert", VERBS_UNITS, "COMPOSE-FILE DIR", "Convert a Compose file to unit files",
+     "Writes Quadlet files to DIR, and prints the commands that start them. Needs no cluster, and overwrites "
+     "nothing. Passwords become credentials. Names each key that has no equivalent, and exits with 1 if the "
+     "application cannot work without it.",
+     2, 2, "A Compose file and a directory must be provided", "", .run = verb_convert, .offline = true},
     {"cordon", VERBS_MACHINES, "MACHINE...", "Stop placing new units on machines", NULL, 1, ANY,
      "No machines given", "full", .run = verb_cordon},
     {"dashboard", VERBS_CLUSTER, "", "Serve a live web page of the cluster",
@@ -343,6 +348,7 @@ static bool came_later(const char *name)
         "apply",
         "check-host",
         "clean",
+        "convert",
         "dashboard",
         "diff",
         "events",

@@ -110,7 +110,7 @@ _fleetctl() {
             compopt -o nospace
         fi
         case $command in
-            apply | diff | submit | load | start | verify | fd-forward)
+            apply | diff | submit | load | start | verify | convert | fd-forward)
                 mapfile -t -O "${#COMPREPLY[@]}" COMPREPLY < <(compgen -f -- "$cur") ;;
         esac
     fi

@@ -93,7 +93,7 @@ function __fleetctl_takes
 end
 
 function __fleetctl_takes_files
-    contains -- (__fleetctl_command) apply diff submit load start verify fd-forward
+    contains -- (__fleetctl_command) apply diff submit load start verify convert fd-forward
 end
 
 complete -c fleetctl -f

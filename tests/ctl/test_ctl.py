@@ -25,6 +25,7 @@ import test_access
 import test_apply_json
 import test_as
 import test_completions
+import test_convert
 import test_credentials
 import test_dashboard
 import test_directories
@@ -1400,7 +1401,7 @@ def main() -> int:
     modules = (test_access, test_apply_json, test_as,
                test_completions, test_directories, test_events, test_habits, test_hostile, test_labels, test_lists,
                test_membership, test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top,
-               test_credentials, test_dashboard, test_homes, test_plan, test_problems, test_quadlets, test_reboots,
+               test_convert, test_credentials, test_dashboard, test_homes, test_plan, test_problems, test_quadlets, test_reboots,
                test_slips, test_unit_files)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):

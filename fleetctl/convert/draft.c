@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/convert/draft.h"
+
+#include <assert.h>
+
+#include "base/utf8.h"
+#include "fleetctl/convert/passwords.h"
+#include "units/exec_line.h"
+#include "units/quadlet/names.h"
+
+#define NOTE_MAX 1000u
+
+void draft_done(void *draft)
+{
+    struct draft *d = draft;
+
+    for (size_t i = 0; i < DRAFT_SECTION_COUNT; i++)
+        name_set_done(&d->lines[i]);
+    name_map_done(&d->environment, NULL);
+    name_set_done(&d->host_names);
+    name_set_done(&d->ports);
+    name_map_done(&d->links, NULL);
+    strbuf_done(&d->mentions);
+}
+
+void draft_note(struct draft *d, enum note_kind kind, struct position at, const char *format, ...)
+{
+    struct project *p = d->project;
+    const char *text;
+    va_list ap;
+
+    va_start(ap, format);
+    text = passwords_mask(p, project_keep(p, xvasprintf(format, ap)));
+    va_end(ap);
+    text = project_keep(p, utf8_plain(project_text(p, "%s: %s", project_where(p, at), text), NOTE_MAX));
+    name_set_add(kind == NOTE_BLOCKER ? &p->blockers : &p->warnings, text);
+    name_set_add(&d->lines[IN_COMMENT],
+                 project_text(p, "# %s%s.", kind == NOTE_BLOCKER ? "ERROR: " : "", text));
+}
+
+static bool reveals_password(struct draft *d, struct position at, const char *option, const char *text)
+{
+    if (!passwords_are_in(d->project, text, strlen(text)))
+        return false;
+    draft_note(d, NOTE_BLOCKER, at,
+               "%s= is left out, because it would show a password; pass that in a variable or a secret",
+               option);
+    return true;
+}
+
+void draft_add(struct draft *d, struct position at, enum draft_section section, const char *option,
+               const char *value)
+{
+    _cleanup_(freep) char *plain = utf8_plain(value, SIZE_MAX);
+
+    if (!streq(plain, value) || value[0] == '\0' || strchr("\\ ", value[strlen(value) - 1]) != NULL)
+        project_fail(d->project, at,
+                     "the value for %s= is empty, has a control character, or ends in a blank or backslash",
+                     option);
+    else if (project_spend(d->project, at, strlen(value)))
+        name_set_add(&d->lines[section], project_text(d->project, "%s=%s", option, value));
+}
+
+/* The generator copies values into ExecStart=, where systemd would expand variables. Takes over 'text'. */
+static const char *double_dollars(struct project *p, char *text)
+{
+    struct strbuf result = {0};
+
+    for (const char *c = text; *c != '\0'; c++)
+        strbuf_add_bytes(&result, *c == '$' ? "$$" : c, *c == '$' ? 2 : 1);
+    free(text);
+    return project_keep(p, strbuf_take(&result));
+}
+
+const char *draft_quote(struct draft *d, const char *word)
+{
+    if (word[0] != '\0' && !streq(word, ";"))
+        return double_dollars(d->project, exec_line_quote(word, false));
+    /* Podman's generator ends the command at an empty word, and systemd ends it at a semicolon. */
+    draft_add(d, d->node->at, IN_SERVICE, "Environment", "EMPTY=");
+    return project_text(d->project, "%s${EMPTY}", word);
+}
+
+void draft_add_text(struct draft *d, struct position at, const char *option, const char *text)
+{
+    if (text[0] != '\0' && !reveals_password(d, at, option, text))
+        draft_add(d, at, IN_OWN, option, double_dollars(d->project, exec_line_escape(text, false)));
+}
+
+void draft_add_word(struct draft *d, struct position at, const char *option, const char *word)
+{
+    if (word[0] != '\0' && !reveals_password(d, at, option, word))
+        draft_add(d, at, IN_OWN, option, draft_quote(d, word));
+}
+
+struct draft *draft_anchor(struct draft *d)
+{
+    while (d->peer != NULL)
+        d = d->peer;
+    return d;
+}
+
+/* MachineOf= needs a single unit, and best one that keeps running. */
+static int anchor_rank(const struct draft *d)
+{
+    return d->has_replicas ? 0 : d->is_job ? 1 : 2;
+}
+
+void draft_colocate(struct draft *a, struct draft *b)
+{
+    a = draft_anchor(a);
+    b = draft_anchor(b);
+    if (a == b || a->is_global || b->is_global)
+        return;
+    if (anchor_rank(a) >= anchor_rank(b))
+        b->peer = a;
+    else
+        a->peer = b;
+}
+
+const struct strbuf *draft_write(struct draft *d, const char *file_name)
+{
+    static const enum draft_section order[] = {IN_COMMENT, IN_UNIT, IN_OWN, IN_SERVICE, IN_FLEET};
+    const char *const headers[] = {[IN_OWN] = quadlet_section(quadlet_kind_of(file_name)),
+                                   [IN_UNIT] = "Unit",
+                                   [IN_SERVICE] = "Service",
+                                   [IN_FLEET] = "X-Fleet"};
+    struct project_file *file = NAME_MAP_ENSURE(&d->project->files, file_name, struct project_file);
+
+    assert(strchr(file_name, '/') == NULL);
+    file->mode = 0644;
+    strbuf_done(&file->content);
+    for (size_t i = 0; i < ARRAY_SIZE(order); i++) {
+        if (order[i] == IN_OWN || (order[i] != IN_COMMENT && name_set_count(&d->lines[order[i]]) > 0))
+            strbuf_addf(&file->content, "%s[%s]\n", file->content.size > 0 ? "\n" : "", headers[order[i]]);
+        NAME_SET_FOREACH (line, &d->lines[order[i]])
+            strbuf_addf(&file->content, "%s\n", line->name);
+    }
+    return &file->content;
+}

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A Quadlet file in the making. Every value passes draft_add(), which keeps out characters that would begin
+ * another option. */
+#pragma once
+
+#include "fleetctl/convert/node.h"
+
+enum draft_section { IN_OWN, IN_UNIT, IN_SERVICE, IN_FLEET, IN_COMMENT, DRAFT_SECTION_COUNT };
+enum note_kind { NOTE_WARNING, NOTE_BLOCKER };
+
+struct draft {
+    struct project *project;
+    struct node *node;
+    const char *name;                           /* "shop-db" */
+    struct name_set lines[DRAFT_SECTION_COUNT]; /* IN_OWN is [Container] or [Volume]. */
+    /* Of a service: one that must be on the same machine, or NULL. Of a volume: its first user. */
+    struct draft *peer;
+
+    /* Only for services. */
+    struct name_map environment; /* Name -> struct variable */
+    struct name_set host_names;  /* Other services reach it by these. */
+    struct name_set ports;       /* It listens on these: "80", "53/udp". */
+    struct name_map links;       /* Name of another service -> struct link */
+    struct strbuf mentions;      /* Its variables, commands and files, which may name other services. */
+    const char *host_name;       /* Its name for itself, or NULL. */
+    bool is_job, has_replicas, is_global, has_data, is_announced;
+    bool is_used;           /* Another service names it. */
+    bool is_server;         /* Its image is a well-known database or the like. */
+    bool has_other_network; /* network_mode is host or none. */
+};
+
+void draft_done(void *draft);
+
+/* Adds a line, unless the draft has it. 'value' is in the syntax of unit files. */
+void draft_add(struct draft *d, struct position at, enum draft_section section, const char *option,
+               const char *value);
+
+/* Add text to the draft's own section: for options that the generator takes whole, or splits into words. A
+ * text with a password is left out, with a blocker. */
+void draft_add_text(struct draft *d, struct position at, const char *option, const char *text);
+void draft_add_word(struct draft *d, struct position at, const char *option, const char *word);
+
+/* One word of Exec=, which reaches the container unchanged. */
+const char *draft_quote(struct draft *d, const char *word);
+
+/* Tells the user, and adds a comment. */
+void draft_note(struct draft *d, enum note_kind kind, struct position at, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+
+/* The service that stands for all that share a machine with 'd'; and a way to make two services share one. */
+struct draft *draft_anchor(struct draft *d);
+void draft_colocate(struct draft *a, struct draft *b);
+
+/* Adds the file to the project's results, or replaces it, and returns its text. */
+const struct strbuf *draft_write(struct draft *d, const char *file_name);

@@ -1,0 +1,410 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/convert/keys.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+
+#include "base/times.h"
+#include "fleetctl/convert/links.h"
+#include "fleetctl/convert/mounts.h"
+#include "fleetctl/convert/passwords.h"
+#include "fleetctl/convert/process.h"
+
+#define START_PERIOD_S 120u /* Compose never kills an unhealthy container, so many files set no period. */
+#define INTERVAL_S     30u  /* The default of Docker and Podman. */
+#define START_MARGIN_S 90u
+#define NUMBER_MAX     1e15
+
+/* ---- values: each function returns the text for one item; "" adds no line ---- */
+
+static const char *as_switch(struct project *p, const struct node *node)
+{
+    return node_is_true(p, node) ? "true" : "";
+}
+
+static uint64_t seconds_of(struct project *p, const struct node *node, uint64_t otherwise)
+{
+    uint64_t ms = otherwise * 1000;
+
+    if (node != NULL && duration_parse(node_text(p, node), &ms, NULL) < 0)
+        project_fail(p, node->at, "%s must be a duration, such as 1m30s", node->key);
+    return (ms + 999) / 1000;
+}
+
+static const char *as_seconds(struct project *p, const struct node *node)
+{
+    return project_text(p, "%" PRIu64, seconds_of(p, node, 0));
+}
+
+static const char *as_duration(struct project *p, const struct node *node)
+{
+    return seconds_of(p, node, 0) > 0 ? node->text : "";
+}
+
+static const char *as_bytes(struct project *p, const struct node *node)
+{
+    static const char *const suffixes[] = {"", "b", "B", "ib", "iB"};
+    char *rest, unit[2] = "";
+    const double number = strtod(node_text(p, node), &rest);
+
+    rest += *rest == ' ';
+    if (*rest != '\0' && strchr("kmgtKMGT", *rest) != NULL)
+        unit[0] = (char)toupper((unsigned char)*rest++);
+    if (!(number < NUMBER_MAX) || STR_INDEX(suffixes, rest) < 0)
+        project_fail(p, node->at, "%s must be a size, such as 512m", node->key);
+    return number > 0 ? project_text(p, "%.15g%s", number, unit) : "";
+}
+
+static const char *as_percent(struct project *p, const struct node *node)
+{
+    char *rest;
+    const double percent = strtod(node_text(p, node), &rest) * 100;
+
+    if (!(percent >= 0 && percent < NUMBER_MAX) || *rest != '\0')
+        project_fail(p, node->at, "%s must be a number, such as 0.5", node->key);
+    return percent > 0 ? project_text(p, "%.0f%%", percent < 1 ? 1 : percent) : "";
+}
+
+/* ---- keys with rules of their own ---- */
+
+static void add_ulimit(struct draft *d, struct node *item)
+{
+    struct project *p = d->project;
+    const char *value =
+        item->text
+            ?: project_text(p, "%s:%s", node_get_text(p, item, "soft"), node_get_text(p, item, "hard"));
+
+    draft_add_text(d, item->at, "Ulimit", project_text(p, "%s=%s", item->key, value));
+}
+
+static void add_security_option(struct draft *d, struct node *item)
+{
+    char *text = project_keep(d->project, xstrdup(node_text(d->project, item))),
+         *separator = strpbrk(text, ":=");
+
+    if (separator != NULL)
+        *separator = '=';
+    if (streq(text, "no-new-privileges") || streq(text, "no-new-privileges=true"))
+        draft_add_text(d, item->at, "NoNewPrivileges", "true");
+    else if (str_has_prefix(text, "seccomp=") && !streq(text, "seccomp=unconfined"))
+        draft_note(d, NOTE_BLOCKER, item->at,
+                   "security_opt names a profile: copy it beside the unit, and add SeccompProfile=");
+    else
+        draft_add_word(d, item->at, "PodmanArgs", project_text(d->project, "--security-opt=%s", text));
+}
+
+static void add_network_mode(struct draft *d, struct node *item)
+{
+    const char *mode = node_text(d->project, item);
+
+    d->has_other_network = streq(mode, "host") || streq(mode, "none");
+    if (d->has_other_network)
+        draft_add_text(d, item->at, "Network", mode);
+    else if (!streq(mode, "bridge") && !streq(mode, "default"))
+        draft_note(d, NOTE_BLOCKER, item->at,
+                   "network_mode %s has no equivalent: put the containers into a .pod", mode);
+}
+
+static void add_namespace(struct draft *d, struct node *item)
+{
+    const char *mode = node_text(d->project, item);
+
+    if (strchr(mode, ':') != NULL)
+        draft_note(d, NOTE_BLOCKER, item->at, "%s %s has no equivalent: put the containers into a .pod",
+                   item->key, mode);
+    else
+        draft_add_word(d, item->at, "PodmanArgs", project_text(d->project, "--%s=%s", item->key, mode));
+}
+
+/* Docker takes an image without a registry from Docker Hub. Podman would ask registries.conf. */
+static const char *add_image(struct draft *d)
+{
+    struct project *p = d->project;
+    struct node *build = node_get(p, d->node, "build");
+    const char *image = node_get_text(p, d->node, "image"), *slash = strchr(image, '/');
+
+    if (build != NULL) {
+        draft_note(d, slash != NULL ? NOTE_WARNING : NOTE_BLOCKER, build->at,
+                   "build has no equivalent: build the image, push it to a registry, and name it in Image=");
+        build->first = build->last = NULL;
+    } else if (image[0] == '\0') {
+        project_fail(p, d->node->at, "the service %s has no image%s", d->node->key,
+                     node_child(p->root, "include") != NULL ? ", and include is not read: " FLATTEN : "");
+    } else if (image[0] == '/' || str_has_suffix(image, ":")) {
+        draft_note(d, NOTE_BLOCKER, d->node->at, "the image %s is incomplete: is a variable not set?", image);
+    }
+    if (image[0] == '\0')
+        image = project_text(p, "localhost/%s", d->name);
+    else if (slash == NULL || (image + strcspn(image, ".:") > slash && !str_has_prefix(image, "localhost/")))
+        image = project_text(p, "docker.io/%s%s", slash == NULL ? "library/" : "", image);
+    draft_add_text(d, d->node->at, "Image", image);
+    return image;
+}
+
+/* Returns whether systemd restarts the container after a failure. */
+static bool add_restart(struct draft *d, bool has_check)
+{
+    static const char *const policies[] = {"no",         "none",   "false",          "",
+                                           "on-failure", "always", "unless-stopped", "any"};
+    struct project *p = d->project;
+    const struct node *simple = node_get(p, d->node, "restart"),
+                      *node = node_get(p, d->node, "deploy.restart_policy.condition") ?: simple;
+    const struct position at = (node ?: d->node)->at;
+    char *attempts = project_keep(p, xstrdup(node != NULL ? node_text(p, node)
+                                             : has_check  ? "on-failure"
+                                                          : "no"));
+    const int policy = STR_INDEX(policies, strsep(&attempts, ":")),
+              on_failure = STR_INDEX(policies, "on-failure");
+
+    if (policy < 0)
+        project_fail(p, at, "restart must be no, always, on-failure or unless-stopped");
+    if (attempts != NULL)
+        draft_note(d, NOTE_WARNING, at,
+                   "restart: the number of attempts has no equivalent: use StartLimitBurst= and "
+                   "StartLimitIntervalSec=");
+    if (policy < on_failure)
+        return false;
+    draft_add(d, at, IN_SERVICE, "Restart", policy == on_failure || d->is_job ? "on-failure" : "always");
+    /* Docker never gives up. With this delay, systemd's start limit is not reached either. */
+    if (node_get(p, d->node, "deploy.restart_policy.delay") == NULL)
+        draft_add(d, at, IN_SERVICE, "RestartSec", "3");
+    return true;
+}
+
+static void add_supervision(struct draft *d, bool has_check)
+{
+    struct project *p = d->project;
+    const struct position at = d->node->at;
+    const struct node *period = node_get(p, d->node, "healthcheck.start_period");
+    const uint64_t start_s = seconds_of(p, period, START_PERIOD_S) +
+                             seconds_of(p, node_get(p, d->node, "healthcheck.interval"), INTERVAL_S) +
+                             START_MARGIN_S;
+
+    if (add_restart(d, has_check) && has_check) {
+        if (period == NULL)
+            draft_add_text(d, at, "HealthStartPeriod", project_text(p, "%us", START_PERIOD_S));
+        draft_add_text(d, at, "HealthOnFailure", "kill");
+    }
+    if (has_check) {
+        draft_add_text(d, at, "Notify", "healthy");
+        draft_add(d, at, IN_SERVICE, "TimeoutStartSec", project_text(p, "%" PRIu64, start_s));
+    }
+    if (d->is_job) {
+        draft_add(d, at, IN_SERVICE, "Type", "oneshot");
+        draft_add(d, at, IN_FLEET, "RunOnce", "yes");
+    }
+}
+
+/* ---- the tables ---- */
+
+struct key {
+    const char *path;
+    const char *option;                                               /* Or a flag for PodmanArgs=. */
+    const char *(*value)(struct project *p, const struct node *item); /* NULL: the item's text. */
+    enum draft_section section;
+    const char *separator; /* The items are names with values, and this joins them. */
+    void (*add)(struct draft *d, struct node *item); /* Instead of all that. */
+};
+
+static const struct key service_keys[] = {
+    {"user", .option = "User"},
+    {"group_add", .option = "GroupAdd"},
+    {"working_dir", .option = "WorkingDir"},
+    {"init", "RunInit", .value = as_switch},
+    {"network_mode", .add = add_network_mode},
+    {"ports", .add = links_add_published},
+    {"expose", .add = links_add_exposed},
+    {"dns", .option = "DNS"},
+    {"dns_opt", .option = "DNSOption"},
+    {"dns_search", .option = "DNSSearch"},
+    {"extra_hosts", "AddHost", .separator = ":"},
+    {"volumes", .add = mounts_add_volume},
+    {"configs", .add = mounts_add_config},
+    {"secrets", .add = mounts_add_secret},
+    {"tmpfs", .option = "Tmpfs"},
+    {"shm_size", "ShmSize", .value = as_bytes},
+    {"read_only", "ReadOnly", .value = as_switch},
+    {"devices", .option = "AddDevice"},
+    {"cap_add", .option = "AddCapability"},
+    {"cap_drop", .option = "DropCapability"},
+    {"security_opt", .add = add_security_option},
+    {"userns_mode", .option = "UserNS"},
+    {"sysctls", "Sysctl", .separator = "="},
+    {"ulimits", .add = add_ulimit},
+    {"pids_limit", .option = "PidsLimit"},
+    {"deploy.resources.limits.pids", .option = "PidsLimit"},
+    {"labels", "Label", .separator = "="},
+    {"annotations", "Annotation", .separator = "="},
+    {"stop_signal", .option = "StopSignal"},
+    {"stop_grace_period", "StopTimeout", .value = as_seconds},
+    {"privileged", "--privileged", .value = as_switch},
+    {"tty", "--tty", .value = as_switch},
+    {"stdin_open", "--interactive", .value = as_switch},
+    {"platform", .option = "--platform"},
+    {"cgroup", .option = "--cgroupns"},
+    {"cpuset", .option = "--cpuset-cpus"},
+    {"cpu_shares", .option = "--cpu-shares"},
+    {"mac_address", .option = "--mac-address"},
+    {"oom_score_adj", .option = "--oom-score-adj"},
+    {"device_cgroup_rules", .option = "--device-cgroup-rule"},
+    {"ipc", .add = add_namespace},
+    {"pid", .add = add_namespace},
+    {"uts", .add = add_namespace},
+    {"mem_limit", "MemoryMax", as_bytes, .section = IN_SERVICE},
+    {"deploy.resources.limits.memory", "MemoryMax", as_bytes, .section = IN_SERVICE},
+    {"cpus", "CPUQuota", as_percent, .section = IN_SERVICE},
+    {"deploy.resources.limits.cpus", "CPUQuota", as_percent, .section = IN_SERVICE},
+    {"deploy.restart_policy.delay", "RestartSec", as_seconds, .section = IN_SERVICE},
+    {"mem_reservation", "ReserveMemory", as_bytes, .section = IN_FLEET},
+    {"deploy.resources.reservations.memory", "ReserveMemory", as_bytes, .section = IN_FLEET},
+    {"deploy.resources.reservations.cpus", "ReserveCPU", as_percent, .section = IN_FLEET},
+};
+
+static const struct key health_keys[] = {
+    {"healthcheck.interval", "HealthInterval", .value = as_duration},
+    {"healthcheck.timeout", "HealthTimeout", .value = as_duration},
+    {"healthcheck.start_period", "HealthStartPeriod", .value = as_duration},
+    {"healthcheck.retries", .option = "HealthRetries"},
+};
+
+static const struct key volume_keys[] = {
+    {"name", .option = "VolumeName"},           {"driver_opts.type", .option = "Type"},
+    {"driver_opts.device", .option = "Device"}, {"driver_opts.o", .option = "Options"},
+    {"labels", "Label", .separator = "="},
+};
+
+/* The first row with a matching pattern counts. Without a remedy, the key has no effect in Compose either, or
+ * the result has its effect anyway. */
+static const struct {
+    const char *patterns;
+    enum note_kind kind;
+    const char *remedy;
+} leftovers[] = {
+    {"x-* *.x-* version ports.name ports.app_protocol volumes.consistency *.create_host_path "
+     "secrets.*.external secrets.*.name configs.*.external configs.*.name",
+     NOTE_WARNING, NULL},
+    {"include", NOTE_BLOCKER, FLATTEN},
+    {"logging attach", NOTE_WARNING, "the output goes to the journal; read it with fleetctl journal"},
+    {"pull_policy pull_refresh_after", NOTE_WARNING, "update images with fleetctl apply --pull"},
+    {"networks.*.ipv?_address", NOTE_WARNING, "connect to the service by its name"},
+    {"networks networks.*", NOTE_WARNING,
+     "all containers of the cluster reach announced ports, and the internet; for other rules, add a .network "
+     "file"},
+    {"external_links", NOTE_BLOCKER, "announce the other service, and add Needs=SERVICE:ALIAS"},
+    {"ports.mode deploy.endpoint_mode", NOTE_WARNING,
+     "a port is published on the unit's machine; for all machines, run a proxy with Global=yes"},
+    {"depends_on.*.restart", NOTE_WARNING, "run fleetctl restart after an update of that service"},
+    {"healthcheck.start_interval", NOTE_WARNING, "use HealthStartupCmd= and HealthStartupInterval="},
+    {"deploy.placement", NOTE_WARNING, "use MachineMetadata=, MaxPer= or SpreadBy="},
+    {"deploy.update_config deploy.rollback_config", NOTE_WARNING,
+     "use UpdateParallel=, UpdateOrder= and UpdateOnFailure="},
+    {"deploy.restart_policy.*", NOTE_WARNING, "use StartLimitBurst= and StartLimitIntervalSec="},
+    {"*.labels label_file", NOTE_WARNING, "use Label="},
+    {"gpus runtime deploy.resources.reservations.*", NOTE_BLOCKER,
+     "use AddDevice=, and choose the machines with MachineMetadata="},
+    {"volumes_from", NOTE_BLOCKER, "name the volumes in both services, and convert again"},
+    {"volumes.volume.subpath driver_opts.*", NOTE_BLOCKER, "use Mount= or PodmanArgs="},
+    {"configs.uid configs.gid configs.mode", NOTE_WARNING,
+     "all users can read the file; for other rights, make it a secret"},
+    {"post_start pre_stop", NOTE_BLOCKER, "run podman exec in ExecStartPost= or ExecStop="},
+    {"develop", NOTE_WARNING, "run fleetctl apply after a change"},
+    {"domainname", NOTE_WARNING, "write the whole name in HostName="},
+    {"blkio_config cgroup_parent cpu_* mem_swappiness memswap_limit oom_kill_disable storage_opt",
+     NOTE_WARNING, "use the options of systemd.resource-control(5) in [Service]"},
+    {"*", NOTE_BLOCKER, "check its spelling and indentation, or see podman-systemd.unit(5)"},
+};
+
+static void convert_item(struct draft *d, const struct key *key, const struct node *parent,
+                         const struct node *item)
+{
+    struct project *p = d->project;
+    const char *value = NULL, *text = key->separator != NULL ? node_pair(p, parent, item, &value)
+                                                             : (key->value ?: node_text)(p, item);
+    const bool is_assignment = key->separator != NULL && streq(key->separator, "=");
+
+    if (value != NULL || is_assignment)
+        text = project_text(p, "%s%s%s", text, key->separator, value ?: "");
+    if (text[0] == '\0')
+        return;
+    if (!streq(passwords_mask(p, text), text))
+        draft_note(d, is_assignment ? NOTE_WARNING : NOTE_BLOCKER, item->at,
+                   "an entry of %s is left out, because it has a password; pass that in a variable or a file",
+                   key->path);
+    else if (key->section != IN_OWN)
+        draft_add(d, item->at, key->section, key->option, text);
+    else if (key->option[0] == '-')
+        draft_add_word(d, item->at, "PodmanArgs", project_text(p, "%s=%s", key->option, text));
+    else
+        (is_assignment ? draft_add_word : draft_add_text)(d, item->at, key->option, text);
+}
+
+static void convert_keys(struct draft *d, const struct key *keys, size_t count)
+{
+    for (const struct key *key = keys; key < keys + count; key++) {
+        struct node *node = node_get(d->project, d->node, key->path);
+
+        if (node != NULL && node->kind == NODE_MAP && key->separator == NULL && key->add != add_ulimit)
+            project_fail(d->project, node->at, "%s cannot be a mapping", key->path);
+        NODE_FOREACH (item, node) {
+            if (d->project->error != NULL)
+                return;
+            if (key->add != NULL)
+                key->add(d, item);
+            else
+                convert_item(d, key, node, item);
+        }
+    }
+}
+
+void keys_convert_service(struct draft *d)
+{
+    bool has_check;
+
+    process_add_command(d, add_image(d));
+    process_add_environment(d);
+    convert_keys(d, service_keys, ARRAY_SIZE(service_keys));
+    has_check = process_add_health_command(d);
+    convert_keys(d, health_keys, ARRAY_SIZE(health_keys));
+    add_supervision(d, has_check && !d->is_job);
+}
+
+void keys_convert_volume(struct draft *d)
+{
+    struct project *p = d->project;
+    struct node *external = node_get(p, d->node, "external"), *driver = node_get(p, d->node, "driver");
+
+    if (external != NULL && (external->kind == NODE_MAP || node_is_true(p, external))) {
+        draft_note(d, NOTE_WARNING, external->at,
+                   "the external volume %s starts empty unless Podman has it on the unit's machine: import "
+                   "it there, and add MachineID=",
+                   d->node->key);
+        if (node_get(p, d->node, "name") == NULL)
+            draft_add_text(d, external->at, "VolumeName",
+                           external->kind == NODE_MAP ? node_get_text(p, external, "name") : d->node->key);
+    }
+    if (driver != NULL && !streq(node_text(p, driver), "local"))
+        draft_note(d, NOTE_BLOCKER, driver->at,
+                   "driver names a plugin of Docker: install one for Podman, and add Driver=");
+    convert_keys(d, volume_keys, ARRAY_SIZE(volume_keys));
+}
+
+void keys_note_unused(struct draft *d, const struct node *node, const char *path)
+{
+    for (const struct node *child = node != NULL ? node->first : NULL; child != NULL; child = child->next) {
+        _cleanup_(freep) char *name = xasprintf("%s%.100s", path, child->key),
+                              *below = xasprintf("%s.", name);
+        size_t row = 0;
+
+        if (node->kind == NODE_LIST || child->is_used) {
+            keys_note_unused(d, child, node->kind == NODE_LIST ? path : below);
+            continue;
+        }
+        while (!matches_any(name, leftovers[row].patterns))
+            row++;
+        if (leftovers[row].remedy != NULL)
+            draft_note(d, leftovers[row].kind, child->at, "%s has no equivalent: %s", name,
+                       leftovers[row].remedy);
+    }
+}

@@ -1,0 +1,391 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/convert/mounts.h"
+
+#include <errno.h>
+
+#include "fleetctl/convert/passwords.h"
+#include "fleetctl/convert/process.h"
+#include "fleetctl/convert/variables.h"
+#include "units/credentials/uses.h"
+#include "units/files/manifest.h"
+
+#define COPIED_MAX  ((size_t)64 << 20) /* Bytes of all files together. */
+#define SCANNED_MAX ((size_t)64 << 10) /* A larger file is no configuration that names other services. */
+#define VOLUMES_MAX 1024u
+
+struct mount {
+    struct position at;
+    const char *source, *target;
+    bool is_read_only;
+    const char *options; /* Further ones, each behind a comma. */
+};
+
+/* One spelling for each relative path: "./a/b". 'parent' replaces "..". */
+static const char *clean_path(struct project *p, const char *path, const char *parent)
+{
+    _cleanup_(strlist_done) struct strlist parts = {0};
+    struct strbuf clean = {0};
+
+    strlist_add_split(&parts, path, '/');
+    strbuf_add(&clean, ".");
+    for (size_t i = 0; i < parts.count; i++)
+        if (!streq(parts.items[i], "."))
+            strbuf_addf(&clean, "/%s", streq(parts.items[i], "..") ? parent : parts.items[i]);
+    return project_keep(p, clean.text);
+}
+
+static void add_line(struct draft *d, const struct mount *m, const char *source)
+{
+    char *options = project_text(d->project, "%s%s", m->is_read_only ? ",ro" : "", m->options);
+
+    if (options[0] == ',')
+        options[0] = ':';
+    if (strchr(source, ':') != NULL || strchr(m->target, ':') != NULL)
+        draft_note(d, NOTE_BLOCKER, m->at, "Volume= cannot have a path with a colon: use Mount=");
+    else
+        draft_add_text(d, m->at, "Volume", project_text(d->project, "%s:%s%s", source, m->target, options));
+}
+
+/* ---- files ---- */
+
+static void add_credential(struct draft *d, const struct mount *m, const char *credential,
+                           const char *options)
+{
+    draft_add(d, m->at, IN_OWN, "Secret",
+              draft_quote(d, project_text(d->project, "%s,target=%s%s", credential, m->target, options)));
+}
+
+static const char *file_credential(struct project *p, const char *name, const char *path)
+{
+    const char *hint = project_text(p, "--file=%s", process_shell_word(p, project_path(p, path)));
+
+    return password_credential(p, hint, name, hint);
+}
+
+static bool is_secret(struct project *p, const struct strbuf *content)
+{
+    return content->size > 0 && content->size <= (size_t)CREDENTIAL_SIZE_MAX &&
+           (passwords_are_in(p, content->text, content->size) ||
+            !streq(passwords_mask(p, content->text), content->text));
+}
+
+static void add_mentions(struct draft *d, const struct strbuf *content)
+{
+    if (content->size > 0 && content->size <= SCANNED_MAX && d->mentions.size < COMPOSE_FILE_MAX)
+        strbuf_addf(&d->mentions, "%s\n", content->text);
+}
+
+/* Copies a file or directory. Returns why it cannot, or NULL. */
+static const char *copy(struct draft *d, const char *from, const char *to, bool is_top)
+{
+    struct project *p = d->project;
+    struct project_file *file = name_map_get(&p->files, to);
+    const char *why = NULL;
+
+    if (file == NULL) {
+        _cleanup_(project_file_done) struct project_file read = {0};
+        const int r = p->read(project_path(p, from), COPIED_MAX - p->copied_size, &read);
+
+        p->copied_size += read.content.size;
+        if (r == -EFBIG || name_map_count(&p->files) >= MANIFEST_ENTRIES_MAX ||
+            manifest_check_path(to, NULL) < 0)
+            return project_text(p, "%s exceeds the limits of %zu MiB, %u files or a path", from,
+                                COPIED_MAX >> 20, MANIFEST_ENTRIES_MAX);
+        if (r < 0 || (read.is_link && !is_top))
+            return project_text(p, "%s cannot be read (%s)", from, r < 0 ? strerror(-r) : "it is a link");
+        if (!read.is_directory && passwords_are_in(p, read.content.text, read.content.size))
+            return project_text(p, "%s has a password or key, and needs a Secret=", from);
+        file = NAME_MAP_ENSURE(&p->files, to, struct project_file);
+        *file = read;
+        read = (struct project_file){0};
+    }
+    add_mentions(d, &file->content);
+    for (size_t i = 0; i < file->entries.count && why == NULL; i++) {
+        _cleanup_(freep) char *inner_from = xasprintf("%s/%s", from, file->entries.items[i]),
+                              *inner_to = xasprintf("%s/%s", to, file->entries.items[i]);
+
+        why = copy(d, inner_from, inner_to, false);
+    }
+    return why;
+}
+
+static void add_files(struct draft *d, struct mount *m)
+{
+    struct project *p = d->project;
+    _cleanup_(project_file_done) struct project_file file = {0};
+    const char *to = project_text(p, "files%s", clean_path(p, m->source, "_parent") + 1), *why;
+
+    if (!m->is_read_only)
+        draft_note(d, NOTE_WARNING, m->at,
+                   "%s is sent with the unit, and becomes read-only: if the container writes to it, use a "
+                   "named volume",
+                   m->source);
+    m->is_read_only = true;
+    m->options = "";
+    if (p->read(project_path(p, m->source), (size_t)CREDENTIAL_SIZE_MAX, &file) == 0 &&
+        project_spend(p, m->at, file.content.size) && is_secret(p, &file.content)) {
+        add_mentions(d, &file.content);
+        add_credential(d, m, file_credential(p, m->source, m->source),
+                       (file.mode & 0100) != 0 ? ",mode=0555" : "");
+        return;
+    }
+    why = copy(d, m->source, to, true);
+    if (why != NULL)
+        draft_note(d, NOTE_BLOCKER, m->at, "%s: complete the copy %s yourself", why, to);
+    else if (matches_any(m->source, "/* .. */.."))
+        draft_note(d, NOTE_WARNING, m->at,
+                   "%s is outside of the project, and is copied to %s: check that all users of the cluster "
+                   "may read it",
+                   m->source, to);
+    add_line(d, m, project_text(p, "./%s", to));
+}
+
+/* ---- volumes ---- */
+
+/* Services that share data must share a machine. A directory of the host has a draft without a name. */
+static struct draft *use_data(struct draft *d, const struct mount *m)
+{
+    struct project *p = d->project;
+    struct draft *volume = NAME_MAP_ENSURE(&p->volumes, m->source, struct draft);
+
+    if (name_map_count(&p->volumes) > VOLUMES_MAX)
+        project_fail(p, m->at, "there are more volumes than the limit of %u", VOLUMES_MAX);
+    volume->project = p;
+    volume->peer = volume->peer ?: d;
+    NAME_MAP_FOREACH (struct draft, other, &p->volumes) {
+        const char *path = name_map_name(other);
+        const bool is_nested = (str_has_prefix(path, m->source) && path[strlen(m->source)] == '/') ||
+                               (str_has_prefix(m->source, path) && m->source[strlen(path)] == '/');
+
+        if (other == volume || (is_nested && path[0] == '/'))
+            draft_colocate(other->peer, d);
+        else if (is_nested)
+            draft_note(d, NOTE_WARNING, m->at,
+                       "%s and %s become separate volumes: if they must share files, mount the outer one in "
+                       "both places",
+                       path, m->source);
+    }
+    d->has_data = true;
+    return volume;
+}
+
+static const char *add_named(struct draft *d, const struct mount *m, struct node *definition)
+{
+    struct draft *volume = use_data(d, m);
+
+    volume->node = definition;
+    volume->name = volume->name ?: project_name(d->project, "volume", m->source);
+    add_line(d, m, project_text(d->project, "%s.volume", volume->name));
+    return volume->name;
+}
+
+static void add_relative(struct draft *d, struct mount *m)
+{
+    static const char configuration[] =
+        "/etc /usr/local/etc /docker-entrypoint* /usr/share/nginx */htdocs */conf.d";
+    static const char files[] =
+        "*.conf *.cnf *.cfg *.ini *.json *.y*ml *.toml *.xml *.env *.sh *.sql *.js *.php *.py *.pem *.crt "
+        "*.key *.txt *.html *.db *.properties *.template */Caddyfile";
+    _cleanup_(project_file_done) struct project_file file = {0};
+    const int r = d->project->read(project_path(d->project, m->source), 0, &file);
+    const bool is_file =
+        r == -ENOENT ? matches_any(m->source, files) : r == -EFBIG || (r == 0 && !file.is_directory);
+    bool has_content;
+
+    strlist_remove(&file.entries, ".gitkeep");
+    strlist_remove(&file.entries, ".gitignore");
+    has_content = file.entries.count > 0 || (r < 0 && r != -ENOENT);
+    if (is_file || (has_content && (m->is_read_only || matches_any(m->target, configuration))))
+        add_files(d, m);
+    else if (has_content)
+        draft_note(d, NOTE_BLOCKER, m->at,
+                   "%s has files, but becomes the empty volume systemd-%s: fill that by podman volume "
+                   "import, or add :ro and convert again",
+                   m->source, add_named(d, m, NULL));
+    else
+        draft_note(d, NOTE_WARNING, m->at, "%s becomes %s.volume, which starts empty on the unit's machine",
+                   m->source, add_named(d, m, NULL));
+}
+
+static void add_absolute(struct draft *d, const struct mount *m)
+{
+    if (matches_any(m->source, "*/docker.sock /var/lib/docker")) {
+        draft_note(d, NOTE_BLOCKER, m->at,
+                   "%s is left out, because the machines run no Docker: configure the service without the "
+                   "Docker socket, or remove it",
+                   m->source);
+        return;
+    }
+    if (!matches_any(m->source, "/ /dev /proc /sys /etc/localtime /lib/modules")) {
+        draft_note(d, NOTE_WARNING, m->at,
+                   "%s must exist on the unit's machine: create it and add MachineID=, or use a named volume",
+                   m->source);
+        if (!matches_any(m->source, "/etc /usr") || !m->is_read_only)
+            use_data(d, m);
+    }
+    add_line(d, m, m->source);
+}
+
+/* [SOURCE:]TARGET[:OPTIONS] */
+static void read_short(struct project *p, const char *text, struct mount *m)
+{
+    static const char *const without_effect[] = {"rw", "cached", "delegated", "consistent"};
+    char *rest = project_keep(p, xstrdup(text));
+
+    m->source = strchr(rest, ':') != NULL ? strsep(&rest, ":") : "";
+    m->target = strsep(&rest, ":");
+    if (text[0] == ':' || strlen(text) > MANIFEST_PATH_MAX) {
+        project_fail(p, m->at, "the source of the volume is empty or too long: is a variable not set?");
+        return;
+    }
+    for (const char *option; (option = strsep(&rest, ",")) != NULL;)
+        if (streq(option, "ro"))
+            m->is_read_only = true;
+        else if (STR_INDEX(without_effect, option) < 0)
+            m->options = project_text(p, "%s,%s", m->options, option);
+}
+
+/* ",PREFIXVALUE" if the map has the key, or else "". */
+static const char *option_of(struct project *p, struct node *map, const char *key, const char *prefix)
+{
+    const char *value = node_get_text(p, map, key);
+
+    return value[0] != '\0' ? project_text(p, ",%s%s", prefix, value + (str_has_prefix(value, "0o") ? 2 : 0))
+                            : "";
+}
+
+static void read_long(struct project *p, struct node *map, struct mount *m)
+{
+    m->source = node_get_text(p, map, "source");
+    m->target = node_get_text(p, map, "target");
+    m->is_read_only = node_is_true(p, node_get(p, map, "read_only"));
+    m->options = project_text(p, "%s%s%s%s%s", option_of(p, map, "bind.propagation", ""),
+                              option_of(p, map, "bind.selinux", ""), option_of(p, map, "tmpfs.size", "size="),
+                              option_of(p, map, "tmpfs.mode", "mode="),
+                              node_is_true(p, node_get(p, map, "volume.nocopy")) ? ",nocopy" : "");
+}
+
+void mounts_add_volume(struct draft *d, struct node *item)
+{
+    struct project *p = d->project;
+    struct mount m = {.at = item->at, .options = ""};
+    const char *type = item->kind == NODE_MAP ? node_get_text(p, item, "type") : "";
+    struct node *definition;
+
+    if (item->kind == NODE_MAP)
+        read_long(p, item, &m);
+    else
+        read_short(p, node_text(p, item), &m);
+    if (m.source[0] == '~')
+        m.source = project_text(p, "%s%s", variable_get(p, "HOME") ?: "/root", m.source + 1);
+    /* ${PWD} and "docker compose config" give the project's own files absolute paths. */
+    if (str_has_prefix(m.source, project_text(p, "%s/", p->real_directory)))
+        m.source = project_text(p, ".%s", m.source + strlen(p->real_directory));
+    definition = node_child(node_get(p, p->root, "volumes"), m.source);
+    if (m.target[0] != '/') {
+        project_fail(p, m.at, "expected a volume as SOURCE:/PATH, with an absolute path in the container");
+    } else if (streq(type, "tmpfs")) {
+        draft_add_text(d, m.at, "Tmpfs",
+                       project_text(p, "%s:%s%s", m.target, m.is_read_only ? "ro" : "rw", m.options));
+    } else if (type[0] != '\0' && !streq(type, "bind") && !streq(type, "volume")) {
+        draft_note(d, NOTE_BLOCKER, m.at, "a volume of the type %s has no equivalent: use Mount=", type);
+    } else if (m.source[0] == '\0') {
+        /* Compose keeps an anonymous volume across restarts, but Quadlet would delete it. */
+        m.source = project_text(p, "%s %s", d->node->key, m.target);
+        add_named(d, &m, NULL);
+    } else if (m.source[0] == '/') {
+        add_absolute(d, &m);
+    } else if (m.source[0] == '.' || streq(type, "bind")) {
+        m.source = clean_path(p, m.source, "..");
+        add_relative(d, &m);
+    } else if (definition != NULL) {
+        add_named(d, &m, definition);
+    } else {
+        project_fail(p, m.at, "the volume %s is not defined: add it to the top-level volumes", m.source);
+    }
+}
+
+/* ---- configs and secrets ---- */
+
+static void add_content(struct draft *d, const struct mount *m, const char *content)
+{
+    const char *path = project_text(d->project, "configs/%s", m->source);
+    struct project_file *file = NAME_MAP_ENSURE(&d->project->files, path, struct project_file);
+
+    file->mode = 0644;
+    if (file->content.size == 0)
+        strbuf_add(&file->content, content);
+    add_line(d, m, project_text(d->project, "./%s", path));
+}
+
+static const char *value_credential(struct project *p, struct node *definition)
+{
+    const char *variable = node_get_text(p, definition, "environment");
+    const char *hint =
+        project_text(p, "  # the value of %s (%s)", variable[0] != '\0' ? variable : definition->key,
+                     project_where(p, definition->at));
+
+    return password_credential(p, variable_get(p, variable) ?: hint, definition->key, hint);
+}
+
+/* 'kind' is the top-level key of the definitions. A relative target is below 'directory'. */
+static void add_defined(struct draft *d, struct node *item, const char *kind, const char *directory)
+{
+    struct project *p = d->project;
+    struct node *map = item->kind == NODE_MAP ? item : NULL;
+    const char *name = node_text(p, node_get(p, map, "source") ?: item);
+    struct node *definition = node_child(node_get(p, p->root, kind), name),
+                *text = node_get(p, definition, "content");
+    const char *file = node_get_text(p, definition, "file");
+    struct mount m = {item->at, name, node_get_text(p, map, "target"), true, ""};
+    _cleanup_(strbuf_done) struct strbuf content = {0};
+
+    if (definition == NULL || name[0] == '.' || name[strspn(name, WORD_CHARACTERS ".-")] != '\0' ||
+        manifest_check_path(name, NULL) < 0) {
+        project_fail(p, m.at, "%s is not defined, or is no valid name: see the top-level %s", name, kind);
+        return;
+    }
+    if (m.target[0] != '/')
+        m.target = project_text(p, "%s/%s", directory, m.target[0] != '\0' ? m.target : name);
+    strbuf_add(&content, node_text(p, text));
+    if (!project_spend(p, m.at, content.size))
+        return;
+    add_mentions(d, &content);
+    if (streq(kind, "configs") && file[0] != '\0') {
+        m.source = file;
+        add_files(d, &m);
+    } else if (streq(kind, "configs") && text != NULL &&
+               streq(passwords_mask(p, content.text), content.text) && !is_secret(p, &content)) {
+        add_content(d, &m, content.text);
+    } else {
+        add_credential(d, &m,
+                       file[0] != '\0' ? file_credential(p, name, file) : value_credential(p, definition),
+                       project_text(p, "%s%s%s", option_of(p, map, "uid", "uid="),
+                                    option_of(p, map, "gid", "gid="), option_of(p, map, "mode", "mode=")));
+    }
+}
+
+void mounts_learn_secrets(struct project *p)
+{
+    NODE_FOREACH (definition, node_get(p, p->root, "secrets")) {
+        _cleanup_(project_file_done) struct project_file file = {0};
+        const char *path = project_path(p, node_get_text(p, definition, "file"));
+
+        passwords_learn(p, "secret", variable_get(p, node_get_text(p, definition, "environment")) ?: "");
+        if (p->read(path, SCANNED_MAX, &file) == 0 && file.content.size > 0)
+            passwords_learn(p, "secret",
+                            project_keep(p, xstrndup(file.content.text, strcspn(file.content.text, "\r\n"))));
+    }
+}
+
+void mounts_add_config(struct draft *d, struct node *item)
+{
+    add_defined(d, item, "configs", "");
+}
+
+void mounts_add_secret(struct draft *d, struct node *item)
+{
+    add_defined(d, item, "secrets", "/run/secrets");
+}

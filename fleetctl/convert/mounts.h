@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A service's volumes, configs and secrets. Files that it reads are copied to files/, directories that it
+ * writes become volumes, and secret files become credentials. */
+#pragma once
+
+#include "fleetctl/convert/draft.h"
+
+/* Records the values of the secrets, so that no copied directory contains one. */
+void mounts_learn_secrets(struct project *p);
+
+/* Each takes one item of the service's list. */
+void mounts_add_volume(struct draft *d, struct node *item);
+void mounts_add_config(struct draft *d, struct node *item);
+void mounts_add_secret(struct draft *d, struct node *item);

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a container runs: its variables, its command and its health check. */
+#pragma once
+
+#include "fleetctl/convert/draft.h"
+
+/* Reads the service's variables, and records its passwords. Comes for all services before any line is added.
+ */
+void process_read(struct draft *d);
+
+void process_add_environment(struct draft *d);
+void process_add_command(struct draft *d, const char *image);
+
+/* Returns whether the service has a health check. */
+bool process_add_health_command(struct draft *d);
+
+/* The word as a shell needs it. */
+const char *process_shell_word(struct project *p, const char *word);

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/convert/project.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fnmatch.h>
+
+bool matches_any(const char *path, const char *patterns)
+{
+    _cleanup_(strlist_done) struct strlist list = {0};
+
+    strlist_add_split(&list, patterns, ' ');
+    for (size_t i = 0; i < list.count; i++)
+        if (fnmatch(list.items[i], path, FNM_LEADING_DIR) == 0)
+            return true;
+    return false;
+}
+
+void project_file_done(void *file)
+{
+    strbuf_done(&((struct project_file *)file)->content);
+    strlist_done(&((struct project_file *)file)->entries);
+}
+
+char *project_keep(struct project *p, char *text)
+{
+    strlist_take(&p->texts, text);
+    return text;
+}
+
+const char *project_where(struct project *p, struct position at)
+{
+    return at.line > 0 ? project_text(p, "%s: line %u", at.file, at.line) : at.file;
+}
+
+const char *project_path(struct project *p, const char *path)
+{
+    return path[0] == '/' ? path : project_text(p, "%s%s", p->directory, path);
+}
+
+char *project_label(struct project *p, const char *text)
+{
+    struct strbuf label = {0};
+
+    for (const char *c = text; *c != '\0'; c++)
+        if (isalnum((unsigned char)*c))
+            strbuf_addf(&label, "%c", tolower((unsigned char)*c));
+        else if (label.size > 0 && isalnum((unsigned char)c[1]))
+            strbuf_add(&label, "-");
+    return project_keep(p, label.size > 0 ? label.text : xstrdup("app"));
+}
+
+const char *project_name(struct project *p, const char *kind, const char *text)
+{
+    const char *name = project_text(p, "%s-%.100s", p->name, project_label(p, text));
+
+    while (!name_set_add(&p->names, project_text(p, "%s.%s", name, kind)))
+        name = project_text(p, "%s-%zu", name, name_set_count(&p->names));
+    return name;
+}
+
+void project_fail(struct project *p, struct position at, const char *format, ...)
+{
+    va_list ap;
+
+    va_start(ap, format);
+    if (p->error == NULL)
+        p->error = project_text(p, "%s: %s", project_where(p, at), project_keep(p, xvasprintf(format, ap)));
+    va_end(ap);
+}
+
+bool project_spend(struct project *p, struct position at, size_t size)
+{
+    p->expanded_size += size;
+    if (p->expanded_size > COMPOSE_EXPANDED_MAX)
+        project_fail(p, at, "with its aliases and variables expanded, the input exceeds the limit of %zu MiB",
+                     COMPOSE_EXPANDED_MAX >> 20);
+    return p->error == NULL;
+}
+
+bool project_read(struct project *p, const char *path, bool is_required, struct project_file *ret)
+{
+    const struct position at = {path, 0};
+    const int r = p->read(project_path(p, path), COMPOSE_FILE_MAX, ret) ?: ret->is_directory ? -EISDIR : 0;
+
+    if (r == -EFBIG)
+        project_fail(p, at, "the file is larger than the limit of %zu MiB", COMPOSE_FILE_MAX >> 20);
+    else if (r < 0 && (is_required || (r != -ENOENT && r != -EISDIR)))
+        project_fail(p, at, "cannot read the file: %s", strerror(-r));
+    return r == 0 && project_spend(p, at, ret->content.size);
+}

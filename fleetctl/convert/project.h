@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The state of one conversion: its input, its results, and the memory of its texts.
+ *
+ * Invalid input sets 'error', and only the first error counts. Functions then return empty values, so that
+ * callers need no check of their own. Nothing is written after an error. */
+#pragma once
+
+#include <sys/types.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/name_map.h"
+#include "base/name_set.h"
+#include "base/str.h"
+
+#define COMPOSE_FILE_MAX     ((size_t)1 << 20) /* Bytes of a Compose or environment file. */
+#define COMPOSE_EXPANDED_MAX ((size_t)8 << 20) /* Bytes of them all, with aliases and variables expanded. */
+#define COMPOSE_DEPTH_MAX    32u               /* Of YAML, of variables in defaults, and of "extends". */
+
+#define DIGITS          "0123456789"
+#define LOWER_CASE      "abcdefghijklmnopqrstuvwxyz"
+#define WORD_CHARACTERS DIGITS LOWER_CASE "ABCDEFGHIJKLMNOPQRSTUVWXYZ_"
+
+struct position {
+    const char *file;
+    unsigned line; /* 0: the whole file. */
+};
+
+struct project_file {
+    struct strbuf content;
+    struct strlist entries; /* Of a directory, sorted. */
+    bool is_directory, is_link;
+    mode_t mode; /* Only the permissions. */
+};
+
+struct project_credential {
+    const char *hint; /* The rest of its set-credential command: --file, or a comment. */
+};
+
+struct project {
+    /* The caller sets these. 'read' takes a path from project_path(), and returns 0 or a negative errno. */
+    int (*read)(const char *path, size_t size_max, struct project_file *ret);
+    char **environment;
+    const char *directory;      /* Of the Compose file: "", or a path that ends in a slash. */
+    const char *real_directory; /* The same as an absolute path, without the slash. */
+    const char *name;           /* At first the directory's name. */
+
+    /* The results. */
+    const char *error;
+    struct name_set warnings;
+    struct name_set blockers;    /* The application cannot work until the user has resolved these. */
+    struct name_map files;       /* Path -> struct project_file */
+    struct name_map credentials; /* Name -> struct project_credential */
+    bool needs_service_network;
+
+    struct node *root;
+    struct name_map variables; /* Name -> struct variable: those for interpolation. */
+    struct name_map passwords; /* Value -> struct password */
+    struct name_map services;  /* Name in the Compose file -> struct draft */
+    struct name_map volumes;   /* Name or path in the Compose file -> struct draft */
+    struct name_set names;     /* The results of project_name(), with their kinds. */
+    struct strlist texts;
+    size_t expanded_size, copied_size;
+};
+
+/* Whether one of the blank-separated patterns matches the path, or a directory above it. */
+bool matches_any(const char *path, const char *patterns);
+
+void project_file_done(void *file);
+
+/* These texts live as long as the project. project_keep() takes over its argument. */
+char *project_keep(struct project *p, char *text);
+#define project_text(p, ...) project_keep(p, xasprintf(__VA_ARGS__))
+const char *project_where(struct project *p, struct position at);
+const char *project_path(struct project *p, const char *path); /* For a path in the Compose file. */
+
+/* The text in lower case, with hyphens for the characters that a service's name cannot have. */
+char *project_label(struct project *p, const char *text);
+/* "PROJECT-TEXT", with a number if another thing of this kind has that name. */
+const char *project_name(struct project *p, const char *kind, const char *text);
+
+void project_fail(struct project *p, struct position at, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* Counts bytes towards COMPOSE_EXPANDED_MAX. False: there is an error, now or from before. */
+bool project_spend(struct project *p, struct position at, size_t size);
+
+/* Reads a Compose or environment file. False: there is an error, or an optional file does not exist. */
+bool project_read(struct project *p, const char *path, bool is_required, struct project_file *ret);

@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/convert/variables.h"
+
+#include <ctype.h>
+
+#include "fleetctl/convert/passwords.h"
+
+#define BLANKS " \t"
+
+struct expansion {
+    struct project *project;
+    const struct name_map *locals; /* The earlier lines of an environment file, or NULL. */
+    struct position at;
+    const char *next;
+};
+
+void variable_set(struct name_map *variables, const char *name, const char *value, struct position at)
+{
+    *NAME_MAP_ENSURE(variables, name, struct variable) = (struct variable){value, at};
+}
+
+const char *variable_get(struct project *p, const char *name)
+{
+    const struct variable *variable = name_map_get(&p->variables, name);
+
+    for (char **entry = p->environment; *entry != NULL; entry++)
+        if (str_has_prefix(*entry, name) && (*entry)[strlen(name)] == '=')
+            return *entry + strlen(name) + 1;
+    return variable != NULL ? variable->value : NULL;
+}
+
+static const char *expand(struct expansion *e, unsigned depth, bool counts);
+
+/* Reads from behind "${NAME" to behind its "}". 'counts' is false within a default that is not taken. */
+static const char *modify(struct expansion *e, const char *name, const char *value, unsigned depth,
+                          bool counts)
+{
+    const bool has_colon = *e->next == ':', is_set = value != NULL && (!has_colon || value[0] != '\0');
+    const char sign = e->next[has_colon];
+
+    if (sign == '-' || sign == '+' || sign == '?') {
+        const bool is_taken = is_set == (sign == '+');
+        const char *word;
+
+        e->next += has_colon + 1;
+        word = expand(e, depth + 1, counts && is_taken);
+        if (counts && is_taken && sign == '?')
+            project_fail(e->project, e->at,
+                         "the variable %s is required (%s): set it in .env or in the environment", name,
+                         word[0] != '\0' ? word : "it has no value");
+        value = is_taken ? word : value ?: "";
+    }
+    if (*e->next == '}' && name[0] != '\0')
+        e->next++;
+    else
+        project_fail(e->project, e->at,
+                     "invalid interpolation: write ${NAME} or ${NAME:-DEFAULT}, or $$ for a dollar sign");
+    return value;
+}
+
+/* Reads from behind a "$". */
+static const char *substitute(struct expansion *e, unsigned depth, bool counts)
+{
+    struct project *p = e->project;
+    const bool has_braces = *e->next == '{';
+    const char *start = e->next + has_braces;
+    _cleanup_(freep) char *name =
+        xstrndup(start, isdigit((unsigned char)*start) ? 0 : strspn(start, WORD_CHARACTERS));
+    const struct variable *local = e->locals != NULL ? name_map_get(e->locals, name) : NULL;
+    const char *value;
+
+    if (!has_braces && name[0] == '\0') {
+        e->next += *e->next == '$';
+        return "$";
+    }
+    value = variable_get(p, name) ?: local != NULL ? local->value : NULL;
+    e->next = start + strlen(name);
+    if (has_braces)
+        value = modify(e, name, value, depth, counts);
+    if (counts && value == NULL)
+        name_set_add(&p->warnings,
+                     project_text(p, "%s: the variable %s is not set, so it is empty: set it in .env",
+                                  project_where(p, e->at), name));
+    if (!counts || value == NULL || !project_spend(p, e->at, strlen(value)))
+        return "";
+    if (!streq(name, "PWD"))
+        passwords_learn(p, name, value);
+    return value;
+}
+
+/* Reads to the end of the text, or of the default that it is in. */
+static const char *expand(struct expansion *e, unsigned depth, bool counts)
+{
+    struct strbuf result = {0};
+    int braces = 0;
+
+    if (depth > COMPOSE_DEPTH_MAX)
+        project_fail(e->project, e->at, "variables are nested deeper than the limit of %u",
+                     COMPOSE_DEPTH_MAX);
+    while (e->project->error == NULL && *e->next != '\0' && (*e->next != '}' || depth == 0 || braces > 0)) {
+        const char c = *e->next++;
+
+        braces += (c == '{') - (c == '}');
+        if (c == '$')
+            strbuf_add(&result, substitute(e, depth, counts));
+        else
+            strbuf_add_bytes(&result, &c, 1);
+    }
+    return project_keep(e->project, strbuf_take(&result));
+}
+
+void variables_expand(struct project *p, struct node *node)
+{
+    if (node == NULL)
+        return;
+    if (node->kind == NODE_SCALAR && strchr(node->text, '$') != NULL) {
+        node->text = expand(&(struct expansion){p, NULL, node->at, node->text}, 0, true);
+        node->is_plain = false;
+    }
+    for (struct node *child = node->first; child != NULL; child = child->next)
+        variables_expand(p, child);
+}
+
+/* ---- environment files ---- */
+
+static const char *read_quoted(struct expansion *e)
+{
+    static const char letters[] = "nrt\\$";
+    static const char *const meanings[] = {"\n", "\r", "\t", "\\", "$$"};
+    const struct position start = e->at;
+    const char quote = *e->next, *c;
+    struct strbuf value = {0};
+
+    for (c = e->next + 1; *c != quote && *c != '\0'; c++) {
+        e->at.line += *c == '\n';
+        if (*c == '\\' && c[1] == quote)
+            strbuf_add_bytes(&value, ++c, 1);
+        else if (*c == '\\' && quote == '"' && c[1] != '\0' && strchr(letters, c[1]) != NULL)
+            strbuf_add(&value, meanings[strchr(letters, *++c) - letters]);
+        else if (!str_has_prefix(c, "\r\n"))
+            strbuf_add_bytes(&value, c, 1);
+    }
+    if (*c != quote)
+        project_fail(e->project, start, "the value lacks its closing quote");
+    e->next = c;
+    return project_keep(e->project, strbuf_take(&value));
+}
+
+static const char *read_value(struct expansion *e, bool is_raw)
+{
+    struct expansion value = *e;
+    size_t size;
+    const char *comment;
+
+    if (is_raw)
+        return project_keep(e->project, xstrndup(e->next, strcspn(e->next, "\r\n")));
+    e->next += strspn(e->next, BLANKS);
+    if (*e->next == '\'')
+        return read_quoted(e);
+    size = strcspn(e->next, "\r\n");
+    comment = memmem(e->next, size, " #", 2);
+    if (comment != NULL)
+        size = (size_t)(comment - e->next);
+    while (size > 0 && isblank((unsigned char)e->next[size - 1]))
+        size--;
+    value.next = *e->next == '"' ? read_quoted(e) : project_keep(e->project, xstrndup(e->next, size));
+    return expand(&value, 0, true);
+}
+
+static void read_line(struct expansion *e, bool is_raw, struct name_map *variables)
+{
+    const struct position at = e->at;
+    _cleanup_(freep) char *name = NULL;
+
+    e->next += strspn(e->next, BLANKS);
+    if (str_has_prefix(e->next, "export "))
+        e->next += strlen("export") + strspn(e->next + strlen("export"), BLANKS);
+    name = xstrndup(e->next, strspn(e->next, WORD_CHARACTERS ".-[]"));
+    e->next += strlen(name) + strspn(e->next + strlen(name), BLANKS);
+    if (name[0] != '\0' && (*e->next == '=' || *e->next == ':')) {
+        e->next++;
+        variable_set(variables, name, read_value(e, is_raw), at);
+    } else if (strchr("#\r\n", *e->next) == NULL) {
+        project_fail(e->project, at, "expected NAME=VALUE");
+    } else if (name[0] != '\0' && variable_get(e->project, name) != NULL) {
+        variable_set(variables, name, variable_get(e->project, name), at);
+    }
+}
+
+bool variables_read(struct project *p, const char *path, bool is_raw, struct name_map *variables)
+{
+    static const char byte_order_mark[] = "\xef\xbb\xbf";
+    _cleanup_(project_file_done) struct project_file file = {0};
+    struct expansion e = {p, variables, {path, 1}, NULL};
+
+    if (!project_read(p, path, false, &file))
+        return false;
+    e.next = file.content.text;
+    if (strlen(e.next) != file.content.size)
+        project_fail(p, e.at, "the file is UTF-16 or binary: save it as UTF-8 text");
+    if (str_has_prefix(e.next, byte_order_mark))
+        e.next += strlen(byte_order_mark);
+    for (; *e.next != '\0' && p->error == NULL; e.at.line++) {
+        read_line(&e, is_raw, variables);
+        e.next += strcspn(e.next, "\r\n");
+        e.next += str_has_prefix(e.next, "\r\n") ? 2 : *e.next != '\0';
+    }
+    return true;
+}

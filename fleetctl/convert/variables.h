@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Interpolation and environment files, as the Compose specification defines them. */
+#pragma once
+
+#include "fleetctl/convert/node.h"
+
+struct variable {
+    const char *value;
+    struct position at;
+};
+
+void variable_set(struct name_map *variables, const char *name, const char *value, struct position at);
+
+/* From the environment, or else from .env. NULL: it is not set. */
+const char *variable_get(struct project *p, const char *name);
+
+/* Replaces the variables in all values of the tree. */
+void variables_expand(struct project *p, struct node *node);
+
+/* Adds the variables of an environment file. 'is_raw': quotes and "$" are text. False: it was not read. */
+bool variables_read(struct project *p, const char *path, bool is_raw, struct name_map *variables);

@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: Apache-2.0
+"""fleetctl convert: from a Compose file to a unit directory. Run by test_ctl.py."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from pathlib import Path
+
+from bench import Bench
+
+GUIDE = Path(__file__).resolve().parents[2] / "docs/guide/compose.md"
+WEB = "services:\n  web:\n    image: web\n"
+
+
+def convert(b: Bench, text: str | bytes, files: Mapping[str, str] = {}, code: int = 0) -> tuple[dict[str, str], str]:
+    """The written files, and all output. A success must pass verify."""
+    b.clean()
+    b.file("shop/compose.yaml", text)
+    for name, content in files.items():
+        b.file(f"shop/{name}", content)
+    _, out, err = b.expect(["convert", "shop/compose.yaml", "d"], code, None, None, env={"FROM_SHELL": "shell"})
+    if code == 0:
+        b.expect(["verify", "d"], 0, None, None)
+    top = Path(b.folder, "d")
+    return {str(path.relative_to(top)): path.read_text() for path in top.rglob("*") if path.is_file()}, out + err
+
+
+def has(text: str, *lines: str) -> None:
+    assert not (missing := set(lines) - set(text.splitlines())), f"{missing} not in\n{text}"
+
+
+def test_convert_does_what_the_guide_shows(b: Bench) -> None:
+    [(text, command, output)] = re.findall(r"```yaml\n(.*?)```\n```console\n\$ fleetctl (.*?)\n(.*?)```", GUIDE.read_text(), re.S)
+    b.file("compose.yaml", text)
+    b.expect(command.split(), 0, output, "")
+    b.expect(["verify", "--fatal-warnings", "wiki"], 0, None, "")
+    b.expect(["verify", "--fatal-warnings", "--as=staging", "wiki"], 0, None, None)
+
+
+def test_convert_interpolates_also_in_files_from_windows(b: Bench) -> None:
+    text = "x-a: &a {A: 1, B: base}\n" + WEB + """    env_file: web.env
+    ports: ["${UNSET:-81}:80", {target: 53, published: 53, protocol: udp, host_ip: "::1"}]
+    environment:
+      <<: *a
+      B: ${NONE:-${UNSET-::1}} ${NONE-x}${NONE:+x}${NONE+y}${UNSET:-}
+      C: $$HOME 100% $QUOTED
+      D: True
+      FROM_SHELL:
+      UNSET:
+"""
+    others = {".env": "NONE=\nFROM_SHELL=file\nexport QUOTED='$a #b' # c\n", "web.env": 'A=0\nE="x\ny$FROM_SHELL"\nF=a b # c\n'}
+    files, _ = convert(b, text, others)
+    assert re.findall("Environment=(.*)", files["shop-web.container"]) == [
+        "A=1", r'"E=x\nyshell"', '"F=a b"', '"B=::1 y"', '"C=$$HOME 100%% $$a #b"', "D=true", "FROM_SHELL=shell"]
+    has(files["shop-web.container"], "Image=docker.io/library/web", "PublishPort=81:80", "PublishPort=[::1]:53:53/udp")
+    others = {name: "\ufeff" + content.replace("\n", "\r\n") for name, content in others.items()}
+    for encoding in ("utf-8-sig", "utf-16"):
+        assert convert(b, text.replace("\n", "\r\n").encode(encoding), others)[0] == files
+
+
+def test_convert_connects_services(b: Bench) -> None:
+    files, _ = convert(b, WEB + """    environment: [API=http://api:81/x, SIDE_HOST=side]
+    depends_on: {db: {condition: service_healthy}, migrate: {condition: service_completed_successfully}}
+  api: {image: api, command: --back web:82, deploy: {replicas: 2, resources: {limits: {memory: 1.5gb, cpus: "0.5"}}}}
+  db: {image: postgres, container_name: my_db, healthcheck: {test: 'psql -c "$$A"'}}
+  side: {image: side, user: "1:2", environment: [A=1, B=1]}
+  migrate: {extends: side, environment: {B: 2}}
+  debug: {image: debug, profiles: [debug]}
+""")
+    has(files["shop-web.container"], "Needs=shop-db:db", "Needs=shop-db:my_db", "Needs=-shop-api:api", "Announce=82",
+        "Needs=shop-migrate.service", "MachineOf=shop-side.service", "Network=shop.network")
+    has(files["shop-api@.container"], "Needs=-shop-web:web", "Announce=81", "Replicas=2", "MemoryMax=1.5G", "CPUQuota=50%")
+    has(files["shop-db.container"], "Announce=5432", "Notify=healthy", r'HealthCmd=["CMD-SHELL", "psql -c \"$$A\""]')
+    has(files["shop-side.container"], "NetworkAlias=side")
+    has(files["shop-migrate.container"], "RunOnce=yes", "User=1:2", "Environment=A=1", "Environment=B=2")
+    assert "shop-debug.container" not in files
+
+
+def test_convert_copies_configuration_and_makes_volumes(b: Bench) -> None:
+    files, _ = convert(b, WEB + """    volumes: ["./conf:/etc/web", "./new/:/new", "data:/data:ro"]
+    configs: [motd]
+  cron: {image: cron, volumes: [{type: bind, source: ./new, target: /new}]}
+volumes: {data: {name: "${FROM_SHELL}"}}
+configs: {motd: {content: hello}}
+""", {"conf/a/b": "c"})
+    has(files["shop-web.container"], "Volume=./files/conf:/etc/web:ro", "Volume=shop-new.volume:/new",
+        "Volume=shop-data.volume:/data:ro", "Volume=./configs/motd:/motd:ro")
+    has(files["shop-cron.container"], "Volume=shop-new.volume:/new", "MachineOf=shop-web.service")
+    has(files["shop-data.volume"], "VolumeName=shell")
+    assert (files["files/conf/a/b"], files["configs/motd"]) == ("c", "hello")
+
+
+def test_convert_shows_no_password(b: Bench) -> None:
+    files, output = convert(b, WEB + """    environment:
+      DB_PASSWORD: hunter-1
+      URL: postgres://shop:hunter-2@db/shop
+      OTHER: x${API_TOKEN}
+      DOLLAR: mysql://shop:$$hunter-7@db
+      PASSWORD_FILE: /run/secrets/key
+      ALLOW_EMPTY_PASSWORD: "yes"
+    healthcheck: {test: [CMD, mysql, -phunter-1]}
+    labels: {a: hunter-1}
+    volumes: ["./web.conf:/web.conf:ro", "./web.yml:/web.yml:ro"]
+    secrets: [key]
+  cache: {image: docker.io/redis, command: redis-server --requirepass hunter-4, environment: [PASS=hunter-1]}
+  db: {image: db, healthcheck: {test: mysqladmin ping -phunter-8}}
+secrets: {key: {file: key}}
+""", {".env": "API_TOKEN=hunter-3", "web.conf": "login hunter-1", "key": "hunter-5", "web.yml": "password: hunter-6"})
+    assert "hunter" not in str(files) + output, files
+    has(files["shop-web.container"], "Secret=shop-url,type=env,target=URL", "Secret=shop-key,target=/run/secrets/key",
+        "Environment=PASSWORD_FILE=/run/secrets/key", "Environment=ALLOW_EMPTY_PASSWORD=yes")
+    has(files["shop-cache.container"], "Secret=shop-db-password,type=env,target=PASS")
+    has(output, "  fleetctl set-credential shop-key --file=shop/key")
+
+
+def test_convert_names_what_it_leaves_out(b: Bench) -> None:
+    for line, code, message in (
+            ("logging: {driver: x}", 0, "logging has no equivalent: the output goes to the journal"),
+            ("deploy: {placement: {}}", 0, "deploy.placement has no equivalent"),
+            ("ports: [{target: 1, publishd: 2}]", 1, "ports.publishd has no equivalent"),
+            ("command: a && b", 0, 'command ends at "&"'),
+            ("build: .", 1, "build has no equivalent"),
+            ("command: serve --password hunter-2", 1, "command is left out, because it has a password; pass"),
+            ("env_file: gone", 1, "env_file gone does not exist"),
+            ("volumes: [/run/docker.sock:/s]", 1, "/run/docker.sock is left out"),
+            ("volumes: [./data:/data]", 1, "./data has files"),
+            ("volumes: [./data:/data:ro]", 1, "./data/a has a password")):
+        files, output = convert(b, f"{WEB}    {line}\n", {"data/a": "hunter-1", ".env": "PASSWORD=hunter-1"}, code)
+        assert all(f"compose.yaml: line 4: {message}" in text for text in (output, files["shop-web.container"])), output
+        assert "hunter" not in str(files) + output
+    assert "is incomplete" in convert(b, "services: {a: {image: 'a:$UNSET'}}", code=1)[1]
+
+
+def test_convert_refuses_invalid_input(b: Bench) -> None:
+    aliases = "a0: &a0 x\n" + "".join(f"a{n + 1}: &a{n + 1} [{f'*a{n},' * 9}]\n" for n in range(12))
+    for text, message in (
+            ("", "has no services"), (WEB + "   a: b: c", "line 4: invalid YAML"), (b"a: b\nc: \xe9\n\n\n", "line 2: "),
+            (WEB + "    image: b", "line 4: the key image appears twice"), ("a: &a [*a]", "names no anchor"),
+            (aliases, "limit of 8 MiB"), ("[" * 100000, "limit of 32 levels"), ("#" * 2**21, "limit of 1 MiB"),
+            (WEB + "    user: ${UNSET:?why}", "line 4: the variable UNSET is required (why)"),
+            (WEB + '    user: "a\\nExecStartPre=x"', "control character"), (WEB + "    ports: [70000]", "line 4: ports"),
+            (WEB + "    depends_on: [web]", "cycle"), (WEB + "    extends: web", "cycle"),
+            (WEB + "    depends_on: [db]", "db, which is not defined"), ("services: {../a: {image: a}}", "name of a service")):
+        files, output = convert(b, text, code=1)
+        assert not files and message in output and output.count("\n") == 1, output
+
+
+def test_convert_overwrites_nothing(b: Bench) -> None:
+    files, output = convert(b, WEB + "  db: {image: db}\n", {"../d/shop-db.container": "mine"}, code=1)
+    assert files == {"shop-db.container": "mine"} and "d/shop-db.container: File exists" in output

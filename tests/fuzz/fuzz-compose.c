@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Any Compose file; behind "@@" comes the text of all other files. No result leaves its directory, and none
+ * has an option that runs a command on the host. */
+#include <config.h>
+
+#include <assert.h>
+
+#include "fleetctl/convert/compose.h"
+#include "tests/fuzz/fuzz.h"
+#include "units/files/manifest.h"
+
+static const char *input, *separator, *input_end;
+
+static int read_input(const char *path, size_t size_max, struct project_file *ret)
+{
+    const bool is_main = streq(path, "compose.yaml");
+    const char *start = is_main || separator == NULL ? input : separator + 2;
+    const size_t size = (size_t)((is_main ? separator ?: input_end : input_end) - start);
+
+    if (!is_main && separator == NULL)
+        return -ENOENT;
+    ret->is_directory = str_has_suffix(path, "dir");
+    if (ret->is_directory)
+        strlist_add(&ret->entries, "file");
+    else if (size > size_max)
+        return -EFBIG;
+    else
+        strbuf_add_bytes(&ret->content, start, size);
+    return 0;
+}
+
+static void check_file(const char *path, const struct strbuf *text)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    int r;
+
+    assert(manifest_check_path(path, NULL) == 0);
+    if (matches_any(path, "files configs"))
+        return;
+    r = unit_file_parse(text->text, text->size, &file, NULL);
+    assert(r == 0 || r == -E2BIG);
+    if (r < 0)
+        return;
+    UNIT_OPTION_FOREACH (option, file, NULL, NULL) {
+        assert(matches_any(option->section, "Unit Container Volume Service X-Fleet"));
+        assert(!matches_any(option->name, "Exec?*") && strchr(option->value, '\n') == NULL);
+    }
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    char *environment[] = {(char *)"HOME=/root", NULL};
+    _cleanup_(compose_done) struct project p = {.read = read_input,
+                                                .environment = environment,
+                                                .directory = "",
+                                                .real_directory = "/app",
+                                                .name = "app"};
+
+    input = project_keep(&p, xmemdup(data, size));
+    input_end = input + size;
+    separator = memmem(input, size, "@@", 2);
+    compose_convert(&p, "compose.yaml");
+    if (p.error == NULL)
+        NAME_MAP_FOREACH (struct project_file, file, &p.files)
+            check_file(name_map_name(file), &file->content);
+    return 0;
+}

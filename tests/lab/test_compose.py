@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Converted Compose files run without an edit."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from pathlib import Path
+
+from containers import Image, inside, page
+from fleet import Cluster
+from lab import wait_until
+from test_container_cluster import ctl, with_addresses
+from testing import NotHere, lab_test
+
+SHOP = Path(__file__).resolve().parents[2] / "examples/shop"
+PASSWORD = "s3cret %word"
+
+START_DATABASE = """#!/bin/sh -e
+[ "$(id -u)" != 0 ] || { chown postgres /data; exec /usr/bin/setpriv --reuid=70 "$0"; }
+if [ ! -d /data/db ]; then
+    echo "$POSTGRES_PASSWORD" >/tmp/password
+    initdb --no-sync --pwfile=/tmp/password /data/db
+    echo 'host all all all scram-sha-256' >/data/db/pg_hba.conf
+fi
+exec postgres -D /data/db -h '*' -k /tmp
+"""
+
+APPLICATION = """
+x-client: &client {PGHOST: db, PGUSER: postgres}
+services:
+  web:
+    image: ${REGISTRY}/web:1
+    environment: {<<: *client, PORT: 8000, PAGE: "{orders} orders", CREDENTIALS_DIRECTORY: /run/secrets}
+    secrets: [db-password]
+    ports: ["80:8000"]
+    depends_on: {db: {condition: service_healthy}, migrate: {condition: service_completed_successfully}}
+    restart: unless-stopped
+  migrate:
+    image: ${REGISTRY}/db:1
+    command: psql -v ON_ERROR_STOP=1 -f /schema.sql
+    environment: {<<: *client, PGPASSWORD: $DB_PASSWORD}
+    volumes: ["./schema.sql:/schema.sql:ro"]
+    depends_on: {db: {condition: service_healthy}}
+  db:
+    image: ${REGISTRY}/db:1
+    environment: {POSTGRES_PASSWORD: $DB_PASSWORD}
+    volumes: ["data:/data"]
+    healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1], interval: 2s}
+    restart: unless-stopped
+volumes: {data: }
+secrets: {db-password: {environment: DB_PASSWORD}}
+"""
+
+DETAILS = r"""
+services:
+  a:
+    image: ${REGISTRY}/box:1
+    entrypoint: [sh, -c, 'printf "[%s]" "$$@" "$$TEXT" >/tmp/words; exec serve', sh]
+    command: ["", ";", "a  b", "$${PORT}", "%Y/x", "\\"]
+    environment: {TEXT: "it's \"$$1\"\né", PEER: "http://b:8080"}
+    healthcheck: {test: 'test "$DB_PASSWORD" != ""', interval: 2s}
+    volumes: ["shared:/shared"]
+    depends_on: {side: {condition: service_started}, init: {condition: service_completed_successfully}}
+  b:
+    image: ${REGISTRY}/box:1
+    environment: {PEER: "a:8080"}
+    expose: [81, 53/udp]
+    healthcheck: {test: [CMD, "true"], interval: 2s}
+  side: {image: "${REGISTRY}/box:1"}
+  init: {image: "${REGISTRY}/box:1", entrypoint: [], command: touch /shared/ready, volumes: ["shared:/shared"]}
+volumes: {shared: }
+"""
+
+
+def installed(*patterns: str) -> dict[str, str | bytes]:
+    """Files of Debian's packages, with the libraries that they load."""
+    files: dict[str, str | bytes] = {}
+    for pattern in patterns:
+        if not (paths := [path for path in Path("/").glob(pattern) if path.is_file()]):
+            raise NotHere(f"/{pattern} is missing: tools/setup long")
+        if programs := [path for path in paths if path.suffix == ".so" or path.parent.name == "bin"]:
+            listed = subprocess.run(["ldd", *programs], text=True, capture_output=True, check=True).stdout
+            paths += map(Path, set(re.findall(r"(/\S+) \(0x", listed)))
+        files.update({str(path)[1:]: path.read_bytes() for path in paths})
+    return files
+
+
+def deploy(cluster: Cluster, text: str, registry: str) -> str:
+    """Returns the name of the only credential."""
+    first = cluster.hosts[0]
+    first.write("/root/shop/compose.yaml", text)
+    first.write("/root/shop/.env", f"REGISTRY={registry}\nDB_PASSWORD={PASSWORD}\n")
+    [credential] = re.findall(r"set-credential (\S+)", ctl(cluster, "convert", "/root/shop/compose.yaml", "/root/units").stdout)
+    assert first.run(["grep", "-r", "s3cret", "/root/units"], check=False).returncode == 1
+    cluster.ctl(first, "set-credential", credential, input=PASSWORD)
+    ctl(cluster, "apply", "/root/units")
+    return str(credential)
+
+
+@lab_test(hosts=3, deadline_s=400, long=True)
+def test_a_web_application_with_postgresql(cluster: Cluster) -> None:
+    registry = with_addresses(cluster)
+    database = installed(*(f"usr/lib/postgresql/*/bin/{name}" for name in ("postgres", "initdb", "psql", "pg_isready")),
+                         "usr/lib/postgresql/*/lib/plpgsql.so", "usr/lib/postgresql/*/lib/dict_snowball.so",
+                         "usr/share/postgresql/**/*", "usr/share/zoneinfo/UTC", "usr/bin/setpriv")
+    database.update({"start": START_DATABASE, "etc/passwd": "root:x:0:0::/:\npostgres:x:70:70::/:\n"})
+    programs = max(Path("/usr/lib/postgresql").glob("*/bin"))
+    registry.push("db:1", Image("", database, {"Cmd": ["/start"], "Env": [f"PATH=/bin:{programs}"]}))
+    python = installed("usr/bin/python3", "usr/lib/python3.*/**/*.py", "usr/lib/python3.*/lib-dynload/*",
+                       "usr/lib/python3/dist-packages/psycopg2/*")
+    registry.push("web:1", Image("", {**python, "web": (SHOP / "bin/web").read_text()}, {"Cmd": ["/web"]}))
+    cluster.hosts[0].write("/root/shop/schema.sql", (SHOP / "schema.sql").read_text())
+    deploy(cluster, APPLICATION, registry.address)
+    [web], [db] = cluster.where_truly("shop-web.service"), cluster.where_truly("shop-db.service")
+    assert web is not db
+    wait_until(lambda: page(db, web.ip), 60, "the shop", accept=lambda text: text == "0 orders")
+    db.run(["curl", "-sf", "-X", "POST", f"http://{web.ip}/"])
+
+    ctl(cluster, "drain", web.name)
+    [moved] = cluster.wait_active("shop-web.service")
+    wait_until(lambda: page(web, moved.ip), 60, "the order", accept=lambda text: text == "1 orders")
+
+
+@lab_test(hosts=2, deadline_s=300, long=True)
+def test_words_names_and_shared_volumes(cluster: Cluster) -> None:
+    registry = with_addresses(cluster)
+    registry.push("box:1", Image("box"))
+    credential = deploy(cluster, DETAILS, registry.address)
+    cluster.ctl(cluster.hosts[0], "set-credential", f"staging-{credential}", input=PASSWORD)
+    ctl(cluster, "apply", "--as=staging", "/root/units")
+
+    def run(service: str, script: str) -> str:
+        [host] = cluster.wait_active(f"{service}.service")
+        return inside(host, f"{service}.service", script)
+
+    for name in ("shop", "staging-shop"):
+        assert (words := run(f"{name}-a", "cat /tmp/words")) == "[][;][a  b][${PORT}][%Y/x][\\][it's \"$1\"\né]", words
+        assert run(f"{name}-a", "ls /shared") == "ready"
+        for client, server in (("a", "b"), ("b", "a"), ("a", "side")):
+            run(f"{name}-{server}", f"echo {name}-{server} >/www/index.html")
+            assert run(f"{name}-{client}", f"wget -qO- -T 20 http://{server}:8080/") == f"{name}-{server}", (name, server)
