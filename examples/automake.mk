@@ -6,12 +6,22 @@ dist_shop_DATA = \
 	examples/shop/db.env examples/shop/db.service examples/shop/pg_hba.conf \
 	examples/shop/db-password.service examples/shop/password.sql \
 	examples/shop/migrate.service examples/shop/schema.sql \
-	examples/shop/proxy.service examples/shop/haproxy.cfg \
 	examples/shop/web@.service examples/shop/web.env
-shopstagingdir = $(shopdir)/staging/proxy.service.d
-dist_shopstaging_DATA = examples/shop/staging/proxy.service.d/port.conf
+shopstagingdir = $(shopdir)/staging/web@.service.d
+dist_shopstaging_DATA = examples/shop/staging/web@.service.d/publish.conf
 shopprogramsdir = $(shopdir)/bin
 dist_shopprograms_SCRIPTS = examples/shop/bin/backup examples/shop/bin/db examples/shop/bin/web
+
+publishdir = $(docdir)/examples/publish
+dist_publish_DATA = \
+	examples/publish/README.md examples/publish/publish.env examples/publish/haproxy.cfg \
+	examples/publish/publish-config.service examples/publish/publish-proxy.service \
+	examples/publish/publish-issue.service examples/publish/publish-issue.timer
+publishprogramsdir = $(publishdir)/bin
+dist_publishprograms_DATA = examples/publish/bin/common.sh
+dist_publishprograms_SCRIPTS = examples/publish/bin/configure examples/publish/bin/issue
+publishsnippetsdir = $(publishdir)/conf.d
+dist_publishsnippets_DATA = examples/publish/conf.d/frontend.cfg examples/publish/conf.d/global.cfg
 
 guestbookdir = $(docdir)/examples/guestbook
 dist_guestbook_DATA = \

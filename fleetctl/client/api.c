@@ -646,7 +646,8 @@ static int call_change(struct ctl_api *api, struct call *call, json_t **ret, str
 {
     uint8_t key[KEY_SIZE];
     struct err why = {0};
-    int r = ask_for_keys(api, &call->since, err);
+    const bool may_ask = api->endpoint.socket == NULL || !streq(api->endpoint.socket, UNITS_SOCKET);
+    int r = may_ask ? ask_for_keys(api, &call->since, err) : 0;
 
     if (r <= 0)
         return r < 0 ? r : call_patiently(api, call, ret, err);

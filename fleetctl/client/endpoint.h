@@ -7,6 +7,8 @@
 
 #include "base/err.h"
 
+#define UNITS_SOCKET "/run/fleet/units.sock" /* For MaySetCredential=. Nobody has a role there. */
+
 struct endpoint {
     char *socket;    /* The path of the Unix socket; NULL: TCP. */
     char *base;      /* "http://host:port/base/", to which a request's path is appended. */

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetctl/client/endpoint.h"
 #include "fleetctl/credentials/value.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/output/output.h"
@@ -20,7 +21,6 @@
 #include "fleetctl/wait/wait.h"
 #include "units/credentials/uses.h"
 
-#define UNITS_SOCKET "/run/fleet/units.sock"
 #define ALL_MACHINES "*"
 #define TOO_OLD      "the leader's fleetd is too old for credentials; upgrade all hosts"
 

@@ -52,7 +52,7 @@ static char *who_text(const struct audit_event *event, const char *peer)
     _cleanup_(freep) char *who = access_describe(event->caller);
     const char *role = pki_role_name(event->caller->role);
 
-    if (event->caller->kind == ACCESS_LOCAL)
+    if (event->caller->kind == ACCESS_LOCAL && event->caller->unit[0] == '\0')
         return xasprintf("%s (%s)", peer, role);
     return xasprintf("%s (%s) from %s", who, role, peer);
 }

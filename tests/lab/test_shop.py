@@ -11,22 +11,14 @@ from pathlib import Path
 from fleet import TOP, Cluster, install_names
 from lab import Host, Lab, wait_until
 from pages import Reader, form
+from publishing import PUBLISH, copy_example, prepare, self_signed
 from testing import NotHere, lab_test
 from witness import lives
 
 SHOP = "/root/shop"
+HOST = "-HHost: shop.example.com"  # For curl.
 DEADLINE_S = 60
 PACKAGES = ("/usr/lib/postgresql", "/usr/lib/python3/dist-packages/psycopg2", "/usr/sbin/haproxy")
-
-# systemd does this when a host boots that is no container. Without it, services get no credentials.
-SHARE_MOUNTS = """[Unit]
-Before=fleetd.service
-[Service]
-Type=oneshot
-ExecStart=/bin/mount --make-rshared /
-[Install]
-WantedBy=multi-user.target
-"""
 
 # 200 requests a second to the proxies in the arguments. Writes a line for each: the status and the page, or the error.
 LOAD = """
@@ -36,7 +28,7 @@ from concurrent.futures import ThreadPoolExecutor
 def ask(address):
     try:
         connection = http.client.HTTPConnection(address, timeout=30)
-        connection.request("GET", "/")
+        connection.request("GET", "/", headers={"Host": "shop.example.com"})
         response = connection.getresponse()
         line = f"{response.status} {response.read().decode().splitlines()[0]}"
         connection.close()
@@ -56,19 +48,15 @@ with ThreadPoolExecutor(64) as pool:
 def set_up(host: Host) -> None:
     if not all(Path(path).exists() for path in PACKAGES):
         raise NotHere("the packages postgresql, python3-psycopg2 and haproxy are not all installed")
-    host.write("/etc/systemd/system/share-mounts.service", SHARE_MOUNTS)
-    host.systemctl("enable", "--quiet", "--now", "share-mounts.service")
+    prepare(host)
 
 
 def copy_shop(host: Host) -> None:
-    source = TOP / "examples/shop"
-    for path in source.rglob("*"):
-        if path.is_file():
-            host.write(f"{SHOP}/{path.relative_to(source)}", path.read_text(), path.stat().st_mode & 0o777)
+    copy_example(host, "shop")
 
 
 def page(host: Host, *options: str) -> str:
-    return host.run(["curl", "-sf", "--max-time", "20", *options, "http://localhost/"]).stdout.strip()
+    return host.run(["curl", "-sf", "--max-time", "20", HOST, *options, "http://localhost/"]).stdout.strip()
 
 
 class Shop:
@@ -85,6 +73,11 @@ class Shop:
         text = self.host.read(f"{SHOP}/{name}")
         assert old in text, (name, old)
         self.host.write(f"{SHOP}/{name}", text.replace(old, new))
+
+    def start_proxies(self) -> None:
+        copy_example(self.host, "publish")
+        self.ctl("set", "service_network=10.96.0.0/16")
+        self.ctl("apply", PUBLISH)
 
     def responses(self) -> list[str]:
         return self.host.read("/run/load").rpartition("\n")[0].splitlines()
@@ -108,6 +101,8 @@ def deploy(shop: Shop) -> None:
         set_up(host)
         install_names(host, shop.cluster.build)
     copy_shop(shop.host)
+    shop.edit("web@.service", "https://", "http://")
+    shop.start_proxies()
     shop.ctl("set-credential", "db-password", text="first's \\ secret\n")
     said = shop.ctl("apply", SHOP)
     assert "WARNING" not in said, said
@@ -179,7 +174,7 @@ def test_the_shop(cluster: Cluster) -> None:
     shop = Shop(cluster)
     deploy(shop)
     [home] = cluster.where_truly("db.service")
-    steady = lives(cluster.hosts, "db.service", "proxy.service")
+    steady = lives(cluster.hosts, "db.service", "publish-proxy.service")
     grow(shop, cluster.lab.hosts[3])
 
     shop.host.write("/root/load.py", LOAD)
@@ -188,7 +183,7 @@ def test_the_shop(cluster: Cluster) -> None:
                    *(host.ip for host in cluster.hosts)])
     update(shop)
     shop.host.systemctl("stop", "load")
-    assert lives(cluster.hosts[:3], "db.service", "proxy.service") == steady
+    assert lives(cluster.hosts[:3], "db.service", "publish-proxy.service") == steady
     assert log_in(shop.host, "second").returncode == 0
     assert "authentication failed" in log_in(shop.host, "first's \\ secret").stderr
 
@@ -201,4 +196,10 @@ def test_guide_shop(lab: Lab) -> None:
     for host in lab.hosts:
         set_up(host)
     copy_shop(lab.hosts[0])
-    Reader(form(lab), TOP / "docs/guide/shop.md").follow()
+    shop = Shop(form(lab))
+    own = self_signed(shop.host, "DNS:shop.example.com")
+    shop.host.write("/etc/ssl/certs/ca-certificates.crt", own)
+    shop.host.run(["sh", "-c", "echo 127.0.0.1 shop.example.com >>/etc/hosts"])
+    shop.ctl("set-credential", "publish.own.shop", text=own)
+    shop.start_proxies()
+    Reader(shop.cluster, TOP / "docs/guide/shop.md").follow()

@@ -24,7 +24,7 @@ def ask(address, path):
     begin = time.time()
     try:
         connection = http.client.HTTPConnection(address, timeout=30)
-        connection.request("GET", path)
+        connection.request("GET", path, headers={"Host": "shop.example.com"})
         response = connection.getresponse()
         status = f"{response.status}{'-db' if b'database' in response.read() else ''}"
         connection.close()

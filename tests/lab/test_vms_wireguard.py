@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from fleet import PORT, Cluster
 from lab import VM, Host, Lab, wait_until
-from test_shop import SHOP, Shop, copy_shop
+from test_shop import HOST, SHOP, Shop, copy_shop
 from testing import lab_test
 from vm_fleet import DEADLINE_S, add_vms, install_package, network_examples
 
@@ -44,7 +44,7 @@ def follow_the_page(one: VM, two: VM) -> None:
 @lab_test(hosts=1, vms=2, long=True, deadline_s=3000)
 def test_the_shop_over_wireguard(lab: Lab) -> None:
     def visit(vm: VM, *options: str) -> str:
-        return visitor.run(["curl", "-sSf", "--max-time", "25", *options, f"http://{vm.ip}/"]).stdout.strip()
+        return visitor.run(["curl", "-sSf", "--max-time", "25", HOST, *options, f"http://{vm.ip}/"]).stdout.strip()
 
     def wait_orders(count: int) -> None:
         for vm in lab.vms:
@@ -64,6 +64,8 @@ def test_the_shop_over_wireguard(lab: Lab) -> None:
 
     shop = Shop(cluster)
     copy_shop(one)
+    shop.edit("web@.service", "https://", "http://")
+    shop.start_proxies()
     # Under emulation, Python's start and a login to the database take many seconds.
     shop.edit("web@.service", "TimeoutStartSec=15", f"TimeoutStartSec={DEADLINE_S}")
     shop.edit("db.env", "PGCONNECT_TIMEOUT=2", "PGCONNECT_TIMEOUT=60")

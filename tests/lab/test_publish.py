@@ -1,0 +1,311 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Publish= with examples/publish: Debian's HAProxy and lego, and pebble as the CA. The last host is the CA and the visitor."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import subprocess
+import time
+from collections.abc import Iterator
+
+from fleet import Cluster, install_names
+from lab import Host, wait_until
+from publishing import PUBLISH, ROOT, Pebble, copy_example, prepare, self_signed
+from testing import lab_test
+from witness import lives
+
+DEADLINE_S = 90
+
+# Responds with its argument and the X-Forwarded-* headers. After an upgrade, it echoes lines.
+SERVER = """
+import os, socketserver, sys
+class Handler(socketserver.StreamRequestHandler):
+    def handle(self):
+        head = []
+        while line := self.rfile.readline().decode().strip().lower():
+            head.append(line)
+        if "upgrade: websocket" in head:
+            self.wfile.write(b"HTTP/1.1 101 OK\\r\\nConnection: upgrade\\r\\nUpgrade: websocket\\r\\n"
+                             b"Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\\r\\n\\r\\n")
+            self.wfile.writelines(self.rfile)
+        elif head:
+            body = " ".join([sys.argv[1], *(line.split()[1] for line in sorted(head) if line.startswith("x-forwarded-"))])
+            self.wfile.write(f"HTTP/1.1 200 OK\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}".encode())
+socketserver.TCPServer.request_queue_size = 128
+socketserver.TCPServer.allow_reuse_address = True
+socketserver.ThreadingTCPServer(("", int(os.environ["PORT"])), Handler).serve_forever()
+"""
+
+SERVICE = """[Service]
+ExecStart=/usr/bin/python3 -S %Y/server.py {text}
+ExecStop=/bin/sleep 1
+[X-Fleet]
+Replicas={replicas}
+Announce=http:8080
+DynamicPort=yes
+HealthCheck=tcp://127.0.0.1:${{PORT}}
+UpdateOrder=start-first
+UpdateWatchSec=100ms
+"""
+
+
+class Site:
+    def __init__(self, cluster: Cluster, lifetime_s: int = 90 * 86400, interval: str = "30s") -> None:
+        self.cluster = cluster
+        self.host, self.visitor = cluster.hosts[0], cluster.lab.hosts[-1]
+        self.ca = Pebble(self.visitor, lifetime_s)
+        for host in cluster.hosts:
+            prepare(host)
+            install_names(host, cluster.build)
+        copy_example(self.host, "publish")
+        self.append("publish.env", self.ca.settings)
+        timer = f"{PUBLISH}/publish-issue.timer"
+        self.host.write(timer, self.host.read(timer).replace("30s", interval))
+        self.ctl("set", "service_network=10.96.0.0/16")
+
+    def append(self, name: str, text: str) -> None:
+        self.host.write(f"{PUBLISH}/{name}", self.host.read(f"{PUBLISH}/{name}") + text)
+
+    def ctl(self, *words: str, status: int = 0, text: str | None = None) -> str:
+        result = self.cluster.ctl(self.host, *words, check=False, timeout=200, input=text)
+        assert result.returncode == status, result
+        return result.stdout + result.stderr
+
+    def publish(self, name: str, *urls: str, replicas: int = 1, text: str = "", status: int = 0) -> str:
+        self.host.write(f"/root/{name}/server.py", SERVER)
+        self.host.write(f"/root/{name}/{name}@.service",
+                        SERVICE.format(text=text or name, replicas=replicas) + "".join(f"Publish={url}\n" for url in urls))
+        return self.ctl("apply", f"/root/{name}", status=status)
+
+    def curl(self, host: Host, *words: str) -> list[str]:
+        return ["curl", "-s", "--max-time", "20", "--cacert", ROOT, "--connect-to", f"::{host.ip}:", *words]
+
+    def get(self, url: str, *options: str, at: Host | None = None) -> str:
+        return self.visitor.run(self.curl(at or self.host, *options, url)).stdout
+
+    def code(self, url: str, *options: str) -> str:
+        return self.get(url, "-o/dev/null", "-w%{http_code} %{redirect_url}", *options).strip()
+
+    def wait_trusted(self, *urls: str) -> None:
+        wait_until(lambda: all(self.get(url, "-f", at=host) for url in urls for host in self.cluster.hosts if host.is_up),
+                   DEADLINE_S, f"trusted certificates of {urls}")
+
+    def certificates(self, name: str) -> set[str]:
+        return {self.get(f"https://{name}/.well-known/fleet-health", "-k", "-w%{certs}", at=host)
+                for host in self.cluster.hosts if host.is_up}
+
+    def wait_renewed(self, name: str) -> None:
+        def is_renewed() -> bool:
+            time.sleep(1)  # Each look takes several handshakes.
+            return not old & self.certificates(name)
+
+        old = self.certificates(name)
+        wait_until(is_renewed, 2 * DEADLINE_S, f"a new certificate of {name}")
+
+    def problems(self) -> str:
+        return self.cluster.ctl(self.host, "status", "-o", "json", check=False).stdout
+
+    def wait_problem(self, *parts: str) -> None:
+        wait_until(self.problems, DEADLINE_S, f"a problem with {parts}", accept=lambda text: all(part in text for part in parts))
+
+    @contextlib.contextmanager
+    def without_loss(self, event: str) -> Iterator[None]:
+        """200 requests a second. They are POSTs, which the proxy cannot repeat."""
+        def lines() -> list[str]:
+            return self.visitor.read("/run/load").rpartition("\n")[0].splitlines()
+
+        self.visitor.write("/run/load", "")
+        for host in self.cluster.hosts:
+            for version in ("1.1", "2"):
+                self.visitor.run(["systemd-run", f"--unit=load-{host.name}-{version}", "-pStandardOutput=null",
+                                  "-pStandardError=append:/run/load", "sh", "-c", '"$@" 2>&1 >/dev/null | grep --line-buffered . >&2', "-",
+                                  *self.curl(host, f"--http{version}", "-XPOST", "--rate", "34/s", "-w",
+                                             "%{stderr}%{http_code} %{http_version} %{errormsg}\n", "https://a.test/[1-99999]")])
+        yield
+        count = len(lines())
+        wait_until(lambda: len(lines()) > count + 100, DEADLINE_S, "further requests")
+        self.visitor.systemctl("stop", "load-*")
+        print(f"       {event}: {len(lines())} requests")
+        assert set(lines()) == {"200 1.1 ", "200 2 "}, set(lines())
+
+    @contextlib.contextmanager
+    def with_websocket(self) -> Iterator[None]:
+        with self.visitor.popen(["socat", "-T600", "-", f"OPENSSL:{self.host.ip}:443,verify=0"], stdin=subprocess.PIPE,
+                                stdout=subprocess.PIPE) as client:
+            assert client.stdout is not None
+            print("GET / HTTP/1.1\r\nHost: a.test\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"
+                  "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r", file=client.stdin, flush=True)
+            assert " 101 " in client.stdout.readline()
+            yield
+            print("still there", file=client.stdin, flush=True)
+            assert "still there\n" in client.stdout
+
+
+@lab_test(hosts=5, spare=2, long=True, deadline_s=400)
+def test_each_certificate_is_ordered_once(cluster: Cluster) -> None:
+    site = Site(cluster)
+    site.ca.point("a.test", cluster.hosts[1].ip)
+    site.ca.point("b.test", f"fd77::{cluster.hosts[2].number}")
+    assert "WARNING" not in (said := site.ctl("apply", PUBLISH)), said
+    proxies = lives(cluster.hosts, "publish-proxy.service")
+    begin = time.monotonic()
+    assert "Published https://a.test" in site.publish("web", "https://a.test", "https://b.test", "http://c.test")
+    assert all(site.get("http://c.test", at=host).startswith("web ") for host in cluster.hosts)
+    site.wait_trusted("https://a.test", "https://b.test")
+    print(f"       trusted after {time.monotonic() - begin:.0f} s")
+    assert lives(cluster.hosts, "publish-proxy.service") == proxies
+    assert "Published https://b.test, with a valid certificate" in site.ctl("apply", "/root/web")
+    assert "https://a.test https://b.test http://c.test" in site.ctl("list-services", "web")
+    assert set(site.host.run(["ps", "-o", "user=", "-C", "haproxy"]).stdout.split()) == {"haproxy"}
+
+    steady = lives(cluster.hosts, "publish-config.service")
+    late = cluster.lab.hosts[3]
+    prepare(late)
+    cluster.add(late)
+    install_names(late, cluster.build)
+    site.wait_trusted("https://a.test", "https://b.test")
+    cluster.wait_leader().systemctl("restart", "fleetd")
+    cluster.wait_ready()
+    site.ctl("apply", PUBLISH)
+    late.reboot()
+    site.wait_trusted("https://a.test")
+    assert site.ca.orders() == 2 and lives(cluster.hosts[:3], "publish-config.service") == steady
+
+
+def lose_host(site: Site, lost: Host) -> None:
+    """A request that meets the dead host takes at least the proxy's timeout, and is counted as a retry."""
+    def retries() -> list[str]:
+        ask = "echo show stat | socat - /run/publish-proxy/worker.sock | grep ^web.8080,BACKEND | cut -d, -f16"
+        return [host.run(["sh", "-c", ask]).stdout for host in others]
+
+    others = site.cluster.others_of(lost)
+    site.host = others[0]
+    assert lives([lost], "web@*")
+    lost.power_cut()
+    time.sleep(2)  # The promised time.
+    before = retries()
+    for host in others:
+        assert site.get("https://a.test/[1-30]", at=host).count("web ") == 30
+    assert retries() == before != ["", ""]
+
+
+@lab_test(hosts=4, spare=1, long=True, deadline_s=700, conf={"agent_ttl": "10s"})
+def test_no_request_fails(cluster: Cluster) -> None:
+    site = Site(cluster, lifetime_s=90, interval="5s")
+    site.ca.point("a.test", site.host.ip)
+    assert "no proxy" in site.publish("web", "https://a.test", replicas=3)
+    site.ctl("apply", PUBLISH)
+    site.wait_trusted("https://a.test")
+    with site.without_loss("a release and a rollback"):
+        site.publish("web", "https://a.test", replicas=3, text="next")
+        assert site.get("https://a.test").startswith("next ")
+        site.ctl("rollback", "web@")
+    with site.without_loss("a drain"):
+        site.ctl("drain", cluster.hosts[2].name)
+    site.ctl("uncordon", cluster.hosts[2].name)
+    with site.without_loss("a new route and a renewal"), site.with_websocket():
+        site.publish("api", "https://a.test/api")
+        site.wait_renewed("a.test")
+
+    [issuer] = cluster.where_truly("publish-issue.timer")
+    site.ca.point("a.test", cluster.others_of(issuer)[0].ip)
+    print(f"       the lost host {'leads' if cluster.leader() is issuer else 'does not lead'}")
+    lose_host(site, issuer)
+    site.wait_renewed("a.test")
+    site.wait_trusted("https://a.test")
+    site.publish("late", "http://late.test")
+    assert site.get("http://late.test").startswith("late ")
+    site.ctl("stop", "--no-block", "publish-issue.timer")
+    site.wait_problem("certificate-ending", "publish.cert.a.test")
+
+
+def check_requests(site: Site) -> None:
+    ip = site.visitor.ip
+    for path, service in (("/api", "api"), ("/api/x?y", "api"), ("/apiv2", "web"), ("/", "web")):
+        assert site.get(f"https://a.test{path}") == f"{service} {ip} https"
+    assert site.get("https://a.test", "-HHost: A.Test.:443", "-HX-Forwarded-For: 192.0.2.1") == f"web {ip} https"
+    assert site.code("http://a.test/x?y", "-HX-Forwarded-Proto: https") == "308 https://a.test/x?y"
+    assert site.code("https://a.test/api/../x", "--path-as-is") == "400"
+    assert site.code("http://other.test/") == "404"
+    assert site.code("http://other.test/.well-known/fleet-health") == "200"
+    challenge = "/.well-known/acme-challenge/"
+    answer = site.get(f"http://a.test{challenge}to-ken", "-w %{content_type}")
+    assert answer.startswith("to-ken.") and answer.endswith(" text/plain"), answer
+    assert site.get(f"http://a.test{challenge}<b>") == "" and site.code(f"http://other.test{challenge}token") == "404"
+
+
+def check_snippets(site: Site) -> None:
+    site.host.write(f"{PUBLISH}/conf.d/backend-api.cfg", "nonsense\n")
+    assert "nonsense" in site.ctl("apply", PUBLISH, status=1)
+    assert site.code("https://a.test/api") == "200"
+    site.host.write(f"{PUBLISH}/conf.d/backend-api.cfg", "http-request deny\n")
+    site.append("publish.env", f"TRUSTED_PROXIES=192.0.2.0/24 {site.visitor.ip}\n")
+    site.ctl("apply", PUBLISH)
+    assert site.code("https://a.test/api") == "403"
+    assert "192.0.2.1 https" in site.get("http://a.test", "-HX-Forwarded-Proto: https", "-HX-Forwarded-For: 192.0.2.1")
+
+
+def check_dns_challenge(site: Site) -> None:
+    """With another address of the CA, the certificate of a.test is replaced, too."""
+    ca, old = site.visitor, site.certificates("a.test")
+    site.host.write("/usr/local/bin/set-txt", """#!/bin/sh
+test "$1" != present || curl -sf -d "{\\"host\\":\\"$2\\",\\"value\\":\\"$3\\"}" "$DNS_API/set-txt"
+""", 0o755)
+    site.ctl("set-credential", "publish-issue.env.DNS_API", text=f"http://{ca.ip}:8055")
+    site.append("publish.env", f"ACME_SERVER=https://{ca.name}:14000/dir\nDNS_PROVIDER=exec\nEXEC_PATH=/usr/local/bin/set-txt\n"
+                f"LEGO_OPTIONS=--dns.resolvers={ca.ip}:8053 --dns.disable-cp\n")
+    site.publish("web", "https://a.test", "https://*.wild.test")
+    site.wait_problem("a wildcard needs DNS_PROVIDER")
+    site.ctl("apply", PUBLISH)
+    site.wait_trusted("https://any.wild.test")
+    wait_until(lambda: site.certificates("a.test") != old and "run-failed" not in site.problems(), DEADLINE_S, "the other CA")
+
+
+@lab_test(hosts=2, spare=1, long=True, deadline_s=500)
+def test_pitfalls(cluster: Cluster) -> None:
+    """The hosts cannot resolve the names, as behind NAT."""
+    site = Site(cluster, interval="3s")
+    site.ca.point("a.test", site.host.ip)
+    site.ca.point("closed.test", site.visitor.ip)
+    site.host.run(["sh", "-c", f"echo {site.visitor.ip} closed.test >>/etc/hosts"])
+    own = self_signed(site.host, "DNS:*.own.test")
+    site.ctl("set-credential", "publish.own.good", text=own)
+    site.ctl("set-credential", "publish.own.bad", text=own[own.index("-----BEGIN CERTIFICATE"):])
+    site.ctl("apply", PUBLISH)
+    site.publish("web", "https://a.test", "https://closed.test", "https://www.own.test")
+    site.wait_trusted("https://a.test")
+    site.wait_problem("run-failed", "publish.own.bad", "connection refused", f"resolves to {site.visitor.ip}")
+    assert own.splitlines()[-3] in site.certificates("www.own.test").pop()
+    [service] = json.loads(site.ctl("list-services", "-o", "json", "web"))
+    assert "pending" in str(service["urls"]), service
+    site.ctl("remove-credential", "publish.own.bad")
+    wait_until(lambda: "publish.own.bad" not in site.problems(), DEADLINE_S, "another run of the issuer")
+    assert site.ca.orders() == 2
+
+    site.publish("web", "https://a.test", "https://refused.test", "https://nowhere.test")
+    site.wait_problem("forbidden by policy", "nowhere.test: ")
+    site.publish("web", "https://a.test")
+    assert site.code("http://refused.test") == "404"
+    assert "taken by web@.service" in site.publish("api", "https://a.test", status=1)
+    site.publish("api", "https://a.test/api")
+    assert "Publish=" in site.ctl("set", "service_network=", status=1)
+    check_requests(site)
+    check_snippets(site)
+    check_dns_challenge(site)
+
+
+@lab_test(hosts=1, long=True)
+def test_only_the_unit_has_the_right(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    install_names(host, cluster.build)
+    command = ["fleetctl", "set-credential", "--file=/etc/hosts"]
+    for name, status in (("own.a", 0), ("other", 1)):
+        host.write(f"/root/{name}.service", f"[Service]\nType=oneshot\nUser=nobody\nExecStart={' '.join(command)} {name}\n"
+                   "[X-Fleet]\nRunOnce=yes\nMaySetCredential=own.*\n")
+        result = cluster.ctl(host, "start", f"/root/{name}.service", check=False)
+        assert result.returncode == status, result
+    result = host.run(["systemd-run", "--pipe", "--uid=nobody", *command, "own.b"], check=False)
+    assert "not a unit of the cluster" in result.stderr, result
+    assert "403" in host.run(["curl", "-s", "--unix-socket", "/run/fleet/units.sock", "http://localhost/fleet/v1/units"]).stdout
+    assert cluster.ctl(host, "list-credentials", "--no-legend").stdout.count("\n") == 1

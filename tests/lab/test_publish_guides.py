@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""docs/guide/first-site.md and docs/guide/own-proxy.md."""
+
+from __future__ import annotations
+
+import test_remote
+from fleet import TOP, Cluster
+from lab import Lab, wait_until
+from pages import File, Reader, install, steps_of
+from publishing import ROOT, Pebble, copy_example, prepare, self_signed
+from test_shop import set_up
+from testing import NotHere, lab_test
+from vm_fleet import network_examples
+from witness import lives
+
+
+@lab_test(hosts=4, long=True, deadline_s=400)
+def test_guide_first_site(lab: Lab) -> None:
+    *servers, outside = lab.hosts
+    ca = Pebble(outside)
+    ca.point("shop.example.com", servers[1].ip)
+    servers[0].write("/root/pebble.env", ca.settings)
+    for name in ("publish", "shop", "backup"):
+        copy_example(servers[0], name, "/usr/share/doc/fleetd/examples")
+    for host in servers:
+        set_up(host)
+        host.run(["nft", "-f", "-"], input=network_examples("nftables")[0])
+    cluster = install(lab)
+    test_remote.prepare(cluster)
+    for host in servers:
+        host.write("/root/.ssh/config", f"Host vault\n HostName {outside.ip}\n IdentityFile {test_remote.FOLDER}/user\n"
+                   f" UserKnownHostsFile {test_remote.FOLDER}/known\n", 0o600)
+    outside.run(["sh", "-ec", f"""echo Subsystem sftp internal-sftp >>{test_remote.FOLDER}/sshd_config
+        systemctl restart remote-sshd
+        echo {servers[2].ip} shop.example.com >>/etc/hosts
+        cp {ROOT} /etc/ssl/certs/ca-certificates.crt"""])
+    Reader(cluster, TOP / "docs/guide/first-site.md").follow()
+    [home] = cluster.where_truly("db.service")
+    assert [host.run(["pg_isready", "-h", home.ip, "-p", "15432"], check=False).returncode for host in lab.hosts] == [0, 0, 0, 2]
+    assert outside.run(["ls", "/srv/restic/snapshots"]).stdout
+
+
+@lab_test(hosts=1, long=True, deadline_s=180)
+def test_guide_own_proxy(cluster: Cluster) -> None:
+    def apply(directive: str, status: int, page: str) -> None:
+        host.write("/root/edge/proxy.conf", "error_log stderr; events {} http { access_log off; server { listen 443 ssl; "
+                   f"ssl_certificate tls; ssl_certificate_key tls; {directive}; }} }}")
+        result = cluster.ctl(host, "apply", "/root/edge", check=False)
+        assert result.returncode == status, result
+        wait_until(lambda: host.run(["curl", "-sk", "https://localhost/"]).stdout == page, 30, page)
+
+    [host] = cluster.hosts
+    if host.run(["which", "nginx"], check=False).returncode != 0:
+        raise NotHere("the package nginx is not installed")
+    prepare(host)
+    for step in steps_of((TOP / "docs/guide/own-proxy.md").read_text()):
+        assert isinstance(step, File)
+        host.write(f"/root/{step.name}", step.text)
+    cluster.ctl(host, "set-credential", "tls", input=self_signed(host, "DNS:localhost"))
+    apply("return 200 one", 0, "one")
+    proxy = lives([host], "edge.service")
+    apply("nonsense", 1, "one")
+    apply("return 200 two", 0, "two")
+    assert lives([host], "edge.service") == proxy
