@@ -135,15 +135,21 @@ def test_convert_names_what_it_leaves_out(b: Bench) -> None:
 def test_convert_refuses_invalid_input(b: Bench) -> None:
     aliases = "a0: &a0 x\n" + "".join(f"a{n + 1}: &a{n + 1} [{f'*a{n},' * 9}]\n" for n in range(12))
     for text, message in (
-            ("", "has no services"), (WEB + "   a: b: c", "line 4: invalid YAML"), (b"a: b\nc: \xe9\n\n\n", "line 2: "),
+            ("", "has no services"), (WEB + "   a: b: c", "line 4: invalid YAML"), ("a: b\nc: \xe9\n\n\n", "line 2: "),
             (WEB + "    image: b", "line 4: the key image appears twice"), ("a: &a [*a]", "names no anchor"),
             (aliases, "limit of 8 MiB"), ("[" * 100000, "limit of 32 levels"), ("#" * 2**21, "limit of 1 MiB"),
             (WEB + "    user: ${UNSET:?why}", "line 4: the variable UNSET is required (why)"),
             (WEB + '    user: "a\\nExecStartPre=x"', "control character"), (WEB + "    ports: [70000]", "line 4: ports"),
             (WEB + "    depends_on: [web]", "cycle"), (WEB + "    extends: web", "cycle"),
             (WEB + "    depends_on: [db]", "db, which is not defined"), ("services: {../a: {image: a}}", "name of a service")):
-        files, output = convert(b, text, code=1)
+        files, output = convert(b, text.encode("latin-1"), code=1)
         assert not files and message in output and output.count("\n") == 1, output
+
+
+def test_convert_keeps_a_loopback_port_beside_the_announced_one(b: Bench) -> None:
+    files, _ = convert(b, WEB + "    depends_on: [db]\n  db: {image: db, ports: ['127.0.0.1:81:81']}\n")
+    has(files["shop-db.container"], "PublishPort=127.0.0.1:81:81", "Announce=81")
+    b.expect(["verify", "d"], 0, None, "")
 
 
 def test_convert_overwrites_nothing(b: Bench) -> None:

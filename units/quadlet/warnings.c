@@ -221,7 +221,9 @@ static void check_port(const struct finder *f, const char *value)
              xasprintf("placement considers only the first %u ports of PublishPort=%s", QUADLET_PORTS_MAX,
                        value),
              "keep other users of these ports away with Conflicts=");
-    for (size_t i = 0; i < f->requirements->service.port_count && port.is_loopback; i++)
+    for (size_t i = 0;
+         i < f->requirements->service.port_count && port.is_loopback && !f->requirements->service.dynamic;
+         i++)
         if (f->requirements->service.ports[i].port == port.first)
             warn(f, xasprintf("other machines cannot reach the announced port of PublishPort=%s", value),
                  "remove the loopback address");
