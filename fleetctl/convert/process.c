@@ -183,7 +183,7 @@ static const char *variable_with(struct draft *d, const struct node *node, const
     char *name = project_text(p, "SECRET_%s", credential + strlen(p->name) + 1);
 
     for (char *c = name; *c != '\0'; c++)
-        *c = *c == '-' ? '_' : (char)toupper((unsigned char)*c);
+        *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
     add_secret(d, node->at, credential, name);
     return name;
 }

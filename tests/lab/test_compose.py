@@ -104,12 +104,14 @@ def test_a_web_application_with_postgresql(cluster: Cluster) -> None:
     database = installed(*(f"usr/lib/postgresql/*/bin/{name}" for name in ("postgres", "initdb", "psql", "pg_isready")),
                          "usr/lib/postgresql/*/lib/plpgsql.so", "usr/lib/postgresql/*/lib/dict_snowball.so",
                          "usr/share/postgresql/**/*", "usr/share/zoneinfo/UTC", "usr/bin/setpriv")
-    database.update({"start": START_DATABASE, "etc/passwd": "root:x:0:0::/:\npostgres:x:70:70::/:\n"})
+    database["start"] = START_DATABASE
+    database["etc/passwd"] = "root:x:0:0::/:\npostgres:x:70:70::/:\n"
     programs = max(Path("/usr/lib/postgresql").glob("*/bin"))
     registry.push("db:1", Image("", database, {"Cmd": ["/start"], "Env": [f"PATH=/bin:{programs}"]}))
     python = installed("usr/bin/python3", "usr/lib/python3.*/**/*.py", "usr/lib/python3.*/lib-dynload/*",
                        "usr/lib/python3/dist-packages/psycopg2/*")
-    registry.push("web:1", Image("", {**python, "web": (SHOP / "bin/web").read_text()}, {"Cmd": ["/web"]}))
+    python["web"] = (SHOP / "bin/web").read_text()
+    registry.push("web:1", Image("", python, {"Cmd": ["/web"]}))
     cluster.hosts[0].write("/root/shop/schema.sql", (SHOP / "schema.sql").read_text())
     deploy(cluster, APPLICATION, registry.address)
     [web], [db] = cluster.where_truly("shop-web.service"), cluster.where_truly("shop-db.service")
