@@ -260,6 +260,7 @@ static void say_failures(struct restart *m)
     json_object_foreach (m->failures, name, failure) {
         print_error("Unit %s", ctl_api_text(m->failures, name));
         strlist_remove(&m->targets, name);
+        json_object_del(m->revisions, name);
         if (!strlist_has(&m->matched, name))
             m->code = CTL_EXIT_FAILED;
     }

@@ -96,8 +96,11 @@ def test_a_backup_that_lacks_a_machine_and_a_unit(cluster: Cluster) -> None:
     old, new = cluster.lab.hosts
     for unit in ("db", "late"):
         old.write(f"/root/{unit}.service", f"{SLEEPS}StateDirectory={unit}\n")
-    cluster.ctl(old, "start", "/root/db.service")
+    old.write("/root/stopped.service", SLEEPS)
+    cluster.ctl(old, "start", "/root/db.service", "/root/stopped.service")
+    cluster.ctl(old, "stop", "stopped")
     cluster.ctl(old, "backup", "/root/backup")
+    cluster.ctl(old, "start", "stopped")
     cluster.add(new)
     cluster.ctl(old, "start", "/root/late.service")
     assert new.is_active("late.service")
@@ -109,6 +112,8 @@ def test_a_backup_that_lacks_a_machine_and_a_unit(cluster: Cluster) -> None:
     for host in cluster.hosts:
         host.systemctl("start", "fleetd")
     wait_said(cluster, old, "the data was moved or deleted since", "status", "db")
+    wait_until(lambda: not old.is_active("stopped.service"), 10, "the stop that the backup has")
+    cluster.ctl(old, "destroy", "stopped")
     new.write("/root/token", cluster.ctl(old, "join-token").stdout, 0o600)
     cluster.ctl(new, "join", old.ip, "--token-file", "/root/token")
     cluster.ctl(old, "move", "db", new.name, "--copied")

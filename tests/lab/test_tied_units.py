@@ -90,7 +90,7 @@ def test_other_types_have_no_false_success(cluster: Cluster) -> None:
     host.systemctl("stop", *units)
     wait_until(lambda: cluster.ctl(host, "apply", "/root/types", check=False), 5, f"apply to fail, after {restart}",
                accept=lambda done: done.returncode == 1 and all(f"{unit} does not run" in done.stderr for unit in units))
-    assert restart.returncode == 1 and "web.slice was not restarted" in restart.stderr, restart
+    assert restart.returncode == 1 and "web.slice was not restarted" in restart.stderr and restart.stdout == "", restart
     cluster.ctl(host, "restart", *units)
     cluster.ctl(host, "restart", "*.slice")
     cluster.ctl(host, "apply", "/root/types")

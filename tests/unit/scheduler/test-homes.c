@@ -584,7 +584,7 @@ static void test_a_group_meets_the_writer_of_new_data(void **state)
         user_submits(&w, "log.service", groups[i][1], LAUNCHED);
         user_applies_both(&w, "copy.service", groups[i][0], DB, ROWS("db", "Volume=rows:/data\n"));
         assert_string_not_equal(placed_on(&w, DB), "");
-        assert_string_equal(placed_on(&w, "copy.service"), placed_on(&w, DB));
+        assert_true(is_assigned(&w, placed_on(&w, DB), "copy.service"));
         world_done(&w);
     }
 }
