@@ -295,6 +295,44 @@ def test_pitfalls(cluster: Cluster) -> None:
     check_dns_challenge(site)
 
 
+def restore(site: Site) -> None:
+    site.host.systemctl("stop", "fleetd")
+    site.host.run(["sh", "-c", "rm -rf /var/lib/fleet/*"])
+    site.cluster.configure(site.host, {"bootstrap": None, "join": None})
+    site.host.run(["fleetd", "--restore", "/root/backup"], timeout=60)
+    site.host.run(["rm", "/root/backup"])
+    site.host.systemctl("start", "fleetd")
+    site.cluster.wait_ready()
+
+
+@lab_test(hosts=2, spare=1, long=True, deadline_s=400)
+def test_a_rename_and_restores(cluster: Cluster) -> None:
+    site = Site(cluster, interval="3s")
+    site.ca.point("a.test", site.host.ip)
+    site.publish("web", "https://a.test")
+    site.ctl("apply", PUBLISH)
+    site.wait_trusted("https://a.test")
+    site.host.run(["mv", "/root/web/web@.service", "/root/web/www@.service"])
+    assert "taken by web@.service" in site.ctl("apply", "/root/web", status=1)
+    site.ctl("apply", "--prune", "/root/web")
+    assert site.code("https://a.test") == "200"
+
+    site.ctl("backup", "--with-credentials", "/root/backup")
+    site.publish("api", "http://b.test")
+    restore(site)
+    site.publish("api", "http://c.test")
+    assert [site.code(url) for url in ("https://a.test", "http://b.test", "http://c.test")] == ["200", "404", "200"]
+    assert site.ca.orders() == 1
+
+    site.ctl("backup", "/root/backup")
+    restore(site)
+    assert site.code("https://a.test") == "200"
+    site.ctl("remove-credential", "publish.cert.a.test", "publish.thumbprint", "publish-issue.account", "publish-issue.attempts")
+    wait_until(lambda: site.ca.orders() == 2 and "valid cert" in site.ctl("apply", "/root/web"), DEADLINE_S, "a new order")
+    site.wait_trusted("https://a.test")
+    site.wait_problem('"problems":[]')
+
+
 @lab_test(hosts=1, long=True)
 def test_only_the_unit_has_the_right(cluster: Cluster) -> None:
     [host] = cluster.hosts
