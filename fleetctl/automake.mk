@@ -84,6 +84,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/client/endpoint.c fleetctl/client/endpoint.h \
 	fleetctl/client/old_texts.c fleetctl/client/old_texts.h \
 	fleetctl/client/ssh.c fleetctl/client/ssh.h \
+	fleetctl/client/upgrade.c fleetctl/client/upgrade.h \
 	fleetctl/client/tunnel.c fleetctl/client/tunnel.h \
 	fleetctl/output/amount.c fleetctl/output/amount.h \
 	fleetctl/output/job_run.c fleetctl/output/job_run.h \
@@ -109,8 +110,12 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/run/machines.c fleetctl/run/machines.h \
 	fleetctl/run/output.c fleetctl/run/output.h \
 	fleetctl/run/pipe.c fleetctl/run/pipe.h \
+	fleetctl/run/pipe_stream.c fleetctl/run/pipe_stream.h \
 	fleetctl/run/streams.c fleetctl/run/streams.h \
 	fleetctl/run/unit.c fleetctl/run/unit.h \
+	fleetctl/streams/exec.c \
+	fleetctl/streams/port_forward.c \
+	fleetctl/streams/stream.c fleetctl/streams/stream.h \
 	fleetctl/verbs/apply.c \
 	fleetctl/verbs/backup.c \
 	fleetctl/verbs/cat.c \

@@ -128,6 +128,9 @@ static const struct row {
     {"allow-changes", 0, BOOL, FIELD(dashboard.allow_changes), NULL,
      "allow restart, scale, pause, resume, rollback and drain"},
     {"sign", .kind = IGNORED_BOOL}, /* Scripts for the first fleet use it. */
+    {"tty", 't', BOOL, FIELD(tty), NULL, "give the command a terminal"},
+    {"interactive", 'i', BOOL, FIELD(interactive), NULL,
+     "no effect: the command always gets the standard input"},
     {"machine", 0, TEXT, FIELD(machine), "MACHINE", "select this machine (ID or host name)"},
     {"unit", 0, LIST, FIELD(units), "UNIT", "select the machine that has this unit"},
     {"unit", 'u', LIST, FIELD(units), "UNIT", "show entries of this unit or pattern", .variant = "journal"},
@@ -542,22 +545,24 @@ static bool is_long_with_one_dash(const char *word)
     return false;
 }
 
-/* Copies the command line, with two dashes before every long option, and "--" before the command of "run",
- * which may have options of its own. */
+/* Copies the command line, with two dashes before every long option, and "--" before the command of "run" or
+ * "exec", which may have options of its own. */
 static void spell_out(int argc, char **argv, struct strlist *words)
 {
     bool options = true, value = false;
-    const char *verb = NULL;
+    const char *verb = "";
+    unsigned position = 0;
 
     for (int i = 0; i < argc; i++) {
         const bool option = i > 0 && options && !value && argv[i][0] == '-' && argv[i][1] != '\0';
 
         if (i > 0 && options && !value && !option) {
-            if (verb != NULL && streq(verb, "run")) {
+            if ((position == 1 && streq(verb, "run")) || (position == 2 && streq(verb, "exec"))) {
                 strlist_add(words, "--");
                 options = false;
             }
-            verb = argv[i];
+            if (position++ == 0)
+                verb = argv[i];
         }
         options = options && (value || !streq(argv[i], "--"));
         strlist_take(words,

@@ -100,6 +100,12 @@ const struct verb verbs[] = {
      "lines follow output:journal since until priority grep:unlisted pager-end catalog unit:journal machine "
      "label kind user after-cursor cursor-file exec",
      .run = verb_events},
+    {"exec", VERBS_UNITS, "UNIT [COMMAND...]", "Run a command or a shell in a running unit",
+     "Runs in the unit's container, or with a service's user, environment and sandbox. A template stands for "
+     "one active replica. Exits with the command's status; 125 means that fleetctl itself failed. The "
+     "command "
+     "is killed if the connection ends.",
+     1, ANY, "No unit given", "tty interactive machine", .run = verb_exec},
     {"explain", VERBS_UNITS, "UNIT|PATTERN...", "Show why units are or are not on each machine", NULL, 1, ANY,
      "One unit must be provided", "full output label", .run = verb_explain},
     {"fd-forward", VERBS_OWN, "SOCKET", "Connect stdin and stdout to a Unix socket",
@@ -199,6 +205,11 @@ const struct verb verbs[] = {
      "Changes nothing. Lists the units that would move, be down meanwhile, or have no machine. Exits with 1 "
      "if a unit would have no machine, or if the cluster would lose its quorum.",
      0, ANY, NULL, APPLY "lose lose-any drain output no-legend full", .run = verb_plan},
+    {"port-forward", VERBS_SERVICES, "SERVICE [LOCAL:]PORT", "Forward a local port to a service",
+     "Listens on loopback until it is interrupted. PORT is a TCP port of Announce=. LOCAL is PORT by "
+     "default; 0 "
+     "chooses a free port. Each connection goes to an instance that is active at that time.",
+     2, 2, "A service and a port are needed", "machine", .run = verb_port_forward},
     {"promote", VERBS_MACHINES, "MACHINE...", "Make machines Raft voters",
      "Voters store the cluster's data, and commit changes by majority. The machines are preferred as voters "
      "while they are reachable. The setting \"voters\" still determines the number of voters.",
@@ -352,6 +363,7 @@ static bool came_later(const char *name)
         "dashboard",
         "diff",
         "events",
+        "exec",
         "history",
         "is-system-running",
         "kill",
@@ -362,6 +374,7 @@ static bool came_later(const char *name)
         "move",
         "pause",
         "plan",
+        "port-forward",
         "rebalance",
         "reload",
         "reset-failed",
@@ -399,7 +412,6 @@ static const struct {
     {"disable", "is not needed: a unit stopped with \"fleetctl stop\" stays stopped after a reboot"},
     {"edit", "is not a command: edit the local file, then run \"fleetctl apply FILE\""},
     {"enable", "is not needed: a unit started with \"fleetctl start\" starts again after a reboot"},
-    {"exec", "is \"fleetctl ssh UNIT COMMAND\""},
     {"hosts", "is \"fleetctl list-machines\""},
     {"is-enabled",
      "is \"fleetctl list-unit-files UNIT\": a unit whose DSTATE is launched is started after a reboot"},

@@ -65,6 +65,8 @@ verb_run verb_destroy;
 verb_run verb_diff;
 verb_run verb_drain;
 verb_run verb_events;
+verb_run verb_exec;
+verb_run verb_port_forward;
 verb_run verb_explain;
 verb_run verb_fd_forward;
 verb_run verb_help;

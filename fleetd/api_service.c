@@ -18,12 +18,14 @@
 #include "fleetd/metrics_source.h"
 #include "fleetd/monitoring.h"
 #include "fleetd/parts.h"
+#include "fleetd/stream_gateway.h"
 
 struct api_service {
     const struct parts *parts;
     struct http_server *http;
     struct listeners *listeners;
     struct router *router;
+    struct stream_gateway gateway;
     struct own_names names;
     void (*closed)(void *data);
     void *closed_data;
@@ -163,6 +165,11 @@ static char *router_status(void *data)
     return status_json(service->parts);
 }
 
+static void router_open_stream(struct http_request *request, const Fleet__ApiReply *grant, void *data)
+{
+    stream_gateway_open(api_service_gateway(data), request, grant);
+}
+
 /* ---- requests ---- */
 
 static int on_head(const struct http_request *request, struct err *err, void *data)
@@ -194,6 +201,7 @@ static void on_gone(struct http_request *request, void *data)
 
     membership_client_gone(service->parts->membership, request);
     file_store_client_gone(service->parts->file_store, request);
+    stream_gateway_client_gone(&service->gateway, request);
     router_gone(service->router, request);
 }
 
@@ -257,10 +265,12 @@ int api_service_start(struct api_service *service, struct err *err)
         .admit = router_admit,
         .check_host = router_check_host,
         .local = router_local,
+        .open_stream = router_open_stream,
         .status = router_status,
         .metrics = router_metrics,
     };
 
+    service->gateway.worker = service->parts->worker;
     service->router = router_new(service->parts->loop, &router_callbacks, service);
     service->http =
         http_server_new(service->parts->loop, "fleetd/" PACKAGE_VERSION, &http_callbacks, service);
@@ -314,4 +324,9 @@ struct router *api_service_router(const struct api_service *service)
 struct listeners *api_service_listeners(const struct api_service *service)
 {
     return service->listeners;
+}
+
+struct stream_gateway *api_service_gateway(struct api_service *service)
+{
+    return &service->gateway;
 }

@@ -18,3 +18,4 @@ void api_service_free(struct api_service *service);
 
 struct router *api_service_router(const struct api_service *service); /* NULL: it has ended. */
 struct listeners *api_service_listeners(const struct api_service *service);
+struct stream_gateway *api_service_gateway(struct api_service *service);

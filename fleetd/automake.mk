@@ -24,5 +24,6 @@ fleetd_fleetd_SOURCES = \
 	fleetd/parts.h \
 	fleetd/reload.c fleetd/reload.h \
 	fleetd/startup_timeout.c fleetd/startup_timeout.h \
+	fleetd/stream_gateway.c fleetd/stream_gateway.h \
 	fleetd/status.c fleetd/status.h
 fleetd_fleetd_LDADD = $(FLEET_LIBS) $(SYSTEM_LIBS)

@@ -21,6 +21,7 @@
 #include "fleetd/membership/renewal.h"
 #include "fleetd/parts.h"
 #include "fleetd/reload.h"
+#include "fleetd/stream_gateway.h"
 #include "fleetd/worker/members.h"
 #include "fleetd/worker/shutdown/stop_notice.h"
 #include "fleetd/worker/streams/streams.h"
@@ -154,6 +155,7 @@ static void on_chores(uv_timer_t *timer)
         removal_tick(parts->membership);
         leader_tick(parts->leader);
         file_store_tick(parts->file_store);
+        stream_gateway_tick(api_service_gateway(parts->api_service));
         streams_expire(worker_streams(parts->worker), now_ms());
     }
     status_update(parts->status);
@@ -228,6 +230,7 @@ static void on_message(const Fleet__SessionDown *message, void *data)
 
     switch (message->message_case) {
     case FLEET__SESSION_DOWN__MESSAGE_API_REPLY:
+        stream_gateway_reply(api_service_gateway(daemon->parts.api_service), message->api_reply);
         if (router != NULL)
             router_reply(router, message->api_reply);
         break;

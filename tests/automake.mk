@@ -114,7 +114,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/swarm/run.c \
 	tests/sim/swarm/world.c \
 	fleetd/api_service.c fleetd/cluster.c fleetd/daemon.c fleetd/metrics_source.c fleetd/monitoring.c \
-	fleetd/reload.c fleetd/status.c
+	fleetd/reload.c fleetd/status.c fleetd/stream_gateway.c
 tests_sim_test_sim_LDFLAGS = \
 	-Wl,--wrap=credential_change_check_access -Wl,--wrap=registry_credentials_drop_values -Wl,--wrap=stat \
 	-Wl,--wrap=private_ports_advance -Wl,--wrap=private_ports_check -Wl,--wrap=private_ports_fill_health \

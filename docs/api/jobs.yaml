@@ -101,6 +101,41 @@ paths:
             error, and neither absent nor more is set.
           content: {application/octet-stream: {x-first-line: {$ref: PipeResponse}}}
 
+  /fleet/v1/streams:
+    get:
+      operationId: checkStreams
+      summary: Check that the caller may have streams
+      description: fleetd repeats this for the client of each open stream, and breaks the stream after status 403.
+      x-role: operator
+      responses:
+        204: {description: The caller has the role.}
+    post:
+      operationId: openStream
+      summary: Open a stream to a new process in a unit, to a service's port, or to a job's relay
+      description: >-
+        The request needs the header "Upgrade: fleet-stream/1". Nothing starts before the client's first frame, so a request may be
+        repeated. Status 409: nothing is active, or the feature level is below 12. Status 502: the machine cannot be reached.
+      x-role: operator
+      requestBody:
+        required: true
+        schema:
+          type: object
+          properties:
+            unit: {type: string, description: "A service, or a template for one active replica. Needed unless port is set."}
+            machine: {type: string, description: "A host name, or at least 8 digits of a machine ID. Needed with pipeID."}
+            command: {type: array, items: {type: string}, description: "At most 1024 words and 128 KiB. The default is a shell."}
+            terminal: {type: string, description: "The value of TERM. Without it, the process gets pipes."}
+            rows: {$ref: Count}
+            columns: {$ref: Count}
+            service: {type: string}
+            port: {$ref: Count, description: "A TCP port that the service announces."}
+            pipeID: {type: string, description: "The id of POST /pipe."}
+            key: {type: string, description: "As in POST /pipe."}
+            dryRun: {type: boolean}
+      responses:
+        101: {description: The connection now carries the frames of docs/design/streams.md.}
+        204: {description: The dry run has found an active copy.}
+
 components:
   schemas:
     RunResult: {type: string, enum: [succeeded, failed, interrupted, expired]}

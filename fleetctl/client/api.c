@@ -22,6 +22,7 @@
 #include "fleetctl/client/endpoint.h"
 #include "fleetctl/client/old_texts.h"
 #include "fleetctl/client/tunnel.h"
+#include "fleetctl/client/upgrade.h"
 #include "fleetctl/wait/retry.h"
 #include "protocol/api_headers.h"
 #include "protocol/api_reasons.h"
@@ -29,6 +30,10 @@
 
 #define API_PREFIX "fleet/v1/"
 #define LOGIN_MS   60000 /* Added for the first request through a tunnel: for a password. */
+
+#define POLL_MS     1000
+#define SOCKETS_MAX 4     /* Of one request. */
+#define DIAL_MS     10000 /* Added for a stream: fleetd connects to another machine. */
 
 #define KEY_SIZE 16 /* Random bytes in an idempotency key. */
 
@@ -55,7 +60,9 @@ struct ctl_api {
     bool logged_in;                   /* The tunnel has worked. */
     bool answered;                    /* An earlier request has got an answer. */
     const struct ctl_options *options;
-    int interrupt_fd;
+    int interrupt_fd, stream_fd;
+    ctl_api_waiter *waiter;
+    void *waiter_data;
     struct strbuf reply; /* For the present call. */
     bool reply_too_large;
     long status;           /* Of the last response; 0: there was none. */
@@ -97,7 +104,7 @@ int ctl_api_new(const struct ctl_options *o, struct ctl_api **ret, struct err *e
     int r;
 
     api->options = o;
-    api->interrupt_fd = -1;
+    api->interrupt_fd = api->stream_fd = -1;
     api->certificates = (struct certificates){.fds = {-1, -1, -1}};
     if (!streq(o->driver, OPTIONS_DRIVER))
         return err_set(err, -EINVAL, "unrecognized driver \"%s\" (the only driver is API)", o->driver);
@@ -152,13 +159,19 @@ void ctl_api_set_interrupt(struct ctl_api *api, int fd)
     api->interrupt_fd = fd;
 }
 
+void ctl_api_set_waiter(struct ctl_api *api, ctl_api_waiter *waiter, void *data)
+{
+    api->waiter = waiter;
+    api->waiter_data = data;
+}
+
 /* ---- errors ---- */
 
 static bool is_write(const char *method, const char *path, const json_t *body)
 {
     static const char *const reads[] = {
-        "wait",       "statuses", "journals",   "output", "pipe",
-        "file-store", "uploads",  "properties", "plan"}; /* They read, although they have a body. */
+        "wait",    "statuses",   "journals", "output", "pipe", "file-store",
+        "uploads", "properties", "plan",     "streams"}; /* They read, although they have a body. */
 
     return STR_INDEX(reads, path) < 0 && !streq(method, "GET") && !ctl_api_flag(body, "dryRun");
 }
@@ -454,7 +467,25 @@ static void set_request(struct ctl_api *api, const struct call *call, const char
     strbuf_done(&api->reply);
 }
 
-/* Like curl_easy_perform(), but also ends with -EINTR for an interrupt, or with the tunnel's error. */
+static int call_waiter(struct ctl_api *api, struct err *err)
+{
+    struct pollfd fds[1 + SOCKETS_MAX] = {{.fd = api->interrupt_fd, .events = POLLIN}};
+    fd_set reads = {0}, writes = {0}, others = {0};
+    long wait_ms = -1;
+    size_t count = 1;
+    int last = -1;
+
+    curl_multi_fdset(api->multi, &reads, &writes, &others, &last);
+    curl_multi_timeout(api->multi, &wait_ms);
+    for (int fd = 0; fd <= last && count < ARRAY_SIZE(fds); fd++)
+        if (FD_ISSET(fd, &reads) || FD_ISSET(fd, &writes))
+            fds[count++] = (struct pollfd){.fd = fd, .events = FD_ISSET(fd, &writes) ? POLLOUT : POLLIN};
+    return api->waiter(fds, count, wait_ms >= 0 && wait_ms < POLL_MS ? wait_ms : POLL_MS, api->waiter_data,
+                       err);
+}
+
+/* Like curl_easy_perform(), but also ends with -EINTR for an interrupt, or with the error of the tunnel or
+ * the waiter. The caller removes the handle from api->multi. */
 static int perform(struct ctl_api *api, CURLcode *ret, struct err *err)
 {
     struct curl_waitfd interrupt = {.fd = api->interrupt_fd, .events = CURL_WAIT_POLLIN};
@@ -471,14 +502,16 @@ static int perform(struct ctl_api *api, CURLcode *ret, struct err *err)
             r = tunnel_serve(api->tunnel, err);
         if (r < 0)
             break;
-        curl_multi_poll(api->multi, &interrupt, api->interrupt_fd >= 0, 1000, NULL);
+        if (api->waiter != NULL)
+            r = call_waiter(api, err);
+        else
+            curl_multi_poll(api->multi, &interrupt, api->interrupt_fd >= 0, POLL_MS, NULL);
         if (interrupt.revents != 0)
             r = -EINTR;
     }
     while ((message = curl_multi_info_read(api->multi, &left)) != NULL)
         if (message->msg == CURLMSG_DONE)
             *ret = message->data.result;
-    curl_multi_remove_handle(api->multi, api->easy);
     return r;
 }
 
@@ -545,6 +578,7 @@ static int call_once(struct ctl_api *api, const struct call *call, json_t **ret,
     write_body(call, &body);
     set_request(api, call, url, &body, timeout_ms);
     r = perform(api, &code, err);
+    curl_multi_remove_handle(api->multi, api->easy);
     if (r == 0 && code != CURLE_OK) {
         r = transport_error(api, code, call->method, call->path, call->body, timeout_ms, err);
         renew_handle(api);
@@ -675,6 +709,53 @@ int ctl_api_exchange(struct ctl_api *api, const char *path, const json_t *body,
         .method = "POST", .path = path, .body = body, .bytes = bytes, .extra_ms = extra_ms};
 
     return call_patiently(api, &call, ret, err);
+}
+
+/* ---- streams ---- */
+
+int ctl_api_upgrade(struct ctl_api *api, const char *path, const char *protocol, const json_t *body,
+                    struct err *err)
+{
+    _cleanup_(freep) char *url = xasprintf("%s" API_PREFIX "%s", api->endpoint.base, path),
+                          *text = json_dumps(body, JSON_COMPACT);
+    const uint64_t timeout_ms =
+        api->options->request_timeout_ms + DIAL_MS + (api->tunnel != NULL ? LOGIN_MS : 0);
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    CURLcode code;
+    int r;
+
+    renew_handle(api);
+    curl_multi_cleanup(api->multi); /* Closes the connection. */
+    api->multi = curl_multi_init();
+    api->stream_fd = -1;
+    set_request(api, &(struct call){.method = "POST"}, url, &(struct strbuf){0}, timeout_ms);
+    curl_easy_setopt(api->easy, CURLOPT_CONNECT_ONLY, 1L);
+    curl_easy_setopt(api->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    r = perform(api, &code, err);
+    if (r == 0 && api->tunnel != NULL)
+        r = tunnel_serve(api->tunnel, err);
+    if (r < 0)
+        return r;
+    if (code == CURLE_OK)
+        code = upgrade_request(api->easy, url, protocol, text, timeout_ms, &api->status, &api->reply);
+    if (code != CURLE_OK)
+        return transport_error(api, code, "POST", path, body, timeout_ms, err);
+    api->logged_in = api->answered = true;
+    if (api->status == 101 &&
+        curl_easy_getinfo(api->easy, CURLINFO_ACTIVESOCKET, &api->stream_fd) == CURLE_OK)
+        return 0;
+    reply = json_loadb(api->reply.text, api->reply.size, 0, NULL);
+    return status_error(api, api->status, reply, "POST", path, err);
+}
+
+int ctl_api_stream_fd(const struct ctl_api *api)
+{
+    return api->stream_fd;
+}
+
+ssize_t ctl_api_stream_io(struct ctl_api *api, void *bytes, size_t size, bool writes)
+{
+    return upgrade_io(api->easy, bytes, size, writes);
 }
 
 /* ---- helpers ---- */

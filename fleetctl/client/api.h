@@ -5,6 +5,7 @@
 #pragma once
 
 #include <jansson.h>
+#include <poll.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -64,6 +65,18 @@ struct ctl_api_bytes {
 /* Like ctl_api_call() with POST, for a route that carries bytes. The request must be safe to repeat. */
 int ctl_api_exchange(struct ctl_api *api, const char *path, const json_t *body,
                      const struct ctl_api_bytes *bytes, uint64_t extra_ms, json_t **ret, struct err *err);
+
+/* Like poll(), for an owner that has other work meanwhile. An error ends the call that waits. */
+typedef int ctl_api_waiter(struct pollfd *fds, size_t count, uint64_t wait_ms, void *data, struct err *err);
+void ctl_api_set_waiter(struct ctl_api *api, ctl_api_waiter *waiter, void *data); /* NULL: none. */
+
+/* Like ctl_api_call() with POST, but on a new connection, which then carries 'protocol'. From now on, 'api'
+ * makes no other calls than this one, which closes the previous connection. */
+int ctl_api_upgrade(struct ctl_api *api, const char *path, const char *protocol, const json_t *body,
+                    struct err *err);
+/* That connection: its socket for poll(), or -1; and a read or write, which returns a negative errno. */
+int ctl_api_stream_fd(const struct ctl_api *api);
+ssize_t ctl_api_stream_io(struct ctl_api *api, void *bytes, size_t size, bool writes);
 
 /* Reads "RESOURCE/NAME" by ctl_api_call(). */
 int ctl_api_get(struct ctl_api *api, const char *resource, const char *name, json_t **ret, struct err *err);

@@ -8,7 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/times.h"
-#include "fleetctl/run/streams.h"
+#include "fleetctl/run/pipe_stream.h"
 #include "fleetctl/wait/retry.h"
 #include "protocol/limits.h"
 #include "protocol/pipe.h"
@@ -25,6 +25,8 @@
 
 struct run_pipe {
     struct ctl_api *api;
+    const struct ctl_options *stream_options;
+    struct pipe_stream *stream; /* NULL: the requests carry the bytes. */
     const char *unit, *id;
     char *key, *machine_id, *hostname; /* Of the relay; NULL: none was found yet. */
     json_int_t earlier_runs;           /* They ended before that, and have not run the command. */
@@ -38,12 +40,14 @@ struct run_pipe {
     json_t *ended;       /* The job, once it has ended. A slow reader may outlast the unit. */
 };
 
-struct run_pipe *run_pipe_new(struct ctl_api *api, const char *unit, const char *id, bool has_input)
+struct run_pipe *run_pipe_new(struct ctl_api *api, const struct ctl_options *stream_options, const char *unit,
+                              const char *id, bool has_input)
 {
     struct run_pipe *pipe = NEW0(struct run_pipe);
 
     *pipe = (struct run_pipe){
         .api = api,
+        .stream_options = stream_options,
         .unit = unit,
         .id = id,
         .input = {.fd = STDIN_FILENO, .ended = !has_input},
@@ -60,6 +64,7 @@ void run_pipe_free(struct run_pipe *pipe)
 {
     if (pipe == NULL)
         return;
+    pipe_stream_free(pipe->stream);
     free(pipe->key);
     free(pipe->machine_id);
     free(pipe->hostname);
@@ -141,6 +146,11 @@ static void take_key(struct run_pipe *pipe, const json_t *reply, const json_t *u
     pipe->hostname = xstrdup(ctl_api_text(machine, "hostname"));
     pipe->earlier_runs = ctl_api_number(json_array_get(runs, json_array_size(runs) - 1), "run");
     pipe->input_ms = now_ms();
+    if (pipe->stream_options != NULL)
+        pipe->stream = pipe_stream_open(pipe->stream_options,
+                                        json_pack("{s:s, s:s, s:s, s:s}", "unit", pipe->unit, "machine",
+                                                  pipe->machine_id, "pipeID", pipe->id, "key", pipe->key),
+                                        !pipe->input.ended, &pipe->output, &pipe->error);
 }
 
 /* Fails if the streams cannot be completed. */
@@ -165,6 +175,11 @@ static int check_run(const struct run_pipe *pipe, const json_t *reply, const jso
     return 0;
 }
 
+static bool has_relay_replied(const json_t *reply)
+{
+    return json_object_get(reply, "inputOffset") != NULL && !ctl_api_flag(reply, "absent");
+}
+
 static int take_streams(struct run_pipe *pipe, const json_t *reply, const struct strbuf *bytes,
                         struct err *err)
 {
@@ -172,8 +187,8 @@ static int take_streams(struct run_pipe *pipe, const json_t *reply, const struct
                  error_size = ctl_api_count(reply, "errorBytes");
     const bool last = pipe->ended != NULL && !ctl_api_flag(reply, "more");
 
-    if (json_object_get(reply, "inputOffset") == NULL || ctl_api_flag(reply, "absent"))
-        return 0; /* The relay has not replied. */
+    if (!has_relay_replied(reply) || pipe->stream != NULL)
+        return 0;
     if (output_size > bytes->size || error_size != bytes->size - output_size ||
         !run_source_confirm(&pipe->input, ctl_api_count(reply, "inputOffset")))
         return err_set(err, -EBADMSG, "the response from %s does not continue the streams", pipe->hostname);
@@ -241,7 +256,8 @@ static int prepare(struct run_pipe *pipe, struct err *err)
     return r;
 }
 
-int run_pipe_exchange(struct run_pipe *pipe, json_t *body, uint64_t wait_ms, json_t **ret, struct err *err)
+static int exchange_bytes(struct run_pipe *pipe, json_t *body, uint64_t wait_ms, json_t **ret,
+                          struct err *err)
 {
     _cleanup_(json_decrefp) json_t *reply = NULL;
     _cleanup_(strbuf_done) struct strbuf received = {0};
@@ -278,6 +294,56 @@ int run_pipe_exchange(struct run_pipe *pipe, json_t *body, uint64_t wait_ms, jso
         json_object_set_new(reply, "more", json_true());
     *ret = TAKE_PTR(reply);
     return 0;
+}
+
+/* Sets "more" until all output is written. */
+static int finish_stream(struct run_pipe *pipe, json_t *reply, struct err *err)
+{
+    int r;
+
+    pipe_stream_finish(pipe->stream);
+    r = pipe_stream_wait(NULL, 0, WRITE_MS, pipe->stream, err);
+    if (r == 0 && pipe_stream_is_complete(pipe->stream)) {
+        run_sink_add(&pipe->output, "", 0, true);
+        run_sink_add(&pipe->error, "", 0, true);
+        r = write_output(pipe, err);
+    }
+    json_object_set_new(reply, "more",
+                        json_boolean(!pipe_stream_is_complete(pipe->stream) || has_unwritten(pipe)));
+    return r;
+}
+
+/* The request only keeps the relay alive, and tells of the job's end. */
+static int exchange_beside_stream(struct run_pipe *pipe, json_t *body, uint64_t wait_ms, json_t **ret,
+                                  struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    _cleanup_(strbuf_done) struct strbuf received = {0};
+    const uint64_t begin_ms = now_ms();
+    int r;
+
+    name_relay(pipe, body);
+    set_count(body, "waitMs", pipe_stream_is_open(pipe->stream) ? wait_ms : 0);
+    ctl_api_set_waiter(pipe->api, pipe_stream_wait, pipe->stream);
+    r = ctl_api_exchange(pipe->api, "pipe", body, &(struct ctl_api_bytes){.received = &received},
+                         wait_ms + ANSWER_MS, &reply, err);
+    ctl_api_set_waiter(pipe->api, NULL, NULL);
+    if (r == 0)
+        r = take_reply(pipe, reply, &received, err);
+    if (r == 0 && has_relay_replied(reply))
+        r = pipe_stream_reopen(pipe->stream, err);
+    if (r == 0 && pipe->ended != NULL && has_relay_replied(reply))
+        r = finish_stream(pipe, reply, err);
+    else if (r == 0 && now_ms() - begin_ms < PAUSE_MS)
+        r = pipe_stream_wait(NULL, 0, PAUSE_MS, pipe->stream, err);
+    if (r == 0)
+        *ret = TAKE_PTR(reply);
+    return r;
+}
+
+int run_pipe_exchange(struct run_pipe *pipe, json_t *body, uint64_t wait_ms, json_t **ret, struct err *err)
+{
+    return (pipe->stream != NULL ? exchange_beside_stream : exchange_bytes)(pipe, body, wait_ms, ret, err);
 }
 
 bool run_pipe_close(struct run_pipe *pipe)

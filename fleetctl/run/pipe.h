@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The client's side of "run --pipe" (docs/design/pipes.md): connects fleetctl's standard streams to the relay
- * of one job, by POST /pipe. It attaches to one relay only, so the command runs at most once. */
+ * of one job, by POST /pipe and a stream. It attaches to one relay only, so the command runs at most once. */
 #pragma once
 
 #include <jansson.h>
@@ -13,8 +13,10 @@
 
 struct run_pipe;
 
-/* 'api', 'unit' and 'id' are borrowed. Without 'has_input', standard input is left alone. */
-struct run_pipe *run_pipe_new(struct ctl_api *api, const char *unit, const char *id, bool has_input);
+/* The pointers are borrowed. 'stream_options' is NULL if the cluster has no streams. Without 'has_input',
+ * standard input is left alone. */
+struct run_pipe *run_pipe_new(struct ctl_api *api, const struct ctl_options *stream_options, const char *unit,
+                              const char *id, bool has_input);
 void run_pipe_free(struct run_pipe *pipe);
 DEFINE_FREEP(struct run_pipe, run_pipe)
 

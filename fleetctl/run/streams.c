@@ -99,7 +99,7 @@ static void on_tick(int signal)
 }
 
 /* A timer interrupts the call. O_NONBLOCK would also change the descriptor for other processes. */
-static ssize_t write_briefly(int fd, const char *bytes, size_t size)
+ssize_t run_write_briefly(int fd, const char *bytes, size_t size)
 {
     const struct timeval tick = {.tv_usec = TICK_MS * 1000L};
     ssize_t n;
@@ -119,7 +119,7 @@ int run_sink_flush(struct run_sink *sink, uint64_t until_ms, struct err *err)
 {
     while (!run_sink_is_empty(sink)) {
         const ssize_t n =
-            write_briefly(sink->fd, sink->bytes.text + sink->written, sink->bytes.size - sink->written);
+            run_write_briefly(sink->fd, sink->bytes.text + sink->written, sink->bytes.size - sink->written);
 
         if (n < 0)
             return err_set(err, n == -EPIPE ? -EPIPE : -EIO, "cannot write to standard %s: %s",

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "base/err.h"
 #include "base/str.h"
@@ -50,3 +51,6 @@ static inline bool run_sink_is_empty(const struct run_sink *sink)
 }
 
 void run_sink_done(struct run_sink *sink);
+
+/* Returns how many bytes were written in a moment, or a negative errno. */
+ssize_t run_write_briefly(int fd, const char *bytes, size_t size);

@@ -26,8 +26,9 @@
 #include "units/name.h"
 #include "units/requirements.h"
 
-#define BEGIN_MS    10000 /* Without --wait: for the machine that gets the command. */
-#define LEVEL_PIPES 8     /* The feature level at which all machines have the relay. */
+#define BEGIN_MS      10000 /* Without --wait: for the machine that gets the command. */
+#define LEVEL_PIPES   8     /* The feature level at which all machines have the relay. */
+#define LEVEL_STREAMS 12
 
 struct run {
     struct ctl *ctl;
@@ -39,6 +40,7 @@ struct run {
     bool per_machine;           /* See machines.h. */
     size_t missed;              /* Machines that --all leaves out only because they do not respond. */
     char pipe_id[PIPE_ID_SIZE]; /* "": the output goes through the journal. */
+    bool has_streams;
 };
 
 static void run_done(struct run *run)
@@ -180,6 +182,7 @@ static int choose_pipe(struct run *run, const char **ret_why_not, struct err *er
     if (getrandom(random, sizeof random, 0) != sizeof random)
         return err_set(err, -errno, "cannot get random numbers: %s", strerror(errno));
     id_to_hex(random, sizeof random, run->pipe_id);
+    run->has_streams = ctl_api_number(level, "level") >= LEVEL_STREAMS;
     return 0;
 }
 
@@ -353,7 +356,8 @@ static int wait_for_end(struct run *run)
 {
     struct ctl *ctl = run->ctl;
     _cleanup_(run_pipe_freep) struct run_pipe *pipe =
-        run->pipe_id[0] != '\0' ? run_pipe_new(ctl->api, run->unit, run->pipe_id, has_input(&ctl->options))
+        run->pipe_id[0] != '\0' ? run_pipe_new(ctl->api, run->has_streams ? &ctl->options : NULL, run->unit,
+                                               run->pipe_id, has_input(&ctl->options))
                                 : NULL;
     const struct run_follow follow = {.ctl = ctl,
                                       .unit = run->unit,

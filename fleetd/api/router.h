@@ -42,6 +42,8 @@ struct router_callbacks {
     int (*check_host)(const char *header, struct err *err, void *data);
     /* Answers from this host's registry, like api_handle(). */
     uint64_t (*local)(const Fleet__ApiRequest *request, api_done *done, void *done_data, void *data);
+    /* Takes over a request for a stream that the leader has granted. */
+    void (*open_stream)(struct http_request *request, const Fleet__ApiReply *grant, void *data);
     char *(*status)(void *data);  /* The body of GET /status. The caller owns it. */
     char *(*metrics)(void *data); /* The body of GET /metrics. The caller owns it. */
 };

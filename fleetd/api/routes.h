@@ -50,6 +50,10 @@ api_step api_moves_get;
 api_begin api_moves_post;
 api_step api_clean_moved_ask;
 
+/* queries/streams.c */
+api_begin api_streams_begin;
+api_step api_streams_open;
+
 /* images/pull.c */
 api_begin api_pull_begin;
 api_step api_pull_ask;

@@ -141,6 +141,7 @@ static void read_head(struct exchange *p, const char *method, const char *versio
     p->request.content_type = p->content_type;
     p->request.user_agent = p->user_agent != NULL ? p->user_agent : "";
     p->request.host = header_of(p, MHD_HTTP_HEADER_HOST);
+    p->request.upgrade = header_of(p, MHD_HTTP_HEADER_UPGRADE);
     p->request.idempotency_key = header_of(p, API_HEADER_KEY);
     p->request.retry_since = header_of(p, API_HEADER_RETRY);
     p->request.peer = p->client->peer.text;

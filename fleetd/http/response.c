@@ -4,7 +4,10 @@
 #include "fleetd/http/server_state.h"
 
 #include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -141,4 +144,25 @@ void http_reply(struct http_request *request, unsigned status, const char *conte
         return; /* http_on_access() sends the response. */
     watch_stop(p);
     resume(p);
+}
+
+/* libmicrohttpd shuts a socket down before it closes it. So it gets another one under the same number. */
+int http_upgrade(struct http_request *request, const char *protocol)
+{
+    struct exchange *p = CONTAINER_OF(request, struct exchange, request);
+    _cleanup_(freep) char *head =
+        xasprintf("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", protocol);
+    _cleanup_(closep) int fd = fcntl(p->client->fd, F_DUPFD_CLOEXEC, 0),
+                          substitute = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+    assert(p->state == REQUEST_HANDED && !p->in_handler);
+    watch_stop(p);
+    if (fd < 0 || substitute < 0 || dup3(substitute, p->client->fd, O_CLOEXEC) < 0)
+        return -errno;
+    if (send(fd, head, strlen(head), MSG_NOSIGNAL) != (ssize_t)strlen(head))
+        shutdown(fd, SHUT_RDWR);
+    p->client->listener->server->answered[MHD_HTTP_SWITCHING_PROTOCOLS]++;
+    p->state = REQUEST_GONE;
+    resume(p);
+    return TAKE_FD(fd);
 }

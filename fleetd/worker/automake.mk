@@ -36,6 +36,8 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/shutdown/stand_in_note.c \
 	fleetd/worker/shutdown/reboot.c fleetd/worker/shutdown/reboot.h \
 	fleetd/worker/shutdown/stop_notice.c fleetd/worker/shutdown/stop_notice.h \
+	fleetd/worker/streams/environment_file.c fleetd/worker/streams/environment_file.h \
+	fleetd/worker/streams/requests.c fleetd/worker/streams/requests.h \
 	fleetd/worker/streams/streams.c fleetd/worker/streams/streams.h \
 	fleetd/worker/usage/capacity.c fleetd/worker/usage/capacity.h \
 	fleetd/worker/usage/cpu_rate.c fleetd/worker/usage/cpu_rate.h \
@@ -53,6 +55,15 @@ libexec_PROGRAMS += fleetd/fleet-pipe
 fleetd_fleet_pipe_SOURCES = fleetd/worker/pipe/relay.c
 fleetd_fleet_pipe_LDADD = fleetd/worker/libworker.a fleetd/agent/libagent.a protocol/libprotocol.a base/libbase.a \
 	$(PROTOBUF_C_LIBS) $(UV_LIBS) $(SYSTEMD_LIBS)
+
+# The far end of "fleetctl exec" and "fleetctl port-forward", outside of fleetd's sandbox.
+libexec_PROGRAMS += fleetd/fleet-stream
+fleetd_fleet_stream_SOURCES = \
+	fleetd/worker/streams/enter.c fleetd/worker/streams/enter.h \
+	fleetd/worker/streams/exec.c fleetd/worker/streams/exec.h \
+	fleetd/worker/streams/main.c \
+	fleetd/worker/streams/unit.c fleetd/worker/streams/unit.h
+fleetd_fleet_stream_LDADD = $(fleetd_fleet_pipe_LDADD)
 
 # Says that this host is there while fleetd does not run. Without libraft: the less it needs, the more can be broken.
 libexec_PROGRAMS += fleetd/fleet-stand-in

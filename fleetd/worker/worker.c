@@ -26,6 +26,7 @@
 #include "fleetd/worker/share.h"
 #include "fleetd/worker/shutdown/stand_in.h"
 #include "fleetd/worker/state.h"
+#include "fleetd/worker/streams/requests.h"
 #include "protocol/decode.h"
 #include "protocol/private_ports.h"
 
@@ -194,6 +195,21 @@ static void on_reboot_order(struct worker *worker, const Fleet__HostRequest *req
     unit_queries_begin(worker->queries, request);
 }
 
+/* A command may join only the cluster's units, not the host's own units with the same name. */
+static void on_stream_request(struct worker *worker, const Fleet__HostRequest *request)
+{
+    const Fleet__StreamRequest *stream = request->stream;
+    Fleet__HostReply reply = FLEET__HOST_REPLY__INIT;
+
+    reply.id = request->id;
+    if (stream == NULL || stream->peer == NULL ||
+        (stream->pipe == NULL && !agent_owns(worker->agent, stream->unit)))
+        reply.error = (char *)"it does not have that unit from the cluster";
+    else
+        stream_request_expect(&worker->streams, stream);
+    uplink_send(worker->uplink, SESSION_UP(HOST_REPLY, .host_reply = &reply));
+}
+
 static void on_host_request(struct worker *worker, const Fleet__HostRequest *request)
 {
     _cleanup_(freep) char **ours = NULL;
@@ -203,6 +219,10 @@ static void on_host_request(struct worker *worker, const Fleet__HostRequest *req
         return;
     if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_USAGE) {
         usage_ask(worker->usage, request);
+        return;
+    }
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_STREAM) {
+        on_stream_request(worker, request);
         return;
     }
     if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_PULL) {

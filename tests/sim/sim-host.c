@@ -780,3 +780,9 @@ void sim_log(int priority, const char *message, const char *const *fields)
         if (str_has_prefix(*fields, machine))
             (lost ? sim_law_lost : sim_law_hung)(sim.current, *fields + strlen(machine));
 }
+
+/* No stream opens (sim-net.c). */
+int http_upgrade(struct http_request *request, const char *protocol)
+{
+    abort();
+}

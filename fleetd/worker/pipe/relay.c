@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <sys/param.h>
 #include <sys/random.h>
@@ -29,6 +30,7 @@
 #include "fleetd/agent/systemd/bus.h"
 #include "fleetd/worker/pipe/buffers.h"
 #include "fleetd/worker/pipe/message.h"
+#include "protocol/channel.h"
 #include "protocol/decode.h"
 #include "protocol/pipe.h"
 
@@ -44,6 +46,8 @@ struct relay {
     int listener;
     int input, output, error; /* The relay's ends of the pipes. 'input' is -1 after its end. */
     struct pipe_buffers buffers;
+    struct channel *channel; /* NULL: the requests carry the bytes, in 'buffers'. */
+    int stream;              /* The channel's; -1: none. */
     /* The request that waits for its reply; NULL: none. */
     Fleet__PipeRequest *request;
     int connection;
@@ -156,6 +160,34 @@ static void reply_at_once(struct relay *relay, int connection, const Fleet__Pipe
     pipe_message_send(connection, &reply.base);
 }
 
+/* A new stream replaces the last one. A client that has attached without a stream gets none. */
+static void accept_stream(struct relay *relay, int *connection)
+{
+    if (relay->channel == NULL && relay->attached)
+        return;
+    relay->channel = relay->channel ?: channel_new(false);
+    relay->channel->flows[FLOW_INPUT].fd = relay->input;
+    relay->channel->flows[FLOW_OUTPUT].fd = relay->output;
+    relay->channel->flows[FLOW_ERROR].fd = relay->error;
+    closep(&relay->stream);
+    relay->stream = TAKE_FD(*connection);
+    fcntl(relay->stream, F_SETFL, O_NONBLOCK);
+    channel_attach(relay->channel, relay->stream);
+}
+
+static void serve_stream(struct relay *relay, struct pollfd *listener, uint64_t wait_ms)
+{
+    struct flow *input = &relay->channel->flows[FLOW_INPUT];
+    uint64_t value;
+
+    if (channel_turn(relay->channel, listener, 1, wait_ms) < 0)
+        close(TAKE_FD(relay->stream));
+    if (channel_take_note(relay->channel, NOTE_JOB_END, &value))
+        channel_drain(relay->channel);
+    if (flow_is_complete(input) && TAKE_FD(input->fd) >= 0)
+        close(TAKE_FD(relay->input));
+}
+
 static void accept_request(struct relay *relay)
 {
     _cleanup_(closep) int connection = accept4(relay->listener, NULL, NULL, SOCK_CLOEXEC);
@@ -170,9 +202,14 @@ static void accept_request(struct relay *relay)
         relay->stopping = true;
         relay->give_up_ms = 0;
     }
-    if (!is_client || request->close) {
+    if (request->stream) {
+        if (is_client)
+            accept_stream(relay, &connection);
+    } else if (!is_client || request->close) {
         reply_at_once(relay, connection, request);
     } else if (pipe_buffers_take(&relay->buffers, request) == 0) {
+        if (!relay->attached && request->max_bytes > 0) /* The client has given up its stream. */
+            free(TAKE_PTR(relay->channel));
         if (!relay->attached)
             sd_notify(0, "READY=1");
         relay->attached = true;
@@ -210,6 +247,7 @@ static void await_event(struct relay *relay)
     const struct pipe_buffers *buffers = &relay->buffers;
     const uint64_t now = now_ms(),
                    until = MIN(relay->give_up_ms, relay->request != NULL ? relay->reply_ms : UINT64_MAX);
+    const uint64_t wait_ms = until > now ? MIN(until - now, PIPE_WAIT_MS_MAX) : 0;
     struct pollfd fds[] = {
         {.fd = relay->listener, .events = POLLIN},
         {.fd = buffers->input.size > 0 ? relay->input : -1, .events = POLLOUT},
@@ -217,7 +255,10 @@ static void await_event(struct relay *relay)
         {.fd = buffers->error.size < PIPE_BUFFER_SIZE ? relay->error : -1, .events = POLLIN},
     };
 
-    poll(fds, ARRAY_SIZE(fds), until > now ? (int)MIN(until - now, PIPE_WAIT_MS_MAX) : 0);
+    if (relay->channel != NULL)
+        serve_stream(relay, &fds[0], wait_ms);
+    else
+        poll(fds, ARRAY_SIZE(fds), (int)wait_ms);
     if (fds[0].revents != 0)
         accept_request(relay);
 }
@@ -232,6 +273,8 @@ int main(int argc, char **argv)
         log_error("Only " PIPE_UNIT_PREFIX ".service starts this program");
         return EXIT_FAILURE;
     }
+    signal(SIGPIPE, SIG_IGN);
+    relay.stream = -1;
     relay.unit = argv[1];
     r = relay_open(&relay, directory);
     if (r < 0) {
@@ -242,7 +285,8 @@ int main(int argc, char **argv)
         if (relay.attached && now_ms() >= relay.give_up_ms)
             stop(&relay);
         await_event(&relay);
-        move_bytes(&relay);
+        if (relay.channel == NULL)
+            move_bytes(&relay);
         reply_if_due(&relay);
     }
     log_error("No client has attached: the job does not start");

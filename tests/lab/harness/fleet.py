@@ -126,6 +126,10 @@ class Cluster:
             host.install(build / "fleetd/fleet-pipe", "/usr/libexec/fleet-pipe")
             for name in ("fleet-pipe@.service", "fleet-pipe-once@.service", "fleet-state@.service"):
                 host.install(TOP / "data" / name, f"/etc/systemd/system/{name}", 0o644)
+        if (build / "fleetd/fleet-stream").exists():  # Versions before 2.12 have none.
+            host.install(build / "fleetd/fleet-stream", "/usr/libexec/fleet-stream")
+            for name in ("fleet-stream.socket", "fleet-stream@.service"):
+                host.install(DATA / name, f"/etc/systemd/system/{name}", 0o644)
         if not self.service.exists():
             raise LabError(f"{self.service} does not exist: it is what starts fleetd on a host")
         host.install(self.service, "/etc/systemd/system/fleetd.service", 0o644)

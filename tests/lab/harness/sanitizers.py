@@ -28,7 +28,7 @@ def install(host: Host) -> None:
     host.run(["install", "-d", "-m", "1777", REPORTS])  # fleetctl is run by others than root, too.
     host.environment |= ENVIRONMENT
     for service in ("fleetd.service", "fleet-dns.service", "fleet-forward.service", "fleet-lease.service", "fleet-pipe@.service",
-                    "fleet-ports.service", "fleet-stand-in.service"):
+                    "fleet-ports.service", "fleet-stand-in.service", "fleet-stream@.service"):
         host.write(f"/etc/systemd/system/{service}.d/sanitizers.conf", DROP_IN)
 
 

@@ -224,6 +224,8 @@ static const struct {
     {"POST", "homes", false, OPERATE},
     {"POST", "clean", false, OPERATE},
     {"POST", "pull", false, OPERATE},
+    {"GET", "streams", false, OPERATE},
+    {"POST", "streams", false, OPERATE},
     {"GET", "port-checks", true, OPERATE},
     {"GET", "runs", false, VIEWER},
     {"GET", "timers", false, VIEWER},

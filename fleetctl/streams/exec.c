@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* exec: runs a command in a unit's container, or beside its main process. */
+#include <config.h>
+
+#include <errno.h>
+#include <signal.h>
+#include <sys/ioctl.h>
+#include <sys/param.h>
+#include <sys/signalfd.h>
+#include <termios.h>
+
+#include "base/times.h"
+#include "fleetctl/streams/stream.h"
+#include "fleetctl/verbs.h"
+#include "units/name.h"
+
+#define EXIT_SIGNAL 128
+#define EXIT_MAX    255u
+#define GRACE_MS    3000u
+
+static struct winsize terminal_size(void)
+{
+    struct winsize size = {.ws_row = 24, .ws_col = 80};
+
+    if (ioctl(STDIN_FILENO, TIOCGWINSZ, &size) < 0)
+        ioctl(STDOUT_FILENO, TIOCGWINSZ, &size);
+    return size;
+}
+
+static int describe(const struct ctl *ctl, const struct strlist *args, bool has_terminal, json_t **ret,
+                    struct err *err)
+{
+    const struct strlist command = {.items = args->items + 1, .count = args->count - 1};
+    _cleanup_(freep) char *unit = unit_name_mangle(args->items[0]);
+    const struct winsize size = terminal_size();
+    const char *term = getenv("TERM");
+
+    if (term == NULL || term[0] == '\0')
+        term = "xterm";
+    *ret = json_pack("{s:s, s:s*, s:o, s:s, s:i, s:i}", "unit", unit, "machine", ctl->options.machine,
+                     "command", ctl_api_array(&command), "terminal", has_terminal ? term : "", "rows",
+                     size.ws_row, "columns", size.ws_col);
+    if (*ret == NULL || json_array_size(json_object_get(*ret, "command")) != command.count)
+        return err_set(err, -EINVAL, "an argument is not valid UTF-8; pass such data on the standard input");
+    return 0;
+}
+
+/* A signal that is ignored, as under nohup(1), stays so. */
+static int catch_signals(void)
+{
+    static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGWINCH};
+    struct sigaction action;
+    sigset_t set;
+
+    sigemptyset(&set);
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++)
+        if (sigaction(numbers[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)
+            sigaddset(&set, numbers[i]);
+    sigprocmask(SIG_BLOCK, &set, NULL);
+    return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+}
+
+/* Passes a signal on. Returns its number, or 0 if it asks no process to end. */
+static int pass_signal(struct channel *channel, int fd)
+{
+    const struct winsize size = terminal_size();
+    struct signalfd_siginfo info;
+
+    if (read(fd, &info, sizeof info) < 0)
+        return 0;
+    if (info.ssi_signo == SIGWINCH) {
+        channel_send_note(channel, NOTE_RESIZE, (uint64_t)size.ws_row << 16 | size.ws_col);
+        return 0;
+    }
+    channel_send_note(channel, NOTE_SIGNAL, info.ssi_signo);
+    channel->flows[FLOW_INPUT].fd = -1; /* The signal may have cut the input short. */
+    return (int)info.ssi_signo;
+}
+
+/* Returns the exit status. After a signal, the command has GRACE_MS to end. */
+static int follow(struct channel *channel, struct err *err)
+{
+    _cleanup_(closep) int fd = catch_signals();
+    struct pollfd signals = {.fd = fd, .events = POLLIN};
+    uint64_t status, until_ms = UINT64_MAX;
+    int ending_signal = 0;
+
+    raise(SIGWINCH); /* The size may have changed since the request. */
+    while (!ctl_stream_is_complete(channel) || !channel_take_note(channel, NOTE_EXIT, &status)) {
+        int r = channel_turn(channel, &signals, 1, until_ms - MIN(until_ms, now_ms()));
+        const int number = signals.revents != 0 ? pass_signal(channel, fd) : 0;
+
+        if (number != 0 && ending_signal == 0) {
+            ending_signal = number;
+            until_ms = now_ms() + GRACE_MS;
+        }
+        if (ending_signal != 0 && (r < 0 || now_ms() >= until_ms))
+            return EXIT_SIGNAL + ending_signal;
+        if (r < 0)
+            return err_set(err, r,
+                           "the stream broke (%s), which kills the command; its output may be incomplete",
+                           strerror(-r));
+        r = ctl_stream_check(channel, err);
+        if (r < 0)
+            return r == -EPIPE ? EXIT_SIGNAL + SIGPIPE : r;
+    }
+    return (int)MIN(status, EXIT_MAX);
+}
+
+static int follow_on_terminal(struct channel *channel, struct err *err)
+{
+    struct termios before, raw;
+    int r;
+
+    if (tcgetattr(STDIN_FILENO, &before) < 0)
+        return follow(channel, err);
+    raw = before;
+    cfmakeraw(&raw);
+    tcsetattr(STDIN_FILENO, TCSADRAIN, &raw);
+    r = follow(channel, err);
+    tcsetattr(STDIN_FILENO, TCSADRAIN, &before);
+    return r;
+}
+
+int verb_exec(struct ctl *ctl, const struct strlist *args)
+{
+    const bool has_terminal =
+        ctl->options.tty || (args->count == 1 && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO));
+    _cleanup_(freep) struct channel *channel = ctl_stream_new(ctl_stream_io, ctl->api);
+    _cleanup_(json_decrefp) json_t *body = NULL;
+    struct err err = {0};
+    int r = describe(ctl, args, has_terminal, &body, &err);
+
+    if (r == 0)
+        r = ctl_stream_open(channel, ctl->api, body, ctl->options.request_timeout_ms, &err);
+    if (r == 0)
+        r = has_terminal ? follow_on_terminal(channel, &err) : follow(channel, &err);
+    if (r >= 0)
+        return r;
+    ctl_fail(&err, r, "Error running a command in %s", args->items[0]);
+    return CHANNEL_EXIT_FAILED;
+}

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Gives a new process the place and the privileges of a service's main process: control groups, limits,
+ * namespaces, directories, user, capabilities and seccomp filters. The service controls the files in its
+ * namespaces, so none of them is opened before all privileges are dropped. */
+#pragma once
+
+#include "fleetd/worker/streams/unit.h"
+
+/* Before fork(). */
+int enter_prepare(struct exec_unit *unit, struct err *err);
+
+/* In the child. Closes all descriptors but the standard streams. After an error, the child must exit. */
+int enter_unit(const struct exec_unit *unit, struct err *err);

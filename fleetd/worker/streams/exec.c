@@ -1,0 +1,251 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/worker/streams/exec.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pty.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/file.h"
+#include "base/parse.h"
+#include "fleetd/worker/streams/enter.h"
+
+#define EXIT_CANNOT_RUN 126
+#define EXIT_NOT_FOUND  127
+#define EXIT_SIGNAL     128
+#define KILL_ROUNDS     50
+#define KILL_PAUSE_MS   100
+
+struct exec {
+    struct channel *channel;
+    const Fleet__StreamRequest *request;
+    struct exec_unit unit;
+    int terminal;         /* The master; -1: the command has pipes. */
+    int ends[FLOW_COUNT]; /* The command's standard streams. */
+    struct pollfd signals;
+    pid_t child; /* The command, or "podman exec". */
+    int status;  /* -1: the child has not ended. */
+};
+
+/* ---- the start ---- */
+
+static int open_terminal(struct exec *exec)
+{
+    const struct winsize size = {.ws_row = exec->request->rows, .ws_col = exec->request->columns};
+    struct flow *flows = exec->channel->flows;
+    int slave;
+
+    if (openpty(&exec->terminal, &slave, NULL, NULL, &size) < 0 ||
+        fcntl(exec->terminal, F_SETFL, O_NONBLOCK) < 0)
+        return -errno;
+    exec->ends[FLOW_INPUT] = exec->ends[FLOW_OUTPUT] = exec->ends[FLOW_ERROR] = slave;
+    flows[FLOW_INPUT].fd = flows[FLOW_OUTPUT].fd = exec->terminal;
+    flows[FLOW_OUTPUT].window = CHANNEL_WINDOW_MIN; /* So the output stops soon after Ctrl-C. */
+    return 0;
+}
+
+static int open_pipes(struct exec *exec)
+{
+    for (int id = 0; id < FLOW_COUNT; id++) {
+        const int own = id == FLOW_INPUT;
+        int ends[2];
+
+        if (pipe(ends) < 0 || fcntl(ends[own], F_SETFL, O_NONBLOCK) < 0)
+            return -errno;
+        exec->channel->flows[id].fd = ends[own];
+        exec->ends[id] = ends[1 - own];
+    }
+    return 0;
+}
+
+static void add_command(const struct exec *exec, struct strlist *argv)
+{
+    if (exec->unit.container != NULL) {
+        strlist_add(argv, exec->unit.podman);
+        strlist_add_split(argv, "exec --interactive --detach-keys=", ' ');
+        if (exec->terminal >= 0) {
+            strlist_add(argv, "--tty");
+            strlist_take(argv, xasprintf("--env=TERM=%s", exec->request->terminal));
+        }
+        strlist_add(argv, exec->unit.container);
+    }
+    for (size_t i = 0; i < exec->request->n_command; i++)
+        strlist_add(argv, exec->request->command[i]);
+    if (exec->request->n_command == 0)
+        strlist_add_split(argv, "/bin/sh,-c,command -v bash >/dev/null && exec bash; exec /bin/sh", ',');
+    strlist_take(argv, NULL);
+}
+
+_Noreturn static void run_child(const struct exec *exec)
+{
+    struct strlist argv = {0};
+    struct err err = {0};
+    sigset_t none;
+    int error;
+
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    signal(SIGPIPE, SIG_DFL);
+    setsid();
+    for (int id = 0; id < FLOW_COUNT; id++)
+        dup2(exec->ends[id], id);
+    if (exec->terminal >= 0)
+        ioctl(STDIN_FILENO, TIOCSCTTY, 0);
+    add_command(exec, &argv);
+    if (exec->unit.container == NULL && enter_unit(&exec->unit, &err) < 0) {
+        dprintf(STDERR_FILENO, "%s: %s\n", exec->request->unit, err.text);
+        _exit(CHANNEL_EXIT_FAILED);
+    }
+    if (exec->unit.container != NULL)
+        closefrom(FLOW_COUNT);
+    clearenv();
+    for (size_t i = 0; i < exec->unit.environment.count; i++)
+        putenv(exec->unit.environment.items[i]);
+    unsetenv("NOTIFY_SOCKET"); /* The command does not speak for the service. */
+    if (exec->terminal >= 0)
+        setenv("TERM", exec->request->terminal, 1);
+    execvp(argv.items[0], argv.items);
+    error = errno;
+    dprintf(STDERR_FILENO, "%s: cannot run %s: %s\n", exec->request->unit, argv.items[0], strerror(error));
+    _exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_RUN);
+}
+
+static int start(struct exec *exec, struct err *err)
+{
+    int r = exec_unit_read(exec->request->unit, &exec->unit, err);
+
+    if (r >= 0 && exec->unit.container == NULL)
+        r = enter_prepare(&exec->unit, err);
+    if (r >= 0)
+        r = exec->request->terminal[0] != '\0' ? open_terminal(exec) : open_pipes(exec);
+    if (r < 0)
+        return r;
+    prctl(PR_SET_CHILD_SUBREAPER, 1); /* Orphans remain descendants, and so does Podman's conmon. */
+    exec->child = fork();
+    if (exec->child == 0)
+        run_child(exec);
+    return exec->child < 0 ? -errno : 0;
+}
+
+/* ---- signals ---- */
+
+/* Returns the next child of 'parent' in the listing of /proc, or 0. */
+static pid_t next_child(DIR *proc, pid_t parent)
+{
+    DIRECTORY_FOREACH (entry, proc) {
+        _cleanup_(freep) char *path = xasprintf("/proc/%s/stat", entry->d_name);
+        char text[128];
+        unsigned pid;
+
+        if (parse_unsigned(entry->d_name, 1, INT32_MAX, &pid) == 0 &&
+            file_read_head(path, text, sizeof text) > 0 &&
+            strtol(strrchr(text, ')') + strlen(") S"), NULL, 10) == parent)
+            return (pid_t)pid;
+    }
+    return 0;
+}
+
+/* SIGKILL also reaches other process groups. A parent is stopped first, or it would act on its child's end.
+ */
+static void signal_children(pid_t parent, int number)
+{
+    _cleanup_(closedirp) DIR *proc = opendir("/proc");
+
+    for (pid_t pid; (pid = next_child(proc, parent)) != 0;) {
+        if (number == SIGKILL && kill(pid, SIGSTOP) == 0)
+            signal_children(pid, number);
+        if (kill(-pid, number) < 0)
+            kill(pid, number);
+    }
+}
+
+/* "podman exec" passes on no signals. The command is the child of a conmon. */
+static void signal_command(const struct exec *exec, int number)
+{
+    _cleanup_(closedirp) DIR *proc = exec->unit.container != NULL ? opendir("/proc") : NULL;
+
+    if (exec->unit.container == NULL)
+        signal_children(getpid(), number);
+    for (pid_t pid; (pid = next_child(proc, getpid())) != 0;)
+        if (pid != exec->child)
+            signal_children(pid, number);
+}
+
+/* Reaps children. Returns whether systemd stops this process. */
+static bool take_signals(struct exec *exec)
+{
+    struct signalfd_siginfo info;
+    bool stops = false;
+    int status;
+
+    while (read(exec->signals.fd, &info, sizeof info) > 0)
+        stops = stops || info.ssi_signo == SIGTERM;
+    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;)
+        if (pid == exec->child)
+            exec->status = WIFSIGNALED(status) ? EXIT_SIGNAL + WTERMSIG(status) : WEXITSTATUS(status);
+    return stops;
+}
+
+/* The input stays open meanwhile: a restore must not commit half a dump. Podman may still be starting. */
+static void kill_command(struct exec *exec)
+{
+    for (int round = 0; round < KILL_ROUNDS && exec->status < 0; round++) {
+        signal_command(exec, SIGKILL);
+        poll(&exec->signals, 1, KILL_PAUSE_MS);
+        take_signals(exec);
+    }
+}
+
+/* ---- while the command runs ---- */
+
+static void serve_client(struct exec *exec)
+{
+    struct flow *input = &exec->channel->flows[FLOW_INPUT];
+    uint64_t value;
+
+    if (channel_take_note(exec->channel, NOTE_SIGNAL, &value) && value < NSIG)
+        signal_command(exec, (int)value);
+    if (channel_take_note(exec->channel, NOTE_RESIZE, &value) && exec->terminal >= 0)
+        ioctl(exec->terminal, TIOCSWINSZ, &(struct winsize){.ws_row = value >> 16, .ws_col = value});
+    if (!flow_is_complete(input) || input->fd < 0)
+        return;
+    if (exec->terminal < 0)
+        close(TAKE_FD(input->fd));
+    else if (input->end == 0 || write(input->fd, "\4\4", 2) > 0) /* Ctrl-D ends a line, and then the input. */
+        input->fd = -1;
+}
+
+int exec_run(struct channel *channel, const Fleet__StreamRequest *request, struct err *err)
+{
+    struct exec exec = {.channel = channel, .request = request, .terminal = -1, .status = -1};
+    sigset_t set;
+    int r;
+
+    sigemptyset(&set);
+    sigaddset(&set, SIGCHLD);
+    sigaddset(&set, SIGTERM);
+    sigprocmask(SIG_BLOCK, &set, NULL);
+    exec.signals = (struct pollfd){.fd = signalfd(-1, &set, SFD_NONBLOCK), .events = POLLIN};
+    r = exec.signals.fd < 0 ? -errno : start(&exec, err);
+    while (r == 0 && exec.status < 0) {
+        serve_client(&exec);
+        r = channel_turn(channel, &exec.signals, 1, UINT64_MAX);
+        if (exec.signals.revents != 0 && take_signals(&exec))
+            r = err_set(err, -ECANCELED,
+                        "the command is killed, because its host stops fleet-stream@.service");
+        if (r < 0)
+            kill_command(&exec);
+    }
+    sigprocmask(SIG_UNBLOCK, &set, NULL);
+    exec_unit_done(&exec.unit);
+    return r < 0 ? r : exec.status;
+}

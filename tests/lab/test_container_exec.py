@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: Apache-2.0
+"""fleetctl exec and port-forward with a container."""
+
+from __future__ import annotations
+
+from containers import Image, give_podman, inside, page, write_quadlet
+from fleet import Cluster
+from lab import wait_until
+from test_streams import check_commands
+from testing import lab_test
+
+
+@lab_test(hosts=1, long=True, deadline_s=240)
+def test_commands_in_a_container(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    registry = give_podman(cluster)
+    registry.push("web:1", Image("hello"))
+    cluster.ctl(host, "start", write_quadlet(host, "web@.container", f"Image={registry.address}/web:1", "Environment=A=%i",
+                                             "[X-Fleet]", "Replicas=1", "Announce=8080"), timeout=90)
+    facts = "echo $A; id; hostname; readlink /proc/self/ns/pid; cat /proc/self/cgroup"
+    seen = cluster.ctl(host, "exec", "web@.container", "sh", "-c", facts).stdout.split()
+    assert seen[0] == "1" and seen == inside(host, "web@1.service", facts).split(), seen
+    host.run(["systemd-run", "fleetctl", "port-forward", "web", "9000:8080"])
+    wait_until(lambda: "hello" in page(host, "127.0.0.1:9000"), 20, "the page")
+    check_commands(host, host, "web@")

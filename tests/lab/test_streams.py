@@ -1,0 +1,240 @@
+# SPDX-License-Identifier: Apache-2.0
+"""fleetctl exec and port-forward, and the streams below them. test_pipes.py has those of run --pipe."""
+
+from __future__ import annotations
+
+import subprocess
+from functools import cache
+
+import test_remote
+from fleet import TOP, Cluster, write_service
+from lab import Host, wait_until
+from pages import Reader
+from test_pipes import MIB, end, shell
+from test_sandbox import PROBE
+from testing import Needs, lab_test
+
+SHARED = True
+NEEDS = Needs(hosts=3, deadline_s=150, conf={"api_listen": "0.0.0.0:49153", "agent_ttl": "5s", "voters": "1"})
+
+# Uses a shell on a terminal: its size, a new size, Ctrl-C, the exit status, and the terminal's mode afterwards.
+TYPIST = r"""
+import os, pty, signal, sys, termios
+signal.alarm(60)
+pid, fd = pty.fork()
+if pid == 0:
+    termios.tcsetwinsize(0, (31, 97))
+    os.execvp("fleetctl", ["fleetctl", "exec", sys.argv[1]])
+def expect(text, wanted):
+    os.write(fd, text)
+    seen = b""
+    while wanted not in seen:
+        seen += os.read(fd, 1000)
+        print(seen[-200:], flush=True)
+expect(b"stty size\n", b"31 97")
+termios.tcsetwinsize(fd, (40, 120))
+expect(b"sh -c 'while sleep 0.1; do stty size; done'\n", b"40 120")
+expect(b"\3", b"^C")
+os.write(fd, b"exit 9\n")
+assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 9 and termios.tcgetattr(fd)[3] & termios.ECHO
+"""
+
+
+@cache
+def box(cluster: Cluster) -> tuple[Host, Host]:
+    """Starts box@1.service. Returns a client's host and the unit's; neither leads."""
+    client, home = cluster.others_of(cluster.wait_leader())
+    home.run(["mount", "--make-rshared", "/"])
+    home.write("/usr/local/bin/probe", PROBE + "grep _filters /proc/self/status; cat /proc/self/cgroup /proc/self/limits\n"
+               "readlink /proc/self/ns/*; env | sort; cat $CREDENTIALS_DIRECTORY/key\n", 0o755)
+    settings = {"DynamicUser": "yes", "PrivateUsers": "yes", "PrivateNetwork": "yes", "SystemCallFilter": "@system-service",
+                "SetCredential": "key:secret", "Environment": "OF_THE_UNIT=%i", "LimitNOFILE": "777", "UMask": "027",
+                "WorkingDirectory": "/tmp", "SupplementaryGroups": "mail", "AmbientCapabilities": "CAP_NET_RAW",
+                "CapabilityBoundingSet": "CAP_NET_RAW"}
+    cluster.ctl(client, "start", write_service(client, "box@.service", {"MachineID": home.machine_id, "Replicas": "1"},
+                                               "/bin/sh -c 'probe >own; mv own seen; exec sleep infinity'", settings))
+    return client, home
+
+
+def begin(client: Host, unit: str, script: str, options: str = "") -> subprocess.Popen[str]:
+    """Returns when the script has printed a line."""
+    running = client.popen(["sh", "-c", f'echo $$ >/run/client; exec fleetctl {options} exec {unit} sh -c "$0"', script],
+                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    assert running.stdout and running.stdout.readline(), running.communicate()
+    return running
+
+
+def nothing_is_left(home: Host) -> None:
+    wait_until(lambda: shell(home, "pgrep -axf 'sleep 777'; pgrep -ax fleet-stream").stdout, 45, "the processes to end",
+               accept=lambda text: text == "")
+
+
+def check_commands(client: Host, home: Host, unit: str) -> None:
+    """With kubernetes/kubernetes#13394 (the end of the input), #124571 (cut output), #13585 (size) and #89031 (leftovers)."""
+    for script, code, out, err in (
+            ("echo a | EXEC sh -c 'cat; echo b >&2; exit 7'", 7, "a\n", "b\n"),
+            ("EXEC -- echo -n '$HOME %i' '' -- -t", 0, "$HOME %i  -- -t", ""),
+            ("EXEC seq 500000 | tail -n 1", 0, "500000\n", ""),
+            ("EXEC yes | head -n 1", 141, "y\n", ""),
+            ("EXEC sh -c 'kill -9 $$'", 137, "", ""),
+            ("EXEC no-such-program", 127, "", "no-such-program"),
+            ("EXEC /etc", 126, "", ""),
+            ("EXEC -it test -t 1", 0, "", ""),
+            ("echo 'echo $((1 + 2))' | EXEC", 0, "3\n", ""),
+            ("EXEC echo x >/dev/full", 125, "", "No space left")):
+        done = shell(client, "exec </dev/null; " + script.replace("EXEC", f"fleetctl exec {unit}"))
+        assert (done.returncode, done.stdout) == (code, out) and err in done.stderr, done
+    done = client.run(["python3", "-c", TYPIST, unit], check=False, timeout=90)
+    assert done.returncode == 0, done
+    for name, script, code in (("TERM", "trap 'exit 5' TERM; sleep 777 & echo; wait", 5),
+                               ("TERM", "trap '' TERM; echo; sleep 777", 143),
+                               ("KILL", "setsid sleep 777 & echo; cat; touch /tmp/committed", None)):
+        running = begin(client, unit, script)
+        shell(client, f"kill -{name} $(cat /run/client)")
+        assert code in (end(running)[0], None), script
+        nothing_is_left(home)
+    assert shell(client, f"fleetctl exec {unit} test -e /tmp/committed").returncode == 1
+
+
+def test_a_command_has_the_services_sandbox(cluster: Cluster) -> None:
+    client, home = box(cluster)
+    own = wait_until(lambda: cluster.ctl(client, "exec", "box@", "cat", "seen").stdout, 15, "the service's probe")
+    seen = cluster.ctl(home, "exec", "box", "probe").stdout
+    assert seen == own and "Seccomp:\t2" in own and own.endswith("secret"), set(seen.splitlines()) ^ set(own.splitlines())
+    assert cluster.ctl(client, "exec", "box@1", "sh", "-c", "ls /proc/self/fd >/dev/stdout").stdout.split() == list("0123")
+    events = wait_until(lambda: cluster.ctl(client, "events", "--kind=stream.opened").stdout, 15, "the event",
+                        accept=lambda text: f"exec sh on {home.name}" in text)
+    assert "/proc" not in events
+
+
+@lab_test(long=True)
+def test_commands_in_a_service(cluster: Cluster) -> None:
+    client, home = box(cluster)
+    check_commands(client, home, "box@")
+    for words, why in (("fleetd true", "fleetd.service"), ("nothing true", "does not exist"),
+                       (f"--machine={client.name} box true", "is not active on"), ("box echo $'\\xff'", "UTF-8"),
+                       ("box echo $(seq 2000)", "1024 words")):
+        done = shell(client, f"fleetctl exec {words}")
+        assert done.returncode == 125 and why in done.stderr, done
+    assert shell(client, "fleetctl exec box sh -c 'sleep 1000 & echo left'").stdout == "left\n"
+    assert shell(client, "echo a | fleetctl exec -t box wc -l").stdout.split() == ["a", "1"]
+    running = begin(client, "box", "echo; sleep 777")
+    home.systemctl("restart", "box@1")
+    assert end(running)[0] == 143
+
+
+@lab_test(long=True)
+def test_a_service_that_overwrites_its_environment(cluster: Cluster) -> None:
+    host = cluster.hosts[0]
+    host.write("/root/variables", "B='two words'\n")
+    host.write("/usr/local/bin/titled", "#!/usr/bin/perl\n$0 = 'title'; sleep\n", 0o755)
+    settings = {"User": "daemon", "Environment": "A=1", "EnvironmentFile": "/root/variables", "RuntimeDirectory": "t"}
+    cluster.ctl(host, "start", write_service(host, "titled.service", {"Global": "yes", "MachineMetadata": "hostname=node1"},
+                                             "/usr/local/bin/titled", settings))
+    wait_until(lambda: "A=1" not in host.read(f"/proc/{host.main_pid('titled')}/environ"), 15, "the title")
+    done = cluster.ctl(host, "exec", "titled", "sh", "-c", "echo $A $B $USER $RUNTIME_DIRECTORY")
+    assert done.stdout == "1 two words daemon /run/t\n", done
+
+
+def certify(cluster: Cluster, host: Host, name: str, role: str) -> str:
+    cluster.ctl(host, "client-cert", name, f"--role={role}", f"--file=/root/{name}.pem")
+    return f"--endpoint=https://{host.ip}:49153 --cert-file=/root/{name}.pem"
+
+
+@lab_test(long=True)
+def test_each_way_in_passes_the_leader_by(cluster: Cluster) -> None:
+    client, home = box(cluster)
+    leader = cluster.wait_leader()
+    test_remote.prepare(cluster)
+    received = "awk '/:/ {n += $2} END {print n}' /proc/net/dev"
+    before = int(shell(leader, received).stdout)
+    shell(client, f"head -c {5 * MIB} /dev/urandom >/run/data")
+    for way in ("", certify(cluster, client, "laptop", "operator"), f"--tunnel=root@{client.ip}"):
+        for verb in ("exec box", f"run -q --pipe --machine={home.name}"):
+            done = shell(client, f"fleetctl {way} {verb} cat </run/data | cmp - /run/data")
+            assert (done.returncode, done.stderr) == (0, ""), done
+    assert int(shell(leader, received).stdout) - before < MIB
+
+
+@lab_test(long=True)
+def test_a_stream_needs_the_operator_role(cluster: Cluster) -> None:
+    client, home = box(cluster)
+    leader = cluster.wait_leader()
+
+    def is_refused(options: str) -> None:
+        for words in ("exec box true", "port-forward box 80", "run --pipe true"):
+            done = shell(client, f"fleetctl {options} {words}")
+            assert done.returncode != 0 and "role" in done.stderr, done
+
+    is_refused(certify(cluster, client, "guest", "viewer"))
+    running = begin(client, "box", "echo; sleep 777", certify(cluster, client, "stolen", "operator"))
+    cluster.ctl(leader, "revoke-client-cert", "stolen")
+    assert end(running)[0] == 125
+    nothing_is_left(home)
+    cluster.ctl(leader, "set", "host_role=none")
+    try:
+        wait_until(lambda: cluster.ctl(client, "list-units", check=False).returncode != 0, 30, "the worker to lose its role")
+        is_refused("")
+        assert cluster.ctl(leader, "exec", "box", "echo", "x").stdout == "x\n"
+    finally:
+        cluster.ctl(leader, "set", "host_role=admin")
+    assert home.run(["stat", "-c", "%U %a", "/run/fleet-stream.sock"]).stdout == "root 600\n"
+
+
+@lab_test(long=True)
+def test_a_command_outlasts_only_other_daemons(cluster: Cluster) -> None:
+    """A broken stream is no success, as it was in kubernetes/kubernetes#73056."""
+    client, home = box(cluster)
+    running = begin(client, "box", "echo; cat")
+    cluster.wait_leader().systemctl("restart", "fleetd")
+    assert running.communicate("still\n", timeout=30) == ("still\n", "")
+    for host, *action in ((home, "kill", "-s", "KILL"), (home, "restart"), (client, "restart")):
+        wait_until(lambda: cluster.ctl(client, "exec", "box", "true"), 30, "a stream")
+        running = begin(client, "box", "echo; sleep 777")
+        host.systemctl(*action, "fleetd")
+        code, err = end(running)
+        assert code == 125 and "the stream broke" in err, err
+        nothing_is_left(home)
+    cluster.wait_ready()
+
+
+@lab_test(long=True)
+def test_a_pipe_needs_no_path_between_its_hosts(cluster: Cluster) -> None:
+    client, home = box(cluster)
+    client.block(home)
+    try:
+        assert shell(client, f"echo a | fleetctl run -q --pipe --machine={home.name} cat").stdout == "a\n"
+        done = shell(client, "fleetctl --request-timeout=1 exec box true")
+        assert done.returncode == 125 and f"cannot open a stream to {home.name}" in done.stderr, done
+    finally:
+        client.unblock()
+
+
+@lab_test(long=True)
+def test_the_guide(cluster: Cluster) -> None:
+    Reader(cluster, TOP / "docs/guide/exec.md").follow()
+
+
+@lab_test(long=True)
+def test_forwarded_connections_follow_a_failover(cluster: Cluster) -> None:
+    """With kubernetes/kubectl#686 (a new instance), kubernetes/kubernetes#111825 and #78446 (resets). It takes a host away."""
+    client, home = box(cluster)
+    rules = {"Announce": "7000", "DynamicPort": "yes", "Prefer": f"hostname={home.name}"}
+    cluster.ctl(client, "start", write_service(client, "count.service", rules,
+                                               "/usr/bin/socat -t 30 TCP-LISTEN:${PORT},fork,backlog=50 'SYSTEM:hostname; wc -c'"))
+    for words, why in (("count 22", "no unit announces"), ("box 7000", "no unit announces"), ("count 7390:7000", "in use"),
+                       ("count 0.0.0.0:1:7000", "[LOCAL:]PORT")):
+        done = shell(client, f"fleetctl port-forward {words}")
+        assert done.returncode != 0 and why in done.stderr, done
+    client.run(["systemd-run", "-u", "forward", "fleetctl", "port-forward", "count", "7001:7000"])
+    wait_until(lambda: sorted(client.run(["ss", "-Hltn", "sport = :7001"]).stdout.split()[3::5]), 15, "the listeners",
+               accept=lambda addresses: addresses == ["127.0.0.1:7001", "[::1]:7001"])
+    ask = f"head -c {3 * MIB} /dev/zero | socat -t 30 - TCP:localhost:7001 | xargs"
+    shell(client, "for n in 1 2 3; do read -n 1 </dev/tcp/127.0.0.1/7001; done")
+    assert shell(client, f"for n in $(seq 8); do {ask} & done; wait").stdout == f"{home.name} {3 * MIB}\n" * 8
+    nothing_is_left(home)
+    idle = client.popen(["bash", "-c", "cat </dev/tcp/127.0.0.1/7001"], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    assert idle.stdout and idle.stdout.readline() == f"{home.name}\n"
+    home.power_cut()
+    wait_until(lambda: str(3 * MIB) in shell(client, ask).stdout, 60, "a response of the new instance")
+    assert "reset" in end(idle)[1]
