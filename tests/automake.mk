@@ -18,7 +18,7 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz-progress-file tests/fuzz/fuzz-snapshot tests/fuzz/fuzz-tls-stream tests/fuzz/fuzz-unit-file \
 	tests/fuzz/fuzz-compose tests/fuzz/fuzz-credential tests/fuzz/fuzz-dashboard \
 	tests/fuzz/fuzz-manifest tests/fuzz/fuzz-named-paths tests/fuzz/fuzz-quadlet \
-	tests/fuzz/fuzz-written-unit \
+	tests/fuzz/fuzz-stream tests/fuzz/fuzz-written-unit \
 	tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url
 if FUZZ
 tests/fuzz/fuzz-%: AM_LDFLAGS += -fsanitize=fuzzer

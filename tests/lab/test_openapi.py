@@ -49,6 +49,7 @@ fleetctl rotate-authority && fleetctl rotate-authority --status
 fleetctl check-host || test $? = 1
 fleetctl promote node2 && fleetctl transfer-leadership
 for path in units/db.service state/db.service status/db.service journal/db.service; do api GET /fleet/v1/$path; done
+api GET /fleet/v1/streams && api POST /fleet/v1/streams '{"unit": "db.service", "dryRun": true}'
 api GET /fleet/v1/units?stale=yes
 for path in status cluster file-store homes targets cluster-metrics discovery level overview; do api GET /fleet/v1/$path; done
 for path in metrics metrics/units healthz readyz; do api GET /$path; done

@@ -28,7 +28,7 @@ def shell(host: Host, script: str, timeout: float = 60) -> subprocess.CompletedP
 
 
 def followers(cluster: Cluster) -> list[Host]:
-    """Two hosts, so that the bytes between them pass through the leader."""
+    """Two hosts that do not lead."""
     return cluster.others_of(cluster.wait_leader())
 
 
@@ -178,7 +178,6 @@ def test_a_restarted_job_does_not_run_again(cluster: Cluster) -> None:
 
 @lab_test(long=True)
 def test_many_large_streams_share_a_machine(cluster: Cluster) -> None:
-    """More of them than may use large requests."""
     client, home = followers(cluster)
     copy = f"fleetctl run -q --pipe --machine={home.name} -p ReserveMemory=1M cat </run/data | cmp - /run/data && echo same"
     done = shell(client, f"head -c {12 * MIB} /dev/urandom >/run/data; for n in $(seq 8); do {copy} & done; wait; rm /run/data")

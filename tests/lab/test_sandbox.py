@@ -41,6 +41,8 @@ KINDS = {
     "`fleet-clean`": Kind("limits", ("fleetd/worker/queries/unit_state.c", "fleetd/worker/queries/unit_actions.c"),
                           "fleetd-clean-", capabilities=0b1010, writes_etc=True),
     "a query": Kind("root", ("fleetd/worker/queries/podman_state.c",), "fleetd-ask-podman-"),
+    # test_streams.py shows that its command has the unit's sandbox.
+    "`fleet-stream`": Kind("root", ("data/fleet-stream@.service", "fleetd/worker/streams/exec.c")),
     # test_containers.py runs these. The placeholder of a job has a command, too, but a condition that is never met.
     "the guard of a volume": Kind("root", ("fleetd/agent/prepare/state_check.c",)),
     "a command before a container's start or stop": Kind("root", ("fleetd/agent/containers/amend.c",) * 2),

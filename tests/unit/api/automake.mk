@@ -23,6 +23,7 @@ API_TESTS = \
 	tests/unit/api/test-runs \
 	tests/unit/api/test-services \
 	tests/unit/api/test-small-files \
+	tests/unit/api/test-streams \
 	tests/unit/api/test-truth \
 	tests/unit/api/test-urls \
 	tests/unit/api/test-usage \

@@ -1,5 +1,6 @@
 UNIT_TESTS += \
 	tests/unit/protocol/test-backup-file \
+	tests/unit/protocol/test-channel \
 	tests/unit/protocol/test-decode \
 	tests/unit/protocol/test-every-message \
 	tests/unit/protocol/test-machine-fields \

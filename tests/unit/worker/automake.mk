@@ -8,6 +8,7 @@ UNIT_TESTS += \
 	tests/unit/worker/test-redial \
 	tests/unit/worker/test-shutdown-delay \
 	tests/unit/worker/test-state-tree \
+	tests/unit/worker/test-streams \
 	tests/unit/worker/test-unit-journal \
 	tests/unit/worker/test-uplink
 

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The refusals of POST /streams. tests/lab/test_streams.py opens streams. */
+#include <config.h>
+
+#include "tests/unit/support/api-world.h"
+
+static void test_older_machines_are_named(void **state)
+{
+    ask(*state, "POST", V1 "/streams", "{\"unit\":\"a.service\"}");
+    assert_error(
+        *state, 409,
+        "streams need fleet 2.12.0 or newer on all machines (fleetctl list-machines shows the older ones)");
+}
+
+static void test_bad_requests_reach_no_machine(void **state)
+{
+    static const char *const cases[][2] = {
+        {"{}", "\"code\":400"},
+        {"{\"unit\":\"a\"}", "\"code\":400"},
+        {"{\"unit\":\"a.timer\"}", "not a service"},
+        {"{\"unit\":\"a.service\"}", "does not exist"},
+        {"{\"unit\":\"a.service\",\"command\":[1]}", "list of strings"},
+        {"{\"unit\":\"a.service\",\"command\":[\"a\\u0000b\"]}", "\"code\":400"},
+        {"{\"unit\":\"a.service\",\"pipeID\":\"../x\"}", "hex digits"},
+        {"{\"service\":\"a\",\"port\":65558}", "at most 65535"},
+        {"{\"service\":\"a\",\"port\":22}", "no unit announces"},
+        {"{\"port\":22}", "not the name of a service"},
+    };
+    struct world *world = *state;
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        ask(world, "POST", V1 "/streams", cases[i][0]);
+        assert_has(world, cases[i][1]);
+    }
+    assert_int_equal(world->asked_count, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_older_machines_are_named),
+        cmocka_unit_test_setup_teardown(test_bad_requests_reach_no_machine, world_setup_newest,
+                                        world_teardown),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
