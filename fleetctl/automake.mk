@@ -140,6 +140,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/machines.c \
 	fleetctl/verbs/members.c fleetctl/verbs/members.h \
 	fleetctl/verbs/move.c \
+	fleetctl/verbs/move_state.c fleetctl/verbs/move_state.h \
 	fleetctl/verbs/order.c \
 	fleetctl/verbs/rebalance.c \
 	fleetctl/verbs/rebalance_hint.c fleetctl/verbs/rebalance_hint.h \

@@ -112,7 +112,8 @@ static const struct row {
      "show the generated unit files that systemd reads on each machine"},
     {"empty", 0, BOOL, FIELD(empty), NULL, "start on the new machine without the unit's state"},
     {"copied", 0, BOOL, FIELD(copied), NULL, "start with the state that you have copied to MACHINE"},
-    {"what", 0, TEXT, FIELD(what), "state", "delete the directories of StateDirectory="},
+    {"what", 0, TEXT, FIELD(what), "state|moved", "delete the units' data, or the old copies of moves"},
+    {"with-state", 0, BOOL, FIELD(with_state), NULL, "also move sticky units, with their data"},
     {"max-moves", 0, INT, FIELD(max_moves), "N", "move at most N units"},
     {"once", 0, BOOL, FIELD(once), NULL, "print one table and exit"},
     {"iterations", 'n', INT, FIELD(iterations), "COUNT", "exit after COUNT tables"},
@@ -201,6 +202,8 @@ static const struct row {
     {"resume", 0, BOOL, FIELD(reboot.resume), NULL, "retry the failed machine, and continue"},
     {"cancel", 0, BOOL, FIELD(cancel), NULL, "remove the named machines, or all, from the queue",
      .variant = "reboot"},
+    {"cancel", 0, BOOL, FIELD(cancel), NULL, "end the move, and keep the unit on its machine",
+     .variant = "move"},
     /* Abbreviations from before --required. */
     {"req", .alias_of = "request-timeout"},
     {"requ", .alias_of = "request-timeout"},

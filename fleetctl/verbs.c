@@ -50,7 +50,8 @@ const struct verb verbs[] = {
      0, 1, NULL, "output", .run = verb_check_host},
     {"clean", VERBS_UNITS, "UNIT...", "Delete the state directories of stopped units",
      "Deletes the directories of StateDirectory= on the machine that has the unit's data. The unit is then "
-     "no longer bound to that machine. Needs --what=state. Also works for a destroyed unit.",
+     "no longer bound to that machine. Needs --what=state. Also works for a destroyed unit. "
+     "--what=moved deletes only the old copies that \"move\" has left on other machines.",
      1, ANY, "No units given", "what full", .run = verb_clean},
     {"client-cert", VERBS_CLUSTER, "NAME", "Create a client certificate for the remote API",
      "Generates a private key, has the cluster's certificate authority (CA) sign it, and writes the key, the "
@@ -91,7 +92,7 @@ const struct verb verbs[] = {
      "Each unit starts on its new machine before it stops on the old one. Units with Global=yes stay. A unit "
      "that fits on no other machine also stays, and is listed with the reason. A running service with "
      "Type=oneshot may finish until the --deadline (default 1h). \"undrain\" returns the machine to service.",
-     1, ANY, "No machines given", "dry-run no-block deadline full", .run = verb_drain},
+     1, ANY, "No machines given", "with-state dry-run no-block deadline full", .run = verb_drain},
     {"events", VERBS_CLUSTER, "[UNIT|PATTERN...]", "Show the event log of the cluster",
      "Lists events of units, rollouts, machines, settings and problems, oldest first, with the user who "
      "caused them. Shows all events by default, or the last 10 with --follow. Exits with 1 if events after "
@@ -195,9 +196,12 @@ const struct verb verbs[] = {
      1, ANY, "No units given", CREATE WAIT "label", .run = verb_load},
     {"move", VERBS_UNITS, "UNIT [MACHINE]", "Move a unit with local state to another machine",
      "A unit with local state (Sticky=, StateDirectory=) runs only on the machine that has its data. This "
-     "command stops the unit, and then starts it on MACHINE, or on a machine that fits. fleet copies and "
-     "deletes no data, so the command needs --copied or --empty.",
-     1, 2, "One unit must be provided", "empty copied no-block deadline full", .run = verb_move},
+     "command copies its state directories and volumes to MACHINE, or to a machine that fits, while the unit "
+     "runs. Then it stops the unit, copies the rest, and starts it there. Both hosts need rsync. With "
+     "--copied "
+     "or --empty, it copies nothing. Ctrl-C stops only the waiting.",
+     1, 2, "One unit must be provided", "empty copied cancel:move dry-run no-block deadline full",
+     .run = verb_move},
     {"pause", VERBS_UPDATES, "UNIT|PATTERN...", "Pause rolling updates",
      "Instances that are already updated keep the new revision. \"resume\" continues the update.", 1, ANY,
      "No units given", "message label", .run = verb_pause},

@@ -105,6 +105,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/swarm/law-events.c \
 	tests/sim/swarm/law-homes.c \
 	tests/sim/swarm/law-leader.c \
+	tests/sim/swarm/law-moves.c \
 	tests/sim/swarm/law-plan.c \
 	tests/sim/swarm/law-prepare.c \
 	tests/sim/swarm/law-revisions.c \

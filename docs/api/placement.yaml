@@ -114,6 +114,67 @@ paths:
               stranded: {$ref: Strings, description: "Sticky units that name this one in MachineOf= and have another home."}
         409: {$ref: Failure, description: "The unit has no home or does not fit, or the machine's directories contradict state."}
 
+  /fleet/v1/moves:
+    get:
+      operationId: listMoves
+      summary: List the moves that copy state, the ended ones first
+      x-role: viewer
+      parameters:
+        - {name: unit, in: query, schema: {type: string}, description: "Only moves that include this unit."}
+        - $ref: stale
+      responses:
+        200:
+          description: A move that is done stays until its old copy is deleted. A failed one stays until the unit's next move.
+          schema:
+            type: object
+            required: [moves]
+            properties:
+              moves: {type: array, items: {$ref: StateMove}}
+    post:
+      operationId: moveState
+      summary: Begin or cancel a move of a sticky unit with its state, like fleetctl move
+      description: Needs feature level 12. If the unit is moving to that machine already, the response has that move.
+      x-role: operator
+      x-retries: true
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [unit]
+          properties:
+            unit: {type: string}
+            machineID: {type: string, description: "Without it, the leader chooses."}
+            cancel: {type: boolean}
+            dryRun: {type: boolean}
+      responses:
+        200:
+          description: The move has begun.
+          schema: {$ref: StateMove}
+        204: {description: The move is cancelled.}
+        409: {$ref: Failure, description: "The unit or one of the two machines has failed a check. Nothing has changed."}
+
+  /fleet/v1/clean-moved:
+    post:
+      operationId: cleanMoved
+      summary: Delete the old copy that a move has left, and forget the move
+      x-role: operator
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [unit, id]
+          properties:
+            unit: {type: string}
+            id: {$ref: Count}
+      responses:
+        200:
+          description: The move is forgotten.
+          schema:
+            type: object
+            properties:
+              machineRemoved: {type: boolean, description: "Nothing was deleted, because the machine is no member any more."}
+        409: {$ref: Failure, description: "The move is not done, or the old or the present home does not respond."}
+
   /fleet/v1/clean:
     post:
       operationId: cleanHome
@@ -202,6 +263,23 @@ paths:
 
 components:
   schemas:
+    StateMove:
+      type: object
+      required: [id, unit, units, from, to, phase]
+      properties:
+        id: {$ref: Count, description: "0 in a dry run."}
+        unit: {type: string}
+        units: {type: object, additionalProperties: {$ref: UnitStage}, description: "All units that move, with their desired states."}
+        directories: {$ref: Strings, description: "Below /var/lib, or volume:NAME."}
+        from: {type: string}
+        to: {type: string}
+        phase: {type: string, enum: [copying, stopping, installing, retiring, done, discarding, failed]}
+        status: {type: string, description: "For people."}
+        reason: {type: string, description: "Why the move has failed, or has not put the old copy aside."}
+        pass: {$ref: Count, description: "Over the present directory. The bytes are those of this pass."}
+        doneBytes: {$ref: Count}
+        totalBytes: {$ref: Count}
+        warnings: {$ref: Strings, description: "For people: the data that stays behind."}
     Explanation:
       type: object
       required: [name]

@@ -624,7 +624,7 @@ static int call_patiently(struct ctl_api *api, const struct call *call, json_t *
 /* Whether the registry records the request, and so recognises a repetition. */
 static bool is_recorded(const struct call *call)
 {
-    static const char *const unrecorded[] = {"clean", "init", "join", "leadership", "orders"};
+    static const char *const unrecorded[] = {"clean", "clean-moved", "init", "join", "leadership", "orders"};
 
     return is_write(call->method, call->path, call->body) && STR_INDEX(unrecorded, call->path) < 0;
 }

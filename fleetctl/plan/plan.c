@@ -25,13 +25,27 @@ static int ask(struct ctl *ctl, const json_t *body, json_t **ret)
     return streq(ctl_api_reason(ctl->api), API_REASON_NOT_FOUND) ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
 }
 
-int plan_try_drain(struct ctl *ctl, json_t *ids)
+/* The leader's plan leaves sticky units where they are. The keys of 'movable' go with their state. */
+static void omit_movable(json_t *plan, const json_t *movable)
+{
+    json_t *list = json_object_get(plan, "unplaced"),
+           *count = json_object_get(json_object_get(plan, "counts"), "unplaced");
+
+    for (size_t i = json_array_size(list); i-- > 0;)
+        if (json_object_get(movable, ctl_api_text(json_array_get(list, i), "unit")) != NULL) {
+            json_array_remove(list, i);
+            json_integer_set(count, json_integer_value(count) - 1);
+        }
+}
+
+int plan_try_drain(struct ctl *ctl, json_t *ids, const json_t *movable)
 {
     _cleanup_(json_decrefp) json_t *body = json_pack("{s:O}", "drain", ids), *plan = NULL;
     const int code = ask(ctl, body, &plan);
 
     if (code != CTL_EXIT_DONE)
         return code;
+    omit_movable(plan, movable);
     plan_print(ctl, plan, false);
     return plan_count(plan, "unplaced") == 0 || ctl->options.no_block ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
 }

@@ -5,4 +5,4 @@
 #include "fleetctl/ctl.h"
 
 /* Prints what a drain of these machines would do. Returns the exit status that the drain would have. */
-int plan_try_drain(struct ctl *ctl, json_t *ids);
+int plan_try_drain(struct ctl *ctl, json_t *ids, const json_t *movable);

@@ -11,6 +11,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/plan/plan.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/verbs/move_state.h"
 #include "fleetctl/verbs/rebalance_hint.h"
 #include "fleetctl/wait/wait.h"
 
@@ -72,12 +73,17 @@ int verb_drain(struct ctl *ctl, const struct strlist *args)
     _cleanup_(json_decrefp) json_t *ids = json_array();
     _cleanup_(strlist_done) struct strlist units = {0};
     int code = machine_read_ids(ctl, args, ids);
+    _cleanup_(json_decrefp) json_t *movable = json_object(), *moved = json_object();
     bool jobs_run = false;
 
+    if (code == CTL_EXIT_DONE && ctl->options.with_state)
+        code = move_state_off(ctl, ids, true, movable);
     if (code == CTL_EXIT_DONE && ctl->options.dry_run)
-        return plan_try_drain(ctl, ids);
+        return plan_try_drain(ctl, ids, movable);
     if (code == CTL_EXIT_DONE)
         code = set_availability(ctl, ids, "draining", &units, &jobs_run);
+    if (code == CTL_EXIT_DONE && ctl->options.with_state)
+        code = move_state_off(ctl, ids, false, moved);
     if (code != CTL_EXIT_DONE)
         return code;
     if (ctl->options.no_block) {

@@ -11,19 +11,9 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/verbs/move_state.h"
 #include "fleetctl/wait/wait.h"
-#include "protocol/api_reasons.h"
 #include "protocol/limits.h"
-#include "units/local_state/rules.h"
-#include "units/quadlet/quadlet.h"
-
-static int fail(const struct ctl *ctl, const struct err *err, int r, const char *action, const char *name)
-{
-    const bool is_missing = r == -ENOENT && streq(ctl_api_reason(ctl->api), API_REASON_NOT_FOUND);
-    const int code = ctl_fail(err, r, "Error %s %s", action, name);
-
-    return is_missing ? CTL_EXIT_NO_UNIT : code;
-}
 
 static void print_move(struct ctl *ctl, const char *name, const json_t *reply)
 {
@@ -80,11 +70,10 @@ int verb_move(struct ctl *ctl, const struct strlist *args)
     struct err err = {0};
     int r = CTL_EXIT_DONE;
 
-    if (o->empty == o->copied)
-        return ctl_usage(
-            "fleet copies no data: use either --copied, if you have copied the unit's state to the "
-            "machine, or "
-            "--empty, to start without it");
+    if (o->empty + o->copied + o->cancel + o->dry_run > 1)
+        return ctl_usage("use either --copied, --empty, --cancel or --dry-run");
+    if (o->cancel)
+        return args->count == 1 ? move_state_cancel(ctl, name) : ctl_usage("--cancel takes only a unit");
     if (o->copied && args->count == 1)
         return ctl_usage(
             "--copied needs the machine that has the copy (usage: fleetctl move UNIT MACHINE --copied)");
@@ -92,38 +81,31 @@ int verb_move(struct ctl *ctl, const struct strlist *args)
         r = machine_read_ids(ctl, &(struct strlist){.items = args->items + 1, .count = 1}, ids);
     if (r != CTL_EXIT_DONE)
         return r;
+    if (!o->empty && !o->copied)
+        return move_state(ctl, name, json_string_value(json_array_get(ids, 0)));
     body = json_pack("{s:s, s:s, s:O*}", "unit", name, "state", o->empty ? "empty" : "copied", "machineID",
                      json_array_get(ids, 0));
     r = ctl_api_call(ctl->api, "POST", "homes", body, 0, &reply, &err);
     if (r < 0)
-        return fail(ctl, &err, r, "moving", name);
+        return move_fail(ctl, &err, r, "moving", name);
     print_move(ctl, name, reply);
     warn_of_old_state(ctl, name, reply);
     return wait_for_move(ctl, name, reply);
 }
 
-static int clean(struct ctl *ctl, const char *word)
+static int clean(struct ctl *ctl, const char *name)
 {
-    _cleanup_(freep) char *name = stored_names_unit(ctl, word), *legend = NULL;
+    _cleanup_(freep) char *legend = NULL, *paths = NULL;
     _cleanup_(json_decrefp) json_t *body = json_pack("{s:s}", "unit", name), *reply = NULL;
-    _cleanup_(strbuf_done) struct strbuf paths = {0};
-    const json_t *directories;
     struct err err = {0};
     const int r = ctl_api_call(ctl->api, "POST", "clean", body, API_ORDER_WAIT_MS_MAX, &reply, &err);
 
     if (r < 0)
-        return fail(ctl, &err, r, "cleaning", name);
+        return move_fail(ctl, &err, r, "cleaning", name);
     legend = listing_legend(ctl, ctl_api_text(reply, "machineID"));
-    directories = json_object_get(reply, "directories");
-    for (size_t i = 0; i < json_array_size(directories); i++) {
-        const char *directory = json_string_value(json_array_get(directories, i));
-
-        if (directory != NULL)
-            strbuf_addf(&paths, "%s%s%s", i > 0 ? ", " : "",
-                        str_has_prefix(directory, QUADLET_VOLUME_PREFIX) ? "" : STATE_ROOT, directory);
-    }
-    if (paths.size > 0)
-        print_line("Unit %s cleaned on %s: deleted %s", name, legend, paths.text);
+    paths = move_directories_text(reply);
+    if (paths[0] != '\0')
+        print_line("Unit %s cleaned on %s: deleted %s", name, legend, paths);
     else
         print_line(
             "Unit %s has no home any more; nothing was deleted on %s, because no StateDirectory= is known",
@@ -134,13 +116,16 @@ static int clean(struct ctl *ctl, const char *word)
 
 int verb_clean(struct ctl *ctl, const struct strlist *args)
 {
+    const char *what = ctl->options.what ?: "";
     int worst = CTL_EXIT_DONE;
 
-    if (ctl->options.what == NULL || !streq(ctl->options.what, "state"))
-        return ctl_usage("clean needs --what=state, which deletes the units' data; for other resources use "
+    if (!streq(what, "state") && !streq(what, "moved"))
+        return ctl_usage("clean needs --what=state, which deletes the units' data, or --what=moved, which "
+                         "deletes the old copies of moves; for other resources use "
                          "systemctl clean on the machine");
     for (size_t i = 0; i < args->count; i++) {
-        const int code = clean(ctl, args->items[i]);
+        _cleanup_(freep) char *name = stored_names_unit(ctl, args->items[i]);
+        const int code = streq(what, "moved") ? move_state_clean(ctl, name) : clean(ctl, name);
 
         worst = code > worst ? code : worst;
     }

@@ -28,6 +28,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/homes/clean.c \
 	fleetd/api/homes/homes.c fleetd/api/homes/homes.h \
 	fleetd/api/homes/move.c \
+	fleetd/api/homes/moves.c \
 	fleetd/api/images/digests.c fleetd/api/images/digests.h fleetd/api/images/pull.c fleetd/api/images/pull.h \
 	fleetd/api/labels.c fleetd/api/labels.h \
 	fleetd/api/metrics.c fleetd/api/metrics.h \

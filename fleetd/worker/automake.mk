@@ -13,6 +13,13 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/discovery/names.c fleetd/worker/discovery/names.h \
 	fleetd/worker/discovery/names_note.c fleetd/worker/discovery/names_note.h \
 	fleetd/worker/discovery/names_socket.c fleetd/worker/discovery/names_socket.h \
+	fleetd/worker/move/jail.c fleetd/worker/move/jail.h \
+	fleetd/worker/move/programs.c fleetd/worker/move/programs.h \
+	fleetd/worker/move/query.c fleetd/worker/move/query.h \
+	fleetd/worker/move/scan.c fleetd/worker/move/scan.h \
+	fleetd/worker/move/site.c fleetd/worker/move/site.h \
+	fleetd/worker/move/tasks.c fleetd/worker/move/tasks.h \
+	fleetd/worker/move/transfer.c fleetd/worker/move/transfer.h \
 	fleetd/worker/pipe/buffers.c fleetd/worker/pipe/buffers.h \
 	fleetd/worker/pipe/message.c fleetd/worker/pipe/message.h \
 	fleetd/worker/pipe/query.c fleetd/worker/pipe/query.h \
@@ -49,6 +56,11 @@ fleetd_worker_libworker_a_SOURCES = \
 libexec_PROGRAMS += fleetd/fleet-clean
 fleetd_fleet_clean_SOURCES = fleetd/worker/clean/clean.c
 fleetd_fleet_clean_LDADD = fleetd/worker/libworker.a units/libunits.a base/libbase.a $(NETTLE_LIBS)
+
+# Copies state directories and volumes for "fleetctl move", outside of fleetd's sandbox.
+libexec_PROGRAMS += fleetd/fleet-move
+fleetd_fleet_move_SOURCES = fleetd/worker/move/move.c
+fleetd_fleet_move_LDADD = $(fleetd_fleet_clean_LDADD)
 
 # Holds the standard streams of a job of "fleetctl run --pipe", without fleetd.
 libexec_PROGRAMS += fleetd/fleet-pipe

@@ -22,6 +22,7 @@
 #include "fleetd/worker/data_uses.h"
 #include "fleetd/worker/discovery/names_note.h"
 #include "fleetd/worker/members.h"
+#include "fleetd/worker/move/tasks.h"
 #include "fleetd/worker/reports.h"
 #include "fleetd/worker/share.h"
 #include "fleetd/worker/shutdown/stand_in.h"
@@ -229,6 +230,10 @@ static void on_host_request(struct worker *worker, const Fleet__HostRequest *req
         agent_resolve_tag(worker->agent, request);
         return;
     }
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_MOVE) {
+        move_tasks_begin(worker, request);
+        return;
+    }
     if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT) {
         on_reboot_order(worker, request);
         return;
@@ -311,6 +316,7 @@ static void on_lost(const char *why, void *data)
 
     log_info("The session to the leader has ended: %s. Units keep running; looking for the leader", why);
     share_clear(&worker->share);
+    move_tasks_cancel_all(worker);
     unit_queries_cancel_all(worker->queries);
     usage_session_lost(worker->usage);
     agent_lease_session_lost(worker->agent);
@@ -557,6 +563,7 @@ void worker_close(struct worker *worker, void (*done)(void *data), void *data)
     worker->closed = done;
     worker->closed_data = data;
     streams_expire(&worker->streams, UINT64_MAX);
+    move_tasks_cancel_all(worker);
     unit_queries_close(worker->queries, on_queries_closed, worker);
 }
 

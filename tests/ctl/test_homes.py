@@ -10,7 +10,7 @@ ONE = MACHINES[0]["id"]
 
 
 def test_move_needs_to_know_what_the_unit_finds(b: Bench) -> None:
-    b.expect(["move", "db"], 2, "", ["use either --copied"])
+    b.expect(["move", "db", "node1", "--cancel"], 2, "", ["--cancel takes only a unit"])
     b.expect(["move", "db", "node1", "--empty", "--copied"], 2, "", ["use either --copied"])
     b.expect(["move", "db", "--copied"], 2, "", ["--copied needs the machine"])
     b.expect(["clean", "db"], 2, "", ["clean needs --what=state"])

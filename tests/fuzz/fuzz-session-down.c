@@ -69,6 +69,12 @@ void unit_queries_begin(struct unit_queries *all, const Fleet__HostRequest *requ
     queries++;
 }
 
+void unit_queries_begin_with_stream(struct unit_queries *all, const Fleet__HostRequest *request,
+                                    int stream_fd)
+{
+    close(stream_fd);
+}
+
 void unit_queries_cancel(struct unit_queries *all, uint64_t id)
 {
 }

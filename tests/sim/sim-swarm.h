@@ -27,3 +27,6 @@ char *sim_swarm_missing_command(void); /* A route that changes something, or a s
 /* Law 29, for each message of a leader with this registry to a host. */
 void swarm_check_credentials(const struct registry *registry, const struct sim_host *host,
                              const Fleet__SessionDown *message);
+
+/* The seeds from this one on also move units with their data. */
+#define SIM_FIRST_MOVE_SEED 1000000u

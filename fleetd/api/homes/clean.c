@@ -69,6 +69,8 @@ static int check_unit(struct home_request *work, struct err *err)
 
     if (unit == NULL && home == NULL)
         return err_set(err, -ENOENT, "unit %s does not exist", work->unit);
+    if (registry_move_of(registry, work->unit) != NULL)
+        return err_set(err, -EBUSY, "%s " MOVE_IS_BUSY, work->unit, work->unit);
     if (unit != NULL && unit->desired == UNIT_STATE_LAUNCHED)
         return err_set(err, -EBUSY, "%s is started: stop it first", work->unit);
     if (home == NULL && unit->target[0] == '\0')

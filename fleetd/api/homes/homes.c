@@ -61,6 +61,8 @@ static void work_free(void *data)
     struct home_request *work = data;
 
     api_ask_cancel(work->ask);
+    ask_group_done(&work->asked);
+    move_group_done(&work->group);
     strlist_done(&work->directories);
     free(work->unit);
     free(work);
@@ -118,6 +120,18 @@ int home_request_propose(struct home_request *work, api_step *applied)
 
 /* ---- requests that store units ---- */
 
+int api_home_check_at_rest(const struct registry *registry, const struct registry_unit *unit, struct err *err)
+{
+    for (const struct registry_move *move = registry_open_moves(registry); move != NULL; move = move->next)
+        for (size_t i = 0; i < move->group.units.count && move->phase < MOVE_INSTALLING; i++) {
+            const struct registry_unit *member = registry_unit(registry, move->group.units.items[i]);
+
+            if (member != NULL && (member == unit || registry_history_owner(registry, member) == unit))
+                return err_set(err, -EBUSY, "%s " MOVE_IS_BUSY, member->name, member->name);
+        }
+    return 0;
+}
+
 static bool state_is_sticky(const struct registry *registry)
 {
     return registry_level(registry) >= FEATURE_LEVEL_APPLICATIONS &&
@@ -159,6 +173,8 @@ int api_home_check_rollback(const struct registry *registry, const Fleet__Rollou
     const struct requirements *after = to != NULL ? registry_requirements(unit, to->content) : NULL;
     _cleanup_(freep) char *text = NULL;
 
+    if (api_home_check_at_rest(registry, unit, err) < 0)
+        return -EBUSY;
     if (sticky == NULL || after == NULL || registry_is_sticky(registry, after))
         return 0;
     if (api_home_check_revision(registry, after, NULL) < 0)

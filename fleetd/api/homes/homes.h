@@ -4,6 +4,7 @@
 #pragma once
 
 #include "fleetd/api/queries/ask.h"
+#include "raftstore/registry/homes/moves.h"
 
 /* The work of a request that asks a machine, and then changes a home. */
 struct home_request {
@@ -13,6 +14,12 @@ struct home_request {
     char from[MACHINE_ID_SIZE], to[MACHINE_ID_SIZE];
     struct strlist directories;
     struct api_ask *ask;
+
+    /* Of a move that copies the state. */
+    uint64_t move_id;
+    struct move_group group;
+    struct ask_group asked;
+    bool is_dry_run;
 };
 
 /* Reads "unit" of the body, and makes the request's work. *ret_body is the caller's. Fails if the body is
@@ -24,6 +31,12 @@ int home_request_begin(struct api_request *request, const Fleet__ApiRequest *mes
 void home_request_find_directories(struct home_request *work);
 
 int home_request_propose(struct home_request *work, api_step *applied);
+
+/* Says why the unit has no home that it could leave. */
+int api_home_refuse_homeless(const struct registry *registry, const char *name, struct err *err);
+/* -EBUSY: the unit, which may be NULL, or one of its replicas is being moved. */
+int api_home_check_at_rest(const struct registry *registry, const struct registry_unit *unit,
+                           struct err *err);
 
 /* Refuses a revision that would be sticky by the cluster's setting, but cannot be: -EINVAL. */
 int api_home_check_revision(const struct registry *registry, const struct requirements *requirements,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* POST /homes gives a sticky unit a new home. fleet copies no data, so the user says what the unit finds
+/* POST /homes gives a sticky unit a new home without copying data, so the user says what the unit finds
  * there. */
 #include <config.h>
 
@@ -119,7 +119,7 @@ static int check_machine(struct home_request *work, const struct registry_unit *
                : 0;
 }
 
-static int refuse_homeless(const struct registry *registry, const char *name, struct err *err)
+int api_home_refuse_homeless(const struct registry *registry, const char *name, struct err *err)
 {
     const struct registry_unit *unit = registry_unit(registry, name);
 
@@ -152,7 +152,7 @@ static int read_move(struct home_request *work, const json_t *body, struct err *
     if (!streq(state, "empty") && (!streq(state, "copied") || to[0] == '\0'))
         return err_set(err, -EINVAL, "\"state\" must be empty, or copied together with a \"machineID\"");
     if (home == NULL)
-        return refuse_homeless(registry, work->unit, err);
+        return api_home_refuse_homeless(registry, work->unit, err);
     work->step = streq(state, "empty") ? FLEET__HOME_STEP__HOME_STEP_MOVE_EMPTY
                                        : FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED;
     memcpy(work->from, home->machine_id, sizeof work->from);
@@ -181,9 +181,8 @@ static int check_found(const struct home_request *work, const json_t *found, str
                  json_object_size(found) < work->directories.count && found != NULL;
     if (lacks_copy && str_has_prefix(work->directories.items[0], QUADLET_VOLUME_PREFIX))
         return err_set(err, -EBUSY,
-                       "%s lacks the state of %s: copy the volume %s%s there first (podman volume export, "
-                       "create and import)",
-                       name, work->unit, work->directories.items[0] + strlen(QUADLET_VOLUME_PREFIX),
+                       "%s lacks the state of %s: without --copied, fleet copies the volume %s%s there", name,
+                       work->unit, work->directories.items[0] + strlen(QUADLET_VOLUME_PREFIX),
                        work->directories.count > 1 ? " and its other volumes" : "");
     if (lacks_copy)
         return err_set(err, -EBUSY, "%s lacks the state of %s: copy " STATE_ROOT "%s%s there first", name,

@@ -278,6 +278,8 @@ static int check_options(const struct batch *batch, struct item *item, struct kn
     before = registry_unit(batch->registry, item->name);
     if (before != NULL && streq(registry_wanted_content(before)->hash, item->text.hash))
         return 0;
+    if (api_home_check_at_rest(batch->registry, before, err) < 0)
+        return -EBUSY;
     return api_home_check_revision(batch->registry, item->requirements, err);
 }
 

@@ -237,3 +237,39 @@ int state_tree_delete(const char *root, const char *name, bool only_check, struc
 
     return r < 0 ? r : delete_path(root, private, only_check, err);
 }
+
+/* ---- for moves ---- */
+
+int state_tree_open_parent(const char *root, const char *path, bool creates, struct err *err)
+{
+    _cleanup_(place_done) struct place place = {open(root, O_PATH | O_DIRECTORY | O_CLOEXEC), true, 0};
+    int r;
+
+    for (const char *end; (end = strchr(path, '/')) != NULL; path = end + 1) {
+        _cleanup_(freep) char *part = xstrndup(path, (size_t)(end - path));
+
+        if (creates && mkdirat(place.fd, part, 0755) < 0 && errno != EEXIST)
+            return fail(errno, "create", place.fd, part, err);
+        r = enter(&place, part, err);
+        if (r < 0)
+            return r;
+    }
+    r = openat(place.fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return r < 0 ? fail(errno, "open", place.fd, ".", err) : r;
+}
+
+int state_tree_check_movable(int parent, int directory, struct err *err)
+{
+    if (mount_of(directory) != mount_of(parent))
+        return err_set(err, -EBUSY, "it is a mount point: stop the unit, copy its data, and use --copied");
+    return check_no_mounts(directory, err);
+}
+
+int state_tree_delete_at(int parent, const char *name, struct err *err)
+{
+    _cleanup_(closep) int fd = openat(parent, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+    if (fd < 0)
+        return errno == ENOENT ? 0 : fail(errno, "open", parent, name, err);
+    return delete_directory(fd, parent, name, false, err);
+}

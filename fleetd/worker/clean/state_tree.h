@@ -12,3 +12,11 @@
  * emptied and stays. Refuses any other link on the way, and a mount below the directory. With 'only_check',
  * it deletes nothing. 'root' itself is trusted. */
 int state_tree_delete(const char *root, const char *name, bool only_check, struct err *err);
+
+/* Opens the directory above ROOT/PATH by the same rules, and returns its descriptor. -ENOENT: it does not
+ * exist. */
+int state_tree_open_parent(const char *root, const char *path, bool creates, struct err *err);
+/* Refuses a directory that is a mount point, or has one below it. */
+int state_tree_check_movable(int parent, int directory, struct err *err);
+/* Deletes a directory, which need not exist. */
+int state_tree_delete_at(int parent, const char *name, struct err *err);

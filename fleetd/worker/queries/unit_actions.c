@@ -151,6 +151,10 @@ static int start_command(const struct unit_order *order, sd_bus *bus, const char
                                   "inactive-or-failed");
     if (r >= 0 && order->before != NULL)
         r = sd_bus_message_append(m, "(sv)", "Before", "as", 1, order->before);
+    if (r >= 0 && order->input_fd != NULL)
+        r = sd_bus_message_append(m, "(sv)", "StandardInputFileDescriptor", "h", *order->input_fd);
+    if (r >= 0 && order->output_fd != NULL)
+        r = sd_bus_message_append(m, "(sv)", "StandardOutputFileDescriptor", "h", *order->output_fd);
     if (r >= 0 && order->error_fd != NULL)
         r = sd_bus_message_append(m, "(sv)", "StandardErrorFileDescriptor", "h", *order->error_fd);
     if (r >= 0)

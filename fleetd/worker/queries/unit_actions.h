@@ -30,8 +30,9 @@ struct unit_order {
      * 'before' waits for its end. NULL: none. */
     const struct strlist *command;
     const char *before;
-    enum process_kind kind; /* Of the command. */
-    const int *error_fd;    /* Gets its standard error; NULL: the journal does. */
+    enum process_kind kind;          /* Of the command. */
+    const int *error_fd;             /* Gets its standard error; NULL: the journal does. */
+    const int *input_fd, *output_fd; /* Its other standard streams; NULL: those of any service. */
 };
 
 /* *ret is an object that the caller owns: {NAME: {"error":"..."}, ...}. A unit without an error was handled.

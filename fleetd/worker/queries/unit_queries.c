@@ -17,6 +17,7 @@
 #include "base/heap.h"
 #include "base/str.h"
 #include "fleetd/http/json.h"
+#include "fleetd/worker/move/query.h"
 #include "fleetd/worker/pipe/query.h"
 #include "fleetd/worker/queries/unit_answers.h"
 #include "protocol/decode.h"
@@ -30,6 +31,7 @@ struct unit_query {
     Fleet__HostRequest *request;
     bool user;
     int cancel_fd; /* -1: the thread was not started. */
+    int stream_fd; /* Of a move's task; or -1. */
     bool cancelled;
     pthread_t thread;
     char *text; /* NULL: there is 'pipe', or 'err' says why not. */
@@ -60,8 +62,10 @@ struct unit_queries {
 static int answer(struct unit_query *query)
 {
     _cleanup_(http_json_decrefp) json_t *json = NULL;
-    size_t max;
-    int r = unit_answer(query->request, query->user, query->cancel_fd, &json, &max, &query->err);
+    size_t max = UNIT_ANSWER_MAX;
+    int r = query->request->question == FLEET__HOST_QUESTION__HOST_QUESTION_MOVE
+                ? move_query(query->request, query->stream_fd, query->cancel_fd, &json, &query->err)
+                : unit_answer(query->request, query->user, query->cancel_fd, &json, &max, &query->err);
 
     if (r < 0)
         return r;
@@ -106,6 +110,7 @@ static void query_free(struct unit_query *query)
 {
     decode_free(query->request);
     closep(&query->cancel_fd);
+    closep(&query->stream_fd);
     free(query->text);
     if (query->pipe != NULL)
         decode_free(query->pipe);
@@ -191,7 +196,8 @@ static void refuse(struct unit_query *query, int r, const char *why)
     hand_back(query);
 }
 
-void unit_queries_begin(struct unit_queries *queries, const Fleet__HostRequest *request)
+void unit_queries_begin_with_stream(struct unit_queries *queries, const Fleet__HostRequest *request,
+                                    int stream_fd)
 {
     struct unit_query *query = NEW0(struct unit_query);
     int r;
@@ -201,6 +207,7 @@ void unit_queries_begin(struct unit_queries *queries, const Fleet__HostRequest *
         heap_keep_blocks();
     query->queries = queries;
     query->user = queries->user;
+    query->stream_fd = stream_fd;
     query->cancel_fd = -1;
     query->request = decode_copy(request);
     DL_APPEND(queries->running, query);
@@ -214,6 +221,11 @@ void unit_queries_begin(struct unit_queries *queries, const Fleet__HostRequest *
     r = start(query);
     if (r < 0)
         refuse(query, r, "it cannot start a thread for the query: too many processes?");
+}
+
+void unit_queries_begin(struct unit_queries *queries, const Fleet__HostRequest *request)
+{
+    unit_queries_begin_with_stream(queries, request, -1);
 }
 
 static void cancel(struct unit_query *query)

@@ -22,6 +22,9 @@ typedef void unit_queries_reply(const Fleet__HostReply *reply, void *data);
 struct unit_queries *unit_queries_new(uv_loop_t *loop, bool user, unit_queries_reply *reply, void *data);
 
 void unit_queries_begin(struct unit_queries *queries, const Fleet__HostRequest *request);
+/* For a task of a move. Takes over 'stream_fd'. */
+void unit_queries_begin_with_stream(struct unit_queries *queries, const Fleet__HostRequest *request,
+                                    int stream_fd);
 void unit_queries_cancel(struct unit_queries *queries, uint64_t id); /* The question will not be answered. */
 /* The session has ended: no question will be answered. */
 void unit_queries_cancel_all(struct unit_queries *queries);

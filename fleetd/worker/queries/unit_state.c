@@ -143,22 +143,10 @@ static int explain_failure(int pipe, const char *unit, const char *error, struct
     return err_set(err, -EIO, "%s", text);
 }
 
-/* Runs a command in a temporary service, before which the unit does not start. */
-static int run_command(sd_bus *bus, const Fleet__HostRequest *request, enum process_kind kind,
-                       const struct strlist *argv, size_t number, int cancel_fd, struct err *err)
+int unit_state_run(sd_bus *bus, struct unit_order order, struct err *err)
 {
-    _cleanup_(freep) char *name =
-        xasprintf("fleetd-clean-%" PRIu64 "-%" PRIu64 "-%zu.service", now_ms(), request->id, number);
     _cleanup_(http_json_decrefp) json_t *answers = NULL;
     _cleanup_(closep) int reader = -1, writer = -1;
-    const struct unit_order order = {.units = &name,
-                                     .unit_count = 1,
-                                     .command = argv,
-                                     .before = request->unit,
-                                     .kind = kind,
-                                     .error_fd = kind == PROCESS_CLEAN ? &writer : NULL,
-                                     .until_ms = now_ms() + API_ORDER_WAIT_MS_MAX,
-                                     .cancel_fd = cancel_fd};
     const char *error;
     int ends[2], r;
 
@@ -166,13 +154,30 @@ static int run_command(sd_bus *bus, const Fleet__HostRequest *request, enum proc
         return err_set(err, -errno, "cannot create a pipe: %s", strerror(errno));
     reader = ends[0];
     writer = ends[1];
-    r = check_stopped(bus, request->unit, err);
-    if (r >= 0)
-        r = unit_order_run(bus, &order, &answers, err);
+    order.error_fd = order.kind != PROCESS_QUERY ? &writer : NULL;
+    r = unit_order_run(bus, &order, &answers, err);
     if (r < 0)
         return r;
-    error = json_string_value(json_object_get(json_object_get(answers, name), "error"));
-    return error != NULL ? explain_failure(reader, name, error, err) : 0;
+    error = json_string_value(json_object_get(json_object_get(answers, order.units[0]), "error"));
+    return error != NULL ? explain_failure(reader, order.units[0], error, err) : 0;
+}
+
+/* Runs a command in a temporary service, before which the unit does not start. */
+static int run_command(sd_bus *bus, const Fleet__HostRequest *request, enum process_kind kind,
+                       const struct strlist *argv, size_t number, int cancel_fd, struct err *err)
+{
+    _cleanup_(freep) char *name =
+        xasprintf("fleetd-clean-%" PRIu64 "-%" PRIu64 "-%zu.service", now_ms(), request->id, number);
+    const struct unit_order order = {.units = &name,
+                                     .unit_count = 1,
+                                     .command = argv,
+                                     .before = request->unit,
+                                     .kind = kind,
+                                     .until_ms = now_ms() + API_ORDER_WAIT_MS_MAX,
+                                     .cancel_fd = cancel_fd};
+    const int r = check_stopped(bus, request->unit, err);
+
+    return r < 0 ? r : unit_state_run(bus, order, err);
 }
 
 /* Without --force, Podman refuses a volume that another container uses. */

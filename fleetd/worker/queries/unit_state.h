@@ -7,6 +7,7 @@
 #include <systemd/sd-bus.h>
 
 #include "base/err.h"
+#include "fleetd/worker/queries/unit_actions.h"
 #include "protocol/fleet.pb-c.h"
 
 /* An object that maps the path of each of the request's directories that exists to whether it may have data.
@@ -16,3 +17,6 @@ json_t *unit_state_find(sd_bus *bus, const Fleet__HostRequest *request, int canc
 /* Deletes the request's directories, unless its unit runs here. fleetd's sandbox cannot, so a temporary
  * service runs fleet-clean. That also works for a unit that systemd no longer has. */
 int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, struct err *err);
+
+/* Runs the order's command to its end. If one of fleet's own programs fails, the error has its message. */
+int unit_state_run(sd_bus *bus, struct unit_order order, struct err *err);

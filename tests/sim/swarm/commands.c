@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/routes.h"
+#include "raftstore/registry/homes/moves.h"
 #include "tests/sim/sim-swarm.h"
 #include "tests/sim/swarm/swarm.h"
 
@@ -334,6 +335,23 @@ static void move_home(const struct sim_deed *deed)
     swarm_change(host_a(deed), (struct change){"POST", "homes", body, app_of(deed), .takes = true});
 }
 
+static void move_state(const struct sim_deed *deed)
+{
+    _cleanup_(freep) char *unit = instance_of(deed);
+    json_t *body = json_pack("{s:s, s:b}", "unit", unit, "cancel", streq(deed->kind->name, "cancel-move"));
+
+    swarm_change(host_a(deed), (struct change){"POST", "moves", body, .app = app_of(deed)});
+}
+
+static void clean_moved(const struct sim_deed *deed)
+{
+    const struct registry_move *move = registry_past_moves(sim_truth());
+
+    if (move != NULL)
+        swarm_read(host_a(deed), "POST", "clean-moved",
+                   json_pack("{s:s, s:I}", "unit", move_unit(move), "id", (json_int_t)move->id), NULL, NULL);
+}
+
 static void clean(const struct sim_deed *deed)
 {
     _cleanup_(freep) char *unit = instance_of(deed);
@@ -506,6 +524,9 @@ const struct command swarm_commands[] = {
     {{"rebalance", 6, rebalance}, "POST rebalance", 4},
     {{"move", 6, move_home}, "POST homes", 2},
     {{"clean", 2, clean}, "POST clean", 6},
+    {{"move-state", 1, move_state}, "POST moves", 0},
+    {{"cancel-move", 1, move_state}, "POST moves", 0},
+    {{"clean-moved", 1, clean_moved}, "POST clean-moved", 0},
     {{"place", 4, place}, "POST placements", 1},
     {{"cordon", 3, cordon}, "POST availability", 4},
     {{"uncordon", 3, uncordon}, "POST availability", 2},

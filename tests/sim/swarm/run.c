@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/liveness/leases.h"
+#include "raftstore/registry/homes/moves.h"
 #include "tests/sim/sim-swarm.h"
 #include "tests/sim/swarm/swarm.h"
 
@@ -249,6 +250,37 @@ static void plan_data(uint64_t chance)
     run.backup_round = (unsigned)swarm_draw(&chance, run.restore_round);
 }
 
+static void deed_back_up(const struct sim_deed *deed)
+{
+    if (registry_open_moves(sim_truth()) == NULL)
+        return;
+    strbuf_done(&run.backup);
+    sim_backup_make(&run.backup);
+}
+
+/* A move takes a few seconds. A fault, a backup or another command comes within that time. */
+static void plan_moves(uint64_t chance, const struct menu *troubles)
+{
+    static const char *const commands[] = {"cancel-move", "move",    "move-state",
+                                           "rename",      "restart", "clean-moved"};
+    static const struct kind backup = {"backup", 1, deed_back_up};
+
+    for (unsigned i = 3; i < 3 * run.rounds; i++) {
+        const unsigned round = i / 3;
+        const struct sim_deed move = add_step(round, command_named("move-state"), false, &chance)->deed;
+        const struct kind *kind = run.has_faults[round] ? draw_kind(troubles, &chance)
+                                  : round == run.restore_round
+                                      ? &backup
+                                      : command_named(commands[swarm_draw(&chance, ARRAY_SIZE(commands))]);
+        struct step *step = add_step(round, kind, false, &chance);
+
+        step->is_fault = run.has_faults[round];
+        step->deed.at_ms = move.at_ms + swarm_draw(&chance, 4000);
+        step->deed.variant = move.variant;
+        memcpy(step->deed.unit, move.unit, sizeof move.unit);
+    }
+}
+
 /* A new value meets another rollout of its unit only if the two commands are close. */
 static void plan_new_values(uint64_t chance)
 {
@@ -301,8 +333,10 @@ size_t sim_swarm_plan(uint64_t seed)
     }
     if (seed % 5 == 0)
         plan_reboots(~chance);
-    if (seed % 3 == 0)
+    if (seed % 3 == 0 || seed >= SIM_FIRST_MOVE_SEED)
         plan_data(chance + 1);
+    if (seed >= SIM_FIRST_MOVE_SEED)
+        plan_moves(chance + 3, &troubles);
     if (seed % 7 == 0)
         plan_new_values(chance + 2);
     qsort(run.steps, run.count, sizeof *run.steps, compare_steps);
@@ -431,7 +465,7 @@ static void wait_for_rest(void)
         swarm_run_for(1000);
         if (sim_leader() == NULL && swarm_is_quiet_since(sim.now_ms))
             switch_on(); /* The others may have no majority. */
-        if (awaits_lease())
+        if (swarm_moves_go_on() || awaits_lease())
             run.changed_ms = sim.now_ms;
         if (swarm_reboots_go_on()) {
             switch_on();
@@ -559,6 +593,7 @@ static void on_began(const struct sim_host *host, const struct sim_unit *unit)
     swarm_runs_began(host, unit);
     swarm_prepare_began(host, unit);
     swarm_data_began(host, unit);
+    swarm_moves_began(host, unit);
     swarm_homes_began(host, unit);
 }
 
@@ -567,6 +602,7 @@ static void on_committed(void)
     swarm_copies_committed();
     swarm_homes_committed();
     swarm_data_committed();
+    swarm_moves_committed();
     swarm_plan_committed();
     swarm_reboots_committed();
 }
@@ -588,6 +624,7 @@ static bool run_seed(uint64_t seed, const uint8_t *mask, bool checks_plans)
     swarm_events_begin();
     swarm_homes_begin();
     swarm_data_begin();
+    swarm_moves_begin();
     swarm_reboots_begin();
     swarm_plan_begin();
     if (setjmp(fails) != 0)

@@ -14,7 +14,8 @@
  * 30. A plan predicts the placements that follow the loss of a machine (law-plan.c).
  * 31. A rolling reboot keeps its limits, reboots each host once, and ends (reboots.c).
  * 36. Nothing starts away from its newest data without "move" (law-data.c).
- * 37. At rest, every copy has the present value of its credentials (law-values.c). */
+ * 37. At rest, every copy has the present value of its credentials (law-values.c).
+ * 38. A move commits only a complete copy, and ends (law-moves.c). */
 #pragma once
 
 #include <jansson.h>
@@ -261,6 +262,13 @@ void swarm_data_began(const struct sim_host *host, const struct sim_unit *unit);
 char *swarm_data_name(const struct app *app); /* As in its unit file. The caller owns it. */
 /* Gives the host the unit's volume or directory, if the unit has one. */
 void swarm_data_create(struct sim_host *host, const char *unit);
+
+/* ---- law-moves.c ---- */
+
+void swarm_moves_begin(void);
+void swarm_moves_began(const struct sim_host *host, const struct sim_unit *unit);
+void swarm_moves_committed(void);
+bool swarm_moves_go_on(void); /* Some move has to end before the cluster is at rest. */
 
 /* ---- law-values.c ---- */
 

@@ -1,0 +1,288 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/verbs/move_state.h"
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/size.h"
+#include "base/times.h"
+#include "fleetctl/files/progress.h"
+#include "fleetctl/output/listing.h"
+#include "fleetctl/output/output.h"
+#include "fleetctl/wait/interrupt.h"
+#include "fleetctl/wait/retry.h"
+#include "fleetctl/wait/wait.h"
+#include "protocol/api_reasons.h"
+#include "protocol/limits.h"
+#include "units/local_state/rules.h"
+#include "units/quadlet/quadlet.h"
+
+#define POLL_MS    200u
+#define OUTAGE_MS  120000u
+#define TIDYING_MS 10000u /* For the last phase, whose machine may be down. */
+
+int move_fail(const struct ctl *ctl, const struct err *err, int r, const char *action, const char *name)
+{
+    const bool is_missing = r == -ENOENT && streq(ctl_api_reason(ctl->api), API_REASON_NOT_FOUND);
+    const int code = ctl_fail(err, r, "Error %s %s", action, name);
+
+    return is_missing ? CTL_EXIT_NO_UNIT : code;
+}
+
+char *move_directories_text(const json_t *reply)
+{
+    struct strbuf text = {0};
+
+    JSON_FOREACH (item, json_object_get(reply, "directories")) {
+        const char *name = json_string_value(item);
+
+        if (name != NULL)
+            strbuf_addf(&text, "%s%s%s", text.size > 0 ? ", " : "",
+                        str_has_prefix(name, QUADLET_VOLUME_PREFIX) ? "" : STATE_ROOT, name);
+    }
+    return strbuf_take(&text);
+}
+
+static bool is_in(const json_t *move, const char *phase)
+{
+    return streq(ctl_api_text(move, "phase"), phase);
+}
+
+/* 'query' ends in "=". */
+static int get(struct ctl *ctl, const char *query, const char *value, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *escaped = ctl_api_escape(value), *path = xasprintf("%s%s", query, escaped);
+
+    return ctl_api_call(ctl->api, "GET", path, NULL, 0, ret, err);
+}
+
+/* ---- waiting ---- */
+
+static int refresh(struct ctl *ctl, json_t *move, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    struct retry retry = {.limit_ms = OUTAGE_MS, .pause_ms = RETRY_PAUSE_MS};
+    int r;
+
+    do
+        r = get(ctl, "moves?unit=", ctl_api_text(move, "unit"), &reply, err);
+    while (ctl_api_is_transient(r) && (r = retry_wait(&retry, r)) == 0);
+    JSON_FOREACH (newer, json_object_get(reply, "moves"))
+        if (ctl_api_number(newer, "id") == ctl_api_number(move, "id")) {
+            json_object_clear(move);
+            return json_object_update(move, (json_t *)newer);
+        }
+    return r < 0 ? r : err_set(err, -ENOENT, "the cluster no longer knows the move");
+}
+
+static void show(struct progress *progress, const json_t *move)
+{
+    _cleanup_(freep) char *done = size_format((uint64_t)ctl_api_number(move, "doneBytes")),
+                          *total = size_format((uint64_t)ctl_api_number(move, "totalBytes")),
+                          *amount = xasprintf(" (pass %" JSON_INTEGER_FORMAT ": %s of %s)",
+                                              ctl_api_number(move, "pass"), done, total);
+
+    progress_show(progress, "%s: %s%s", ctl_api_text(move, "unit"), ctl_api_text(move, "status"),
+                  ctl_api_number(move, "pass") > 0 ? amount : "");
+}
+
+/* Updates 'move' until its outcome is certain. The leader limits the phases before the commit. */
+static int poll_move(struct ctl *ctl, json_t *move, struct err *err)
+{
+    _cleanup_(progress_done) struct progress progress = {0};
+    const uint64_t begin_ms = now_ms();
+    uint64_t phase_ms = begin_ms;
+    int r = 0;
+
+    while (r == 0 && !is_in(move, "done") && !is_in(move, "failed")) {
+        _cleanup_(freep) char *phase = xstrdup(ctl_api_text(move, "phase"));
+        const json_int_t pass = ctl_api_number(move, "pass");
+
+        if (is_in(move, "retiring") || is_in(move, "discarding")) {
+            if (now_ms() > phase_ms + TIDYING_MS)
+                break;
+        } else if (ctl->options.deadline_ms > 0
+                       ? now_ms() > begin_ms + ctl->options.deadline_ms
+                       : is_in(move, "installing") && now_ms() > phase_ms + OUTAGE_MS) {
+            return err_set(err, -ETIME, "it is still %s", ctl_api_text(move, "status"));
+        }
+        show(&progress, move);
+        r = pause_ms(POLL_MS) ?: refresh(ctl, move, err);
+        if (!is_in(move, phase))
+            phase_ms = now_ms();
+        if (!is_in(move, phase) || ctl_api_number(move, "pass") > pass)
+            progress.shown_ms = 0;
+    }
+    return r;
+}
+
+static int follow(struct ctl *ctl, json_t *move)
+{
+    struct interrupt interrupt;
+    struct err err = {0};
+    int r, code;
+
+    (void)fflush(stdout);
+    interrupt_begin(&interrupt, ctl->api);
+    r = poll_move(ctl, move, &err);
+    interrupt_end(&interrupt, ctl->api);
+    if (r == 0)
+        return CTL_EXIT_DONE;
+    code = r == -EINTR ? CTL_EXIT_INTERRUPTED
+                       : ctl_fail(&err, r, "Error waiting for %s", ctl_api_text(move, "unit"));
+    print_error("The move goes on without this command; \"fleetctl move --cancel %s\" ends it.",
+                ctl_api_text(move, "unit"));
+    return code;
+}
+
+static int wait_for_starts(struct ctl *ctl, const json_t *move)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    const json_t *desired;
+    const char *name;
+
+    json_object_foreach (json_object_get(move, "units"), name, desired)
+        if (streq(json_string_value(desired) ?: "", "launched"))
+            strlist_add(&names, name);
+    (void)fflush(stdout);
+    return names.count > 0 ? wait_for_units(ctl, WAIT_START, &names, NULL, NULL) : CTL_EXIT_DONE;
+}
+
+static int report_end(struct ctl *ctl, const json_t *move, const char *from, const char *to)
+{
+    const char *unit = ctl_api_text(move, "unit"), *reason = ctl_api_text(move, "reason");
+
+    if (!is_in(move, "done") && !is_in(move, "retiring"))
+        return ctl_error("Error moving %s, whose state stays on %s: %s", unit, from, reason);
+    print_line("Unit %s has its home on %s", unit, to);
+    if (is_in(move, "retiring") || reason[0] != '\0')
+        print_warning("the outdated copy on %s may still be in place: %s", from,
+                      reason[0] != '\0' ? reason : "that machine has not responded yet");
+    else
+        print_line("The old copy stays on %s until you run: fleetctl clean --what=moved %s", from, unit);
+    return wait_for_starts(ctl, move);
+}
+
+/* ---- the commands ---- */
+
+/* 'moved' may be NULL. */
+static int run_move(struct ctl *ctl, const char *unit, const char *machine_id, bool only_check, json_t *moved)
+{
+    _cleanup_(json_decrefp) json_t *move = NULL,
+                                   *body = json_pack("{s:s, s:s*, s:b}", "unit", unit, "machineID",
+                                                     machine_id, "dryRun", only_check);
+    _cleanup_(freep) char *from = NULL, *to = NULL, *data = NULL;
+    struct err err = {0};
+    const int r = ctl_api_call(ctl->api, "POST", "moves", body, 0, &move, &err);
+
+    if (r < 0)
+        return move_fail(ctl, &err, r, "moving", unit);
+    json_object_update(moved, json_object_get(move, "units"));
+    if (only_check && !ctl->options.dry_run)
+        return CTL_EXIT_DONE;
+    from = listing_legend(ctl, ctl_api_text(move, "from"));
+    to = listing_legend(ctl, ctl_api_text(move, "to"));
+    data = move_directories_text(move);
+    JSON_FOREACH (warning, json_object_get(move, "warnings"))
+        print_warning("%s", json_string_value(warning) ?: "");
+    print_line("Unit %s %s from %s to %s with %s", unit, only_check ? "would move" : "is moving", from, to,
+               data);
+    if (only_check || ctl->options.no_block)
+        return CTL_EXIT_DONE;
+    return follow(ctl, move) ?: report_end(ctl, move, from, to);
+}
+
+int move_state(struct ctl *ctl, const char *unit, const char *machine_id)
+{
+    return run_move(ctl, unit, machine_id, ctl->options.dry_run, NULL);
+}
+
+int move_state_off(struct ctl *ctl, const json_t *machine_ids, bool only_check, json_t *moved)
+{
+    int worst = CTL_EXIT_DONE;
+
+    JSON_FOREACH (id, machine_ids) {
+        _cleanup_(json_decrefp) json_t *reply = NULL;
+        struct err err = {0};
+        const int r = get(ctl, "homes?machineID=", json_string_value(id), &reply, &err);
+
+        if (r < 0)
+            return ctl_fail(&err, r, "Error listing the units with local state");
+        if (!only_check && ctl_api_number(reply, "leftOut") > 0)
+            worst = ctl_error("The machine has too many homes for one command: repeat it afterwards");
+        JSON_FOREACH (home, json_object_get(reply, "homes")) {
+            const char *unit = ctl_api_text(home, "unit");
+
+            if (!ctl_api_flag(home, "destroyed") && json_object_get(moved, unit) == NULL)
+                worst = run_move(ctl, unit, NULL, only_check, moved) ?: worst;
+            else if (ctl_api_flag(home, "destroyed") && only_check)
+                print_warning("the state of %s stays on %s, because that unit is destroyed", unit,
+                              ctl_api_text(home, "hostname"));
+            if (worst == CTL_EXIT_INTERRUPTED)
+                return worst;
+        }
+    }
+    return worst;
+}
+
+int move_state_cancel(struct ctl *ctl, const char *unit)
+{
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:s, s:b}", "unit", unit, "cancel", true),
+                                   *reply = NULL;
+    json_t *latest = NULL;
+    struct err err = {0};
+    int r = ctl_api_call(ctl->api, "POST", "moves", body, 0, NULL, &err);
+
+    if (r < 0)
+        return move_fail(ctl, &err, r, "cancelling the move of", unit);
+    print_line("The move of %s is cancelled", unit);
+    r = ctl->options.no_block ? 0 : get(ctl, "moves?unit=", unit, &reply, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error waiting for %s", unit);
+    JSON_FOREACH (move, json_object_get(reply, "moves"))
+        if (ctl_api_number(move, "id") > ctl_api_number(latest, "id"))
+            latest = (json_t *)move;
+    return latest == NULL ? CTL_EXIT_DONE : follow(ctl, latest) ?: wait_for_starts(ctl, latest);
+}
+
+static int clean_copy(struct ctl *ctl, const char *unit, const json_t *move)
+{
+    _cleanup_(json_decrefp)
+        json_t *body = json_pack("{s:s, s:I}", "unit", unit, "id", ctl_api_number(move, "id")),
+               *reply = NULL;
+    _cleanup_(freep) char *from = listing_legend(ctl, ctl_api_text(move, "from")),
+                          *data = move_directories_text(move);
+    struct err err = {0};
+    const int r = ctl_api_call(ctl->api, "POST", "clean-moved", body, API_ORDER_WAIT_MS_MAX, &reply, &err);
+    const char *reason =
+        ctl_api_flag(reply, "machineRemoved") ? "that machine was removed" : ctl_api_text(move, "reason");
+
+    if (r < 0)
+        return move_fail(ctl, &err, r, "cleaning", unit);
+    if (reason[0] != '\0')
+        return ctl_error("An old copy of %s may be left on %s, and fleet has forgotten it now: %s", data,
+                         from, reason);
+    print_line("Unit %s cleaned on %s: deleted the old copy of %s", unit, from, data);
+    return CTL_EXIT_DONE;
+}
+
+int move_state_clean(struct ctl *ctl, const char *unit)
+{
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    struct err err = {0};
+    const int r = get(ctl, "moves?unit=", unit, &reply, &err);
+    int worst = CTL_EXIT_DONE;
+    bool has_copy = false;
+
+    if (r < 0)
+        return move_fail(ctl, &err, r, "cleaning", unit);
+    JSON_FOREACH (move, json_object_get(reply, "moves"))
+        if (!is_in(move, "failed") && !is_in(move, "discarding")) {
+            has_copy = true;
+            worst = clean_copy(ctl, unit, move) ?: worst;
+        }
+    if (!has_copy)
+        print_line("No move has left an old copy of %s", unit);
+    return worst;
+}

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fleet-move carries out one task of a move (protocol/move_task.h), which fleetd's sandbox forbids. fleetd
+ * passes its error message on to the leader. */
+#include <config.h>
+
+#include <signal.h>
+#include <sys/resource.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/parse.h"
+#include "fleetd/worker/move/programs.h"
+#include "fleetd/worker/move/transfer.h"
+#include "protocol/move_task.h"
+#include "units/local_state/rules.h"
+
+#define FIRST_NAME 4
+
+static int check_source(struct site *sites, size_t count, struct err *err)
+{
+    size_t found = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(closep) int fd = site_open_source(&sites[i], err);
+
+        if (fd < 0 && fd != -ENOENT)
+            return site_blame(&sites[i], fd, err);
+        found += fd >= 0;
+    }
+    return found > 0 ? 0 : err_set(err, -ENOENT, "the unit has no state there; --empty moves it without");
+}
+
+/* After a restore of the cluster, the move may have ended long ago. Then only the data itself shows that. */
+static int install(struct site *sites, size_t count, struct err *err)
+{
+    const struct site *missing = NULL;
+    bool is_installed = false, has_ended = false;
+
+    for (size_t i = 0; i < count; i++) {
+        const int r = site_install(&sites[i], err);
+
+        if (r < 0)
+            return site_blame(&sites[i], r, err);
+        if (r != SITE_INSTALLED && sites[i].is_required)
+            missing = &sites[i];
+        is_installed = is_installed || r == SITE_INSTALLED;
+        has_ended = has_ended || r == SITE_HAS_DATA;
+    }
+    if (is_installed ? missing == NULL : has_ended)
+        return 0;
+    return site_blame(missing, err_set(err, -ENODATA, "its copy is gone"), err);
+}
+
+static int for_each(int (*task)(struct site *, struct err *), struct site *sites, size_t count,
+                    struct err *err)
+{
+    for (size_t i = 0; i < count; i++)
+        if (task(&sites[i], err) < 0)
+            return site_blame(&sites[i], -EIO, err);
+    return 0;
+}
+
+static int run(enum move_task task, struct site *sites, size_t count, struct err *err)
+{
+    switch (task) {
+    case MOVE_TASK_CHECK_SOURCE: return rsync_check(err) ?: check_source(sites, count, err);
+    case MOVE_TASK_CHECK_TARGET: return rsync_check(err) ?: for_each(site_check_target, sites, count, err);
+    case MOVE_TASK_SEND: return transfer_send(sites, count, false, err);
+    case MOVE_TASK_SEND_REST: return transfer_send(sites, count, true, err);
+    case MOVE_TASK_RECEIVE: return transfer_receive(sites, count, err);
+    case MOVE_TASK_INSTALL: return install(sites, count, err);
+    case MOVE_TASK_RETIRE: return for_each(site_retire, sites, count, err);
+    case MOVE_TASK_DISCARD: return for_each(site_discard, sites, count, err);
+    case MOVE_TASK_UNDO: return for_each(site_undo, sites, count, err);
+    case MOVE_TASK_PURGE: return for_each(site_purge, sites, count, err);
+    default: return err_set(err, -EINVAL, "this version does not know the task");
+    }
+}
+
+int main(int argc, char **argv)
+{
+    const size_t count = argc > FIRST_NAME ? (size_t)argc - FIRST_NAME : 0;
+    _cleanup_(freep) struct site *sites = xcalloc(count, sizeof *sites);
+    uint64_t task, id, required;
+    struct err err = {0};
+    struct rlimit files;
+    int r = 0;
+
+    if (count == 0 || parse_uint64(argv[1], 0, MOVE_TASK_COUNT, &task) < 0 ||
+        parse_uint64(argv[2], 0, UINT64_MAX, &id) < 0 || parse_uint64(argv[3], 0, count, &required) < 0) {
+        (void)fprintf(stderr, "usage: %s TASK MOVE-ID REQUIRED-COUNT NAME...\n", argv[0]);
+        return 2;
+    }
+    for (size_t i = 0; i < count; i++) {
+        sites[i] = (struct site){argv[FIRST_NAME + i], id, i < required, .parent = -1};
+        if (!state_directory_is_valid(sites[i].name))
+            r = err_set(&err, -EINVAL, "\"%.64s\" is not a state directory", sites[i].name);
+    }
+    (void)signal(SIGPIPE, SIG_IGN);
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* For deep trees. */
+        setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
+    if (r >= 0)
+        r = run((enum move_task)task, sites, count, &err);
+    if (r < 0)
+        (void)fprintf(stderr, "%s\n", err_text(&err, r));
+    for (size_t i = 0; i < count; i++)
+        site_done(&sites[i]);
+    return r < 0 ? EXIT_FAILURE : EXIT_SUCCESS;
+}

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs the two programs that a move needs, and waits for them. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/err.h"
+
+#define ARGUMENTS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+/* *ret is the first line of its output; 'ret' may be NULL. -ENOENT: its exit status is 1. */
+int podman_run(const char *const *arguments, char **ret, struct err *err);
+
+/* The sender chooses the mode. It has no other influence on the receiver's options. */
+enum rsync_mode {
+    RSYNC_PRUNE,        /* Only deletes. */
+    RSYNC_TREE,         /* Deletes, and copies the files whose size or time differs. */
+    RSYNC_PATCH,        /* Compares the content of the listed files, and changes them in place. */
+    RSYNC_PATCH_SPARSE, /* Also makes holes, which is slower. */
+    RSYNC_REPLACE,      /* Replaces them instead, so that no write goes through an outdated hard link. */
+    RSYNC_MODE_COUNT,
+};
+
+struct rsync_run {
+    enum rsync_mode mode;
+    int directory;
+    int stream; /* To the other machine. After a success, it is ready for further use. */
+    int list;   /* The sender's list of files, each with a NUL behind it; -1: this is the receiver. */
+    void (*on_progress)(uint64_t bytes, void *data);
+    void *data;
+};
+
+/* rsync sees only the directory and the host's programs, and has no network. Files may vanish meanwhile. */
+int rsync_run(const struct rsync_run *run, struct err *err);
+
+/* Fails if this host cannot run a suitable rsync in that way. */
+int rsync_check(struct err *err);

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/worker/move/query.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/libexec.h"
+#include "base/times.h"
+#include "fleetd/worker/move/transfer.h"
+#include "fleetd/worker/queries/unit_state.h"
+#include "fleetd/worker/queries/unit_status.h"
+#include "protocol/move_task.h"
+
+#define LOCK_POLL_MS 20
+
+/* The service inherits the lock. A task of an ended session must not get it after one of the next session. */
+static int lock(int fd, int cancel_fd, struct err *err)
+{
+    for (;;) {
+        const bool is_locked = flock(fd, LOCK_EX | LOCK_NB) == 0;
+
+        if (poll(&(struct pollfd){.fd = cancel_fd, .events = POLLIN}, 1, is_locked ? 0 : LOCK_POLL_MS) > 0)
+            return err_set(err, -ECANCELED, "the task was cancelled");
+        if (is_locked)
+            return 0;
+    }
+}
+
+static int run_task(const Fleet__HostRequest *request, int file, int stream_fd, int cancel_fd,
+                    struct err *err)
+{
+    _cleanup_(freep) char *name =
+        xasprintf("fleetd-move-%" PRIu64 "-%" PRIu64 ".service", now_ms(), request->id);
+    _cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+    _cleanup_(strlist_done) struct strlist argv = {0};
+    const struct unit_order order = {.units = &name,
+                                     .unit_count = 1,
+                                     .command = &argv,
+                                     .kind = PROCESS_MOVE,
+                                     .input_fd = stream_fd >= 0 ? &stream_fd : NULL,
+                                     .output_fd = &file,
+                                     .until_ms = UINT64_MAX,
+                                     .cancel_fd = cancel_fd};
+    int r = lock(file, cancel_fd, err);
+
+    strlist_take(&argv, xasprintf("%s/fleet-move", libexec_directory()));
+    strlist_take(&argv, xasprintf("%u", request->move->kind));
+    strlist_take(&argv, xasprintf("%" PRIu64, request->move->move_id));
+    strlist_take(&argv, xasprintf("%u", request->move->required_count));
+    for (size_t i = 0; i < request->n_state_directories; i++)
+        strlist_add(&argv, request->state_directories[i]);
+    if (r >= 0)
+        r = unit_status_connect(false, &bus, err);
+    return r < 0 ? r : unit_state_run(bus, order, err);
+}
+
+/* One file is the move's lock, and has its progress. */
+int move_query(const Fleet__HostRequest *request, int stream_fd, int cancel_fd, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf(MOVES_DIRECTORY "/%" PRIu64, request->move->move_id);
+    _cleanup_(closep) int file = -1;
+    struct transfer_progress progress = {0};
+
+    (void)mkdir(MOVES_DIRECTORY, 0700);
+    file = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (file < 0 || pread(file, &progress, sizeof progress, 0) < 0)
+        return err_set(err, -errno, "cannot open %s: %s", path, strerror(errno));
+    if (request->move->kind != MOVE_TASK_PROGRESS && run_task(request, file, stream_fd, cancel_fd, err) < 0)
+        return -EIO;
+    *ret = json_pack("{s:I, s:I, s:I}", "pass", (json_int_t)progress.pass, "doneBytes",
+                     (json_int_t)progress.done_bytes, "totalBytes", (json_int_t)progress.total_bytes);
+    return 0;
+}

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Answers HOST_QUESTION_MOVE: runs fleet-move in a temporary service. The tasks of one move run one after the
+ * other, also across restarts of fleetd. Blocks: for the threads of unit_queries.h. */
+#pragma once
+
+#include <jansson.h>
+
+#include "base/err.h"
+#include "protocol/fleet.pb-c.h"
+
+/* 'stream_fd' is -1 for a task without a stream. The caller owns *ret. */
+int move_query(const Fleet__HostRequest *request, int stream_fd, int cancel_fd, json_t **ret,
+               struct err *err);

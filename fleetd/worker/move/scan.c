@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/worker/move/scan.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include <nettle/sha2.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
+
+#define RECENT_SECONDS 2
+#define TICK_US        20000 /* The clock of file times advances at least this often. */
+
+static int compare(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(uint64_t));
+}
+
+static uint64_t stamp_of(const char *salt, const char *path, const struct stat *st)
+{
+    const uint64_t facts[] = {st->st_dev, st->st_ino, st->st_size, st->st_ctim.tv_sec, st->st_ctim.tv_nsec};
+    struct sha256_ctx hash;
+    uint64_t stamp;
+
+    sha256_init(&hash);
+    sha256_update(&hash, sizeof facts, (const uint8_t *)facts);
+    sha256_update(&hash, strlen(salt) + 1, (const uint8_t *)salt);
+    sha256_update(&hash, strlen(path), (const uint8_t *)path);
+    sha256_digest(&hash, sizeof stamp, (uint8_t *)&stamp);
+    return stamp;
+}
+
+static void add_entry(struct scan *scan, const char *path, const struct stat *st)
+{
+    const uint64_t stamp = stamp_of(scan->salt, path, st), disk_bytes = (uint64_t)st->st_blocks * S_BLKSIZE;
+    const bool is_linked = !S_ISDIR(st->st_mode) && st->st_nlink > 1;
+
+    scan->digest += stamp;
+    scan->disk_bytes += disk_bytes / (is_linked ? st->st_nlink : 1);
+    scan->has_links = scan->has_links || is_linked;
+    if (st->st_ctim.tv_sec + RECENT_SECONDS <= time(NULL)) {
+        GROW(scan->stamps.items, scan->stamps.capacity, scan->stamps.count + 1);
+        scan->stamps.items[scan->stamps.count++] = stamp;
+    }
+    if (scan->copied.count > 0 &&
+        bsearch(&stamp, scan->copied.items, scan->copied.count, sizeof stamp, compare) != NULL)
+        return;
+    strbuf_add_bytes(&scan->changed, path, strlen(path) + 1);
+    if (!S_ISREG(st->st_mode))
+        return;
+    scan->changed_bytes += st->st_size;
+    scan->has_holes = scan->has_holes || disk_bytes < (uint64_t)st->st_size;
+}
+
+static int fail_unless_gone(const char *path, struct err *err)
+{
+    return errno == 0 || errno == ENOENT || errno == ENOTDIR || errno == ELOOP
+               ? 0
+               : err_set(err, -EIO, "cannot read %.200s: %s", path, strerror(errno));
+}
+
+static int add_directory(struct scan *scan, int parent, const char *name, const char *path, struct err *err)
+{
+    _cleanup_(closedirp) DIR *dir = directory_open_at(parent, name, O_NOFOLLOW);
+
+    DIRECTORY_FOREACH (entry, dir) {
+        _cleanup_(freep) char *child = xasprintf("%s/%s", path, entry->d_name);
+        struct stat st;
+
+        if (strlen(child) >= PATH_MAX - NAME_MAX)
+            return err_set(err, -ENAMETOOLONG, "the path %.100s... is too long for rsync", child);
+        if (fstatat(dirfd(dir), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0) {
+            if (fail_unless_gone(child, err) < 0)
+                return -EIO;
+            continue;
+        }
+        add_entry(scan, child, &st);
+        if (S_ISDIR(st.st_mode) && add_directory(scan, dirfd(dir), entry->d_name, child, err) < 0)
+            return -EIO;
+    }
+    return fail_unless_gone(path, err);
+}
+
+int scan_tree(struct scan *scan, int directory, struct err *err)
+{
+    const int r = add_directory(scan, directory, ".", ".", err);
+
+    if (scan->stamps.count > 0)
+        qsort(scan->stamps.items, scan->stamps.count, sizeof(uint64_t), compare);
+    return r;
+}
+
+void scan_done(struct scan *scan)
+{
+    free(scan->copied.items);
+    free(scan->stamps.items);
+    strbuf_done(&scan->changed);
+}
+
+bool scan_arm(int directory, const char *name)
+{
+    _cleanup_(closep) int fd = openat(directory, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    struct stat before, after;
+    volatile char *page;
+    bool is_synced;
+
+    if (fd < 0 || unlinkat(directory, name, 0) < 0 || write(fd, "", 1) != 1)
+        return false;
+    page = mmap(NULL, 1, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    if (page == MAP_FAILED)
+        return false;
+    *page = 1;
+    is_synced = syncfs(fd) == 0 && fstat(fd, &before) == 0;
+    usleep(TICK_US);
+    *page = 2;
+    munmap((void *)page, 1);
+    return is_synced && fstat(fd, &after) == 0 && after.st_ctim.tv_nsec != before.st_ctim.tv_nsec;
+}

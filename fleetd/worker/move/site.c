@@ -1,0 +1,312 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/worker/move/site.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "fleetd/worker/clean/state_tree.h"
+#include "fleetd/worker/move/programs.h"
+#include "units/local_state/rules.h"
+#include "units/quadlet/quadlet.h"
+
+#define SITE_OLD       "old"
+#define SITE_DISPLACED "displaced"
+
+/* A volume with a driver or a device has its data elsewhere. */
+#define MOUNTPOINT_FORMAT \
+    "--format={{if and (eq .Driver \"local\") (not (index .Options \"device\"))}}{{.Mountpoint}}{{end}}"
+
+static int fail(const char *action, struct err *err)
+{
+    return err_set(err, -EIO, "cannot %s: %s", action, strerror(errno));
+}
+
+int site_blame(const struct site *site, int code, struct err *err)
+{
+    _cleanup_(freep) char *what = site != NULL && code != -EPIPE ? state_describe_data(site->name) : NULL;
+
+    return what != NULL ? err_prefix(err, code, "%s", what) : code;
+}
+
+int site_open_at(int directory, const char *name)
+{
+    const int fd =
+        directory >= 0 ? openat(directory, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
+
+    return fd >= 0 ? fd : directory >= 0 ? -errno : -ENOENT;
+}
+
+/* An entry that cannot be examined counts as present. */
+static bool has_entry(int directory, const char *name)
+{
+    struct stat st;
+
+    return directory >= 0 && (fstatat(directory, name, &st, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT);
+}
+
+static bool has_data(const struct site *site)
+{
+    _cleanup_(closedirp) DIR *dir = directory_open_at(site->parent, site->data, O_NOFOLLOW);
+
+    return has_entry(site->parent, site->data) && (dir == NULL || directory_next(dir) != NULL || errno != 0);
+}
+
+static int sync_site(const struct site *site, struct err *err)
+{
+    return site->parent >= 0 && syncfs(site->parent) < 0 ? fail("write to the disk", err) : 0;
+}
+
+/* ---- where a site is ---- */
+
+void site_done(struct site *site)
+{
+    closep(&site->parent);
+    site->parent = -1;
+    free(TAKE_PTR(site->data));
+    free(TAKE_PTR(site->work));
+}
+
+/* NULL: the site is no volume. */
+static const char *volume_of(const struct site *site)
+{
+    return str_has_prefix(site->name, QUADLET_VOLUME_PREFIX) ? site->name + strlen(QUADLET_VOLUME_PREFIX)
+                                                             : NULL;
+}
+
+/* The work directory is outside the volume, so it outlasts "podman volume rm". */
+static int locate_volume(struct site *site, bool creates, struct err *err)
+{
+    const char *volume = volume_of(site);
+    _cleanup_(freep) char *path = NULL;
+    int r = podman_run(ARGUMENTS("volume", "inspect", MOUNTPOINT_FORMAT, "--", volume), &path, err);
+
+    site->has_volume = r == 0;
+    if (r < 0 && podman_run(ARGUMENTS("volume", "exists", "--", volume), NULL, NULL) != -ENOENT)
+        return -EIO;
+    if (r < 0 && creates)
+        return podman_run(ARGUMENTS("volume", "create", "--", volume), NULL, err) < 0
+                   ? -EIO
+                   : locate_volume(site, false, err);
+    if (r < 0 && podman_run(ARGUMENTS("info", "--format={{.Store.VolumePath}}"), &path, err) < 0)
+        return -EIO;
+    if (site->has_volume && !str_has_suffix(path, site->data))
+        return err_set(err, -ENOTSUP, "it has a driver or a device: bring its data along, and use --copied");
+    if (site->has_volume)
+        path[strlen(path) - strlen(site->data)] = '\0';
+    site->parent = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return site->parent < 0 && errno != ENOENT ? fail("open the directory of Podman's volumes", err) : 0;
+}
+
+static int locate(struct site *site, bool is_private, bool creates, struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s", is_private ? "private" : "", site->name);
+    const char *leaf = volume_of(site) ?: strrchr(path, '/') + 1;
+    int r;
+
+    site_done(site);
+    site->is_private = is_private;
+    site->data = xasprintf("%s%s", leaf, volume_of(site) != NULL ? "/_data" : "");
+    site->work = xasprintf(".fleet-move-%" PRIu64 "-%s", site->move_id, leaf);
+    if (volume_of(site) != NULL)
+        return locate_volume(site, creates, err);
+    if (is_private && creates && mkdir(STATE_PRIVATE_ROOT, 0700) < 0 && errno != EEXIST)
+        return fail("create " STATE_PRIVATE_ROOT, err);
+    r = state_tree_open_parent("/var/lib", path + !is_private, creates, err);
+    site->parent = r >= 0 ? r : -1;
+    return r >= 0 || (r == -ENOENT && !creates) ? 0 : -EIO;
+}
+
+/* Chooses between the two places of a state directory: by the work directory, or else by the data. */
+static int find(struct site *site, struct err *err)
+{
+    int r = locate(site, false, false, err);
+
+    if (r < 0 || volume_of(site) != NULL || has_entry(site->parent, site->work))
+        return r;
+    r = locate(site, true, false, err);
+    if (r < 0 || has_entry(site->parent, site->work) || has_entry(site->parent, site->data))
+        return r;
+    return locate(site, false, false, err);
+}
+
+/* The service's user may own the parent, and could have made a directory of this name. */
+static int open_work(const struct site *site, struct err *err)
+{
+    _cleanup_(closep) int fd = -1;
+    struct stat st;
+
+    if (mkdirat(site->parent, site->work, 0700) < 0 && errno != EEXIST)
+        return fail("create a directory beside it", err);
+    fd = site_open_at(site->parent, site->work);
+    if (fd < 0 || fstat(fd, &st) < 0 || st.st_uid != geteuid() || (st.st_mode & 077) != 0)
+        return err_set(err, -EPERM, "%s beside it is not a closed directory of root's: remove it",
+                       site->work);
+    return TAKE_FD(fd);
+}
+
+static int open_data(const struct site *site, struct err *err)
+{
+    _cleanup_(closep) int fd = site_open_at(site->parent, site->data);
+    int r;
+
+    if (fd == -ELOOP || fd == -ENOTDIR)
+        return err_set(err, fd,
+                       "it is a link, or no directory: stop the unit, copy its data, and use --copied");
+    if (fd < 0)
+        return err_set(err, fd, "%s", fd == -ENOENT ? "it does not exist" : strerror(-fd));
+    r = state_tree_check_movable(site->parent, fd, err);
+    return r < 0 ? -EBUSY : TAKE_FD(fd);
+}
+
+/* Only one of the two places of a state directory may be in use. The usual one may have systemd's link. */
+static int check_other_place(const struct site *site, bool clears, struct err *err)
+{
+    _cleanup_(site_done) struct site other = {.name = site->name, .parent = -1};
+    _cleanup_(closep) int fd = -1;
+
+    if (volume_of(site) != NULL)
+        return 0;
+    if (locate(&other, !site->is_private, false, err) < 0)
+        return -EIO;
+    fd = site_open_at(other.parent, other.data);
+    if (fd >= 0 && has_data(&other))
+        return err_set(err, -EEXIST, "there is also " STATE_PRIVATE_ROOT "%s: remove one of the two",
+                       site->name);
+    if (clears && fd >= 0)
+        (void)unlinkat(other.parent, other.data, AT_REMOVEDIR);
+    else if (clears && readlinkat(other.parent, other.data, (char[1]){0}, 1) > 0)
+        (void)unlinkat(other.parent, other.data, 0);
+    return 0;
+}
+
+int site_open_source(struct site *site, struct err *err)
+{
+    int r = find(site, err);
+
+    if (r >= 0)
+        r = check_other_place(site, false, err);
+    if (r >= 0)
+        r = open_data(site, err);
+    return r == -ENOENT && site->is_required ? -ENODATA : r;
+}
+
+int site_open_target(struct site *site, bool is_private, struct err *err)
+{
+    const int r = locate(site, is_private, true, err);
+
+    return r < 0 ? r : open_work(site, err);
+}
+
+/* ---- tasks ---- */
+
+int site_check_target(struct site *site, struct err *err)
+{
+    _cleanup_(closep) int fd = -1;
+
+    site->is_required = false;
+    fd = site_open_source(site, err);
+    if (fd < 0)
+        return fd == -ENOENT ? 0 : fd;
+    return has_data(site)
+               ? err_set(err, -EEXIST, "it already has data there: delete that, or choose another machine")
+               : 0;
+}
+
+/* The work directory stays, so that a repetition knows that the copy is in place. */
+int site_install(struct site *site, struct err *err)
+{
+    _cleanup_(closep) int work = -1;
+
+    if (find(site, err) < 0)
+        return -EIO;
+    if (!has_entry(site->parent, site->work))
+        return has_data(site) ? SITE_HAS_DATA : SITE_EMPTY;
+    work = volume_of(site) != NULL && !site->has_volume ? site_open_target(site, false, err)
+                                                        : open_work(site, err);
+    if (work < 0)
+        return work;
+    if (has_entry(work, SITE_PARTIAL))
+        return err_set(err, -ENODATA, "its copy is incomplete");
+    if (has_entry(work, SITE_COMPLETE)) {
+        if (check_other_place(site, true, err) < 0)
+            return -EEXIST;
+        /* ExecPrepare= may have written there. */
+        if (has_data(site) && renameat(site->parent, site->data, work, SITE_DISPLACED) < 0)
+            return fail("put the present directory aside", err);
+        if (renameat(work, SITE_COMPLETE, site->parent, site->data) < 0)
+            return fail("put the copy in place", err);
+    }
+    if (!has_entry(site->parent, site->data))
+        return err_set(err, -ENODATA, "its copy is gone");
+    return sync_site(site, err) < 0 ? -EIO : SITE_INSTALLED;
+}
+
+/* Removes the site if it has no data, so that nothing takes it for the unit's state. */
+static int remove_if_empty(struct site *site, struct err *err)
+{
+    if (has_data(site))
+        return 0;
+    if (site->has_volume)
+        return podman_run(ARGUMENTS("volume", "rm", "--", volume_of(site)), NULL, err);
+    (void)unlinkat(site->parent, site->data, AT_REMOVEDIR);
+    return check_other_place(site, true, err);
+}
+
+int site_retire(struct site *site, struct err *err)
+{
+    _cleanup_(closep) int work = -1;
+
+    if (find(site, err) < 0)
+        return -EIO;
+    if (has_data(site)) {
+        work = open_work(site, err);
+        if (work < 0)
+            return work;
+        if (renameat(site->parent, site->data, work, SITE_OLD) < 0)
+            return fail("rename it", err);
+    }
+    return sync_site(site, err) < 0 ? -EIO : remove_if_empty(site, err);
+}
+
+/* The work directory goes with its last entry. */
+static int delete_copies(struct site *site, const char *const *names, struct err *err)
+{
+    _cleanup_(closep) int work = -1;
+    int r = find(site, err);
+
+    if (r < 0 || !has_entry(site->parent, site->work))
+        return r;
+    r = work = open_work(site, err);
+    for (; *names != NULL && r >= 0; names++) {
+        /* A copy that is half deleted must not keep the name of a whole one. */
+        if (renameat(work, *names, work, SITE_PARTIAL) == 0)
+            r = fsync(work) < 0 ? fail("write to the disk", err)
+                                : state_tree_delete_at(work, SITE_PARTIAL, err);
+        else if (errno != ENOENT) /* The disk may be too full for that. */
+            r = state_tree_delete_at(work, *names, err);
+    }
+    if (r >= 0)
+        (void)unlinkat(site->parent, site->work, AT_REMOVEDIR);
+    return r;
+}
+
+int site_discard(struct site *site, struct err *err)
+{
+    return delete_copies(site, ARGUMENTS(SITE_PARTIAL, SITE_COMPLETE), err);
+}
+
+int site_undo(struct site *site, struct err *err)
+{
+    return site_discard(site, err) < 0 ? -EIO : remove_if_empty(site, err);
+}
+
+int site_purge(struct site *site, struct err *err)
+{
+    return delete_copies(site, ARGUMENTS(SITE_PARTIAL, SITE_OLD), err);
+}

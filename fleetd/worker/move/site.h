@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A site is the place of one state directory or volume on this host. Beside it, a move has a work directory
+ * that only root can enter. So each change of a site is one rename:
+ *
+ *      target:  WORK/partial --> WORK/complete --> the data        (and anything in its way -->
+ * WORK/displaced) source:  the data --> WORK/old */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/err.h"
+
+#define SITE_PARTIAL  "partial"
+#define SITE_COMPLETE "complete"
+
+struct site {
+    const char *name; /* As in struct state_rules. */
+    uint64_t move_id;
+    bool is_required;
+
+    bool is_private;   /* It is the directory of DynamicUser=. */
+    bool has_volume;   /* Podman knows the volume. */
+    int parent;        /* -1: it does not exist. */
+    char *data, *work; /* Relative to 'parent'. */
+};
+
+void site_done(struct site *site);
+/* Puts the name of the site, which may be NULL, before the text of an error. Returns 'code'. */
+int site_blame(const struct site *site, int code, struct err *err);
+
+/* Locate the site, and return a descriptor: of its data, or of its work directory, which is created. The
+ * first returns -ENOENT only if the data may be absent. */
+int site_open_source(struct site *site, struct err *err);
+int site_open_target(struct site *site, bool is_private, struct err *err);
+
+/* Opens a directory, but no link. Returns a negative errno without a text. */
+int site_open_at(int directory, const char *name);
+
+enum site_finding {
+    SITE_INSTALLED,
+    SITE_HAS_DATA, /* This and the next one: there is no trace of the move. */
+    SITE_EMPTY,
+};
+
+/* The tasks of protocol/move_task.h. */
+int site_check_target(struct site *site, struct err *err);
+int site_install(struct site *site, struct err *err); /* Returns an enum site_finding. */
+int site_retire(struct site *site, struct err *err);
+int site_discard(struct site *site, struct err *err);
+int site_undo(struct site *site, struct err *err);
+int site_purge(struct site *site, struct err *err);

@@ -1,0 +1,306 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/worker/move/transfer.h"
+
+#include <endian.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/size.h"
+#include "base/times.h"
+#include "fleetd/worker/move/programs.h"
+#include "fleetd/worker/move/scan.h"
+
+#define STREAM          STDIN_FILENO
+#define BOOT_ID_LENGTH  36u
+#define PASSES_MAX      3u
+#define SHORT_PASS_MS   1000u /* A further pass would not shorten the downtime. */
+#define STAMPS_SIZE_MAX (1u << 30)
+
+enum order_kind {
+    ORDER_END,
+    ORDER_OPEN,         /* The value is the index of a site. The following orders are about it. */
+    ORDER_OPEN_PRIVATE, /* The same for a directory of DynamicUser=. */
+    ORDER_MEASURE,      /* The value is the site's size. The answer is 1 if the copy has hard links. */
+    ORDER_RSYNC,        /* The value is an enum rsync_mode. The bytes of rsync come before the answer. */
+    ORDER_SYNC,
+    ORDER_COMPLETE,
+};
+
+struct order {
+    uint64_t kind, value; /* Big-endian. */
+};
+
+static int broken(struct err *err)
+{
+    return err_set(err, -EPIPE, "the connection to the other machine has ended");
+}
+
+static int put(const void *bytes, size_t size, struct err *err)
+{
+    return file_write_all(STREAM, bytes, size) < 0 ? broken(err) : 0;
+}
+
+static int get(void *bytes, size_t size, struct err *err)
+{
+    return file_read_all(STREAM, bytes, size) != (ssize_t)size ? broken(err) : 0;
+}
+
+/* ---- the sender ---- */
+
+struct sender {
+    const struct site *site;
+    int data, list;
+    int stamps_directory;
+    char stamps_name[48];
+    char boot_id[BOOT_ID_LENGTH + 1]; /* The target may have lost writes in an earlier boot. */
+    struct transfer_progress progress;
+};
+
+static void on_progress(uint64_t bytes, void *data)
+{
+    struct transfer_progress *progress = data;
+
+    progress->done_bytes = bytes < progress->total_bytes ? bytes : progress->total_bytes;
+    (void)!pwrite(STDOUT_FILENO, progress, sizeof *progress, 0);
+}
+
+/* Returns the answer. */
+static int order(struct sender *s, enum order_kind kind, uint64_t value, struct err *err)
+{
+    uint8_t answer = 0;
+    int r = put(&(struct order){htobe64(kind), htobe64(value)}, sizeof(struct order), err);
+
+    if (r >= 0 && kind == ORDER_RSYNC)
+        r = rsync_run(
+            &(struct rsync_run){(enum rsync_mode)value, s->data, STREAM, s->list, on_progress, &s->progress},
+            err);
+    if (r >= 0)
+        r = get(&answer, sizeof answer, err);
+    return r < 0 ? r : answer;
+}
+
+/* Without stamps, all files count as changed. */
+static int find_changes(struct sender *s, struct scan *scan, struct err *err)
+{
+    char *bytes = NULL;
+    size_t size = 0;
+
+    if (file_read_at(s->stamps_directory, s->stamps_name, 0, STAMPS_SIZE_MAX, &bytes, &size) >= 0)
+        scan->copied = (struct stamps){.items = (void *)bytes, .count = size / sizeof(uint64_t)};
+    if (scan_tree(scan, s->data, err) < 0)
+        return -EIO;
+    closep(&s->list);
+    s->list = memfd_create("changed", MFD_CLOEXEC);
+    if (s->list < 0 || file_write_all(s->list, scan->changed.text, scan->changed.size) < 0 ||
+        lseek(s->list, 0, SEEK_SET) < 0)
+        return err_set(err, -EIO, "cannot list its files: %s", strerror(errno));
+    s->progress.pass++;
+    s->progress.total_bytes = scan->changed_bytes;
+    on_progress(0, &s->progress);
+    return 0;
+}
+
+static int send_changes(struct sender *s, const struct scan *scan, struct err *err)
+{
+    const int has_links = order(s, ORDER_MEASURE, scan->disk_bytes, err);
+
+    if (has_links < 0 || scan->changed.size == 0)
+        return has_links;
+    return order(s, ORDER_RSYNC,
+                 has_links         ? RSYNC_REPLACE
+                 : scan->has_holes ? RSYNC_PATCH_SPARSE
+                                   : RSYNC_PATCH,
+                 err);
+}
+
+static int send_pass(struct sender *s, struct err *err)
+{
+    _cleanup_(scan_done) struct scan scan = {.salt = s->boot_id};
+    _cleanup_(freep) char *probe = xasprintf(".fleet-move-%s", s->stamps_name);
+    int r = find_changes(s, &scan, err);
+    const bool is_armed = r >= 0 && scan_arm(s->site->parent, probe);
+
+    if (r >= 0)
+        r = order(s, ORDER_RSYNC, RSYNC_PRUNE, err);
+    if (r >= 0)
+        r = send_changes(s, &scan, err);
+    if (r >= 0)
+        r = order(s, ORDER_SYNC, 0, err);
+    if (r >= 0 && is_armed) /* If this fails, the older stamps are still true. */
+        (void)file_replace(s->stamps_directory, s->stamps_name, scan.stamps.items,
+                           scan.stamps.count * sizeof(uint64_t), 0600);
+    return r;
+}
+
+static int send_passes(struct sender *s, struct err *err)
+{
+    uint64_t begin_ms;
+    int r;
+
+    do {
+        begin_ms = now_ms();
+        r = send_pass(s, err);
+    } while (r >= 0 && s->progress.pass < PASSES_MAX && now_ms() - begin_ms > SHORT_PASS_MS);
+    return r;
+}
+
+static int send_last_pass(struct sender *s, struct err *err)
+{
+    _cleanup_(scan_done) struct scan before = {.salt = s->boot_id}, after = {.salt = s->boot_id};
+    int r = find_changes(s, &before, err);
+
+    if (r >= 0)
+        r = send_changes(s, &before, err);
+    if (r >= 0)
+        r = order(s, ORDER_RSYNC, RSYNC_TREE, err);
+    if (r >= 0)
+        r = scan_tree(&after, s->data, err);
+    if (r >= 0 && after.digest != before.digest)
+        r = err_set(err, -EBUSY,
+                    "it has changed although the unit was stopped: end the process that writes there");
+    if (r >= 0)
+        r = order(s, ORDER_COMPLETE, 0, err);
+    if (r >= 0)
+        (void)unlinkat(s->stamps_directory, s->stamps_name, 0);
+    return r;
+}
+
+static int send_site(struct sender *s, struct site *site, size_t index, bool is_last, struct err *err)
+{
+    _cleanup_(closep) int data = site_open_source(site, err);
+    int r;
+
+    if (data < 0)
+        return data == -ENOENT ? 0 : data;
+    s->site = site;
+    s->data = data;
+    s->progress.pass = 0;
+    (void)snprintf(s->stamps_name, sizeof s->stamps_name, "%" PRIu64 ".%zu", site->move_id, index);
+    r = order(s, site->is_private ? ORDER_OPEN_PRIVATE : ORDER_OPEN, index, err);
+    return r < 0 ? r : is_last ? send_last_pass(s, err) : send_passes(s, err);
+}
+
+int transfer_send(struct site *sites, size_t count, bool is_last, struct err *err)
+{
+    _cleanup_(closep) int directory = open(MOVES_DIRECTORY, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct sender s = {.list = -1, .stamps_directory = directory};
+    int r = get(s.boot_id, BOOT_ID_LENGTH, err);
+
+    for (size_t i = 0; i < count && r >= 0; i++) {
+        r = send_site(&s, &sites[i], i, is_last, err);
+        if (r < 0)
+            site_blame(&sites[i], r, err);
+    }
+    closep(&s.list);
+    return r < 0 ? r : order(&s, ORDER_END, 0, err);
+}
+
+/* ---- the receiver ---- */
+
+struct receiver {
+    struct site *sites, *site;
+    size_t count;
+    int work, copy;
+};
+
+static void receiver_done(struct receiver *r)
+{
+    closep(&r->work);
+    closep(&r->copy);
+    r->work = r->copy = -1;
+}
+
+static int disk_error(struct err *err)
+{
+    return err_set(err, -EIO, "cannot write its copy: %s", strerror(errno));
+}
+
+static int open_copy(struct receiver *r, struct site *site, bool is_private, struct err *err)
+{
+    receiver_done(r);
+    r->site = site;
+    r->work = site_open_target(site, is_private, err);
+    if (r->work < 0)
+        return r->work;
+    if ((renameat(r->work, SITE_COMPLETE, r->work, SITE_PARTIAL) < 0 && errno != ENOENT) ||
+        (mkdirat(r->work, SITE_PARTIAL, 0700) < 0 && errno != EEXIST))
+        return disk_error(err);
+    r->copy = site_open_at(r->work, SITE_PARTIAL);
+    return r->copy < 0 ? disk_error(err) : 0;
+}
+
+static int measure(const struct receiver *r, uint64_t size, struct err *err)
+{
+    _cleanup_(scan_done) struct scan scan = {.salt = ""};
+    _cleanup_(freep) char *needed = size_format(size), *left = NULL;
+    struct statvfs disk;
+    uint64_t space;
+
+    if (scan_tree(&scan, r->copy, err) < 0)
+        return -EIO;
+    if (fstatvfs(r->copy, &disk) < 0)
+        return disk_error(err);
+    space = (uint64_t)disk.f_bavail * disk.f_frsize + scan.disk_bytes;
+    if (size <= space)
+        return scan.has_links;
+    left = size_format(space);
+    return err_set(err, -ENOSPC, "it needs %s, but the disk has only %s of space", needed, left);
+}
+
+static int complete(struct receiver *r, struct err *err)
+{
+    if (syncfs(r->copy) < 0 || renameat(r->work, SITE_PARTIAL, r->work, SITE_COMPLETE) < 0 ||
+        fsync(r->work) < 0)
+        return disk_error(err);
+    receiver_done(r);
+    return 0;
+}
+
+/* Returns the answer. */
+static int obey(struct receiver *r, uint64_t kind, uint64_t value, struct err *err)
+{
+    if (kind == ORDER_END)
+        return 0;
+    if ((kind == ORDER_OPEN || kind == ORDER_OPEN_PRIVATE) && value < r->count)
+        return open_copy(r, &r->sites[value], kind == ORDER_OPEN_PRIVATE, err);
+    if (r->copy >= 0 && kind == ORDER_MEASURE)
+        return measure(r, value, err);
+    if (r->copy >= 0 && kind == ORDER_RSYNC && value < RSYNC_MODE_COUNT)
+        return rsync_run(&(struct rsync_run){(enum rsync_mode)value, r->copy, STREAM, .list = -1}, err);
+    if (r->copy >= 0 && kind == ORDER_SYNC)
+        return syncfs(r->copy) < 0 ? disk_error(err) : 0;
+    if (r->copy >= 0 && kind == ORDER_COMPLETE)
+        return complete(r, err);
+    return err_set(err, -EPROTO, "the other machine has sent an invalid order");
+}
+
+int transfer_receive(struct site *sites, size_t count, struct err *err)
+{
+    _cleanup_(receiver_done) struct receiver receiver = {
+        .sites = sites, .count = count, .work = -1, .copy = -1};
+    char boot_id[BOOT_ID_LENGTH + 1];
+    struct order next = {0};
+    int r;
+
+    if (file_read_head("/proc/sys/kernel/random/boot_id", boot_id, sizeof boot_id) != BOOT_ID_LENGTH)
+        return err_set(err, -EIO, "cannot read the boot id");
+    r = put(boot_id, BOOT_ID_LENGTH, err);
+    while (r >= 0) {
+        r = get(&next, sizeof next, err);
+        if (r >= 0)
+            r = obey(&receiver, be64toh(next.kind), be64toh(next.value), err);
+        if (r >= 0)
+            r = put(&(uint8_t){(uint8_t)r}, 1, err);
+        if (r >= 0 && be64toh(next.kind) == ORDER_END)
+            return 0;
+    }
+    return site_blame(receiver.site, r, err);
+}

@@ -1,0 +1,316 @@
+# SPDX-License-Identifier: Apache-2.0
+"""fleetctl move copies a unit's state. FLEET_MOVE_SCALE is the scale of pgbench: 68 makes a database of 1 GB."""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from containers import Image, give_podman, podman
+from fleet import Cluster, helpers_directory
+from lab import Host, wait_until
+from testing import NotHere, lab_test
+
+DB = "db.service"
+# The tasks of protocol/move_task.h at which a test holds a move, and the unit's own stop.
+PHASES = {"copy": "3", "stop": "stop", "finish": "4", "install": "6", "retire": "7"}
+HOLD = '#!/bin/sh\nwhile test -e /run/hold-$1; do : >/run/held; sleep 0.1; done\n'
+
+# Counts through mmap, and acknowledges each number outside its state. An outdated or second copy repeats a number.
+COUNTER = """
+import mmap, os, time
+fd = os.open(os.environ["STATE_DIRECTORY"].split(":")[0] + "/count", os.O_RDWR | os.O_CREAT)
+os.ftruncate(fd, 8)
+count = memoryview(mmap.mmap(fd, 8)).cast("Q")
+while True:
+    count[0] += 1
+    print(count[0], flush=True)
+    time.sleep(0.1)
+"""
+ODD_FILES = """set -e; cd $0; mkdir -p empty a b locked; echo 1 >a/f; echo 2 >b/f; touch -d @5 a/f b/f; echo x >one; ln one two
+echo y >'#new
+line'; ln -s /etc/passwd link; mkfifo fifo; truncate -s 64M sparse; echo z >locked/setuid; echo gone >gone; echo kind >kind
+chown -R 999:998 locked; chmod 4750 locked/setuid; chmod 500 locked; setfattr -n user.a -v b one; setfacl -m u:77:r sparse
+python3 -S -c 'import socket; socket.socket(socket.AF_UNIX).bind("socket")'"""
+# No size or mtime shows the first two of these changes.
+ODD_CHANGES = """set -e; cd $0; mv a c; mv b a; mv c b; rm two; echo w >two; touch -r one two
+rm gone kind; mkdir kind; echo 3 >kind/f; rmdir empty; echo 4 >empty"""
+LISTING = """cd $0; find . ! -name count -printf '%p %y %U:%G %m %T@ %l\\n' -type f -printf '%p %n\\n' -exec cksum {} + | sort
+getfattr -d -m - one sparse"""
+
+
+def sh(host: Host, script: str, *arguments: str) -> str:
+    return host.run(["sh", "-c", script, *arguments], timeout=600).stdout
+
+
+def ctl(cluster: Cluster, *arguments: str, status: int = 0, says: str = "") -> str:
+    result = cluster.ctl(next(host for host in cluster.hosts if host.is_up), *arguments, check=False, timeout=600)
+    assert result.returncode == status and says in result.stdout + result.stderr, result
+    return result.stdout + result.stderr
+
+
+def write(cluster: Cluster, name: str, *lines: str) -> str:
+    cluster.hosts[0].write(f"/root/{name}", "\n".join([*lines, ""]))
+    return f"/root/{name}"
+
+
+def get(cluster: Cluster, path: str) -> Any:
+    host = next(host for host in cluster.hosts if host.is_up)
+    text = host.run(["curl", "-s", "--unix-socket", "/run/fleet.sock", f"http://fleet/fleet/v1/{path}"], check=False).stdout
+    return json.loads(text or "{}").get(path)
+
+
+def acknowledged(host: Host) -> list[int]:
+    path = host.root / "var/log/counted"
+    return [int(word) for word in path.read_text().split()] if path.exists() else []
+
+
+def settle(cluster: Cluster) -> Host:
+    """Waits for the end of all moves. The counter must run once, and must have lost no number. Returns its host."""
+    wait_until(lambda: get(cluster, "moves"), 90, "the moves to end",
+               accept=lambda moves: moves is not None and all(move["phase"] in ("done", "failed") for move in moves))
+    [home] = wait_until(lambda: cluster.where_truly(DB), 60, "the counter to run")
+    before = len(acknowledged(home))
+    wait_until(lambda: len(acknowledged(home)) > before, 30, "the counter to count")
+    numbers = [number for host in cluster.hosts for number in acknowledged(host)]
+    assert len(numbers) == len(set(numbers)), numbers
+    return home
+
+
+def start_counter(cluster: Cluster, *lines: str) -> Host:
+    program = f"{helpers_directory(cluster.build)}/fleet-move"
+    for host in cluster.hosts:
+        host.write("/usr/local/bin/counter.py", COUNTER)
+        host.write("/usr/local/bin/hold", HOLD, 0o755)
+        host.run(["mv", program, f"{program}.real"])
+        host.write(program, f'{HOLD}exec $0.real "$@"\n', 0o755)
+    ctl(cluster, "start", write(cluster, DB, "[Service]", "ExecStart=/usr/bin/python3 -S /usr/local/bin/counter.py",
+                                "ExecStop=+/usr/local/bin/hold stop", "StandardOutput=append:/var/log/counted", *lines))
+    wait_until(lambda: get(cluster, "homes")[0].get("directories"), 30, "the home to know its directories")
+    return settle(cluster)
+
+
+def hold_move(cluster: Cluster, target: Host, phase: str) -> None:
+    for host in cluster.hosts:
+        (host.root / "run/held").unlink(missing_ok=True)
+        (host.root / f"run/hold-{PHASES[phase]}").touch()
+    ctl(cluster, "move", "--no-block", DB, target.name)
+    wait_until(lambda: any((host.root / "run/held").exists() for host in cluster.hosts) or get(cluster, "moves")[-1], 60,
+               f"the phase {phase}", accept=lambda seen: seen is True)
+
+
+def release(cluster: Cluster) -> None:
+    for path in [path for host in cluster.hosts if host.is_up for path in host.root.glob("run/hold-*")]:
+        path.unlink()
+
+
+def leftovers(cluster: Cluster, directory: str = "var/lib") -> list[str]:
+    return [f"{host.name}:{path.name}" for host in cluster.hosts for path in (host.root / directory).glob(".fleet-move-*")]
+
+
+@lab_test(hosts=2, deadline_s=300, long=True)
+def test_every_kind_of_file_moves_there_and_back(cluster: Cluster) -> None:
+    source = start_counter(cluster, "StateDirectory=db db/inner")
+    [target] = cluster.others_of(source)
+    ctl(cluster, "start", write(cluster, "side.service", "[Service]", "DynamicUser=yes", "StateDirectory=side/car",
+                                "ExecStart=/bin/sh -c 'hostname >>/var/lib/side/car/log; exec sleep 999'",
+                                "[X-Fleet]", f"MachineOf={DB}", "ExecPrepare=/bin/true"))
+    ctl(cluster, "load", write(cluster, "dump.service", "[Service]", "Type=oneshot", "ExecStart=/bin/true", "StateDirectory=db"))
+    ctl(cluster, "start", write(cluster, "dump.timer", "[Timer]", "OnCalendar=yearly"))
+    sh(source, ODD_FILES, "/var/lib/db")
+    wait_until(lambda: time.time() > (source.root / "var/lib/db").stat().st_ctime + 3, 10, "the files to count as old")
+    hold_move(cluster, target, "stop")
+    sh(source, ODD_CHANGES, "/var/lib/db")
+    expected = sh(source, LISTING, "/var/lib/db")
+    release(cluster)
+    assert settle(cluster) is target, get(cluster, "moves")
+    assert sh(target, LISTING, "/var/lib/db") == expected, (sh(target, LISTING, "/var/lib/db"), expected)
+    assert (target.root / "var/lib/db/sparse").stat().st_blocks < 100
+    assert cluster.wait_active("dump.timer") == cluster.wait_active("side.service") == [target]
+    ctl(cluster, "move", DB, source.name, "--copied", status=1, says="lacks the state")
+
+    print(ctl(cluster, "drain", "--with-state", "--dry-run", target.name, says="would move"))
+    print(ctl(cluster, "drain", "--with-state", target.name, says="drained"))
+    assert settle(cluster) is source and sh(source, LISTING, "/var/lib/db") == expected
+    wait_until(lambda: source.read("/var/lib/private/side/car/log").split(), 10, "the log of three starts",
+               accept=lambda names: names == [source.name, target.name, source.name])
+    assert len(leftovers(cluster)) == 2, leftovers(cluster)
+    assert ctl(cluster, "clean", "--what=moved", DB).count("deleted the old copy") == 2
+    assert not leftovers(cluster) + leftovers(cluster, "var/lib/private/side") and sh(source, LISTING, "/var/lib/db") == expected
+
+    ctl(cluster, "undrain", target.name)
+    ctl(cluster, "stop", DB)
+    ctl(cluster, "move", DB)
+    assert not cluster.where_truly(DB)
+    ctl(cluster, "start", DB)
+    assert settle(cluster) is target
+
+
+@lab_test(hosts=2, deadline_s=300, long=True)
+def test_a_refused_or_cancelled_move_leaves_the_unit_at_home(cluster: Cluster) -> None:
+    source = start_counter(cluster, "StateDirectory=db", "[X-Fleet]", "ExecPrepare=/bin/test ! -e /run/unfit")
+    [target] = cluster.others_of(source)
+    pid = source.main_pid(DB)
+    for host, harm, repair, reason in (
+            (target, "mv /usr/bin/rsync /root", "mv /root/rsync /usr/bin", f"{target.name}: rsync is not installed"),
+            (target, "mkdir -p /var/lib/db/old", "rm -r /var/lib/db", "already has data"),
+            (target, "mkdir /var/lib/db; mount -t tmpfs x /var/lib/db", "umount /var/lib/db", "mount point"),
+            (source, "mkdir /var/lib/db/m; mount -t tmpfs x /var/lib/db/m", "umount /var/lib/db/m", "is a mount below"),
+            (source, "mknod /var/lib/db/null c 1 3", "rm /var/lib/db/null", "mknod"),
+            (target, "touch /run/unfit", "rm /run/unfit", "cannot prepare")):
+        sh(host, harm)
+        print(ctl(cluster, "move", DB, status=1, says=reason))
+        sh(host, repair)
+    assert source.main_pid(DB) == pid
+    for phase in ("copy", "finish"):
+        hold_move(cluster, target, phase)
+        ctl(cluster, "apply", write(cluster, f"new/{DB}", "[Service]", "ExecStart=/bin/true"), status=1, says="is being moved")
+        ctl(cluster, "move", DB, target.name, "--empty", status=1, says="is being moved")
+        ctl(cluster, "move", "--cancel", DB)
+        assert cluster.where_truly(DB) == [source] and (source.main_pid(DB) == pid) == (phase == "copy")
+        release(cluster)
+    source.run(["systemd-run", "--unit=writer", "sh", "-c", "while sleep 0.01; do echo >>/var/lib/db/log; done"])
+    ctl(cluster, "move", DB, status=1, says="has changed although the unit was stopped")
+    assert settle(cluster) is source and not leftovers(cluster) and not (target.root / "var/lib/db").exists()
+
+
+@lab_test(hosts=2, deadline_s=120, long=True)
+def test_rsync_sees_only_its_directory(cluster: Cluster) -> None:
+    [target] = cluster.others_of(start_counter(cluster, "StateDirectory=db"))
+    target.write("/usr/local/bin/rsync", """#!/bin/sh
+test "$1" = --server || exit 0
+echo sees $(ls / /etc | grep -E 'var|run|root|shadow') $(for d in / /usr /data /proc/sys/kernel/hostname; do
+    test -w $d && echo $d; done) $(grep -c eth /proc/net/dev) $(grep CapEff /proc/self/status) >&2
+exit 1
+""", 0o755)
+    ctl(cluster, "move", DB, status=1, says="sees /data 0 CapEff: 000000008000001b")
+
+
+def in_each_phase(cluster: Cluster, fault: Callable[[Host, Host], None], directory: str = "db") -> list[str]:
+    """Causes the fault in one move for each phase. Returns the phases whose moves have succeeded all the same."""
+    source = start_counter(cluster, f"StateDirectory={directory}")
+    succeeded = []
+    for phase in PHASES:
+        target = cluster.others_of(source)[-1]
+        hold_move(cluster, target, phase)
+        fault(source, target)
+        release(cluster)
+        cluster.wait_ready()
+        source = settle(cluster)
+        move = get(cluster, "moves")[-1]
+        print(phase, move["phase"], move.get("reason"))
+        assert (source is target) == (move["phase"] == "done") == ("reason" not in move), move
+        assert [host for host in cluster.hosts if (host.root / "var/lib" / directory).exists()] == [source]
+        succeeded += [phase] * (source is target)
+    return succeeded
+
+
+@lab_test(hosts=3, deadline_s=400, long=True)
+def test_the_leader_is_killed_in_each_phase(cluster: Cluster) -> None:
+    def kill(source: Host, target: Host) -> None:
+        cluster.wait_leader().systemctl("kill", "--signal=KILL", "fleetd")
+
+    cluster.wait_voters(3)
+    assert {"copy", "install", "retire"} <= set(in_each_phase(cluster, kill))
+
+
+def cut_power(cluster: Cluster, host: Host) -> None:
+    host.power_cut()
+    release(cluster)
+    wait_until(lambda: cluster.state_of(host) == "lost", 60, f"{host.name} to be lost")
+    wait_until(lambda: cluster.where_truly(DB) or host.name in ctl(cluster, "explain", DB).splitlines()[0], 60,
+               "the unit to run, or to name the machine that it waits for")
+    host.boot()
+
+
+@lab_test(hosts=3, deadline_s=600, long=True)
+def test_the_source_loses_power_in_each_phase(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    assert in_each_phase(cluster, lambda source, target: cut_power(cluster, source))[-2:] == ["install", "retire"]
+
+
+@lab_test(hosts=3, deadline_s=600, long=True)
+def test_the_target_loses_power_in_each_phase(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    assert in_each_phase(cluster, lambda source, target: cut_power(cluster, target))[-2:] == ["install", "retire"]
+
+
+@lab_test(hosts=2, deadline_s=400, long=True)
+def test_the_disk_of_the_target_fills_in_each_phase(cluster: Cluster) -> None:
+    """On tmpfs, no time stamp shows the counter's writes."""
+    def fill(source: Host, target: Host) -> None:
+        sh(source, "head -c 100000 /dev/urandom >>/var/lib/small/db/more")
+        sh(target, "! cat /dev/zero >/var/lib/small/filler")
+        release(cluster)
+        assert settle(cluster) is target or "space" in get(cluster, "moves")[-1]["reason"]
+        sh(target, "rm /var/lib/small/filler")
+
+    for host in cluster.hosts:
+        sh(host, "mkdir /var/lib/small; mount -t tmpfs -o size=4m,mode=755 small /var/lib/small")
+    assert in_each_phase(cluster, fill, "small/db") == ["install", "retire"]
+
+
+# ---- PostgreSQL ----
+
+def postgres_script(data: str) -> str:
+    programs = max(Path("/usr/lib/postgresql").glob("*/bin"), default=None)
+    if programs is None:
+        raise NotHere("PostgreSQL is missing: tools/setup long")
+    return (f"export PGDATA={data}; test -e $PGDATA/PG_VERSION || {{ {programs}/initdb -N -U postgres --no-locale >/dev/null\n"
+            f"echo 'host all all all trust' >>$PGDATA/pg_hba.conf; }}; exec {programs}/postgres -h '*' -k ''\n")
+
+
+def move_under_pgbench(cluster: Cluster, data: str) -> Host:
+    def sql(host: Host, query: str) -> str:
+        return host.run(["psql", "-h", host.ip, "-U", "postgres", "-Atc", query], check=False, timeout=120).stdout.strip()
+
+    def logged_at(host: Host, text: str) -> float:
+        lines = sh(host, f"journalctl -o short-unix _PID=1 UNIT={DB}").splitlines()
+        return next(float(line.split()[0]) for line in lines if text in line)
+
+    [source] = cluster.wait_active(DB)
+    [target] = cluster.others_of(source)
+    bench = f"cd /root; pgbench -h {source.ip} -U postgres"
+    owners = f"cd {data}; find . -maxdepth 1 -printf '%p %U:%G %m\\n' | sort"
+    wait_until(lambda: sql(source, "select 1"), 120, "the database")
+    sh(target, f"{bench} -q -i -I dtGvp -s {os.environ.get('FLEET_MOVE_SCALE', '1')}")
+    expected = sh(source, owners)
+    load = target.popen(["sh", "-c", f"{bench} -n -T 900 -R 200 -l >/dev/null 2>&1"])
+    wait_until(lambda: int(sql(source, "select count(*) from pgbench_history")) > 0, 30, "the load")
+    print(ctl(cluster, "move", "db", target.name))
+    load.wait(30)
+    committed = int(sh(target, "cat /root/pgbench_log.* | wc -l"))
+    found = int(wait_until(lambda: sql(target, "select count(*) from pgbench_history"), 120, "the database"))
+    assert 0 < committed <= found <= committed + 1, (committed, found)
+    assert sql(target, "select (select sum(abalance) from pgbench_accounts) = sum(delta) from pgbench_history") == "t"
+    assert sh(target, owners) == expected
+    print(f"{committed} transactions; down for {logged_at(target, ': Start') - logged_at(source, ': Stopped'):.1f} s")
+    return source
+
+
+@lab_test(hosts=2, deadline_s=900, long=True)
+def test_postgresql_moves_as_a_service(cluster: Cluster) -> None:
+    for host in cluster.hosts:
+        host.write("/usr/local/bin/database", postgres_script("/var/lib/pg"))
+    ctl(cluster, "start", write(cluster, DB, "[Service]", "User=nobody", "StateDirectory=pg", "StateDirectoryMode=0700",
+                                "ExecStart=/bin/sh /usr/local/bin/database", "KillSignal=SIGINT", "KillMode=mixed"))
+    move_under_pgbench(cluster, "/var/lib/pg")
+
+
+@lab_test(hosts=2, deadline_s=900, long=True)
+def test_postgresql_moves_as_a_container(cluster: Cluster) -> None:
+    image = give_podman(cluster).push("db:1", Image("", {"database": postgres_script("/data"), "etc/passwd": "pg:x:999:999::/:\n"},
+                                                    {"User": "999", "Cmd": ["sh", "/database"], "StopSignal": "SIGINT"}))
+    ctl(cluster, "start", write(cluster, "db.container", "[Container]", f"Image={image}", "Network=host", "Volume=rows:/data",
+                                *(f"Volume={path}:{path}:ro" for path in ("/usr", "/lib", "/lib64") if os.path.exists(path))))
+    volumes = "var/lib/containers/storage/volumes"
+    source = move_under_pgbench(cluster, f"/{volumes}/rows/_data")
+    assert podman(source, "volume", "ls", "-q") == ""
+    ctl(cluster, "move", "db", source.name)
+    assert len(leftovers(cluster, volumes)) == 2
+    ctl(cluster, "clean", "--what=moved", "db")
+    assert not leftovers(cluster, volumes) and cluster.where_truly(DB) == [source]
