@@ -192,7 +192,7 @@ def lose_host(site: Site, lost: Host) -> None:
 
 @lab_test(hosts=4, spare=1, long=True, deadline_s=700, conf={"agent_ttl": "10s"})
 def test_no_request_fails(cluster: Cluster) -> None:
-    site = Site(cluster, lifetime_s=90, interval="5s")
+    site = Site(cluster, lifetime_s=75, interval="5s")
     site.ca.point("a.test", site.host.ip)
     assert "no proxy" in site.publish("web", "https://a.test", replicas=3)
     site.ctl("apply", PUBLISH)
@@ -284,7 +284,7 @@ def test_pitfalls(cluster: Cluster) -> None:
     assert site.ca.orders() == 2
 
     site.publish("web", "https://a.test", "https://refused.test", "https://nowhere.test")
-    site.wait_problem("forbidden by policy", "nowhere.test: ")
+    site.wait_problem("refused.test: ", "forbidden", "nowhere.test: ")
     site.publish("web", "https://a.test")
     assert site.code("http://refused.test") == "404"
     assert "taken by web@.service" in site.publish("api", "https://a.test", status=1)
