@@ -79,6 +79,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/revisions.c raftstore/registry/revisions.h \
 	raftstore/registry/rollouts.c \
 	raftstore/registry/rotation.c raftstore/registry/rotation.h \
+	raftstore/registry/route_claims.c raftstore/registry/route_claims.h \
 	raftstore/registry/route_table.c raftstore/registry/route_table.h \
 	raftstore/registry/runs.c raftstore/registry/runs.h \
 	raftstore/registry/scopes.c raftstore/registry/scopes.h \

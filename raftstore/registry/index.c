@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
-#include "raftstore/registry/route_table.h"
+#include "raftstore/registry/route_claims.h"
 #include "raftstore/registry/state.h"
 #include "units/instances.h"
 

@@ -4,16 +4,12 @@
  *
  *      https shop.example.com /api web 10.96.3.7 8080
  *
- * Each stored or running revision *claims* its routes. If several services claim a name and path, the one in
- * the present table keeps it. Pure. */
+ * If several services claim a name and path (route_claims.h), the one in the present table keeps it. Pure. */
 #pragma once
 
 #include "raftstore/registry/registry.h"
 
 #define ROUTES_MAX 500u /* So many of the longest lines fit into a credential. */
-
-/* Adds the unit's keys for INDEX_ROUTES. They may repeat. */
-void route_add_claims(const struct registry_unit *unit, struct strlist *keys);
 
 /* Grows whenever registry_route_table() may have changed. It is not replicated. */
 uint64_t registry_route_changes(const struct registry *registry);

@@ -131,8 +131,8 @@ class Site:
 
     @contextlib.contextmanager
     def with_websocket(self) -> Iterator[None]:
-        with self.visitor.popen(["socat", "-T600", "-", f"OPENSSL:{self.host.ip}:443,verify=0"], stdin=subprocess.PIPE,
-                                stdout=subprocess.PIPE) as client:
+        with self.visitor.popen(["socat", "-T600", "-", f"OPENSSL:{self.host.ip}:443,verify=0,snihost=a.test"],
+                                stdin=subprocess.PIPE, stdout=subprocess.PIPE) as client:
             assert client.stdout is not None
             print("GET / HTTP/1.1\r\nHost: a.test\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"
                   "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r", file=client.stdin, flush=True)

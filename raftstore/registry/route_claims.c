@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "raftstore/registry/route_claims.h"
+
+#include "base/alloc.h"
+#include "units/name.h"
+
+/* While a rollout changes the port, the route needs the number that the service address accepts longest. */
+enum rank {
+    RANK_STORED,
+    RANK_INSTANCE, /* Its template has the next revision earlier. */
+    RANK_RUNNING,
+    RANK_WANTED, /* The address does not accept its ports yet. */
+};
+
+static void add_claims(const struct registry_unit *unit, const struct registry_content *content,
+                       enum rank rank, struct strlist *keys)
+{
+    const struct requirements *r;
+
+    if (content != unit->content && strstr(content->text, "Publish=") == NULL) /* Saves parsing it. */
+        return;
+    r = registry_requirements(unit, content);
+    for (size_t i = 0; i < r->publish.count; i++) {
+        const struct published_url *url = &r->publish.urls[i];
+        const unsigned port = published_url_port(url, &r->service);
+        _cleanup_(freep) char *service = service_name_of(unit->name);
+
+        if (service != NULL)
+            strlist_take(keys, xasprintf("%s %s %d %s %s %u", url->name, url->path, rank,
+                                         url->is_https ? "https" : "http", service,
+                                         r->service.has_open_ports ? 0 : port));
+    }
+}
+
+void route_add_claims(const struct registry_unit *unit, struct strlist *keys)
+{
+    const bool is_instance = strchr(unit->name, '@') != NULL && !unit_name_is_template(unit->name);
+    const struct registry_content *last = NULL;
+
+    add_claims(unit, unit->content, is_instance ? RANK_INSTANCE : RANK_STORED, keys);
+    if (registry_wanted_content(unit) != unit->content)
+        add_claims(unit, registry_wanted_content(unit), RANK_WANTED, keys);
+    for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
+         copy = registry_next_copy(copy))
+        if (copy->content != NULL && copy->content != unit->content && copy->content != last) {
+            add_claims(unit, copy->content, RANK_RUNNING, keys);
+            last = copy->content;
+        }
+}
