@@ -10,9 +10,9 @@
 #include <termios.h>
 
 #include "base/times.h"
+#include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/streams/stream.h"
 #include "fleetctl/verbs.h"
-#include "units/name.h"
 
 #define EXIT_SIGNAL 128
 #define EXIT_MAX    255u
@@ -27,11 +27,11 @@ static struct winsize terminal_size(void)
     return size;
 }
 
-static int describe(const struct ctl *ctl, const struct strlist *args, bool has_terminal, json_t **ret,
+static int describe(struct ctl *ctl, const struct strlist *args, bool has_terminal, json_t **ret,
                     struct err *err)
 {
     const struct strlist command = {.items = args->items + 1, .count = args->count - 1};
-    _cleanup_(freep) char *unit = unit_name_mangle(args->items[0]);
+    _cleanup_(freep) char *unit = stored_names_unit(ctl, args->items[0]);
     const struct winsize size = terminal_size();
     const char *term = getenv("TERM");
 

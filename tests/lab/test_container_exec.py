@@ -23,3 +23,7 @@ def test_commands_in_a_container(cluster: Cluster) -> None:
     host.run(["systemd-run", "fleetctl", "port-forward", "web", "9000:8080"])
     wait_until(lambda: "hello" in page(host, "127.0.0.1:9000"), 20, "the page")
     check_commands(host, host, "web@")
+    for name, *lines in (("renamed", "PodmanArgs=--name other"), ("job", "[Service]", "Type=oneshot")):
+        path = write_quadlet(host, f"{name}.container", f"Image={registry.address}/web:1", *lines)
+        cluster.ctl(host, "start", "--no-block", path)
+        wait_until(lambda: cluster.ctl(host, "exec", name, "test", "-d", "/www"), 30, f"a command in {name}")

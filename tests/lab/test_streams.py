@@ -9,7 +9,7 @@ from functools import cache
 import test_remote
 from fleet import TOP, Cluster, write_service
 from lab import Host, wait_until
-from pages import Reader
+from pages import Reader, on_terminal
 from test_pipes import MIB, end, shell
 from test_sandbox import PROBE
 from testing import Needs, lab_test
@@ -44,6 +44,7 @@ assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 9 and termios.tcgetat
 def box(cluster: Cluster) -> tuple[Host, Host]:
     """Starts box@1.service. Returns a client's host and the unit's; neither leads."""
     client, home = cluster.others_of(cluster.wait_leader())
+    cluster.ctl(client, "set", "host_role=operator")  # Neither becomes a standby, which has every role.
     home.run(["mount", "--make-rshared", "/"])
     home.write("/usr/local/bin/probe", PROBE + "grep _filters /proc/self/status; cat /proc/self/cgroup /proc/self/limits\n"
                "readlink /proc/self/ns/*; env | sort; cat $CREDENTIALS_DIRECTORY/key\n", 0o755)
@@ -88,14 +89,15 @@ def check_commands(client: Host, home: Host, unit: str) -> None:
     assert done.returncode == 0, done
     for name, script, code in (("TERM", "trap 'exit 5' TERM; sleep 777 & echo; wait", 5),
                                ("TERM", "trap '' TERM; echo; sleep 777", 143),
-                               ("KILL", "setsid sleep 777 & echo; cat; touch /tmp/committed", None)):
+                               ("KILL", "setsid sleep 777 & echo; cat; touch /tmp/committed", -9)):
         running = begin(client, unit, script)
         shell(client, f"kill -{name} $(cat /run/client)")
-        assert code in (end(running)[0], None), script
+        assert end(running)[0] == code, script
         nothing_is_left(home)
     assert shell(client, f"fleetctl exec {unit} test -e /tmp/committed").returncode == 1
 
 
+@lab_test(long=True)
 def test_a_command_has_the_services_sandbox(cluster: Cluster) -> None:
     client, home = box(cluster)
     own = wait_until(lambda: cluster.ctl(client, "exec", "box@", "cat", "seen").stdout, 15, "the service's probe")
@@ -118,9 +120,9 @@ def test_commands_in_a_service(cluster: Cluster) -> None:
         assert done.returncode == 125 and why in done.stderr, done
     assert shell(client, "fleetctl exec box sh -c 'sleep 1000 & echo left'").stdout == "left\n"
     assert shell(client, "echo a | fleetctl exec -t box wc -l").stdout.split() == ["a", "1"]
-    running = begin(client, "box", "echo; sleep 777")
+    running = begin(client, "box", "trap '' TERM; echo; sleep 777")
     home.systemctl("restart", "box@1")
-    assert end(running)[0] == 143
+    assert end(running)[0] == 137
 
 
 @lab_test(long=True)
@@ -137,8 +139,10 @@ def test_a_service_that_overwrites_its_environment(cluster: Cluster) -> None:
 
 
 def certify(cluster: Cluster, host: Host, name: str, role: str) -> str:
-    cluster.ctl(host, "client-cert", name, f"--role={role}", f"--file=/root/{name}.pem")
-    return f"--endpoint=https://{host.ip}:49153 --cert-file=/root/{name}.pem"
+    leader, path = cluster.wait_leader(), f"/root/{name}.pem"
+    cluster.ctl(leader, "client-cert", name, f"--role={role}", f"--file={path}")
+    host.write(path, leader.read(path), 0o600)
+    return f"--endpoint=https://{host.ip}:49153 --cert-file={path}"
 
 
 @lab_test(long=True)
@@ -154,6 +158,8 @@ def test_each_way_in_passes_the_leader_by(cluster: Cluster) -> None:
             done = shell(client, f"fleetctl {way} {verb} cat </run/data | cmp - /run/data")
             assert (done.returncode, done.stderr) == (0, ""), done
     assert int(shell(leader, received).stdout) - before < MIB
+    code, text = on_terminal(client, r"fleetctl run -q --pipe printf 'a\033]0;title\007b'")
+    assert code == 0 and "title" in text and "\033" not in text and text.strip().endswith("b"), text
 
 
 @lab_test(long=True)
@@ -177,7 +183,7 @@ def test_a_stream_needs_the_operator_role(cluster: Cluster) -> None:
         is_refused("")
         assert cluster.ctl(leader, "exec", "box", "echo", "x").stdout == "x\n"
     finally:
-        cluster.ctl(leader, "set", "host_role=admin")
+        cluster.ctl(leader, "set", "host_role=operator")
     assert home.run(["stat", "-c", "%U %a", "/run/fleet-stream.sock"]).stdout == "root 600\n"
 
 
@@ -211,6 +217,15 @@ def test_a_pipe_needs_no_path_between_its_hosts(cluster: Cluster) -> None:
 
 
 @lab_test(long=True)
+def test_idle_and_blocked_streams_outlast_all_timeouts(cluster: Cluster) -> None:
+    """Unlike in kubernetes/kubernetes#15702 and kubernetes/kubectl#1490."""
+    client, _ = box(cluster)
+    command = f"fleetctl {certify(cluster, client, 'patient', 'operator')} exec box"
+    done = shell(client, f"{command} head -c {20 * MIB} /dev/zero | ({command} sleep 70 </dev/null && wc -c)", timeout=120)
+    assert (done.returncode, done.stdout) == (0, f"{20 * MIB}\n"), done
+
+
+@lab_test(long=True)
 def test_the_guide(cluster: Cluster) -> None:
     Reader(cluster, TOP / "docs/guide/exec.md").follow()
 
@@ -220,13 +235,17 @@ def test_forwarded_connections_follow_a_failover(cluster: Cluster) -> None:
     """With kubernetes/kubectl#686 (a new instance), kubernetes/kubernetes#111825 and #78446 (resets). It takes a host away."""
     client, home = box(cluster)
     rules = {"Announce": "7000", "DynamicPort": "yes", "Prefer": f"hostname={home.name}"}
-    cluster.ctl(client, "start", write_service(client, "count.service", rules,
-                                               "/usr/bin/socat -t 30 TCP-LISTEN:${PORT},fork,backlog=50 'SYSTEM:hostname; wc -c'"))
+    server = "/usr/bin/socat -t 30 TCP-LISTEN:${PORT},fork,backlog=50 'SYSTEM:hostname; wc -c'"
+    cluster.ctl(client, "start", write_service(client, "count.service", rules, server))
     for words, why in (("count 22", "no unit announces"), ("box 7000", "no unit announces"), ("count 7390:7000", "in use"),
                        ("count 0.0.0.0:1:7000", "[LOCAL:]PORT")):
         done = shell(client, f"fleetctl port-forward {words}")
         assert done.returncode != 0 and why in done.stderr, done
-    client.run(["systemd-run", "-u", "forward", "fleetctl", "port-forward", "count", "7001:7000"])
+    test_remote.prepare(cluster)
+    for port, way in enumerate(("", certify(cluster, client, "desk", "operator"), f"--tunnel=root@{client.ip}"), 7001):
+        shell(client, f"systemd-run fleetctl {way} port-forward count {port}:7000")
+        wait_until(lambda: shell(client, f"echo | socat -t 30 - TCP:localhost:{port}").stdout, 30, f"a response with '{way}'",
+                   accept=lambda text: text == f"{home.name}\n1\n")
     wait_until(lambda: sorted(client.run(["ss", "-Hltn", "sport = :7001"]).stdout.split()[3::5]), 15, "the listeners",
                accept=lambda addresses: addresses == ["127.0.0.1:7001", "[::1]:7001"])
     ask = f"head -c {3 * MIB} /dev/zero | socat -t 30 - TCP:localhost:7001 | xargs"

@@ -16,9 +16,10 @@
 #include "protocol/decode.h"
 #include "protocol/pipe.h"
 
-#define RESPONSE_MS  4000u /* Besides the request's wait. */
-#define PAUSE_MIN_MS 2u    /* Between two looks for the relay. */
-#define PAUSE_MAX_MS 200u
+#define RESPONSE_MS   4000u /* Besides the request's wait. */
+#define PAUSE_MIN_MS  2u    /* Between two looks for the relay. */
+#define PAUSE_MAX_MS  200u
+#define CLOSE_WAIT_MS 1000u /* The relay of an interrupted job's retry may be starting. */
 
 /* Returns a connected socket, or -ENOENT if there is no relay. */
 static int connect_relay(const char *directory, const char *id)
@@ -79,7 +80,11 @@ int pipe_query(const char *directory, const Fleet__PipeRequest *request, int can
     if (request == NULL || !pipe_id_is_valid(request->id))
         return err_set(err, -EINVAL, "the query has no valid pipe ID");
     wait_ms = MIN(request->wait_ms, PIPE_WAIT_MS_MAX);
-    fd = await_relay(directory, request->id, request->key[0] == '\0' ? wait_ms : 0, cancel_fd);
+    fd = await_relay(directory, request->id,
+                     request->close            ? CLOSE_WAIT_MS
+                     : request->key[0] == '\0' ? wait_ms
+                                               : 0,
+                     cancel_fd);
     if (fd == -ENOENT) {
         Fleet__PipeReply reply = FLEET__PIPE_REPLY__INIT;
 

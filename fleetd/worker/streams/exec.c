@@ -9,7 +9,7 @@
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
-#include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include "base/alloc.h"
@@ -31,7 +31,7 @@ struct exec {
     struct exec_unit unit;
     int terminal;         /* The master; -1: the command has pipes. */
     int ends[FLOW_COUNT]; /* The command's standard streams. */
-    struct pollfd signals;
+    struct pollfd signals, main_process;
     pid_t child; /* The command, or "podman exec". */
     int status;  /* -1: the child has not ended. */
 };
@@ -70,7 +70,7 @@ static int open_pipes(struct exec *exec)
 static void add_command(const struct exec *exec, struct strlist *argv)
 {
     if (exec->unit.container != NULL) {
-        strlist_add(argv, exec->unit.podman);
+        strlist_copy(argv, &exec->unit.podman);
         strlist_add_split(argv, "exec --interactive --detach-keys=", ' ');
         if (exec->terminal >= 0) {
             strlist_add(argv, "--tty");
@@ -129,6 +129,8 @@ static int start(struct exec *exec, struct err *err)
         r = exec->request->terminal[0] != '\0' ? open_terminal(exec) : open_pipes(exec);
     if (r < 0)
         return r;
+    exec->main_process =
+        (struct pollfd){.fd = (int)syscall(SYS_pidfd_open, exec->unit.pid, 0), .events = POLLIN};
     prctl(PR_SET_CHILD_SUBREAPER, 1); /* Orphans remain descendants, and so does Podman's conmon. */
     exec->child = fork();
     if (exec->child == 0)
@@ -237,12 +239,15 @@ int exec_run(struct channel *channel, const Fleet__StreamRequest *request, struc
     exec.signals = (struct pollfd){.fd = signalfd(-1, &set, SFD_NONBLOCK), .events = POLLIN};
     r = exec.signals.fd < 0 ? -errno : start(&exec, err);
     while (r == 0 && exec.status < 0) {
+        struct pollfd fds[] = {exec.signals, exec.main_process};
+
         serve_client(&exec);
-        r = channel_turn(channel, &exec.signals, 1, UINT64_MAX);
-        if (exec.signals.revents != 0 && take_signals(&exec))
+        r = channel_turn(channel, fds, ARRAY_SIZE(fds), UINT64_MAX);
+        if (fds[0].revents != 0 && take_signals(&exec))
             r = err_set(err, -ECANCELED,
                         "the command is killed, because its host stops fleet-stream@.service");
-        if (r < 0)
+        /* A shell ignores SIGTERM, and would hold up the unit's stop until its timeout. */
+        if (r < 0 || fds[1].revents != 0)
             kill_command(&exec);
     }
     sigprocmask(SIG_UNBLOCK, &set, NULL);

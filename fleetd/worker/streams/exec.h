@@ -6,6 +6,7 @@
 #include "protocol/channel.h"
 #include "protocol/fleet.pb-c.h"
 
-/* Returns the command's exit status, as a shell reports it. If the stream breaks, kills the command and its
- * descendants. The flows keep their descriptors, which may have more output. */
+/* Returns the command's exit status, as a shell reports it. If the stream breaks or the unit's main process
+ * ends, kills the command and its descendants. The flows keep their descriptors, which may have more output.
+ */
 int exec_run(struct channel *channel, const Fleet__StreamRequest *request, struct err *err);

@@ -129,21 +129,30 @@ static void rebuild_environment(struct object *service, const char *name, struct
         (strchr(unset.items[i], '=') != NULL ? strlist_remove : strlist_add)(variables, unset.items[i]);
 }
 
+/* Reads a file of the main process whose words end with NULs. */
+static void read_words(const struct exec_unit *unit, const char *name, struct strlist *words)
+{
+    _cleanup_(freep) char *block = NULL;
+    size_t size = 0;
+
+    file_read_at(unit->proc, name, 0, ENVIRONMENT_MAX, &block, &size);
+    for (size_t at = 0; at < size; at += strlen(block + at) + 1)
+        strlist_add(words, block + at);
+}
+
 /* Returns false if the variables are not those from systemd. PostgreSQL, nginx and Redis write their titles
  * over them. */
 static bool copy_environment(struct exec_unit *unit)
 {
-    _cleanup_(freep) char *block = NULL;
     bool is_intact = true, has_invocation = false, has_path = false;
-    size_t size;
 
-    if (file_read_at(unit->proc, "environ", 0, ENVIRONMENT_MAX, &block, &size) < 0)
-        return false;
-    for (const char *at = block; at < block + size && is_intact; at += strlen(at) + 1) {
+    read_words(unit, "environ", &unit->environment);
+    for (size_t i = 0; i < unit->environment.count && is_intact; i++) {
+        const char *at = unit->environment.items[i];
+
         is_intact = at[strcspn(at, " =")] == '=';
         has_invocation = has_invocation || str_has_prefix(at, "INVOCATION_ID=");
         has_path = has_path || str_has_prefix(at, "PATH=");
-        strlist_add(&unit->environment, at);
     }
     if (!is_intact || !has_invocation || !has_path)
         strlist_done(&unit->environment);
@@ -151,6 +160,21 @@ static bool copy_environment(struct exec_unit *unit)
 }
 
 /* ---- the process ---- */
+
+/* The main process is conmon, which has the container's id. In a job it is "podman run". */
+static char *read_container(const struct exec_unit *unit)
+{
+    _cleanup_(strlist_done) struct strlist argv = {0};
+
+    read_words(unit, "cmdline", &argv);
+    for (size_t i = 1; i + 1 < argv.count; i++) {
+        if (streq(argv.items[i], streq(basename(argv.items[0]), "conmon") ? "-c" : "--name"))
+            return xstrdup(argv.items[i + 1]);
+        if (str_has_prefix(argv.items[i], "--name="))
+            return xstrdup(argv.items[i] + strlen("--name="));
+    }
+    return NULL;
+}
 
 static int find_container(struct object *service, struct exec_unit *unit, struct err *err)
 {
@@ -164,12 +188,10 @@ static int find_container(struct object *service, struct exec_unit *unit, struct
     if (!streq(basename(program), "podman") || (unit->uid != EXEC_NO_ID && unit->uid != 0))
         return 0;
     read_texts(commands, "", &argv);
-    unit->podman = xstrdup(program);
-    for (size_t i = 0; i + 1 < argv.count && unit->container == NULL; i++)
-        if (streq(argv.items[i], "--name"))
-            unit->container = xstrdup(argv.items[i + 1]);
-        else if (str_has_prefix(argv.items[i], "--name="))
-            unit->container = xstrdup(argv.items[i] + strlen("--name="));
+    for (size_t i = 0; i < argv.count && !streq(argv.items[i], "run"); i++)
+        strlist_add(&unit->podman, i == 0 ? program : argv.items[i]);
+    if (unit->podman.count < argv.count)
+        unit->container = read_container(unit);
     if (unit->container == NULL)
         return err_set(err, -EINVAL,
                        "it runs no container with a name; for a pod, name one of its containers");
@@ -237,7 +259,7 @@ void exec_unit_done(struct exec_unit *unit)
         free(unit->filters[i].filter);
     free(unit->filters);
     free(unit->status);
-    free(unit->podman);
+    strlist_done(&unit->podman);
     free(unit->container);
     strlist_done(&unit->environment);
 }

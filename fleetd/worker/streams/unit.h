@@ -16,7 +16,8 @@ struct exec_unit {
     uid_t uid; /* User= and Group=, or EXEC_NO_ID. */
     gid_t gid;
     int secure_bits;
-    char *podman, *container;   /* NULL: the service is not root's "podman run". */
+    struct strlist podman;      /* The program and its global options. */
+    char *container;            /* NULL: the service is not root's "podman run". */
     struct strlist environment; /* For putenv(), in this order. */
     /* Set by enter_prepare(). */
     char *status;               /* The main process's file of that name. */
