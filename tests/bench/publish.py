@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Measures HTTPS requests through a published name, beside HAProxy configured by hand. It needs root. Exits with 1 below 0.9 times."""
+"""Measures HTTPS requests through a published name, beside HAProxy configured by hand.
+It needs root. Exits with 1 below 0.9 times."""
 
 from __future__ import annotations
 
@@ -19,7 +20,8 @@ from publishing import PUBLISH, copy_example, prepare, self_signed  # type: igno
 GOAL = 0.9
 DEFAULTS = "global\n maxconn 1000\ndefaults\n mode http\n timeout connect 1s\n timeout client 1m\n timeout server 1m\n"
 BACKEND = "frontend web\n bind :8080\n http-request return content-type text/plain string hello\n"
-BY_HAND = "listen port{port}\n bind :{port} ssl crt /root/site.pem\n option forwardfor\n option {mode}\n server web {address}:8080\n"
+BY_HAND = ("listen port{port}\n bind :{port} ssl crt /root/site.pem\n option forwardfor\n option {mode}\n"
+           " server web {address}:8080\n")
 PORTS = {"published": 443, "by hand": 444, "by hand, with idle connections to the instance": 445}
 
 

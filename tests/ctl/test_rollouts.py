@@ -55,6 +55,24 @@ def test_a_rollback_says_what_is_back(b: Bench) -> None:
     assert "rolled out" not in said[1], said
 
 
+def test_a_restart_continues_a_rollout(b: Bench) -> None:
+    applies(b, WEB, 5)
+    b.fake.on("GET", f"/history/{WEB}", json={"name": WEB, "revisions": [rollout(WEB, 5, "replaced")]})
+    b.fake.on("GET", f"/rollouts/{WEB}", times=1, json=rollout(WEB, 6, "done"))
+    b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 6, "done", hash="hash5"))
+    b.expect(["apply", WEB], 1, "", ["changed by another request"])
+    b.expect(["apply", WEB], 0, ["rolled out (revision 6)"], "")
+
+
+def test_a_route_that_the_proxies_lack_is_no_success(b: Bench) -> None:
+    applies(b, "web.service", None, "unchanged")
+    b.file("web.service", f"{SERVICE}[X-Fleet]\nAnnounce=80\nPublish=http://a.test\n")
+    for state, status in (("failed", 1), ("unknown", 5)):
+        for now in ("pending", state):
+            b.fake.on("GET", "/urls/web.service", times=1, json={"urls": [{"url": "http://a.test", "state": now, "reason": now}]})
+        b.expect(["apply", "web.service"], status, ["unchanged"], [f"Not all proxies serve http://a.test: {state}\n"])
+
+
 def test_a_silent_machine_hides_no_failure(b: Bench) -> None:
     silent = {"name": "web@1.service", "updated": False, "state": "unheard", "reason": "fleetd does not respond on node1"}
     b.file("db.service", SERVICE)

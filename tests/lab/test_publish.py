@@ -119,7 +119,8 @@ class Site:
         for host in self.cluster.hosts:
             for version in ("1.1", "2"):
                 self.visitor.run(["systemd-run", f"--unit=load-{host.name}-{version}", "-pStandardOutput=null",
-                                  "-pStandardError=append:/run/load", "sh", "-c", '"$@" 2>&1 >/dev/null | grep --line-buffered . >&2', "-",
+                                  "-pStandardError=append:/run/load",
+                                  "sh", "-c", '"$@" 2>&1 >/dev/null | grep --line-buffered . >&2', "-",
                                   *self.curl(host, f"--http{version}", "-XPOST", "--rate", "34/s", "-w",
                                              "%{stderr}%{http_code} %{http_version} %{errormsg}\n", "https://a.test/[1-99999]")])
         yield
