@@ -228,11 +228,15 @@ void api_ports_warn(json_t *json, const struct registry *registry, const struct 
                         "ports only in SRV records (to get an address with the announced ports",
                         suggest_network(registry, scheduler));
     if (requirements->quadlet != NULL && requirements->service.needs.count > 0 &&
-        !strlist_has(&requirements->quadlet->networks, "host"))
+        !strlist_has(&requirements->quadlet->networks, "host")) {
+        http_json_set_if_true(json, "lacksServiceNetwork",
+                              requirements->quadlet->networks.count == 0 &&
+                                  quadlet_pod(requirements->quadlet) == NULL);
         warn_of_network(json,
                         "Needs=: the cluster has no service network, so the names of services may not "
                         "resolve in the container (to get one",
                         suggest_network(registry, scheduler));
+    }
 }
 
 static json_t *cause_json(const struct need_cause *cause)
