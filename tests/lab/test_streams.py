@@ -194,10 +194,10 @@ def test_a_command_outlasts_only_other_daemons(cluster: Cluster) -> None:
     running = begin(client, "box", "echo; cat")
     cluster.wait_leader().systemctl("restart", "fleetd")
     assert running.communicate("still\n", timeout=30) == ("still\n", "")
-    for host, *action in ((home, "kill", "-s", "KILL"), (home, "restart"), (client, "restart")):
+    for host, action in ((home, "kill -s KILL"), (home, "restart"), (client, "restart")):
         wait_until(lambda: cluster.ctl(client, "exec", "box", "true"), 30, "a stream")
         running = begin(client, "box", "echo; sleep 777")
-        host.systemctl(*action, "fleetd")
+        host.systemctl(*action.split(), "fleetd")
         code, err = end(running)
         assert code == 125 and "the stream broke" in err, err
         nothing_is_left(home)
