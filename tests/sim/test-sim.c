@@ -302,6 +302,7 @@ static void test_swarm(void **state)
         896,  /* An old copy with an old value is not listed as outdated. */
         927,  /* A new leader closes the problem of a disputed home whose fleetd is stopped. */
         1022, /* The launched service of a timer never gets a new value. */
+        1058, /* A drain brings a unit to one that conflicts with it, and is yet to be replaced. */
         1158, /* A new fleetd joins a task of Podman whose output is gone. */
         1328, /* Law 25: a unit whose global peer cannot be prepared tries other machines again later. */
         2226, /* A new fleetd restarts a unit before systemd has read the file with its new value. */

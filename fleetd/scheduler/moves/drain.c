@@ -180,6 +180,24 @@ static void find_failing(const struct scheduler *scheduler, struct name_set *ret
                 name_set_add(ret, unit->name);
 }
 
+/* The plan drives 'other' away (Replaces=), but only the next decision does that. Until then, the units that
+ * conflict with it must not come. */
+static void await_eviction(const struct scheduler *scheduler, struct drain *drain,
+                           const struct registry_unit *other)
+{
+    for (size_t i = 0; i < drain->plan->change_count; i++) {
+        const struct registry_unit *unit;
+
+        if (!drain->leaves[i] || !streq(drain->plan->changes[i].to, other->target))
+            continue;
+        unit = registry_unit(scheduler->registry, drain->plan->changes[i].unit);
+        if (!requirements_glob_any(&unit->requirements->replaces, other->name) &&
+            (requirements_glob_any(&unit->requirements->conflicts, other->name) ||
+             requirements_glob_any(&other->requirements->conflicts, unit->name)))
+            drain->leaves[i] = false;
+    }
+}
+
 /* The units in 'failing' count as not placed. Returns NULL if no unit has to leave. */
 static struct drain *plan_moves(const struct scheduler *scheduler, const struct name_set *failing)
 {
@@ -207,6 +225,10 @@ static struct drain *plan_moves(const struct scheduler *scheduler, const struct 
         drain->leaves = xcalloc(drain->plan->change_count, sizeof *drain->leaves);
         for (size_t i = 0; i < drain->plan->change_count; i++)
             drain->leaves[i] = can_leave(scheduler, &drain->plan->changes[i]);
+        for (size_t i = 0; i < drain->plan->change_count; i++)
+            if (drain->plan->changes[i].from != NULL && !name_set_has(&units, drain->plan->changes[i].unit))
+                await_eviction(scheduler, drain,
+                               registry_unit(scheduler->registry, drain->plan->changes[i].unit));
         drain_keep_together(scheduler, drain);
     }
     scheduler_free_decision(changed);
