@@ -102,8 +102,8 @@ static bool is_told_to_end(const struct local_unit *unit)
     const uint64_t done = record->generation > record->asked ? record->generation : record->asked;
 
     /* A restore has brought back a stop, and has lost the start that followed. */
-    if (unit->generation < done && record->launched && unit->desired == AGENT_DESIRED_LOADED &&
-        unit->stop > 1)
+    if (unit->generation < record->asked && unit->generation != record->generation &&
+        unit->desired == AGENT_DESIRED_LOADED && unit->stop > 1)
         return true;
     return unit->stop == 0 || unit->stop > done || unit->restart > done;
 }

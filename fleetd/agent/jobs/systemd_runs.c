@@ -409,7 +409,7 @@ static void end_run(struct agent *agent, struct local_unit *unit, const char *jo
 
     unit->watch->has_ended = true;
     /* The timer may elapse again before the result is known. */
-    unit->watch->planned_ms = agent_timer_planned_ms(agent, unit->name, watch->begin_ms);
+    unit->watch->planned_ms = agent_timer_planned_ms(agent, unit->name, watch->begin_ms) ?: watch->planned_ms;
     if (!watch->has_succeeded && add_noted(agent, unit))
         return;
     if (watch->has_succeeded) /* The recorder may still replace the note. */
@@ -503,6 +503,8 @@ void systemd_runs_note_states(struct agent *agent, struct local_unit *unit, cons
     watch->is_followed = watch->is_followed || !agent_unit_is_down(unit) || is_waiting_for_retry(unit);
     watch->has_started = watch->has_started || unit->state.sub == SUB_STATE_START;
     watch->begin_ms = begin_ms != 0 ? begin_ms : watch->begin_ms;
+    if (begin_ms != 0 && watch->planned_ms == 0 && !agent_unit_is_down(unit)) /* The timer may leave first. */
+        watch->planned_ms = agent_timer_planned_ms(agent, unit->name, begin_ms);
     if (watch->is_in_commands && unit->state.active == ACTIVE_STATE_DEACTIVATING)
         ask_during_cleanup(agent, unit);
     watch->is_in_commands = unit->state.active == ACTIVE_STATE_ACTIVATING && !is_waiting_for_retry(unit);

@@ -30,7 +30,7 @@ struct run_watch {
     char invocation[RUN_INVOCATION_SIZE]; /* "": unknown. */
     uint64_t begin_ms;                    /* When the unit has left the state "inactive" last. */
     uint64_t generation;                  /* For which it was started; 0: unknown. */
-    uint64_t planned_ms;  /* When a timer was to start it; 0: none has, or the run has not ended. */
+    uint64_t planned_ms;  /* When a timer was to start it; 0: none has, or it is not known yet. */
     uint64_t memory_peak; /* As last sampled (run_peak.h); 0: unknown. */
     uint64_t cpu_usec;    /* When the commands had succeeded; 0: unknown. */
     bool is_sampled;
