@@ -39,7 +39,7 @@ static int refuse_circle(const char *option, const struct visit *last, const str
     struct strbuf path = {0};
     int r;
 
-    for (const struct visit *visit = last; visit != first; visit = visit->above)
+    for (const struct visit *visit = last; visit != NULL && visit != first; visit = visit->above)
         strlist_add(&names, visit->name);
     for (size_t i = names.count; i > 0; i--)
         strbuf_addf(&path, "%s for ", names.items[i - 1]);

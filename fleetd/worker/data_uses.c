@@ -58,7 +58,7 @@ static void save(uv_loop_t *loop, const char *directory, const struct name_map *
     NAME_MAP_FOREACH (struct use, use, uses)
         strbuf_addf(&text, "%" PRIu64 "%c%s\n", use->generation, use->has_left ? '>' : ' ',
                     name_map_name(use));
-    if (old != NULL && streq(old, text.text))
+    if (text.text == NULL || streq(old ?: "", text.text))
         return;
     (void)file_make_directory(directory); /* The write would create it closed to the users of units. */
     if (podman_file_write(path, FILE_NAME, text.text, text.size, &err) < 0)

@@ -61,7 +61,8 @@ def test_a_volume_file_with_a_source_counts_under_podmans_name(b: Bench) -> None
               "a.volume": "[Volume]\nDevice=/dev/a\n", "b.volume": "[Volume]\nVolumeName=share\nType=nfs\nDevice=x:/\n",
               "c.volume": "[Volume]\nLabel=a=b\n"})
     b.expect(["apply", "--no-block", "d"], 0, None, ["c.volume: ignored"])
-    assert sent(b)["web.service"][1][1:4] == ["Volume=a.volume:/a", "Mount=type=volume,source=b.volume,dst=/share", "Volume=systemd-c:/c"]
+    assert sent(b)["web.service"][1][1:4] == ["Volume=a.volume:/a", "Mount=type=volume,source=b.volume,dst=/share",
+                                              "Volume=systemd-c:/c"]
 
 
 def test_verify_advises_no_cycle(b: Bench) -> None:
@@ -70,7 +71,7 @@ def test_verify_advises_no_cycle(b: Bench) -> None:
 
 
 def test_verify_refuses_a_cycle(b: Bench) -> None:
-    given(b, {f"{unit}.container": f"{WEB}[X-Fleet]\nMachineOf={peer}.service\n" for unit, peer in ("ab", "ba")})
+    given(b, {f"{unit}.container": f"{WEB}[X-Fleet]\nMachineOf={peer}.service\n" for unit, peer in zip("ab", "ba")})
     b.expect(["verify", "d"], 1, None, ["MachineOf forms a cycle"])
 
 

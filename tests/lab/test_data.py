@@ -119,7 +119,8 @@ def test_a_backup_that_lacks_a_machine_and_a_unit(cluster: Cluster) -> None:
     cluster.ctl(old, "move", "db", new.name, "--copied")
     expect(said(cluster, old, "start", "/root/late.service"), 1, f"{new.name} has had the data before the restore")
     cluster.ctl(old, "move", "late", new.name, "--copied")
-    assert new.is_active("db.service") and new.is_active("late.service") and "late" not in old.run(["ls", "/var/lib"]).stdout.split()
+    assert new.is_active("db.service") and new.is_active("late.service")
+    assert "late" not in old.run(["ls", "/var/lib"]).stdout.split()
 
 
 @lab_test(hosts=2, long=True, deadline_s=400)

@@ -81,7 +81,8 @@ def test_apply_waits_for_the_units_that_restart_with_another(cluster: Cluster) -
 @lab_test(hosts=1, long=True)
 def test_other_types_have_no_false_success(cluster: Cluster) -> None:
     [host] = cluster.hosts
-    units = {"web.socket": "[Socket]\nListenStream=/run/web", "web.timer": "[Timer]\nOnActiveSec=1d", "web.slice": "[Slice]\nTasksMax=9"}
+    units = {"web.socket": "[Socket]\nListenStream=/run/web", "web.timer": "[Timer]\nOnActiveSec=1d",
+             "web.slice": "[Slice]\nTasksMax=9"}
     write(host, "types/web")
     for name, text in units.items():
         host.write(f"/root/types/{name}", f"{text}\n[X-Fleet]\nUpdateWatchSec=100ms\n")
@@ -135,5 +136,5 @@ def test_a_run_is_recorded_although_fleetd_was_down(cluster: Cluster) -> None:
         host.systemctl(verb, "task.service", check=False)
         host.systemctl("start", "fleetd")
         cluster.wait_ready()
-        wait_until(lambda: sorted(cluster.ctl(host, "list-runs", "--no-legend", "--fields=result", "task.service").stdout.split()),
+        wait_until(lambda: sorted(cluster.ctl(host, "list-runs", "--no-legend", "--fields=result", "task").stdout.split()),
                    5, f"the runs {results}", accept=results.__eq__)
