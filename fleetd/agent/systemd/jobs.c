@@ -193,7 +193,7 @@ static void send_stop(struct agent *agent, struct local_unit *unit)
 
 /* Receives the present run of a unit that stays loaded, which the stop is to end. If the record says that
  * this stop was requested before, and another run is there now, a timer, a socket or another unit has
- * started it since: it is left alone. */
+ * started it since: it is left alone. If fleet has started it, a restore has brought the stop back. */
 static void on_ending(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
 {
     struct agent *agent = call->agent;
@@ -205,7 +205,8 @@ static void on_ending(struct systemd_call *call, sd_bus_message *m, const sd_bus
         return; /* The desired state has changed. */
     if (error == NULL)
         systemd_read_invocation(m, invocation);
-    if (unit->record.restarting == unit->generation && !streq(unit->record.invocation, invocation)) {
+    if (unit->record.restarting == unit->generation && !unit->record.launched &&
+        !streq(unit->record.invocation, invocation)) {
         unit->job.stopped_generation = unit->generation;
         return;
     }
