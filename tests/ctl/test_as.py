@@ -18,6 +18,7 @@ DB = {"db.service": SERVICE + "StateDirectory=db\n[X-Fleet]\nAnnounce=sql:5432\n
 def renamed(b: Bench, files: Mapping[str, str], err: str | list[str] | None = "") -> dict[str, list[str]]:
     make(b, files, level=12)
     lack(b)
+    b.fake.on("GET", "/urls/qa-x.service", json={"urls": []})
     b.expect(APPLY, 0, None, err)
     return {name: lines for name, (_, lines) in sent(b).items()}
 
@@ -34,7 +35,8 @@ def assert_lines(b: Bench, others: Mapping[str, str], file: str, head: str, line
 def test_prefix_of_services(b: Bench) -> None:
     assert_lines(b, {**DB, "job@.service": SERVICE, "web.timer": TIMER}, "web.service", SERVICE, [
         'StateDirectory={qa-}a/b:{qa-}c "{qa-}d e" %p', "RuntimeDirectory={qa-}r", "LoadCredential=pw{:qa-pw}",
-        "LoadCredential=id:{qa-}key", "LoadCredential=ca:/etc/ca", "LoadCredential=fleet.routes", "ImportCredential={qa-}a.*{:a.}",
+        "LoadCredential=id:{qa-}key", "LoadCredential=ca:/etc/ca", "LoadCredential=fleet.routes",
+        "ImportCredential={qa-}a.*{:a.}",
         "Environment=A=pg://u@{qa-}db.fleet.internal:1/db B=_sql._tcp.{qa-}sql.fleet.internal C=mydb.fleet.internal",
         "ExecStartPre=/bin/x -m db.service -D%S/{qa-}db/x %S/dbx %t/db %t/{qa-}r /var/lib/dbus /opt/var/lib/db",
         "ExecStop=/bin/systemctl stop {qa-}db.service other.service",

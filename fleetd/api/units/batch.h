@@ -43,7 +43,7 @@ struct item {
 
 struct batch {
     const struct registry *registry;
-    const struct scheduler *scheduler; /* Valid until the change is proposed. */
+    const struct scheduler *scheduler; /* It may no longer lead once the change is proposed. */
     uint64_t wall_ms;
     json_t *body;
     struct item *items;

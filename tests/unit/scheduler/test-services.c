@@ -432,6 +432,22 @@ static void test_what_is_needed_stops_last(void **state)
     world_done(&w);
 }
 
+static void test_an_optional_need_orders_nothing(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    user_submits(&w, "shop.service", ON_B "Needs=-db:sql\n", LAUNCHED);
+    assert_true(is_assigned(&w, "b", "shop.service"));
+    reports(&w, "b", "shop.service", "active");
+    user_submits(&w, "db.service", DB, LAUNCHED);
+    reports(&w, "a", "db.service", "active");
+    user_destroys(&w, "shop.service");
+    user_destroys(&w, "db.service");
+    assert_false(is_assigned(&w, "a", "db.service"));
+    world_done(&w);
+}
+
 static void test_a_stop_waits_for_nobody_who_stays(void **state)
 {
     struct world w;
@@ -562,6 +578,7 @@ int main(void)
         cmocka_unit_test(test_a_loaded_unit_does_not_wait),
         cmocka_unit_test(test_a_move_waits_for_a_while),
         cmocka_unit_test(test_what_is_needed_stops_last),
+        cmocka_unit_test(test_an_optional_need_orders_nothing),
         cmocka_unit_test(test_a_stop_waits_for_nobody_who_stays),
         cmocka_unit_test(test_a_unit_needs_the_name_of_a_port),
         cmocka_unit_test(test_the_environment_has_ports),

@@ -48,6 +48,18 @@ static void test_options(void **state)
     assert_string_equal(r->service.needs.items[1], "db");
 }
 
+static void test_further_names_need_their_level(void **state)
+{
+    static const char *const texts[] = {"[X-Fleet]\nNeeds=a:b c.service\n", "[X-Fleet]\nNeeds=-a%i\n",
+                                        "[X-Fleet]\nAnnounce=a:b:1\n[X-Fleet-Quadlet]\nFile=x.container\n"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        _cleanup_(requirements_freep) struct requirements *r = read_requirements(texts[i], NULL);
+
+        assert_int_equal(r->era, REQUIREMENTS_NAMES);
+    }
+}
+
 static void test_continuation_lines(void **state)
 {
     _cleanup_(requirements_freep) struct requirements *r = read_requirements(
@@ -198,6 +210,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_options),
+        cmocka_unit_test(test_further_names_need_their_level),
         cmocka_unit_test(test_continuation_lines),
         cmocka_unit_test(test_invalid_values),
         cmocka_unit_test(test_names),
