@@ -49,7 +49,7 @@ components:
         wanted: {$ref: Count, description: "The instances that are to run."}
         active: {$ref: Count}
         instances: {$ref: ConditionCounts, description: "Only in GET /overview."}
-        urls: {type: array, items: {type: object}}
+        urls: {type: array, items: {$ref: PublishedURL}}
 
     ApplicationParts:
       type: object

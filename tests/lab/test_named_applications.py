@@ -6,6 +6,7 @@ from __future__ import annotations
 import json
 import re
 
+from containers import Image, give_podman, podman
 from fleet import TOP, Cluster
 from lab import Lab, wait_until
 from pages import Reader, form, on_terminal
@@ -113,6 +114,32 @@ def test_commands_take_a_name(cluster: Cluster) -> None:
     home.run(["test", "!", "-e", "/var/lib/db"])
     assert ctl("list-credentials", "--no-legend", "--fields=name") == "common\n"
     assert ctl("list-unit-files", "--no-legend", "--fields=unit") == "one.service\n" and pids("one.service") == bystander
+
+
+@lab_test(hosts=1, deadline_s=300, long=True)
+def test_a_pod_with_a_volume_and_a_url(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    registry = give_podman(cluster)
+    registry.push("plain:1", Image("plain"))
+    host.write("/root/blog/blog.pod", f"[Pod]\n{QUICK}")
+    host.write("/root/blog/rows.container",
+               f"[Container]\nImage={registry.address}/plain:1\nPod=blog.pod\nVolume=rows:/rows\nStopTimeout=1\n")
+    for verb in ("apply", "stop", "start", "restart"):
+        cluster.ctl(host, verb, "/root/blog/", timeout=120)
+    wait_until(lambda: cluster.ctl(host, "status", "blog/"), 30, "the application to run")
+
+    cluster.ctl(host, "set", "service_network=10.96.0.0/24")
+    host.write("/root/blog/site.service", "[Service]\nExecStart=systemd-socket-activate --accept --listen=81 /bin/true\n"
+                                          f"{QUICK}Announce=81\nPublish=https://blog.example\n")
+    cluster.ctl(host, "apply", "/root/blog/", check=False)
+    wait_until(lambda: cluster.ctl(host, "list-applications").stdout, 30, "the URL",
+               accept=lambda text: "degraded" in text and "https://blog.example (no proxy" in text)
+
+    text = cluster.ctl(host, "destroy", "blog/").stdout
+    [command] = re.findall(r"Kept the volume rows .* to delete it: fleetctl (.*)", text)
+    assert "rows" in podman(host, "volume", "ls")
+    cluster.ctl(host, *command.split())
+    assert "rows" not in podman(host, "volume", "ls")
 
 
 @lab_test(long=True)

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "fleetd/api/units/rollouts.h"
+#include "fleetd/api/units/urls.h"
 #include "fleetd/http/json.h"
 #include "raftstore/registry/applications.h"
 #include "units/name.h"
@@ -56,7 +57,7 @@ void application_summary_add(struct application_summary *summary, const struct r
         /* The first failure explains more than a unit that is stuck behind it. */
         if (condition == CONDITION_FAILED && summary->counts[condition] == 0)
             summary->state = APPLICATION_STOPPED;
-        summary->counts[condition]++;
+        summary->counts[condition] += !is_template;
         worsen(summary, of_condition[condition], unit->name, reason);
     }
     if (!is_idle && api_rollout_is_open(unit))
@@ -79,16 +80,39 @@ void application_summary_finish(struct application_summary *summary, const struc
             worsen(summary, APPLICATION_DEGRADED, summary->idle.items[i], "it is stopped");
 }
 
+static json_t *urls_json(const struct api_request *request, const char *id)
+{
+    json_t *urls = json_array();
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, api_registry(request), INDEX_SET, id)
+        api_urls_add(request, unit, urls);
+    return urls;
+}
+
+/* Names the first URL that does not work, and says why; NULL: all work. The caller owns the text. */
+static char *url_fault(const json_t *urls)
+{
+    for (size_t i = 0; i < json_array_size(urls); i++) {
+        const char *url, *reason;
+
+        if (json_unpack(json_array_get(urls, i), "{s:s, s:s}", "url", &url, "reason", &reason) == 0)
+            return xasprintf("%s: %s", url, reason);
+    }
+    return NULL;
+}
+
 json_t *application_summary_json(const struct api_request *request, const char *id, const char *directory,
                                  const struct application_summary *summary)
 {
-    json_t *json = json_object(), *urls = json_array();
+    json_t *json = json_object(), *urls = request->stale ? json_array() : urls_json(request, id);
+    _cleanup_(freep) char *fault = summary->state == APPLICATION_RUNNING ? url_fault(urls) : NULL;
 
     http_json_set_text_or_empty(json, "name", application_name(directory));
     http_json_set_text(json, "id", id);
     http_json_set_text(json, "directory", directory);
-    http_json_set_text(json, "state", words[summary->state]);
-    http_json_set_text_or_empty(json, "reason", summary->reason ?: "");
+    http_json_set_text(json, "state", words[fault != NULL ? APPLICATION_DEGRADED : summary->state]);
+    http_json_set_text_or_empty(json, "reason", fault ?: summary->reason ?: "");
     http_json_set_count(json, "unitCount", registry_index_count(api_registry(request), INDEX_SET, id));
     http_json_set_count(json, "wanted", summary->wanted);
     http_json_set_count(json, "active", summary->active);
