@@ -77,8 +77,9 @@ def test_problems_have_reasons_and_counts_have_rows(cluster: Cluster) -> None:
         showcase.stage(cluster)
         tab.wait_text("mailer.service has failed")
         for problem in json.loads(ctl(cluster, "status", "-o", "json", check=False))["problems"]:
-            for key in ("summary", "reason", "advice"):
+            for key in ("summary",) if problem["kind"] == "rollout-stuck" else ("summary", "reason", "advice"):
                 tab.wait_text(problem[key], ".problems li")
+        tab.wait_text("connection refused", ".last-error")
         tab.wait_text("2 of 6 updated")
         tab.evaluate("{ const now = Date.now; Date.now = () => now() - 86400e3; }")  # The browser's clock is wrong.
         tab.visit("#/?")
@@ -151,6 +152,47 @@ def test_markup_stays_text(cluster: Cluster) -> None:
         wait_until(lambda: tab.texts(".journal .text"), 30, "no escape sequences", accept=lambda lines: "red \ufffd" in lines)
 
 
+@lab_test(deadline_s=300, long=True)
+def test_one_cause_is_one_problem_of_one_application(cluster: Cluster) -> None:
+    event = "2026-01-02 03:04:05.6 +0000 UTC m=+0.1 container died 1f (image=fatal)"
+    cluster.hosts[0].write("/root/wiki/crash", f"echo FATAL: no such table; echo bye; echo '{event}' |\n"
+                                               "systemd-cat -t podman sh -c 'cat; sleep 1'\n"
+                                               "systemd-cat -t conmon sh -c 'echo Failed to open a file; sleep 1'; exit 1\n")
+    crash = "/bin/sh %Y/crash"
+    for name, text in (("store@", showcase.service("Store", crash, "Replicas=2", "Announce=81", "Publish=https://wiki.example",
+                                                   more="Type=notify")),
+                       ("pages", showcase.service("Pages", showcase.SLEEP, "Needs=store"))):
+        cluster.hosts[0].write(f"/root/wiki/{name}.service", text)
+    ctl(cluster, "set", "service_network=10.96.0.0/24")
+    ctl(cluster, "apply", "/root/wiki", check=False)
+    with visit(cluster, "#/") as tab:
+        tab.wait_text("FATAL: no such table", ".last-error")
+        tab.wait_text("pages.service is stuck", ".problems")
+        [item] = (text for text in tab.texts(".problems li") if "store@" in text or "pages" in text)
+        assert item.index("store@") < item.index("pages"), item
+        assert tab.texts("h1")[0].split()[0] == str(len(tab.texts(".problems li")))
+        assert tab.texts(".tile:first-child .bar [data-tone=bad]")
+        tab.click("[aria-label=Applications] a", "wiki")
+        tab.wait_text("degraded", ".heading")
+        assert "https://wiki.example" in tab.texts(".heading a") and "no proxy" in tab.texts(".heading .tag")[0]
+        assert tab.texts("tbody .strong") == ["store@.service", "pages.service"] and tab.texts("tbody th") == ["wiki"]
+        tab.visit("#/units/store@1.service?tab=journal")
+        tab.wait_text("bye", ".journal")
+        assert "container died" not in tab.texts(".journal")[0] and tab.texts("[name=podman]")
+        tab.visit("#/units/store@1.service?tab=journal&podman=yes")
+        tab.wait_text("container died", ".journal")
+
+        job = write_service(cluster.hosts[0], "again.service", {"RunOnce": "yes", "MachineID": cluster.hosts[0].machine_id},
+                            "/bin/false", {"Type": "oneshot"})
+        for _ in range(3):
+            ctl(cluster, "start", job, check=False)
+        tab.visit("#/events?unit=again&kind=run")
+        tab.wait_text("3 times", "tbody tr")
+        tab.visit("#/events?unit=again&kind=run&repeats=all")
+        assert len(tab.texts("tbody tr")) == 3
+    ctl(cluster, "destroy", "wiki/", "again.service")
+
+
 def faults_of(tab: Tab, what: str) -> list[str]:
     faults = [f"{what}: {text}" for text in tab.texts(".failure")]
     for width, scheme in ((390, "light"), (1280, "light"), (1280, "dark")):
@@ -215,8 +257,8 @@ def test_focus_scroll_and_selection_survive_updates(cluster: Cluster) -> None:
                           link.focus(); getSelection().selectAllChildren(link); }""")
         before = tab.evaluate(state)
         assert before == ["row1.service", "row1.service", True], before
-        # The row moves to the end of the list, and back.
-        for verb, above in (("unload", "backup.service"), ("start", "row0.service")):
+        # The row moves to the end of its group, and back.
+        for verb, above in (("unload", "row2.service"), ("start", "row0.service")):
             ctl(cluster, verb, "row1.service")
             wait_until(lambda: tab.texts("tbody .strong"), 30, "the move",
                        accept=lambda rows: rows[rows.index("row1.service") - 1] == above)
@@ -225,7 +267,7 @@ def test_focus_scroll_and_selection_survive_updates(cluster: Cluster) -> None:
         tab.click("[name=label]")
         tab.press(*"half")
         ctl(cluster, "destroy", "row0.service", "row1.service", "row2.service")
-        wait_until(lambda: tab.texts("tbody")[0], 30, "the rows to go", accept=lambda text: "row" not in text)
+        wait_until(lambda: tab.texts("table")[0], 30, "the rows to go", accept=lambda text: "row" not in text)
         assert tab.evaluate("document.activeElement.value") == "half"
 
 

@@ -59,6 +59,7 @@ export interface Overview {
   errors: number;
   warnings: number;
   leftOut: number;
+  causeCount?: number;
   leader?: Placed;
   voters: number;
   votersAway: number;
@@ -71,12 +72,27 @@ export interface Overview {
   active: number;
   problems: Problem[];
   rollouts?: Rollout[];
+  applications?: Application[];
+  applicationCount?: number;
   machines?: Machine[];
   units?: Unit[];
   instances?: Instance[];
 }
 
+export interface Application {
+  id: string;
+  name: string;
+  directory: string;
+  state: string;
+  reason: string;
+  wanted: number;
+  active: number;
+  instances: StateCount[];
+  urls: { url: string; certificate: string; reason?: string }[];
+}
+
 export interface Problem extends Placed {
+  cause?: string;
   kind: string;
   severity: string;
   unit: string;
@@ -108,6 +124,8 @@ export interface Machine {
 export interface Unit extends Placed {
   name: string;
   template?: string;
+  applicationID?: string;
+  application?: string;
   description?: string;
   labels?: Record<string, string>;
   state: string;
@@ -159,6 +177,7 @@ export interface Rollout extends Revision {
   updated: number | null;
   healthyInstances: number | null;
   waitsFor: string;
+  failed: (Placed & { name: string })[];
   canRollBack: boolean;
 }
 

@@ -238,8 +238,9 @@ def take_screenshot() -> None:
     showcase.stage(cluster)
     with Browser() as browser, Dashboard(cluster.build, socket_of(cluster)) as dashboard:
         tab = browser.open(dashboard.link)
-        tab.resize(1360, 830)
+        tab.resize(1360, 900)
         tab.wait_loaded()
+        tab.wait_text("connection refused", ".last-error")
         SCREENSHOT.parent.mkdir(exist_ok=True)
         tab.screenshot(SCREENSHOT)
     print(f"Wrote {SCREENSHOT.relative_to(TOP)}")

@@ -49,7 +49,7 @@ def stage(cluster: Cluster) -> None:
     host.write(f"{DIRECTORY}/shop/web@.service", web(2))
     cluster.ctl(host, "apply", "-m", "faster checkout", f"{DIRECTORY}/shop", check=False, timeout=240)
     for name, text in BAD.items():
-        host.write(f"{DIRECTORY}/{name}", text)
-        cluster.ctl(host, "start", f"{DIRECTORY}/{name}", check=False)
+        host.write(f"{DIRECTORY}/{name.split('.')[0]}/{name}", text)
+        cluster.ctl(host, "apply", "--no-block", f"{DIRECTORY}/{name.split('.')[0]}")
     wait_until(lambda: cluster.ctl(host, "events", "--kind=problem.began").stdout, 30, "both problems",
                accept=lambda text: all(name in text for name in BAD))

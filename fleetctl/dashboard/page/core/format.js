@@ -94,6 +94,14 @@ export function fleetctl(...words) {
   return ["fleetctl", ...words.map(quote)].join(" ");
 }
 
+/**
+ * The template of an instance; any other name stays as it is.
+ * @param {string} name
+ */
+export function templateOf(name) {
+  return name.replace(/@.*\./, "@.");
+}
+
 /** @param {string} name */
 export function isTemplate(name) {
   return /^[^@]*@\.\w+$/.test(name);

@@ -6,6 +6,7 @@
 /** @import { Machine, Placed, Tone } from "../types.js" */
 import { h } from "../core/dom.js";
 import { dateTime, relativeTime } from "../core/format.js";
+import { groupBy } from "../core/groups.js";
 import { href } from "../core/route.js";
 import { icon } from "./icons.js";
 
@@ -77,12 +78,15 @@ export function detail(text) {
  * @param {T[]} rows
  * @param {(row: T) => string | number} key
  * @param {Column<T>[]} columns
+ * @param {{key: (row: T) => string, title: (first: T) => Child}} [groups]
  */
-export function table(rows, key, columns) {
+export function table(rows, key, columns, groups) {
   return h("table", {},
     h("thead", {}, h("tr", {}, columns.map((column) => h("th", { scope: "col", class: column.class }, column.title)))),
-    h("tbody", {}, rows.map((row) =>
-      h("tr", { key: key(row) }, columns.map((column) => h("td", { class: column.class }, column.cell(row)))))));
+    groupBy(rows, (row) => groups?.key(row) ?? "").map((group) => h("tbody", { key: `group ${groups?.key(group[0]) ?? ""}` },
+      groups && h("tr", { key: "title" }, h("th", { scope: "rowgroup", colspan: columns.length }, groups.title(group[0]))),
+      group.map((row) =>
+        h("tr", { key: key(row) }, columns.map((column) => h("td", { class: column.class }, column.cell(row))))))));
 }
 
 /**

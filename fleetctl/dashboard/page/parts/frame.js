@@ -34,7 +34,7 @@ export function focusMain() {
  * @param {Live} live
  */
 function navigation(route, { overview }) {
-  const problems = overview ? overview.errors + overview.warnings : 0;
+  const problems = overview ? overview.causeCount ?? overview.errors + overview.warnings : 0;
   return h("nav", { "aria-label": "Sections" }, SECTIONS.map(([section, title, picture]) =>
     h("a", { href: href(section), "aria-current": section === route.section && "page" },
       icon(picture),

@@ -13,6 +13,7 @@ export const WARNINGS_AND_WORSE = 0b11111;
 
 // eslint-disable-next-line no-control-regex -- A terminal would act on these; the page drops them.
 const CONTROLS = /\u001b\[[0-?]*[ -/]*[@-~]|[\u0000-\u0008\u000b-\u001f\u007f\u202a-\u202e\u2066-\u2069]/g;
+const PODMAN_EVENT = /^\d{4}-\d\d-\d\d [\d:.]+ [+-]\d{4} \S+ (m=\S+ )?(container|image|pod|volume|network|secret|system) /;
 
 /** @typedef {{number: number, time: string, source: string, isOwn: boolean, priority: number, text: string}} Line */
 
@@ -20,10 +21,24 @@ const CONTROLS = /\u001b\[[0-?]*[ -/]*[@-~]|[\u0000-\u0008\u000b-\u001f\u007f\u2
  * @param {JournalValue} value
  * @returns {string}
  */
-function fieldText(value) {
+export function fieldText(value) {
   if (!Array.isArray(value)) return value ?? "";
   if (value.every((item) => typeof item === "number")) return new TextDecoder().decode(new Uint8Array(value));
   return value.map(fieldText).join("\n");
+}
+
+/** @param {Record<string, JournalValue>} entry */
+export function messageOf(entry) {
+  return fieldText(entry.MESSAGE).replace(CONTROLS, "").trimEnd();
+}
+
+/**
+ * Whether Podman only records a step of a container, or prints its ID. Podman's errors are no such lines.
+ * @param {Record<string, JournalValue>} entry
+ */
+export function isPodmanEvent(entry) {
+  if (entry.SYSLOG_IDENTIFIER === "podman") return PODMAN_EVENT.test(messageOf(entry));
+  return (entry._COMM ?? "podman") === "podman" && /^[0-9a-f]{64}$/.test(messageOf(entry));
 }
 
 export class Journal {
@@ -31,6 +46,9 @@ export class Journal {
   lines = [];
   /** @type {string[]} What the lines may lack, and why. */
   gaps = [];
+  showsPodman = false;
+  /** Whether Podman has written event lines. */
+  hasPodman = false;
 
   #name;
   #size;
@@ -63,7 +81,9 @@ export class Journal {
     const page = await post(`journals${queryString({ past: "yes", followSinceUsec: askedUsec })}`,
       { ...this.#search, units: units.slice(0, UNITS_MAX), follow, cursor, waitMs: cursor ? waitMs() : 0 }, signal);
     this.#position = { cursor: page.cursor ?? cursor, askedUsec: askedUsec ?? page.askedUsec, followed: page.followed };
-    this.lines = [...this.lines, ...(page.entries ?? []).map((entry) => this.#line(entry, page))].slice(-this.#size);
+    const entries = (page.entries ?? []).filter((entry) => this.showsPodman || !isPodmanEvent(entry));
+    this.hasPodman ||= page.entries?.some(isPodmanEvent) ?? false;
+    this.lines = [...this.lines, ...entries.map((entry) => this.#line(entry, page))].slice(-this.#size);
     this.gaps = [...(page.machines ?? []), ...(page.notAsked ?? [])]
       .flatMap(({ hostname, error }) => (error ? [`${hostname}: ${error}`] : []));
     if (page.machinesLeftOut) this.gaps.push(`${count(page.machinesLeftOut, "more machine")}: choose one instance`);
@@ -87,7 +107,7 @@ export class Journal {
       source: `${machine?.hostname ?? fieldText(entry._HOSTNAME)} ${program}`.replace(CONTROLS, ""),
       isOwn,
       priority: Number(entry.PRIORITY ?? 6),
-      text: fieldText(entry.MESSAGE).replace(CONTROLS, ""),
+      text: messageOf(entry),
     };
   }
 }

@@ -1,10 +1,60 @@
 // SPDX-License-Identifier: Apache-2.0
-/** @import { Problem } from "../types.js" */
+// Problems with one cause are one item.
+
+/** @import { Overview, Problem } from "../types.js" */
+import { ApiError } from "../core/api.js";
 import { h } from "../core/dom.js";
+import { templateOf } from "../core/format.js";
+import { groupBy } from "../core/groups.js";
+import { Resource } from "../core/resource.js";
 import { href } from "../core/route.js";
 import { command, commaList, detail, machineLink, time, unitLink } from "./basics.js";
 import { icon } from "./icons.js";
+import { readLastError } from "./last-error.js";
 import { toneOf } from "./states.js";
+
+const CONSEQUENCES_SHOWN = 5;
+const LAST_ERRORS_MAX = 8;
+const PROGRAM_FAULTS = ["unit-failed", "unit-flapping", "unit-unhealthy", "run-failed", "rollout-stuck"];
+
+/** @param {Problem} problem */
+function keyOf({ kind, unit, machineID }) {
+  return `${kind} ${unit} ${machineID}`;
+}
+
+/**
+ * For each cause, its own problem and those that follow from it.
+ * @param {Problem[]} problems
+ */
+function byCause(problems) {
+  return groupBy(problems, (problem) => problem.cause ?? keyOf(problem)).map((group) => {
+    const lead = group.find(({ unit, machineID, cause }) => (templateOf(unit) || machineID) === cause) ?? group[0];
+    return { lead, others: group.filter((problem) => problem !== lead) };
+  });
+}
+
+/** @param {Overview} overview */
+function programFaults({ problems }) {
+  return byCause(problems).map(({ lead }) => lead).filter(({ kind }) => PROGRAM_FAULTS.includes(kind)).slice(0, LAST_ERRORS_MAX);
+}
+
+/** @returns {Resource<Map<string, string>>} The programs' last errors, by problem. */
+export function lastErrorsResource() {
+  return new Resource(async (signal, overview) => {
+    const texts = new Map();
+    for (const problem of programFaults(overview)) {
+      const unit = problem.kind === "rollout-stuck" ?
+        overview.rollouts?.find(({ name }) => name === problem.unit)?.failed[0] : { ...problem, name: problem.unit };
+      try {
+        if (unit) texts.set(keyOf(problem), await readLastError(unit, problem.kind !== "unit-unhealthy", signal));
+      } catch (error) {
+        // One unreadable journal must not hide the others.
+        if (signal.aborted || !(error instanceof ApiError)) throw error;
+      }
+    }
+    return texts;
+  }, { maxAgeMs: 30000, cause: (overview) => programFaults(overview).map((one) => `${keyOf(one)} ${one.since}`).join() });
+}
 
 /** @param {Problem} problem */
 function affected({ affectedUnits, affectedCount }) {
@@ -13,26 +63,48 @@ function affected({ affectedUnits, affectedCount }) {
 }
 
 /** @param {Problem} problem */
-function problemItem(problem) {
-  const { kind, unit, machineID, summary } = problem;
-  const tone = toneOf(problem.severity);
-  const target = unit ? href("units", unit) : href("machines", machineID);
-  return h("li", { key: `${kind} ${unit} ${machineID}`, "data-tone": tone },
-    icon(tone),
-    h("div", {},
-      h("p", {},
-        h("span.unseen", {}, `${problem.severity}: `),
-        h("a.name.strong", { href: target }, summary),
-        h("span.muted", {}, unit && machineID && [" on ", machineLink(problem)], " · ", time(problem.since))),
-      detail(problem.reason),
-      affected(problem)),
-    problem.advice && command(problem.advice));
+function problemLink({ unit, machineID, summary }) {
+  return h("a.name", { href: unit ? href("units", unit) : href("machines", machineID) }, summary);
+}
+
+/** @param {Problem} problem */
+function where(problem) {
+  return problem.unit && problem.machineID && [" on ", machineLink(problem)];
+}
+
+/** @param {Problem[]} others */
+function consequences(others) {
+  const more = others.length - CONSEQUENCES_SHOWN;
+  return others.length > 0 && detail([
+    "Also: ",
+    commaList(others.slice(0, CONSEQUENCES_SHOWN).map((problem) => [problemLink(problem), where(problem)])),
+    more > 0 && ` and ${more} more`,
+  ]);
 }
 
 /**
- * Each problem with its reason, and the command that helps.
+ * Each cause with its reason, and the command that helps.
  * @param {Problem[]} problems
+ * @param {Map<string, string>} [lastErrors]
  */
-export function problemList(problems) {
-  return h("ul.items.problems", {}, problems.map(problemItem));
+export function problemList(problems, lastErrors) {
+  return h("ul.items.problems", {}, byCause(problems).map(({ lead, others }) => {
+    const tone = toneOf(lead.severity);
+    const lastError = lastErrors?.get(keyOf(lead));
+    // A rollback helps more than a look at the instance that the release has broken.
+    const rollout = others.find(({ kind, unit }) => kind === "rollout-stuck" && unit === lead.cause);
+    const { advice } = rollout && PROGRAM_FAULTS.includes(lead.kind) ? rollout : lead;
+    return h("li", { key: lead.cause ?? keyOf(lead), "data-tone": tone },
+      icon(tone),
+      h("div", {},
+        h("p", {},
+          h("span.unseen", {}, `${lead.severity}: `),
+          h("span.strong", {}, problemLink(lead)),
+          h("span.muted", {}, where(lead), " · ", time(lead.since))),
+        lastError && h("code.last-error", {}, lastError),
+        detail(lead.reason),
+        affected(lead),
+        consequences(others)),
+      advice && command(advice));
+  }));
 }

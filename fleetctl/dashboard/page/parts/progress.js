@@ -11,7 +11,8 @@ function rolloutItem(rollout) {
   const [all, updated, healthy] = [rollout.instances ?? 0, rollout.updated ?? 0, rollout.healthyInstances ?? 0];
   const parts = [
     { state: "done", count: healthy },
-    { state: "waiting", count: updated - healthy },
+    { state: "failed", count: rollout.failed.length },
+    { state: "waiting", count: updated - healthy - rollout.failed.length },
     { state: "not updated", count: all - updated },
   ];
   return h("li", { key: rollout.name },

@@ -22,9 +22,21 @@ export function toneOf(state) {
   return /** @type {Tone} */ (Object.entries(WORDS).find(([, words]) => words.includes(state))?.[0] ?? "idle");
 }
 
-/** @param {string} state */
-export function badge(state) {
-  return h("span.badge", { "data-tone": toneOf(state) }, state);
+/**
+ * @param {string} state
+ * @param {Tone} [tone]
+ */
+export function badge(state, tone = toneOf(state)) {
+  return h("span.badge", { "data-tone": tone }, state);
+}
+
+/**
+ * Adds a red part for an error that no instance has, such as a stuck rollout. So no bar is all green beside an error.
+ * @param {StateCount[]} counts
+ * @param {boolean} hasError
+ */
+export function withError(counts, hasError) {
+  return hasError && !counts.some(({ state }) => toneOf(state) === "bad") ? [{ state: "error", count: 1 }, ...counts] : counts;
 }
 
 /**

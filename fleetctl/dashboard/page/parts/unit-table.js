@@ -2,8 +2,9 @@
 /** @import { Unit } from "../types.js" */
 import { h } from "../core/dom.js";
 import { href } from "../core/route.js";
+import { applicationLink } from "./applications.js";
 import { detail, machineLink, table, unitLink } from "./basics.js";
-import { badge, squares, toneOf } from "./states.js";
+import { badge, squares, toneOf, withError } from "./states.js";
 
 /**
  * Each label links to all units that have it.
@@ -15,8 +16,9 @@ export function labelTags({ labels = {} }) {
 }
 
 /** @param {Unit} unit */
-export function instanceSummary({ instances, wanted, active }) {
-  return h("span.instances", {}, wanted > 0 && h("span.figure", {}, `${active} of ${wanted}`), squares(instances));
+export function instanceSummary({ state, instances, wanted, active }) {
+  return h("span.instances", {}, wanted > 0 && h("span.figure", {}, `${active} of ${wanted}`),
+    squares(withError(instances, toneOf(state) === "bad")));
 }
 
 /** @param {Unit} unit */
@@ -37,6 +39,11 @@ function whereElse({ instanceCount }) {
   return instanceCount > 1 ? "various" : "–";
 }
 
+const BY_APPLICATION = {
+  key: (/** @type {Unit} */ unit) => unit.applicationID ?? "",
+  title: (/** @type {Unit} */ unit) => applicationLink(unit) || "Other units",
+};
+
 /** @param {Unit[]} units */
 export function unitTable(units) {
   return table(units, (unit) => unit.name, [
@@ -46,5 +53,5 @@ export function unitTable(units) {
     { title: "Machine", class: "wide tight", cell: (unit) => machineLink(unit) || h("span.muted", {}, whereElse(unit)) },
     { title: "Restarts", class: "wide tight number", cell: (unit) => unit.restarts || h("span.muted", {}, "–") },
     { title: "Labels", class: "wide labels", cell: labelTags },
-  ]);
+  ], units.some((unit) => unit.applicationID) ? BY_APPLICATION : undefined);
 }

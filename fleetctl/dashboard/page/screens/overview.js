@@ -2,31 +2,34 @@
 // The first screen: is all well, and if not, what is wrong?
 
 /** @import { Child } from "../core/dom.js" */
-/** @import { Machine, Overview, Reboots, Screen, Tone } from "../types.js" */
+/** @import { Machine, Overview, Reboots, Screen, StateCount, Tone } from "../types.js" */
 import { get } from "../core/api.js";
 import { h } from "../core/dom.js";
 import { count } from "../core/format.js";
 import { Resource } from "../core/resource.js";
 import { href } from "../core/route.js";
+import { applicationList } from "../parts/applications.js";
 import { card, command, loaded, machineLink, note } from "../parts/basics.js";
 import { machineBadges, machineTags } from "../parts/capacity.js";
 import { icon } from "../parts/icons.js";
-import { problemList } from "../parts/problems.js";
+import { lastErrorsResource, problemList } from "../parts/problems.js";
 import { rebootList, rolloutList } from "../parts/progress.js";
-import { badge, squares, stateBar, toneOf } from "../parts/states.js";
+import { badge, squares, stateBar, toneOf, withError } from "../parts/states.js";
 import { eventsResource, timeline } from "../parts/timeline.js";
 
 const MACHINES_SHOWN = 8;
+const APPLICATIONS_SHOWN = 12;
 const EVENTS_SHOWN = 6;
+const EVENTS_READ = 100;
 
 /**
  * @param {Overview} overview
  * @returns {[Tone, string]}
  */
-function verdict({ errors, warnings, settled, unitCount }) {
-  const problems = errors + warnings;
+function verdict({ errors, warnings, causeCount, settled, unitCount }) {
+  const problems = causeCount ?? errors + warnings;
   if (errors > 0) return ["bad", `${count(problems, "problem")} ${problems === 1 ? "needs" : "need"} attention`];
-  if (warnings > 0) return ["warn", `No errors, but ${count(warnings, "warning")}`];
+  if (warnings > 0) return ["warn", `No errors, but ${count(problems, "warning")}`];
   if (!settled) return ["busy", "No problems; changes are under way"];
   return ["good", unitCount > 0 ? "All is well" : "The cluster is ready for its first unit"];
 }
@@ -42,11 +45,10 @@ function headline(overview) {
 
 /**
  * @param {string} title
- * @param {{part: number, whole: number, words: string}} figure
+ * @param {{part: number, whole: number, words: string, counts: StateCount[]}} figure
  * @param {Child} caption
  */
-function tile(title, { part, whole, words }, caption) {
-  const counts = [{ state: "ready", count: part }, { state: "not ready", count: whole - part }];
+function tile(title, { part, whole, words, counts }, caption) {
   return h("section.card.tile", {},
     h("h2", {}, title),
     h("p.big", {}, part, h("span", {}, ` of ${whole} ${words}`)),
@@ -54,17 +56,29 @@ function tile(title, { part, whole, words }, caption) {
     h("p.caption", {}, caption));
 }
 
+/**
+ * @param {number} part
+ * @param {number} whole
+ * @param {boolean} hasError
+ */
+function readiness(part, whole, hasError) {
+  const rest = { state: hasError ? "error" : "not ready", count: Math.max(whole - part, Number(hasError)) };
+  return { part, whole, words: "ready", counts: [{ state: "ready", count: part }, rest] };
+}
+
 /** @param {Overview} overview */
-function tiles({ active, wanted, unitCount, unitStates, machinesReady, machineCount, voters, votersAway, leader }) {
+function tiles({ active, wanted, unitCount, unitStates, machinesReady, machineCount, voters, votersAway, leader, problems }) {
+  const errors = problems.filter(({ severity }) => severity === "error");
+  const counts = withError(unitStates, errors.some(({ unit, affectedCount }) => unit || affectedCount > 0));
   return h("div.tiles", {},
-    tile("Units", { part: active, whole: wanted, words: "instances active" }, [
+    tile("Units", { part: active, whole: wanted, words: "instances active", counts }, [
       h("a", { href: href("units") }, count(unitCount, "unit")),
       unitStates.map(({ state, count }) =>
         h("a.kind", { key: state, href: href("units", "", { state }), "data-tone": toneOf(state) }, `${count} ${state}`)),
     ]),
-    tile("Machines", { part: machinesReady, whole: machineCount, words: "ready" },
+    tile("Machines", readiness(machinesReady, machineCount, errors.some(({ unit, machineID }) => !unit && machineID)),
       h("a", { href: href("machines") }, "Reserved and used")),
-    tile("Voters", { part: voters - votersAway, whole: voters, words: "ready" },
+    tile("Voters", readiness(voters - votersAway, voters, false),
       leader && h("span", {}, "The leader is ", machineLink(leader))));
 }
 
@@ -77,10 +91,22 @@ function machineItem(machine) {
 }
 
 /** @param {Overview} overview */
-function problemsCard({ problems, leftOut }) {
+function applicationsCard({ applications = [], applicationCount = 0 }) {
+  const more = applicationCount - APPLICATIONS_SHOWN;
+  return applications.length > 0 && card("Applications", [
+    applicationList(applications.slice(0, APPLICATIONS_SHOWN)),
+    more > 0 && note(`${more} more: `, command("fleetctl list-applications")),
+  ], h("a", { href: href("units") }, "All units"));
+}
+
+/**
+ * @param {Overview} overview
+ * @param {Map<string, string>} [lastErrors]
+ */
+function problemsCard({ problems, leftOut }, lastErrors) {
   return problems.length > 0 &&
     h("section.card", { "aria-label": "Problems" },
-      problemList(problems),
+      problemList(problems, lastErrors),
       leftOut > 0 && note(`${leftOut} more: `, command("fleetctl status")));
 }
 
@@ -92,25 +118,27 @@ function rebootsCard(reboots) {
 
 /** @returns {Screen} */
 export function overviewScreen() {
-  const events = eventsResource({ last: EVENTS_SHOWN });
+  const events = eventsResource({ last: EVENTS_READ });
+  const lastErrors = lastErrorsResource();
   /** @type {Resource<Reboots>} */
   const reboots = new Resource((signal) => get("reboots", {}, signal), { maxAgeMs: 3000 });
   return {
     query: { list: ["problems", "machines"] },
-    resources: () => [events, reboots],
+    resources: () => [events, reboots, lastErrors],
     view(overview) {
       const { rollouts = [], machines = [] } = overview;
       return [
         headline(overview),
-        problemsCard(overview),
+        problemsCard(overview, lastErrors.value),
         tiles(overview),
         h("div.columns", {},
           h("div", {},
+            applicationsCard(overview),
             rollouts.length > 0 && card("Rollouts", rolloutList(rollouts)),
             rebootsCard(reboots),
             card("Machines", h("ul.items.roster", {}, machines.slice(0, MACHINES_SHOWN).map(machineItem)),
               h("a", { href: href("machines") }, "All machines"))),
-          h("div", {}, card("Latest events", timeline(events), h("a", { href: href("events") }, "All events")))),
+          h("div", {}, card("Latest events", timeline(events, EVENTS_SHOWN), h("a", { href: href("events") }, "All events")))),
       ];
     },
   };

@@ -25,6 +25,7 @@ export function journalTab({ route, redraw }) {
     pattern: route.params.get("grep") ?? "",
     priorities: route.params.get("priority") ? WARNINGS_AND_WORSE : 0,
   });
+  journal.showsPodman = Boolean(route.params.get("podman"));
   const resource = new Resource((signal, { instances }) => journal.read(signal, instances), { maxAgeMs: 0 });
   /** @type {Child} What the user has paused; a request that is under way must not change it. */
   let paused;
@@ -40,6 +41,8 @@ export function journalTab({ route, redraw }) {
       h("div.actions", {},
         textFilter(route, "grep", "Regular expression", { whileTyping: false }),
         choiceFilter(route, "priority", "Priority", [["", "All lines"], ["warning", "Warnings and errors"]]),
+        (journal.hasPodman || journal.showsPodman) &&
+          choiceFilter(route, "podman", "Podman's events", [["", "Without Podman's events"], ["yes", "With Podman's events"]]),
         h("button.button", { type: "button", onclick: toggle }, paused ? "Follow" : "Pause"))),
   };
 }

@@ -14,6 +14,7 @@ import { badge, toneOf } from "../parts/states.js";
 import { placementTab } from "./unit-placement.js";
 
 const LINES = 12;
+const LINES_READ = 60; // Podman's events are among them.
 
 /** @param {string} state */
 function hasCrashed(state) {
@@ -57,7 +58,7 @@ export function statusTab(context) {
     new Journal(name, LINES, { lines: LINES, priorities: WARNINGS_AND_WORSE }).read(signal, instances), { cause: crashCause });
   // What a program writes to its standard error has no high priority in the journal, so a crash needs all lines.
   const lastWords = new Resource((signal, { instances: [worst] = [] }) =>
-    new Journal(worst?.name ?? name, LINES, { lines: LINES }).read(signal), { cause: crashCause });
+    new Journal(worst?.name ?? name, LINES, { lines: LINES_READ }).read(signal), { cause: crashCause });
   const journalLink = h("a", { href: href("units", name, { tab: "journal" }) }, "Whole journal");
   return {
     resources(unit) {

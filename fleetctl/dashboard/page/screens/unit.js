@@ -5,6 +5,7 @@
 import { h } from "../core/dom.js";
 import { imageName } from "../core/format.js";
 import { href } from "../core/route.js";
+import { applicationLink } from "../parts/applications.js";
 import { card, emptyCard, facts, heading, machineLink, unitLink } from "../parts/basics.js";
 import { unitChanges } from "../parts/changes.js";
 import { badge } from "../parts/states.js";
@@ -56,7 +57,7 @@ export function unitScreen(context) {
       }
       return [
         heading(name, {
-          above: [above, unit.template && [" / ", unitLink(unit.template)]],
+          above: [above, unit.applicationID && [" / ", applicationLink(unit)], unit.template && [" / ", unitLink(unit.template)]],
           beside: badge(unit.state),
           below: unit.description,
           actions: context.session.allowChanges && unitChanges(unit),

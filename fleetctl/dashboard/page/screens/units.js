@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// A row for each template or unit, worst first.
+// A row for each template or unit, grouped by application, worst first.
 
 /** @import { Context, Overview, Screen } from "../types.js" */
 import { h } from "../core/dom.js";
-import { hrefWith, pickParams } from "../core/route.js";
-import { empty, heading } from "../parts/basics.js";
+import { href, hrefWith, pickParams } from "../core/route.js";
+import { applicationBadge, urlList } from "../parts/applications.js";
+import { detail, empty, heading } from "../parts/basics.js";
 import { pager, textFilter } from "../parts/filters.js";
 import { toneOf } from "../parts/states.js";
 import { unitTable } from "../parts/unit-table.js";
@@ -27,15 +28,19 @@ function stateChips(chosen, { unitStates, unitCount }) {
  * @returns {Screen}
  */
 export function unitsScreen({ route }) {
-  const query = pickParams(route, "pattern", "label", "state", "offset");
+  const query = pickParams(route, "pattern", "label", "state", "applicationID", "offset");
   return {
     query: { ...query, list: "units" },
     view(overview) {
       const { units = [], matching, active, wanted } = overview;
+      const application = overview.applications?.find(({ id }) => id === query.applicationID);
       const isFiltered = Object.values(query).some(Boolean);
       return [
-        heading("Units", {
-          below: `${active} of ${wanted} instances are active.`,
+        heading(application?.name ?? "Units", {
+          above: query.applicationID && h("a", { href: href("units") }, "All units"),
+          beside: application && applicationBadge(application),
+          below: [`${active} of ${wanted} instances are active.`,
+            application && [detail(application.reason), urlList(application)]],
           actions: [
             textFilter(route, "pattern", "Name or pattern"),
             textFilter(route, "label", "Label: app=shop", { whileTyping: false }),

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+/** @import { Application, Tone, Unit } from "../types.js" */
+import { h } from "../core/dom.js";
+import { href } from "../core/route.js";
+import { detail } from "./basics.js";
+import { badge, stateBar, withError } from "./states.js";
+
+/** @type {Record<string, Tone>} */
+const TONES = { degraded: "bad", unknown: "warn", changing: "busy", running: "good", finished: "good", stopped: "idle" };
+
+/** @param {Pick<Unit, "application" | "applicationID">} unit */
+export function applicationLink({ application, applicationID }) {
+  return applicationID && h("a.name", { href: href("units", "", { applicationID }) }, application);
+}
+
+/** @param {Application} application */
+export function applicationBadge({ state }) {
+  return badge(state, TONES[state]);
+}
+
+/** @param {Application} application */
+export function urlList({ urls }) {
+  return urls.map(({ url, certificate, reason }) => detail([
+    /^https?:\/\/[^*]+$/.test(url) ? h("a.name", { href: url, target: "_blank", rel: "noreferrer" }, url) : url,
+    (reason || certificate !== "none") &&
+      h("span.tag", { "data-tone": reason ? "warn" : "good" }, reason ?? `certificate ${certificate}`),
+  ]));
+}
+
+/** @param {Application[]} applications */
+export function applicationList(applications) {
+  return h("ul.items.roster", {}, applications.map((application) => {
+    const { id, name, directory, state, active, wanted, instances } = application;
+    const hasNamesake = applications.some((other) => other.name === name && other.id !== id);
+    return h("li", { key: id },
+      h("div", {},
+        h("span.strong", {}, applicationLink({ application: hasNamesake ? directory : name, applicationID: id })),
+        wanted > 0 && h("span.muted", {}, ` · ${active} of ${wanted} active`),
+        urlList(application)),
+      stateBar(withError(instances, state === "degraded")),
+      applicationBadge(application));
+  }));
+}
