@@ -73,7 +73,7 @@ def back_up_and_lose(cluster: Cluster, query: Query) -> None:
 
     home.boot()
     cluster.wait_ready()
-    assert f"finished on {other.name}" in cluster.ctl(vault, "start", "db-backup.service", timeout=120).stdout
+    assert other.ip in cluster.ctl(vault, "start", "db-backup.service", timeout=120).stdout
     assert cluster.where_truly("db.service") == [other]
     cluster.ctl(vault, "stop", "db.service")
     assert "already" in restore().stderr
