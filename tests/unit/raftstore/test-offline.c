@@ -34,6 +34,7 @@
 #include "raftstore/registry/files.h"
 #include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/homes/homes.h"
+#include "raftstore/registry/homes/moves.h"
 #include "raftstore/registry/images/digests.h"
 #include "raftstore/registry/job_state.h"
 #include "raftstore/registry/reboots/reboots.h"
@@ -993,6 +994,35 @@ static void test_a_store_with_names_of_data(void **state)
     offline_log_done(&log);
 }
 
+static void test_a_store_with_moves_and_routes(void **state)
+{
+    static const uint8_t cluster[CLUSTER_ID_SIZE] = {0x36, 0x82, 0xc2, 0xe1, 0xd8, 0x71, 0x81, 0xb8,
+                                                     0x10, 0x1b, 0x54, 0x5f, 0xf6, 0x64, 0x4b, 0xb1};
+    static const char node1[] = "f8a38159005843cea744035c38ef756b",
+                      route[] = "https shop.example.com /api web ";
+    const struct registry_credential *routes;
+    const struct registry_move *move;
+    struct offline_log log;
+    struct err err = {0};
+
+    if (offline_read(SOURCE_DIR "/tests/data/store-12", cluster, 0x44a8cc252dc49e6d, &log, &err) < 0)
+        fail_msg("%s", err.text);
+    assert_string_equal(registry_unit(log.registry, "web.service")->directory, "/root/shop");
+    routes = registry_credential(log.registry, "fleet.routes");
+    assert_non_null(memmem(routes->value, routes->size, route, strlen(route)));
+
+    assert_string_equal(registry_recorded_home(log.registry, "db.service")->machine_id, node1);
+    move = registry_move(log.registry, 23);
+    assert_int_equal(move->phase, MOVE_DONE);
+    assert_string_equal(move->to, node1);
+    move = registry_move(log.registry, 30);
+    assert_true(move->is_restored);
+    assert_string_equal(move->from, node1);
+    assert_true(strlist_has(&move->group.directories, "db"));
+    assert_int_equal(registry_lost_since(log.registry), 31);
+    offline_log_done(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1017,6 +1047,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_new_log_lives, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_power_cut_in_between, setup, teardown),
         cmocka_unit_test(test_a_store_with_names_of_data),
+        cmocka_unit_test(test_a_store_with_moves_and_routes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

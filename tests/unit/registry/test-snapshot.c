@@ -105,6 +105,7 @@ static void test_samples_are_written_as_before(void **state)
         {"store-10", "17b7d49da37b131c64f8ad179cc51974"},
         {"store-11", "688125fb6c93702d0757b1c0649381d3"},
         {"store-11-data", "1b5d44a2ad09a551743649935970820c"},
+        {"store-12", "ec918958e7706fe71a85059318c7e954"},
     };
     size_t changed = 0;
 
