@@ -196,10 +196,9 @@ const struct verb verbs[] = {
      1, ANY, "No units given", CREATE WAIT "label", .run = verb_load},
     {"move", VERBS_UNITS, "UNIT [MACHINE]", "Move a unit with local state to another machine",
      "A unit with local state (Sticky=, StateDirectory=) runs only on the machine that has its data. This "
-     "command copies its state directories and volumes to MACHINE, or to a machine that fits, while the unit "
-     "runs. Then it stops the unit, copies the rest, and starts it there. Both hosts need rsync. With "
-     "--copied "
-     "or --empty, it copies nothing. Ctrl-C stops only the waiting.",
+     "command copies its state directories and volumes to MACHINE, or to a machine that fits, while the "
+     "unit runs. Then it stops the unit, copies the rest, and starts it there. Both hosts need rsync. "
+     "With --copied or --empty, it copies nothing. Ctrl-C stops only the waiting.",
      1, 2, "One unit must be provided", "empty copied cancel:move dry-run no-block deadline full",
      .run = verb_move},
     {"pause", VERBS_UPDATES, "UNIT|PATTERN...", "Pause rolling updates",

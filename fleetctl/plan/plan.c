@@ -46,7 +46,9 @@ int plan_try_drain(struct ctl *ctl, json_t *ids, const json_t *movable)
     if (code != CTL_EXIT_DONE)
         return code;
     omit_movable(plan, movable);
-    plan_print(ctl, plan, false);
+    if (json_object_size(movable) == 0 ||
+        plan_count(plan, "moves") + plan_count(plan, "unplaced") + plan_count(plan, "unknown") > 0)
+        plan_print(ctl, plan, false);
     return plan_count(plan, "unplaced") == 0 || ctl->options.no_block ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
 }
 

@@ -11,8 +11,9 @@ from pathlib import Path
 from typing import Any
 
 from containers import Image, give_podman, podman
-from fleet import Cluster, helpers_directory
+from fleet import TOP, Cluster, helpers_directory
 from lab import Host, wait_until
+from pages import Reader
 from testing import NotHere, lab_test
 
 DB = "db.service"
@@ -73,7 +74,7 @@ def settle(cluster: Cluster) -> Host:
     """Waits for the end of all moves. The counter must run once, and must have lost no number. Returns its host."""
     wait_until(lambda: get(cluster, "moves"), 90, "the moves to end",
                accept=lambda moves: moves is not None and all(move["phase"] in ("done", "failed") for move in moves))
-    [home] = wait_until(lambda: cluster.where_truly(DB), 60, "the counter to run")
+    [home] = wait_until(lambda: cluster.where_truly(DB), 20, "the counter to run")
     before = len(acknowledged(home))
     wait_until(lambda: len(acknowledged(home)) > before, 30, "the counter to count")
     numbers = [number for host in cluster.hosts for number in acknowledged(host)]
@@ -160,8 +161,8 @@ def test_a_refused_or_cancelled_move_leaves_the_unit_at_home(cluster: Cluster) -
             (target, "mkdir -p /var/lib/db/old", "rm -r /var/lib/db", "already has data"),
             (target, "mkdir /var/lib/db; mount -t tmpfs x /var/lib/db", "umount /var/lib/db", "mount point"),
             (source, "mkdir /var/lib/db/m; mount -t tmpfs x /var/lib/db/m", "umount /var/lib/db/m", "is a mount below"),
-            (source, "mknod /var/lib/db/null c 1 3", "rm /var/lib/db/null", "mknod"),
-            (target, "touch /run/unfit", "rm /run/unfit", "cannot prepare")):
+            (target, "touch /run/unfit", "rm /run/unfit", "cannot prepare"),
+            (source, "mknod /var/lib/db/null c 1 3", "rm /var/lib/db/null", "mknod")):
         sh(host, harm)
         print(ctl(cluster, "move", DB, status=1, says=reason))
         sh(host, repair)
@@ -254,6 +255,37 @@ def test_the_disk_of_the_target_fills_in_each_phase(cluster: Cluster) -> None:
     assert in_each_phase(cluster, fill, "small/db") == ["install", "retire"]
 
 
+@lab_test(hosts=2, deadline_s=400, long=True)
+def test_a_backup_from_each_phase_is_restored_after_a_move_back(cluster: Cluster) -> None:
+    """The restored move must touch no current data. A committed one names the outdated home, so the user has to choose."""
+    first, second = cluster.hosts
+    source = start_counter(cluster, "StateDirectory=db")
+    [target] = cluster.others_of(source)
+    for phase in ("copy", "finish", "install", "retire"):
+        hold_move(cluster, target, phase)
+        ctl(cluster, "backup", f"/root/{phase}")
+        release(cluster)
+        assert settle(cluster) is target
+        ctl(cluster, "move", DB)
+        for host in cluster.hosts:
+            sh(host, "systemctl stop fleetd; rm -rf /var/lib/fleet/*")
+            cluster.configure(host, {"bootstrap": None, "join": None})
+        first.run(["fleetd", "--restore", f"/root/{phase}"])
+        for host in cluster.hosts:
+            host.systemctl("start", "fleetd")
+        cluster.ctl(second, "join", first.ip, "--token-file=-", input=wait_until(
+            lambda: cluster.ctl(first, "join-token").stdout, 30, "a token"))
+        if phase in ("install", "retire"):
+            wait_until(lambda: ctl(cluster, "explain", DB), 30, "the reason", accept=lambda text: "has used the data since" in text)
+            ctl(cluster, "move", DB, source.name, "--copied")
+        assert settle(cluster) is source
+
+
+@lab_test(hosts=2, long=True)
+def test_the_guide(cluster: Cluster) -> None:
+    Reader(cluster, TOP / "docs/guide/moving.md").follow()
+
+
 # ---- PostgreSQL ----
 
 def postgres_script(data: str) -> str:
@@ -274,7 +306,7 @@ def move_under_pgbench(cluster: Cluster, data: str) -> Host:
 
     [source] = cluster.wait_active(DB)
     [target] = cluster.others_of(source)
-    bench = f"cd /root; pgbench -h {source.ip} -U postgres"
+    bench = f"cd /root; PGDATABASE=postgres pgbench -h {source.ip} -U postgres"
     owners = f"cd {data}; find . -maxdepth 1 -printf '%p %U:%G %m\\n' | sort"
     wait_until(lambda: sql(source, "select 1"), 120, "the database")
     sh(target, f"{bench} -q -i -I dtGvp -s {os.environ.get('FLEET_MOVE_SCALE', '1')}")

@@ -41,6 +41,7 @@
 #define SEEDS_IN_CHECK 200u
 #define PLAN_SEEDS     10u
 #define SWARM_SEEDS    150u
+#define MOVE_SEEDS     30u
 #define LIAR_SEEDS     10u
 #define HUNDRED_HOSTS  875u /* A seed with a hundred hosts. */
 #define SHRINK_MAX     400u /* The number of runs. */
@@ -270,9 +271,9 @@ static void test_seeds(void **state)
         run_or_fail(seed);
 }
 
-static void run_seeds(const struct mode *how, uint64_t count)
+static void run_seeds(const struct mode *how, uint64_t first, uint64_t count)
 {
-    for (uint64_t seed = 1; seed <= count; seed++) {
+    for (uint64_t seed = first; seed < first + count; seed++) {
         if (how->run(seed, NULL))
             continue;
         print_transcript();
@@ -283,7 +284,7 @@ static void run_seeds(const struct mode *how, uint64_t count)
 
 static void test_a_machine_that_lies(void **state)
 {
-    run_seeds(&liar_mode, effort_part(LIAR_SEEDS));
+    run_seeds(&liar_mode, 1, effort_part(LIAR_SEEDS));
 }
 
 static void test_the_swarm_draws_everything(void **state)
@@ -313,12 +314,13 @@ static void test_swarm(void **state)
     for (size_t i = 0; i < ARRAY_SIZE(found); i++)
         if (!sim_swarm_run(found[i], NULL))
             fail_msg("swarm seed %llu: %s", (unsigned long long)found[i], sim.fault);
-    run_seeds(&swarm_mode, effort_part(SWARM_SEEDS));
+    run_seeds(&swarm_mode, 1, effort_part(SWARM_SEEDS));
+    run_seeds(&swarm_mode, SIM_FIRST_MOVE_SEED, effort_part(MOVE_SEEDS));
 }
 
 static void test_plans_come_true(void **state)
 {
-    run_seeds(&plan_mode, PLAN_SEEDS);
+    run_seeds(&plan_mode, 1, PLAN_SEEDS);
     assert_true(sim_plan_counts.moves > 0 && sim_plan_counts.unplaced > 0);
 }
 

@@ -170,6 +170,7 @@ static int check_source(struct home_request *work, struct err *err)
     const struct registry *registry = api_registry(work->request);
     const struct registry_unit *unit = registry_unit(registry, work->unit);
     const struct registry_home *home = unit != NULL ? registry_home_of(registry, unit) : NULL;
+    const char *rolling;
 
     if (home == NULL)
         return api_home_refuse_homeless(registry, work->unit, err);
@@ -179,17 +180,14 @@ static int check_source(struct home_request *work, struct err *err)
                        registry_home_name(registry, home));
     if (move_group_find(registry, work->unit, &work->group, err) < 0)
         return -EBUSY;
-    for (size_t i = 0; i < work->group.units.count; i++) {
-        const struct registry_revision *rollout;
-
-        unit = registry_unit(registry, work->group.units.items[i]);
-        rollout = registry_rollout(registry_history_owner(registry, unit));
-        if (rollout != NULL && rollout->state == ROLLOUT_RUNNING)
-            return err_set(err, -EBUSY, "%s is being rolled out: wait for the end, or pause it", unit->name);
-        if (check_verified(work->request, registry_home_of(registry, unit), err) < 0)
+    for (size_t i = 0; i < work->group.units.count; i++)
+        if (check_verified(work->request, registry_recorded_home(registry, work->group.units.items[i]), err) <
+            0)
             return -EBUSY;
-    }
-    return 0;
+    rolling = move_group_rolling_unit(registry, &work->group);
+    return rolling != NULL
+               ? err_set(err, -EBUSY, "%s is being rolled out: wait for the end, or pause it", rolling)
+               : 0;
 }
 
 static int try_target(struct home_request *work, const char *machine_id, struct err *err)

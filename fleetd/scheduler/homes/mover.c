@@ -68,7 +68,7 @@ char *mover_misfit(const struct scheduler *scheduler, const struct move_group *g
     for (size_t i = 0; i < group->units.count; i++) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, group->units.items[i]);
         _cleanup_(freep) char *why =
-            unit != NULL ? scheduler_move_refusal(scheduler, unit, machine_id) : NULL;
+            unit != NULL ? plan_obstacle(scheduler_plan(scheduler), unit->name, machine_id, true) : NULL;
 
         if (why != NULL)
             return xasprintf("%s does not fit on %s: %s", unit->name, name, why);
@@ -263,6 +263,16 @@ static bool has_turn(const struct step *s)
     return true;
 }
 
+/* A restart or a new credential may have begun one. It needs the unit's only request to prepare. */
+static bool has_rollout(const struct step *s)
+{
+    const char *unit = move_group_rolling_unit(s->scheduler->registry, &s->move->group);
+
+    if (unit != NULL)
+        SAY(s, "waiting for the rollout of %s", unit);
+    return unit != NULL;
+}
+
 static bool is_prepared(const struct step *s)
 {
     const struct host *target = host_find(s->scheduler->hosts, s->move->to);
@@ -334,7 +344,7 @@ static void review_copying(const struct step *s)
 {
     struct attempt *attempt = &s->run->attempt;
 
-    if (!may_go_on(s, ATTEMPTS_MAX, ABSENT_MS) || !has_turn(s) || !is_prepared(s))
+    if (!may_go_on(s, ATTEMPTS_MAX, ABSENT_MS) || !has_turn(s) || has_rollout(s) || !is_prepared(s))
         return;
     SAY(s, "copying");
     if (!transfer(s, MOVE_TASK_SEND))

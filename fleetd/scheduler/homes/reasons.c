@@ -85,8 +85,8 @@ char *scheduler_home_unfit_text(const struct scheduler *scheduler, const struct 
         return NULL;
     which = describe(scheduler, unit, home);
     why = plan_obstacle(scheduler_plan(scheduler), unit->name, home->machine_id, false);
-    return xasprintf("%s cannot take it: %s; to run it elsewhere: fleetctl move %s MACHINE --copied|--empty",
-                     which, why != NULL ? why : "it does not fit", home->unit);
+    return xasprintf("%s cannot take it: %s; to run it elsewhere: fleetctl move %s MACHINE", which,
+                     why != NULL ? why : "it does not fit", home->unit);
 }
 
 char *scheduler_home_stays_text(const struct scheduler *scheduler, const struct registry_unit *unit)
@@ -98,8 +98,8 @@ char *scheduler_home_stays_text(const struct scheduler *scheduler, const struct 
         return NULL;
     which = describe(scheduler, unit, home);
     return xasprintf(
-        "%s %s, but sticky units stay with their state (fleetctl move %s MACHINE --copied|--empty)", which,
-        scheduler_drain_cause(scheduler, registry_machine(scheduler->registry, home->machine_id)),
+        "%s %s, but sticky units stay with their state (fleetctl move %s MACHINE, or drain --with-state)",
+        which, scheduler_drain_cause(scheduler, registry_machine(scheduler->registry, home->machine_id)),
         home->unit);
 }
 

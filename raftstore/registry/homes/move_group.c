@@ -34,6 +34,19 @@ bool move_group_is_used_by(const struct move_group *group, const struct registry
     return state_overlaps(&state->written, &group->directories);
 }
 
+const char *move_group_rolling_unit(const struct registry *registry, const struct move_group *group)
+{
+    for (size_t i = 0; i < group->units.count; i++) {
+        const struct registry_unit *unit = registry_unit(registry, group->units.items[i]);
+        const struct registry_revision *rollout =
+            unit != NULL ? registry_rollout(registry_history_owner(registry, unit)) : NULL;
+
+        if (rollout != NULL && rollout->state == ROLLOUT_RUNNING)
+            return unit->name;
+    }
+    return NULL;
+}
+
 const char *move_group_sharer(const struct registry *registry, const struct move_group *group,
                               const char *machine_id)
 {

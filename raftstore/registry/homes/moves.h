@@ -75,6 +75,8 @@ void move_group_done(struct move_group *group);
 void move_group_fill_query(const struct move_group *group, Fleet__MoveTask *task, Fleet__HostRequest *query);
 /* Whether the unit reads or writes the group's directories, on whatever machine. */
 bool move_group_is_used_by(const struct move_group *group, const struct registry_unit *unit);
+/* A unit of the group whose rollout is running; NULL: there is none. */
+const char *move_group_rolling_unit(const struct registry *registry, const struct move_group *group);
 /* A unit outside the group that uses these directories on the machine; NULL: none does. */
 const char *move_group_sharer(const struct registry *registry, const struct move_group *group,
                               const char *machine_id);

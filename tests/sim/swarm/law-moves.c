@@ -214,6 +214,8 @@ void swarm_moves_committed(void)
         for (size_t i = 0; i < move->group.units.count; i++) {
             swarm_app_of(move->group.units.items[i])->taken_version = sim_truth_version();
             swarm_app_of(move->group.units.items[i])->requests.count++;
+            sim_assigned(sim_host_by_id(move->from), move->group.units.items[i])->unfit_version =
+                sim_truth_version() + 1;
         }
         if (move->phase == MOVE_STOPPING || copy->is_committed)
             continue;

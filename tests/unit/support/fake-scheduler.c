@@ -9,6 +9,8 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "fleetd/scheduler/homes/mover.h"
+#include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/problems/conditions.h"
@@ -460,6 +462,26 @@ const struct plan_pending *scheduler_queued_job(const struct scheduler *schedule
 
 char *scheduler_move_refusal(const struct scheduler *scheduler, const struct registry_unit *unit,
                              const char *machine_id)
+{
+    return NULL;
+}
+
+char *mover_misfit(const struct scheduler *scheduler, const struct move_group *group, const char *machine_id)
+{
+    return NULL;
+}
+
+char *mover_describe(const struct scheduler *scheduler, const struct registry_move *move)
+{
+    return xstrdup("");
+}
+
+struct move_progress mover_progress(const struct scheduler *scheduler, const struct registry_move *move)
+{
+    return (struct move_progress){0};
+}
+
+const char *scheduler_rival(const struct scheduler *scheduler, const struct registry_home *home)
 {
     return NULL;
 }
