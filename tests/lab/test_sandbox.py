@@ -43,6 +43,8 @@ KINDS = {
     "a query": Kind("root", ("fleetd/worker/queries/podman_state.c",), "fleetd-ask-podman-"),
     # test_streams.py shows that its command has the unit's sandbox.
     "`fleet-stream`": Kind("root", ("data/fleet-stream@.service", "fleetd/worker/streams/exec.c")),
+    # test_moves.py shows the sandbox of its rsync.
+    "`fleet-move`": Kind("root", tuple(f"fleetd/worker/move/{name}.c" for name in ("query", "jail", "programs", "programs"))),
     # test_containers.py runs these. The placeholder of a job has a command, too, but a condition that is never met.
     "the guard of a volume": Kind("root", ("fleetd/agent/prepare/state_check.c",)),
     "a command before a container's start or stop": Kind("root", ("fleetd/agent/containers/amend.c",) * 2),
