@@ -100,6 +100,10 @@ def test_commands_take_a_name(cluster: Cluster) -> None:
     wait_state("store", "running")
     assert pids("db.service") == before
 
+    terminal("fleetctl apply --as=staging wiki")
+    wait_state("staging", "running")
+    assert terminal("fleetctl destroy staging/").split() == ["Destroyed", "staging-db.service"]
+
     # Two directories with one name. A repeated command does not reach the other one.
     assert "/root/a/deploy/" in ctl("destroy", "deploy/", status=1)
     terminal("cd b && fleetctl destroy deploy/")

@@ -94,10 +94,11 @@ static json_t *urls_json(const struct api_request *request, const char *id)
 static char *url_fault(const json_t *urls)
 {
     for (size_t i = 0; i < json_array_size(urls); i++) {
-        const char *url, *reason;
+        const json_t *url = json_array_get(urls, i);
+        const char *reason = json_string_value(json_object_get(url, "reason"));
 
-        if (json_unpack(json_array_get(urls, i), "{s:s, s:s}", "url", &url, "reason", &reason) == 0)
-            return xasprintf("%s: %s", url, reason);
+        if (reason != NULL)
+            return xasprintf("%s: %s", json_string_value(json_object_get(url, "url")), reason);
     }
     return NULL;
 }

@@ -306,6 +306,17 @@ static void set_level(struct world *world, unsigned level)
     world_apply(world, &command);
 }
 
+static void restore_from_snapshot(struct registry *registry)
+{
+    struct registry_snapshot *snapshot = registry_snapshot_new(registry);
+    _cleanup_(strbuf_done) struct strbuf bytes = {0};
+
+    for (size_t i = 0; i < snapshot->count; i++)
+        strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
+    registry_snapshot_free(registry, snapshot);
+    assert_int_equal(registry_restore(registry, bytes.text, bytes.size, NULL), 0);
+}
+
 static void units_get_their_application_name_after_an_upgrade(void **state)
 {
     struct world *world = *state;
@@ -323,6 +334,7 @@ static void units_get_their_application_name_after_an_upgrade(void **state)
     apply_folder(world, "./shop", "db", "/bin/true", "");
     assert_null(strstr(world->body, "warnings"));
     assert_int_equal(registry_unit(world->registry, "db.service")->generation, generation);
+    restore_from_snapshot(world->registry);
     ask(world, "GET", V1 "/applications", NULL);
     assert_non_null(strstr(world->body, "\"name\":\"shop\""));
     version = registry_version(world->registry);
