@@ -735,9 +735,21 @@ void systemd_runs_settle(struct agent *agent, struct local_unit *unit)
         systemd_runs_continue(unit, unit->generation);
 }
 
+/* Whether systemd has signalled the last state of a run, but not yet the end of its job. After a report of
+ * that state, the leader could have the unit removed before its result is known. */
+static bool awaits_job_end(const struct local_unit *unit)
+{
+    const struct run_watch *watch = unit->watch;
+
+    return watch->is_oneshot && watch->has_timer && watch->is_followed && watch->was_up &&
+           !watch->has_ended && !watch->is_stopped && !watch->is_retried && !watch->is_doubtful &&
+           agent_unit_is_down(unit);
+}
+
 bool systemd_runs_is_asked(const struct local_unit *unit)
 {
-    return unit->on_recorded != NULL || (unit->watch != NULL && unit->watch->is_asked);
+    return unit->on_recorded != NULL ||
+           (unit->watch != NULL && (unit->watch->is_asked || awaits_job_end(unit)));
 }
 
 /* Whether the unit's process is a command with an end. With another Type= than oneshot, a unit that a user
