@@ -1,6 +1,7 @@
 # The client. All but main() is a library, so that tests can reach it.
 noinst_LIBRARIES += fleetctl/libfleetctl.a
 fleetctl_libfleetctl_a_SOURCES = \
+	fleetctl/abbreviation.c fleetctl/abbreviation.h \
 	fleetctl/check_host/check_host.c \
 	fleetctl/check_host/checks.c fleetctl/check_host/checks.h \
 	fleetctl/check_host/facts.c fleetctl/check_host/facts.h \

@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "base/utf8.h"
+#include "fleetctl/abbreviation.h"
 #include "fleetctl/output/output.h"
 
 /* getopt_long() returns ROW_BASE plus the row for an option. */
@@ -104,7 +105,6 @@ static const struct row {
     {"pull", 0, BOOL, FIELD(pull), NULL,
      "resolve image tags again, and update the containers whose image has changed"},
     {"fatal-warnings", 0, BOOL, FIELD(fatal_warnings), NULL, "exit with 1 if there is a warning"},
-    {"fa", .alias_of = "failed"}, /* An abbreviation from before that option. */
     {"message", 'm', TEXT, FIELD(message), "TEXT", "record this message in the history"},
     {"to", 0, INT, FIELD(to), "REVISION", "roll back to this revision (default: the last healthy one)"},
     {"revision", 0, LIST, FIELD(revisions), "N", "use this revision instead of the current one"},
@@ -124,7 +124,6 @@ static const struct row {
     {"drain", 0, LIST, FIELD(plan.drain), "MACHINE|KEY=VALUE", "assume that these machines are drained"},
     {"listen", 0, TEXT, FIELD(dashboard.listen), "PORT|unix:PATH",
      "listen on this port of 127.0.0.1 (default: a free one), or on a socket"},
-    {"lis", .alias_of = "list"}, /* An abbreviation from before --listen. */
     {"origin", 0, TEXT, FIELD(dashboard.origin), "URL", "set the public URL of your reverse proxy"},
     {"allow-changes", 0, BOOL, FIELD(dashboard.allow_changes), NULL,
      "allow restart, scale, pause, resume, rollback and drain"},
@@ -149,18 +148,12 @@ static const struct row {
     {"no-restart", 0, BOOL, FIELD(no_restart), NULL, "let running units keep the old value"},
     {"with-credentials", 0, BOOL, FIELD(with_credentials), NULL,
      "include the values of credentials, unencrypted"},
-    /* Abbreviations from before these options. */
-    {"fil", .alias_of = "file"},
-    {"on", .alias_of = "once"},
-    {"w", .alias_of = "wait"},
     {"ttl", 0, TEXT, FIELD(ttl), "TIME",
      "expire after this time (default 1h for a join token, 365d for a client certificate, 2min for a "
      "dashboard link)"},
     {"uses", 0, INT, FIELD(uses), "N", "admit at most N hosts (default: no limit)"},
-    {"use", .alias_of = "uses"}, /* An abbreviation from before --user. */
     {"list", 0, BOOL, FIELD(list), NULL, "list join tokens"},
     {"revoke", 0, TEXT, FIELD(revoke), "ID", "revoke this token"},
-    {"rev", .alias_of = "revoke"}, /* An abbreviation from before --revision. */
     {"token-file", 0, TEXT, FIELD(token_file), "FILE", "read the join token from this file (- is stdin)"},
     {"voters", 0, INT, FIELD(voters), "N", "set the number of voters: 1, 3, 5 or 7"},
     {"status", 0, BOOL, FIELD(show_status), NULL, "only show the progress of the rotation"},
@@ -190,7 +183,6 @@ static const struct row {
     {"parallel", 0, INT, FIELD(run.parallel), "N", "limit concurrent runs to N"},
     {"keep", 0, BOOL, FIELD(run.keep), NULL, "keep the unit after the command exits"},
     {"collect", 'G', BOOL, FIELD(run.collect), NULL, NULL}, /* As without it. */
-    {"co", .alias_of = "collect"},                          /* An abbreviation from before --copied. */
     {"all", 0, BOOL, FIELD(all), NULL, "reboot all machines", .variant = "reboot"},
     {"required", 0, BOOL, FIELD(reboot.required), NULL, "reboot the machines that have /run/reboot-required"},
     {"parallel", 0, INT, FIELD(run.parallel), "N", "reboot N machines at a time (default 1)",
@@ -204,9 +196,6 @@ static const struct row {
      .variant = "reboot"},
     {"cancel", 0, BOOL, FIELD(cancel), NULL, "end the move, and keep the unit on its machine",
      .variant = "move"},
-    /* Abbreviations from before --required. */
-    {"req", .alias_of = "request-timeout"},
-    {"requ", .alias_of = "request-timeout"},
     {"endpoint", 0, TEXT, FIELD(endpoint), "URL", "connect to this unix, http or https URL"},
     {"tunnel", 0, TEXT, FIELD(tunnel), "HOST[:PORT]", "connect through this host with ssh"},
     {"request-timeout", 0, SECONDS, FIELD(request_timeout_ms), "TIME",
@@ -517,8 +506,6 @@ static bool is_shared(int letter)
 /* Whether the option 'word' takes the next word of the command line as its value. */
 static bool wants_next(const char *word)
 {
-    bool begun = false;
-
     if (!str_has_prefix(word, "--")) {
         for (const char *letter = word + 1; *letter != '\0'; letter++) {
             const struct row *row = find_row(*letter);
@@ -528,12 +515,10 @@ static bool wants_next(const char *word)
         }
         return false;
     }
-    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
         if (streq(rows[i].name, word + 2))
             return takes_value(&rows[i]);
-        begun = begun || (str_has_prefix(rows[i].name, word + 2) && takes_value(&rows[i]));
-    }
-    return begun; /* getopt_long() also accepts the beginning of a name. */
+    return false;
 }
 
 /* Whether "-fields=unit" means "--fields=unit". Only a complete name counts, so that "-fn5" stays three
@@ -548,7 +533,25 @@ static bool is_long_with_one_dash(const char *word)
     return false;
 }
 
-/* Copies the command line, with two dashes before every long option, and "--" before the command of "run" or
+/* Returns a copy of 'word'. A long option gets two dashes and its whole name. */
+static char *spell_option(const char *word)
+{
+    _cleanup_(freep) char *prefix = xstrndup(word, strcspn(word, "="));
+    struct abbreviation abbreviation = {.prefix = prefix};
+
+    if (is_long_with_one_dash(word))
+        return xasprintf("-%s", word);
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(freep) char *name = xasprintf("--%s", rows[i].name);
+
+        abbreviation_offer(&abbreviation, name, first_row_named(rows[i].name)->name);
+    }
+    if (abbreviation.meant == NULL)
+        return xstrdup(word);
+    return xasprintf("--%s%s", (const char *)abbreviation.meant, word + strlen(prefix));
+}
+
+/* Copies the command line, with every long option spelled out, and "--" before the command of "run" or
  * "exec", which may have options of its own. */
 static void spell_out(int argc, char **argv, struct strlist *words)
 {
@@ -568,8 +571,7 @@ static void spell_out(int argc, char **argv, struct strlist *words)
                 verb = argv[i];
         }
         options = options && (value || !streq(argv[i], "--"));
-        strlist_take(words,
-                     option && is_long_with_one_dash(argv[i]) ? xasprintf("-%s", argv[i]) : xstrdup(argv[i]));
+        strlist_take(words, option ? spell_option(argv[i]) : xstrdup(argv[i]));
         value = option && options && wants_next(words->items[words->count - 1]);
     }
     strlist_take(words, NULL); /* argv ends with NULL. */
@@ -619,7 +621,7 @@ static int read_words(struct ctl_options *o, int argc, char **argv, struct err *
     struct option table[ARRAY_SIZE(rows) + 1] = {0};
     int c, r;
 
-    /* Rows with the same name are one option, so that an abbreviation of the name is not ambiguous. */
+    /* Rows with the same name are one option. */
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
         table[i] = (struct option){.name = rows[i].name,
                                    .has_arg = takes_value(&rows[i]) ? required_argument : optional_argument,

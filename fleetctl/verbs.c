@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "fleetctl/abbreviation.h"
 
 #define ANY SIZE_MAX
 
@@ -343,66 +344,10 @@ const struct verb verbs[] = {
 
 const size_t verb_count = ARRAY_SIZE(verbs);
 
-/* Whether the first fleet had this verb. An abbreviation that was unique there stays valid. But an
- * abbreviation that could mean something else destroys nothing. */
-static bool was_in_first_fleet(const char *name)
-{
-    static const char *const names[] = {
-        "cat",        "fd-forward", "help",    "journal", "list-machines", "list-unit-files",
-        "list-units", "load",       "restart", "ssh",     "start",         "status",
-        "stop",       "submit",     "unload",  "verify",  "version"};
-
-    return STR_INDEX(names, name) >= 0;
-}
-
-/* Whether the verb came after version 2.1.0. It does not make an older abbreviation ambiguous either. */
-static bool came_later(const char *name)
-{
-    static const char *const names[] = {
-        "apply",
-        "check-host",
-        "clean",
-        "convert",
-        "dashboard",
-        "diff",
-        "events",
-        "exec",
-        "history",
-        "is-system-running",
-        "kill",
-        "list-rollouts",
-        "list-runs",
-        "list-services",
-        "list-timers",
-        "move",
-        "pause",
-        "plan",
-        "port-forward",
-        "rebalance",
-        "reload",
-        "reset-failed",
-        "resolve",
-        "resume",
-        "rollback",
-        "run",
-        "scale",
-        "show",
-        "top",
-        "try-restart",
-        "list-applications",
-        "list-credentials",
-        "list-reboots",
-        "remove-credential",
-        "set-credential",
-    };
-
-    return STR_INDEX(names, name) >= 0;
-}
-
-/* No abbreviation reboots machines. So "reb" stays "rebalance". */
+/* No abbreviation reboots machines. Only the word "exec" leaves later options to its command (options.c). */
 static bool needs_full_name(const char *name)
 {
-    return streq(name, "reboot");
+    return streq(name, "reboot") || streq(name, "exec");
 }
 
 /* Commands of systemctl, journalctl, docker, kubectl and others, and what fleetctl has instead. */
@@ -464,32 +409,20 @@ static int refuse_word(const char *word, struct err *err)
 
 const struct verb *verb_find(const char *word, struct err *err)
 {
-    const struct verb *found = NULL, *old = NULL, *first = NULL;
+    struct abbreviation abbreviation = {.prefix = word};
     _cleanup_(strbuf_done) struct strbuf candidates = {0};
-    size_t count = 0, old_count = 0, first_count = 0;
+    size_t count = 0;
 
     for (size_t i = 0; i < verb_count; i++) {
         if (streq(verbs[i].name, word))
             return &verbs[i];
         if (!str_has_prefix(verbs[i].name, word) || needs_full_name(verbs[i].name))
             continue;
-        found = &verbs[i];
-        if (was_in_first_fleet(found->name)) {
-            first = found;
-            first_count++;
-        }
-        if (!came_later(found->name)) {
-            old = found;
-            old_count++;
-        }
+        abbreviation_offer(&abbreviation, verbs[i].name, &verbs[i]);
         strbuf_addf(&candidates, "%s%s", count++ > 0 ? ", " : "", verbs[i].name);
     }
-    if (count == 1)
-        return found;
-    if (first_count == 1)
-        return first;
-    if (old_count == 1)
-        return old;
+    if (abbreviation.meant != NULL)
+        return abbreviation.meant;
     if (count == 0)
         refuse_word(word, err);
     else

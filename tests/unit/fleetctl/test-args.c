@@ -68,6 +68,60 @@ static void test_every_option_of_a_verb_exists(void **state)
     }
 }
 
+static bool abbreviates(const char *prefix, const char *name)
+{
+    _cleanup_(freep) char *line = xasprintf("%s=%s", prefix, streq(name, "--output") ? "json" : "1");
+    _cleanup_(ctl_options_done) struct ctl_options o = {0};
+
+    if (name[0] != '-')
+        return verb_find(prefix, NULL) == verb_find(name, NULL);
+    return parse(&o, line, NULL) == 0 && ctl_options_given(&o, name + 2) != NULL;
+}
+
+/* A released version accepts each name from the bar on. If a new name fails here, list it in abbreviation.c.
+ */
+static void test_abbreviations_keep_their_meaning(void **state)
+{
+    static const char released[] =
+        "--af|ter-cursor --all-|at-once --allow-c|hanges --allow-d|owntime --au|tomatic --b|lock-attempts "
+        "--ca-|file --can|cel --cat|alog --ce|rt-file --co|llect --cop|ied --cu|rsor-file --dea|dline "
+        "--deb|ug --del|ay --des|cription --dra|in --dri|ver --dry|-run --em|pty --en|dpoint "
+        "--etcd-key-|prefix --exe|c --exp|erimental-api --fa|iled --fat|al-warnings --fie|lds --fil|e "
+        "--fol|low --forc|e --forw|ard-agent --fu|ll --ge|nerated --gi|d --gr|ep --he|lp --if|-unchanged "
+        "--it|erations --kee|p --key|-file --kill-who|m --kin|d --kn|own-hosts-file --la|bel --lin|es "
+        "--lis|t --liste|n --lose-|any --mac|hine --max|-moves --me|ssage --ni|ce --no-b|lock --no-l|egend "
+        "--no-p|ager --no-r|estart --on|ce --onl|y-on --or|igin --ou|tput --pag|er-end --par|allel --pi|pe "
+        "--pri|ority --pro|perty --pru|ne --pu|ll --q|uiet --rea|dmit --rep|lace --req|uest-timeout "
+        "--requi|red --res|ume --revi|sion --rev|oke --ro|le --ru|n --sa|me-dir --se|tenv --signa|l "
+        "--sin|ce --sl|ice --ssh-p|ort --ssh-t|imeout --ssh-u|sername --statu|s "
+        "--str|ict-host-key-checking --su|do --ti|mes --tok|en-file --tt|l --tu|nnel --ui|d --uni|t "
+        "--unt|il --use|s --va|lue --veri|fy --vers|ion --vo|ters --w|ait --wh|at --wi|th-credentials "
+        "--wo|rking-directory a|pply b|ackup c|at ch|eck-host cle|an cl|ient-cert con|firm-lost cor|don "
+        "da|shboard dem|ote des|troy di|ff dr|ain ev|ents e|xplain f|d-forward h|elp hi|story in|it "
+        "is-a|ctive is-f|ailed is-s|ystem-running join-|token j|ournal k|ill le|ave list-c|lient-certs "
+        "list-cr|edentials list-m|achines list-me|mbers list-re|boots list-ro|llouts list-ru|ns "
+        "list-ser|vices list-s|ettings list-t|imers list-unit-|files lo|ad m|ove pa|use pl|an p|romote "
+        "reb|alance rel|oad remove-c|redential rem|ove-machine rese|t-failed reso|lve r|estart resu|me "
+        "rev|oke-client-cert rol|lback ro|tate-authority ru|n sc|ale se|t set-|credential sh|ow ss|h "
+        "star|t stat|us sto|p su|bmit to|p t|ransfer-leadership try|-restart unc|ordon und|rain u|nload "
+        "veri|fy vers|ion conv|ert list-a|pplications po|rt-forward --in|teractive --with-s|tate ";
+    _cleanup_(strlist_done) struct strlist words = {0};
+
+    strlist_add_split(&words, released, ' ');
+    for (size_t i = 0; i < words.count; i++) {
+        char *name = words.items[i], *bar = strchr(name, '|');
+
+        memmove(bar, bar + 1, strlen(bar));
+        for (size_t size = (size_t)(bar - name); size < strlen(name); size++) {
+            _cleanup_(freep) char *prefix = xstrndup(name, size);
+
+            if (!abbreviates(prefix, name))
+                fail_msg("%s no longer means %s", prefix, name);
+        }
+    }
+    assert_null(verb_find("exe", NULL));
+}
+
 static void test_refuses(void **state)
 {
     static const struct {
@@ -642,6 +696,7 @@ int main(void)
         cmocka_unit_test(test_environment),
         cmocka_unit_test(test_environment_of_other_kinds),
         cmocka_unit_test(test_verbs),
+        cmocka_unit_test(test_abbreviations_keep_their_meaning),
         cmocka_unit_test(test_every_option_of_a_verb_exists),
         cmocka_unit_test(test_verbs_are_sorted_and_whole),
         cmocka_unit_test(test_long_options_with_one_dash),
