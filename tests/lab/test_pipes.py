@@ -191,11 +191,12 @@ def test_idle_pipes_leave_queries_for_others(cluster: Cluster) -> None:
         assert lock.stdout and lock.stdout.readline()
         many = client.popen(["sh", "-c", f"for n in $(seq 40); do fleetctl run -q --pipe --machine={home.name} -u idle$n "
                                          "-p ReserveMemory=1M sh -c 'echo begun; flock -s /run/lock echo end' & done; wait"],
-                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
+                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         assert many.stdout and [many.stdout.readline() for _ in range(40)] == ["begun\n"] * 40
         for _ in range(5):
             assert cluster.ctl(client, "journal", "idle1").stderr == ""
-    assert many.communicate(timeout=60)[0] == "end\n" * 40
+    out, err = many.communicate(timeout=60)
+    assert out == "end\n" * 40 and "queries" not in err, err
     nothing_is_left(cluster)
 
 

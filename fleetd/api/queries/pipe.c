@@ -22,6 +22,9 @@
 #include "units/name.h"
 
 #define ASK_MS 10000u /* The time that a machine has for its reply, besides the wait. */
+/* While its machine has too many open queries, a request waits this long for its turn. */
+#define QUEUE_MS       4000u
+#define QUEUE_PAUSE_MS 50u
 
 /* What the leader knows of the job. */
 struct job_view {
@@ -41,7 +44,8 @@ struct api_pipe {
     struct job_view job;
     struct api_ask *ask;
     struct quota_claim wait_claim;
-    uint64_t until_ms;            /* The end of the client's wait. */
+    uint64_t until_ms; /* The end of the client's wait, or of a pause in the queue. */
+    uint64_t queued_ms;
     struct api_pipe *prev, *next; /* In api->pipes; 'prev' is NULL before that. */
 };
 
@@ -190,8 +194,12 @@ static void ask_relay(struct api_pipe *pipe, uint64_t wait_ms)
     query.question = FLEET__HOST_QUESTION__HOST_QUESTION_PIPE;
     query.pipe = &pipe->query;
     r = api_ask(request, machine_of(pipe), &query, ASK_MS + wait_ms, on_reply, pipe, &pipe->ask, &err);
-    if (r < 0)
+    if (r == -EAGAIN && pipe->queued_ms < QUEUE_MS) {
+        pipe->queued_ms += QUEUE_PAUSE_MS;
+        pipe->until_ms = api_now_ms(request->api) + QUEUE_PAUSE_MS;
+    } else if (r < 0) {
         respond(pipe, NULL, err_text(&err, r));
+    }
 }
 
 /* Asks the relay, or waits until the job has a machine. An open query is dropped, which loses no bytes. */

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The refusals of POST /streams. tests/lab/test_streams.py opens streams. */
+/* The refusals of POST /streams and /pipe. tests/lab/test_streams.py opens streams. */
 #include <config.h>
 
 #include "tests/unit/support/api-world.h"
+
+#include "fleetd/security/quota.h"
 
 static void test_older_machines_are_named(void **state)
 {
@@ -35,10 +37,30 @@ static void test_bad_requests_reach_no_machine(void **state)
     assert_int_equal(world->asked_count, 0);
 }
 
+static void test_a_pipe_waits_for_a_free_query(void **state)
+{
+    static const char body[] = "{\"unit\":\"a.service\",\"id\":\"" ID_A "\",\"machineID\":\"" ID_A "\"}";
+    const size_t limit = quota_limit(QUOTA_HOST_QUERIES)->ordinary;
+    struct world *world = *state;
+
+    add_machine(world, ID_A, "node1", "10.0.0.1", 1);
+    for (size_t i = 0; i < limit + 2; i++)
+        ask_raw(world, &(struct ask){.method = "POST", .path = V1 "/pipe", .body = body});
+    assert_int_equal(world->answers, 0);
+    unit_answers(world, NULL, "no relay");
+    for (unsigned i = 0; i < 1000 && world->answers == 1; i++) {
+        world->now_ms = api_deadline_ms(world->api);
+        api_tick(world->api, world->now_ms);
+    }
+    assert_int_equal(world->asked_count, limit);
+    assert_has(world, "too many open queries"); /* The last request's turn has not come. */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_older_machines_are_named),
+        TEST(test_a_pipe_waits_for_a_free_query),
         cmocka_unit_test_setup_teardown(test_bad_requests_reach_no_machine, world_setup_newest,
                                         world_teardown),
     };
