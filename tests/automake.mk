@@ -18,7 +18,7 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz-progress-file tests/fuzz/fuzz-snapshot tests/fuzz/fuzz-tls-stream tests/fuzz/fuzz-unit-file \
 	tests/fuzz/fuzz-compose tests/fuzz/fuzz-credential tests/fuzz/fuzz-dashboard \
 	tests/fuzz/fuzz-manifest tests/fuzz/fuzz-named-paths tests/fuzz/fuzz-quadlet \
-	tests/fuzz/fuzz-stream tests/fuzz/fuzz-written-unit \
+	tests/fuzz/fuzz-stream tests/fuzz/fuzz-upgrade tests/fuzz/fuzz-written-unit \
 	tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url
 if FUZZ
 tests/fuzz/fuzz-%: AM_LDFLAGS += -fsanitize=fuzzer
@@ -35,6 +35,7 @@ tests_fuzz_libfuzz_a_SOURCES = \
 tests_fuzz_fuzz_api_SOURCES = tests/fuzz/fuzz-api.c tests/unit/support/fake-scheduler.c tests/unit/support/fake-scheduler.h
 tests_fuzz_fuzz_compose_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_dashboard_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
+tests_fuzz_fuzz_upgrade_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_file_store_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=fallocate
 tests_fuzz_fuzz_decode_SOURCES = tests/fuzz/fuzz-decode.c $(COUNT_DECODING)
 tests_fuzz_fuzz_decode_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=xmalloc
