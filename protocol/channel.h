@@ -27,6 +27,8 @@ enum note_id {
     NOTE_RESIZE,  /* The terminal's rows << 16 | columns. */
     NOTE_JOB_END, /* To a relay: the job has ended, so its pipes have the last output. */
     NOTE_PING,
+    NOTE_UNIT_END,    /* To the client: the command is killed, because the unit's main process has ended. */
+    NOTE_WRITER_LEFT, /* To the client: the output ends although a process still has it open. */
     NOTE_COUNT,
 };
 

@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
@@ -10,6 +11,7 @@
 #include <termios.h>
 
 #include "base/times.h"
+#include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/streams/stream.h"
 #include "fleetctl/verbs.h"
@@ -131,10 +133,16 @@ int verb_exec(struct ctl *ctl, const struct strlist *args)
     struct err err = {0};
     int r = describe(ctl, args, has_terminal, &body, &err);
 
+    /* nohup(1) leaves an input that cannot be read. */
+    channel->flows[FLOW_INPUT].has_ended = (fcntl(STDIN_FILENO, F_GETFL) & O_ACCMODE) == O_WRONLY;
     if (r == 0)
         r = ctl_stream_open(channel, ctl->api, body, ctl->options.request_timeout_ms, &err);
     if (r == 0)
         r = has_terminal ? follow_on_terminal(channel, &err) : follow(channel, &err);
+    if (channel->received[NOTE_UNIT_END].is_set)
+        print_error("The command was killed, because the unit's main process has ended");
+    if (r == 0 && channel->received[NOTE_WRITER_LEFT].is_set)
+        print_warning("the command has left a background process, whose further output is lost");
     if (r >= 0)
         return r;
     ctl_fail(&err, r, "Error running a command in %s", args->items[0]);

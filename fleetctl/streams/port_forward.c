@@ -8,12 +8,16 @@
 #include <netinet/tcp.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/wait.h>
 
 #include "base/alloc.h"
 #include "base/parse.h"
 #include "fleetctl/streams/stream.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/retry.h"
+
+#define CONNECTIONS_MAX 256u /* Further ones wait in the backlog. Any local user can connect. */
+#define REAP_MS         1000
 
 /* ---- one connection ---- */
 
@@ -50,7 +54,8 @@ static void forward(const struct ctl_options *options, const json_t *body, int f
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     while (r == 0 && channel->fd < 0) {
         r = ctl_stream_open(channel, api, body, retry.limit_ms, &err);
-        if (r == -EEXIST) /* No instance is active, as during a restart. */
+        /* No instance is active, fleetd restarts, or it has too many TLS handshakes from this address. */
+        if (r == -EEXIST || r == -ENOTCONN)
             r = retry_wait(&retry, r);
     }
     if (r == 0)
@@ -90,22 +95,37 @@ static int listen_on_loopback(unsigned port, struct pollfd listeners[2])
     return listeners[1].fd == -EADDRINUSE ? -EADDRINUSE : ntohs(v4.sin_port);
 }
 
+/* Returns when a client waits, and '*children' is below the limit. */
+static int await_connection(struct pollfd listeners[2], unsigned *children)
+{
+    int r = 0;
+
+    while (r == 0 || (r < 0 && errno == EINTR)) {
+        while (*children > 0 && waitpid(-1, NULL, *children < CONNECTIONS_MAX ? WNOHANG : 0) > 0)
+            --*children;
+        r = poll(listeners, 2, *children > 0 ? REAP_MS : -1);
+    }
+    return r;
+}
+
 static int serve(const struct ctl_options *options, const json_t *body, struct pollfd listeners[2])
 {
-    signal(SIGCHLD, SIG_IGN);
-    while (poll(listeners, 2, -1) >= 0 || errno == EINTR) {
+    unsigned children = 0;
+
+    signal(SIGCHLD, SIG_DFL);
+    while (await_connection(listeners, &children) > 0) {
         _cleanup_(closep) int fd =
             accept4(listeners[listeners[0].revents == 0].fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
         const pid_t pid = fd >= 0 ? fork() : -1;
 
         if (pid == 0) {
             prctl(PR_SET_PDEATHSIG, SIGKILL);
-            signal(SIGCHLD, SIG_DFL);
             closep(&listeners[0].fd);
             closep(&listeners[1].fd);
             forward(options, body, TAKE_FD(fd));
             return CTL_EXIT_DONE;
         }
+        children += pid > 0;
         if (pid < 0 && errno != EAGAIN) {
             ctl_error("Error accepting a connection: %s", strerror(errno));
             pause_ms(RETRY_PAUSE_MS);

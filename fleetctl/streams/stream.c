@@ -11,9 +11,17 @@
 
 #define STATUS_BAD_GATEWAY 502
 
+static bool is_ending_signal_pending(void)
+{
+    sigset_t set;
+
+    sigpending(&set);
+    return sigismember(&set, SIGHUP) || sigismember(&set, SIGINT) || sigismember(&set, SIGQUIT) ||
+           sigismember(&set, SIGTERM);
+}
+
 ssize_t ctl_stream_io(int fd, void *bytes, size_t size, bool writes, void *data)
 {
-    sigset_t pending;
     ssize_t n;
 
     if (fd == ctl_api_stream_fd(data))
@@ -21,8 +29,8 @@ ssize_t ctl_stream_io(int fd, void *bytes, size_t size, bool writes, void *data)
     if (writes && fd <= STDERR_FILENO)
         return run_write_briefly(fd, bytes, size);
     n = channel_plain_io(fd, bytes, size, writes, NULL);
-    /* Ctrl-C also kills the writer of a pipeline. That end of the input must not overtake the signal. */
-    return n == 0 && sigpending(&pending) == 0 && sigismember(&pending, SIGINT) == 1 ? -EAGAIN : n;
+    /* A signal may also kill the writer of a pipeline. That end of the input must not overtake it. */
+    return n == 0 && is_ending_signal_pending() ? -EAGAIN : n;
 }
 
 struct channel *ctl_stream_new(channel_io *io, void *io_data)

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import signal
 import subprocess
 from functools import cache
 
@@ -76,6 +77,8 @@ def check_commands(client: Host, home: Host, unit: str) -> None:
             ("echo a | EXEC sh -c 'cat; echo b >&2; exit 7'", 7, "a\n", "b\n"),
             ("EXEC -- echo -n '$HOME %i' '' -- -t", 0, "$HOME %i  -- -t", ""),
             ("EXEC seq 500000 | tail -n 1", 0, "500000\n", ""),
+            (f"head -c {3 * MIB} /dev/zero | EXEC cat | (sleep 3; wc -c)", 0, f"{3 * MIB}\n", ""),
+            ("EXEC echo nohup 0>/dev/null", 0, "nohup\n", ""),
             ("EXEC yes | head -n 1", 141, "y\n", ""),
             ("EXEC sh -c 'kill -9 $$'", 137, "", ""),
             ("EXEC no-such-program", 127, "", "no-such-program"),
@@ -104,9 +107,10 @@ def test_a_command_has_the_services_sandbox(cluster: Cluster) -> None:
     seen = cluster.ctl(home, "exec", "box", "probe").stdout
     assert seen == own and "Seccomp:\t2" in own and own.endswith("secret"), set(seen.splitlines()) ^ set(own.splitlines())
     assert cluster.ctl(client, "exec", "box@1", "sh", "-c", "ls /proc/self/fd >/dev/stdout").stdout.split() == list("0123")
+    shell(client, "fleetctl exec box PASSWORD=secret psql; fleetctl exec box 'mysql -psecret'")
     events = wait_until(lambda: cluster.ctl(client, "events", "--kind=stream.opened").stdout, 15, "the event",
-                        accept=lambda text: f"exec sh on {home.name}" in text)
-    assert "/proc" not in events
+                        accept=lambda text: "exec mysql" in text)
+    assert f"exec sh on {home.name}" in events and "/proc" not in events and "secret" not in events, events
 
 
 @lab_test(long=True)
@@ -118,11 +122,92 @@ def test_commands_in_a_service(cluster: Cluster) -> None:
                        ("box echo $(seq 2000)", "1024 words")):
         done = shell(client, f"fleetctl exec {words}")
         assert done.returncode == 125 and why in done.stderr, done
-    assert shell(client, "fleetctl exec box sh -c 'sleep 1000 & echo left'").stdout == "left\n"
     assert shell(client, "echo a | fleetctl exec -t box wc -l").stdout.split() == ["a", "1"]
     running = begin(client, "box", "trap '' TERM; echo; sleep 777")
     home.systemctl("restart", "box@1")
     assert end(running)[0] == 137
+
+
+@lab_test(long=True)
+def test_output_that_follows_the_commands_exit(cluster: Cluster) -> None:
+    client, _ = box(cluster)
+    done = cluster.ctl(client, "exec", "box", "bash", "-c", "exec > >(sleep 0.2; cat); echo late")
+    assert (done.stdout, done.stderr) == ("late\n", ""), done
+    done = cluster.ctl(client, "exec", "box", "sh", "-c", "sleep 1000 & echo left")
+    assert done.stdout == "left\n" and "background process" in done.stderr, done
+
+
+@lab_test(long=True)
+def test_no_process_takes_a_cut_input_for_the_whole(cluster: Cluster) -> None:
+    client, home = box(cluster)
+    restore = "trap '' HUP; echo; read line; : >committed"
+    crowd = "for n in $(seq 30); do sleep 777 & done"
+    for name, script in (("KILL", f"mkfifo fifo; sleep 777 >fifo & {crowd}; ({restore}.pipeline) <fifo; :"),
+                         ("HUP", f"({restore}.orphan); :"), ("HUP", f"{restore}.overtaken")):
+        running = begin(client, "box", script)
+        shell(client, f"kill -STOP $(cat /run/client); kill -{name} $(cat /run/client)")
+        if script.endswith("overtaken") and running.stdin:  # A hang-up also ends the writer of a pipeline.
+            running.stdin.close()
+            running.stdin = None
+        shell(client, "kill -CONT $(cat /run/client)")
+        running.send_signal(signal.SIGCONT)  # nsenter stops with its child.
+        end(running)
+        nothing_is_left(home)
+    files = cluster.ctl(client, "exec", "box", "ls").stdout
+    assert "committed" not in files, files
+
+
+@lab_test(long=True)
+def test_a_main_process_with_other_privileges(cluster: Cluster) -> None:
+    """A service controls its variables, so they must not reach a command that has more privileges."""
+    host = cluster.hosts[0]
+    host.run(["install", "-m", "4755", "/bin/sleep", "/usr/local/bin/setuid-sleep"])
+    for name, line in (("raised", "/usr/bin/setpriv --reuid=daemon setuid-sleep"), ("confined", "/usr/bin/env OWN=1 sleep")):
+        cluster.ctl(host, "start", write_service(host, f"{name}.service", {"MachineID": host.machine_id}, f"{line} infinity"))
+        wait_until(lambda: "sleep" in host.read(f"/proc/{host.main_pid(name)}/comm"), 15, "the program")
+    done = shell(host, "fleetctl exec raised true")
+    assert done.returncode == 125 and "setuid" in done.stderr, done
+    host.write("/run/label", "no-such-profile (enforce)\n")  # A lab host cannot load a policy.
+    host.run(["mount", "--bind", "/run/label", f"/proc/{host.main_pid('confined')}/attr/current"])
+    done = cluster.ctl(host, "exec", "confined", "env")
+    assert "OWN=" not in done.stdout and "without the unit's security label no-such-profile" in done.stderr, done
+
+
+@lab_test(long=True)
+def test_a_command_holds_up_no_rollout_and_no_drain(cluster: Cluster) -> None:
+    client, home = box(cluster)
+    rules = {"Replicas": "1", "UpdateWatchSec": "100ms", "Prefer": f"hostname={home.name}"}
+    cluster.ctl(client, "apply", write_service(client, "roll@.service", rules))
+    path = write_service(client, "roll@.service", rules, service={"Environment": "NEW=1"})
+    try:
+        for words in (["apply", path], ["drain", "--no-block", home.name]):
+            running = begin(client, "roll", "trap '' TERM; echo; sleep 777")
+            cluster.ctl(client, *words)
+            code, err = end(running)
+            assert code == 137 and "main process has ended" in err, (code, err)
+            wait_until(lambda: cluster.ctl(client, "exec", "roll", "printenv", "NEW"), 30, "a command in the new copy")
+    finally:
+        cluster.ctl(client, "undrain", home.name)
+    wait_until(lambda: cluster.ctl(client, "exec", "box", "true"), 30, "the machine's own unit")
+
+
+@lab_test(long=True)
+def test_postgresql_through_a_forwarded_port(cluster: Cluster) -> None:
+    client, home = box(cluster)
+    tools = shell(home, "ls -d /usr/lib/postgresql/*/bin").stdout.split()[-1]
+    settings = {"User": "daemon", "RuntimeDirectory": "db", "Environment": "PGDATA=/run/db/data PGHOST=/run/db",
+                "ExecStartPre": f"{tools}/initdb --no-sync", "Type": "notify"}
+    cluster.ctl(client, "start", write_service(client, "db.service", {"Announce": "5433", "MachineID": home.machine_id},
+                                               f"{tools}/postgres -p 5433 -k /run/db", settings), timeout=90)
+    shell(client, f"systemd-run fleetctl {certify(cluster, client, 'dba', 'operator')} port-forward db 5433")
+    psql = f"{tools}/psql -qAt -h localhost -p 5433 -U daemon postgres -c"
+    wait_until(lambda: shell(client, f"{psql} 'CREATE TABLE t (n int)'").returncode == 0, 30, "the database")
+    done = shell(client, f"seq 400000 | {psql} 'COPY t FROM STDIN' && {psql} 'COPY t TO STDOUT' | cmp - <(seq 400000)")
+    assert done.returncode == 0, done
+    done = shell(client, f"for n in $(seq 40); do {psql} 'SELECT 1' & done; wait")  # As a connection pool begins.
+    assert (done.stdout, done.stderr) == ("1\n" * 40, ""), done
+    assert shell(client, f"fleetctl exec db {tools}/psql -At -p 5433 postgres -c 'SELECT max(n) FROM t'").stdout == "400000\n"
+    cluster.ctl(client, "destroy", "db")
 
 
 @lab_test(long=True)

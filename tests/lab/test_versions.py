@@ -17,6 +17,7 @@ from pathlib import Path
 from fleet import TOP, Cluster, write_service
 from lab import Host, Lab, wait_until
 from test_ledger import ledger, start_clients, stop_clients
+from test_pipes import begin, shell
 from testing import NotHere, lab_test
 from witness import Life, lives, wait_once_each
 
@@ -354,3 +355,17 @@ def test_jobs_under_a_leader_without_jobs(lab: Lab) -> None:
     runs = wait_until(lambda: cluster.ctl(first, "list-runs", "--no-legend", "--fields=result", "early").stdout, 60,
                       "the job to have a result", accept=lambda text: text.strip() not in ("", "waiting", "unknown"))
     assert (runs, second.read("/root/early")) == ("succeeded\n", "x\n"), cluster.ctl(first, "list-runs").stdout
+
+
+@lab_test(hosts=1, spare=0, long=True, conf={"feature_level": "11"})
+def test_only_pipes_work_before_the_level_of_streams(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    cluster.ctl(host, "start", write_service(host, "old.service", {"Announce": "80"}))
+    for words in ("exec old true", "port-forward old 80"):
+        done = shell(host, f"fleetctl {words}")
+        assert done.returncode != 0 and "need fleet 2.12.0" in done.stderr, done
+    running = begin(host, "--pipe", "sh", "-c", "echo begun; cat")
+    cluster.configure(host, {"feature_level": None})
+    host.systemctl("reload", "fleetd")
+    wait_until(lambda: cluster.ctl(host, "exec", "old", "true"), 30, "the new level")
+    assert running.communicate("still\n", timeout=30)[0] == "still\n" and running.returncode == 0

@@ -255,18 +255,19 @@ static bool was_noted_lately(const struct api_request *request, const char *unit
     return false;
 }
 
-/* Viewers read events, so the command's arguments are left out. */
+/* Viewers read events, so the command's arguments are left out, also from a first word such as PASSWORD=x. */
 static void note_event(const struct api_stream *stream, const char *hostname)
 {
-    _cleanup_(freep) char *reason = NULL;
+    const char *program = stream->command.count > 0 ? stream->command.items[0] : NULL;
+    _cleanup_(freep) char *reason = NULL,
+                          *name = program != NULL ? xstrndup(program, strcspn(program, " \t\n=")) : NULL;
 
     if (stream->port != 0)
         reason = xasprintf("port-forward %u on %s", (unsigned)stream->port, hostname);
     else if (stream->pipe_id[0] != '\0')
         reason = xasprintf("run --pipe on %s", hostname);
     else
-        reason = xasprintf("exec %.200s on %s",
-                           stream->command.count > 0 ? stream->command.items[0] : "a shell", hostname);
+        reason = xasprintf("exec %.200s on %s", name ?: "a shell", hostname);
     utf8_make_plain(reason);
     if (stream->port == 0 || !was_noted_lately(stream->request, stream->unit, reason))
         api_note_event(stream->request, EVENT_STREAM_OPENED, stream->unit, reason);

@@ -3,6 +3,7 @@
 
 #include "fleetd/worker/streams/enter.h"
 
+#include <elf.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -84,6 +85,20 @@ static int read_filters(struct exec_unit *unit)
     return r;
 }
 
+/* Whether the main process runs a setuid or setgid program of another user. Such a program can change its
+ * real ids, and still has its caller's variables. */
+static bool has_gained_ids(const struct exec_unit *unit)
+{
+    unsigned long pairs[64][2] = {0}, values[AT_EGID + 1] = {0};
+
+    if (file_read_head_at(unit->proc, "auxv", 0, (char *)pairs, sizeof pairs) < 0)
+        return true;
+    for (size_t i = 0; i < ARRAY_SIZE(pairs); i++)
+        if (pairs[i][0] < ARRAY_SIZE(values))
+            values[pairs[i][0]] = pairs[i][1];
+    return values[AT_UID] != 0 && (values[AT_UID] != values[AT_EUID] || values[AT_GID] != values[AT_EGID]);
+}
+
 int enter_prepare(struct exec_unit *unit, struct err *err)
 {
     _cleanup_(freep) char *own = NULL;
@@ -95,6 +110,9 @@ int enter_prepare(struct exec_unit *unit, struct err *err)
         r = join_namespace(unit, "ns/pid");
     if (r < 0)
         return err_set(err, r, "cannot join its main process: %s", strerror(-r));
+    if (unit->uid == EXEC_NO_ID && has_gained_ids(unit))
+        return err_set(err, -EPERM,
+                       "its main process runs a setuid program, so its user is unknown; set User=");
     prctl(PR_SET_DUMPABLE, 0); /* The service must not trace the child before its execve(). */
     /* The kernel shows no filters to a process that has one, as on a host that is itself a container. */
     if (number(own, "Seccomp", 10) != 0)
@@ -191,18 +209,21 @@ static int change_user(const struct exec_unit *unit)
     return prctl(PR_SET_DUMPABLE, 0);
 }
 
+/* The service can create namespaces meanwhile. Its user namespace is opened last, so the command never gets
+ * mounts that the service has made, together with the host's setuid programs. */
 static int join_namespaces(const struct exec_unit *unit)
 {
-    /* The mount namespace is the last one, because it has another /proc. */
-    static const char *const paths[] = {"ns/cgroup", "ns/ipc", "ns/uts", "ns/net", "ns/time", "ns/mnt"};
+    static const char *const paths[] = {"ns/cgroup", "ns/ipc", "ns/uts", "ns/net", "ns/time"};
     _cleanup_(closep) int root = openat(unit->proc, "root", O_PATH), cwd = openat(unit->proc, "cwd", O_PATH),
-                          user = -1;
-    int r = open_namespace(unit, "ns/user", &user);
+                          mounts = -1, user = -1;
+    int r = open_namespace(unit, "ns/mnt", &mounts); /* Joined later, because it has another /proc. */
 
     for (size_t i = 0; i < ARRAY_SIZE(paths) && r >= 0; i++)
         r = join_namespace(unit, paths[i]);
-    if (r >= 0 &&
-        (fchdir(root) < 0 || chroot(".") < 0 || fchdir(cwd) < 0 || (user >= 0 && setns(user, 0) < 0)))
+    if (r >= 0)
+        r = open_namespace(unit, "ns/user", &user);
+    if (r >= 0 && ((mounts >= 0 && setns(mounts, 0) < 0) || fchdir(root) < 0 || chroot(".") < 0 ||
+                   fchdir(cwd) < 0 || (user >= 0 && setns(user, 0) < 0)))
         return -errno;
     return r;
 }
@@ -216,7 +237,6 @@ static int drop_capabilities(const struct exec_unit *unit)
     const struct __user_cap_data_struct sets[] = {{permitted, permitted, inheritable},
                                                   {permitted >> 32, permitted >> 32, inheritable >> 32}};
 
-    closefrom(STDERR_FILENO + 1);
     for (unsigned long bit = 0; prctl(PR_CAPBSET_READ, bit) >= 0; bit++)
         if ((bounding >> bit & 1) == 0 && prctl(PR_CAPBSET_DROP, bit) < 0)
             return -errno;
@@ -227,6 +247,23 @@ static int drop_capabilities(const struct exec_unit *unit)
         if (((ambient & inheritable) >> bit & 1) != 0 &&
             prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, bit, 0L, 0L) < 0)
             return -errno;
+    return 0;
+}
+
+/* AppArmor shows "PROFILE (MODE)". An SELinux policy often allows only systemd to enter a domain. */
+static int change_label(const struct exec_unit *unit)
+{
+    const char *label = unit->label, *mode = label != NULL ? strrchr(label, ' ') : NULL;
+    int r = 0;
+
+    if (mode != NULL)
+        r = dprintf(unit->label_fd, "changeprofile %.*s", (int)(mode - label), label);
+    else if (label != NULL)
+        r = dprintf(unit->label_fd, "%s", label);
+    if (r < 0)
+        dprintf(STDERR_FILENO, "Warning: the command runs without the unit's security label %s: %s\n", label,
+                strerror(errno));
+    closefrom(STDERR_FILENO + 1);
     return 0;
 }
 
@@ -246,7 +283,7 @@ static int install_filters(const struct exec_unit *unit)
     return 0;
 }
 
-int enter_unit(const struct exec_unit *unit, struct err *err)
+int enter_unit(struct exec_unit *unit, struct err *err)
 {
     static const struct {
         const char *what;
@@ -257,9 +294,11 @@ int enter_unit(const struct exec_unit *unit, struct err *err)
         {"user", change_user},
         {"namespaces", join_namespaces},
         {"capabilities", drop_capabilities},
+        {"security label", change_label},
         {"system call filters", install_filters},
     };
 
+    unit->label_fd = open("/proc/self/attr/current", O_WRONLY | O_CLOEXEC);
     for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
         const int r = steps[i].run(unit);
 

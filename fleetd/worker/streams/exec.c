@@ -17,11 +17,13 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/parse.h"
+#include "base/times.h"
 #include "fleetd/worker/streams/enter.h"
 
 #define EXIT_CANNOT_RUN 126
 #define EXIT_NOT_FOUND  127
 #define EXIT_SIGNAL     128
+#define WRITERS_MS      2000u
 #define KILL_ROUNDS     50
 #define KILL_PAUSE_MS   100
 
@@ -32,8 +34,9 @@ struct exec {
     int terminal;         /* The master; -1: the command has pipes. */
     int ends[FLOW_COUNT]; /* The command's standard streams. */
     struct pollfd signals, main_process;
-    pid_t child; /* The command, or "podman exec". */
-    int status;  /* -1: the child has not ended. */
+    pid_t child;       /* The command, or "podman exec". */
+    int status;        /* -1: the child has not ended. */
+    bool is_signalled; /* The client then sends no more input. */
 };
 
 /* ---- the start ---- */
@@ -85,7 +88,7 @@ static void add_command(const struct exec *exec, struct strlist *argv)
     strlist_take(argv, NULL);
 }
 
-_Noreturn static void run_child(const struct exec *exec)
+_Noreturn static void run_child(struct exec *exec)
 {
     struct strlist argv = {0};
     struct err err = {0};
@@ -156,14 +159,13 @@ static pid_t next_child(DIR *proc, pid_t parent)
     return 0;
 }
 
-/* SIGKILL also reaches other process groups. A parent is stopped first, or it would act on its child's end.
- */
+/* SIGSTOP and SIGKILL reach all descendants, also in other process groups. */
 static void signal_children(pid_t parent, int number)
 {
     _cleanup_(closedirp) DIR *proc = opendir("/proc");
 
     for (pid_t pid; (pid = next_child(proc, parent)) != 0;) {
-        if (number == SIGKILL && kill(pid, SIGSTOP) == 0)
+        if ((number == SIGSTOP || number == SIGKILL) && kill(pid, SIGSTOP) == 0)
             signal_children(pid, number);
         if (kill(-pid, number) < 0)
             kill(pid, number);
@@ -197,11 +199,18 @@ static bool take_signals(struct exec *exec)
     return stops;
 }
 
+/* All are stopped first. Otherwise the reader of a pipeline would act on the end of its writer. */
+static void kill_descendants(const struct exec *exec)
+{
+    signal_command(exec, SIGSTOP);
+    signal_command(exec, SIGKILL);
+}
+
 /* The input stays open meanwhile: a restore must not commit half a dump. Podman may still be starting. */
 static void kill_command(struct exec *exec)
 {
     for (int round = 0; round < KILL_ROUNDS && exec->status < 0; round++) {
-        signal_command(exec, SIGKILL);
+        kill_descendants(exec);
         poll(&exec->signals, 1, KILL_PAUSE_MS);
         take_signals(exec);
     }
@@ -214,8 +223,10 @@ static void serve_client(struct exec *exec)
     struct flow *input = &exec->channel->flows[FLOW_INPUT];
     uint64_t value;
 
-    if (channel_take_note(exec->channel, NOTE_SIGNAL, &value) && value < NSIG)
+    if (channel_take_note(exec->channel, NOTE_SIGNAL, &value) && value < NSIG) {
+        exec->is_signalled = true;
         signal_command(exec, (int)value);
+    }
     if (channel_take_note(exec->channel, NOTE_RESIZE, &value) && exec->terminal >= 0)
         ioctl(exec->terminal, TIOCSWINSZ, &(struct winsize){.ws_row = value >> 16, .ws_col = value});
     if (!flow_is_complete(input) || input->fd < 0)
@@ -224,6 +235,22 @@ static void serve_client(struct exec *exec)
         close(TAKE_FD(input->fd));
     else if (input->end == 0 || write(input->fd, "\4\4", 2) > 0) /* Ctrl-D ends a line, and then the input. */
         input->fd = -1;
+}
+
+/* A filter, as in "exec > >(tee log)", writes its last bytes after the command has exited. */
+static void await_writers(struct exec *exec)
+{
+    const uint64_t until_ms = now_ms() + WRITERS_MS;
+
+    for (int id = FLOW_OUTPUT; id <= FLOW_ERROR; id++) {
+        struct pollfd hang_up = {.fd = exec->channel->flows[id].fd};
+
+        close(exec->ends[id]);
+        for (uint64_t now = now_ms(); hang_up.revents == 0 && now < until_ms; now = now_ms())
+            channel_turn(exec->channel, &hang_up, 1, until_ms - now);
+        if (poll(&hang_up, 1, 0) == 0)
+            channel_send_note(exec->channel, NOTE_WRITER_LEFT, 0);
+    }
 }
 
 int exec_run(struct channel *channel, const Fleet__StreamRequest *request, struct err *err)
@@ -249,7 +276,13 @@ int exec_run(struct channel *channel, const Fleet__StreamRequest *request, struc
         /* A shell ignores SIGTERM, and would hold up the unit's stop until its timeout. */
         if (r < 0 || fds[1].revents != 0)
             kill_command(&exec);
+        if (fds[1].revents != 0 && exec.status > EXIT_SIGNAL)
+            channel_send_note(channel, NOTE_UNIT_END, 0);
     }
+    if (r == 0 && exec.terminal < 0 && exec.unit.container == NULL)
+        await_writers(&exec);
+    if (exec.is_signalled)
+        kill_descendants(&exec);
     sigprocmask(SIG_UNBLOCK, &set, NULL);
     exec_unit_done(&exec.unit);
     return r < 0 ? r : exec.status;

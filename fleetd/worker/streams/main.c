@@ -52,14 +52,15 @@ static int forward_port(struct channel *channel, const Fleet__StreamRequest *req
         return err_set(err, first, "cannot connect to port %u of %s: %s", request->port, request->ip,
                        strerror(-first));
     input->fd = output->fd = fd;
+    /* However this process ends, the service must not take a part of the bytes for all. */
+    setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
     while (output->error == 0 && !(output->has_ended && (input->fd < 0 || input->error != 0))) {
-        if (channel_turn(channel, NULL, 0, UINT64_MAX) < 0) {
-            setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
+        if (channel_turn(channel, NULL, 0, UINT64_MAX) < 0)
             return 1;
-        }
         if (flow_is_complete(input) && input->fd >= 0)
             shutdown(TAKE_FD(input->fd), SHUT_WR);
     }
+    setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){0}, sizeof(struct linger));
     return input->error != 0 || output->error != 0;
 }
 

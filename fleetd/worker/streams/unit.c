@@ -214,6 +214,15 @@ static int await_program(const struct exec_unit *unit, struct err *err)
     return err_set(err, -ESRCH, "it has no running main process to join; \"fleetctl run\" needs none");
 }
 
+static char *read_label(const struct exec_unit *unit)
+{
+    char own[PATH_MAX], label[PATH_MAX];
+
+    file_read_head("/proc/self/attr/current", own, sizeof own);
+    file_read_head_at(unit->proc, "attr/current", 0, label, sizeof label);
+    return streq(own, label) ? NULL : xstrndup(label, strcspn(label, "\n"));
+}
+
 static int read_service(struct object *service, const char *name, struct exec_unit *unit, struct err *err)
 {
     _cleanup_(freep) char *directory = NULL;
@@ -231,7 +240,9 @@ static int read_service(struct object *service, const char *name, struct exec_un
     r = find_container(service, unit, err);
     if (unit->container != NULL) /* With it, Podman leaves conmon in this control group. */
         strlist_take(&unit->environment, xasprintf("INVOCATION_ID=%s", getenv("INVOCATION_ID") ?: ""));
-    if (unit->container != NULL || !copy_environment(unit))
+    /* The command may not get the label. Then the service must not choose its LD_PRELOAD. */
+    unit->label = read_label(unit);
+    if (unit->container != NULL || unit->label != NULL || !copy_environment(unit))
         rebuild_environment(service, name, unit);
     return r;
 }
@@ -259,6 +270,7 @@ void exec_unit_done(struct exec_unit *unit)
         free(unit->filters[i].filter);
     free(unit->filters);
     free(unit->status);
+    free(unit->label);
     strlist_done(&unit->podman);
     free(unit->container);
     strlist_done(&unit->environment);

@@ -16,6 +16,7 @@ struct exec_unit {
     uid_t uid; /* User= and Group=, or EXEC_NO_ID. */
     gid_t gid;
     int secure_bits;
+    char *label; /* Its AppArmor profile or SELinux context; NULL: it has the same as this process. */
     struct strlist podman;      /* The program and its global options. */
     char *container;            /* NULL: the service is not root's "podman run". */
     struct strlist environment; /* For putenv(), in this order. */
@@ -24,6 +25,7 @@ struct exec_unit {
     struct sock_fprog *filters; /* Its seccomp filters, the oldest first. */
     size_t filter_count, filter_capacity;
     bool has_hidden_filters;
+    int label_fd; /* Set by enter_unit(): the child's own label, in the host's /proc. */
 };
 
 /* 'unit' is all zero before. Call exec_unit_done() in any case. */
