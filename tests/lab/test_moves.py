@@ -252,6 +252,8 @@ def test_the_disk_of_the_target_fills_in_each_phase(cluster: Cluster) -> None:
 
     for host in cluster.hosts:
         sh(host, "mkdir /var/lib/small; mount -t tmpfs -o size=4m,mode=755 small /var/lib/small")
+        host.systemctl("restart", "fleetd")  # The hosts of a lab do not pass new mounts on to services.
+    cluster.wait_ready()
     assert in_each_phase(cluster, fill, "small/db") == ["install", "retire"]
 
 
