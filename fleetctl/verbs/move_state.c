@@ -153,6 +153,8 @@ static int report_end(struct ctl *ctl, const json_t *move, const char *from, con
 {
     const char *unit = ctl_api_text(move, "unit"), *reason = ctl_api_text(move, "reason");
 
+    if (is_in(move, "failed")) /* The move may have stopped the units. */
+        (void)wait_for_starts(ctl, move);
     if (!is_in(move, "done") && !is_in(move, "retiring"))
         return ctl_error("Error moving %s, whose state stays on %s: %s", unit, from, reason);
     print_line("Unit %s has its home on %s", unit, to);

@@ -23,9 +23,9 @@ struct asked {
 
 static uint64_t count_of(const json_t *json, const char *key)
 {
-    const json_int_t value = json_integer_value(json_object_get(json, key));
+    uint64_t count;
 
-    return value > 0 ? (uint64_t)value : 0;
+    return http_json_is_count(json_object_get(json, key), &count) ? count : 0;
 }
 
 static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)

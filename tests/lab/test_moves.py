@@ -150,6 +150,12 @@ def test_every_kind_of_file_moves_there_and_back(cluster: Cluster) -> None:
     ctl(cluster, "start", DB)
     assert settle(cluster) is target
 
+    sh(target, "rm /var/lib/db/sparse")
+    hold_move(cluster, source, "finish")
+    sh(target, f"touch /run/fleet/moves/{get(cluster, 'moves')[-1]['id']}.0.overwrite")  # As after a slow comparison.
+    release(cluster)
+    assert settle(cluster) is source
+
 
 @lab_test(hosts=2, deadline_s=300, long=True)
 def test_a_refused_or_cancelled_move_leaves_the_unit_at_home(cluster: Cluster) -> None:
@@ -169,6 +175,8 @@ def test_a_refused_or_cancelled_move_leaves_the_unit_at_home(cluster: Cluster) -
     assert source.main_pid(DB) == pid
     for phase in ("copy", "finish"):
         hold_move(cluster, target, phase)
+        if phase == "finish":
+            wait_until(lambda: get(cluster, "moves")[-1].get("totalBytes") == 8, 10, "the progress of the last pass")
         ctl(cluster, "apply", write(cluster, f"new/{DB}", "[Service]", "ExecStart=/bin/true"), status=1, says="is being moved")
         ctl(cluster, "move", DB, target.name, "--empty", status=1, says="is being moved")
         ctl(cluster, "move", "--cancel", DB)
@@ -339,7 +347,9 @@ def test_postgresql_moves_as_a_service(cluster: Cluster) -> None:
 def test_postgresql_moves_as_a_container(cluster: Cluster) -> None:
     image = give_podman(cluster).push("db:1", Image("", {"database": postgres_script("/data"), "etc/passwd": "pg:x:999:999::/:\n"},
                                                     {"User": "999", "Cmd": ["sh", "/database"], "StopSignal": "SIGINT"}))
+    write(cluster, "spare.volume", "[Volume]")
     ctl(cluster, "start", write(cluster, "db.container", "[Container]", f"Image={image}", "Network=host", "Volume=rows:/data",
+                                "Volume=spare.volume:/spare",
                                 *(f"Volume={path}:{path}:ro" for path in ("/usr", "/lib", "/lib64") if os.path.exists(path))))
     volumes = "var/lib/containers/storage/volumes"
     source = move_under_pgbench(cluster, f"/{volumes}/rows/_data")

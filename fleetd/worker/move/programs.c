@@ -169,6 +169,7 @@ static void make_command(const struct rsync_run *run, struct strlist *argv)
         [RSYNC_PATCH] = "-dR --ignore-times --inplace",
         [RSYNC_PATCH_SPARSE] = "-dRS --ignore-times --inplace",
         [RSYNC_REPLACE] = "-dRS --ignore-times",
+        [RSYNC_OVERWRITE] = "-dRW --ignore-times --inplace",
     };
 
     /* A remote shell would pass on the sender's features. These are those of every rsync since 3.2. */

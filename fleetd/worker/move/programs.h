@@ -19,6 +19,7 @@ enum rsync_mode {
     RSYNC_PATCH,        /* Compares the content of the listed files, and changes them in place. */
     RSYNC_PATCH_SPARSE, /* Also makes holes, which is slower. */
     RSYNC_REPLACE,      /* Replaces them instead, so that no write goes through an outdated hard link. */
+    RSYNC_OVERWRITE,    /* Sends them whole, in place. On a fast network, that is quicker than to compare. */
     RSYNC_MODE_COUNT,
 };
 

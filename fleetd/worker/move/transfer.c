@@ -28,11 +28,13 @@ enum order_kind {
     ORDER_END,
     ORDER_OPEN,         /* The value is the index of a site. The following orders are about it. */
     ORDER_OPEN_PRIVATE, /* The same for a directory of DynamicUser=. */
-    ORDER_MEASURE,      /* The value is the site's size. The answer is 1 if the copy has hard links. */
+    ORDER_MEASURE,      /* The value is the site's size. The answer is an enum copy_kind. */
     ORDER_RSYNC,        /* The value is an enum rsync_mode. The bytes of rsync come before the answer. */
     ORDER_SYNC,
     ORDER_COMPLETE,
 };
+
+enum copy_kind { COPY_PLAIN, COPY_HAS_LINKS, COPY_EMPTY };
 
 struct order {
     uint64_t kind, value; /* Big-endian. */
@@ -60,6 +62,8 @@ struct sender {
     int data, list;
     int stamps_directory;
     char stamps_name[48];
+    char overwrite_name[64]; /* This file beside the stamps tells later passes to use RSYNC_OVERWRITE. */
+    uint64_t whole_rate;     /* In bytes per ms, of the pass that has sent everything; 0: unknown. */
     char boot_id[BOOT_ID_LENGTH + 1]; /* The target may have lost writes in an earlier boot. */
     struct transfer_progress progress;
 };
@@ -108,17 +112,34 @@ static int find_changes(struct sender *s, struct scan *scan, struct err *err)
     return 0;
 }
 
+static enum rsync_mode choose_mode(const struct sender *s, const struct scan *scan, int copy_kind)
+{
+    if (copy_kind == COPY_HAS_LINKS)
+        return RSYNC_REPLACE;
+    if (scan->has_holes)
+        return RSYNC_PATCH_SPARSE;
+    return faccessat(s->stamps_directory, s->overwrite_name, F_OK, 0) == 0 ? RSYNC_OVERWRITE : RSYNC_PATCH;
+}
+
+/* Also learns whether it is quicker to compare files or to send them. */
 static int send_changes(struct sender *s, const struct scan *scan, struct err *err)
 {
-    const int has_links = order(s, ORDER_MEASURE, scan->disk_bytes, err);
+    const int copy_kind = order(s, ORDER_MEASURE, scan->disk_bytes, err);
+    const uint64_t begin_ms = now_ms();
+    uint64_t ms;
+    int r;
 
-    if (has_links < 0 || scan->changed.size == 0)
-        return has_links;
-    return order(s, ORDER_RSYNC,
-                 has_links         ? RSYNC_REPLACE
-                 : scan->has_holes ? RSYNC_PATCH_SPARSE
-                                   : RSYNC_PATCH,
-                 err);
+    if (copy_kind < 0 || scan->changed.size == 0)
+        return copy_kind;
+    r = order(s, ORDER_RSYNC, choose_mode(s, scan, copy_kind), err);
+    if (r >= 0)
+        r = order(s, ORDER_SYNC, 0, err);
+    ms = now_ms() - begin_ms + 1;
+    if (copy_kind == COPY_EMPTY)
+        s->whole_rate = scan->disk_bytes / ms;
+    else if (r >= 0 && ms > SHORT_PASS_MS && scan->changed_bytes / ms < s->whole_rate)
+        (void)mknodat(s->stamps_directory, s->overwrite_name, S_IFREG | 0600, 0);
+    return r;
 }
 
 static int send_pass(struct sender *s, struct err *err)
@@ -132,8 +153,6 @@ static int send_pass(struct sender *s, struct err *err)
         r = order(s, ORDER_RSYNC, RSYNC_PRUNE, err);
     if (r >= 0)
         r = send_changes(s, &scan, err);
-    if (r >= 0)
-        r = order(s, ORDER_SYNC, 0, err);
     if (r >= 0 && is_armed) /* If this fails, the older stamps are still true. */
         (void)file_replace(s->stamps_directory, s->stamps_name, scan.stamps.items,
                            scan.stamps.count * sizeof(uint64_t), 0600);
@@ -182,8 +201,9 @@ static int send_site(struct sender *s, struct site *site, size_t index, bool is_
         return data == -ENOENT ? 0 : data;
     s->site = site;
     s->data = data;
-    s->progress.pass = 0;
+    s->progress.pass = s->whole_rate = 0;
     (void)snprintf(s->stamps_name, sizeof s->stamps_name, "%" PRIu64 ".%zu", site->move_id, index);
+    (void)snprintf(s->overwrite_name, sizeof s->overwrite_name, "%s.overwrite", s->stamps_name);
     r = order(s, site->is_private ? ORDER_OPEN_PRIVATE : ORDER_OPEN, index, err);
     return r < 0 ? r : is_last ? send_last_pass(s, err) : send_passes(s, err);
 }
@@ -250,7 +270,7 @@ static int measure(const struct receiver *r, uint64_t size, struct err *err)
         return disk_error(err);
     space = (uint64_t)disk.f_bavail * disk.f_frsize + scan.disk_bytes;
     if (size <= space)
-        return scan.has_links;
+        return scan.changed.size == 0 ? COPY_EMPTY : scan.has_links ? COPY_HAS_LINKS : COPY_PLAIN;
     left = size_format(space);
     return err_set(err, -ENOSPC, "it needs %s, but the disk has only %s of space", needed, left);
 }
