@@ -6,7 +6,7 @@ from __future__ import annotations
 from containers import Image, give_podman, inside, page, write_quadlet
 from fleet import Cluster
 from lab import wait_until
-from test_pipes import end
+from test_pipes import end, shell
 from test_streams import begin, check_commands
 from testing import lab_test
 
@@ -24,6 +24,8 @@ def test_commands_in_a_container(cluster: Cluster) -> None:
     host.run(["systemd-run", "fleetctl", "port-forward", "web", "9000:8080"])
     wait_until(lambda: "hello" in page(host, "127.0.0.1:9000"), 20, "the page")
     check_commands(host, host, "web@")
+    assert "not read all its input" in shell(host, "fleetctl exec web@ sleep 1 </dev/zero").stderr
+    assert shell(host, "seq 100000 | fleetctl exec web@ wc -l").stderr == ""
     running = begin(host, "web@", "echo; sleep 777")
     host.systemctl("kill", "--signal=KILL", "web@1")
     assert end(running)[0] != 0

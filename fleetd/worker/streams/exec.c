@@ -253,6 +253,15 @@ static void await_writers(struct exec *exec)
     }
 }
 
+/* If "podman exec" cannot pass on its input, it exits without the last output, and reports no error. */
+static void check_input_was_taken(const struct exec *exec)
+{
+    int size = 0;
+
+    if (ioctl(exec->ends[FLOW_INPUT], FIONREAD, &size) == 0 && size > 0)
+        channel_send_note(exec->channel, NOTE_INPUT_LEFT, 0);
+}
+
 int exec_run(struct channel *channel, const Fleet__StreamRequest *request, struct err *err)
 {
     struct exec exec = {.channel = channel, .request = request, .terminal = -1, .status = -1};
@@ -281,6 +290,8 @@ int exec_run(struct channel *channel, const Fleet__StreamRequest *request, struc
     }
     if (r == 0 && exec.terminal < 0 && exec.unit.container == NULL)
         await_writers(&exec);
+    else if (r == 0 && exec.terminal < 0)
+        check_input_was_taken(&exec);
     if (exec.is_signalled)
         kill_descendants(&exec);
     sigprocmask(SIG_UNBLOCK, &set, NULL);
