@@ -187,6 +187,9 @@ static json_t *check_disk(const struct host_facts *f)
     if (f->files.is_noexec)
         return WARNING("mount it without noexec, or change files_directory in fleet.conf",
                        "%s is mounted with noexec, so programs that units ship cannot run", f->files.path);
+    if (f->files.lacks_program_label)
+        return WARNING("run the step prepare of fleet-setup(8)",
+                       "%s lacks the SELinux type bin_t, so units may be denied their files", f->files.path);
     if (!least->is_known)
         return UNCHECKED(AS_ROOT, "the free space for %s is unknown", least->path);
     if (least->free_bytes < DISK_LOW_BYTES && least->free_bytes < least->all_bytes / 20)

@@ -12,6 +12,7 @@
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/timex.h>
+#include <sys/xattr.h>
 
 #include "base/alloc.h"
 #include "base/podman_generator.h"
@@ -139,6 +140,15 @@ static void gather_interface(struct host_facts *facts)
     freeifaddrs(all);
 }
 
+static bool lacks_program_label(const char *path)
+{
+    _cleanup_(freep) char *enforces = read_file("/sys/fs/selinux/enforce");
+    char label[256] = "";
+
+    return enforces != NULL && streq(enforces, "1") &&
+           getxattr(path, "security.selinux", label, sizeof label - 1) > 0 && strstr(label, ":bin_t") == NULL;
+}
+
 static void gather_disk(const char *path, struct disk_facts *ret)
 {
     _cleanup_(freep) char *copy = xstrdup(path);
@@ -158,6 +168,7 @@ static void gather_disk(const char *path, struct disk_facts *ret)
     ret->is_noexec = (disk.f_flag & ST_NOEXEC) != 0;
     ret->is_volatile = is_volatile(existing);
     ret->lacks_inodes = disk.f_files > 0 && disk.f_favail == 0;
+    ret->lacks_program_label = lacks_program_label(path);
     ret->free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
     ret->all_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;
 }

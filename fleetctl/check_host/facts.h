@@ -21,6 +21,7 @@ struct tool_output {
 struct disk_facts {
     const char *path; /* Borrowed from the configuration. */
     bool is_known, is_read_only, is_noexec, is_volatile, lacks_inodes;
+    bool lacks_program_label; /* SELinux enforces, and the directory exists without the type bin_t. */
     uint64_t free_bytes, all_bytes;
 };
 

@@ -52,7 +52,8 @@ static void raise_for_option(struct podman_need *need, const struct unit_option 
 
 struct podman_need quadlet_podman_need(const struct quadlet *quadlet, const struct unit_file *file)
 {
-    _cleanup_(freep) char *notify = quadlet_last(file, "Container", "Notify");
+    _cleanup_(freep) char *notify = quadlet_last(file, "Container", "Notify"),
+                          *pod = quadlet_last(file, "Container", "Pod");
     struct podman_need need = {"", ""};
 
     if (quadlet->image_kind != QUADLET_IMAGE_NONE) /* fleet adds Pull=. */
@@ -61,7 +62,7 @@ struct podman_need quadlet_podman_need(const struct quadlet *quadlet, const stru
         raise_need(&need, "4.7", "a .volume or .network file");
     if (strcasecmp(notify, "healthy") == 0) /* fleet adds --sdnotify=healthy. */
         raise_need(&need, "4.7", "Notify=healthy");
-    if (quadlet->kind == QUADLET_POD || quadlet_pod(quadlet) != NULL) /* fleet adds ServiceName=. */
+    if (quadlet->kind == QUADLET_POD || pod[0] != '\0') /* fleet adds ServiceName=. */
         raise_need(&need, "5.3", "a pod");
     UNIT_OPTION_FOREACH (option, file, quadlet_section(quadlet->kind), NULL)
         raise_for_option(&need, option);

@@ -121,6 +121,47 @@ static void a_reset_of_the_environment_files_keeps_fleets_variables(void **state
     assert_has(input.files[0].text, "EnvironmentFile=\nEnvironmentFile=fleet.env\nEnvironmentFile=/b\n");
 }
 
+static void older_generators_get_flags(void **state)
+{
+    static const char text[] = WEB "Notify=healthy\nPublishPort=1:1\nPublishPort=\nPublishPort=81:80\n"
+                                   "[X-Fleet]\nAnnounce=http:80\nDynamicPort=yes\n";
+    INPUT(oldest, .unit = "web@1.service", .text = text, .version = "4.9.3");
+    INPUT(older, .unit = "web@1.service", .text = text, .version = "5.2.2");
+    INPUT(newer, .unit = "web@1.service", .text = text, .version = "5.10.0");
+    INPUT(unknown, .text = text, .version = "unknown");
+    INPUT(named, .unit = "web@1.service", .text = WEB "ContainerName=w%i\nPublishPort=1:1\n",
+          .version = "4.9.3");
+
+    assert_has(oldest.files[0].text, "ContainerName=systemd-%p_%i\nPodmanArgs=--sdnotify=healthy\n");
+    assert_null(strstr(older.files[0].text, "PublishPort"));
+    assert_true(str_has_suffix(older.files[0].text,
+                               "never\nPodmanArgs=--publish 81:80\nPodmanArgs=--publish ${PORT_HTTP}:80\n"));
+    assert_null(strstr(newer.files[0].text, "PodmanArgs"));
+    assert_has(unknown.files[0].text, "--sdnotify=healthy");
+    assert_true(str_has_suffix(named.files[0].text, "Pull=never\n"));
+}
+
+static void the_newest_option_decides_the_version(void **state)
+{
+    static const char *const cases[][3] = {
+        {WEB "Stop=1\nServiceName=web\nLabel=a=b\n", "4.6", "Image="},
+        {WEB "Notify=healthy\n", "4.7", "Notify=healthy"},
+        {WEB "StopSignal=INT\nEntrypoint=sh\n", "5.2", "StopSignal="},
+        {WEB "Pod=shop.pod\nGroupAdd=1\n", "5.3", "a pod"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(unit_file_freep) struct unit_file *file = stored(&(struct example){.text = cases[i][0]});
+        _cleanup_(quadlet_freep) struct quadlet *quadlet = quadlet_new(file, NULL);
+
+        assert_string_equal(quadlet->podman.version, cases[i][1]);
+        assert_string_equal(quadlet->podman.cause, cases[i][2]);
+    }
+    assert_true(podman_is_older("4.9.4-rhel", "5.0"));
+    assert_false(podman_is_older("5.0.0-dev", "5.0") || podman_is_older("10.0.0", "5.3"));
+    assert_false(podman_is_older("unknown", "5.3") || podman_is_older("4.4.0", ""));
+}
+
 static void announced_ports_are_published_once(void **state)
 {
     INPUT(fixed, .text = WEB "PublishPort=80:8080\n[X-Fleet]\nAnnounce=http:80 dns:53/udp\n");
@@ -430,6 +471,8 @@ int main(void)
         cmocka_unit_test(the_image_is_pinned_and_never_updated_by_podman),
         cmocka_unit_test(only_what_is_translated_changes_the_key),
         cmocka_unit_test(a_reset_of_the_environment_files_keeps_fleets_variables),
+        cmocka_unit_test(older_generators_get_flags),
+        cmocka_unit_test(the_newest_option_decides_the_version),
         cmocka_unit_test(announced_ports_are_published_once),
         cmocka_unit_test(a_secret_keeps_its_name_in_the_container),
         cmocka_unit_test(the_output_of_checks_is_logged_if_podman_can),

@@ -96,6 +96,7 @@ static void test_each_fault_has_its_finding(void **state)
     ASSERT_WITH((void)0, "");
     ASSERT_WITH(f.systemd.text = (char *)"249.11-0ubuntu3", "systemd=unfit");
     ASSERT_WITH(f.runs_systemd = false, "systemd=unfit");
+    ASSERT_WITH(f.quadlet.text = "4.9.3", "podman=warning");
     ASSERT_WITH(f.quadlet = (struct tool_output){.is_missing = true}, "podman=warning");
     ASSERT_WITH(f.controllers = (char *)"cpuset memory pids", "cgroups=warning");
     ASSERT_WITH(f.controllers = NULL, "cgroups=warning");
@@ -109,6 +110,7 @@ static void test_each_fault_has_its_finding(void **state)
     ASSERT_WITH(f.data.all_bytes = 100 * f.data.free_bytes--, "disk=warning");
     ASSERT_WITH(f.data.is_volatile = true, "disk=unfit");
     ASSERT_WITH(f.data.lacks_inodes = true, "disk=unfit");
+    ASSERT_WITH(f.files.lacks_program_label = true, "disk=warning");
     ASSERT_WITH(f.files.is_noexec = true, "disk=warning");
     ASSERT_WITH(f.names = NAMES_ONLY_AT_SERVER, "names=unfit");
 }
