@@ -123,7 +123,6 @@ def test_every_kind_of_file_moves_there_and_back(cluster: Cluster) -> None:
     ctl(cluster, "load", write(cluster, "dump.service", "[Service]", "Type=oneshot", "ExecStart=/bin/true", "StateDirectory=db"))
     ctl(cluster, "start", write(cluster, "dump.timer", "[Timer]", "OnCalendar=yearly"))
     sh(source, ODD_FILES, "/var/lib/db")
-    wait_until(lambda: time.time() > (source.root / "var/lib/db").stat().st_ctime + 3, 10, "the files to count as old")
     hold_move(cluster, target, "stop")
     sh(source, ODD_CHANGES, "/var/lib/db")
     expected = sh(source, LISTING, "/var/lib/db")
@@ -185,6 +184,25 @@ def test_a_refused_or_cancelled_move_leaves_the_unit_at_home(cluster: Cluster) -
     source.run(["systemd-run", "--unit=writer", "sh", "-c", "while sleep 0.01; do echo >>/var/lib/db/log; done"])
     ctl(cluster, "move", DB, status=1, says="has changed although the unit was stopped")
     assert settle(cluster) is source and not leftovers(cluster) and not (target.root / "var/lib/db").exists()
+
+
+@lab_test(hosts=2, deadline_s=120, long=True)
+def test_the_last_pass_reads_only_changed_files_and_finds_all(cluster: Cluster) -> None:
+    """Unlike the root of a host, this directory is on a real file system, where time stamps can show the counter's writes."""
+    data = "/var/lib/containers/db"
+    source = start_counter(cluster, "StateDirectory=containers/db")
+    [target] = cluster.others_of(source)
+    sh(source, ODD_FILES, data)
+    wait_until(lambda: time.time() > (source.root / data[1:]).stat().st_ctime + 3, 10, "the files to count as old")
+    hold_move(cluster, target, "stop")
+    move = get(cluster, "moves")[-1]["id"]
+    sh(source, ODD_CHANGES, data)
+    expected, before = sh(source, LISTING, data), len(acknowledged(source))
+    wait_until(lambda: len(acknowledged(source)) > before, 10, "a write after the first copy")
+    release(cluster)
+    assert settle(cluster) is target and sh(target, LISTING, data) == expected
+    _, _, total_bytes = memoryview((source.root / f"run/fleet/moves/{move}").read_bytes()).cast("Q")
+    assert 0 < total_bytes < 100, total_bytes
 
 
 @lab_test(hosts=2, deadline_s=120, long=True)
@@ -286,7 +304,8 @@ def test_a_backup_from_each_phase_is_restored_after_a_move_back(cluster: Cluster
         cluster.ctl(second, "join", first.ip, "--token-file=-", input=wait_until(
             lambda: cluster.ctl(first, "join-token").stdout, 30, "a token"))
         if phase in ("install", "retire"):
-            wait_until(lambda: ctl(cluster, "explain", DB), 30, "the reason", accept=lambda text: "has used the data since" in text)
+            wait_until(lambda: ctl(cluster, "explain", DB), 30, "the reason",
+                       accept=lambda text: "has used the data since" in text)
             ctl(cluster, "move", DB, source.name, "--copied")
         assert settle(cluster) is source
 
@@ -345,8 +364,9 @@ def test_postgresql_moves_as_a_service(cluster: Cluster) -> None:
 
 @lab_test(hosts=2, deadline_s=900, long=True)
 def test_postgresql_moves_as_a_container(cluster: Cluster) -> None:
-    image = give_podman(cluster).push("db:1", Image("", {"database": postgres_script("/data"), "etc/passwd": "pg:x:999:999::/:\n"},
-                                                    {"User": "999", "Cmd": ["sh", "/database"], "StopSignal": "SIGINT"}))
+    files = {"database": postgres_script("/data"), "etc/passwd": "pg:x:999:999::/:\n"}
+    config = {"User": "999", "Cmd": ["sh", "/database"], "StopSignal": "SIGINT"}
+    image = give_podman(cluster).push("db:1", Image("", files, config))
     write(cluster, "spare.volume", "[Volume]")
     ctl(cluster, "start", write(cluster, "db.container", "[Container]", f"Image={image}", "Network=host", "Volume=rows:/data",
                                 "Volume=spare.volume:/spare",

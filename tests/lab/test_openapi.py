@@ -59,7 +59,7 @@ api PUT /fleet/v1/units/a.service '{"options": [{"section": "X-Fleet", "name": "
 api POST /fleet/v1/placements '{"index": 1, "scheduler": "own", "placements": [{"unit": "a.service", "machine": "node2"}]}'
 api DELETE /fleet/v1/units/a.service
 fleetctl move db && fleetctl clean --what=moved db
-fleetctl stop db && fleetctl move --empty db && fleetctl destroy db && fleetctl clean --what=state db
+fleetctl stop db && fleetctl move --empty db && fleetctl clean --what=state db && fleetctl destroy db
 fleetctl cordon node2 node3 && fleetctl scale web@=8 && fleetctl uncordon node2 node3 && fleetctl rebalance
 fleetctl destroy web@ && fleetctl remove-credential password
 """

@@ -86,6 +86,18 @@ static void give_up(const char *unit, uint64_t version)
         *datum_of(unit) = (struct datum){.freed_version = version};
 }
 
+/* Whether a user has given a destroyed unit a new home, while its successor keeps the data elsewhere. */
+static bool splits_data(const struct registry_event *event)
+{
+    const struct app *app = swarm_app_of(event->unit);
+    const char *other = streq(app->name, event->unit) ? app->other_name : app->name;
+    const struct registry_home *own = registry_recorded_home(sim_truth(), event->unit),
+                               *heir = registry_recorded_home(sim_truth(), other ?: "");
+
+    return event->kind == EVENT_MOVED && registry_unit(sim_truth(), event->unit) == NULL && own != NULL &&
+           heir != NULL && !streq(own->machine_id, heir->machine_id);
+}
+
 void swarm_data_committed(void)
 {
     const struct registry_event *event;
@@ -96,7 +108,7 @@ void swarm_data_committed(void)
     event_reader_init(&reader, sim_truth(), data.event_number);
     while ((event = event_reader_next(&reader)) != NULL)
         if (event->kind == EVENT_MOVED || event->kind == EVENT_CLEANED)
-            give_up(event->unit, sim_truth_version());
+            give_up(event->unit, splits_data(event) ? UINT64_MAX : sim_truth_version());
     data.event_number = registry_last_event_number(sim_truth());
     for (size_t i = 0; i < count; i++)
         if (is_loose(units[i]->name, units[i]->requirements))
