@@ -148,7 +148,7 @@ static void test_a_new_revision_may_use_what_was_just_freed(void **state)
 
     assert_int_equal(unit_file_parse(text, strlen(text), &file, NULL), 0);
     trial = (struct scheduler_trial){registry_unit(w.scheduler->registry, "y.service"),
-                                     requirements_new(file, "y.service")};
+                                     .requirements = requirements_new(file, "y.service")};
     assert_null(scheduler_try_changes(w.scheduler, &trial, 1));
     requirements_free(trial.requirements);
     unit_file_free(file);
