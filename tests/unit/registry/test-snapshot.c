@@ -223,6 +223,7 @@ static void append_other_records(struct strbuf *to, struct filler *filler, char 
     Fleet__SnapshotReboot *reboot = fill(filler, &fleet__snapshot_reboot__descriptor);
     Fleet__ImageDigest *digest = fill(filler, &fleet__image_digest__descriptor);
     Fleet__ImageResolution *resolution = fill(filler, &fleet__image_resolution__descriptor);
+    Fleet__SnapshotMove *move = fill(filler, &fleet__snapshot_move__descriptor);
 
     request->request_id.len = client->request_id.len = REQUEST_ID_SIZE;
     credential->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_SET;
@@ -235,6 +236,7 @@ static void append_other_records(struct strbuf *to, struct filler *filler, char 
     digest->digest = resolution->digest = DIGEST;
     resolution->machine_id = MACHINE;
     resolution->unit = "";
+    move->phase = MOVE_FAILED;
 
     append_record(to, request);
     append_record(to, fill(filler, &fleet__snapshot_destroyed__descriptor));
@@ -250,6 +252,7 @@ static void append_other_records(struct strbuf *to, struct filler *filler, char 
     append_record(to, digest);
     append_record(to, resolution);
     append_record(to, fill(filler, &fleet__service_address__descriptor));
+    append_record(to, move);
 }
 
 static Fleet__SnapshotHeader *make_header(struct filler *filler)
@@ -272,7 +275,7 @@ static Fleet__SnapshotHeader *make_header(struct filler *filler)
         header->event_queues[i] = fill(filler, &fleet__snapshot_event_queue__descriptor);
     header->files = header->contents = header->units = header->machines = header->requests = 1;
     header->destroyed = header->join_tokens = header->removed = header->clients = header->credentials = 1;
-    header->events = header->problems = header->homes = header->reboots = header->digests = 1;
+    header->events = header->problems = header->homes = header->reboots = header->digests = header->moves = 1;
     header->resolutions = header->addresses = 1;
     return header;
 }
