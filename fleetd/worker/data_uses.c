@@ -14,10 +14,9 @@
 #include "fleetd/agent/containers/disk.h"
 
 #define SUBDIRECTORY ".data"
-#define FILE_NAME                                                                            \
-    "uses" /* Lines of "GENERATION NAME", or "GENERATION>NAME" if it has left; oldest first. \
-            */
-#define USES_MAX 1024u
+/* Lines of "GENERATION NAME", or "GENERATION>NAME" if it has left; oldest first. */
+#define FILE_NAME "uses"
+#define USES_MAX  1024u
 
 struct use {
     uint64_t generation;

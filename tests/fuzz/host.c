@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -146,6 +147,11 @@ struct conn *fuzz_host_dials(void (*on_sent)(const uint8_t *bytes, size_t size))
     return conn;
 }
 
+static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk)
+{
+    return remove(path);
+}
+
 void fuzz_host_end(struct fuzz_host *host)
 {
     struct err err = {0};
@@ -155,6 +161,7 @@ void fuzz_host_end(struct fuzz_host *host)
     r = uv_loop_close(&loop);
     assert(r == 0);
     must(member_forget(directory, &err));
+    (void)nftw(host->config.files_directory, remove_entry, 16, FTW_DEPTH | FTW_PHYS); /* It may not exist. */
     must(rmdir(directory));
     local_machine_free(host->machine);
     config_done(&host->config);
