@@ -302,7 +302,7 @@ void cluster_set_unit(struct cluster *c, uint32_t id, const struct plan_unit *fa
     unit->port_bits = 0;
     for (size_t i = 0; i < service_taken_count(&r->service); i++)
         unit->port_bits |= UINT64_C(1) << service_taken(&r->service, i)->port % 61;
-    for (size_t i = 0; i < unit->timers.count; i++) /* They wait for a service, but not for a job. */
+    for (size_t i = 0; i < unit->timers.count; i++) /* See planner_awaits_service(). */
         cluster_affect(c, unit->timers.items[i]);
     if (unit->active && unit->global)
         cluster_list_add(c, &c->globals, id);

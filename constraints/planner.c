@@ -198,7 +198,8 @@ static void place_jobs(struct planner *p)
          id = waiting_next(p, id)) {
         if (p->places[id].done_round != p->round)
             place_unit(p, id);
-        if (p->places[id].machine != NONE && p->cluster.units[id].followers.count > 0)
+        if (p->places[id].machine != NONE &&
+            p->cluster.units[id].followers.count + p->cluster.units[id].timers.count > 0)
             p->another_round = true;
     }
     if (queue_keeps_in_vain(p))

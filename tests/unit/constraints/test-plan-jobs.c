@@ -199,8 +199,11 @@ static void check_queue(struct world *w, const struct plan *plan)
 static bool awaits_service(struct world *w, const struct plan *plan, const struct plan_unit *timer)
 {
     const char *service = timer->requirements->timer_starts;
+    const struct plan_unit *unit = find_unit(w, service);
 
-    return plan_find_pending(plan, service) != NULL && !find_unit(w, service)->requirements->job.run_once;
+    return plan_find_pending(plan, service) != NULL &&
+           (!unit->requirements->job.run_once || unit->desired != UNIT_STATE_LAUNCHED ||
+            unit->requirements->machine_of.count > 0);
 }
 
 /* The plan without the ties of timers places the same ones, except those that wait for their service. */

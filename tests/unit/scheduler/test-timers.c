@@ -267,6 +267,25 @@ static void a_job_returns_to_its_timer_on_a_cordoned_machine(void **state)
     world_done(&w);
 }
 
+/* A timer that is started without its job fails, and stays failed when the job arrives. */
+static void a_timer_waits_for_a_job_that_cannot_follow_it(void **state)
+{
+    for (int is_started = 0; is_started < 2; is_started++) {
+        struct world w;
+
+        three_machines(&w);
+        raise_level(&w);
+        user_submits(&w, "db.service", PLAIN "[X-Fleet]\nMachineMetadata=role=db\n", LAUNCHED);
+        user_submits(&w, "job.service", JOB "MachineOf=db.service\n", is_started ? LAUNCHED : LOADED);
+        user_submits(&w, "job.timer", "[Timer]\nOnCalendar=hourly\n", LAUNCHED);
+        assert_string_equal(placed_on(&w, "job.timer"), "");
+        gets_metadata(&w, "b", "role", "db");
+        assert_true(is_assigned(&w, "b", "job.service"));
+        assert_true(is_assigned(&w, "b", "job.timer"));
+        world_done(&w);
+    }
+}
+
 static void a_run_that_a_user_has_stopped_is_not_repeated(void **state)
 {
     struct world w;
@@ -368,6 +387,7 @@ int main(void)
         cmocka_unit_test(a_revision_for_another_machine_waits_for_the_run),
         cmocka_unit_test(a_global_timer_is_left_to_its_machines),
         cmocka_unit_test(a_job_returns_to_its_timer_on_a_cordoned_machine),
+        cmocka_unit_test(a_timer_waits_for_a_job_that_cannot_follow_it),
         cmocka_unit_test(a_run_ends_before_its_service_follows_new_data),
     };
 
