@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/cleanup.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
@@ -62,6 +63,11 @@ static int wait_for_move(struct ctl *ctl, char *name, const json_t *reply)
                           &(struct strlist){.items = &name, .count = 1}, generations, NULL);
 }
 
+static int refuse_application(const char *arg)
+{
+    return ctl_usage("%s is an application: name one of its units (fleetctl list-unit-files %s)", arg, arg);
+}
+
 int verb_move(struct ctl *ctl, const struct strlist *args)
 {
     const struct ctl_options *o = &ctl->options;
@@ -70,6 +76,8 @@ int verb_move(struct ctl *ctl, const struct strlist *args)
     struct err err = {0};
     int r = CTL_EXIT_DONE;
 
+    if (application_is_argument(args->items[0]))
+        return refuse_application(args->items[0]);
     if (o->empty + o->copied + o->cancel + o->dry_run > 1)
         return ctl_usage("use either --copied, --empty, --cancel or --dry-run");
     if (o->cancel)
@@ -123,6 +131,9 @@ int verb_clean(struct ctl *ctl, const struct strlist *args)
         return ctl_usage("clean needs --what=state, which deletes the units' data, or --what=moved, which "
                          "deletes the old copies of moves; for other resources use "
                          "systemctl clean on the machine");
+    for (size_t i = 0; i < args->count; i++)
+        if (application_is_argument(args->items[i]))
+            return refuse_application(args->items[i]);
     for (size_t i = 0; i < args->count; i++) {
         _cleanup_(freep) char *name = stored_names_unit(ctl, args->items[i]);
         const int code = streq(what, "moved") ? move_state_clean(ctl, name) : clean(ctl, name);

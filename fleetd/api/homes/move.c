@@ -173,21 +173,31 @@ static int check_found(const struct home_request *work, const json_t *found, str
     const struct registry_machine *machine = registry_machine(api_registry(work->request), work->to);
     const char *name = machine != NULL ? machine->hostname : work->to, *path = NULL, *key;
     const json_t *has_data;
+    const bool has_volumes =
+        work->directories.count > 0 && str_has_prefix(work->directories.items[0], QUADLET_VOLUME_PREFIX);
     bool lacks_copy;
 
     json_object_foreach ((json_t *)found, key, has_data)
         path = json_is_true(has_data) ? key : path;
     lacks_copy = work->step == FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED &&
                  json_object_size(found) < work->directories.count && found != NULL;
-    if (lacks_copy && str_has_prefix(work->directories.items[0], QUADLET_VOLUME_PREFIX))
+    if (lacks_copy && has_volumes)
         return err_set(err, -EBUSY,
-                       "%s lacks the state of %s: without --copied, fleet copies the volume %s%s there", name,
-                       work->unit, work->directories.items[0] + strlen(QUADLET_VOLUME_PREFIX),
+                       "%s lacks the state of %s: restore the volume %s%s there, or leave out --copied while "
+                       "its home is up",
+                       name, work->unit, work->directories.items[0] + strlen(QUADLET_VOLUME_PREFIX),
                        work->directories.count > 1 ? " and its other volumes" : "");
     if (lacks_copy)
         return err_set(err, -EBUSY, "%s lacks the state of %s: copy " STATE_ROOT "%s%s there first", name,
                        work->unit, work->directories.items[0],
                        work->directories.count > 1 ? " and its other directories" : "");
+    /* Each preparation creates the volumes, also one that fails. So their existence shows no copy. */
+    if (work->step == FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED && found != NULL && path == NULL &&
+        has_volumes && !streq(work->to, work->from))
+        return err_set(
+            err, -EBUSY,
+            "%s has only empty volumes of %s: copy the data there, or use --empty to start without it", name,
+            work->unit);
     if (work->step == FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED)
         return 0;
     if (path == NULL)
