@@ -38,7 +38,7 @@ def prepare(cluster: Cluster) -> None:
     copy_examples(vault, *(f"backup/{path.name}" for path in (TOP / "examples/backup").iterdir()))
 
 
-def back_up_and_lose(cluster: Cluster, query: Query) -> None:
+def back_up_and_lose(cluster: Cluster, query: Query, volume: str = "") -> None:
     vault = cluster.hosts[0]
     [home] = cluster.where_truly("db.service")
     [other] = [host for host in cluster.hosts[1:] if host is not home]
@@ -55,6 +55,14 @@ def back_up_and_lose(cluster: Cluster, query: Query) -> None:
     wait_until(lambda: query(home, "CREATE TABLE orders AS SELECT 42 AS id"), 60, "the database")
     Reader(cluster, TOP / "docs/guide/backups.md").follow()
 
+    settings = vault.read("/root/backup/backup.env")
+    for name in ("DATA", "VOLUME") if volume else ("DATA",):
+        vault.write("/root/backup/backup.env", f"{settings}{name}=wrong\n")
+        cluster.ctl(vault, "apply", "/root/backup")
+        fails_to_back_up(f"{name} in backup.env")
+    vault.write("/root/backup/backup.env", settings)
+    cluster.ctl(vault, "apply", "/root/backup")
+
     # This backup breaks off after restic has got most of it.
     query(home, "UPDATE orders SET id = 0; COPY orders TO PROGRAM 'cat >global/closed; chmod 0 global/closed'")
     fails_to_back_up("Permission denied")
@@ -66,10 +74,15 @@ def back_up_and_lose(cluster: Cluster, query: Query) -> None:
     cluster.wait_voters(3)
     home.power_cut()
     wait_until(lambda: cluster.state_of(home), 60, "the machine to be lost", accept=lambda state: state == "lost")
+    assert "Refusing to start" not in cluster.ctl(vault, "list-timers").stdout
+    if volume:
+        podman(other, "volume", "create", volume)  # As a failed preparation leaves it.
+        assert "only empty volumes" in cluster.ctl(vault, "move", "db", other.name, "--copied", check=False).stderr
     assert restore("0123abcd").returncode != 0 and not cluster.where_truly("db.service")
     result = restore()
     assert result.returncode == 0, result
     wait_until(lambda: query(other, "TABLE orders"), 60, "the saved row", accept=lambda rows: rows == "42")
+    wait_until(lambda: cluster.where_truly("db-backup.timer") == [other], 30, "the timer to follow")
 
     home.boot()
     cluster.wait_ready()
@@ -105,4 +118,4 @@ def test_a_container(cluster: Cluster) -> None:
     write_quadlet(first, "db/db.container", f"Image={image}", "Volume=db.volume:/data", *programs, AWAY_FROM_REPOSITORY)
     first.run(["sed", "-i", r"s/^#\([A-Z]*=\)/\1/", "/root/backup/backup.env"])
     cluster.ctl(first, "apply", "/root/db", timeout=120)
-    back_up_and_lose(cluster, lambda host, sql: podman(host, "exec", "systemd-db", "psql", "-Atc", sql))
+    back_up_and_lose(cluster, lambda host, sql: podman(host, "exec", "systemd-db", "psql", "-Atc", sql), "systemd-db")
