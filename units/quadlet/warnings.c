@@ -3,6 +3,7 @@
 
 #include "units/quadlet/warnings.h"
 
+#include <fnmatch.h>
 #include <limits.h>
 
 #include "base/alloc.h"
@@ -203,6 +204,38 @@ static void check_mount(const struct finder *f, const char *value)
              "use a named volume, or StateDirectory=NAME in [Service] with Volume=%S/NAME:PATH");
 }
 
+/* Whether the file, systemd or fleet may give the variable to the service that runs Podman. */
+static bool may_be_set(const struct unit_file *file, const char *name)
+{
+    static const char *const given[] = {"PORT*",     "FLEET_*",  "*_SERVICE_*", "*_DIRECTORY",   "MONITOR_*",
+                                        "TRIGGER_*", "LISTEN_*", "*SYSTEMD_*",  "INVOCATION_ID", "PATH",
+                                        "HOME",      "USER",     "LANG"};
+    _cleanup_(freep) char *assignment = xasprintf("%s=", name);
+
+    for (size_t i = 0; i < ARRAY_SIZE(given); i++)
+        if (fnmatch(given[i], name, 0) == 0)
+            return true;
+    UNIT_OPTION_FOREACH (option, file, "Service", NULL)
+        if (streq(option->name, "EnvironmentFile") || streq(option->name, "PassEnvironment") ||
+            (streq(option->name, "Environment") && strstr(option->value, assignment) != NULL))
+            return true;
+    return false;
+}
+
+/* Files that come from Compose have such lines, often for a password. */
+static void check_environment(const struct finder *f, const char *value)
+{
+    const char *use = strstr(value, "${");
+    _cleanup_(freep) char *name = NULL;
+
+    if (use == NULL || use == value || use[-1] == '$')
+        return;
+    name = xstrndup(use + 2, strcspn(use + 2, ":}"));
+    if (!may_be_set(f->file, name))
+        warn(f, xasprintf("${%s} is not set, so the container gets no value for it", name),
+             "write the value, set it in [Service], or use Secret=NAME,type=env,target=VARIABLE");
+}
+
 static void check_environment_file(const struct finder *f, const char *value)
 {
     if (str_has_prefix(value, "%d/"))
@@ -246,6 +279,7 @@ static void check_values(const struct finder *f)
         bool is_list;
     } checks[] = {
         {"AutoUpdate", check_auto_update, false},
+        {"Environment", check_environment, true},
         {"EnvironmentFile", check_environment_file, true},
         {"HealthCmd", check_health, false},
         {"IP", check_address, false},
