@@ -1,10 +1,11 @@
 #cloud-config
 # Installs fleet on a new host, and joins a cluster. Replace MEMBER, TOKEN and PACKAGE_URL.
+# The URL names the tarball or the Debian package.
 #
 # User data stays readable on the host and at the provider. So make a token for each host, shortly before it boots:
 #     fleetctl join-token --uses=1 --ttl=15min
 package_update: true
-packages: [curl]
+packages: [curl, nftables, rsync, tar]
 
 write_files:
   - path: /etc/fleet/fleet.conf.d/50-join.conf
@@ -19,10 +20,18 @@ write_files:
 # These lines are one shell script. If one fails, "cloud-init status" reports an error.
 runcmd:
   - set -e
-  - curl --fail --silent --show-error --location --retry 5 --output /var/cache/fleetd.deb "PACKAGE_URL"
+  - cd "$(mktemp -d)"
+  - curl --fail --silent --show-error --location --retry 5 --output download "PACKAGE_URL"
   # At the first boot, automatic upgrades may hold the lock of dpkg.
-  - DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=600 install --yes /var/cache/fleetd.deb
-  - rm /var/cache/fleetd.deb
+  - |
+    if gzip --test <download 2>/dev/null; then
+        tar -xzf download
+        sh fleet-*/install.sh
+    else
+        mv download fleetd.deb
+        DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=600 install --yes ./fleetd.deb
+    fi
+  - cd / && rm -r "$OLDPWD"
   # fleetd tries to join until it succeeds. Its status has the last error.
   - >-
     curl --fail --silent --retry 120 --retry-delay 1 --retry-all-errors --unix-socket /run/fleet.sock http://fleet/readyz ||

@@ -1,4 +1,4 @@
-# The package from tools/package, on the computer that runs Ansible. It has no default.
+# The Debian package or the tarball (*.tar.gz) from tools/package, on the computer that runs Ansible. It has no default.
 # fleet_package: fleetd_amd64.deb
 
 # Whether the package may replace a newer one.

@@ -11,10 +11,14 @@
     mode: "0755"
   loop: [/etc/fleet/fleet.conf.d, /var/cache/fleet-package]
 
+- name: Find the format of the package
+  ansible.builtin.set_fact:
+    fleet_is_tarball: "{{ fleet_package is search('[.](tar[.]gz|tgz)$') }}"
+
 - name: Copy the package
   ansible.builtin.copy:
     src: "{{ fleet_package }}"
-    dest: /var/cache/fleet-package/fleetd.deb
+    dest: /var/cache/fleet-package/{{ 'fleet.tar.gz' if fleet_is_tarball else 'fleetd.deb' }}
     mode: "0644"
 
 # update.yml writes the file, so that a mistake reaches only one member.
@@ -28,8 +32,14 @@
 
 - name: Inspect the installation
   ansible.builtin.shell: |
+    {% if fleet_is_tarball %}
+    installed=$(cat /usr/local/lib/fleet/VERSION) || echo new
+    wanted=$(tar -xOf /var/cache/fleet-package/fleet.tar.gz --wildcards '*/VERSION')
+    [ -n "$installed" ] && [ "$installed" = "$wanted" ] && [ ! -e /usr/local/lib/fleet/pending ] || echo outdated
+    {% else %}
     installed=$(dpkg-query --show --showformat='${db:Status-Status} ${Version}' fleetd) || echo new
     [ "$installed" = "installed $(dpkg-deb --field /var/cache/fleet-package/fleetd.deb Version)" ] || echo outdated
+    {% endif %}
     [ ! -e /var/cache/fleet-package/unfinished ] || echo unfinished
   check_mode: false
   register: fleet_found
@@ -59,3 +69,5 @@
 
 - name: Form the cluster
   ansible.builtin.import_tasks: cluster.yml
+  environment:
+    PATH: /usr/local/bin:/usr/bin:/bin  # RHEL's sudo leaves out the first.

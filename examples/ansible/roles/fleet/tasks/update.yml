@@ -36,7 +36,25 @@
           {{ '--allow-downgrades' if fleet_allow_downgrade | bool else '' }} /var/cache/fleet-package/fleetd.deb
       environment:
         DEBIAN_FRONTEND: noninteractive
-      when: "'outdated' in fleet_found.stdout_lines"
+      when: not fleet_is_tarball and 'outdated' in fleet_found.stdout_lines
+
+    - name: Install the tarball
+      ansible.builtin.shell: |
+        set -e
+        rm -rf unpacked
+        mkdir unpacked
+        tar -xf fleet.tar.gz -C unpacked --strip-components=1
+        {% if not fleet_allow_downgrade | bool %}
+        if ! cat /usr/local/lib/fleet/VERSION unpacked/VERSION 2>/dev/null | sort --version-sort --check=quiet; then
+            echo "The host has a newer version of fleet: set fleet_allow_downgrade to replace it." >&2
+            exit 1
+        fi
+        {% endif %}
+        sh unpacked/install.sh
+        rm -r unpacked
+      args:
+        chdir: /var/cache/fleet-package
+      when: fleet_is_tarball and 'outdated' in fleet_found.stdout_lines
 
     - name: Apply the configuration
       ansible.builtin.script: apply-configuration
