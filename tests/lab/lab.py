@@ -75,10 +75,12 @@ class Lab:
                 size, for some of them
     directory   where to keep it; must not exist. By default a new one in BASE_DIR
     vms         the number of virtual machines, after the other hosts; 'vm_image' is their image (vm_image.py)
+    roots       by host number, a directory whose files the host sees instead of this machine's
     """
 
     def __init__(self, hosts: int = 3, build: Path | None = None, disk_mb: int | dict[int, int] | None = None,
-                 directory: Path | None = None, vms: int = 0, vm_image: Path | None = None) -> None:
+                 directory: Path | None = None, vms: int = 0, vm_image: Path | None = None,
+                 roots: dict[int, Path] | None = None) -> None:
         if not 1 <= hosts + vms <= HOSTS_MAX:
             raise LabError(f"a lab has 1 to {HOSTS_MAX} hosts, not {hosts + vms}")
         if os.geteuid() != 0:
@@ -106,7 +108,7 @@ class Lab:
         try:
             self._start_keeper()
             for host in self.hosts[:hosts]:
-                make_disks(self, host)
+                make_disks(self, host, (roots or {}).get(host.number, Path("/")))
             for vm in self.vms:
                 assert vm_image is not None
                 vm.make(vm_image)

@@ -42,6 +42,8 @@ sys.dont_write_bytecode = not sys.pycache_prefix  # The checkout may belong to s
 import patience  # noqa: E402  (the path comes first)
 import release  # noqa: E402
 import sanitizers  # noqa: E402
+import selinux_image  # noqa: E402
+import systems  # noqa: E402
 import vm_image  # noqa: E402
 from fleet import TOP, Cluster  # noqa: E402
 from lab import BASE_DIR, Lab, LabError, exit_on_signals  # noqa: E402
@@ -116,8 +118,10 @@ class Stage:
     """A lab, and a cluster in it when a test asks for one; for one test, or in turn for those of a SHARED module."""
 
     def __init__(self, needs: Needs, build: Path) -> None:
+        image = selinux_image.built if needs.selinux else vm_image.built
         self.lab = Lab(needs.hosts, build=build, disk_mb=needs.disk_mb, vms=needs.vms,
-                       vm_image=vm_image.built() if needs.vms else None)
+                       vm_image=image() if needs.vms else None,
+                       roots={number: systems.root_of(name) for number, name in needs.systems.items()})
         self.needs = needs
         self.cluster: Cluster | None = None
         self.reported = ""

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from fleet import TOP, Cluster, write_service
 from lab import Host, Lab, wait_until
-from packages import hold_dpkg_lock, like_a_server, package_of
+from packages import hold_dpkg_lock, like_a_server, package_of, portable_package
 from test_remote import FOLDER, serve_ssh, start_sshd
 from testing import NotHere, lab_test
 from witness import fleetd_pid, lives
@@ -292,3 +292,20 @@ def test_no_machine_is_localhost_in_the_inventory(lab: Lab) -> None:
     listed = json.loads(host.run(["/root/inventory.py", "--list"]).stdout)["_meta"]["hostvars"]
     assert {name: facts["ansible_host"]["__ansible_unsafe"] for name, facts in listed.items()} == {
         "db1": "10.0.0.1", **{str(i) * 32: f"10.0.0.{i + 1}" for i in range(1, 5)}, "db2": "db2", "db3": "db3"}
+
+
+@lab_test(hosts=3, deadline_s=2400, long=True)
+def test_ansible_installs_the_tarball(lab: Lab) -> None:
+    control, hosts = serve_example(lab)
+    assert lab.build is not None
+    control.install(portable_package(lab.build, ".tar.gz"), f"{HERE}/fleet.tar.gz", 0o644)
+    control.run(["sed", "-i", "/^node3/d; s/fleetd.deb/fleet.tar.gz/", f"{HERE}/hosts.ini"])
+    for host in hosts:
+        like_a_server(host)
+    play(control)
+    Cluster(lab, hosts=hosts).wait_ready()
+    hosts[1].write("/usr/local/lib/fleet/VERSION", "99.0.0\n")
+    refused = play(control, "--limit=node2", check=False)
+    assert refused.returncode != 0 and '"stderr": "The host has a newer version' in refused.stdout, refused.stdout[-2000:]
+    assert changes(play(control, "-e", "fleet_allow_downgrade=true"))["node1"] == 0
+    assert len({host.read("/usr/local/lib/fleet/VERSION") for host in hosts}) == 1

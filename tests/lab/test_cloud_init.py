@@ -12,7 +12,7 @@ from pathlib import Path
 
 from fleet import TOP, Cluster
 from lab import Host, wait_until
-from packages import hold_dpkg_lock, like_a_server, package_of
+from packages import hold_dpkg_lock, like_a_server, package_of, portable_package
 from testing import NotHere, lab_test
 
 USER_DATA = (TOP / "examples/cloud-init/user-data.yaml").read_text()
@@ -53,6 +53,13 @@ def carry_out(host: Host, text: str) -> subprocess.CompletedProcess[str]:
     return host.run(["sh", "-c", "\n".join(data["runcmd"])], check=False, timeout=300)
 
 
+def serve(member: Host, package: Path, name: str) -> None:
+    member.install(package, f"/srv/packages/{name}", 0o644)
+    member.run(["systemd-run", "--quiet", "/usr/bin/python3", "-m", "http.server", "--bind", member.ip,
+                "-d", "/srv/packages", "8000"])
+    wait_until(lambda: member.run(["ss", "-Hltn", "sport = :8000"]).stdout, 30, "the server of the package")
+
+
 @lab_test(hosts=2, spare=1, deadline_s=1800, long=True)
 def test_user_data_joins_a_new_host(cluster: Cluster) -> None:
     member, new = cluster.lab.hosts
@@ -60,10 +67,7 @@ def test_user_data_joins_a_new_host(cluster: Cluster) -> None:
     assert is_valid(new, USER_DATA)
     assert not is_valid(new, USER_DATA.replace("permissions:", "mode:"))
 
-    member.install(package_of(cluster.build), "/srv/packages/fleetd.deb", 0o644)
-    member.run(["systemd-run", "--quiet", "/usr/bin/python3", "-m", "http.server", "--bind", member.ip,
-                "-d", "/srv/packages", "8000"])
-    wait_until(lambda: member.run(["ss", "-Hltn", "sport = :8000"]).stdout, 30, "the server of the package")
+    serve(member, package_of(cluster.build), "fleetd.deb")
     [command] = re.findall(r"^# +fleetctl (join-token .*)$", USER_DATA, re.MULTILINE)
     token = cluster.ctl(member, *command.split()).stdout.strip()
     text = USER_DATA.replace("MEMBER", member.name).replace("TOKEN", token)
@@ -90,3 +94,14 @@ def test_user_data_joins_a_new_host(cluster: Cluster) -> None:
     assert new.run(["test", "-e", "/etc/fleet/join-token"], check=False).returncode != 0
     new.systemctl("restart", "fleetd")
     wait_until(lambda: new.run(["curl", "-sf", "--unix-socket", "/run/fleet.sock", "http://fleet/readyz"]), 30, "readiness")
+
+
+@lab_test(hosts=2, spare=1, deadline_s=1800, long=True)
+def test_user_data_installs_the_tarball(cluster: Cluster) -> None:
+    member, new = cluster.lab.hosts
+    serve(member, portable_package(cluster.build, ".tar.gz"), "latest")
+    like_a_server(new)
+    text = USER_DATA.replace("MEMBER", member.name).replace("PACKAGE_URL", f"http://{member.ip}:8000/latest")
+    result = carry_out(new, text.replace("TOKEN", cluster.ctl(member, "join-token").stdout.strip()))
+    assert result.returncode == 0, result
+    assert [machine.state for machine in cluster.machines(new)] == ["ready", "ready"]

@@ -25,10 +25,11 @@ GENERATOR_DIRS = ("/usr/local/lib/systemd/system-generators", "/usr/lib/systemd/
                   "/lib/systemd/system-generators")
 
 
-def make_disks(lab: Lab, host: Host) -> None:
-    """Lays out a host's folders: its root disk (what differs from this machine), its data disks, its journal."""
+def make_disks(lab: Lab, host: Host, lower: Path) -> None:
+    """Lays out a host's folders: its root disk (what differs from 'lower'), its data disks, its journal."""
     for name in ("upper", "root", "data", "containers", "journal"):
         (host.dir / name).mkdir(parents=True)
+    (host.dir / "lower").write_text(str(lower))
     upper = host.dir / "upper"
     if host.number in lab.disk_mb:
         image = host.dir / "data.img"
@@ -62,26 +63,26 @@ def make_disks(lab: Lab, host: Host) -> None:
     for path, text in files.items():
         (upper / path).parent.mkdir(parents=True, exist_ok=True)
         (upper / path).write_text(text)
-    if Path(QUADLET).exists():  # A whiteout: a host has Podman only if a test sets it up (containers.py).
+    if (lower / QUADLET.lstrip("/")).exists():  # A whiteout: a host has Podman only if a test sets it up (containers.py).
         (upper / QUADLET.lstrip("/")).parent.mkdir(parents=True)
         os.mknod(upper / QUADLET.lstrip("/"), stat.S_IFCHR, os.makedev(0, 0))
-    for folder, names_to_mask in (("system", set(units_to_mask())), ("system-generators", set(generators()))):
+    for folder, names_to_mask in (("system", set(units_to_mask(lower))), ("system-generators", set(generators(lower)))):
         (upper / "etc/systemd" / folder).mkdir(exist_ok=True)
         for name in names_to_mask:
             (upper / "etc/systemd" / folder / name).symlink_to("/dev/null")
 
 
-def units_to_mask() -> Iterator[str]:
+def units_to_mask(root: Path) -> Iterator[str]:
     """What packages pull into every boot by themselves (what is enabled in /etc does not shine through at all)."""
     yield from ("systemd-logind.service", "systemd-udevd.service", "systemd-networkd.service",
                 "systemd-resolved.service", "systemd-hostnamed.service", "systemd-timedated.service")
     for folder in UNIT_DIRS:
-        for link in [*Path(folder).glob("*.wants/*"), *Path(folder).glob("*.requires/*")]:
+        for link in [*root.glob(f"{folder[1:]}/*.wants/*"), *root.glob(f"{folder[1:]}/*.requires/*")]:
             if not KEEP_UNITS.match(link.name):
                 yield link.name
 
 
-def generators() -> Iterator[str]:
+def generators(root: Path) -> Iterator[str]:
     for folder in GENERATOR_DIRS:
-        for path in Path(folder).glob("*"):
+        for path in root.glob(f"{folder[1:]}/*"):
             yield path.name

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Debian package for tests that install fleet with other tools."""
+"""The packages, for tests that install fleet with other tools."""
 
 from __future__ import annotations
 
 import fcntl
 import os
 import subprocess
+from functools import cache
 from pathlib import Path
 
 from fleet import TOP
@@ -31,6 +32,24 @@ def package_of(build: Path, release: str = "") -> Path:
             subprocess.run([*on_release, f"{TOP}/tools/package", str(folder)], check=True, stdout=subprocess.DEVNULL,
                            env={**os.environ, "DEB_BUILD_OPTIONS": "noopt noautodbgsym"})
     return max(folder.glob("fleetd_*.deb"), key=os.path.getmtime)
+
+
+@cache
+def portable_package(build: Path, suffix: str, arch: str = "") -> Path:
+    """The ".tar.gz", ".rpm" or ".raw", without optimization. FLEET_LAB_PORTABLE names a directory that has it already."""
+    if not arch and (given := os.environ.get("FLEET_LAB_PORTABLE")):
+        [package] = Path(given).glob(f"*{suffix}")
+        return package
+    kind = {".tar.gz": "tar", ".rpm": "rpm", ".raw": "sysext"}[suffix]
+    command = [f"{TOP}/tools/package", f"--format={kind}", *([f"--arch={arch}"] if arch else []), f"{build}/portable"]
+    return Path(subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE, env={**os.environ, "CFLAGS": "-O0"}).stdout.strip())
+
+
+def unpack_tarball(host: Host) -> None:
+    """Into /root/fleet."""
+    assert host.lab.build is not None
+    host.install(portable_package(host.lab.build, ".tar.gz"), "/root/download.tar.gz", 0o644)
+    host.run(["sh", "-c", "cd /root && rm -rf fleet && tar xf download.tar.gz && mv fleet-*-linux-* fleet"])
 
 
 def like_a_server(host: Host) -> None:

@@ -132,10 +132,11 @@ def plug_in(host: Host, keeper: int) -> None:
 def host_mounts(host: Host) -> None:
     """Builds the host's tree of mounts and makes it ours; nothing of the machine's own mounts stays within reach."""
     root = host.own_dir / "root"
+    lower = (host.own_dir / "lower").read_text()
     # Volatile: leaves out every sync of the root disk, which would take longer than all the rest of a boot.
     mount("overlay", root, "overlay", 0,
-          f"lowerdir=/,upperdir={host.own_dir}/upper,workdir={host.own_dir}/work,volatile")
-    if os.path.ismount("/usr"):  # An overlay over "/" does not show what is mounted below it.
+          f"lowerdir={lower},upperdir={host.own_dir}/upper,workdir={host.own_dir}/work,volatile")
+    if lower == "/" and os.path.ismount("/usr"):  # An overlay over "/" does not show what is mounted below it.
         bind("/usr", root / "usr", read_only=True)
 
     mount("proc", root / "proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC)

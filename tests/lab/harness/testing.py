@@ -26,6 +26,8 @@ class Needs:
     hosts: int = 3
     spare: int = 0  # So many of them, the last ones, are left without fleet: for Cluster.add().
     vms: int = 0  # Virtual machines, which follow the hosts in lab.hosts. They install the Debian package.
+    selinux: bool = False  # The virtual machines have the image of selinux_image.py.
+    systems: dict[int, str] = field(default_factory=dict)  # By host number: a root of systems.py instead of this machine's.
     deadline_s: float = 120
     disk_mb: int | dict[int, int] | None = None
     conf: dict[str, str] = field(default_factory=dict)  # For fleet.conf on every host.

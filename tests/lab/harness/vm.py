@@ -29,8 +29,8 @@ BOOT_DEADLINE_S = 600.0
 # Most of these save time in emulation. With "tsc=reliable", the kernel keeps its clock source on a busy computer. Without
 # periodic writeback, a power cut loses what was not synced, however slow the test is.
 KERNEL_OPTIONS = ("console=ttyS0 quiet panic=-1 net.ifnames=0 tsc=reliable nokaslr norandmaps mitigations=off nowatchdog "
-                  "init_on_alloc=0 rodata=off audit=0 cryptomgr.notests=1 lsm=landlock,yama,apparmor "
-                  "sysctl.vm.dirty_writeback_centisecs=0")
+                  "init_on_alloc=0 rodata=off cryptomgr.notests=1 sysctl.vm.dirty_writeback_centisecs=0")
+SECURITY_OPTIONS = "audit=0 lsm=landlock,yama,apparmor"  # Unless the image has a file "options".
 
 
 def in_lab(lab: Lab, group: Path, argv: Sequence[str | Path]) -> list[str]:
@@ -76,7 +76,7 @@ class VM(Host):
     def make(self, image: Path) -> None:
         """Creates its disk and its port of the switch."""
         self.dir.mkdir()
-        for name in ("kernel", "initrd"):
+        for name in ("kernel", "initrd", "options"):
             (self.dir / name).symlink_to(image / name)
         subprocess.run(["qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", image / "disk", self.dir / "disk"],
                        check=True)
@@ -138,11 +138,12 @@ class VM(Host):
             raise LabError(f"{self.name} is running already")
         self._gone()
         self._set_port("down" if self.is_cut else "up")
+        options = (self.dir / "options").read_text() if (self.dir / "options").exists() else SECURITY_OPTIONS
         self.process = process_record(self._spawn([
             "qemu-system-x86_64", "-accel", "tcg,tb-size=512", "-machine", "q35,smbus=off,sata=off,i8042=off", "-cpu", "qemu64",
             "-m", str(MEMORY_MB), "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
             "-kernel", self.dir / "kernel", "-initrd", self.dir / "initrd",
-            "-append", f"{KERNEL_OPTIONS} systemd.hostname={self.name} systemd.machine_id={self.machine_id}",
+            "-append", f"{KERNEL_OPTIONS} {options} systemd.hostname={self.name} systemd.machine_id={self.machine_id}",
             "-drive", f"file={self.dir}/disk,if=virtio,id=disk,cache=unsafe", "-device", "virtio-rng-pci",
             "-netdev", f"tap,id=switch,ifname={self.name},script=no,downscript=no",
             "-device", f"virtio-net-pci,netdev=switch,mac={self.mac},romfile=",

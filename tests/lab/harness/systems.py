@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Root directories for hosts that do not use this machine's files: @lab_test(systems={2: "trixie"})."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import release
+
+MINIMAL = "systemd systemd-sysv dbus iproute2 procps mount python3"
+# By name: the release and its packages.
+SYSTEMS = {
+    "bookworm": ("bookworm", MINIMAL),
+    "trixie": ("trixie", MINIMAL),
+    "testing": ("testing", MINIMAL),
+    "server": ("trixie", f"{MINIMAL} nftables firewalld ufw rpm curl openssl haproxy postgresql python3-psycopg2 socat lego"),
+}
+
+
+def root_of(name: str) -> Path:
+    suite, packages = SYSTEMS[name]
+    return release.cached(f"minimal-{name}", packages, "minimallock", lambda root: release.install(suite, packages.split(), root))
