@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/route_claims.h"
 #include "raftstore/registry/state.h"
 
 /* ---- questions ---- */
@@ -197,7 +198,8 @@ static bool add_matches(const struct registry *registry, const struct credential
 
     for (const struct registry_credential *credential = registry->credentials.by_name; credential != NULL;
          credential = credential->hh.next)
-        if (is_removed(credential) == removed && is_given(uses, use, credential))
+        if (is_removed(credential) == removed && !route_is_table(credential) &&
+            is_given(uses, use, credential))
             list_add(ret, credential);
     return ret->count > before;
 }
@@ -213,7 +215,8 @@ static const struct registry_credential *find_named(const struct registry *regis
     };
     const struct registry_credential *found = find(registry, name);
 
-    return found == NULL && registry->level >= FEATURE_LEVEL_NAMES && streq(name, CREDENTIAL_ROUTES)
+    return (found == NULL || is_removed(found)) && registry->level >= FEATURE_LEVEL_NAMES &&
+                   streq(name, CREDENTIAL_ROUTES)
                ? &no_routes
                : found;
 }
@@ -412,6 +415,38 @@ int registry_apply_set_credential(struct registry *registry, const Fleet__SetCre
     return 0;
 }
 
+static bool has_all_credentials(const struct registry *registry, const struct registry_unit *unit)
+{
+    _cleanup_(credential_list_done) struct credential_list needed = {0};
+
+    registry_credentials_for(registry, &unit->requirements->credentials, &needed);
+    for (size_t i = 0; i < needed.count; i++)
+        if (!registry_credential_is_set(needed.items[i]))
+            return false;
+    return true;
+}
+
+/* A proxy would go on serving a removed certificate. So the route table counts as new, which restarts the
+ * proxies, unless one of them could not start again. */
+static void outdate_proxies(struct registry *registry, const char *removed)
+{
+    struct registry_credential *table = find(registry, CREDENTIAL_ROUTES);
+    const struct registry_unit *unit;
+    bool was_used = false;
+
+    REGISTRY_FOREACH (unit, registry, INDEX_PROXIES, "") {
+        if (!credential_restarts(unit))
+            continue;
+        if (!has_all_credentials(registry, unit))
+            return;
+        was_used |= credential_uses_have(&unit->requirements->credentials, removed);
+    }
+    if (was_used && route_is_table(table)) {
+        begin_change(registry, table, ROUTE_TABLE_WRITER, false);
+        table->since = registry->version;
+    }
+}
+
 int registry_apply_remove_credential(struct registry *registry, const Fleet__RemoveCredential *command)
 {
     struct registry_credential *credential = find(registry, command->name);
@@ -424,6 +459,7 @@ int registry_apply_remove_credential(struct registry *registry, const Fleet__Rem
     set_value(registry, credential, NULL);
     credential->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_REMOVED;
     registry_note(registry, EVENT_CREDENTIAL_REMOVED, "", "", "%s", credential->name);
+    outdate_proxies(registry, credential->name);
     return 0;
 }
 

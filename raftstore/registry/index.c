@@ -131,7 +131,7 @@ static void find_service_keys(struct indexing *to, const struct registry_unit *u
     add_keys(to, INDEX_ANNOUNCING, &names);
     route_add_claims(unit, &claims);
     add_keys(to, INDEX_ROUTES, &claims);
-    add_if(to, INDEX_PROXIES, credential_uses_have(&unit->requirements->credentials, CREDENTIAL_ROUTES));
+    add_if(to, INDEX_PROXIES, route_table_is_loaded_by(unit));
     add_if(to, INDEX_SERVICES, service->port_count + service->known.count > 0 || has_other_revision(unit));
     add_if(to, INDEX_NEEDING,
            service->needs.count + service->jobs.count > 0 &&

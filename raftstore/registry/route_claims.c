@@ -4,7 +4,30 @@
 #include "raftstore/registry/route_claims.h"
 
 #include "base/alloc.h"
+#include "raftstore/registry/credentials.h"
 #include "units/name.h"
+
+bool route_is_table(const struct registry_credential *credential)
+{
+    return credential != NULL && streq(credential->name, CREDENTIAL_ROUTES) &&
+           streq(credential->user, ROUTE_TABLE_WRITER);
+}
+
+bool route_table_is_displaced_by(const struct registry_credential *same_name)
+{
+    return same_name != NULL && !route_is_table(same_name) &&
+           same_name->state != FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_REMOVED;
+}
+
+bool route_table_is_loaded_by(const struct registry_unit *unit)
+{
+    const struct credential_uses *uses = &unit->requirements->credentials;
+
+    for (size_t i = 0; i < uses->count; i++)
+        if (streq(uses->items[i].name, CREDENTIAL_ROUTES))
+            return credential_uses_have(uses, CREDENTIAL_ROUTES);
+    return false;
+}
 
 /* While a rollout changes the port, the route needs the number that the service address accepts longest. */
 enum rank {

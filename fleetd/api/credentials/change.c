@@ -15,6 +15,7 @@
 #include "fleetd/api/units/apply.h"
 #include "fleetd/http/json.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/route_claims.h"
 #include "units/credentials/missing.h"
 
 #define USERS_NAMED_MAX 5u /* In an error. */
@@ -42,6 +43,7 @@ static bool take_turn(struct api_request *request, const Fleet__ApiRequest *mess
 static int check_writable(const struct api_request *request, struct err *err)
 {
     if (streq(request->name, CREDENTIAL_ROUTES) &&
+        !route_table_is_displaced_by(registry_credential(api_registry(request), request->name)) &&
         registry_level(api_registry(request)) >= FEATURE_LEVEL_NAMES)
         return err_set(err, -EINVAL,
                        "only the leader writes the route table; change the units' Publish= instead");

@@ -13,6 +13,7 @@
 #include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
 #include "raftstore/registry/addresses.h"
+#include "raftstore/registry/route_claims.h"
 #include "raftstore/registry/route_table.h"
 
 static const struct requirements *newest_of(const struct registry_unit *unit)
@@ -108,6 +109,10 @@ int api_urls_check(const struct registry *registry, const struct scheduler *sche
         if (owners.url_count == 0)
             claim_stored(&owners, registry, changed, count, pruned);
         r = api_require_service_network(registry, scheduler, "Publish=", err);
+        if (r >= 0 && route_table_is_displaced_by(registry_credential(registry, CREDENTIAL_ROUTES)))
+            r = err_set(err, -EINVAL,
+                        "Publish= needs the name of your credential " CREDENTIAL_ROUTES
+                        " for the route table; store the value under another name, and remove this one");
         if (r >= 0)
             r = claim(&owners, changed[i].name, &changed[i].requirements->publish, err);
         if (r < 0)

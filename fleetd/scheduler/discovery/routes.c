@@ -7,9 +7,9 @@
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/state.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/registry/route_claims.h"
 #include "raftstore/registry/route_table.h"
 
-#define WRITER   "the leader"
 #define RETRY_MS 10000u /* If the cluster has no capacity for the table. */
 
 struct routes {
@@ -38,10 +38,10 @@ uint64_t scheduler_routes_deadline_ms(const struct scheduler *scheduler)
     return later_ms(scheduler->routes->retry_ms, proposal_next_ms(&scheduler->proposals[PROPOSAL_ROUTES]));
 }
 
-/* Until the first route, there is no credential, or one that a user of an earlier version has named so. */
+/* Until the first route, there is no credential. A user's credential is never overwritten. */
 static bool is_current(const struct registry_credential *stored, const char *table)
 {
-    if (table[0] == '\0' && (stored == NULL || !streq(stored->user, WRITER)))
+    if (route_table_is_displaced_by(stored) || (table[0] == '\0' && !route_is_table(stored)))
         return true;
     return registry_credential_has_value(stored, table, strlen(table));
 }
@@ -65,7 +65,7 @@ void scheduler_write_routes(struct scheduler *scheduler, struct effects *out)
         return;
     }
     body.name = xstrdup(CREDENTIAL_ROUTES);
-    body.user = xstrdup(WRITER);
+    body.user = xstrdup(ROUTE_TABLE_WRITER);
     body.value.data = (uint8_t *)TAKE_PTR(table);
     scheduler_propose(scheduler, PROPOSAL_ROUTES, &body.base, out);
 }
@@ -80,12 +80,12 @@ static bool needs_restart(const struct scheduler *scheduler, const struct regist
     const struct registry_revision *rollout;
     const struct registry_unit *unit;
 
-    if (!credential_uses_have(&instance->requirements->credentials, CREDENTIAL_ROUTES))
+    if (!route_table_is_loaded_by(instance))
         return false;
     table = registry_credential(registry, CREDENTIAL_ROUTES);
     unit = registry_history_owner(registry, instance);
     rollout = registry_rollout(unit);
-    if (!registry_credential_is_set(table) || !streq(table->user, WRITER) || !credential_restarts(unit) ||
+    if (!registry_credential_is_set(table) || !route_is_table(table) || !credential_restarts(unit) ||
         credential_has_restarted(table, unit) || (rollout != NULL && rollout->state == ROLLOUT_RUNNING) ||
         credential_meets_pause(registry, unit))
         return false;

@@ -3,6 +3,8 @@
 #include <config.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/credentials.h"
+#include "raftstore/registry/route_claims.h"
 #include "raftstore/registry/route_table.h"
 #include "tests/unit/support/api-world.h"
 
@@ -62,19 +64,26 @@ static void apply(struct world *world, unsigned status, const char *units)
     expect(world, status, (struct ask){"POST", V1 "/units", .body = body});
 }
 
-/* Also stores the table, as the scheduler does. */
-static void assert_table(struct world *world, const char *expected)
+static void store_table(struct world *world, const char *user, const char *table)
 {
-    _cleanup_(freep) char *table = registry_route_table(world->registry);
     Fleet__SetCredential body = FLEET__SET_CREDENTIAL__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
 
-    assert_string_equal(table, expected);
+    body.user = (char *)user;
     body.name = (char *)CREDENTIAL_ROUTES;
     body.value = (ProtobufCBinaryData){.len = strlen(table), .data = (uint8_t *)table};
     command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
     command.set_credential = &body;
     world_apply(world, &command);
+}
+
+/* Also stores the table, as the scheduler does. */
+static void assert_table(struct world *world, const char *expected)
+{
+    _cleanup_(freep) char *table = registry_route_table(world->registry);
+
+    assert_string_equal(table, expected);
+    store_table(world, ROUTE_TABLE_WRITER, table);
 }
 
 static void test_malformed_urls_are_refused(void **state)
@@ -206,6 +215,63 @@ static void test_a_pattern_keeps_only_its_last_match(void **state)
     expect(world, 409, (struct ask){"DELETE", .path = V1 "/credentials/own.b"});
 }
 
+static size_t count_values(const struct world *world, const char *unit)
+{
+    _cleanup_(credential_list_done) struct credential_list list = {0};
+    size_t count = 0;
+
+    registry_credentials_for(world->registry,
+                             &registry_unit(world->registry, unit)->requirements->credentials, &list);
+    for (size_t i = 0; i < list.count; i++)
+        count += registry_credential_is_set(list.items[i]);
+    return count;
+}
+
+static void test_an_older_credential_keeps_the_name_of_the_table(void **state)
+{
+    struct world *world = *state;
+
+    store_table(world, "uid 0", "mine");
+    apply(world, 200, UNIT("old.service", SERVICE("ImportCredential", "fleet.*")));
+    assert_int_equal(count_values(world, "old.service"), 1);
+    apply(world, 400, UNIT("web.service", PUBLISH("https://a.test")));
+    assert_has(world, "your credential fleet.routes");
+    expect(world, 200, (struct ask){"PUT", V1 "/credentials/fleet.routes", .body = "{\"value\":\"\"}"});
+    expect(world, 204, (struct ask){"DELETE", V1 "/credentials/fleet.routes", .query = "force=yes"});
+    apply(world, 200, UNIT("proxy.service", SERVICE("LoadCredential", "fleet.routes")));
+    apply(world, 200, UNIT("web.service", PUBLISH("https://a.test")));
+}
+
+static void test_no_pattern_matches_the_table(void **state)
+{
+    struct world *world = *state;
+
+    expect(world, 200, (struct ask){"PUT", V1 "/credentials/own.a", .body = "{\"value\":\"\"}"});
+    apply(world, 200, UNIT("web.service", SERVICE("ImportCredential", "*") PUBLISH("https://a.test")));
+    assert_table(world, "https a.test / web 10.96.0.2 80\n");
+    assert_int_equal(count_values(world, "web.service"), 1);
+    expect(world, 200, (struct ask){"GET", .path = V1 "/urls/web.service"});
+    assert_has(world, "no proxy loads");
+}
+
+static void test_a_removal_outdates_a_proxy_that_can_restart(void **state)
+{
+    struct world *world = *state;
+    const struct registry_credential *table;
+
+    assert_table(world, "");
+    table = registry_credential(world->registry, CREDENTIAL_ROUTES);
+    expect(world, 200, (struct ask){"PUT", V1 "/credentials/own.a", .body = "{\"value\":\"\"}"});
+    expect(world, 200, (struct ask){"PUT", V1 "/credentials/own.b", .body = "{\"value\":\"\"}"});
+    apply(world, 200,
+          UNIT("proxy.service",
+               SERVICE("LoadCredential", "fleet.routes") SERVICE("ImportCredential", "own.*")));
+    expect(world, 204, (struct ask){"DELETE", .path = V1 "/credentials/own.a"});
+    assert_true(table->since == registry_version(world->registry));
+    expect(world, 204, (struct ask){"DELETE", V1 "/credentials/own.b", .query = "force=yes"});
+    assert_true(table->since < registry_version(world->registry));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -214,6 +280,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_name_has_one_service, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_unit_sets_only_its_credentials, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_pattern_keeps_only_its_last_match, setup, world_teardown),
+        cmocka_unit_test_setup_teardown(test_an_older_credential_keeps_the_name_of_the_table, setup,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(test_no_pattern_matches_the_table, setup, world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_removal_outdates_a_proxy_that_can_restart, setup,
+                                        world_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
