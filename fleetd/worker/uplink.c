@@ -19,6 +19,7 @@
 #include "protocol/decode.h"
 #include "protocol/limits.h"
 #include "protocol/report_pieces.h"
+#include "raftstore/registry/copies.h"
 
 #define REFUSED_MS         500u
 #define NAMED_FAILURES_MAX 20u
@@ -36,6 +37,11 @@
 #define UNDECODED_MS_MIN    250u
 #define UNDECODED_MS_MAX    4000u
 #define UNDECODED_FORGET_MS 60000u
+/* Counted from the leader's last message. A host that gets pings needs no further heartbeat. */
+#define HEARTBEAT_POLL 3u
+#define SILENT_POLL    6u
+/* The spread grows by 1 ms with each machine. More machines would burden the leader with heartbeats. */
+#define POLLED_SPREAD_MS_MAX 500u
 
 static const struct budget_rate undecoded_log_rate = {.burst = 2, .refill_ms = 120000};
 
@@ -66,6 +72,8 @@ struct uplink {
     bool uninformed;               /* systemd has not responded in time for a session, nor since then. */
     char leader[ADDRESS_MAX + 1];  /* The leader's address, from Raft or a member; "": unknown. */
     char dialled[ADDRESS_MAX + 1]; /* The address that 'conn' was opened to. */
+    char leader_id[MACHINE_ID_SIZE];
+    unsigned silent_polls;
     uint64_t leader_term;
     unsigned leader_level; /* The feature level of the peer's version. */
     unsigned failures;     /* Consecutive failures to reach the leader that Raft names. */
@@ -272,6 +280,7 @@ static void on_open(struct conn *conn, const Fleet__Welcome *welcome, void *data
     }
     uplink->greeted = true;
     uplink->leader_level = welcome->level;
+    snprintf(uplink->leader_id, sizeof uplink->leader_id, "%s", welcome->machine_id);
     set_timer(uplink, INFORMED_MS);
     uplink_continue(uplink);
 }
@@ -374,6 +383,7 @@ static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, voi
         return;
     }
     uplink->heard_ms = uv_now(uplink->loop);
+    uplink->silent_polls = 0;
     switch (message->message_case) {
     case FLEET__SESSION_DOWN__MESSAGE_ACCEPTED: on_accepted(uplink, message->accepted); break;
     case FLEET__SESSION_DOWN__MESSAGE_SHARE: on_share(uplink, message->share); break;
@@ -605,6 +615,19 @@ void uplink_send_heartbeat(struct uplink *uplink)
 {
     if (uplink->state == UPLINK_OPEN && uplink->conn != NULL)
         send_heartbeat(uplink, true);
+}
+
+bool uplink_poll_silence(struct uplink *uplink)
+{
+    if (uplink->state == UPLINK_OPEN && uplink->conn != NULL &&
+        uplink->redial.spread_ms <= POLLED_SPREAD_MS_MAX && ++uplink->silent_polls == HEARTBEAT_POLL)
+        send_heartbeat(uplink, false);
+    return uplink->silent_polls >= SILENT_POLL;
+}
+
+const char *uplink_leader_id(const struct uplink *uplink)
+{
+    return uplink->leader_id;
 }
 
 void uplink_continue(struct uplink *uplink)

@@ -74,6 +74,13 @@ uint64_t uplink_share_count(const struct uplink *uplink);
 /* Sends a heartbeat at once, if the session is open. */
 void uplink_send_heartbeat(struct uplink *uplink);
 
+/* Call this every UPLINK_POLL_MS to notice a dead leader early. Returns whether the latest leader has been
+ * silent for 1.5 s of an open session. The session goes on, because the leader may only be slow. */
+#define UPLINK_POLL_MS 250u
+bool uplink_poll_silence(struct uplink *uplink);
+/* The machine id of the latest leader, or "". */
+const char *uplink_leader_id(const struct uplink *uplink);
+
 /* A request waits for the session. Until it opens, this host calls with priority and short pauses. */
 void uplink_hurry(struct uplink *uplink);
 

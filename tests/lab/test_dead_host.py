@@ -49,3 +49,24 @@ def test_clients_avoid_a_dead_host(cluster: Cluster) -> None:
         victim.boot()
     wait_until(lambda: listed(client) == 3, 60, "all instances")
     assert lives([client], "web@*") == before
+
+
+@lab_test(hosts=3, deadline_s=240, long=True, conf={"agent_ttl": f"{TTL_S}s"})
+def test_clients_avoid_a_silent_leader_without_an_election(cluster: Cluster) -> None:
+    """A host without a vote does not notice an election, either."""
+    cluster.wait_voters(3)
+    cluster.ctl(cluster.hosts[0], "set", "voters=1")
+    cluster.wait_voters(1)
+    leader = cluster.wait_leader()
+    client = cluster.others_of(leader)[0]
+    install_names(client, cluster.build)
+    client.write("/root/web@.service", WEB)
+    cluster.ctl(client, "apply", "/root/web@.service")
+    for silence, end in ((leader.freeze, leader.thaw), (leader.power_cut, leader.boot)):
+        wait_until(lambda: listed(client) == 3, 60, "all instances")
+        silence()
+        begin = time.monotonic()
+        wait_until(lambda: listed(client) == 2, TTL_S / 10, "the leader to leave")
+        print(f"       the leader has left its service after {time.monotonic() - begin:.2f} s")
+        end()
+    wait_until(lambda: listed(client) == 3, 60, "all instances")

@@ -29,11 +29,16 @@
 /* fleet-forward has so long to prepare a new service address, before the name gets those of the instances. */
 #define FORWARDER_WAIT_MS 200u
 
+/* Encoded ServiceRecords messages, with and without the service address. */
+struct encodings {
+    struct strbuf record, plain;
+};
+
 struct name {
     char *name;
-    /* Encoded ServiceRecords messages, with and without the service address; NULL: the leader has not
-     * answered yet. */
-    struct strbuf record, plain;
+    struct encodings told; /* Empty: the leader has not answered yet. */
+    /* For the time in which the leader is silent. Empty: its machine has no instance, or all of them. */
+    struct encodings without_leader;
     char *address; /* NULL: the service has none, or the name itself is an address. */
     bool exists;
     uint64_t answered; /* The number of the latest request that got the record. */
@@ -63,6 +68,8 @@ struct names {
     /* The client that brings connections to service addresses to the instances; NULL: there is none. */
     struct names_client *forwarder;
     uv_timer_t forwarder_timer; /* Limits how long held names wait for fleet-forward. */
+    uv_timer_t leader_timer;    /* Runs while some name has 'without_leader'. */
+    bool is_leader_silent;
     void (*done)(void *data);
     void *done_data;
 };
@@ -91,6 +98,7 @@ void names_session_opened(struct names *names)
 {
     struct strlist added = {0}, none = {0};
 
+    names->is_leader_silent = false; /* The clients keep what they have, until this leader answers. */
     for (const struct name *name = names->all; name != NULL; name = name->hh.next)
         strlist_add(&added, name->name);
     if (names->used)
@@ -117,12 +125,18 @@ static void set_address(struct names *names, struct name *name, const char *addr
     HASH_ADD_KEYPTR(by_address, names->addresses, name->address, strlen(name->address), name);
 }
 
+static void encodings_done(struct encodings *encodings)
+{
+    strbuf_done(&encodings->record);
+    strbuf_done(&encodings->plain);
+}
+
 static void name_free(struct names *names, struct name *name)
 {
     HASH_DEL(names->all, name);
     set_address(names, name, "");
-    strbuf_done(&name->record);
-    strbuf_done(&name->plain);
+    encodings_done(&name->told);
+    encodings_done(&name->without_leader);
     free(name->name);
     free(name);
 }
@@ -255,9 +269,12 @@ static bool is_forwarded(const struct names *names, const char *address)
 static const struct strbuf *record_for(const struct names *names, const struct name *name,
                                        const struct names_client *client)
 {
+    const struct encodings *best =
+        names->is_leader_silent && name->without_leader.record.size > 0 ? &name->without_leader : &name->told;
+
     return name->address == NULL || client == names->forwarder || is_forwarded(names, name->address)
-               ? &name->record
-               : &name->plain;
+               ? &best->record
+               : &best->plain;
 }
 
 static void send_record(const struct names *names, const struct name *name, struct names_client *client)
@@ -337,7 +354,7 @@ static void on_message(struct names_client *client, const Fleet__WatchServices *
         if (name == NULL || name->answered == names->requests)
             continue;
         name->answered = names->requests;
-        if (!name->held && name->record.size > 0)
+        if (!name->held && name->told.record.size > 0)
             send_record(names, name, client);
         if (client == names->forwarder)
             note_forwarded(names, name->name);
@@ -380,14 +397,66 @@ static void encode(Fleet__ServiceRecord *record, struct strbuf *ret)
     strbuf_add_bytes(ret, bytes, fleet__service_records__pack(&message, bytes));
 }
 
-static void keep_record(struct names *names, struct name *name, Fleet__ServiceRecord *record)
+static void encode_both(Fleet__ServiceRecord record, struct encodings *ret)
 {
-    Fleet__ServiceRecord plain = *record;
+    encode(&record, &ret->record);
+    record.address = (char *)protobuf_c_empty_string;
+    encode(&record, &ret->plain);
+}
+
+/* Lists the machine's instances as leaving. Returns false if it has none, or no others would remain. */
+static bool encode_without(const Fleet__ServiceRecord *record, const char *machine_id, struct encodings *ret)
+{
+    const size_t count = record->n_instances + record->n_leaving;
+    _cleanup_(freep) Fleet__ServiceInstance **staying = xcalloc(count, sizeof(Fleet__ServiceInstance *)),
+                                            **leaving = xcalloc(count, sizeof(Fleet__ServiceInstance *));
+    Fleet__ServiceRecord rest = *record;
+
+    rest.instances = staying;
+    rest.leaving = leaving;
+    rest.n_instances = 0;
+    for (size_t i = 0; i < record->n_leaving; i++)
+        leaving[i] = record->leaving[i];
+    for (size_t i = 0; i < record->n_instances; i++)
+        if (streq(record->instances[i]->machine_id, machine_id))
+            leaving[rest.n_leaving++] = record->instances[i];
+        else
+            staying[rest.n_instances++] = record->instances[i];
+    if (rest.n_instances == 0 || rest.n_instances == record->n_instances)
+        return false;
+    encode_both(rest, ret);
+    return true;
+}
+
+/* A leader cannot report its own death, and this host may need many seconds to find the next one. */
+static void on_leader_poll(uv_timer_t *timer)
+{
+    struct names *names = timer->data;
+    const bool was_silent = names->is_leader_silent;
+    bool is_needed = false;
+
+    names->is_leader_silent = names->worker->uplink != NULL && uplink_poll_silence(names->worker->uplink);
+    for (struct name *name = names->all; name != NULL; name = name->hh.next) {
+        if (name->without_leader.record.size == 0)
+            continue;
+        is_needed = true;
+        if (names->is_leader_silent != was_silent)
+            tell_clients(names, name);
+    }
+    if (!is_needed)
+        uv_timer_stop(timer);
+}
+
+static void keep_record(struct names *names, struct name *name, const Fleet__ServiceRecord *record)
+{
+    const struct uplink *uplink = names->worker->uplink;
 
     name->exists = record->exists;
-    plain.address = (char *)protobuf_c_empty_string;
-    encode(record, &name->record);
-    encode(&plain, &name->plain);
+    encode_both(*record, &name->told);
+    encodings_done(&name->without_leader);
+    if (uplink != NULL && encode_without(record, uplink_leader_id(uplink), &name->without_leader) &&
+        !uv_is_active((uv_handle_t *)&names->leader_timer))
+        uv_timer_start(&names->leader_timer, on_leader_poll, UPLINK_POLL_MS, UPLINK_POLL_MS);
     set_address(names, name, record->address);
 }
 
@@ -417,7 +486,7 @@ void names_received(struct names *names, const Fleet__ServiceRecords *message)
             drop(names, name, &removed);
             continue;
         }
-        is_first = name->record.size == 0;
+        is_first = name->told.record.size == 0;
         keep_record(names, name, message->records[i]);
         is_new = name->address != NULL && names->forwarder != NULL && !is_forwarded(names, name->address);
         if (is_new)
@@ -443,7 +512,8 @@ struct names *names_new(struct worker *worker)
 
     names->worker = worker;
     uv_timer_init(worker->loop, &names->forwarder_timer);
-    names->forwarder_timer.data = names;
+    uv_timer_init(worker->loop, &names->leader_timer);
+    names->forwarder_timer.data = names->leader_timer.data = names;
     r = names_socket_new(worker->loop, path, &callbacks, names, &names->socket, &err);
     if (r < 0)
         log_warn("Service discovery does not work on this host: %s", err_text(&err, r));
@@ -464,15 +534,23 @@ static void on_timer_closed(uv_handle_t *handle)
     done(done_data);
 }
 
-static void on_socket_closed(void *data)
+static void on_leader_timer_closed(uv_handle_t *handle)
 {
-    struct names *names = data;
+    struct names *names = handle->data;
 
     uv_close((uv_handle_t *)&names->forwarder_timer, on_timer_closed);
 }
 
+static void on_socket_closed(void *data)
+{
+    struct names *names = data;
+
+    uv_close((uv_handle_t *)&names->leader_timer, on_leader_timer_closed);
+}
+
 void names_close(struct names *names, void (*done)(void *data), void *data)
 {
+    uv_timer_stop(&names->leader_timer);
     names->done = done;
     names->done_data = data;
     names_socket_close(names->socket, on_socket_closed, names);
