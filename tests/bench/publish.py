@@ -22,7 +22,7 @@ DEFAULTS = "global\n maxconn 1000\ndefaults\n mode http\n timeout connect 1s\n t
 BACKEND = "frontend web\n bind :8080\n http-request return content-type text/plain string hello\n"
 BY_HAND = ("listen port{port}\n bind :{port} ssl crt /root/site.pem\n option forwardfor\n option {mode}\n"
            " server web {address}:8080\n")
-PORTS = {"published": 443, "by hand": 444, "by hand, with idle connections to the instance": 445}
+PORTS = {"published": 443, "by hand": 444, "by hand, with a connection for each request": 445}
 
 
 def set_up(cluster: Cluster) -> None:
@@ -38,8 +38,8 @@ def set_up(cluster: Cluster) -> None:
     cluster.ctl(entry, "set", "service_network=10.96.0.0/16")
     cluster.ctl(entry, "set-credential", "publish.own.site", "--file=/root/site.pem")
     cluster.ctl(entry, "apply", PUBLISH, web, timeout=180)
-    entry.write("/root/hand.cfg", DEFAULTS + BY_HAND.format(port=444, mode="http-server-close", address=other.ip)
-                + BY_HAND.format(port=445, mode="http-keep-alive", address=other.ip))
+    entry.write("/root/hand.cfg", DEFAULTS + BY_HAND.format(port=444, mode="http-keep-alive", address=other.ip)
+                + BY_HAND.format(port=445, mode="http-server-close", address=other.ip))
     entry.run(["systemd-run", "-pType=notify", "/usr/sbin/haproxy", "-Ws", "-f", "/root/hand.cfg"])
     other.run(["curl", "-skf", f"https://{entry.name}/"])
 

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 import subprocess
 import time
@@ -22,6 +23,9 @@ SERVER = """
 import os, socketserver, sys
 class Handler(socketserver.StreamRequestHandler):
     def handle(self):
+        while self.respond():
+            pass
+    def respond(self):
         head = []
         while line := self.rfile.readline().decode().strip().lower():
             head.append(line)
@@ -31,7 +35,10 @@ class Handler(socketserver.StreamRequestHandler):
             self.wfile.writelines(self.rfile)
         elif head:
             body = " ".join([sys.argv[1], *(line.split()[1] for line in sorted(head) if line.startswith("x-forwarded-"))])
-            self.wfile.write(f"HTTP/1.1 200 OK\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}".encode())
+            self.wfile.write(f"HTTP/1.1 200 OK\\r\\nX-Port: {self.client_address[1]}\\r\\n"
+                             f"Content-Length: {len(body)}\\r\\n\\r\\n{body}".encode())
+            return "connection: close" not in head
+socketserver.TCPServer.handle_error = lambda *_: None
 socketserver.TCPServer.request_queue_size = 128
 socketserver.TCPServer.allow_reuse_address = True
 socketserver.ThreadingTCPServer(("", int(os.environ["PORT"])), Handler).serve_forever()
@@ -111,17 +118,17 @@ class Site:
 
     @contextlib.contextmanager
     def without_loss(self, event: str) -> Iterator[None]:
-        """200 requests a second. They are POSTs, which the proxy cannot repeat."""
+        """200 requests a second. The proxy cannot repeat POSTs, and sends GETs over shared connections."""
         def lines() -> list[str]:
             return self.visitor.read("/run/load").rpartition("\n")[0].splitlines()
 
         self.visitor.write("/run/load", "")
         for host in self.cluster.hosts:
-            for version in ("1.1", "2"):
-                self.visitor.run(["systemd-run", f"--unit=load-{host.name}-{version}", "-pStandardOutput=null",
+            for version, method in itertools.product(("1.1", "2"), ("GET", "POST")):
+                self.visitor.run(["systemd-run", f"--unit=load-{host.name}-{version}-{method}", "-pStandardOutput=null",
                                   "-pStandardError=append:/run/load",
                                   "sh", "-c", '"$@" 2>&1 >/dev/null | grep --line-buffered . >&2', "-",
-                                  *self.curl(host, f"--http{version}", "-XPOST", "--rate", "34/s", "-w",
+                                  *self.curl(host, f"--http{version}", f"-X{method}", "--rate", "17/s", "-w",
                                              "%{stderr}%{http_code} %{http_version} %{errormsg}\n", "https://a.test/[1-99999]")])
         yield
         count = len(lines())
@@ -183,6 +190,8 @@ def lose_host(site: Site, lost: Host) -> None:
     others = site.cluster.others_of(lost)
     site.host = others[0]
     assert lives([lost], "web@*")
+    for host in others:  # Leaves shared connections behind.
+        site.get("https://a.test/[1-20]", "--parallel", at=host)
     lost.power_cut()
     time.sleep(2)  # The promised time.
     before = retries()
@@ -236,6 +245,27 @@ def check_requests(site: Site) -> None:
     assert site.get(f"http://a.test{challenge}<b>") == "" and site.code(f"http://other.test{challenge}token") == "404"
 
 
+def check_shared_connections(site: Site) -> None:
+    def ports(*options: str) -> list[str]:
+        return site.get("https://a.test/[1-40]", "--rate", "40/s", "-o/dev/null", "-w%header{x-port} ", *options).split()
+
+    shared = ports()
+    assert 1 < max(map(shared.count, shared)) < 15, shared
+    assert len(set(ports("-XPOST"))) > 35  # Random ports can repeat.
+
+
+def check_own_certificates(site: Site) -> None:
+    ordered, own = site.certificates("a.test"), site.certificates("www.own.test")
+    site.ctl("set-credential", "publish.own.good", text="nonsense")
+    assert site.certificates("www.own.test") == own
+    site.ctl("remove-credential", "publish.own.good")
+    site.ctl("set-credential", "publish.own.a", text=self_signed(site.host, "DNS:a.test"))
+    assert site.certificates("a.test") != ordered
+    site.ctl("remove-credential", "publish.own.a")
+    site.wait_trusted("https://a.test")
+    assert site.certificates("a.test") == ordered and site.certificates("www.own.test") == own
+
+
 def check_snippets(site: Site) -> None:
     site.host.write(f"{PUBLISH}/conf.d/backend-api.cfg", "nonsense\n")
     assert "nonsense" in site.ctl("apply", PUBLISH, status=1)
@@ -283,6 +313,7 @@ def test_pitfalls(cluster: Cluster) -> None:
     site.ctl("remove-credential", "publish.own.bad")
     wait_until(lambda: "publish.own.bad" not in site.problems(), DEADLINE_S, "another run of the issuer")
     assert site.ca.orders() == 2
+    check_own_certificates(site)
 
     site.publish("web", "https://a.test", "https://refused.test", "https://nowhere.test")
     site.wait_problem("refused.test: ", "forbidden", "nowhere.test: ")
@@ -292,8 +323,49 @@ def test_pitfalls(cluster: Cluster) -> None:
     site.publish("api", "https://a.test/api")
     assert "Publish=" in site.ctl("set", "service_network=", status=1)
     check_requests(site)
+    check_shared_connections(site)
     check_snippets(site)
     check_dns_challenge(site)
+
+
+@lab_test(hosts=2, spare=1, long=True, deadline_s=300)
+def test_a_name_has_four_attempts_an_hour(cluster: Cluster) -> None:
+    """The test lets time pass by dating the last attempt back."""
+    def attempts_after(seconds: int) -> int:
+        settings, line = site.host.read("/tmp/attempts").splitlines()
+        name, count, _, reason = line.split(" ", 3)
+        site.ctl("set-credential", "publish-issue.attempts", text=f"{settings}\n{name} {count} {int(time.time()) - seconds} {reason}\n")
+        return issue()
+
+    def issue() -> int:
+        site.ctl("start", "publish-issue.service", status=1)
+        site.ctl("run", "--wait", "-p", "LoadCredential=a:publish-issue.attempts", "--", "sh", "-c",
+                 "cd $CREDENTIALS_DIRECTORY && cp a /tmp/attempts")
+        return site.ca.orders()
+
+    site = Site(cluster)
+    site.host.write(f"{PUBLISH}/publish-issue.timer", "[Timer]\nOnActiveSec=1d\n")
+    site.publish("web", "https://nowhere.test")
+    site.ctl("apply", PUBLISH)
+    assert issue() == 1
+    for count, pause_s in enumerate((60, 300, 900, 3600), 1):
+        assert [attempts_after(pause_s - 40), attempts_after(pause_s)] == [count, count + 1]
+
+
+@lab_test(hosts=3, spare=1, long=True, deadline_s=300)
+def test_entry_hosts(cluster: Cluster) -> None:
+    site = Site(cluster, interval="3s")
+    entry = site.host
+    site.ca.point("a.test", entry.ip)
+    site.publish("web", "https://a.test")
+    site.ctl("apply", PUBLISH)
+    site.wait_trusted("https://a.test")
+    proxy = lives([entry], "publish-proxy.service")
+    for unit in ("proxy", "config"):
+        site.host.write(f"{PUBLISH}/publish-{unit}.service.d/entry.conf", f"[X-Fleet]\nMachineMetadata=hostname={entry.name}\n")
+    site.ctl("apply", PUBLISH)
+    site.publish("api", "https://a.test/api")
+    assert site.get("https://a.test/api").startswith("api ") and lives(cluster.hosts, "publish-proxy.service") == proxy
 
 
 def restore(site: Site) -> None:
