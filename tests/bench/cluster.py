@@ -71,12 +71,13 @@ class Bench:
 
     def fill(self) -> None:
         each = self.options.instances
+        options = [*OPTIONS, {"section": "X-Fleet", "name": "Announce", "value": "80"}] if self.options.announce else OPTIONS
         names = [f"app{number // each}@{number % each}.service" for number in range(self.options.units)]
         batches = [names[first:first + BATCH] for first in range(0, len(names), BATCH)]
         with self.meter.phase("fill"):
             api, begin = self.cluster.leader.api(), time.monotonic()
             for batch in batches:
-                templates = [{"name": name.replace("@0.", "@."), "options": OPTIONS} for name in batch if "@0." in name]
+                templates = [{"name": name.replace("@0.", "@."), "options": options} for name in batch if "@0." in name]
                 api.call("POST", "/units", {"units": templates + [{"name": name, "desiredState": "launched"} for name in batch]})
             stored_s = time.monotonic() - begin
             self.unit_count += len(names)
@@ -217,6 +218,7 @@ def make_parser() -> argparse.ArgumentParser:
     add("--hosts", type=at_least(EMPTY_HOSTS), default=5000, help="simulated hosts (%(default)s)")
     add("--units", type=at_least(0), help="units (30 for each host)")
     add("--instances", type=at_least(1), default=100, help="units of each template (%(default)s)")
+    add("--announce", action="store_true", help="the templates are services, so their hosts get pings")
     add("--globals", type=at_least(0), default=0, help="global units, started before the leader is killed (none)")
     add("--leased", type=at_least(0), default=0, help="units with OnDisconnect=stop, started at the same time (none)")
     add("--lose", type=at_least(0), help="hosts to lose (a tenth)")
