@@ -28,5 +28,8 @@ char *sim_swarm_missing_command(void); /* A route that changes something, or a s
 void swarm_check_credentials(const struct registry *registry, const struct sim_host *host,
                              const Fleet__SessionDown *message);
 
+/* The seeds from this one up to SIM_FIRST_MOVE_SEED publish URLs, and have units that load the route table.
+ */
+#define SIM_FIRST_ROUTE_SEED 900000u
 /* The seeds from this one on also move units with their data. */
 #define SIM_FIRST_MOVE_SEED 1000000u

@@ -41,6 +41,7 @@
 #define SEEDS_IN_CHECK 200u
 #define PLAN_SEEDS     10u
 #define SWARM_SEEDS    150u
+#define ROUTE_SEEDS    20u
 #define MOVE_SEEDS     30u
 #define LIAR_SEEDS     10u
 #define HUNDRED_HOSTS  875u /* A seed with a hundred hosts. */
@@ -315,6 +316,7 @@ static void test_swarm(void **state)
         if (!sim_swarm_run(found[i], NULL))
             fail_msg("swarm seed %llu: %s", (unsigned long long)found[i], sim.fault);
     run_seeds(&swarm_mode, 1, effort_part(SWARM_SEEDS));
+    run_seeds(&swarm_mode, SIM_FIRST_ROUTE_SEED, effort_part(ROUTE_SEEDS));
     run_seeds(&swarm_mode, SIM_FIRST_MOVE_SEED, effort_part(MOVE_SEEDS));
 }
 

@@ -9,6 +9,7 @@
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/route_claims.h"
 #include "raftstore/registry/route_table.h"
+#include "units/name.h"
 
 #define RETRY_MS 10000u /* If the cluster has no capacity for the table. */
 
@@ -72,6 +73,20 @@ void scheduler_write_routes(struct scheduler *scheduler, struct effects *out)
 
 /* ---- restarts ---- */
 
+/* A template stands for its instances, because the end of its rollout does not mark them. */
+static bool lacks_table(const struct scheduler *scheduler, const struct registry_unit *unit,
+                        const struct registry_credential *table)
+{
+    const struct registry_unit *instance;
+
+    if (!unit_name_is_template(unit->name))
+        return scheduler_lacks_value(scheduler, scheduler->registry, unit, table);
+    for (size_t i = 0; (instance = registry_rollout_instance(scheduler->registry, unit, i)) != NULL; i++)
+        if (scheduler_lacks_value(scheduler, scheduler->registry, instance, table))
+            return true;
+    return false;
+}
+
 /* A unit is restarted at most once for each table, whatever its machines report. */
 static bool needs_restart(const struct scheduler *scheduler, const struct registry_unit *instance)
 {
@@ -91,7 +106,7 @@ static bool needs_restart(const struct scheduler *scheduler, const struct regist
         return false;
     /* The previous table may be the cause of a pause. */
     return (rollout != NULL && rollout->state == ROLLOUT_PAUSED && rollout->since < table->since) ||
-           scheduler_lacks_value(scheduler, registry, instance, table);
+           lacks_table(scheduler, instance, table);
 }
 
 static bool add_restart(const struct scheduler *scheduler, const struct registry_unit *instance, void *data)

@@ -110,7 +110,7 @@ static size_t check_unit(const struct registry *registry, const struct sim_host 
         if (credential->only_on.count > 0 && !strlist_has(&credential->only_on, host->machine_id))
             sim_fail("law 29: %s gets credential %s, which is only for other machines", host->name,
                      credential->name);
-        count++;
+        count += !streq(credential->name, CREDENTIAL_ROUTES); /* The table has no VALUE_PREFIX. */
     }
     return count;
 }

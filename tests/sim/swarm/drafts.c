@@ -143,6 +143,8 @@ static struct unit_file *service_file(const struct app *app, const struct draft 
         unit_file_add(file, "Service", "MemoryMax", draft->memory_max);
     if (draft->has_credentials && !app->is_container)
         unit_file_add(file, "Service", "ImportCredential", "work.*");
+    if (swarm.has_routes && app == swarm.apps && !app->is_container)
+        unit_file_add(file, "Service", "LoadCredential", CREDENTIAL_ROUTES);
     if (draft->installs)
         unit_file_add(file, "Install", "WantedBy", "multi-user.target");
     for (unsigned i = 0; i < XFLEET_OPTION_COUNT; i++)

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/credentials.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/registry/route_table.h"
 #include "tests/sim/swarm/swarm.h"
 
 /* Whether the user was told that the restart has not reached the copy. */
@@ -40,7 +41,11 @@ static void check_value(const struct sim_host *host, const struct sim_unit *proc
 void swarm_values_at_rest(void)
 {
     _cleanup_(credential_list_done) struct credential_list all = {0};
+    const struct registry_credential *stored = registry_credential(sim_truth(), CREDENTIAL_ROUTES);
+    _cleanup_(freep) char *table = registry_route_table(sim_truth());
 
+    if ((stored != NULL || table[0] != '\0') && !registry_credential_has_value(stored, table, strlen(table)))
+        sim_fail("law 37: " CREDENTIAL_ROUTES " differs from the units' routes");
     registry_list_credentials(sim_truth(), &all);
     for (size_t i = 0; i < all.count; i++)
         for (unsigned h = 0; h < swarm.host_count && registry_credential_is_set(all.items[i]); h++)

@@ -294,6 +294,20 @@ static void plan_new_values(uint64_t chance)
     }
 }
 
+/* The first app is the proxy. The service network comes before all other steps. */
+static void plan_routes(uint64_t chance)
+{
+    struct sim_deed *deed;
+
+    swarm.has_routes = swarm.options[XFLEET_ANNOUNCE] = swarm.options[XFLEET_PUBLISH] = true;
+    for (size_t i = 0; i < run.count; i++)
+        if (run.steps[i].round == 0)
+            run.steps[i].deed.at_ms += 500;
+    deed = &add_step(0, command_named("set"), false, &chance)->deed;
+    deed->at_ms = 0;
+    deed->mask = SETTING_SERVICE_NETWORK;
+}
+
 static int compare_steps(const void *x, const void *y)
 {
     const struct step *a = x, *b = y;
@@ -339,6 +353,8 @@ size_t sim_swarm_plan(uint64_t seed)
         plan_moves(chance + 3, &troubles);
     if (seed % 7 == 0)
         plan_new_values(chance + 2);
+    if (seed >= SIM_FIRST_ROUTE_SEED && seed < SIM_FIRST_MOVE_SEED)
+        plan_routes(chance + 4);
     qsort(run.steps, run.count, sizeof *run.steps, compare_steps);
     run.chance = chance;
     return run.count;

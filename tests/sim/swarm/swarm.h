@@ -78,7 +78,7 @@ struct swarm {
     unsigned app_count;
     unsigned host_count; /* Without the host that is reserved for copies. */
     bool options[XFLEET_OPTION_COUNT];
-    bool has_memory_max, has_install, all_have_credentials;
+    bool has_memory_max, has_install, all_have_credentials, has_routes;
     unsigned bad_of_8; /* So many of eight revisions fail, on all hosts or on some. */
 
     unsigned last_round;
