@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The hook of mkdocs.yml. mkdocs reads one directory, but the manual also links to man pages, examples and the README.
+So this copies everything that the README leads to, under its path in the source tree."""
+
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+from typing import Any
+
+TOP = Path(__file__).resolve().parents[1]
+STAGE = TOP / "build-site/source"
+INDEX = TOP / "docs/README.md"
+LOCAL_LINK = re.compile(r"(?<=\]\()[^):#\s]+(?=[)#])")
+
+
+def staged(source: Path) -> Path:
+    """Everything but an image becomes a page."""
+    path = STAGE / source.relative_to(TOP)
+    if source.is_dir():
+        return path / "files.md"
+    return path if source.suffix in (".md", ".png", ".svg") else path.with_name(f"{path.name}.md")
+
+
+def man_page(source: Path) -> str:
+    html = subprocess.run(["mandoc", "-Thtml", "-Ofragment", source], check=True, text=True, stdout=subprocess.PIPE).stdout
+    html = re.sub(r'<table class="(head|foot)">.*?</table>', "", html, flags=re.S)
+    html = re.sub(r"(</?h)([12])\b", lambda tag: f"{tag[1]}{int(tag[2]) + 1}", html)
+    return f"# {source.stem}({source.suffix[1:]})\n\n{html}"
+
+
+def stage(source: Path) -> None:
+    """Also stages the files that the page links to. mkdocs reports those that are missing."""
+    target = staged(source)
+    if target.exists() or not source.exists():
+        return
+    target.parent.mkdir(parents=True, exist_ok=True)
+    target.touch()  # Pages link to each other.
+
+    def link_to(other: Path) -> str:
+        stage(other)
+        return os.path.relpath(staged(other), target.parent)
+
+    title = f"# {source.relative_to(TOP)}\n\n"
+    if source.is_dir():
+        target.write_text(title + "".join(f"- [{entry.name}]({link_to(entry)})\n" for entry in sorted(source.glob("[!._]*"))))
+    elif source.suffix == ".md":
+        target.write_text(LOCAL_LINK.sub(lambda link: link_to((source.parent / link[0]).resolve()), source.read_text()))
+    elif source.parent == TOP / "man":
+        target.write_text(man_page(source))
+    elif target.suffix == ".md":
+        target.write_text(f"{title}````\n{source.read_text()}\n````\n")
+    else:
+        shutil.copyfile(source, target)
+
+
+def navigation() -> list[dict[str, Any]]:
+    """One section for each heading of the index that has links."""
+    sections: list[dict[str, Any]] = [{"Home": "README.md"}, {"Contents": "docs/README.md"}]
+    for heading, text in re.findall(r"^#+ (.*)\n((?:(?!#).*\n)*)", INDEX.read_text(), re.M):
+        pages = [str(staged((INDEX.parent / link).resolve()).relative_to(STAGE)) for link in LOCAL_LINK.findall(text)]
+        if pages:
+            sections.append({heading: pages})
+    return sections
+
+
+def on_config(config: dict[str, Any]) -> None:
+    shutil.rmtree(STAGE, ignore_errors=True)
+    stage(TOP / "README.md")
+    config["docs_dir"] = str(STAGE)
+    config["nav"] = navigation()
