@@ -50,7 +50,8 @@ fleetctl check-host || test $? = 1
 fleetctl promote node2 && fleetctl transfer-leadership
 for path in units/db.service state/db.service status/db.service journal/db.service; do api GET /fleet/v1/$path; done
 api GET /fleet/v1/streams && api POST /fleet/v1/streams '{"unit": "db.service", "dryRun": true}'
-api GET /fleet/v1/units?stale=yes
+for path in units?stale=yes urls/db.service deliveries/password; do api GET /fleet/v1/$path; done
+api GET /fleet/v1/applications/$(api GET /fleet/v1/applications | sed -n 's/.*"id":"\([^"]*\)".*/\1/p')
 for path in status cluster file-store homes targets cluster-metrics discovery level overview; do api GET /fleet/v1/$path; done
 for path in metrics metrics/units healthz readyz; do api GET /$path; done
 api GET /fleet/v1/openapi.json | cmp - openapi.json

@@ -48,7 +48,8 @@ KINDS = {
     # test_containers.py runs these. The placeholder of a job has a command, too, but a condition that is never met.
     "the guard of a volume": Kind("root", ("fleetd/agent/prepare/state_check.c",)),
     "a command before a container's start or stop": Kind("root", ("fleetd/agent/containers/amend.c",) * 2),
-    "a task of Podman": Kind("root", tuple(f"fleetd/agent/containers/{name}.c" for name in ("commands", "generator", "task"))),
+    "a task of Podman": Kind("root", tuple(f"fleetd/agent/containers/{name}.c"
+                                           for name in ("commands", "generator", "name", "task"))),
 }
 NO_PROCESS_OF_A_UNIT = ("fleetd/agent/jobs/placeholder.c", "fleetd/agent/health/probe.c", *("fleetd/agent/health/checker.c",) * 2,
                         "fleetd/machine/podman_version.c")
