@@ -221,6 +221,8 @@ int registry_apply_register_machine(struct registry *registry, const Fleet__Regi
         machine->leaving = false;
         machine->trusted = false;
     }
+    if (registry_machine_news(machine, command).boot)
+        registry_homes_note_boot(registry, machine->id);
     machine->awaited = false;
     machine_set(machine, command);
     registry_reboot_note_boot(registry, machine);

@@ -331,6 +331,8 @@ void registry_home_use(struct registry *registry, const struct registry_unit *un
  * directories. */
 void registry_home_note_run(struct registry *registry, const struct registry_unit *unit,
                             const struct registry_run *run);
+/* The machine was booted, so it can no longer tell how far the first starts of its units have got. */
+void registry_homes_note_boot(struct registry *registry, const char *machine_id);
 /* The cluster has reached FEATURE_LEVEL_DATA. */
 void registry_homes_name_data(struct registry *registry);
 /* Reports the units that the home of this name may bind as changed. */

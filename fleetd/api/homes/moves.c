@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "fleetd/api/homes/homes.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/scheduler/copy_state.h"
 #include "fleetd/scheduler/homes/mover.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "protocol/move_task.h"
@@ -305,21 +306,38 @@ static void on_purged(struct api_request *request)
         propose(request->work, MOVE_FORGOTTEN, answer_purged);
 }
 
-/* The old copy stays while it may be the only one. */
+static int check_sound(const struct api_request *request, const struct registry_home *home, struct err *err)
+{
+    const struct scheduler_report *report =
+        scheduler_report(api_scheduler(request), home->machine_id, home->unit);
+    const char *machine = registry_home_name(api_registry(request), home);
+
+    if (scheduler_machine_state(api_scheduler(request), home->machine_id) != MACHINE_READY)
+        return err_set(err, -EBUSY,
+                       "%s, the home of %s, does not respond, so the old copy may be the only one", machine,
+                       home->unit);
+    if (copy_result(report) == JOB_RESULT_ERROR || copy_is_failing(report))
+        return err_set(
+            err, -EBUSY,
+            "%s fails on %s, so the old copy may be the only good one: repair or unload the unit first",
+            home->unit, machine);
+    return check_verified(request, home, err);
+}
+
+/* The old copy stays while it may be the only one. After a rename, only the data leads to its home. */
 static int check_spare(const struct api_request *request, const struct registry_move *move, struct err *err)
 {
-    for (size_t i = 0; i < move->group.units.count; i++) {
-        const struct registry_home *home =
-            registry_recorded_home(api_registry(request), move->group.units.items[i]);
+    const struct registry *registry = api_registry(request);
+    bool has_destroyed = false;
 
-        if (home != NULL &&
-            scheduler_machine_state(api_scheduler(request), home->machine_id) != MACHINE_READY)
-            return err_set(err, -EBUSY,
-                           "%s, the home of %s, does not respond, so the old copy may be the only one",
-                           registry_home_name(api_registry(request), home), home->unit);
-        if (check_verified(request, home, err) < 0)
+    for (size_t i = 0; i < move->group.units.count; i++)
+        has_destroyed = has_destroyed || registry_unit(registry, move->group.units.items[i]) == NULL;
+    for (const struct registry_home *home = registry_first_home(registry); home != NULL;
+         home = registry_next_home(registry, home))
+        if ((strlist_has(&move->group.units, home->unit) ||
+             (has_destroyed && state_overlaps(&home->data, &move->group.directories))) &&
+            check_sound(request, home, err) < 0)
             return -EBUSY;
-    }
     return 0;
 }
 

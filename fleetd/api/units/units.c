@@ -11,6 +11,7 @@
 #include "fleetd/api/images/digests.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/api/units/batch.h"
 #include "fleetd/api/units/needs.h"
 #include "fleetd/api/units/restart_compat.h"
 #include "fleetd/api/units/rules.h"
@@ -334,6 +335,17 @@ static void set_text(Fleet__UnitChange *change, const struct put *put)
     change->text = (ProtobufCBinaryData){.len = put->text.size, .data = (uint8_t *)put->text.text};
 }
 
+/* A new file for a unit must pass the checks of a batch with this one item. */
+static int put_check_replacement(const struct api_request *request, struct item item, struct err *err)
+{
+    const struct batch batch = {
+        .registry = api_registry(request), .scheduler = api_scheduler(request), .items = &item, .count = 1};
+
+    if (item.before == NULL)
+        return 0;
+    return api_home_check_at_rest(batch.registry, item.before, err) ?: batch_check_places(&batch, err);
+}
+
 /* Creates or replaces the unit. The default state is inactive. */
 static int put_create(struct put *put, struct api_request *request, const struct registry_unit *before,
                       struct err *err)
@@ -363,6 +375,15 @@ static int put_create(struct put *put, struct api_request *request, const struct
     if (change.desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED &&
         (before == NULL || before->replicas.desired == UNIT_STATE_INACTIVE)) /* New text stops no replica. */
         change.desired = FLEET__DESIRED_STATE__DESIRED_INACTIVE;
+    r = put_check_replacement(request,
+                              (struct item){.name = request->name,
+                                            .before = before,
+                                            .desired = change.desired,
+                                            .text = put->text,
+                                            .requirements = requirements},
+                              err);
+    if (r < 0)
+        return r;
     set_text(&change, put);
     change.name = request->name;
     api_change_describe(api_registry(request), requirements, &change);

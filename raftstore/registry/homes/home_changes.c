@@ -121,14 +121,50 @@ void registry_homes_commit_move(struct registry *registry, const struct registry
     }
 }
 
+/* A unit may have got another name since the move began. */
+static bool concerns(const struct registry *registry, const struct registry_move *move, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(registry, name);
+
+    return strlist_has(&move->group.units, name) ||
+           (unit != NULL && move_group_is_used_by(&move->group, unit));
+}
+
+/* The target deletes its copy for all units, so the others return to their data on the source. */
+static void return_others(struct registry *registry, const struct registry_move *move, const char *chosen)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    Fleet__HomeChange change = FLEET__HOME_CHANGE__INIT;
+
+    change.step = FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED;
+    change.from = (char *)move->to;
+    change.to = (char *)move->from;
+    for (const struct registry_home *home = registry_first_home(registry); home != NULL;
+         home = registry_next_home(registry, home))
+        if (streq(home->machine_id, move->to) && !streq(home->unit, chosen) &&
+            concerns(registry, move, home->unit))
+            strlist_add(&names, home->unit);
+    strlist_sort(&names);
+    for (size_t i = 0; i < names.count; i++) {
+        change.unit = names.items[i];
+        if (registry_recorded_home(registry, change.unit) !=
+            NULL) /* An earlier one may have superseded it. */
+            change_home(registry, &change);
+    }
+}
+
 /* This is the way out of a committed move whose target does not return. */
 static void move_by_hand(struct registry *registry, const Fleet__HomeChange *change)
 {
-    struct registry_move *move = (struct registry_move *)registry_move_of(registry, change->unit);
-
-    if (move != NULL)
-        registry_move_set_phase(registry, move, MOVE_DISCARDING, "a user has chosen another home");
     change_home(registry, change);
+    for (struct registry_move *move = registry->open_moves; move != NULL; move = move->next) {
+        if (move->phase != MOVE_INSTALLING || !streq(move->to, change->from) ||
+            !concerns(registry, move, change->unit))
+            continue;
+        registry_move_set_phase(registry, move, MOVE_DISCARDING, "a user has chosen another home");
+        if (!move->is_restored) /* The source's data may be outdated. */
+            return_others(registry, move, change->unit);
+    }
 }
 
 /* The state is gone, whatever has happened to the unit meanwhile. */
@@ -213,10 +249,15 @@ static int check_move(struct registry *registry, const Fleet__HomeChange *change
     if (change->to[0] != '\0' && (machine == NULL || !machine->registered))
         return registry_refuse(registry, -ENOENT, "machine %s does not exist", change->to);
     for (const struct registry_move *move = registry->open_moves; move != NULL; move = move->next) {
-        if (!strlist_has(&move->group.units, change->unit))
+        if (!concerns(registry, move, change->unit))
             continue;
-        if (move->phase < MOVE_INSTALLING)
+        if (move->phase < MOVE_INSTALLING && streq(move->from, change->from))
             return registry_refuse(registry, -EBUSY, "%s " MOVE_IS_BUSY, change->unit, change->unit);
+        if (move->phase == MOVE_INSTALLING && streq(move->to, change->to) && !move->is_restored &&
+            change->step == FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED)
+            return registry_refuse(registry, -EBUSY,
+                                   "that machine is yet to install its copy: see fleetctl explain %s",
+                                   change->unit);
         if (move->phase == MOVE_RETIRING && streq(move->from, change->to))
             return registry_refuse(
                 registry, -EBUSY, "that machine is yet to put its outdated copy of %s aside: try again later",

@@ -389,6 +389,22 @@ void registry_home_note_run(struct registry *registry, const struct registry_uni
         registry_home_set(registry, unit->name, unit->target);
 }
 
+void registry_homes_note_boot(struct registry *registry, const char *machine_id)
+{
+    const struct registry_unit *unit;
+
+    if (registry->level < FEATURE_LEVEL_NEW_HOMES)
+        return;
+    REGISTRY_FOREACH (unit, registry, INDEX_ON_MACHINE, machine_id) {
+        struct registry_home *home = find(registry, unit->name);
+
+        if (home != NULL && home->stage != HOME_USED && streq(home->machine_id, machine_id)) {
+            home->stage = HOME_USED;
+            registry_home_changed(registry, unit->name);
+        }
+    }
+}
+
 void registry_homes_name_data(struct registry *registry)
 {
     const struct registry_unit *unit;

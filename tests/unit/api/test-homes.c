@@ -2,9 +2,12 @@
 /* /homes and /clean, and what the API says about units with local state. */
 #include <config.h>
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
+#include "raftstore/registry/homes/moves.h"
 #include "tests/unit/support/api-world.h"
 
 #define DB "db.service"
@@ -15,6 +18,7 @@
 #define LAUNCHED(options)    "{\"desiredState\":\"launched\"," options "}"
 #define BATCH(name, options) "{\"units\":[{\"name\":\"" name "\",\"desiredState\":\"launched\"," options "}]}"
 #define MOVE(state, id)      "{\"unit\":\"" DB "\",\"state\":\"" state "\",\"machineID\":\"" id "\"}"
+#define PG_TO_A              "{\"unit\":\"pg.service\",\"state\":\"copied\",\"machineID\":\"" ID_A "\"}"
 #define CLEAN                "{\"unit\":\"" DB "\"}"
 #define HAS(data)            "{\"stateDirectories\":{\"/var/lib/db\":" data "}}"
 #define HAS_NOTHING          "{\"stateDirectories\":{}}"
@@ -220,6 +224,102 @@ static void test_apply_refuses_a_revision_that_does_not_fit_the_home(void **stat
     assert_has(world, "its home, alpha, does not have MachineID=beta");
 }
 
+/* Takes a move as far as this phase. Returns its id. */
+static uint64_t move_reaches(struct world *world, const char *unit, const char *to, enum move_phase phase)
+{
+    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.unit = (char *)unit;
+    body.to = (char *)to;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_MOVE;
+    command.change_move = &body;
+    for (; body.phase <= phase; body.phase = body.phase == MOVE_RETIRING ? MOVE_DONE : body.phase + 1) {
+        world_apply(world, &command);
+        body.id = body.id ?: registry_version(world->registry);
+    }
+    return body.id;
+}
+
+static void rename_on_beta(struct world *world)
+{
+    ask(world, "DELETE", V1 "/units/" DB, NULL);
+    put(world, "pg.service", LAUNCHED(WITH_STATE("db", "")), 201);
+    place(world, "pg.service", ID_B);
+}
+
+static void test_put_stops_no_unit_for_a_file_that_cannot_run(void **state)
+{
+    struct world *world = begin(state);
+
+    put(world, DB, LAUNCHED(WITH_STATE("db", AND("MachineMetadata", "role=none"))), 400);
+    assert_has(world, "db.service would be stopped");
+    put(world, DB, LAUNCHED(WITH_STATE("db", AND("MachineID", "beta"))), 400);
+    put(world, DB, LAUNCHED(WITH_STATE("db more", "")), 201);
+    move_reaches(world, DB, ID_B, MOVE_COPYING);
+    put(world, DB, LAUNCHED(WITH_STATE("db", "")), 409);
+    assert_has(world, "is being moved");
+}
+
+static void test_all_units_of_an_uninstalled_copy_go_back(void **state)
+{
+    struct world *world = begin(state);
+
+    put(world, "side.service", LAUNCHED(WITH_STATE("side", AND("MachineOf", DB))), 201);
+    has_started(world, "side.service");
+    move_reaches(world, DB, ID_B, MOVE_INSTALLING);
+    assert_string_equal(home_of(world, "side.service"), ID_B);
+    post(world, V1 "/homes", MOVE("copied", ID_A), HAS("true"));
+    assert_string_equal(home_of(world, "side.service"), ID_A);
+}
+
+static void test_a_renamed_unit_goes_back(void **state)
+{
+    struct world *world = begin(state);
+
+    move_reaches(world, DB, ID_B, MOVE_INSTALLING);
+    rename_on_beta(world);
+    post(world, V1 "/homes", PG_TO_A, HAS("true"));
+    assert_string_equal(home_of(world, "pg.service"), ID_A);
+    assert_int_equal(registry_open_moves(world->registry)->phase, MOVE_DISCARDING);
+}
+
+static void test_an_uninstalled_copy_is_not_accepted(void **state)
+{
+    struct world *world = begin(state);
+
+    move_reaches(world, DB, ID_B, MOVE_INSTALLING);
+    post(world, V1 "/homes", MOVE("copied", ID_B), HAS("false"));
+    assert_has(world, "is yet to install");
+}
+
+static void test_an_outdated_copy_is_not_accepted_after_a_rename(void **state)
+{
+    struct world *world = begin(state);
+
+    move_reaches(world, DB, ID_B, MOVE_RETIRING);
+    rename_on_beta(world);
+    post(world, V1 "/homes", PG_TO_A, HAS("true"));
+    assert_has(world, "outdated copy");
+}
+
+static void test_an_old_copy_stays_while_it_may_be_the_only_one(void **state)
+{
+    struct world *world = begin(state);
+    _cleanup_(freep) char *body =
+        xasprintf("{\"unit\":\"" DB "\",\"id\":%" PRIu64 "}", move_reaches(world, DB, ID_B, MOVE_DONE));
+
+    fake_scheduler_report(&world->scheduler, DB, ID_B, "inactive", true);
+    world->scheduler.reports[0].report.parsed_result = JOB_RESULT_ERROR;
+    ask(world, "POST", V1 "/clean-moved", body);
+    assert_error(world, 409, "db.service fails on beta");
+    rename_on_beta(world);
+    move_reaches(world, "pg.service", ID_A, MOVE_DONE);
+    world->scheduler.lost = ID_A;
+    ask(world, "POST", V1 "/clean-moved", body);
+    assert_error(world, 409, "alpha, the home of pg.service, does not respond");
+}
+
 /* moby#26445 */
 static void test_warnings(void **state)
 {
@@ -309,6 +409,17 @@ int main(void)
                                         world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_renamed_directory_is_named, world_setup_newest,
                                         world_teardown),
+        cmocka_unit_test_setup_teardown(test_put_stops_no_unit_for_a_file_that_cannot_run, world_setup_newest,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(test_all_units_of_an_uninstalled_copy_go_back, world_setup_newest,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_renamed_unit_goes_back, world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_an_uninstalled_copy_is_not_accepted, world_setup_newest,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(test_an_outdated_copy_is_not_accepted_after_a_rename,
+                                        world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_an_old_copy_stays_while_it_may_be_the_only_one,
+                                        world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_warnings, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_names_that_leave_var_lib_are_never_deleted, world_setup_newest,
                                         world_teardown),

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/homes/mover.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "raftstore/registry/homes/data.h"
@@ -444,6 +445,63 @@ static void test_a_start_without_an_end_may_have_written_data(void **state)
     }
 }
 
+static void test_a_boot_may_hide_a_first_start(void **state)
+{
+    Fleet__RegisterMachine body = FLEET__REGISTER_MACHINE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    struct world w;
+
+    for (unsigned retries = 0; retries < 2; retries++) {
+        with_podman(&w);
+        raise_level(&w);
+        user_submits(&w, DB, ROWS("db", "Volume=rows:/data\n"), LAUNCHED);
+        if (retries)
+            refuses(&w, "a", DB, "inactive");
+        reports_sub(&w, "a", DB, "activating", "start");
+        body.machine_id = machine_of(&w, "a")->id;
+        body.server_id = registry_machine(w.registry, body.machine_id)->server_id;
+        body.level = w.level;
+        body.boot_id = (char *)"c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1";
+        command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
+        command.register_machine = &body;
+        applies(&w, &command);
+        assert_int_equal(registry_recorded_home(w.registry, DB)->stage, HOME_USED);
+        world_done(&w);
+    }
+}
+
+/* Takes a move from "a" to "b" as far as this phase. */
+static void move_reaches(struct world *w, const char *unit, enum move_phase phase)
+{
+    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.unit = (char *)unit;
+    body.to = machine_of(w, "b")->id;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_MOVE;
+    command.change_move = &body;
+    for (; body.phase <= phase; body.phase++) {
+        applies(w, &command);
+        body.id = registry_open_moves(w->registry)->id;
+    }
+}
+
+static void test_the_last_copy_waits_for_a_destroyed_writer(void **state)
+{
+    struct world w;
+
+    begin(&w, STICKY);
+    user_destroys(&w, DB);
+    user_submits(&w, PG, STICKY, LAUNCHED);
+    move_reaches(&w, PG, MOVE_STOPPING);
+    advance(&w, 1000);
+    assert_reason(&w, PG, "stopping db.service");
+    lets_go(&w, "a", DB);
+    advance(&w, 1000);
+    assert_reason(&w, PG, "copying the rest");
+    world_done(&w);
+}
+
 static void joins_with(struct world *w, const char *name, Fleet__DataUse use)
 {
     Fleet__DataUse *list[] = {&use};
@@ -753,6 +811,8 @@ int main(void)
         cmocka_unit_test(test_a_home_binds_only_if_the_unit_may_have_started),
         cmocka_unit_test(test_an_empty_home_binds_while_its_container_starts),
         cmocka_unit_test(test_a_start_without_an_end_may_have_written_data),
+        cmocka_unit_test(test_a_boot_may_hide_a_first_start),
+        cmocka_unit_test(test_the_last_copy_waits_for_a_destroyed_writer),
         cmocka_unit_test(test_a_backup_of_an_older_level_is_verified),
         cmocka_unit_test(test_only_a_home_can_say_that_its_data_has_left),
         cmocka_unit_test(test_a_unit_that_the_backup_lacks_does_not_start_empty),
