@@ -29,7 +29,6 @@ enum note_id {
     NOTE_PING,
     NOTE_UNIT_END,    /* To the client: the command is killed, because the unit's main process has ended. */
     NOTE_WRITER_LEFT, /* To the client: the output ends although a process still has it open. */
-    NOTE_INPUT_LEFT,  /* To the client: Podman has exited before it took all input. */
     NOTE_COUNT,
 };
 

@@ -143,9 +143,6 @@ int verb_exec(struct ctl *ctl, const struct strlist *args)
         print_error("The command was killed, because the unit's main process has ended");
     if (r == 0 && channel->received[NOTE_WRITER_LEFT].is_set)
         print_warning("the command has left a background process, whose further output is lost");
-    if (r == 0 && channel->received[NOTE_INPUT_LEFT].is_set)
-        print_warning("the command has not read all its input, so Podman may have dropped the end of its "
-                      "output; if it needs no input, add </dev/null");
     if (r >= 0)
         return r;
     ctl_fail(&err, r, "Error running a command in %s", args->items[0]);

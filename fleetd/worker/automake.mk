@@ -71,11 +71,12 @@ fleetd_fleet_pipe_LDADD = fleetd/worker/libworker.a fleetd/agent/libagent.a prot
 # The far end of "fleetctl exec" and "fleetctl port-forward", outside of fleetd's sandbox.
 libexec_PROGRAMS += fleetd/fleet-stream
 fleetd_fleet_stream_SOURCES = \
+	fleetd/worker/streams/container.c fleetd/worker/streams/container.h \
 	fleetd/worker/streams/enter.c fleetd/worker/streams/enter.h \
 	fleetd/worker/streams/exec.c fleetd/worker/streams/exec.h \
 	fleetd/worker/streams/main.c \
 	fleetd/worker/streams/unit.c fleetd/worker/streams/unit.h
-fleetd_fleet_stream_LDADD = $(fleetd_fleet_pipe_LDADD)
+fleetd_fleet_stream_LDADD = $(fleetd_fleet_pipe_LDADD) $(JANSSON_LIBS)
 
 # Says that this host is there while fleetd does not run. Without libraft: the less it needs, the more can be broken.
 libexec_PROGRAMS += fleetd/fleet-stand-in

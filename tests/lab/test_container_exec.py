@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from containers import Image, give_podman, inside, page, write_quadlet
+from containers import Image, give_podman, inside, page, podman, write_quadlet
 from fleet import Cluster
 from lab import wait_until
 from test_pipes import end, shell
@@ -24,8 +24,6 @@ def test_commands_in_a_container(cluster: Cluster) -> None:
     host.run(["systemd-run", "fleetctl", "port-forward", "web", "9000:8080"])
     wait_until(lambda: "hello" in page(host, "127.0.0.1:9000"), 20, "the page")
     check_commands(host, host, "web@")
-    assert "not read all its input" in shell(host, "fleetctl exec web@ sleep 1 </dev/zero").stderr
-    assert shell(host, "seq 100000 | fleetctl exec web@ wc -l").stderr == ""
     running = begin(host, "web@", "echo; sleep 777")
     host.systemctl("kill", "--signal=KILL", "web@1")
     assert end(running)[0] != 0
@@ -33,3 +31,30 @@ def test_commands_in_a_container(cluster: Cluster) -> None:
         path = write_quadlet(host, f"{name}.container", f"Image={registry.address}/web:1", *lines)
         cluster.ctl(host, "start", "--no-block", path)
         wait_until(lambda: cluster.ctl(host, "exec", name, "test", "-d", "/www"), 30, f"a command in {name}")
+
+
+@lab_test(hosts=1, long=True, deadline_s=240)
+def test_a_command_has_the_containers_sandbox_and_its_own_pipes(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    registry = give_podman(cluster)
+    registry.push("web:1", Image("hello", {"etc/passwd": "app:x:70:70::/tmp:/bin/sh\n",
+                                           "etc/group": "app:x:70:\nmail:x:8:app\n"}))
+    host.write("/root/key", "sesame")
+    podman(host, "secret", "create", "key", "/root/key")
+    cluster.ctl(host, "start", write_quadlet(host, "web.container", f"Image={registry.address}/web:1", "User=app",
+                                             "Secret=key,type=env,target=KEY", "Secret=key", "AddCapability=NET_RAW",
+                                             "NoNewPrivileges=true", "Ulimit=nofile=777", "Ulimit=cpu=-1",
+                                             "WorkingDir=/www"), timeout=90)
+    # "podman exec" drops the last output if input is left (containers/podman#3302). A slow reader makes that likely.
+    slow = "python3 -c 'import os, time\nwhile os.write(1, os.read(0, 65536)): time.sleep(0.02)'"
+    done = shell(host, f"for n in $(seq 8); do fleetctl exec web head -c 9000000 </dev/zero | {slow} | wc -c & done; wait")
+    assert (done.stdout, done.stderr) == ("9000000\n" * 8, ""), done
+    facts = ("id -u; id -G; pwd; env | grep -v ^HOSTNAME= | sort; ls /proc/self/fd >/dev/stdout; cd /proc/self; "
+             "grep -E '^(Cap|Seccomp|NoNew|Umask|SigBlk)' status; cat limits attr/current; cat /run/secrets/key")
+    seen, own = cluster.ctl(host, "exec", "web", "sh", "-c", facts).stdout, inside(host, "web.service", facts)
+    assert seen == own and "KEY=sesame" in seen, set(seen.splitlines()) ^ set(own.splitlines())
+    first, command = shell(host, "fleetctl exec web grep -h ^Groups /proc/{1,self}/status").stdout.splitlines()
+    assert first == command
+    done = shell(host, "TERM=vt100 fleetctl exec -t web sh -c 'echo $TERM >/dev/tty' </dev/null | cat -v")
+    assert done.stdout == "vt100^M\n", done
+    assert shell(host, "ls -d /run/fleet-exec*").stdout == ""

@@ -97,6 +97,9 @@ def check_commands(client: Host, home: Host, unit: str) -> None:
         shell(client, f"kill -{name} $(cat /run/client)")
         assert end(running)[0] == code, script
         nothing_is_left(home)
+    running = begin(client, unit, "(echo; read line; : >/tmp/committed); :")
+    home.systemctl("kill", "--signal=KILL", "fleet-stream@*")
+    assert end(running)[0] == 125
     assert shell(client, f"fleetctl exec {unit} test -e /tmp/committed").returncode == 1
 
 

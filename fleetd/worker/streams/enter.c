@@ -12,6 +12,7 @@
 #include <linux/seccomp.h>
 #include <linux/securebits.h>
 #include <sched.h>
+#include <signal.h>
 #include <stdint.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
@@ -306,4 +307,24 @@ int enter_unit(struct exec_unit *unit, struct err *err)
             return err_set(err, r, "cannot give the command the unit's %s: %s", steps[i].what, strerror(-r));
     }
     return 0;
+}
+
+void enter_session(const int *ends)
+{
+    sigset_t none;
+
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    signal(SIGPIPE, SIG_DFL);
+    setsid();
+    for (int fd = 0; fd <= STDERR_FILENO; fd++)
+        dup2(ends[fd], fd);
+}
+
+void enter_environment(const struct strlist *variables)
+{
+    clearenv();
+    for (size_t i = 0; i < variables->count; i++)
+        putenv(variables->items[i]);
+    unsetenv("NOTIFY_SOCKET"); /* The command does not speak for the service. */
 }

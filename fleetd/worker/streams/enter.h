@@ -11,3 +11,7 @@ int enter_prepare(struct exec_unit *unit, struct err *err);
 
 /* In the child. Closes all descriptors but the standard streams. After an error, the child must exit. */
 int enter_unit(struct exec_unit *unit, struct err *err);
+
+/* In any child. The first also resets the signals, and makes the three 'ends' the standard streams. */
+void enter_session(const int *ends);
+void enter_environment(const struct strlist *variables);

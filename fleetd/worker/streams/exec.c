@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <pty.h>
 #include <signal.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/syscall.h>
@@ -18,12 +19,14 @@
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/times.h"
+#include "fleetd/worker/streams/container.h"
 #include "fleetd/worker/streams/enter.h"
 
 #define EXIT_CANNOT_RUN 126
 #define EXIT_NOT_FOUND  127
 #define EXIT_SIGNAL     128
 #define WRITERS_MS      2000u
+#define HIGHEST_FD      63
 #define KILL_ROUNDS     50
 #define KILL_PAUSE_MS   100
 
@@ -34,26 +37,34 @@ struct exec {
     int terminal;         /* The master; -1: the command has pipes. */
     int ends[FLOW_COUNT]; /* The command's standard streams. */
     struct pollfd signals, main_process;
-    pid_t child;       /* The command, or "podman exec". */
+    int lifeline[2];   /* See tie_group(). */
+    pid_t child;       /* The command. */
     int status;        /* -1: the child has not ended. */
     bool is_signalled; /* The client then sends no more input. */
 };
 
 /* ---- the start ---- */
 
-static int open_terminal(struct exec *exec)
+/* The slave stays open, so the master reports no hang-up. */
+static int use_terminal(struct exec *exec, int master, int slave)
 {
-    const struct winsize size = {.ws_row = exec->request->rows, .ws_col = exec->request->columns};
     struct flow *flows = exec->channel->flows;
-    int slave;
 
-    if (openpty(&exec->terminal, &slave, NULL, NULL, &size) < 0 ||
-        fcntl(exec->terminal, F_SETFL, O_NONBLOCK) < 0)
+    if (slave < 0 || fcntl(master, F_SETFL, O_NONBLOCK) < 0)
         return -errno;
+    exec->terminal = master;
     exec->ends[FLOW_INPUT] = exec->ends[FLOW_OUTPUT] = exec->ends[FLOW_ERROR] = slave;
     flows[FLOW_INPUT].fd = flows[FLOW_OUTPUT].fd = exec->terminal;
     flows[FLOW_OUTPUT].window = CHANNEL_WINDOW_MIN; /* So the output stops soon after Ctrl-C. */
     return 0;
+}
+
+static int open_terminal(struct exec *exec)
+{
+    const struct winsize size = {.ws_row = exec->request->rows, .ws_col = exec->request->columns};
+    int master, slave;
+
+    return openpty(&master, &slave, NULL, NULL, &size) < 0 ? -errno : use_terminal(exec, master, slave);
 }
 
 static int open_pipes(struct exec *exec)
@@ -72,15 +83,6 @@ static int open_pipes(struct exec *exec)
 
 static void add_command(const struct exec *exec, struct strlist *argv)
 {
-    if (exec->unit.container != NULL) {
-        strlist_copy(argv, &exec->unit.podman);
-        strlist_add_split(argv, "exec --interactive --detach-keys=", ' ');
-        if (exec->terminal >= 0) {
-            strlist_add(argv, "--tty");
-            strlist_take(argv, xasprintf("--env=TERM=%s", exec->request->terminal));
-        }
-        strlist_add(argv, exec->unit.container);
-    }
     for (size_t i = 0; i < exec->request->n_command; i++)
         strlist_add(argv, exec->request->command[i]);
     if (exec->request->n_command == 0)
@@ -92,28 +94,17 @@ _Noreturn static void run_child(struct exec *exec)
 {
     struct strlist argv = {0};
     struct err err = {0};
-    sigset_t none;
     int error;
 
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
-    signal(SIGPIPE, SIG_DFL);
-    setsid();
-    for (int id = 0; id < FLOW_COUNT; id++)
-        dup2(exec->ends[id], id);
+    enter_session(exec->ends);
     if (exec->terminal >= 0)
         ioctl(STDIN_FILENO, TIOCSCTTY, 0);
     add_command(exec, &argv);
-    if (exec->unit.container == NULL && enter_unit(&exec->unit, &err) < 0) {
+    if (enter_unit(&exec->unit, &err) < 0) {
         dprintf(STDERR_FILENO, "%s: %s\n", exec->request->unit, err.text);
         _exit(CHANNEL_EXIT_FAILED);
     }
-    if (exec->unit.container != NULL)
-        closefrom(FLOW_COUNT);
-    clearenv();
-    for (size_t i = 0; i < exec->unit.environment.count; i++)
-        putenv(exec->unit.environment.items[i]);
-    unsetenv("NOTIFY_SOCKET"); /* The command does not speak for the service. */
+    enter_environment(&exec->unit.environment);
     if (exec->terminal >= 0)
         setenv("TERM", exec->request->terminal, 1);
     execvp(argv.items[0], argv.items);
@@ -122,23 +113,88 @@ _Noreturn static void run_child(struct exec *exec)
     _exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_RUN);
 }
 
-static int start(struct exec *exec, struct err *err)
+static int start_in_service(struct exec *exec, struct err *err)
 {
-    int r = exec_unit_read(exec->request->unit, &exec->unit, err);
+    int r = enter_prepare(&exec->unit, err);
 
-    if (r >= 0 && exec->unit.container == NULL)
-        r = enter_prepare(&exec->unit, err);
     if (r >= 0)
         r = exec->request->terminal[0] != '\0' ? open_terminal(exec) : open_pipes(exec);
     if (r < 0)
         return r;
-    exec->main_process =
-        (struct pollfd){.fd = (int)syscall(SYS_pidfd_open, exec->unit.pid, 0), .events = POLLIN};
-    prctl(PR_SET_CHILD_SUBREAPER, 1); /* Orphans remain descendants, and so does Podman's conmon. */
     exec->child = fork();
     if (exec->child == 0)
         run_child(exec);
     return exec->child < 0 ? -errno : 0;
+}
+
+/* Only the message of crun or runc tells why the command has not started. Returns the exit status. */
+static int report_runtime_error(const struct exec *exec)
+{
+    char text[1024] = "";
+
+    if (read(exec->channel->flows[FLOW_ERROR].fd, text, sizeof text - 1) <= 0)
+        snprintf(text, sizeof text, "its container's runtime has failed without a message\n");
+    dprintf(exec->ends[FLOW_ERROR], "%s: %s", exec->request->unit, text);
+    if (strstr(text, "executable") == NULL && strstr(text, "exec: ") == NULL &&
+        strstr(text, "regular file") == NULL)
+        return CHANNEL_EXIT_FAILED;
+    return strstr(text, "not found") != NULL || strcasestr(text, "no such file") != NULL ? EXIT_NOT_FOUND
+                                                                                         : EXIT_CANNOT_RUN;
+}
+
+static int start_in_container(struct exec *exec, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist argv = {0};
+    struct container_command command = {
+        .ends = exec->ends,
+        .terminal_type = exec->request->terminal,
+        .size = {.ws_row = exec->request->rows, .ws_col = exec->request->columns},
+        .terminal = -1};
+    int r = open_pipes(exec);
+
+    add_command(exec, &argv);
+    command.argv = argv.items;
+    if (r >= 0)
+        r = container_start(&exec->unit, &command, err);
+    if (r == -ENOEXEC) {
+        exec->status = report_runtime_error(exec);
+        return 0;
+    }
+    exec->child = command.pid;
+    if (r < 0 || command.terminal < 0)
+        return r;
+    return use_terminal(exec, command.terminal, ioctl(command.terminal, TIOCGPTPEER, O_RDWR | O_NOCTTY));
+}
+
+/* If this process dies, the kernel kills the process group, unless that is 0: the end of the lifeline that
+ * closes first makes the other end send its signal. PR_SET_PDEATHSIG acts only after the input has closed. */
+static void tie_group(const struct exec *exec, pid_t group)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(exec->lifeline); i++) {
+        fcntl(exec->lifeline[i], F_SETOWN, -group);
+        fcntl(exec->lifeline[i], F_SETSIG, SIGKILL);
+        fcntl(exec->lifeline[i], F_SETFL, O_ASYNC);
+    }
+}
+
+static int start(struct exec *exec, struct err *err)
+{
+    int r = exec_unit_read(exec->request->unit, &exec->unit, err);
+
+    if (r < 0)
+        return r;
+    /* Kernels close descriptors in rising or in falling order, so the input lies between the two ends. */
+    if (pipe(exec->lifeline) < 0 || dup2(exec->lifeline[1], HIGHEST_FD) < 0)
+        return -errno;
+    close(exec->lifeline[1]);
+    exec->lifeline[1] = HIGHEST_FD;
+    exec->main_process =
+        (struct pollfd){.fd = (int)syscall(SYS_pidfd_open, exec->unit.pid, 0), .events = POLLIN};
+    prctl(PR_SET_CHILD_SUBREAPER, 1); /* Orphans remain descendants. */
+    r = exec->unit.container != NULL ? start_in_container(exec, err) : start_in_service(exec, err);
+    if (exec->child > 0)
+        tie_group(exec, exec->unit.container != NULL ? MAX(getpgid(exec->child), 0) : exec->child);
+    return r;
 }
 
 /* ---- signals ---- */
@@ -172,18 +228,6 @@ static void signal_children(pid_t parent, int number)
     }
 }
 
-/* "podman exec" passes on no signals. The command is the child of a conmon. */
-static void signal_command(const struct exec *exec, int number)
-{
-    _cleanup_(closedirp) DIR *proc = exec->unit.container != NULL ? opendir("/proc") : NULL;
-
-    if (exec->unit.container == NULL)
-        signal_children(getpid(), number);
-    for (pid_t pid; (pid = next_child(proc, getpid())) != 0;)
-        if (pid != exec->child)
-            signal_children(pid, number);
-}
-
 /* Reaps children. Returns whether systemd stops this process. */
 static bool take_signals(struct exec *exec)
 {
@@ -200,17 +244,17 @@ static bool take_signals(struct exec *exec)
 }
 
 /* All are stopped first. Otherwise the reader of a pipeline would act on the end of its writer. */
-static void kill_descendants(const struct exec *exec)
+static void kill_descendants(void)
 {
-    signal_command(exec, SIGSTOP);
-    signal_command(exec, SIGKILL);
+    signal_children(getpid(), SIGSTOP);
+    signal_children(getpid(), SIGKILL);
 }
 
-/* The input stays open meanwhile: a restore must not commit half a dump. Podman may still be starting. */
+/* The input stays open meanwhile: a restore must not commit half a dump. */
 static void kill_command(struct exec *exec)
 {
     for (int round = 0; round < KILL_ROUNDS && exec->status < 0; round++) {
-        kill_descendants(exec);
+        kill_descendants();
         poll(&exec->signals, 1, KILL_PAUSE_MS);
         take_signals(exec);
     }
@@ -225,7 +269,7 @@ static void serve_client(struct exec *exec)
 
     if (channel_take_note(exec->channel, NOTE_SIGNAL, &value) && value < NSIG) {
         exec->is_signalled = true;
-        signal_command(exec, (int)value);
+        signal_children(getpid(), (int)value);
     }
     if (channel_take_note(exec->channel, NOTE_RESIZE, &value) && exec->terminal >= 0)
         ioctl(exec->terminal, TIOCSWINSZ, &(struct winsize){.ws_row = value >> 16, .ws_col = value});
@@ -251,15 +295,6 @@ static void await_writers(struct exec *exec)
         if (poll(&hang_up, 1, 0) == 0)
             channel_send_note(exec->channel, NOTE_WRITER_LEFT, 0);
     }
-}
-
-/* If "podman exec" cannot pass on its input, it exits without the last output, and reports no error. */
-static void check_input_was_taken(const struct exec *exec)
-{
-    int size = 0;
-
-    if (ioctl(exec->ends[FLOW_INPUT], FIONREAD, &size) == 0 && size > 0)
-        channel_send_note(exec->channel, NOTE_INPUT_LEFT, 0);
 }
 
 int exec_run(struct channel *channel, const Fleet__StreamRequest *request, struct err *err)
@@ -288,12 +323,12 @@ int exec_run(struct channel *channel, const Fleet__StreamRequest *request, struc
         if (fds[1].revents != 0 && exec.status > EXIT_SIGNAL)
             channel_send_note(channel, NOTE_UNIT_END, 0);
     }
-    if (r == 0 && exec.terminal < 0 && exec.unit.container == NULL)
+    if (r == 0 && exec.terminal < 0)
         await_writers(&exec);
-    else if (r == 0 && exec.terminal < 0)
-        check_input_was_taken(&exec);
+    if (r == 0)
+        tie_group(&exec, 0);
     if (exec.is_signalled)
-        kill_descendants(&exec);
+        kill_descendants();
     sigprocmask(SIG_UNBLOCK, &set, NULL);
     exec_unit_done(&exec.unit);
     return r < 0 ? r : exec.status;

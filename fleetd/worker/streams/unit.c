@@ -129,13 +129,12 @@ static void rebuild_environment(struct object *service, const char *name, struct
         (strchr(unset.items[i], '=') != NULL ? strlist_remove : strlist_add)(variables, unset.items[i]);
 }
 
-/* Reads a file of the main process whose words end with NULs. */
-static void read_words(const struct exec_unit *unit, const char *name, struct strlist *words)
+void exec_read_words(int proc, const char *name, struct strlist *words)
 {
     _cleanup_(freep) char *block = NULL;
     size_t size = 0;
 
-    file_read_at(unit->proc, name, 0, ENVIRONMENT_MAX, &block, &size);
+    file_read_at(proc, name, 0, ENVIRONMENT_MAX, &block, &size);
     for (size_t at = 0; at < size; at += strlen(block + at) + 1)
         strlist_add(words, block + at);
 }
@@ -146,7 +145,7 @@ static bool copy_environment(struct exec_unit *unit)
 {
     bool is_intact = true, has_invocation = false, has_path = false;
 
-    read_words(unit, "environ", &unit->environment);
+    exec_read_words(unit->proc, "environ", &unit->environment);
     for (size_t i = 0; i < unit->environment.count && is_intact; i++) {
         const char *at = unit->environment.items[i];
 
@@ -166,7 +165,7 @@ static char *read_container(const struct exec_unit *unit)
 {
     _cleanup_(strlist_done) struct strlist argv = {0};
 
-    read_words(unit, "cmdline", &argv);
+    exec_read_words(unit->proc, "cmdline", &argv);
     for (size_t i = 1; i + 1 < argv.count; i++) {
         if (streq(argv.items[i], streq(basename(argv.items[0]), "conmon") ? "-c" : "--name"))
             return xstrdup(argv.items[i + 1]);
@@ -238,8 +237,6 @@ static int read_service(struct object *service, const char *name, struct exec_un
     get_number(service, "GID", "u", &unit->gid);
     get_number(service, "SecureBits", "i", &unit->secure_bits);
     r = find_container(service, unit, err);
-    if (unit->container != NULL) /* With it, Podman leaves conmon in this control group. */
-        strlist_take(&unit->environment, xasprintf("INVOCATION_ID=%s", getenv("INVOCATION_ID") ?: ""));
     /* The command may not get the label. Then the service must not choose its LD_PRELOAD. */
     unit->label = read_label(unit);
     if (unit->container != NULL || unit->label != NULL || !copy_environment(unit))

@@ -31,3 +31,6 @@ struct exec_unit {
 /* 'unit' is all zero before. Call exec_unit_done() in any case. */
 int exec_unit_read(const char *name, struct exec_unit *unit, struct err *err);
 void exec_unit_done(struct exec_unit *unit);
+
+/* Reads a file whose words end with NULs, from a process's directory in /proc. */
+void exec_read_words(int proc, const char *name, struct strlist *words);

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Starts a command in a unit's container through its OCI runtime, with the settings of the container's first
+ * process. "podman exec" can lose output (docs/design/streams.md). */
+#pragma once
+
+#include <sys/ioctl.h>
+
+#include "fleetd/worker/streams/unit.h"
+
+struct container_command {
+    char **argv;
+    const int *ends;           /* Its three standard streams, unless it has a terminal. */
+    const char *terminal_type; /* "": it has none. */
+    struct winsize size;
+    /* Set by container_start(). */
+    pid_t pid;    /* A child of the caller, which must be a subreaper. */
+    int terminal; /* The master. */
+};
+
+/* -ENOEXEC: the runtime has failed. It writes its reasons to ends[2], and so does Podman. */
+int container_start(const struct exec_unit *unit, struct container_command *command, struct err *err);
