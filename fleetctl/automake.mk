@@ -11,6 +11,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/convert/draft.c fleetctl/convert/draft.h \
 	fleetctl/convert/keys.c fleetctl/convert/keys.h \
 	fleetctl/convert/links.c fleetctl/convert/links.h \
+	fleetctl/convert/merge.c fleetctl/convert/merge.h \
 	fleetctl/convert/mounts.c fleetctl/convert/mounts.h \
 	fleetctl/convert/node.c fleetctl/convert/node.h \
 	fleetctl/convert/passwords.c fleetctl/convert/passwords.h \

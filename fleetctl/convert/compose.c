@@ -6,99 +6,15 @@
 #include "base/parse.h"
 #include "fleetctl/convert/keys.h"
 #include "fleetctl/convert/links.h"
+#include "fleetctl/convert/merge.h"
 #include "fleetctl/convert/mounts.h"
 #include "fleetctl/convert/passwords.h"
 #include "fleetctl/convert/process.h"
 #include "fleetctl/convert/variables.h"
 #include "units/check.h"
-#include "units/quadlet/names.h"
+#include "units/quadlet/quadlet.h"
 
 #define SERVICES_MAX 256u
-
-/* ---- extends ---- */
-
-/* Gives "- NAME=VALUE" the form "NAME: VALUE". */
-static void make_map(struct project *p, struct node *node)
-{
-    if (node->kind != NODE_LIST)
-        return;
-    NODE_FOREACH (item, node) {
-        item->key = node_pair(p, node, item, &item->text);
-        item->kind = item->text != NULL ? NODE_SCALAR : NODE_NULL;
-        item->is_plain = false;
-    }
-    node->kind = NODE_MAP;
-}
-
-static const char *mount_target(struct project *p, const struct node *item)
-{
-    const char *text = item->text ?: node_text(p, node_child(item, "target")), *colon = strchr(text, ':');
-
-    return colon != NULL ? project_keep(p, xstrndup(colon + 1, strcspn(colon + 1, ":"))) : text;
-}
-
-/* The base's items come first. A volume replaces the base's volume at the same path. */
-static void inherit_items(struct project *p, struct node *own, struct node *base)
-{
-    _cleanup_(name_set_done) struct name_set targets = {0};
-    struct node list = {.kind = NODE_LIST, .key = own->key, .at = own->at, .next = own->next};
-
-    NODE_FOREACH (item, own)
-        name_set_add(&targets, mount_target(p, item));
-    NODE_FOREACH (item, base)
-        if (!streq(own->key, "volumes") || !name_set_has(&targets, mount_target(p, item)))
-            node_add_copy(p, &list, item);
-    NODE_FOREACH (item, own)
-        node_add_copy(p, &list, item);
-    *own = list;
-}
-
-static void inherit(struct project *p, struct node *map, const struct node *base)
-{
-    for (struct node *from = base->first; from != NULL && p->error == NULL; from = from->next) {
-        struct node *own = node_child(map, from->key);
-
-        if (own == NULL) {
-            node_add_copy(p, map, from);
-            continue;
-        }
-        own->is_used = false;
-        if (matches_any(own->key, "environment labels annotations sysctls depends_on networks")) {
-            make_map(p, own);
-            make_map(p, from);
-        }
-        if (own->kind == NODE_MAP && from->kind == NODE_MAP)
-            inherit(p, own, from);
-        else if (streq(own->key, "env_file") ||
-                 (from->kind == NODE_LIST && !matches_any(own->key, "command entrypoint test")))
-            inherit_items(p, own, from);
-    }
-}
-
-static void extend(struct project *p, struct node *root, struct node *service, unsigned depth)
-{
-    struct node *extends = node_get(p, service, "extends"), *base;
-    const char *file = node_text(p, node_child(extends, "file")),
-               *name = node_text(p, node_child(extends, "service") ?: extends);
-
-    if (extends == NULL)
-        return;
-    if (strchr(file + (str_has_prefix(file, "./") ? 2 : 0), '/') != NULL) {
-        project_fail(p, extends->at, "extends names a file in another directory: " FLATTEN);
-    } else if (file[0] != '\0') {
-        root = node_load(p, file);
-        variables_expand(p, root);
-    }
-    base = node_child(node_get(p, root, "services"), name);
-    if (base == NULL || depth > COMPOSE_DEPTH_MAX) {
-        project_fail(p, extends->at, "extends names %s, which is not defined, or forms a cycle", name);
-        return;
-    }
-    extend(p, root, base, depth + 1);
-    extends->kind = NODE_NULL;
-    inherit(p, service, base);
-    extends->is_used = true;
-}
 
 /* ---- reading ---- */
 
@@ -143,29 +59,14 @@ static void add_service(struct project *p, struct node *service)
 /* 'top' takes the notes that concern no single service. */
 static void read_project(struct project *p, const char *file_name, struct draft *top)
 {
-    const struct position at = {file_name, 0};
-    const char *suffix = strrchr(file_name, '.') ?: "",
-               *override = project_text(p, "%.*s.override%s", (int)(strlen(file_name) - strlen(suffix)),
-                                        file_name, suffix);
-    _cleanup_(project_file_done) struct project_file unused = {0};
-    struct node *name, *services;
+    struct node *services;
 
-    variables_read(p, ".env", false, &p->variables);
-    NAME_MAP_FOREACH (struct variable, variable, &p->variables)
-        passwords_learn(p, name_map_name(variable), variable->value);
-    p->root = node_load(p, file_name);
-    name = node_get(p, p->root, "name");
-    variables_expand(p, name);
-    p->name = variable_get(p, "COMPOSE_PROJECT_NAME") ?: name != NULL ? node_text(p, name) : p->name;
-    variable_set(&p->variables, "COMPOSE_PROJECT_NAME", p->name, at);
-    p->name = project_label(p, project_text(p, "%.100s", p->name));
-    variables_expand(p, p->root);
+    merge_read_project(p, file_name);
     services = node_get(p, p->root, "services");
     node_expect(p, services, NODE_MAP);
     NODE_FOREACH (service, services) {
         if (p->error != NULL)
             return;
-        extend(p, p->root, service, 0);
         if (is_active(p, service))
             add_service(p, service);
         else
@@ -175,12 +76,8 @@ static void read_project(struct project *p, const char *file_name, struct draft 
                 service->key);
     }
     if (name_map_count(&p->services) == 0)
-        project_fail(p, at, "%s",
-                     node_child(p->root, "include") != NULL
-                         ? "include has no equivalent: " FLATTEN
-                         : "the file has no services, or none in a profile of COMPOSE_PROFILES");
-    if (project_read(p, override, false, &unused))
-        draft_note(top, NOTE_WARNING, at, "%s is not read: to merge it, " FLATTEN, override);
+        project_fail(p, (struct position){.file = file_name},
+                     "the file has no services, or none in a profile of COMPOSE_PROFILES");
 }
 
 /* Sample files use one word as the password, the user, the database and the image. */
@@ -210,7 +107,7 @@ static void note_top_level(struct project *p, struct draft *top)
             if (entry->is_used && matches_any(child->key, "configs secrets"))
                 keys_note_unused(top, entry, project_text(p, "%s.%s.", child->key, entry->key));
         child->is_used = true;
-        child->first = child->last = NULL;
+        node_clear(child);
     }
     keys_note_unused(top, p->root, "");
 }
@@ -240,6 +137,7 @@ void compose_convert(struct project *p, const char *file_name)
                                                     keys_convert_service};
     _cleanup_(draft_done) struct draft top = {.project = p};
 
+    name_set_add(&p->names, QUADLET_REGISTRY_AUTH ".credential"); /* It belongs to the cluster. */
     read_project(p, file_name, &top);
     mounts_learn_secrets(p);
     for (size_t i = 0; i < ARRAY_SIZE(steps); i++)

@@ -5,6 +5,8 @@
 
 #include "fleetctl/convert/node.h"
 
+#define OPENS_MACHINE "gives the container access to its machine: keep that only if you trust the image"
+
 enum draft_section { IN_OWN, IN_UNIT, IN_SERVICE, IN_FLEET, IN_COMMENT, DRAFT_SECTION_COUNT };
 enum note_kind { NOTE_WARNING, NOTE_BLOCKER };
 

@@ -128,10 +128,9 @@ static const char *add_image(struct draft *d)
     if (build != NULL) {
         draft_note(d, slash != NULL ? NOTE_WARNING : NOTE_BLOCKER, build->at,
                    "build has no equivalent: build the image, push it to a registry, and name it in Image=");
-        build->first = build->last = NULL;
+        node_clear(build);
     } else if (image[0] == '\0') {
-        project_fail(p, d->node->at, "the service %s has no image%s", d->node->key,
-                     node_child(p->root, "include") != NULL ? ", and include is not read: " FLATTEN : "");
+        project_fail(p, d->node->at, "the service %s has no image", d->node->key);
     } else if (image[0] == '/' || str_has_suffix(image, ":")) {
         draft_note(d, NOTE_BLOCKER, d->node->at, "the image %s is incomplete: is a variable not set?", image);
     }
@@ -282,10 +281,10 @@ static const struct {
     enum note_kind kind;
     const char *remedy;
 } leftovers[] = {
-    {"x-* *.x-* version ports.name ports.app_protocol volumes.consistency *.create_host_path "
+    {"x-* *.x-* version name include extends ports.name ports.app_protocol volumes.consistency "
+     "*.create_host_path "
      "secrets.*.external secrets.*.name configs.*.external configs.*.name",
      NOTE_WARNING, NULL},
-    {"include", NOTE_BLOCKER, FLATTEN},
     {"logging attach", NOTE_WARNING, "the output goes to the journal; read it with fleetctl journal"},
     {"pull_policy pull_refresh_after", NOTE_WARNING, "update images with fleetctl apply --pull"},
     {"networks.*.ipv?_address", NOTE_WARNING, "connect to the service by its name"},
@@ -358,6 +357,27 @@ static void convert_keys(struct draft *d, const struct key *keys, size_t count)
     }
 }
 
+/* Podman runs as root, on a machine that may hold all credentials of the cluster. */
+static void note_privileges(struct draft *d)
+{
+    static const struct {
+        const char *path, *patterns;
+    } privileges[] = {{"privileged", "true y yes on"},
+                      {"pid", "host"},
+                      {"ipc", "host"},
+                      {"network_mode", "host"},
+                      {"cap_add", "all *admin *sys-module *sys-rawio *sys-ptrace *dac-read-search"},
+                      {"devices", "*"},
+                      {"device_cgroup_rules", "*"},
+                      {"security_opt", "*unconfined unmask*"},
+                      {"driver_opts.o", "*bind*"}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(privileges); i++)
+        NODE_FOREACH (item, node_get(d->project, d->node, privileges[i].path))
+            if (matches_any(project_label(d->project, item->text ?: ""), privileges[i].patterns))
+                draft_note(d, NOTE_WARNING, item->at, "%s " OPENS_MACHINE, privileges[i].path);
+}
+
 void keys_convert_service(struct draft *d)
 {
     bool has_check;
@@ -365,6 +385,7 @@ void keys_convert_service(struct draft *d)
     process_add_command(d, add_image(d));
     process_add_environment(d);
     convert_keys(d, service_keys, ARRAY_SIZE(service_keys));
+    note_privileges(d);
     has_check = process_add_health_command(d);
     convert_keys(d, health_keys, ARRAY_SIZE(health_keys));
     add_supervision(d, has_check && !d->is_job);
@@ -388,6 +409,7 @@ void keys_convert_volume(struct draft *d)
         draft_note(d, NOTE_BLOCKER, driver->at,
                    "driver names a plugin of Docker: install one for Podman, and add Driver=");
     convert_keys(d, volume_keys, ARRAY_SIZE(volume_keys));
+    note_privileges(d);
 }
 
 void keys_note_unused(struct draft *d, const struct node *node, const char *path)

@@ -14,6 +14,7 @@
 #define COPIED_MAX  ((size_t)64 << 20) /* Bytes of all files together. */
 #define SCANNED_MAX ((size_t)64 << 10) /* A larger file is no configuration that names other services. */
 #define VOLUMES_MAX 1024u
+#define DATA_FILES  "*.db *.sqlite *.sqlite3 *.log *acme.json"
 
 struct mount {
     struct position at;
@@ -22,18 +23,27 @@ struct mount {
     const char *options; /* Further ones, each behind a comma. */
 };
 
-/* One spelling for each relative path: "./a/b". 'parent' replaces "..". */
+/* One spelling for each relative path: "./a/b". 'parent' replaces a leading "..". */
 static const char *clean_path(struct project *p, const char *path, const char *parent)
 {
-    _cleanup_(strlist_done) struct strlist parts = {0};
-    struct strbuf clean = {0};
+    _cleanup_(strlist_done) struct strlist parts = {0}, kept = {0};
+    size_t depth = 0;
 
     strlist_add_split(&parts, path, '/');
-    strbuf_add(&clean, ".");
+    strlist_remove(&parts, ".");
+    strlist_add(&kept, ".");
     for (size_t i = 0; i < parts.count; i++)
-        if (!streq(parts.items[i], "."))
-            strbuf_addf(&clean, "/%s", streq(parts.items[i], "..") ? parent : parts.items[i]);
-    return project_keep(p, clean.text);
+        if (!streq(parts.items[i], "..")) {
+            strlist_add(&kept, parts.items[i]);
+            depth++;
+        } else if (depth > 0) {
+            free(TAKE_PTR(kept.items[kept.count - 1]));
+            kept.count--;
+            depth--;
+        } else {
+            strlist_add(&kept, parent);
+        }
+    return project_keep(p, strlist_join(&kept, "/"));
 }
 
 static void add_line(struct draft *d, const struct mount *m, const char *source)
@@ -53,6 +63,8 @@ static void add_line(struct draft *d, const struct mount *m, const char *source)
 static void add_credential(struct draft *d, const struct mount *m, const char *credential,
                            const char *options)
 {
+    if (strchr(m->target, ',') != NULL) /* The rest could name another credential. */
+        project_fail(d->project, m->at, "the path of a secret cannot have a comma: rename it");
     draft_add(d, m->at, IN_OWN, "Secret",
               draft_quote(d, project_text(d->project, "%s,target=%s%s", credential, m->target, options)));
 }
@@ -77,69 +89,88 @@ static void add_mentions(struct draft *d, const struct strbuf *content)
         strbuf_addf(&d->mentions, "%s\n", content->text);
 }
 
-/* Copies a file or directory. Returns why it cannot, or NULL. */
-static const char *copy(struct draft *d, const char *from, const char *to, bool is_top)
+/* Pages, programs and dashboards are full of words such as "key:". Only known passwords count there. */
+static bool is_secret_file(struct project *p, const char *path, const struct strbuf *content)
+{
+    const bool is_code = matches_any(path, "*.html *.css *.js *.map *.md *.svg *dashboard*.json") &&
+                         !matches_any(basename(path), "*conf* *init* *settings*");
+
+    return content->size > 0 &&
+           (passwords_are_in(p, content->text, content->size) || (!is_code && is_secret(p, content)));
+}
+
+static void add_secret_file(struct draft *d, const struct mount *m, const struct project_file *file)
+{
+    add_credential(d, m, file_credential(d->project, m->source, m->source),
+                   (file->mode & 0100) != 0 ? ",mode=0555" : "");
+}
+
+/* Copies a file or directory. A file with a password becomes a credential; within a directory, an empty copy
+ * is its mount point. Returns why it cannot, or NULL. */
+static const char *copy(struct draft *d, const struct mount *m, const char *to, bool is_top)
 {
     struct project *p = d->project;
-    struct project_file *file = name_map_get(&p->files, to);
+    _cleanup_(project_file_done) struct project_file read = {0};
+    const int r = p->read(project_path(p, m->source), COPIED_MAX - p->copied_size, &read);
+    struct project_file *file;
     const char *why = NULL;
 
-    if (file == NULL) {
-        _cleanup_(project_file_done) struct project_file read = {0};
-        const int r = p->read(project_path(p, from), COPIED_MAX - p->copied_size, &read);
-
-        p->copied_size += read.content.size;
-        if (r == -EFBIG || name_map_count(&p->files) >= MANIFEST_ENTRIES_MAX ||
-            manifest_check_path(to, NULL) < 0)
-            return project_text(p, "%s exceeds the limits of %zu MiB, %u files or a path", from,
-                                COPIED_MAX >> 20, MANIFEST_ENTRIES_MAX);
-        if (r < 0 || (read.is_link && !is_top))
-            return project_text(p, "%s cannot be read (%s)", from, r < 0 ? strerror(-r) : "it is a link");
-        if (!read.is_directory && passwords_are_in(p, read.content.text, read.content.size))
-            return project_text(p, "%s has a password or key, and needs a Secret=", from);
-        file = NAME_MAP_ENSURE(&p->files, to, struct project_file);
-        *file = read;
-        read = (struct project_file){0};
+    p->copied_size += read.content.size;
+    if (r == -EFBIG || name_map_count(&p->files) >= MANIFEST_ENTRIES_MAX ||
+        manifest_check_path(to, NULL) < 0 || !project_spend(p, m->at, strlen(to) + strlen(m->target)))
+        return project_text(p, "%s exceeds the limits of %zu MiB, %u files or a path: use a named volume",
+                            m->source, COPIED_MAX >> 20, MANIFEST_ENTRIES_MAX);
+    if (r < 0 || (read.is_link && !is_top))
+        return project_text(p, "%s cannot be read (%s): put a file there", m->source,
+                            r < 0 ? strerror(-r) : "it is a link");
+    if (is_top)
+        project_check_inside(p, m->source, &read);
+    add_mentions(d, &read.content);
+    if (is_secret_file(p, m->source, &read.content)) {
+        if (read.content.size > (size_t)CREDENTIAL_SIZE_MAX)
+            return project_text(p, "%s has a password or key, and is too large for a credential: split it",
+                                m->source);
+        add_secret_file(d, m, &read);
+        if (is_top)
+            return NULL;
+        strbuf_done(&read.content);
+        read.mode = 0644;
     }
-    add_mentions(d, &file->content);
+    if (is_top)
+        add_line(d, m, project_text(p, "./%s", to));
+    file = NAME_MAP_ENSURE(&p->files, to, struct project_file);
+    project_file_done(file);
+    *file = read;
+    read = (struct project_file){0};
     for (size_t i = 0; i < file->entries.count && why == NULL; i++) {
-        _cleanup_(freep) char *inner_from = xasprintf("%s/%s", from, file->entries.items[i]),
-                              *inner_to = xasprintf("%s/%s", to, file->entries.items[i]);
+        const char *name = file->entries.items[i];
+        const struct mount inner = {
+            .at = m->at,
+            .source = project_text(p, "%s/%s", m->source, name),
+            .target = project_text(p, "%s%s%s", m->target, str_has_suffix(m->target, "/") ? "" : "/", name)};
 
-        why = copy(d, inner_from, inner_to, false);
+        why = copy(d, &inner, project_text(p, "%s/%s", to, name), false);
     }
     return why;
 }
 
-static void add_files(struct draft *d, struct mount *m)
+static void add_files(struct draft *d, const struct mount *m)
 {
-    struct project *p = d->project;
-    _cleanup_(project_file_done) struct project_file file = {0};
-    const char *to = project_text(p, "files%s", clean_path(p, m->source, "_parent") + 1), *why;
+    const char *to = project_text(d->project, "files%s", clean_path(d->project, m->source, "_parent") + 1),
+               *why;
 
-    if (!m->is_read_only)
+    if (!m->is_read_only && matches_any(basename(m->source), DATA_FILES))
+        why = project_text(
+            d->project, "%s is data, but its copy would be read-only: keep it in a named volume", m->source);
+    else
+        why = copy(d, &(struct mount){m->at, m->source, m->target, true, ""}, to, true);
+    if (why != NULL)
+        draft_note(d, NOTE_BLOCKER, m->at, "%s, and convert again", why);
+    else if (!m->is_read_only)
         draft_note(d, NOTE_WARNING, m->at,
                    "%s is sent with the unit, and becomes read-only: if the container writes to it, use a "
                    "named volume",
                    m->source);
-    m->is_read_only = true;
-    m->options = "";
-    if (p->read(project_path(p, m->source), (size_t)CREDENTIAL_SIZE_MAX, &file) == 0 &&
-        project_spend(p, m->at, file.content.size) && is_secret(p, &file.content)) {
-        add_mentions(d, &file.content);
-        add_credential(d, m, file_credential(p, m->source, m->source),
-                       (file.mode & 0100) != 0 ? ",mode=0555" : "");
-        return;
-    }
-    why = copy(d, m->source, to, true);
-    if (why != NULL)
-        draft_note(d, NOTE_BLOCKER, m->at, "%s: complete the copy %s yourself", why, to);
-    else if (matches_any(m->source, "/* .. */.."))
-        draft_note(d, NOTE_WARNING, m->at,
-                   "%s is outside of the project, and is copied to %s: check that all users of the cluster "
-                   "may read it",
-                   m->source, to);
-    add_line(d, m, project_text(p, "./%s", to));
 }
 
 /* ---- volumes ---- */
@@ -181,22 +212,21 @@ static const char *add_named(struct draft *d, const struct mount *m, struct node
     return volume->name;
 }
 
-static void add_relative(struct draft *d, struct mount *m)
+static void add_relative(struct draft *d, const struct mount *m)
 {
     static const char configuration[] =
         "/etc /usr/local/etc /docker-entrypoint* /usr/share/nginx */htdocs */conf.d";
     static const char files[] =
         "*.conf *.cnf *.cfg *.ini *.json *.y*ml *.toml *.xml *.env *.sh *.sql *.js *.php *.py *.pem *.crt "
-        "*.key *.txt *.html *.db *.properties *.template */Caddyfile";
+        "*.key *.txt *.html *.properties *.template */Caddyfile " DATA_FILES;
     _cleanup_(project_file_done) struct project_file file = {0};
     const int r = d->project->read(project_path(d->project, m->source), 0, &file);
     const bool is_file =
         r == -ENOENT ? matches_any(m->source, files) : r == -EFBIG || (r == 0 && !file.is_directory);
-    bool has_content;
+    bool has_content = r < 0 && r != -ENOENT;
 
-    strlist_remove(&file.entries, ".gitkeep");
-    strlist_remove(&file.entries, ".gitignore");
-    has_content = file.entries.count > 0 || (r < 0 && r != -ENOENT);
+    for (size_t i = 0; i < file.entries.count; i++)
+        has_content |= !matches_any(file.entries.items[i], ".gitkeep .gitignore .keep .placeholder README*");
     if (is_file || (has_content && (m->is_read_only || matches_any(m->target, configuration))))
         add_files(d, m);
     else if (has_content)
@@ -211,6 +241,9 @@ static void add_relative(struct draft *d, struct mount *m)
 
 static void add_absolute(struct draft *d, const struct mount *m)
 {
+    static const char *const roots[] = {"", "/etc", "/root", "/usr", "/var", "/var/lib"};
+    const char *path = clean_path(d->project, m->source, "..") + 1;
+
     if (matches_any(m->source, "*/docker.sock /var/lib/docker")) {
         draft_note(d, NOTE_BLOCKER, m->at,
                    "%s is left out, because the machines run no Docker: configure the service without the "
@@ -218,6 +251,9 @@ static void add_absolute(struct draft *d, const struct mount *m)
                    m->source);
         return;
     }
+    if (matches_any(path, "/.. /dev /proc /sys /run /var/run /etc/fleet /var/lib/fleet") ||
+        STR_INDEX(roots, path) >= 0)
+        draft_note(d, NOTE_WARNING, m->at, "%s " OPENS_MACHINE, m->source);
     if (!matches_any(m->source, "/ /dev /proc /sys /etc/localtime /lib/modules")) {
         draft_note(d, NOTE_WARNING, m->at,
                    "%s must exist on the unit's machine: create it and add MachineID=, or use a named volume",
@@ -252,6 +288,8 @@ static const char *option_of(struct project *p, struct node *map, const char *ke
 {
     const char *value = node_get_text(p, map, key);
 
+    if (strchr(value, ',') != NULL)
+        project_fail(p, map->at, "%s cannot have a comma", key);
     return value[0] != '\0' ? project_text(p, ",%s%s", prefix, value + (str_has_prefix(value, "0o") ? 2 : 0))
                             : "";
 }
@@ -280,6 +318,8 @@ void mounts_add_volume(struct draft *d, struct node *item)
         read_short(p, node_text(p, item), &m);
     if (m.source[0] == '~')
         m.source = project_text(p, "%s%s", variable_get(p, "HOME") ?: "/root", m.source + 1);
+    if (m.source[0] == '.' || (m.source[0] != '\0' && streq(type, "bind")))
+        m.source = project_locate(p, m.at, m.source);
     /* ${PWD} and "docker compose config" give the project's own files absolute paths. */
     if (str_has_prefix(m.source, project_text(p, "%s/", p->real_directory)))
         m.source = project_text(p, ".%s", m.source + strlen(p->real_directory));
@@ -297,7 +337,7 @@ void mounts_add_volume(struct draft *d, struct node *item)
         add_named(d, &m, NULL);
     } else if (m.source[0] == '/') {
         add_absolute(d, &m);
-    } else if (m.source[0] == '.' || streq(type, "bind")) {
+    } else if (m.source[0] == '.' || strchr(m.source, '/') != NULL || streq(type, "bind")) {
         m.source = clean_path(p, m.source, "..");
         add_relative(d, &m);
     } else if (definition != NULL) {
@@ -308,6 +348,14 @@ void mounts_add_volume(struct draft *d, struct node *item)
 }
 
 /* ---- configs and secrets ---- */
+
+/* "": the definition names no file. */
+static const char *file_of(struct project *p, struct node *definition)
+{
+    const struct node *file = node_get(p, definition, "file");
+
+    return file != NULL ? project_locate(p, file->at, node_text(p, file)) : "";
+}
 
 static void add_content(struct draft *d, const struct mount *m, const char *content)
 {
@@ -338,7 +386,7 @@ static void add_defined(struct draft *d, struct node *item, const char *kind, co
     const char *name = node_text(p, node_get(p, map, "source") ?: item);
     struct node *definition = node_child(node_get(p, p->root, kind), name),
                 *text = node_get(p, definition, "content");
-    const char *file = node_get_text(p, definition, "file");
+    const char *file = file_of(p, definition);
     struct mount m = {item->at, name, node_get_text(p, map, "target"), true, ""};
     _cleanup_(strbuf_done) struct strbuf content = {0};
 
@@ -371,12 +419,13 @@ void mounts_learn_secrets(struct project *p)
 {
     NODE_FOREACH (definition, node_get(p, p->root, "secrets")) {
         _cleanup_(project_file_done) struct project_file file = {0};
-        const char *path = project_path(p, node_get_text(p, definition, "file"));
+        const char *path = project_path(p, file_of(p, definition));
 
         passwords_learn(p, "secret", variable_get(p, node_get_text(p, definition, "environment")) ?: "");
         if (p->read(path, SCANNED_MAX, &file) == 0 && file.content.size > 0)
             passwords_learn(p, "secret",
                             project_keep(p, xstrndup(file.content.text, strcspn(file.content.text, "\r\n"))));
+        project_check_inside(p, path, &file);
     }
 }
 

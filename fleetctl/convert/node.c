@@ -124,7 +124,7 @@ static void read_scalar(struct loader *l, struct node *node)
 static struct node *read_node(struct loader *l, const char *key, unsigned depth)
 {
     /* The data of all four events begin with the anchor, and then the tag if they have one. */
-    _cleanup_(freep) char *anchor = xstrdup((const char *)l->event.data.alias.anchor);
+    _cleanup_(freep) char *anchor = xstrdup((const char *)l->event.data.alias.anchor), *tag = NULL;
     struct node *node = node_new(l->project, (struct node){.key = key, .at = l->at}, depth);
 
     if (l->event.type == YAML_ALIAS_EVENT) {
@@ -138,8 +138,10 @@ static struct node *read_node(struct loader *l, const char *key, unsigned depth)
         node->key = key;
         return node;
     }
-    if (l->event.data.scalar.tag != NULL && l->event.data.scalar.tag[0] == '!')
-        project_fail(l->project, l->at, "tags such as !reset are not supported: " FLATTEN);
+    tag = xstrdup((const char *)l->event.data.scalar.tag ?: "");
+    node->replaces = streq(tag, "!reset") || streq(tag, "!override");
+    if (tag[0] == '!' && !node->replaces)
+        project_fail(l->project, l->at, "the only tags are !reset and !override; if this is text, quote it");
     if (l->event.type == YAML_SCALAR_EVENT) {
         read_scalar(l, node);
     } else {
@@ -147,6 +149,8 @@ static struct node *read_node(struct loader *l, const char *key, unsigned depth)
         read_children(l, node, node->kind == NODE_MAP ? YAML_MAPPING_END_EVENT : YAML_SEQUENCE_END_EVENT,
                       depth);
     }
+    if (streq(tag, "!reset"))
+        node_clear(node);
     if (anchor != NULL)
         *NAME_MAP_ENSURE(&l->anchors, anchor, struct node *) = node;
     return node;
@@ -176,6 +180,14 @@ struct node *node_load(struct project *p, const char *path)
     yaml_parser_delete(&l.parser);
     name_map_done(&l.anchors, NULL);
     return root;
+}
+
+void node_clear(struct node *node)
+{
+    if (node == NULL)
+        return;
+    node->kind = NODE_NULL;
+    node->first = node->last = NULL;
 }
 
 struct node *node_child(const struct node *map, const char *key)
@@ -237,6 +249,8 @@ struct node *node_step(struct node *parent, struct node *previous)
     if (parent == NULL || parent->kind == NODE_SCALAR)
         return previous == NULL ? parent : NULL;
     item = previous != NULL ? previous->next : parent->first;
+    for (; item != NULL && item->replaces && item->kind == NODE_NULL; item = item->next)
+        item->is_used = true; /* !reset has removed it. */
     if (item != NULL)
         item->is_used = true;
     return item;

@@ -15,6 +15,7 @@ struct node {
     const char *text; /* Of a scalar. */
     struct position at;
     bool is_plain; /* A scalar without quotes or a tag, which may be a number or boolean. */
+    bool replaces; /* It has the tag !override or !reset, and inherits nothing. */
     bool is_used;
     struct node *first, *last, *next;
 };
@@ -26,6 +27,7 @@ struct node *node_load(struct project *p, const char *path);
 void node_add_copy(struct project *p, struct node *parent, const struct node *child);
 
 /* All further functions accept NULL as a node. */
+void node_clear(struct node *node);
 struct node *node_child(const struct node *map, const char *key);
 
 /* Follows keys with dots between them. NULL: a key is missing, or has no value. */

@@ -7,9 +7,10 @@
 
 #define WORD_ENDS         " \t\r\n\"';&|"
 #define PASSWORDS_MAX     512u
-#define CONTEXT_MAX       64 /* Bytes before a password that may announce it. */
-#define DISTINCT_MIN      6u /* A shorter password appears in other texts by chance. */
-#define DISTINCT_WORD_MIN 9u /* The same for one that is only lower case, or only digits. */
+#define CONTEXT_MAX       64   /* Bytes before a password that may announce it. */
+#define IN_URL_MAX        2048 /* Bytes of a password and the host behind it. */
+#define DISTINCT_MIN      6u   /* A shorter password appears in other texts by chance. */
+#define DISTINCT_WORD_MIN 9u   /* The same for one that is only lower case, or only digits. */
 
 struct password {
     const char *credential; /* NULL: it has none yet. */
@@ -19,10 +20,10 @@ struct password {
 /* The last significant word decides: SECRET_KEY_BASE is one, PASSWORD_FILE and TOKEN_TTL are none. */
 static bool is_password_name(const char *name, size_t size)
 {
-    static const char *const endings[] = {"password",    "passwords", "passwd",       "pass",    "passphrase",
-                                          "pwd",         "pw",        "secret",       "secrets", "token",
-                                          "key",         "keys",      "salt",         "pepper",  "psk",
-                                          "credentials", "cli_auth",  "erlang_cookie"};
+    static const char *const endings[] = {
+        "password", "passwords",   "passwd",   "pass",          "passphrase", "pwd",        "pw",
+        "secret",   "secrets",     "token",    "key",           "keys",       "salt",       "pepper",
+        "psk",      "credentials", "cli_auth", "erlang_cookie", "neo_j_auth", "basic_auth", "masterauth"};
     static const char *const fillers[] = {"base", "hash", "value", "root", "admin", "b"};
     static const char *const harmless[] = {"public_key", "publickey", "site_key", "bypass", "keep_keys"};
     _cleanup_(freep) char *words = xstrndup(name, size);
@@ -53,6 +54,15 @@ static bool is_setting(const char *value, size_t size)
     return value[0] == '/' && strspn(value, LOWER_CASE DIGITS "/._-") >= size;
 }
 
+/* With a name such as PASSWORD_DB or SECRET_NAME, only the value can tell. */
+static bool looks_like_password(const char *name, const char *value)
+{
+    return (strcasestr(name, "passw") != NULL || strcasestr(name, "secret") != NULL) &&
+           !matches_any(name, "*FILE *PATH *DIR *UR[LI] *NAME *ALGO* *HASHER*") &&
+           strlen(value) >= DISTINCT_WORD_MIN && strpbrk(value, DIGITS) != NULL &&
+           strpbrk(value, LOWER_CASE) != NULL;
+}
+
 static struct password *record(struct project *p, const char *value)
 {
     struct password *password = name_map_get(&p->passwords, value);
@@ -71,7 +81,20 @@ static struct password *record(struct project *p, const char *value)
     return password;
 }
 
-/* scheme://user:PASSWORD@host */
+static bool follows(const char *text, const char *c, const char *prefix)
+{
+    return (size_t)(c - text) >= strlen(prefix) && str_has_prefix(c - strlen(prefix), prefix);
+}
+
+/* Whether the word stands shortly before 'c'. */
+static bool is_near(const char *text, const char *c, const char *word)
+{
+    const size_t size = c - text < CONTEXT_MAX ? (size_t)(c - text) : CONTEXT_MAX;
+
+    return memmem(c - size, size, word, strlen(word)) != NULL;
+}
+
+/* scheme://user:PASSWORD@host, Go's user:PASSWORD@tcp(host), or curl's -u user:PASSWORD */
 static size_t size_in_url(const char *text, const char *c)
 {
     const char *user = c, *end;
@@ -80,10 +103,29 @@ static size_t size_in_url(const char *text, const char *c)
         return 0;
     while (user > text && c - user < CONTEXT_MAX && strchr("/: ", user[-1]) == NULL)
         user--;
-    if (user - text < 3 || !str_has_prefix(user - 3, "://"))
-        return 0;
-    end = memrchr(c, '@', strcspn(c, "/ \n"));
-    return end != NULL ? (size_t)(end - c) : 0;
+    if (follows(text, user, " -u ") && is_near(text, user, "curl "))
+        return strcspn(c, WORD_ENDS);
+    for (end = c; end - c < IN_URL_MAX && strchr("/ \n", *end) == NULL;)
+        end++;
+    end = memrchr(c, '@', (size_t)(end - c));
+    return end != NULL && (follows(text, user, "://") || str_has_prefix(end, "@tcp(")) ? (size_t)(end - c)
+                                                                                       : 0;
+}
+
+/* The syntaxes of SQL, PHP, XML, HTTP and redis.conf. */
+static size_t size_behind_keyword(const char *text, const char *c)
+{
+    static const struct {
+        const char *keyword, *ends;
+    } forms[] = {{"PASSWORD '", "'\n"},      {"password '", "'\n"},     {"IDENTIFIED BY '", "'\n"},
+                 {"identified by '", "'\n"}, {"password' => '", "'\n"}, {"PASSWORD', '", "'\n"},
+                 {"<password>", "< \n"},     {": Bearer ", WORD_ENDS},  {"requirepass ", WORD_ENDS},
+                 {"requirepass \"", "\"\n"}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(forms); i++)
+        if (follows(text, c, forms[i].keyword))
+            return *c == '-' ? 0 : strcspn(c, forms[i].ends);
+    return 0;
 }
 
 /* password=PASSWORD, "password": PASSWORD or --password PASSWORD, also with blanks and quotes. */
@@ -124,11 +166,9 @@ static size_t size_behind_client(const char *text, const char *c)
     static const struct {
         const char *program, *flag;
     } clients[] = {{"mysql", " -p"}, {"mariadb", " -p"}, {"-cli ", " -a "}, {"mongo", " -p "}};
-    const size_t size = c - text < CONTEXT_MAX ? (size_t)(c - text) : CONTEXT_MAX;
-    _cleanup_(freep) char *before = follows_short_flag(text, c) ? xstrndup(c - size, size) : NULL;
 
-    for (size_t i = 0; before != NULL && i < ARRAY_SIZE(clients); i++)
-        if (str_has_suffix(before, clients[i].flag) && strstr(before, clients[i].program) != NULL)
+    for (size_t i = 0; i < ARRAY_SIZE(clients); i++)
+        if (follows(text, c, clients[i].flag) && is_near(text, c, clients[i].program))
             return strcspn(c, WORD_ENDS);
     return 0;
 }
@@ -138,7 +178,7 @@ static size_t size_by_context(const char *text, const char *c)
     const bool is_reference =
         strchr("$`\\{", *c) != NULL || str_has_prefix(c, "\"$") || str_has_prefix(c, "'\"$");
 
-    return is_reference ? 0 : size_in_url(text, c) ?: size_behind_name(text, c) ?: size_behind_client(text, c);
+    return is_reference ? 0 : size_in_url(text, c) ?: size_behind_name(text, c) ?: size_behind_client(text, c) ?: size_behind_keyword(text, c);
 }
 
 size_t password_at(struct project *p, const char *text, const char *c)
@@ -161,7 +201,8 @@ bool passwords_learn(struct project *p, const char *name, const char *value)
 {
     bool found = false;
 
-    if (is_password_name(name, strlen(name)) && !is_setting(value, strlen(value))) {
+    if ((is_password_name(name, strlen(name)) || looks_like_password(name, value)) &&
+        !is_setting(value, strlen(value))) {
         record(p, value);
         return true;
     }

@@ -94,7 +94,7 @@ static void read_environment_file(struct draft *d, struct node *item)
 {
     struct project *p = d->project;
     struct node *map = item->kind == NODE_MAP ? item : NULL, *required = node_get(p, map, "required");
-    const char *path = node_text(p, node_get(p, map, "path") ?: item);
+    const char *path = project_locate(p, item->at, node_text(p, node_get(p, map, "path") ?: item));
 
     if (!variables_read(p, path, streq(node_get_text(p, map, "format"), "raw"), &d->environment) &&
         (required == NULL || node_is_true(p, required)))

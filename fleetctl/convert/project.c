@@ -22,6 +22,7 @@ void project_file_done(void *file)
 {
     strbuf_done(&((struct project_file *)file)->content);
     strlist_done(&((struct project_file *)file)->entries);
+    free(((struct project_file *)file)->real_path);
 }
 
 char *project_keep(struct project *p, char *text)
@@ -38,6 +39,22 @@ const char *project_where(struct project *p, struct position at)
 const char *project_path(struct project *p, const char *path)
 {
     return path[0] == '/' ? path : project_text(p, "%s%s", p->directory, path);
+}
+
+const char *project_locate(struct project *p, struct position at, const char *path)
+{
+    return path[0] == '/' ? path
+                          : project_text(p, "%.*s%s", (int)(basename(at.file) - at.file), at.file, path);
+}
+
+void project_check_inside(struct project *p, const char *path, const struct project_file *file)
+{
+    if (file->real_path != NULL &&
+        !str_has_prefix(project_text(p, "%s/", file->real_path), project_text(p, "%s/", p->real_directory)))
+        name_set_add(&p->warnings,
+                     project_text(p,
+                                  "%s is outside of the project (%s): check that the application may have it",
+                                  path, file->real_path));
 }
 
 char *project_label(struct project *p, const char *text)
@@ -89,5 +106,6 @@ bool project_read(struct project *p, const char *path, bool is_required, struct 
         project_fail(p, at, "the file is larger than the limit of %zu MiB", COMPOSE_FILE_MAX >> 20);
     else if (r < 0 && (is_required || (r != -ENOENT && r != -EISDIR)))
         project_fail(p, at, "cannot read the file: %s", strerror(-r));
+    project_check_inside(p, path, ret);
     return r == 0 && project_spend(p, at, ret->content.size);
 }

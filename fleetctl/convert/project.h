@@ -29,6 +29,7 @@ struct position {
 struct project_file {
     struct strbuf content;
     struct strlist entries; /* Of a directory, sorted. */
+    char *real_path;        /* Absolute, and without links; NULL: it is unknown. */
     bool is_directory, is_link;
     mode_t mode; /* Only the permissions. */
 };
@@ -73,6 +74,12 @@ char *project_keep(struct project *p, char *text);
 #define project_text(p, ...) project_keep(p, xasprintf(__VA_ARGS__))
 const char *project_where(struct project *p, struct position at);
 const char *project_path(struct project *p, const char *path); /* For a path in the Compose file. */
+
+/* A path that the file of 'at' names, as the first Compose file would name it. */
+const char *project_locate(struct project *p, struct position at, const char *path);
+
+/* Warns of a file outside of the project: a stranger's Compose file may name the user's private files. */
+void project_check_inside(struct project *p, const char *path, const struct project_file *file);
 
 /* The text in lower case, with hyphens for the characters that a service's name cannot have. */
 char *project_label(struct project *p, const char *text);

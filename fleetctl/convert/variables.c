@@ -180,8 +180,12 @@ static void read_line(struct expansion *e, bool is_raw, struct name_map *variabl
     name = xstrndup(e->next, strspn(e->next, WORD_CHARACTERS ".-[]"));
     e->next += strlen(name) + strspn(e->next + strlen(name), BLANKS);
     if (name[0] != '\0' && (*e->next == '=' || *e->next == ':')) {
+        const char *value;
+
         e->next++;
-        variable_set(variables, name, read_value(e, is_raw), at);
+        value = read_value(e, is_raw);
+        passwords_learn(e->project, name, value);
+        variable_set(variables, name, value, at);
     } else if (strchr("#\r\n", *e->next) == NULL) {
         project_fail(e->project, at, "expected NAME=VALUE");
     } else if (name[0] != '\0' && variable_get(e->project, name) != NULL) {

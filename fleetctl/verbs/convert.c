@@ -21,6 +21,7 @@ static int read_path(const char *path, size_t size_max, struct project_file *ret
     ret->is_link = lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
     if (stat(path, &st) < 0)
         return -errno;
+    ret->real_path = realpath(path, NULL);
     ret->mode = st.st_mode & 0777;
     ret->is_directory = S_ISDIR(st.st_mode);
     if (!ret->is_directory)

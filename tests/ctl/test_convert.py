@@ -125,8 +125,8 @@ def test_convert_names_what_it_leaves_out(b: Bench) -> None:
             ("env_file: gone", 1, "env_file gone does not exist"),
             ("volumes: [/run/docker.sock:/s]", 1, "/run/docker.sock is left out"),
             ("volumes: [./data:/data]", 1, "./data has files"),
-            ("volumes: [./data:/data:ro]", 1, "./data/a has a password")):
-        files, output = convert(b, f"{WEB}    {line}\n", {"data/a": "hunter-1", ".env": "PASSWORD=hunter-1"}, code)
+            ("volumes: [./a.db:/a.db]", 1, "./a.db is data")):
+        files, output = convert(b, f"{WEB}    {line}\n", {"data/a": "a", "a.db": ""}, code)
         assert all(f"compose.yaml: line 4: {message}" in text for text in (output, files["shop-web.container"])), output
         assert "hunter" not in str(files) + output
     assert "is incomplete" in convert(b, "services: {a: {image: 'a:$UNSET'}}", code=1)[1]
@@ -155,3 +155,48 @@ def test_convert_keeps_a_loopback_port_beside_the_announced_one(b: Bench) -> Non
 def test_convert_overwrites_nothing(b: Bench) -> None:
     files, output = convert(b, WEB + "  db: {image: db}\n", {"../d/shop-db.container": "mine"}, code=1)
     assert files == {"shop-db.container": "mine"} and "d/shop-db.container: File exists" in output
+
+
+def test_convert_merges_files(b: Bench) -> None:
+    files, output = convert(b, "include: [db/db.yml]\n" + WEB + """    extends: {file: db/base.yml, service: base}
+    environment: [A=1, B=1, C=1]
+    ports: ["80:80"]
+    dns: 192.0.2.1
+    user: root
+""", {"docker-compose.override.yml": "services:\n  web: {environment: {B: 2, C: !reset null}, ports: !override ['81:80'],\n"
+                                     "        user: !reset null, dns: [192.0.2.2]}\n  db:\n",
+      "db/db.yml": "services: {db: {image: 'db:$TAG-$OS', volumes: [../data:/data, ./a.conf:/a.conf:ro]}}",
+      "db/base.yml": "services: {base: {env_file: base.env, volumes: [../data:/data]}}",
+      "db/base.env": "D=1", "db/a.conf": "a", "db/.env": "TAG=1\nOS=inner", ".env": "OS=outer", "data/.keep": ""})
+    assert sorted(re.findall("(?:Environment|PublishPort|User|DNS|Volume)=(.*)", files["shop-web.container"])) == [
+        "192.0.2.1", "192.0.2.2", "81:80", "A=1", "B=2", "D=1", "shop-data.volume:/data"], files
+    has(files["shop-db.container"], "Image=docker.io/library/db:1-outer", "Volume=shop-data.volume:/data",
+        "Volume=./files/db/a.conf:/a.conf:ro")
+    assert "docker-compose.override.yml is merged" in output
+    assert "include forms a cycle" in convert(b, "include: [compose.yaml, compose.yaml]", code=1)[1]
+
+
+def test_convert_finds_passwords_in_directories_and_other_syntaxes(b: Bench) -> None:
+    texts = ["password: hunter-a", "CREATE USER a PASSWORD 'hunter-b';", "requirepass hunter-c", "['password' => 'hunter-d']",
+             "<password>hunter-e</password>", "CREATE USER a IDENTIFIED BY 'hunter-f';"]
+    files, output = convert(b, WEB + """    volumes: ["./conf:/etc/web/"]
+    environment: [NEO4J_AUTH=neo4j/hunter-1, "DSN=a:hunter-2@tcp(db)/a", PASSWORD_DB=hunter-333, PASSWORD_MIN_LENGTH=12]
+    healthcheck: {test: "curl -u a:hunter-4 -H 'Authorization: Bearer hunter-5' localhost"}
+""", {"conf/page.js": "a = {key: 'b'}", **{f"conf/{n}": text for n, text in enumerate(texts)}})
+    assert "hunter" not in str(files) + output, files
+    has(files["shop-web.container"], "Secret=shop-conf-0,target=/etc/web/0", "Environment=PASSWORD_MIN_LENGTH=12")
+    assert files["files/conf/page.js"] and files["files/conf/0"] == ""
+
+
+def test_convert_gives_a_stranger_nothing_silently(b: Bench) -> None:
+    secret = "\nsecrets: {auth: {external: true}}"
+    for line, code, message in (
+            ("privileged: true", 0, "privileged gives the container access"), ("volumes: ['/:/host']", 0, "/ gives"),
+            ("env_file: ../private", 0, "../private is outside of the project"),
+            ("secrets: [{source: auth, target: 'a,source=other'}]" + secret, 1, "comma"),
+            ("secrets: [{source: auth, uid: '0,source=other'}]" + secret, 1, "comma"),
+            ("secrets: [auth]\nname: registry" + secret, 0, "set-credential registry-auth-")):
+        assert message in convert(b, f"{WEB}    {line}\n", {"../private": "A=1"}, code)[1], line
+    b.file("shop/compose.yaml", WEB + "    volumes: [./link:/a:ro]")
+    Path(b.folder, "shop/link").symlink_to("../private")
+    b.expect(["convert", "shop/compose.yaml", "e"], 0, None, ["./link is outside of the project"])

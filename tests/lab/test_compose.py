@@ -66,6 +66,7 @@ services:
     image: ${REGISTRY}/box:1
     environment: {PEER: "a:8080"}
     expose: [81, 53/udp]
+    volumes: ["./conf:/etc/b"]
     healthcheck: {test: [CMD, "true"], interval: 2s}
   side: {image: "${REGISTRY}/box:1"}
   init: {image: "${REGISTRY}/box:1", entrypoint: [], command: touch /shared/ready, volumes: ["shared:/shared"]}
@@ -86,16 +87,17 @@ def installed(*patterns: str) -> dict[str, str | bytes]:
     return files
 
 
-def deploy(cluster: Cluster, text: str, registry: str) -> str:
-    """Returns the name of the only credential."""
+def deploy(cluster: Cluster, text: str, registry: str) -> list[str]:
+    """Returns the names of the credentials, which all get one value."""
     first = cluster.hosts[0]
     first.write("/root/shop/compose.yaml", text)
     first.write("/root/shop/.env", f"REGISTRY={registry}\nDB_PASSWORD={PASSWORD}\n")
-    [credential] = re.findall(r"set-credential (\S+)", ctl(cluster, "convert", "/root/shop/compose.yaml", "/root/units").stdout)
+    credentials = re.findall(r"set-credential (\S+)", ctl(cluster, "convert", "/root/shop/compose.yaml", "/root/units").stdout)
     assert first.run(["grep", "-r", "s3cret", "/root/units"], check=False).returncode == 1
-    cluster.ctl(first, "set-credential", credential, input=PASSWORD)
+    for credential in credentials:
+        cluster.ctl(first, "set-credential", credential, input=PASSWORD)
     ctl(cluster, "apply", "/root/units")
-    return str(credential)
+    return credentials
 
 
 @lab_test(hosts=3, deadline_s=400, long=True)
@@ -128,8 +130,9 @@ def test_a_web_application_with_postgresql(cluster: Cluster) -> None:
 def test_words_names_and_shared_volumes(cluster: Cluster) -> None:
     registry = with_addresses(cluster)
     registry.push("box:1", Image("box"))
-    credential = deploy(cluster, DETAILS, registry.address)
-    cluster.ctl(cluster.hosts[0], "set-credential", f"staging-{credential}", input=PASSWORD)
+    cluster.hosts[0].write("/root/shop/conf/login", PASSWORD)
+    for credential in deploy(cluster, DETAILS, registry.address):
+        cluster.ctl(cluster.hosts[0], "set-credential", f"staging-{credential}", input=PASSWORD)
     ctl(cluster, "apply", "--as=staging", "/root/units")
 
     def run(service: str, script: str) -> str:
@@ -139,6 +142,7 @@ def test_words_names_and_shared_volumes(cluster: Cluster) -> None:
     for name in ("shop", "staging-shop"):
         assert (words := run(f"{name}-a", "cat /tmp/words")) == "[][;][a  b][${PORT}][%Y/x][\\][it's \"$1\"\né]", words
         assert run(f"{name}-a", "ls /shared") == "ready"
+        assert run(f"{name}-b", "cat /etc/b/login") == PASSWORD
         for client, server in (("a", "b"), ("b", "a"), ("a", "side")):
             run(f"{name}-{server}", f"echo {name}-{server} >/www/index.html")
             assert run(f"{name}-{client}", f"wget -qO- -T 20 http://{server}:8080/") == f"{name}-{server}", (name, server)

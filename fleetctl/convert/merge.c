@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/convert/merge.h"
+
+#include "fleetctl/convert/variables.h"
+
+/* ---- two mappings ---- */
+
+/* Gives "- NAME=VALUE" the form "NAME: VALUE". */
+static void make_map(struct project *p, struct node *node)
+{
+    if (node->kind != NODE_LIST)
+        return;
+    NODE_FOREACH (item, node) {
+        item->key = node_pair(p, node, item, &item->text);
+        item->kind = item->text != NULL ? NODE_SCALAR : NODE_NULL;
+        item->is_plain = false;
+    }
+    node->kind = NODE_MAP;
+}
+
+static const char *mount_target(struct project *p, const struct node *item)
+{
+    const char *text = item->text ?: node_text(p, node_child(item, "target") ?: node_child(item, "source")),
+               *colon = strchr(text, ':');
+
+    return colon != NULL ? project_keep(p, xstrndup(colon + 1, strcspn(colon + 1, ":"))) : text;
+}
+
+/* The base's items come first. A mount replaces the base's mount at the same path. */
+static void inherit_items(struct project *p, struct node *own, struct node *base)
+{
+    _cleanup_(name_set_done) struct name_set targets = {0};
+    struct node list = {.kind = NODE_LIST, .key = own->key, .at = own->at, .next = own->next};
+
+    NODE_FOREACH (item, own)
+        name_set_add(&targets, mount_target(p, item));
+    NODE_FOREACH (item, base)
+        if (!matches_any(own->key, "volumes devices configs secrets") ||
+            !name_set_has(&targets, mount_target(p, item)))
+            node_add_copy(p, &list, item);
+    NODE_FOREACH (item, own)
+        node_add_copy(p, &list, item);
+    *own = list;
+}
+
+static void inherit(struct project *p, struct node *map, const struct node *base)
+{
+    if (!node_expect(p, base, NODE_MAP))
+        return;
+    for (struct node *from = base->first; from != NULL && p->error == NULL; from = from->next) {
+        struct node *own = node_child(map, from->key);
+
+        if (own == NULL) {
+            node_add_copy(p, map, from);
+            continue;
+        }
+        own->is_used = false;
+        if (own->replaces)
+            continue;
+        if (own->kind == NODE_NULL && from->kind == NODE_MAP)
+            own->kind = NODE_MAP;
+        if (matches_any(own->key, "environment labels annotations sysctls depends_on networks")) {
+            make_map(p, own);
+            make_map(p, from);
+        }
+        if (own->kind == NODE_MAP && from->kind == NODE_MAP)
+            inherit(p, own, from);
+        else if (from->kind != own->kind && from->first != NULL &&
+                 (own->kind == NODE_MAP || from->kind == NODE_MAP) && own->first != NULL)
+            project_fail(p, own->at, "%s is a list in one place, and a mapping in the other: use one form",
+                         own->key);
+        else if (matches_any(own->key, "env_file dns dns_search tmpfs") ||
+                 (from->kind == NODE_LIST && !matches_any(own->key, "command entrypoint test")))
+            inherit_items(p, own, from);
+    }
+}
+
+/* ---- extends and include ---- */
+
+static struct node *load_named(struct project *p, const struct node *name)
+{
+    struct node *root = node_load(p, project_locate(p, name->at, node_text(p, name)));
+
+    variables_expand(p, root);
+    return root;
+}
+
+static void extend(struct project *p, struct node *root, struct node *service, unsigned depth)
+{
+    struct node *extends = node_get(p, service, "extends"), *file = node_child(extends, "file"), *base;
+    const char *name = node_text(p, node_child(extends, "service") ?: extends);
+
+    if (extends == NULL || p->error != NULL)
+        return;
+    if (file != NULL)
+        root = load_named(p, file);
+    base = node_child(node_get(p, root, "services"), name);
+    if (base == NULL || depth > COMPOSE_DEPTH_MAX) {
+        project_fail(p, extends->at, "extends names %s, which is not defined, or forms a cycle", name);
+        return;
+    }
+    extend(p, root, base, depth + 1);
+    node_clear(extends);
+    inherit(p, service, base);
+    extends->is_used = true;
+}
+
+static void complete(struct project *p, struct node *root, unsigned depth);
+
+/* An included file has its own .env, whose values are defaults. */
+static void include(struct project *p, struct node *root, struct node *item, unsigned depth)
+{
+    struct node *path = node_child(item, "path") ?: item, *files = node_child(item, "env_file"), *included;
+    const struct name_map outer = p->variables;
+    struct name_map inner = {0};
+    struct position at = {0};
+
+    if (path->kind != NODE_SCALAR || node_child(item, "project_directory") != NULL)
+        project_fail(p, item->at, "include takes only a single path, and env_file: " FLATTEN);
+    if (depth > COMPOSE_DEPTH_MAX)
+        project_fail(p, item->at, "include forms a cycle: remove one entry");
+    if (p->error != NULL)
+        return;
+    at.file = project_locate(p, path->at, path->text);
+    if (files == NULL)
+        variables_read(p, project_locate(p, at, ".env"), false, &inner);
+    NODE_FOREACH (file, files)
+        if (!variables_read(p, project_locate(p, file->at, node_text(p, file)), false, &inner))
+            project_fail(p, file->at, "env_file %s does not exist: create it", node_text(p, file));
+    NAME_MAP_FOREACH (struct variable, variable, &outer)
+        if (project_spend(p, item->at, sizeof *variable))
+            variable_set(&inner, name_map_name(variable), variable->value, variable->at);
+    p->variables = inner;
+    included = load_named(p, path);
+    complete(p, included, depth + 1);
+    inherit(p, root, included);
+    name_map_done(&p->variables, NULL);
+    p->variables = outer;
+}
+
+static void complete(struct project *p, struct node *root, unsigned depth)
+{
+    struct node *includes = node_get(p, root, "include");
+
+    NODE_FOREACH (item, includes)
+        include(p, root, item, depth);
+    node_clear(includes);
+    NODE_FOREACH (service, node_get(p, root, "services"))
+        extend(p, root, service, 0);
+}
+
+/* ---- the project ---- */
+
+/* NULL: the file has no override file, or an empty one. */
+static struct node *load_override(struct project *p, const char *file_name)
+{
+    static const char *const suffixes[] = {"yml", "yaml"};
+    const char *dot = strrchr(file_name, '.') ?: strchr(file_name, '\0');
+    const char *const stems[] = {project_text(p, "%.*s", (int)(dot - file_name), file_name), "compose",
+                                 "docker-compose"};
+    const size_t count = matches_any(stems[0], "compose docker-compose") ? ARRAY_SIZE(stems) : 1;
+
+    for (size_t i = 0; i < count; i++)
+        for (size_t j = 0; j < ARRAY_SIZE(suffixes); j++) {
+            const char *name = project_text(p, "%s.override.%s", stems[i], suffixes[j]);
+            _cleanup_(project_file_done) struct project_file file = {0};
+
+            if (!project_read(p, name, false, &file))
+                continue;
+            name_set_add(
+                &p->warnings,
+                project_text(p, "%s is merged, as by docker compose: to leave it out, rename it", name));
+            return node_load(p, name);
+        }
+    return NULL;
+}
+
+void merge_read_project(struct project *p, const char *file_name)
+{
+    const struct position at = {file_name, 0};
+    struct node *override, *name;
+
+    variables_read(p, ".env", false, &p->variables);
+    if (!streq(variable_get(p, "COMPOSE_FILE") ?: file_name, file_name))
+        name_set_add(&p->warnings, "COMPOSE_FILE is ignored: to merge its files, " FLATTEN);
+    p->root = node_load(p, file_name);
+    override = load_override(p, file_name);
+    name = node_get(p, override, "name") ?: node_get(p, p->root, "name");
+    variables_expand(p, name);
+    p->name = variable_get(p, "COMPOSE_PROJECT_NAME") ?: name != NULL ? node_text(p, name) : p->name;
+    variable_set(&p->variables, "COMPOSE_PROJECT_NAME", p->name, at);
+    p->name = project_label(p, project_text(p, "%.100s", p->name));
+    variables_expand(p, p->root);
+    complete(p, p->root, 0);
+    if (!node_expect(p, override, NODE_MAP))
+        return;
+    variables_expand(p, override);
+    complete(p, override, 0);
+    inherit(p, override, p->root);
+    p->root = override;
+}
