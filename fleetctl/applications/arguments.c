@@ -7,8 +7,10 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/unit_directory.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/quadlet/local_names.h"
 
 bool application_is_argument(const char *arg)
 {
@@ -73,6 +75,47 @@ static void index_names(json_t *application, const char *key)
     json_object_set_new(application, key, set);
 }
 
+/* Whether the application has most units of a local directory, or of the overlay of a copy. */
+static bool has_most_units(const json_t *application, const char *directory)
+{
+    const json_t *units = json_object_get(application, "units");
+    _cleanup_(strlist_done) struct strlist entries = {0};
+    size_t count = 0, known = 0;
+
+    dropin_files_list(directory, &entries);
+    for (size_t i = 0; i < entries.count; i++) {
+        _cleanup_(freep) char *path = xasprintf("%s%s", directory, entries.items[i]),
+                              *alias = unit_directory_alias_of(path), *unit = NULL, *copy = NULL;
+
+        if (!unit_directory_is_unit(path) || dropin_files_is_masked(path) || alias != NULL)
+            continue;
+        unit = local_names_unit(path);
+        copy = xasprintf("%s-%s", ctl_api_text(application, "name"), unit);
+        known += ctl_api_flag(units, unit) || ctl_api_flag(units, copy);
+        count++;
+    }
+    return count == 0 || 2 * known > count;
+}
+
+/* The argument of "destroy" is a directory here, with the name 'local'. A path in a git repository, such as
+ * "./deploy", may be that of another repository. */
+static int check_directory(const json_t *application, const char *arg, const char *local)
+{
+    const char *stored = ctl_api_text(application, "directory"), *id = ctl_api_text(application, "id");
+    _cleanup_(freep) char *as_itself = xasprintf("%s/%s", local, ctl_api_text(application, "name"));
+
+    if (!streq(stored, local) && !streq(stored, as_itself))
+        return ctl_error(
+            "Application %s was applied from %s, not from %s; to destroy it anyway: fleetctl destroy %s/",
+            arg, stored, local, id);
+    if (local[0] == '.' && !has_most_units(application, arg))
+        return ctl_error(
+            "Application %s has other units than this directory, and may be from another repository; to "
+            "destroy it anyway: fleetctl destroy %s/",
+            arg, id);
+    return CTL_EXIT_DONE;
+}
+
 static int resolve(struct ctl *ctl, const char *arg, bool destroys)
 {
     _cleanup_(freep) char *real = realpath(arg, NULL),
@@ -81,19 +124,14 @@ static int resolve(struct ctl *ctl, const char *arg, bool destroys)
     _cleanup_(json_decrefp) json_t *found = json_array(), *application = NULL;
     struct err err = {0};
     int r = local != NULL ? find(ctl, local, true, found, &err) : 0;
-    const bool is_local = json_array_size(found) > 0;
 
-    if (r == 0 && !is_local)
+    if (r == 0 && json_array_size(found) == 0)
         r = find(ctl, arg, false, found, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving application %s", arg);
     if (json_array_size(found) != 1)
         return refuse(arg, found);
     id = ctl_api_escape(ctl_api_text(json_array_get(found, 0), "id"));
-    if (destroys && local != NULL && !is_local)
-        return ctl_error(
-            "Application %s was applied from %s, not from %s; to destroy it anyway: fleetctl destroy %s/",
-            arg, ctl_api_text(json_array_get(found, 0), "directory"), local, id);
     path = xasprintf("applications/%s", id);
     r = ctl_read(ctl, path, &application, &err);
     if (r < 0)
@@ -104,7 +142,7 @@ static int resolve(struct ctl *ctl, const char *arg, bool destroys)
     if (ctl->applications == NULL)
         ctl->applications = json_object();
     json_object_set_nocheck(ctl->applications, arg, application);
-    return CTL_EXIT_DONE;
+    return destroys && local != NULL ? check_directory(application, arg, local) : CTL_EXIT_DONE;
 }
 
 int applications_resolve(struct ctl *ctl, const struct strlist *args, bool destroys)

@@ -139,6 +139,12 @@ static void check_option(struct apply_as *as, const struct local_file *local,
     }
     if (leak != NULL)
         report(as, path, line, leak, !is_meant);
+    else if (!is_upper && prefix_host_path(option) != NULL)
+        report(as, path, line,
+               xasprintf("the original application uses %s, too: if that has its passwords, addresses or "
+                         "data, override %s= in %s",
+                         prefix_host_path(option), option->name, upper),
+               false);
 }
 
 static void rewrite_and_check(struct apply_as *as, const char *name, struct local_file *local)

@@ -114,3 +114,9 @@ def test_prefix_checks_its_arguments_and_the_cluster(b: Bench) -> None:
     lack(b)
     for example in ("shop", "guestbook"):
         b.expect(["verify", "--as=staging", str(Path(__file__).resolve().parents[2] / "examples" / example)], 0, None, None)
+
+
+def test_prefix_warns_of_the_hosts_files(b: Bench) -> None:
+    for line in ("EnvironmentFile=-/srv/shop", "LoadCredential=key:/srv/shop", "WorkingDirectory=/srv/shop"):
+        renamed(b, {"x.service": f"{SERVICE}{line}\n"}, ["WARNING", "line 3: the original application uses /srv/shop"])
+        renamed(b, {"x.service": f"{SERVICE}{line}/%p\n"})

@@ -57,7 +57,8 @@ static void add_mount(const char *option, const char *value, struct strlist *ret
 /* The words are arguments of Podman or Docker. */
 static void add_flags(const struct strlist *words, struct strlist *ret)
 {
-    static const char *const named[] = {"--name", "--network", "--pod", "--secret", "--volumes-from"};
+    static const char *const named[] = {"--name", "--net",    "--network",
+                                        "--pod",  "--secret", "--volumes-from"};
 
     for (size_t i = 0; i < words->count; i++) {
         const char *word = words->items[i], *equals = strchr(word, '='),
@@ -114,6 +115,20 @@ void prefix_list_resources(const struct unit_option *option, struct strlist *ret
         else if (streq(name, "Publish") && i == 0)
             add_url(word, ret);
     }
+}
+
+const char *prefix_host_path(const struct unit_option *option)
+{
+    const char *path = "";
+
+    if (str_has_prefix(option->name, "LoadCredential") && strchr(option->value, ':') != NULL)
+        path = strchr(option->value, ':') + 1;
+    else if (streq(option->name, "EnvironmentFile") || streq(option->name, "WorkingDirectory"))
+        path = option->value + (option->value[0] == '-');
+    for (const char *p = path; *p != '\0'; p++)
+        if (prefix_is_implied(p))
+            return NULL;
+    return path[0] == '/' && path[1] != '\0' && !str_has_prefix(path, "/usr/") ? path : NULL;
 }
 
 /* ---- text ---- */

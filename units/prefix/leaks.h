@@ -18,3 +18,6 @@ char *prefix_leak_in_option(const struct prefix_names *names, const struct unit_
 
 /* The same for a line of a file that a unit sends. */
 char *prefix_leak_in_line(const struct prefix_names *names, const char *line, bool is_for_container);
+
+/* A path of the host from which the option takes a secret, settings or data; NULL: there is none. */
+const char *prefix_host_path(const struct unit_option *option);
