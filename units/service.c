@@ -208,7 +208,8 @@ void service_add_local_names(const struct service_rules *rules, const char *serv
 
     strlist_add(names, service);
     for (size_t i = 0; i < rules->aliases.count; i++)
-        if (str_has_prefix(rules->aliases.items[i], prefix))
+        if (str_has_prefix(rules->aliases.items[i], prefix) &&
+            !streq(rules->aliases.items[i] + strlen(prefix), service))
             strlist_add(names, rules->aliases.items[i] + strlen(prefix));
 }
 
@@ -238,9 +239,9 @@ static const char *add_alias(struct service_rules *rules, const char *service, c
 
     if (!is_alias(alias))
         return "expected a host name other than localhost after the colon, as in Needs=shop-db:db";
-    if (streq(alias, service) || strlist_has(&rules->aliases, pair))
+    if (strlist_has(&rules->aliases, pair))
         return NULL;
-    if (has_alias(rules, alias) || strlist_has(&rules->known, alias))
+    if (has_alias(rules, alias) || (strlist_has(&rules->known, alias) && !streq(alias, service)))
         return "the alias is a name of another needed service";
     if (rules->aliases.count >= NEEDED_SERVICES_MAX)
         return "a unit has at most " TEXT_OF_VALUE(NEEDED_SERVICES_MAX) " aliases";

@@ -4,8 +4,8 @@
 #include "fleetd/scheduler/containers.h"
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/discovery/host_names.h"
 #include "fleetd/scheduler/images/registry_auth.h"
-#include "raftstore/registry/addresses.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/images/digests.h"
 #include "units/name.h"
@@ -42,22 +42,6 @@ static void add_kept_images(const struct registry_unit *owner, const char *machi
     }
 }
 
-static void add_needed_hosts(const struct registry *registry, const struct service_rules *rules,
-                             struct strlist *ret)
-{
-    _cleanup_(freep) char *domain = registry_setting_text(registry, SETTING_DNS_DOMAIN);
-
-    for (size_t i = 0; i < rules->known.count; i++) {
-        const char *service = rules->known.items[i], *address = registry_service_address(registry, service);
-        _cleanup_(strlist_done) struct strlist names = {0};
-
-        strlist_take(&names, xasprintf("%s.%s", service, domain));
-        service_add_local_names(rules, service, &names);
-        for (size_t j = 0; j < names.count && address != NULL; j++)
-            strlist_take(ret, xasprintf("%s:%s", names.items[j], address));
-    }
-}
-
 void share_container_fill(const struct registry *registry, const char *machine_id,
                           const struct registry_unit *unit, const struct registry_content *content,
                           struct share_container *lists, Fleet__ShareUnit *ret)
@@ -72,7 +56,7 @@ void share_container_fill(const struct registry *registry, const char *machine_i
     if (lists->registry_auth != NULL)
         ret->registry_auth =
             (ProtobufCBinaryData){strlen(lists->registry_auth), (uint8_t *)lists->registry_auth};
-    add_needed_hosts(registry, &requirements->service, &lists->needed_hosts);
+    host_names_list(registry, unit, content, &lists->needed_hosts);
     ret->needed_hosts = lists->needed_hosts.items;
     ret->n_needed_hosts = lists->needed_hosts.count;
     add_kept_images(registry_history_owner(registry, unit), machine_id, &lists->kept_images);

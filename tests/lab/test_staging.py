@@ -7,13 +7,16 @@ import re
 
 from containers import Image, give_podman, inside, write_quadlet
 from fleet import TOP, Cluster, install_names
-from lab import Lab, wait_until
+from lab import Host, Lab, wait_until
 from pages import Reader, form
+from test_recovery import restore
 from test_shop import SHOP, Shop, copy_shop, set_up
+from test_versions import LEVEL_10, previous_build, switch
 from testing import lab_test
-from witness import lives
+from witness import assert_stays, lives
 
 SHOP_UNITS = ("db.service", "db-password.service", "web@*")
+SERVED = ("[X-Fleet]", "Announce=8080", "DynamicPort=yes")
 
 
 def fetch(cluster: Cluster, service: str, *options: str) -> str:
@@ -76,11 +79,10 @@ def test_containers_find_their_own_services_by_short_names(cluster: Cluster) -> 
     image = give_podman(cluster).push("busybox:1", Image("web"))
     for host in cluster.hosts:
         install_names(host, cluster.build)
-    served = ("[X-Fleet]", "Announce=8080", "DynamicPort=yes")
-    write_quadlet(one, "app/db.container", f"Image={image}", "Secret=page,target=/www/index.html", "Network=own.network", *served,
+    write_quadlet(one, "app/db.container", f"Image={image}", "Secret=page,target=/www/index.html", "Network=own.network", *SERVED,
                   "Needs=-front:web_1 -absent")
     write_quadlet(one, "app/own.network")
-    write_quadlet(one, "app/front.pod", "ServiceName=front", *served, "Conflicts=db.service")
+    write_quadlet(one, "app/front.pod", "ServiceName=front", *SERVED, "Conflicts=db.service")
     write_quadlet(one, "app/web.container", f"Image={image}", "Pod=front.pod", "[X-Fleet]", "Needs=db:store.local")
     for prefix in ("", "qa-"):
         ctl("set-credential", f"{prefix}page", text=f"{prefix}data")
@@ -98,6 +100,102 @@ def test_containers_find_their_own_services_by_short_names(cluster: Cluster) -> 
         for address in ("db:8080", "store.local:$STORE_LOCAL_SERVICE_PORT", "$DB_SERVICE_HOST:8080"):
             assert inside(web, f"{prefix}web.service", f"wget -qO- http://{address}/") == f"{prefix}data", address
         assert inside(db, f"{prefix}db.service", "wget -qO- http://web_1:8080/") == "web"
+
+
+@lab_test(hosts=1, deadline_s=900, long=True)
+def test_an_upgrade_hides_no_name_of_a_podman_network(lab: Lab) -> None:
+    [host] = lab.hosts
+    cluster = Cluster(lab)
+    new, cluster.build = cluster.build, previous_build(LEVEL_10)
+    cluster.start()
+    ctl = Shop(cluster).ctl
+    install_names(host, cluster.build)
+    head = (f"Image={give_podman(cluster).push('busybox:1', Image('page'))}", "Network=own.network", "StopTimeout=1")
+    write_quadlet(host, "app/own.network")
+    write_quadlet(host, "app/db.container", *head, "ContainerName=db", "Exec=sh -c 'httpd -p 81 -h /www; exec serve'", *SERVED)
+    write_quadlet(host, "app/cache.container", *head, *SERVED)
+    write_quadlet(host, "app/web.container", *head, "[X-Fleet]", "Needs=db cache", "MachineOf=db.service")
+    ctl("set", "service_network=10.96.0.0/16")
+    ctl("apply", "/root/app")
+    assert inside(host, "web.service", "wget -qO- -T 5 http://db:81/") == "page"
+    units = ("db.service", "cache.service", "web.service")
+    before = lives([host], *units)
+
+    cluster.build = new
+    switch(cluster, host, new)
+    wait_until(lambda: cluster.ctl(host, "list-applications"), 30, "the new feature level")
+    ctl("apply", "/root/app")
+    assert ctl("list-applications", "--no-legend", "--fields=name").split() == ["app"]
+    host.write("/root/app/web.container.d/label.conf", "[X-Fleet]\nLabels=a=b\n")
+    ctl("apply", "/root/app")
+    assert_stays(lambda: lives([host], *units) == before, 3, "whether all units run on")
+    ctl("restart", "web")
+    ctl("apply", "--as=qa", "/root/app")
+    for unit in ("web.service", "qa-web.service"):
+        for address in ("db:81", "cache:8080"):
+            assert inside(host, unit, f"wget -qO- -T 5 http://{address}/") == "page", (unit, address)
+    host.write("/root/app/cache.container.d/name.conf", "[X-Fleet]\nNeeds=db:db\n")
+    ctl("apply", "/root/app")
+    ctl("restart", "cache")
+    assert inside(host, "cache.service", "grep '[[:space:]]db$' /etc/hosts").startswith("10.96.")
+
+
+@lab_test(hosts=2, deadline_s=500, long=True)
+def test_a_copy_is_rolled_back_drained_and_restored(cluster: Cluster) -> None:
+    one, two = cluster.hosts
+    ctl = Shop(cluster).ctl
+    head = (f"Image={give_podman(cluster).push('busybox:1', Image(''))}", "StopTimeout=1")
+    for host in cluster.hosts:
+        install_names(host, cluster.build)
+    write_quadlet(one, "app/db.container", *head, "Volume=rows:/www", *SERVED, f"MachineID={one.name}")
+    write_quadlet(one, "app/web.container", *head, "Secret=key,type=env,target=KEY", "Environment=V=1", "[X-Fleet]", "Needs=db")
+    ctl("set", "service_network=10.96.0.0/16")
+    ctl("cordon", two.name)
+    for prefix, options in (("", []), ("qa-", ["--as=qa"])):
+        ctl("set-credential", f"{prefix}key", text=f"{prefix}key")
+        ctl("apply", *options, "/root/app")
+        inside(one, f"{prefix}db.service", f"echo {prefix}rows >/www/index.html")
+    ctl("uncordon", two.name)
+    original = lives([one], "db.service", "web.service")
+
+    def check(host: Host, version: int) -> None:
+        for prefix, where, number in (("qa-", host, version), ("", one, 1)):
+            seen = inside(where, f"{prefix}web.service", "echo $V $KEY $(wget -qO- -T 20 http://db:8080/)")
+            assert seen == f"{number} {prefix}key {prefix}rows", seen
+        assert ctl("list-applications", "--no-legend", "--fields=name").split() == ["app", "qa"]
+        assert lives([one], "db.service", "web.service") == original
+
+    one.write("/root/app/qa/web.container.d/v.conf", f"[Container]\nEnvironment=V=2\n[X-Fleet]\nMachineID={two.name}\n")
+    ctl("apply", "--as=qa", "/root/app")
+    check(two, 2)
+    ctl("rollback", "qa-web")
+    check(two, 1)
+    ctl("drain", two.name)
+    cluster.wait_active("qa-web.service")
+    check(one, 1)
+
+    ctl("backup", "--with-credentials", "/root/backup")
+    ctl("destroy", "qa/")
+    two.power_cut()
+    one.systemctl("stop", "fleetd")
+    one.run(["sh", "-c", "rm -rf /var/lib/fleet/*"])
+    restore(cluster, one, "/root/backup")
+    wait_until(lambda: cluster.ctl(one, "confirm-lost", two.name), 45, "the other machine to be silent")
+    wait_until(lambda: cluster.ctl(one, "status", "qa/"), 45, "the restored copy")
+    check(one, 1)
+
+
+@lab_test(hosts=1, long=True)
+def test_destroy_spares_another_repository(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    for name in ("a", "b"):
+        host.write(f"/root/{name}/.git", "")
+        host.write(f"/root/{name}/deploy/{name}.service", "[Service]\nExecStart=/bin/sleep infinity\n")
+    cluster.ctl(host, "apply", "/root/a/deploy")
+    refused = cluster.ctl(host, "destroy", "/root/b/deploy/", check=False)
+    assert refused.returncode == 1 and "another repository" in refused.stderr and cluster.where_truly("a.service"), refused
+    cluster.ctl(host, "destroy", "/root/a/deploy/")
+    host.run(["sh", "-c", "cd /root/b && fleetctl apply --as=deploy deploy/ && fleetctl destroy deploy/"])
 
 
 @lab_test(long=True)
