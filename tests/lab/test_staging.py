@@ -151,9 +151,9 @@ def test_a_copy_is_rolled_back_drained_and_restored(cluster: Cluster) -> None:
     write_quadlet(one, "app/web.container", *head, "Secret=key,type=env,target=KEY", "Environment=V=1", "[X-Fleet]", "Needs=db")
     ctl("set", "service_network=10.96.0.0/16")
     ctl("cordon", two.name)
-    for prefix, options in (("", []), ("qa-", ["--as=qa"])):
+    for prefix, options in (("", ""), ("qa-", "--as=qa")):
         ctl("set-credential", f"{prefix}key", text=f"{prefix}key")
-        ctl("apply", *options, "/root/app")
+        ctl("apply", *options.split(), "/root/app")
         inside(one, f"{prefix}db.service", f"echo {prefix}rows >/www/index.html")
     ctl("uncordon", two.name)
     original = lives([one], "db.service", "web.service")
