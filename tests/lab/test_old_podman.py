@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Containers with the limits of Podman 4.9's generator. FLEET_LAB_QUADLET names a real generator of 4.9.3 instead of the stand-in."""
+"""Containers with the limits of Podman 4.9's generator. FLEET_LAB_QUADLET names the real one instead of the stand-in."""
 
 from __future__ import annotations
 
@@ -50,8 +50,9 @@ def test_podman_4_9(cluster: Cluster) -> None:
     cluster.ctl(old, "apply", "/root/site/", timeout=120)
     wait_until(lambda: page(old, "web.fleet.internal") == "shipped", 30, "the site")
 
-    lines = [f"Image={image}", f"Volume=data.volume:{root}", "Network=app.network", "Notify=healthy", "HealthCmd=test -e /tmp/well",
-             "HealthInterval=1s", "HealthRetries=1000", "[X-Fleet]", "Sticky=no", "UpdateWatchSec=0"]
+    lines = [f"Image={image}", f"Volume=data.volume:{root}", "Network=app.network", "Notify=healthy",
+             "HealthCmd=test -e /tmp/well", "HealthInterval=1s", "HealthRetries=1000",
+             "[X-Fleet]", "Sticky=no", "UpdateWatchSec=0"]
     write_quadlet(old, "gated/data.volume")
     write_quadlet(old, "gated/app.network")
     cluster.ctl(old, "start", "--no-block", write_quadlet(old, "gated/gated.container", *lines))

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import os
 import re
 import subprocess
@@ -69,7 +68,8 @@ def assert_removed(host: Host, before: set[str]) -> None:
     left = {path for path in files_of_fleet(host) - before if not path.startswith(("/etc/fleet/", "/var/lib/fleet"))}
     assert not left, left
     assert (host.data_dir / "member").exists() and "fleet" not in host.read("/etc/nsswitch.conf")
-    assert run(host, "pgrep -l '^fleet'; systemctl list-units --state=active,failed --no-legend 'fleet*.service' 'fleet*.path'").stdout == ""
+    assert run(host, "pgrep -l '^fleet'", check=False).stdout == ""
+    assert run(host, "systemctl list-units --state=active,failed --no-legend 'fleet*.service' 'fleet*.path'").stdout == ""
 
 
 def refusal(host: Host, command: str) -> str:
@@ -143,7 +143,8 @@ def test_installer_respects_the_host(lab: Lab) -> None:
     # A download of a user with a strict umask, a mask, a host with authselect's link, and a start that fails at first.
     run(host, "chown -R nobody fleet && chmod -R go= fleet && systemctl mask fleet-resolver.path")
     run(host, "mv /etc/nsswitch.conf /etc/generated && ln -s generated /etc/nsswitch.conf")
-    host.write("/run/systemd/system/fleetd.service.d/fail.conf", "[Service]\nExecStartPre=grep -q own=yes /etc/fleet/fleet.conf\n")
+    host.write("/run/systemd/system/fleetd.service.d/fail.conf",
+               "[Service]\nExecStartPre=grep -q own=yes /etc/fleet/fleet.conf\n")
     assert "run install.sh again" in refusal(host, "umask 077; fleet/install.sh")
     host.write("/etc/fleet/fleet.conf", "metadata = own=yes\n")
     said = run(host, "fleet/install.sh").stdout
@@ -182,8 +183,9 @@ def test_rpm(lab: Lab) -> None:
 
     # Only another version makes rpm run the old package's scripts, too.
     host.install(TOP / "tools/packaging/fleetd.spec", "/root/fleetd.spec", 0o644)
-    run(host, "mkdir tree && rpm2archive - <new.rpm | tar -C tree -xz && rpm -ql fleetd | sed 's,^/etc/.*conf$,%config(noreplace) &,' >files"
-        " && TREE=/root/tree rpmbuild -bb -D 'fleet_version 99' -D 'fleet_files /root/files' -D '_binary_payload w0.ufdio' fleetd.spec")
+    run(host, "mkdir tree && rpm2archive - <new.rpm | tar -C tree -xz")
+    run(host, "rpm -ql fleetd | sed 's,^/etc/.*conf$,%config(noreplace) &,' >files && TREE=/root/tree "
+        "rpmbuild -bb -D 'fleet_version 99' -D 'fleet_files /root/files' -D '_binary_payload w0.ufdio' fleetd.spec")
     with only_fleet_restarts(cluster, host):
         assert VERDICT in run(host, "rpm --upgrade --nodeps rpmbuild/RPMS/*/fleetd-99*").stdout
     assert host.show("fleetd", "UnitFileState") == "enabled" and cluster.machines(host)[0].metadata == "own=yes"
@@ -232,7 +234,8 @@ def test_fleetctl_alone(cluster: Cluster) -> None:
     own, begin, authority = pem.rpartition("-----BEGIN CERTIFICATE")
     laptop.write("/tmp/client.pem", own)
     assert run(laptop, command, check=False).returncode != 0
-    for store in ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem"):
+    for store in ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+                  "/etc/ssl/ca-bundle.pem"):
         laptop.write(store, begin + authority)
         assert member.ip in run(laptop, f"{command} && rm {store}").stdout
 
@@ -266,7 +269,8 @@ def test_arm64_programs_run_under_qemu(lab: Lab) -> None:
                            package(lab, ".tar.gz", "arm64")], check=True, text=True, stdout=subprocess.PIPE).stdout
     statuses = dict(re.findall(r"^(\S+): status (\d+)$", said, re.MULTILINE))
     assert statuses["bin/fleetd"] == statuses["bin/fleetctl"] == "0", said
-    assert len(statuses) > 8 and set(statuses.values()) <= {"0", "1", "2"} and "not found" not in said, said  # Helpers refuse the option.
+    # The helpers refuse the option, or run until the timeout.
+    assert len(statuses) > 8 and set(statuses.values()) <= {"0", "1", "2", "124"} and "not found" not in said, said
 
 
 @lab_test(hosts=1, deadline_s=3600, long=True)
@@ -274,7 +278,7 @@ def test_two_builds_have_the_same_bytes(lab: Lab) -> None:
     """The second one compiles the libraries, too, in another directory and with another umask."""
     first = [package(lab, suffix) for suffix in (".tar.gz", ".rpm", ".raw")]
     with tempfile.TemporaryDirectory(dir=BASE_DIR) as directory:
-        subprocess.run([TOP / "tools/package", "--format=tar,rpm,sysext", directory], check=True, stdout=subprocess.DEVNULL, umask=0o077,
-                       env={**os.environ, "CFLAGS": "-O0", "XDG_CACHE_HOME": directory, "TZ": "Asia/Tokyo"})
+        subprocess.run([TOP / "tools/package", "--format=tar,rpm,sysext", directory], check=True, stdout=subprocess.DEVNULL,
+                       umask=0o077, env={**os.environ, "CFLAGS": "-O0", "XDG_CACHE_HOME": directory, "TZ": "Asia/Tokyo"})
         for path in first:
-            assert len({hashlib.sha256(copy.read_bytes()).digest() for copy in (path, Path(directory, path.name))}) == 1, path.name
+            assert path.read_bytes() == Path(directory, path.name).read_bytes(), path.name

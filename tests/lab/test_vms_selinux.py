@@ -26,7 +26,8 @@ def test_selinux_enforcing(lab: Lab) -> None:
     [vm] = lab.vms
     unpack_tarball(vm)
     assert "loaded the SELinux module" in run(vm, "setenforce 1 && fleet/install.sh && fleetctl init").stdout
-    assert "lacks the SELinux type" in run(vm, "chcon -t var_lib_t /var/lib/fleet-files && fleetctl check-host", check=False).stdout
+    run(vm, "chcon -t var_lib_t /var/lib/fleet-files")
+    assert "lacks the SELinux type" in run(vm, "fleetctl check-host", check=False).stdout
     run(vm, "restorecon -R /var/lib/fleet-files")
 
     for name, text in FILES.items():

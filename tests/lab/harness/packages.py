@@ -42,7 +42,7 @@ def portable_package(build: Path, suffix: str, arch: str = "") -> Path:
         return package
     kind = {".tar.gz": "tar", ".rpm": "rpm", ".raw": "sysext"}[suffix]
     command = [f"{TOP}/tools/package", f"--format={kind}", *([f"--arch={arch}"] if arch else []), f"{build}/portable"]
-    return Path(subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE, env={**os.environ, "CFLAGS": "-O0"}).stdout.strip())
+    return Path(subprocess.check_output(command, text=True, env={**os.environ, "CFLAGS": "-O0"}).strip())
 
 
 def unpack_tarball(host: Host) -> None:
