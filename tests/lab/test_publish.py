@@ -334,7 +334,8 @@ def test_a_name_has_four_attempts_an_hour(cluster: Cluster) -> None:
     def attempts_after(seconds: int) -> int:
         settings, line = site.host.read("/tmp/attempts").splitlines()
         name, count, _, reason = line.split(" ", 3)
-        site.ctl("set-credential", "publish-issue.attempts", text=f"{settings}\n{name} {count} {int(time.time()) - seconds} {reason}\n")
+        site.ctl("set-credential", "publish-issue.attempts",
+                 text=f"{settings}\n{name} {count} {int(time.time()) - seconds} {reason}\n")
         return issue()
 
     def issue() -> int:
