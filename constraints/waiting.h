@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The units that are to run and have no machine, and which of them a plan must examine
- * (docs/design/scale.md, "The kept plan"). Internal to constraints/.
+ * (docs/design/placement.md, "The kept plan"). Internal to constraints/.
  *
  *      candidate --finds no machine, or its class sleeps--> parked
  *          ^                                                  |

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The rules for private ports, as commands of nft(8) (docs/design/private-ports.md). Pure. Each text is one
+/* The rules for private ports, as commands of nft(8) (docs/design/discovery.md). Pure. Each text is one
  * line and one transaction, and the caller owns it.
  *
  * The chains never change. Each entry of the list (protocol/private_ports.h) is an element of a set; entries

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Decides which callers get a TLS handshake (docs/design/overload.md). Until its greeting is accepted, a
+/* Decides which callers get a TLS handshake (docs/design/liveness.md). Until its greeting is accepted, a
  * caller has a place in one lane, and each lane has a limit.
  *
  *      accept -> LANE_ARRIVED --ClientHello--+--> LANE_CONSENSUS

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* All limits for data from disk, network or users. They are checked before memory is allocated, and the error
- * message names them (docs/design/promises.md §10). */
+ * message names them (tests/promises.md §10). */
 #pragma once
 
 #define FRAME_MAX                    (4u * 1024 * 1024) /* Bytes of one frame between daemons. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The names by which fleetctl, fleetd and the relay find a job's pipe (docs/design/pipes.md). The unit files
- * fleet-pipe@.service and fleet-pipe-once@.service in data/ have the same names. */
+/* The names by which fleetctl, fleetd and the relay find a job's pipe (docs/design/streams.md). The unit
+ * files fleet-pipe@.service and fleet-pipe-once@.service in data/ have the same names. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How fleetd tells fleet-ports which ports to close (docs/design/private-ports.md).
+/* How fleetd tells fleet-ports which ports to close (docs/design/discovery.md).
  *
  * fleetd replaces the list, a file with one entry on each line, after a first line that names its version.
  * fleet-ports answers in its status file: that first line, and below it the error if there was one. */

@@ -139,7 +139,7 @@ EXTRA_DIST += $(srcdir)/tests/bench/*.py
 check_PROGRAMS += tests/lab/harness/agent-probe tests/lab/harness/forger
 
 EXTRA_DIST += tests/valgrind.supp tests/valgrind-store.supp
-EXTRA_DIST += tests/sim/README.md tests/data
+EXTRA_DIST += tests/promises.md tests/sim/README.md tests/data
 
 # The lab: hosts with real systemd on one machine, and the scenarios that run there (tests/lab/README.md).
 EXTRA_DIST += tests/lab/README.md $(srcdir)/tests/lab/*.py $(srcdir)/tests/lab/harness/*.py tests/lab/harness/clock.c \

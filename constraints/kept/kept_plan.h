@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A plan that is kept while its facts change (docs/design/scale.md, "The kept plan"). It equals
+/* A plan that is kept while its facts change (docs/design/placement.md, "The kept plan"). It equals
  * plan_new() of the same facts, and costs as much as has changed. Pure.
  *
  * It copies the facts that it is given, and holds a reference to their requirements. */

@@ -88,7 +88,7 @@ paths:
         Both bodies are one line of JSON (x-first-line), followed by up to 1 MiB of bytes. A request without key waits for the relay,
         and returns its key and machine. The first request with them starts the job. Offsets count from the beginning of each stream,
         so a request may be repeated. It blocks until there is output, there is space for input (with inputMore), the job ends, or
-        waitMs has passed. docs/design/pipes.md has the details.
+        waitMs has passed. docs/design/streams.md has the details.
       x-role: operator
       requestBody:
         required: true

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* "apply --as=NAME DIR" makes a separate application of a directory (docs/design/apply.md). */
+/* "apply --as=NAME DIR" makes a separate application of a directory (docs/design/rollouts.md). */
 #pragma once
 
 #include "fleetctl/changes/apply_files.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The units that "apply", "diff" and "verify" are given: files, and directories as systemd reads them
- * (docs/design/apply.md). */
+ * (docs/design/rollouts.md). */
 #pragma once
 
 #include "base/str.h"

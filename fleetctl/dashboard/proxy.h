@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Decides what becomes of a browser's request (docs/design/dashboard.md). It knows no HTTP library. */
+/* Decides what becomes of a browser's request (docs/design/problems.md). It knows no HTTP library. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The client's side of "run --pipe" (docs/design/pipes.md): connects fleetctl's standard streams to the relay
- * of one job, by POST /pipe and a stream. It attaches to one relay only, so the command runs at most once. */
+/* The client's side of "run --pipe" (docs/design/streams.md): connects fleetctl's standard streams to the
+ * relay of one job, by POST /pipe and a stream. It attaches to one relay only, so the command runs at most
+ * once. */
 #pragma once
 
 #include <jansson.h>

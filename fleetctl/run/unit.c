@@ -250,7 +250,7 @@ static void add_formatted(struct unit_file *file, const char *section, const cha
     free(value);
 }
 
-/* docs/design/pipes.md explains the dependencies. */
+/* docs/design/streams.md explains the dependencies. */
 static void add_pipe(struct unit_file *file, const struct run_unit *run)
 {
     const char *id = run->pipe_id;

@@ -92,8 +92,8 @@ int agent_want(struct agent *agent, const Fleet__ShareUnit *wanted, size_t wante
 /* The range of new dynamic ports. Call it before the first agent_want(). */
 void agent_set_ports(struct agent *agent, unsigned first, unsigned last);
 
-/* Prepares a revision ahead of its assignment (docs/design/prepare.md). Its 'generation' is the number of the
- * request, which replaces an earlier one for the unit. Fails like agent_want(). */
+/* Prepares a revision ahead of its assignment (docs/design/rollouts.md). Its 'generation' is the number of
+ * the request, which replaces an earlier one for the unit. Fails like agent_want(). */
 int agent_prepare(struct agent *agent, const Fleet__ShareUnit *wanted, struct err *err);
 void agent_cancel_preparation(struct agent *agent, const char *name);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The sandbox of each process that fleet starts for a unit (docs/design/sandbox.md). A process has either the
+/* The sandbox of each process that fleet starts for a unit (docs/design/agent.md). A process has either the
  * unit's user and sandbox, or none of the unit's settings and the least privilege for its work. Only the
  * author's "+" gives root the unit's variables.
  *

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The file store, as the rest of fleetd sees it: large files by hash, outside the Raft log
- * (docs/design/file-store.md). catalog/ decides, on the leader. The other files move bytes:
+ * (docs/design/files.md). catalog/ decides, on the leader. The other files move bytes:
  *
  *      client -- uploads -- local_store -- serve ~~~ (other hosts') links -- download -- agent
  *                               |                                               |

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The leader's part when all hosts reconnect at once (docs/design/overload.md). It tells the hosts over how
+/* The leader's part when all hosts reconnect at once (docs/design/liveness.md). It tells the hosts over how
  * long to spread their calls. A machine that waits for its turn is not silent by its own fault, so that time
  * does not count towards its agent_ttl. Pure. */
 #pragma once

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* When a host calls again for a session, and how long it waits for a response (docs/design/overload.md). All
+/* When a host calls again for a session, and how long it waits for a response (docs/design/liveness.md). All
  * hosts lose their leader at the same moment, so every pause is random, and grows until a session opens.
  * Pure: the caller passes a random number. */
 #pragma once

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An application is the set of units that were last applied from one directory, together with the instances
  * of its templates. It exists as long as it has a unit. Its ID is the key of INDEX_SET; its name is the last
- * part of the directory, and need not be unique (docs/design/apply.md). Pure. */
+ * part of the directory, and need not be unique (docs/design/rollouts.md). Pure. */
 #pragma once
 
 #include "raftstore/registry/registry.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A copy is one unit on one machine, with the revision that it runs there and the reason why it is there.
- * Nomad calls it an allocation. docs/design/copies.md has the rules. Pure.
+ * Nomad calls it an allocation. docs/design/rollouts.md has the rules. Pure.
  *
  *      HELD_BACK <--> CURRENT --handover--> BEING_REPLACED --> REPLACED
  *                      |  ^                       |               |

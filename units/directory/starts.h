@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which units of a set start which others, as far as their files say. A unit that only an event starts must
  * be loaded and not launched, and systemd finds it only on the machine of the unit that starts it. The rules
- * are in docs/design/apply.md. Pure. */
+ * are in docs/design/rollouts.md. Pure. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The names that a directory of units defines, for "apply --as" (docs/design/apply.md). Pure. */
+/* The names that a directory of units defines, for "apply --as" (docs/design/rollouts.md). Pure. */
 #pragma once
 
 #include "base/name_set.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The ports of a container or pod on its host: those of PublishPort=, and the private ones, which fleet
- * publishes for Announce= (docs/design/private-ports.md). */
+ * publishes for Announce= (docs/design/discovery.md). */
 #pragma once
 
 #include "units/quadlet/quadlet.h"

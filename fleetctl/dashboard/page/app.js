@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The dashboard's page (docs/design/dashboard.md). This file logs in, chooses the screen for the address, and draws it.
+// The dashboard's page (docs/design/problems.md). This file logs in, chooses the screen for the address, and draws it.
 
 /** @import { Context, Screen, Session } from "./types.js" */
 import { ApiError, asApiError, openSession } from "./core/api.js";

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fleet-health checks a service for readiness and liveness (docs/design/health.md). It needs no fleetd.
+/* fleet-health checks a service for readiness and liveness (docs/design/agent.md). It needs no fleetd.
  *
  * It is the unit's last ExecStartPost=, with the unit's user and sandbox. It returns after the first good
  * check, and goes on in the background. When the retries have failed, it makes systemd fail the unit.

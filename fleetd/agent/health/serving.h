@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Watches whether this host's active units serve (docs/design/health.md). It decides when to probe a unit
+/* Watches whether this host's active units serve (docs/design/agent.md). It decides when to probe a unit
  * (inspection.h), and when a fault has lasted long enough to be reported. It never changes a unit. */
 #pragma once
 

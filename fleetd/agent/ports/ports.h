@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The step of the prepare phase for DynamicPort=yes (docs/design/dynamic-ports.md). A unit keeps its ports
+/* The step of the prepare phase for DynamicPort=yes (docs/design/discovery.md). A unit keeps its ports
  * while it is on this host, also over updates. */
 #pragma once
 

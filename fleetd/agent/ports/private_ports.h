@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps the private ports of this host closed (docs/design/private-ports.md). The agent has no right to
+/* Keeps the private ports of this host closed (docs/design/discovery.md). The agent has no right to
  * change the packet filter: it writes a list (protocol/private_ports.h), starts fleet-ports, and reads its
  * answer. */
 #pragma once

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The surge copy: how a unit with DynamicPort=yes and UpdateOrder=start-first is updated on its own host
- * (docs/design/dynamic-ports.md). systemd runs each unit only once. So a helper runs the new revision on
+ * (docs/design/discovery.md). systemd runs each unit only once. So a helper runs the new revision on
  * other ports, and serves the clients while the unit itself is restarted.
  *
  *      STARTING --listens--> WATCHED --UpdateWatchSec=--> SWITCHING --> BRIDGING --the unit listens again--.

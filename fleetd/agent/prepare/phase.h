@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The prepare phase (docs/design/prepare.md). An assignment whose revision needs a step waits here until all
+/* The prepare phase (docs/design/rollouts.md). An assignment whose revision needs a step waits here until all
  * steps are done. Meanwhile the unit keeps its previous desired state, so the rest of the agent treats it as
  * if nothing had changed. The leader can also ask for a revision ahead of its assignment. */
 #pragma once

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A step of the prepare phase (docs/design/prepare.md) makes one thing ready for one revision of one unit,
+/* A step of the prepare phase (docs/design/rollouts.md) makes one thing ready for one revision of one unit,
  * while the previous revision still runs. steps.c has the table, and phase.c runs the steps in its order.
  *
  * A step must be repeatable, and cheap if its work is done already. It runs again for each assignment of the

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The cursor of GET /events: a reader's position in the cluster's events (docs/design/events.md). Pure. */
+/* The cursor of GET /events: a reader's position in the cluster's events (docs/design/problems.md). Pure. */
 #pragma once
 
 #include "raftstore/registry/registry.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GET /overview: problems, machines and units in one response, for displays that stay open
- * (docs/design/dashboard.md). It costs nothing while there is no reader. */
+ * (docs/design/problems.md). It costs nothing while there is no reader. */
 #pragma once
 
 #include <stdint.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* POST /pipe: one exchange between a client and the relay of its job (docs/design/pipes.md). The leader keeps
- * nothing between two requests, so a new leader continues the streams. */
+/* POST /pipe: one exchange between a client and the relay of its job (docs/design/streams.md). The leader
+ * keeps nothing between two requests, so a new leader continues the streams. */
 #pragma once
 
 #include <stdint.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The leader's view of the file store: which host has which file, and which files are kept. It decides what
- * hosts fetch and remove. docs/design/file-store.md has the rules. Pure.
+ * hosts fetch and remove. docs/design/files.md has the rules. Pure.
  *
  * Nothing of it is replicated. A new leader begins with an empty catalog, and fills it from the registry's
  * manifests and the hosts' reports. A host is known by its server id, for as long as it is connected. */

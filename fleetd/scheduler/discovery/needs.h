@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The order of units that need services and jobs (Needs=; docs/design/needs.md):
+/* The order of units that need services and jobs (Needs=; docs/design/rollouts.md):
  *
  * - A unit is not started before each service that it needs has an active instance, and each job has
  * succeeded (jobs/dependents.h). It is never stopped because a service has gone.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Charges a machine for the events that the registry makes of its word: failed runs, registrations, and stops
- * of its fleetd (docs/design/events.md). Beyond the machine's budget (notes.h), the command keeps its effect,
- * and its events are only counted. */
+ * of its fleetd (docs/design/problems.md). Beyond the machine's budget (notes.h), the command keeps its
+ * effect, and its events are only counted. */
 #pragma once
 
 #include "protocol/fleet.pb-c.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Events that no command causes, and the beginning and end of problems (docs/design/events.md). The leader
+/* Events that no command causes, and the beginning and end of problems (docs/design/problems.md). The leader
  * queues them, and proposes one NoteEvents command a second at most. No decision waits for that command.
  *
  * A host can make its units fail at will. So each machine has a budget: beyond it, its crashes are only

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Units that name a job (docs/design/needs.md). A unit waits
+/* Units that name a job (docs/design/rollouts.md). A unit waits
  * - for the success of a job in its Needs=, or in both its Requires= and its After=;
  * - for the end of any other job in its Requires= or Wants=.
  *

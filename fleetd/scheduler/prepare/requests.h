@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The leader's requests to prepare a revision ahead of its assignment (docs/design/prepare.md). They are not
+/* The leader's requests to prepare a revision ahead of its assignment (docs/design/rollouts.md). They are not
  * replicated: a new leader asks again, and the machine continues what it has begun. A unit has at most one
  * request; a global unit has one for each machine. */
 #pragma once

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The survey behind the problem no-spare-room (docs/design/planning.md). After a change, the leader tries the
- * loss of one machine after the other, until a unit would lack memory or CPU.
+/* The survey behind the problem no-spare-room (docs/design/placement.md). After a change, the leader tries
+ * the loss of one machine after the other, until a unit would lack memory or CPU.
  *
  *      idle --a change--> due --5 s later, and a minute after the last run--> running --a verdict--> idle
  *                          ^                                                    |

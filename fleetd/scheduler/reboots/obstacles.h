@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Why a machine may not go down now (docs/design/reboots.md). The leader checks all of it before the drain,
+/* Why a machine may not go down now (docs/design/liveness.md). The leader checks all of it before the drain,
  * and again before each order. Each function returns a text that the caller owns; NULL: no obstacle. */
 #pragma once
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The leader's decisions about the queue of reboots (raftstore/registry/reboots/reboots.h): which machine
- * begins, when it gets its order, and when it is done or has failed. docs/design/reboots.md has the rules.
+ * begins, when it gets its order, and when it is done or has failed. docs/design/liveness.md has the rules.
  *
  * The decisions need current facts about the voters, so the leader asks for them once a second, and only
  * while the queue has open entries. The scheduler's turns do nothing for the queue. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A rollout updates no instance before the needs of its revision are met (docs/design/needs.md). Units that
- * are updated together (tied_updates.h) also wait for each other's needs. Nothing here depends on the
+/* A rollout updates no instance before the needs of its revision are met (docs/design/rollouts.md). Units
+ * that are updated together (tied_updates.h) also wait for each other's needs. Nothing here depends on the
  * leader's memory of the rollout. */
 #pragma once
 

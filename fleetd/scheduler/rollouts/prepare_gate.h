@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A rollout updates a running instance only after its machine has prepared the new revision
- * (docs/design/prepare.md). So an instance whose preparation fails keeps its old revision in the registry,
+ * (docs/design/rollouts.md). So an instance whose preparation fails keeps its old revision in the registry,
  * too. When the first instance is prepared, the machines of all others are asked. */
 #pragma once
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What would happen if machines were lost or drained, or if units changed (docs/design/planning.md). A
+/* What would happen if machines were lost or drained, or if units changed (docs/design/placement.md). A
  * scenario is a trial of the kept plan, so it costs as much as it changes, and leaves no trace. */
 #pragma once
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fleet-pipe UNIT TIMEOUT: the relay of one job of "fleetctl run --pipe" (docs/design/pipes.md). It holds the
- * pipes of the job's standard streams, so the job notices neither a restart of fleetd nor a new leader.
+/* fleet-pipe UNIT TIMEOUT: the relay of one job of "fleetctl run --pipe" (docs/design/streams.md). It holds
+ * the pipes of the job's standard streams, so the job notices neither a restart of fleetd nor a new leader.
  *
  *      waiting --request with the key--> attached --close, or TIMEOUT without a request--> stopping
  *         '--close, or TIMEOUT--> failed: the job does not start

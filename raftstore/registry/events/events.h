@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What has happened in the cluster, in order, and who wanted it (docs/design/events.md). Pure.
+/* What has happened in the cluster, in order, and who wanted it (docs/design/problems.md). Pure.
  *
  * All events share one sequence of numbers. They are kept in two rings, so that many jobs do not displace the
  * loss of a machine. Each ring has a queue for each origin, so that hosts do not displace what users did.

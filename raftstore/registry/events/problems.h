@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The problems that are open, as the leader has last recorded them (docs/design/events.md). Pure.
+/* The problems that are open, as the leader has last recorded them (docs/design/problems.md). Pure.
  *
  * The leader decides what is a problem. The registry only stores the set, so that the next leader knows since
  * when each one is open, and announces no problem twice. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The queue of rolling reboots, with one entry for a machine (docs/design/reboots.md). Pure.
+/* The queue of rolling reboots, with one entry for a machine (docs/design/liveness.md). Pure.
  *
  *      QUEUED <--> DRAINING --> REBOOTING --new boot id--> SETTLING --> DONE
  *         '-----------+-------------+-------------------------+--> FAILED, CANCELLED

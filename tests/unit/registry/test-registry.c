@@ -1516,7 +1516,7 @@ static void test_backup(void **state)
     assert_null(registry_request(copy, "request-number-2"));
 }
 
-/* ---- growth (docs/design/promises.md §9) ---- */
+/* ---- growth (tests/promises.md §9) ---- */
 
 /* Units that are created and destroyed again leave nothing behind. */
 static void test_no_growth(void **state)

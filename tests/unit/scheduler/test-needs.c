@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Units and rollouts that wait for jobs and services (docs/design/needs.md). */
+/* Units and rollouts that wait for jobs and services (docs/design/rollouts.md). */
 #include <config.h>
 
 #include <setjmp.h>
