@@ -121,15 +121,15 @@ def dropins(host: Host, files: dict[str, str]) -> Iterator[None]:
 
 
 def test_each_kind_of_process_has_its_row(cluster: Cluster) -> None:
-    """If this fails, decide the new process's sandbox in fleetd/agent/sandbox.c, and add it to KINDS and to the guide."""
+    """If this fails, decide the new process's sandbox in fleetd/agent/sandbox.c, and add it to KINDS and to both pages."""
     found = Counter(str(path.relative_to(TOP)) for path in TOP.glob("data/*@.service"))
     for path in TOP.glob("fleetd/**/*.c"):
         code = re.sub(r'(?<![\w"/])/\*.*?\*/', "", path.read_text(), flags=re.S)
         found[str(path.relative_to(TOP))] += len(STARTS.findall(code))
     listed = Counter([*NO_PROCESS_OF_A_UNIT, *(source for kind in KINDS.values() for source in kind.sources)])
     assert +found == listed, (found - listed, listed - found)
-    guide = (TOP / "docs/guide/security.md").read_text()
-    assert not [name for name in KINDS if f"\n| {name}" not in guide]
+    for page in ("docs/guide/security.md", "tests/promises.md"):
+        assert not [name for name in KINDS if f"\n| {name}" not in (TOP / page).read_text()], page
 
 
 def test_processes_with_the_units_settings_have_its_sandbox(cluster: Cluster) -> None:

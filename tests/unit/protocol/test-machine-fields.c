@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A machine's word binds only that machine. So each field that a machine without a vote can send has a row in
- * the security guide, which says what the field can do and names its test. */
+ * the list of promises, which says what the field can do and names its test. */
 #include <config.h>
 
 #include <setjmp.h>
@@ -15,7 +15,7 @@
 #include "base/cleanup.h"
 #include "tests/unit/support/machine-fields.h"
 
-#define GUIDE   "docs/guide/security.md"
+#define PAGE    "tests/promises.md"
 #define HEADING "### The fields of a machine's messages"
 
 /* Reads the first cell of a row: "| `Hello`: version, level; `Welcome`: version |". */
@@ -32,9 +32,9 @@ static void read_row(const char *line, struct strlist *ret)
             strlist_take(ret, xasprintf("%s.%s", message, word));
 }
 
-static void read_guide(struct strlist *ret)
+static void read_page(struct strlist *ret)
 {
-    FILE *file = fopen(SOURCE_DIR "/" GUIDE, "re");
+    FILE *file = fopen(SOURCE_DIR "/" PAGE, "re");
     _cleanup_(freep) char *line = NULL;
     bool is_inside = false;
     size_t size = 0;
@@ -78,18 +78,18 @@ static void test_each_field_has_a_row(void **state)
     _cleanup_(freep) char *missing = NULL, *outdated = NULL;
 
     list_fields(&fields);
-    read_guide(&described);
+    read_page(&described);
     missing = list_missing(&fields, &described);
     outdated = list_missing(&described, &fields);
     if (missing[0] != '\0')
         fail_msg(
-            "Add these fields to the table under \"" HEADING "\" in " GUIDE ": %s\n"
+            "Add these fields to the table under \"" HEADING "\" in " PAGE ": %s\n"
             "Find out what a false value does to other machines. Then name each field in a row that is true "
             "of it, or add one:\n"
             "| `Message`: field, field | what a false value can and cannot do | `tests/FILE:FUNCTION` |",
             missing);
     if (outdated[0] != '\0')
-        fail_msg("Remove these fields from the table under \"" HEADING "\" in " GUIDE
+        fail_msg("Remove these fields from the table under \"" HEADING "\" in " PAGE
                  ", because no machine sends them: %s",
                  outdated);
 }
