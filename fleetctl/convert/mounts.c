@@ -288,7 +288,7 @@ static const char *option_of(struct project *p, struct node *map, const char *ke
 {
     const char *value = node_get_text(p, map, key);
 
-    if (strchr(value, ',') != NULL)
+    if (map != NULL && strchr(value, ',') != NULL)
         project_fail(p, map->at, "%s cannot have a comma", key);
     return value[0] != '\0' ? project_text(p, ",%s%s", prefix, value + (str_has_prefix(value, "0o") ? 2 : 0))
                             : "";
