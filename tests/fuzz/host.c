@@ -160,8 +160,8 @@ void fuzz_host_end(struct fuzz_host *host)
     uv_run(&loop, UV_RUN_DEFAULT);
     r = uv_loop_close(&loop);
     assert(r == 0);
-    must(member_forget(directory, &err));
     (void)nftw(host->config.files_directory, remove_entry, 16, FTW_DEPTH | FTW_PHYS); /* It may not exist. */
+    must(member_forget(directory, &err));
     must(rmdir(directory));
     local_machine_free(host->machine);
     config_done(&host->config);

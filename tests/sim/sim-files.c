@@ -72,7 +72,7 @@ int podman_directory_make(const char *directory, struct err *err)
 int podman_file_write(const char *directory, const char *name, const void *bytes, size_t size,
                       struct err *err)
 {
-    _cleanup_(freep) char *text = xstrndup(bytes, size);
+    _cleanup_(freep) char *text = xstrndup(size > 0 ? bytes : "", size);
 
     if (!sim_dies_here())
         sim_file_write(sim.current, directory, name, text);

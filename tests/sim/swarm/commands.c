@@ -352,6 +352,14 @@ static void clean_moved(const struct sim_deed *deed)
                    json_pack("{s:s, s:I}", "unit", move_unit(move), "id", (json_int_t)move->id), NULL, NULL);
 }
 
+/* Only the request: the simulation has no processes for a stream. */
+static void open_stream(const struct sim_deed *deed)
+{
+    _cleanup_(freep) char *unit = instance_of(deed);
+
+    swarm_read(host_a(deed), "POST", "streams", json_pack("{s:s}", "unit", unit), NULL, NULL);
+}
+
 static void clean(const struct sim_deed *deed)
 {
     _cleanup_(freep) char *unit = instance_of(deed);
@@ -543,6 +551,7 @@ const struct command swarm_commands[] = {
     {{"client-cert", 1, create_certificate}, "POST client-certificates", 20},
     {{"revoke-cert", 1, revoke_certificate}, "DELETE client-certificates/", 20},
     {{"reboot-machines", 1, swarm_reboot}, "POST reboots", 0},
+    {{"exec", 2, open_stream}, "POST streams", 0},
 };
 const size_t swarm_command_count = ARRAY_SIZE(swarm_commands);
 

@@ -333,6 +333,10 @@ size_t sim_swarm_plan(uint64_t seed)
     for (size_t i = 0; i < swarm_command_count; i++)
         if (swarm_commands[i].one_in > 0 && swarm_draw(&chance, swarm_commands[i].one_in) == 0)
             add_kind(&commands, &swarm_commands[i].kind);
+    for (size_t i = 0; seed >= SIM_FIRST_ROUTE_SEED && seed < SIM_FIRST_MOVE_SEED && i < swarm_command_count;
+         i++)
+        if (streq(swarm_commands[i].route, "POST streams"))
+            add_kind(&commands, &swarm_commands[i].kind);
     for (size_t i = 0; seed % 2 == 0 && i < ARRAY_SIZE(faults); i++)
         if (swarm_draw(&chance, faults[i].act == deed_reboot ? 2 : 4) == 0)
             add_kind(&troubles, &faults[i]);
