@@ -41,8 +41,10 @@ KINDS = {
     "`fleet-clean`": Kind("limits", ("fleetd/worker/queries/unit_state.c", "fleetd/worker/queries/unit_actions.c"),
                           "fleetd-clean-", capabilities=0b1010, writes_etc=True),
     "a query": Kind("root", ("fleetd/worker/queries/podman_state.c",), "fleetd-ask-podman-"),
-    # test_streams.py shows that its command has the unit's sandbox.
-    "`fleet-stream`": Kind("root", ("data/fleet-stream@.service", "fleetd/worker/streams/exec.c")),
+    # test_streams.py and test_container_exec.py show that its command has the unit's sandbox. Podman and the runtime are
+    # root's, as is the "podman run" whose variables they get.
+    "`fleet-stream`": Kind("root", ("data/fleet-stream@.service", "fleetd/worker/streams/exec.c",
+                                    "fleetd/worker/streams/container.c")),
     # test_moves.py shows the sandbox of its rsync.
     "`fleet-move`": Kind("root", tuple(f"fleetd/worker/move/{name}.c" for name in ("query", "jail", "programs", "programs"))),
     # test_containers.py runs these. The placeholder of a job has a command, too, but a condition that is never met.
