@@ -106,10 +106,10 @@ def is_alone(module: ModuleType) -> bool:
     return getattr(module, "ALONE", False)
 
 
-def is_due(name: str, function: Callable[..., None], arguments: argparse.Namespace) -> bool:
+def is_due(name: str, needs: Needs, arguments: argparse.Namespace) -> bool:
     if not is_wanted(name, arguments.patterns) or (arguments.excepted and is_wanted(name, arguments.excepted)):
         return False
-    if getattr(function, "needs", Needs()).long:
+    if needs.long:
         return bool(arguments.long or arguments.long_only)
     return not arguments.long_only
 
@@ -403,7 +403,8 @@ def main() -> int:
         paths = [path for path in paths if any(pattern.startswith(f"{path.stem}:") for pattern in arguments.patterns)]
     for path in paths:
         module = load(path)
-        tests = [(name, function) for name, function in tests_of(module) if is_due(f"{path.stem}:{name}", function, arguments)]
+        tests = [(name, function) for name, function in tests_of(module)
+                 if is_due(f"{path.stem}:{name}", needs_of(module, function), arguments)]
         if tests and arguments.only in (None, "alone" if is_alone(module) else "together"):
             plan.append((module, tests))
     if arguments.list:

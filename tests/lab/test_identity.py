@@ -15,7 +15,7 @@ from testing import Needs, lab_test
 from witness import assert_stays, lives
 
 CONF = {"agent_ttl": "4s", "voters": "1"}
-NEEDS = Needs(hosts=3, spare=1, deadline_s=180, conf=CONF, long=True)
+NEEDS = Needs(hosts=3, spare=1, deadline_s=180, conf=CONF)
 
 MEMBER = "/var/lib/fleet/member"
 SERVER_ID_STEP = 0x1e3779b97f4a7c15
