@@ -51,8 +51,9 @@ struct port_identity {
 /* Who gets a TLS handshake when many peers call. A rank is only a claim, and grants nothing else. */
 enum conn_rank {
     CONN_RANK_ORDINARY,
-    CONN_RANK_SEEKING,   /* Ordinary, and wants no handshake with a host that does not lead. */
-    CONN_RANK_URGENT,    /* Has some places of its own, and a short pause if it is turned away. */
+    CONN_RANK_SEEKING, /* Ordinary, and wants no handshake with a host that does not lead. */
+    CONN_RANK_SPARE,   /* Wants no session yet (fleetd/worker/spares.h), and gets only half of the places. */
+    CONN_RANK_URGENT,  /* Has some places of its own, and a short pause if it is turned away. */
     CONN_RANK_CONSENSUS, /* Has a thread of its own, and is never turned away. */
 };
 
@@ -190,6 +191,12 @@ int conn_handshake_error(const struct conn *conn);
 uint64_t conn_busy_ms(const struct conn *conn);
 /* For PURPOSE_SESSION, right after port_dial(). PURPOSE_RAFT and PURPOSE_IDENTIFY have the highest rank. */
 void conn_set_rank(struct conn *conn, enum conn_rank rank);
+enum conn_rank conn_rank(const struct conn *conn);
+/* Hands the connection to another owner, which gets all further events. */
+void conn_set_callbacks(struct conn *conn, const struct conn_callbacks *callbacks, void *data);
+/* Whether a new TLS handshake would have the same result: this host's certificate and authorities are still
+ * the same, and the peer's certificate has not expired. False without TLS. */
+bool conn_is_current(const struct conn *conn);
 /* Right after port_dial(): replaces PORT_GREETING_MS for the steps after the peer's kernel has accepted. */
 void conn_set_patience(struct conn *conn, uint64_t ms);
 bool conn_is_connected(const struct conn *conn);  /* Whether the peer's kernel has accepted the connection. */

@@ -148,7 +148,7 @@ struct api {
     struct api_pipe *pipes;        /* Open exchanges with the pipes of jobs. */
     struct api_pull *pulls;        /* Those whose clients are to ask again. */
     /* Lists for api_request_sleep(). */
-    struct api_request *cluster_waits, *event_reads, *plans;
+    struct api_request *cluster_waits, *event_reads, *plans, *growth_waits;
     struct api_cluster_pages *cluster_pages;
     struct api_overview *overview; /* NULL: it has had no reader lately. */
     char *cluster_metrics;         /* The latest text of /metrics/cluster; NULL: none. */

@@ -13,6 +13,7 @@
 enum proposal_kind {
     PROPOSAL_SCHEDULE,   /* Placements (placement/decide.h). */
     PROPOSAL_ROLLOUTS,   /* Steps of rollouts (rollouts/rollouts.h). */
+    PROPOSAL_REPLICAS,   /* Further replicas of a large request (growth.h). */
     PROPOSAL_RUNS,       /* Ended runs of jobs and timers (jobs/runs.h). */
     PROPOSAL_TIMER_JOBS, /* Jobs of timers that are loaded or started again (jobs/timer_jobs.h). */
     PROPOSAL_STARTS,     /* First starts of units that wait for others (discovery/starts.h). */

@@ -100,6 +100,8 @@
 #define FEATURE_LEVEL_APPLICATION_NAMES 12u
 /* PURPOSE_STREAM, and its event. */
 #define FEATURE_LEVEL_STREAMS 12u
+/* Large clusters: spare connections, and replicas that several commands create. */
+#define FEATURE_LEVEL_LARGE 12u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -33,6 +33,7 @@ enum registry_index {
     INDEX_WITH_FILES,     /* Its unit file has a manifest, or one of its revisions or copies has. */
     INDEX_ROUTES,         /* Key: a route that one of its revisions claims (route_table.h). */
     INDEX_PROXIES,        /* It loads the route table. */
+    INDEX_GROWING,        /* It is a template with fewer replicas than it wants. */
     INDEX_COUNT,
 };
 

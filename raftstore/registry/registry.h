@@ -56,6 +56,7 @@ struct registry_content {
     size_t resolution_count, resolution_capacity;
     uint8_t *record; /* The content as a snapshot record, with the record's length before it. */
     size_t record_size;
+    struct shared_requirements *shared; /* A cache of contents.c; may be NULL. */
     UT_hash_handle hh;
 };
 
