@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from fleet import TOP, Cluster
 from lab import Host, Lab
 from packages import like_a_server
-from pages import Reader
+from pages import apply_readme_example
 from test_packages import readme_commands
 from testing import NotHere, lab_test
 
@@ -73,9 +73,10 @@ def test_from_a_tarball_and_from_a_clone(lab: Lab) -> None:
     for host in (two, three):
         host.write("/root/token", one.read("/root/token"), 0o600)
         shell(host, "/root", joins.replace("FIRST-HOST", one.name))
-    Reader(Cluster(lab), TOP / "README.md").follow()
-    two.write("/root/web@.service", one.read("/root/web@.service"))
-    assert "is unchanged" in Cluster(lab).ctl(two, "apply", "/root/web@.service").stdout
+    apply_readme_example(Cluster(lab))
+    for name in ("web@.service", "html/index.html"):
+        two.write(f"/root/site/{name}", one.read(f"/root/site/{name}"))
+    assert "is unchanged" in Cluster(lab).ctl(two, "apply", "/root/site/").stdout
     for host in (one, two):
         assert host.read("/usr/local/share/fleet/openapi.json").startswith("{")
         host.run(["test", "-x", "/usr/local/share/doc/fleet/examples/ansible/inventory.py"])

@@ -14,7 +14,7 @@ import patience
 from fleet import TOP, Cluster, write_service
 from lab import Host, Lab, wait_until
 from packages import like_a_server, package_of
-from pages import Reader
+from pages import apply_readme_example
 from test_ledger import start_clients, stop_clients
 from test_versions import LEVEL_1, VERSION, check_alike, check_ledger, unpack, waits_for
 from testing import lab_test
@@ -85,17 +85,17 @@ def test_packages_from_the_first_to_the_last(lab: Lab) -> None:
         host.write("/root/token", one.read("/root/token"), 0o600)
         assert "Joined cluster" in run(host, joins.replace("FIRST-HOST", one.name)).stdout
     assert run(two, "fleetctl list-machines").stdout.count("\n") == 4
-    Reader(Cluster(lab), TOP / "README.md").follow()
-    print(f"       installed on three hosts, one after the other, in {installed - begin:.1f} s; from then to three units that run: "
+    apply_readme_example(Cluster(lab))
+    print(f"       installed on three hosts, one after the other, in {installed - begin:.1f} s; from then to units that run: "
           f"{patience.now() - installed:.1f} s")
     # Names work at once, too.
     assert run(three, f"getent ahostsv4 {one.name}.machine.fleet.internal").stdout.startswith(f"{one.ip} ")
 
-    run(one, "fleetctl set service_network=10.96.0.0/16")
     wait_until(lambda: run(three, "getent ahostsv4 web.fleet.internal", check=False).stdout, 15, "the service address",
                accept=lambda found: found.startswith("10.96."))
 
     # Installing the same package again restarts fleet's programs, and no unit. fleetd and fleetctl can be installed together.
+    run(one, "fleetctl scale web@=3")
     [unit] = three.run(["systemctl", "list-units", "--plain", "--no-legend", "web@*"]).stdout.split()[:1]
     pid, fleetd = three.main_pid(unit), three.main_pid("fleetd.service")
     helpers = {name: three.main_pid(name) for name in ("fleet-dns.service", "fleet-forward.service")}

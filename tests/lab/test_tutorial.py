@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from fleet import TOP
 from lab import Lab
-from pages import Reader, form, install
+from pages import Reader, apply_readme_example, form, install
 from testing import lab_test
 
 GUIDE = TOP / "docs/guide"
@@ -18,7 +18,7 @@ def test_the_tutorial(lab: Lab) -> None:
 
 
 def test_the_readme(lab: Lab) -> None:
-    Reader(form(lab), TOP / "README.md").follow()
+    apply_readme_example(form(lab))
 
 
 @lab_test(long=True)

@@ -19,11 +19,13 @@ import re
 import shlex
 import subprocess
 from collections import Counter
+from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from itertools import takewhile
 from pathlib import Path
 
-from fleet import Cluster, install_names
+from fleet import TOP, Cluster, install_names
 from lab import Host, Lab, LabError, wait_until
 
 DIRECTORY = "/root"
@@ -207,10 +209,7 @@ class Reader:
         assert self.status == 0 or command.may_fail, f"{self.path.name}: {command.text}: exit status {self.status}\n{output}"
         return shortened(output)
 
-    def follow(self) -> None:
-        page = self.path.read_text()
-        steps = steps_of(page)
-        assert any(isinstance(step, Command) for step in steps), f"{self.path.name} has no commands"
+    def run(self, steps: Iterable[Command | File | Action]) -> list[tuple[Command, str]]:
         outputs: list[tuple[Command, str]] = []
         for step in steps:
             if isinstance(step, File):
@@ -219,6 +218,12 @@ class Reader:
                 self.act(step.text)
             else:
                 outputs.append((step, self.type(step)))
+        assert outputs, f"{self.path.name} has no commands"
+        return outputs
+
+    def follow(self) -> None:
+        page = self.path.read_text()
+        outputs = self.run(steps_of(page))
         if os.environ.get("UPDATE_PAGES") == "1":
             # All output is replaced, so that the ids and hosts of a page are those of one run.
             for command, output in reversed(outputs):
@@ -228,3 +233,11 @@ class Reader:
         stale = [(command, output) for command, output in outputs if essence(output) != essence(command.output)]
         assert not stale, f"{self.path.name} is out of date (UPDATE_PAGES=1 rewrites it):\n" + "".join(
             f"$ {command.text}\n--- page\n{command.output}--- hosts\n{output}" for command, output in stale)
+
+
+def apply_readme_example(cluster: Cluster) -> None:
+    """The README up to its first action. The rest needs proxies and a CA (test_publish_readme.py)."""
+    reader = Reader(cluster, TOP / "README.md")
+    reader.run(takewhile(lambda step: not isinstance(step, Action), steps_of(reader.path.read_text())))
+    fetch = "import urllib.request; print(urllib.request.urlopen('http://web.fleet.internal:8080/').read().decode(), end='')"
+    wait_until(lambda: reader.first.run(["python3", "-c", fetch]).stdout == "Hello\n", DEADLINE_S, "the README's page")
