@@ -19,7 +19,7 @@ static const char *const names[ERA_COUNT] = {
                  " pause plan rebalance reload remove-credential reset-failed resolve resume rollback run"
                  " scale set-credential show top try-restart --copied --fatal-warnings --listen --only-on"
                  " --required --revision --user --what --with-credentials --working-directory ",
-    [ERA_2_12] = " convert list-applications port-forward --as --interactive --tty --with-state ",
+    [ERA_2_12] = " convert list-applications port-forward --as --interactive --new --tty --with-state ",
 };
 
 static enum era era_of(const char *name)

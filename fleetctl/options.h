@@ -120,7 +120,7 @@ struct ctl_options {
     int iterations;                  /* 0: not given. */
     uint64_t delay_ms;               /* 0: not given. */
     struct strlist only_on, readmit; /* Each may be several machines with commas. */
-    bool no_restart, with_credentials;
+    bool no_restart, only_new, with_credentials;
     struct run_options run;
     struct events_options events;
     struct dashboard_options dashboard;

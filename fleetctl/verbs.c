@@ -296,7 +296,7 @@ const struct verb verbs[] = {
      "one line without showing it. Units get it with LoadCredential=NAME or ImportCredential=. A new value "
      "restarts them in a rolling update; exits with 1 if they do not become healthy.",
      1, ANY, "One name must be provided",
-     "file:credential only-on readmit no-restart force message no-block deadline full",
+     "file:credential only-on readmit new no-restart force message no-block deadline full",
      .run = verb_set_credential},
     {"show", VERBS_UNITS, "UNIT|PATTERN...", "Show the systemd properties of units",
      "The output is meant for scripts. A unit on several machines has one block for each machine.", 1, ANY,

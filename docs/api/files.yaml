@@ -187,6 +187,7 @@ paths:
           properties:
             value: {$ref: Base64}
             noRestart: {type: boolean}
+            onlyNew: {type: boolean, description: "Fail with 409 if the credential exists with another value."}
             message: {type: string, description: "A message for the history."}
             onlyOn:
               $ref: Strings
@@ -223,7 +224,7 @@ paths:
                     outdated: {type: boolean, description: "The unit keeps running with the old value."}
                     unreachable: {$ref: Strings, description: "The host names of machines that still start the unit with the old value."}
         400: {$ref: Failure, description: "Also over plain HTTP, and in an insecure cluster."}
-        409: {$ref: Failure, description: "The restart would continue a paused rollout, or a retry has another value."}
+        409: {$ref: Failure, description: "The restart would continue a paused rollout, or a retry or onlyNew meets another value."}
     delete:
       operationId: removeCredential
       summary: Remove a credential

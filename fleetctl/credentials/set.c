@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetctl/changes/apply_request.h"
 #include "fleetctl/client/endpoint.h"
 #include "fleetctl/credentials/value.h"
 #include "fleetctl/machine.h"
@@ -22,6 +23,7 @@
 #include "units/credentials/uses.h"
 
 #define ALL_MACHINES "*"
+#define LEVEL_NEW    12
 #define TOO_OLD      "the leader's fleetd is too old for credentials; upgrade all hosts"
 
 /* Adds "onlyOn" to the body if --only-on is given. Returns an enum ctl_exit. */
@@ -188,6 +190,18 @@ static int set_as_unit(struct ctl *ctl, const char *name, const char *path, cons
     return ctl->options.no_block || ctl->options.no_restart ? CTL_EXIT_DONE : delivery_wait(ctl, name);
 }
 
+/* An older leader would ignore --new, and replace the value. */
+static int check_level(struct ctl *ctl, struct err *err)
+{
+    json_int_t level = 0;
+    const int r = apply_request_read_level(ctl, &level, err);
+
+    if (r < 0 || level >= LEVEL_NEW)
+        return r;
+    return err_set(err, -EPROTO,
+                   "--new requires fleet 2.12.0 or newer on all machines: upgrade them, or omit it");
+}
+
 int verb_set_credential(struct ctl *ctl, const struct strlist *args)
 {
     const char *name = args->items[0];
@@ -204,12 +218,16 @@ int verb_set_credential(struct ctl *ctl, const struct strlist *args)
     if (!check_name("set-credential", name))
         return CTL_EXIT_USAGE;
     r = ctl_api_check_private(ctl->api, &err);
+    if (r >= 0 && ctl->options.only_new)
+        r = check_level(ctl, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error setting credential %s", name);
     r = readmits ? add_readmitted(ctl, body) : add_scope(ctl, body);
     if (r != CTL_EXIT_DONE)
         return r;
     json_object_set_new(body, "noRestart", json_boolean(ctl->options.no_restart));
+    if (ctl->options.only_new)
+        json_object_set_new(body, "onlyNew", json_true());
     if (ctl->options.message != NULL)
         json_object_set_new(body, "message", json_string(ctl->options.message));
     r = readmits ? 0 : add_value(ctl, name, body, &err);

@@ -94,7 +94,7 @@ static void print_results(struct project *p, const char *directory)
         print_line(
             "  fleetctl set service_network=10.96.0.0/16   # unless the cluster has one; any unused range");
     NAME_MAP_FOREACH (struct project_credential, credential, &p->credentials)
-        print_line("  fleetctl set-credential %s %s", name_map_name(credential), credential->hint);
+        print_line("  fleetctl set-credential %s --new %s", name_map_name(credential), credential->hint);
     print_line("  fleetctl apply %s", process_shell_word(p, directory));
 }
 

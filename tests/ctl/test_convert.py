@@ -111,7 +111,7 @@ secrets: {key: {file: key}}
     has(files["shop-web.container"], "Secret=shop-url,type=env,target=URL", "Secret=shop-key,target=/run/secrets/key",
         "Environment=PASSWORD_FILE=/run/secrets/key", "Environment=ALLOW_EMPTY_PASSWORD=yes")
     has(files["shop-cache.container"], "Secret=shop-db-password,type=env,target=PASS")
-    has(output, "  fleetctl set-credential shop-key --file=shop/key")
+    has(output, "  fleetctl set-credential shop-key --new --file=shop/key")
 
 
 def test_convert_names_what_it_leaves_out(b: Bench) -> None:

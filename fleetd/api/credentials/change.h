@@ -14,7 +14,7 @@ struct credential_change {
     /* The ids of "readmit"; then the body has no value. After the check: all whose entries no longer lapse.
      */
     struct strlist readmitted;
-    bool no_restart;
+    bool no_restart, only_new;
     char *message;
 
     /* Set by the check. */

@@ -265,6 +265,10 @@ int credential_change_check(const struct api_request *request, struct credential
         return r;
     change->is_first = !registry_has_credentials(registry);
     change->is_new_value = !registry_credential_has_value(old, change->value, change->size);
+    if (change->only_new && change->is_new_value && old != NULL && registry_credential_is_set(old))
+        return err_set(err, -EEXIST,
+                       "it exists with another value, perhaps for another application: use another name (for "
+                       "convert, set COMPOSE_PROJECT_NAME), or omit --new to replace it");
     r = check_scope(request, change, err);
     if (r >= 0 && change->is_new_value && streq(change->name, QUADLET_REGISTRY_AUTH))
         r = check_auth_file(change, err);

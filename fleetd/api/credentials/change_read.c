@@ -78,8 +78,9 @@ int credential_change_read(struct credential_change *change, const Fleet__ApiReq
 
     if (http_json_parse_object(message->body.data, message->body.len, &body, &quoting) < 0)
         return err_set(err, -EINVAL, "the body must be a JSON object with \"value\" in base64");
-    if (http_json_get_bool(body, "noRestart", &change->no_restart, &quoting) < 0)
-        return err_set(err, -EINVAL, "\"noRestart\" must be true or false");
+    if (http_json_get_bool(body, "noRestart", &change->no_restart, &quoting) < 0 ||
+        http_json_get_bool(body, "onlyNew", &change->only_new, &quoting) < 0)
+        return err_set(err, -EINVAL, "\"noRestart\" and \"onlyNew\" must be true or false");
     if (http_json_get_string(body, "message", &text, &quoting) < 0 || strlen(text) > MESSAGE_MAX)
         return err_set(err, -EINVAL, "\"message\" must be a string of at most %u bytes", MESSAGE_MAX);
     change->message = xstrdup(text);

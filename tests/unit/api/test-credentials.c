@@ -234,6 +234,17 @@ static void test_a_new_value_is_a_rolling_restart(void **state)
     assert_int_equal(revision(world, "web@.service"), 3);
 }
 
+static void test_only_new(void **state)
+{
+    static const char *const values[] = {"one", "two", "one"};
+    struct world *world = *state;
+
+    for (size_t i = 0; i < ARRAY_SIZE(values); i++) {
+        set_as(world, PKI_ROLE_ADMIN, "db", values[i], ",\"onlyNew\":true");
+        assert_has(world, i == 1 ? "exists with another value" : "\"version\":1");
+    }
+}
+
 static void test_no_restart(void **state)
 {
     static const char dry_run[] =
@@ -659,6 +670,7 @@ int main(void)
         CASE(test_the_request_id_is_no_digest_of_the_value),
         CASE(test_limits),
         CASE(test_a_new_value_is_a_rolling_restart),
+        CASE(test_only_new),
         CASE(test_no_restart),
         CASE(test_a_new_value_continues_no_paused_rollout),
         CASE(test_unknown_credentials),
