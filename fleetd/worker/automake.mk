@@ -64,7 +64,7 @@ fleetd_fleet_move_LDADD = $(fleetd_fleet_clean_LDADD)
 
 # Holds the standard streams of a job of "fleetctl run --pipe", without fleetd.
 libexec_PROGRAMS += fleetd/fleet-pipe
-fleetd_fleet_pipe_SOURCES = fleetd/worker/pipe/relay.c
+fleetd_fleet_pipe_SOURCES = fleetd/worker/pipe/fd_store.h fleetd/worker/pipe/relay.c
 fleetd_fleet_pipe_LDADD = fleetd/worker/libworker.a fleetd/agent/libagent.a protocol/libprotocol.a base/libbase.a \
 	$(PROTOBUF_C_LIBS) $(UV_LIBS) $(SYSTEMD_LIBS)
 
@@ -74,6 +74,7 @@ fleetd_fleet_stream_SOURCES = \
 	fleetd/worker/streams/container.c fleetd/worker/streams/container.h \
 	fleetd/worker/streams/enter.c fleetd/worker/streams/enter.h \
 	fleetd/worker/streams/exec.c fleetd/worker/streams/exec.h \
+	fleetd/worker/streams/guard.c fleetd/worker/streams/guard.h \
 	fleetd/worker/streams/main.c \
 	fleetd/worker/streams/unit.c fleetd/worker/streams/unit.h
 fleetd_fleet_stream_LDADD = $(fleetd_fleet_pipe_LDADD) $(JANSSON_LIBS)

@@ -1,23 +1,34 @@
 # SPDX-License-Identifier: Apache-2.0
-"""fleetctl exec and port-forward with a container."""
+"""fleetctl exec and port-forward with a container. FLEET_LAB_RUNC names a runc to use instead of crun."""
 
 from __future__ import annotations
 
-from containers import Image, give_podman, inside, page, podman, write_quadlet
+import os
+from pathlib import Path
+
+from containers import Image, Registry, give_podman, inside, page, podman, write_quadlet
 from fleet import Cluster
 from lab import wait_until
 from test_pipes import end, shell
-from test_streams import begin, check_commands
+from test_streams import begin, check_commands, nothing_is_left
 from testing import lab_test
+
+
+def give_runtime(cluster: Cluster) -> Registry:
+    if runc := os.environ.get("FLEET_LAB_RUNC"):
+        cluster.hosts[0].install(Path(runc), "/usr/bin/runc")
+        cluster.hosts[0].write("/etc/containers/containers.conf.d/runc.conf", '[engine]\nruntime = "runc"\n')
+    return give_podman(cluster)
 
 
 @lab_test(hosts=1, long=True, deadline_s=240)
 def test_commands_in_a_container(cluster: Cluster) -> None:
     [host] = cluster.hosts
-    registry = give_podman(cluster)
+    registry = give_runtime(cluster)
     registry.push("web:1", Image("hello"))
     cluster.ctl(host, "start", write_quadlet(host, "web@.container", f"Image={registry.address}/web:1", "Environment=A=%i",
                                              "[X-Fleet]", "Replicas=1", "Announce=8080"), timeout=90)
+    assert ("FLEET_LAB_RUNC" in os.environ) == (podman(host, "inspect", "-lf", "{{.OCIRuntime}}") == "runc")
     facts = "echo $A; id; hostname; readlink /proc/self/ns/pid; cat /proc/self/cgroup"
     seen = cluster.ctl(host, "exec", "web@.container", "sh", "-c", facts).stdout.split()
     assert seen[0] == "1" and seen == inside(host, "web@1.service", facts).split(), seen
@@ -31,12 +42,20 @@ def test_commands_in_a_container(cluster: Cluster) -> None:
         path = write_quadlet(host, f"{name}.container", f"Image={registry.address}/web:1", *lines)
         cluster.ctl(host, "start", "--no-block", path)
         wait_until(lambda: cluster.ctl(host, "exec", name, "test", "-d", "/www"), 30, f"a command in {name}")
+    write_quadlet(host, "shop/shop.pod", "[X-Fleet]", "Announce=shop:8080", "DynamicPort=yes", "UpdateWatchSec=0")
+    write_quadlet(host, "shop/app.container", f"Image={registry.address}/web:1", "Pod=shop.pod")
+    cluster.ctl(host, "apply", "--as=staging", "/root/shop/", timeout=120)
+    seen = cluster.ctl(host, "exec", "staging-app", "sh", "-c", facts).stdout.split()
+    assert seen == inside(host, "staging-app.service", facts).split(), seen
+    assert "name one of its containers" in shell(host, "fleetctl exec staging-shop.pod true").stderr
+    host.run(["systemd-run", "fleetctl", "port-forward", "staging-shop", "9001:8080"])
+    wait_until(lambda: "hello" in page(host, "127.0.0.1:9001"), 20, "the pod's page")
 
 
 @lab_test(hosts=1, long=True, deadline_s=240)
 def test_a_command_has_the_containers_sandbox_and_its_own_pipes(cluster: Cluster) -> None:
     [host] = cluster.hosts
-    registry = give_podman(cluster)
+    registry = give_runtime(cluster)
     registry.push("web:1", Image("hello", {"etc/passwd": "app:x:70:70::/tmp:/bin/sh\n",
                                            "etc/group": "app:x:70:\nmail:x:8:app\n"}))
     host.write("/root/key", "sesame")
@@ -57,4 +76,4 @@ def test_a_command_has_the_containers_sandbox_and_its_own_pipes(cluster: Cluster
     assert first == command
     done = shell(host, "TERM=vt100 fleetctl exec -t web sh -c 'echo $TERM >/dev/tty' </dev/null | cat -v")
     assert done.stdout == "vt100^M\n", done
-    assert shell(host, "ls -d /run/fleet-exec*").stdout == ""
+    nothing_is_left(host)

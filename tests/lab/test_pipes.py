@@ -163,6 +163,17 @@ def test_an_ended_client_stops_the_command_without_an_end_of_input(cluster: Clus
 
 
 @lab_test(long=True)
+def test_a_killed_relay_stops_the_command_without_an_end_of_input(cluster: Cluster) -> None:
+    client, home = followers(cluster)
+    for name in ("KILL", "TERM"):
+        running = begin(client, "--pipe", f"--machine={home.name}", "-p", "TimeoutStopSec=1", "sh", "-c",
+                        f"trap '' TERM; {RESTORE}")
+        home.systemctl("kill", f"--signal={name}", "fleet-pipe@*")
+        assert end(running)[0] == 125
+        ran_once_without_eof(cluster, home)
+
+
+@lab_test(long=True)
 def test_a_restarted_job_does_not_run_again(cluster: Cluster) -> None:
     client, home = followers(cluster)
     running = begin(client, "--pipe", "--unit=once", f"--machine={home.name}", "sh", "-c", RESTORE)

@@ -67,8 +67,8 @@ def begin(client: Host, unit: str, script: str, options: str = "") -> subprocess
 
 
 def nothing_is_left(home: Host) -> None:
-    wait_until(lambda: shell(home, "pgrep -axf 'sleep 777'; pgrep -ax fleet-stream").stdout, 45, "the processes to end",
-               accept=lambda text: text == "")
+    wait_until(lambda: shell(home, "pgrep -axf 'sleep 777'; pgrep -ax fleet-stream; ls /run/fleet-stream").stdout, 45,
+               "the processes to end", accept=lambda text: text == "")
 
 
 def check_commands(client: Host, home: Host, unit: str) -> None:
@@ -97,10 +97,22 @@ def check_commands(client: Host, home: Host, unit: str) -> None:
         shell(client, f"kill -{name} $(cat /run/client)")
         assert end(running)[0] == code, script
         nothing_is_left(home)
-    running = begin(client, unit, "(echo; read line; : >/tmp/committed); :")
-    home.systemctl("kill", "--signal=KILL", "fleet-stream@*")
-    assert end(running)[0] == 125
+    # One in the command's group, a child in another session, an orphan in another session, and one without the input.
+    reader = "sh -c 'read line; : >/tmp/committed; sleep 777' <&3"
+    family = f"exec 3<&0; {reader} & cat <&3 | setsid {reader[:-4]} & (setsid {reader} &); (sleep 777 &); sleep 0.3; echo; wait"
+    for host, kill, code in ((home, "systemctl kill --signal=KILL 'fleet-stream@*'", 125),
+                             (client, "kill -KILL $(cat /run/client)", -9)):
+        running = begin(client, unit, family)
+        shell(host, kill)
+        assert end(running)[0] == code
+        nothing_is_left(home)
+    done = shell(client, f"(while printf x; do sleep 0.1; done) | fleetctl exec {unit} sh -c \"exec 3<&0; {reader} &\"")
+    assert done.returncode == 125 and "amid its input" in done.stderr, done
+    nothing_is_left(home)
     assert shell(client, f"fleetctl exec {unit} test -e /tmp/committed").returncode == 1
+    running = begin(client, unit, "echo; cat")
+    home.systemctl("daemon-reexec")  # systemd has a copy of the input.
+    assert running.communicate("still\n", timeout=30) == ("still\n", "")
 
 
 @lab_test(long=True)
@@ -133,11 +145,13 @@ def test_commands_in_a_service(cluster: Cluster) -> None:
 
 @lab_test(long=True)
 def test_output_that_follows_the_commands_exit(cluster: Cluster) -> None:
-    client, _ = box(cluster)
+    client, home = box(cluster)
     done = cluster.ctl(client, "exec", "box", "bash", "-c", "exec > >(sleep 0.2; cat); echo late")
     assert (done.stdout, done.stderr) == ("late\n", ""), done
     done = cluster.ctl(client, "exec", "box", "sh", "-c", "sleep 1000 & echo left")
     assert done.stdout == "left\n" and "background process" in done.stderr, done
+    nothing_is_left(home)
+    home.run(["pgrep", "-xf", "sleep 1000"])
 
 
 @lab_test(long=True)

@@ -29,6 +29,7 @@
 #include "base/times.h"
 #include "fleetd/agent/systemd/bus.h"
 #include "fleetd/worker/pipe/buffers.h"
+#include "fleetd/worker/pipe/fd_store.h"
 #include "fleetd/worker/pipe/message.h"
 #include "protocol/channel.h"
 #include "protocol/decode.h"
@@ -71,6 +72,7 @@ static int open_stream(const char *name, int job_end)
     /* The mode lets a job with User= open /dev/stdout. Other users have no path to the pipe. */
     if (fchmod(ends[job_end], 0666) < 0 || symlink(path, name) < 0)
         return -errno;
+    fd_store_add(ends[1 - job_end], job_end == 0);
     return ends[1 - job_end];
 }
 
@@ -121,7 +123,7 @@ static void move_bytes(struct relay *relay)
     if (n > 0)
         pipe_buffer_drop(input, (size_t)n);
     if (relay->buffers.input_ended && input->size == 0 && relay->input >= 0)
-        close(TAKE_FD(relay->input));
+        fd_store_close_input(TAKE_FD(relay->input));
     read_stream(relay->output, &relay->buffers.output);
     read_stream(relay->error, &relay->buffers.error);
 }
@@ -185,7 +187,7 @@ static void serve_stream(struct relay *relay, struct pollfd *listener, uint64_t 
     if (channel_take_note(relay->channel, NOTE_JOB_END, &value))
         channel_drain(relay->channel);
     if (flow_is_complete(input) && TAKE_FD(input->fd) >= 0)
-        close(TAKE_FD(relay->input));
+        fd_store_close_input(TAKE_FD(relay->input));
 }
 
 static void accept_request(struct relay *relay)

@@ -13,7 +13,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/directory.h"
 #include "base/file.h"
 #include "fleetd/worker/streams/enter.h"
 
@@ -194,23 +193,14 @@ int container_start(const struct exec_unit *unit, struct container_command *comm
 {
     _cleanup_(runtime_done) struct runtime runtime = {0};
     _cleanup_(closep) int conmon = open_conmon(unit, command->ends);
-    _cleanup_(closedirp) DIR *directory = NULL;
-    char path[] = "/run/fleet-exec.XXXXXX";
+    _cleanup_(closep) int directory = open(".", O_RDONLY | O_CLOEXEC);
+    _cleanup_(freep) char *path = getcwd(NULL, 0);
     int r;
 
     if (!read_runtime(conmon, &runtime))
         return err_set(err, -ESRCH, "Podman does not report its container as running");
-    directory = mkdtemp(path) != NULL ? opendir(path) : NULL;
-    if (directory == NULL)
-        return err_set(err, -errno, "cannot create a directory in /run: %s", strerror(errno));
-    r = write_process(dirfd(directory), runtime.bundle, command);
+    r = path != NULL ? write_process(directory, runtime.bundle, command) : -ENOENT;
     if (r < 0)
-        err_set(err, r, "cannot copy its container's config.json to /run: %s", strerror(-r));
-    else
-        r = run_runtime(&runtime, path, command);
-    rewinddir(directory);
-    DIRECTORY_FOREACH (entry, directory)
-        unlinkat(dirfd(directory), entry->d_name, 0);
-    rmdir(path);
-    return r;
+        return err_set(err, r, "cannot copy its container's config.json to /run: %s", strerror(-r));
+    return run_runtime(&runtime, path, command);
 }

@@ -17,5 +17,6 @@ struct container_command {
     int terminal; /* The master. */
 };
 
-/* -ENOEXEC: the runtime has failed. It writes its reasons to ends[2], and so does Podman. */
+/* Leaves files with secrets in the working directory.
+ * -ENOEXEC: the runtime has failed. It writes its reasons to ends[2], and so does Podman. */
 int container_start(const struct exec_unit *unit, struct container_command *command, struct err *err);

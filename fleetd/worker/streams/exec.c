@@ -7,7 +7,6 @@
 #include <fcntl.h>
 #include <pty.h>
 #include <signal.h>
-#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/syscall.h>
@@ -15,20 +14,16 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/directory.h"
-#include "base/file.h"
-#include "base/parse.h"
 #include "base/times.h"
+#include "fleetd/worker/pipe/fd_store.h"
 #include "fleetd/worker/streams/container.h"
 #include "fleetd/worker/streams/enter.h"
+#include "fleetd/worker/streams/guard.h"
 
 #define EXIT_CANNOT_RUN 126
 #define EXIT_NOT_FOUND  127
 #define EXIT_SIGNAL     128
-#define WRITERS_MS      2000u
-#define HIGHEST_FD      63
-#define KILL_ROUNDS     50
-#define KILL_PAUSE_MS   100
+#define BACKGROUND_MS   2000u
 
 struct exec {
     struct channel *channel;
@@ -37,7 +32,6 @@ struct exec {
     int terminal;         /* The master; -1: the command has pipes. */
     int ends[FLOW_COUNT]; /* The command's standard streams. */
     struct pollfd signals, main_process;
-    int lifeline[2];   /* See tie_group(). */
     pid_t child;       /* The command. */
     int status;        /* -1: the child has not ended. */
     bool is_signalled; /* The client then sends no more input. */
@@ -53,10 +47,11 @@ static int use_terminal(struct exec *exec, int master, int slave)
     if (slave < 0 || fcntl(master, F_SETFL, O_NONBLOCK) < 0)
         return -errno;
     exec->terminal = master;
+    fd_store_add(master, false);
     exec->ends[FLOW_INPUT] = exec->ends[FLOW_OUTPUT] = exec->ends[FLOW_ERROR] = slave;
     flows[FLOW_INPUT].fd = flows[FLOW_OUTPUT].fd = exec->terminal;
     flows[FLOW_OUTPUT].window = CHANNEL_WINDOW_MIN; /* So the output stops soon after Ctrl-C. */
-    return 0;
+    return guard_arm(slave, 0);
 }
 
 static int open_terminal(struct exec *exec)
@@ -77,8 +72,9 @@ static int open_pipes(struct exec *exec)
             return -errno;
         exec->channel->flows[id].fd = ends[own];
         exec->ends[id] = ends[1 - own];
+        fd_store_add(ends[own], id == FLOW_INPUT);
     }
-    return 0;
+    return guard_arm(exec->ends[FLOW_INPUT], 0);
 }
 
 static void add_command(const struct exec *exec, struct strlist *argv)
@@ -166,67 +162,23 @@ static int start_in_container(struct exec *exec, struct err *err)
     return use_terminal(exec, command.terminal, ioctl(command.terminal, TIOCGPTPEER, O_RDWR | O_NOCTTY));
 }
 
-/* If this process dies, the kernel kills the process group, unless that is 0: the end of the lifeline that
- * closes first makes the other end send its signal. PR_SET_PDEATHSIG acts only after the input has closed. */
-static void tie_group(const struct exec *exec, pid_t group)
-{
-    for (size_t i = 0; i < ARRAY_SIZE(exec->lifeline); i++) {
-        fcntl(exec->lifeline[i], F_SETOWN, -group);
-        fcntl(exec->lifeline[i], F_SETSIG, SIGKILL);
-        fcntl(exec->lifeline[i], F_SETFL, O_ASYNC);
-    }
-}
-
 static int start(struct exec *exec, struct err *err)
 {
     int r = exec_unit_read(exec->request->unit, &exec->unit, err);
 
     if (r < 0)
         return r;
-    /* Kernels close descriptors in rising or in falling order, so the input lies between the two ends. */
-    if (pipe(exec->lifeline) < 0 || dup2(exec->lifeline[1], HIGHEST_FD) < 0)
-        return -errno;
-    close(exec->lifeline[1]);
-    exec->lifeline[1] = HIGHEST_FD;
     exec->main_process =
         (struct pollfd){.fd = (int)syscall(SYS_pidfd_open, exec->unit.pid, 0), .events = POLLIN};
     prctl(PR_SET_CHILD_SUBREAPER, 1); /* Orphans remain descendants. */
     r = exec->unit.container != NULL ? start_in_container(exec, err) : start_in_service(exec, err);
-    if (exec->child > 0)
-        tie_group(exec, exec->unit.container != NULL ? MAX(getpgid(exec->child), 0) : exec->child);
-    return r;
+    if (r < 0 || exec->child <= 0)
+        return r;
+    return guard_arm(exec->ends[FLOW_INPUT],
+                     exec->unit.container != NULL ? getsid(exec->child) : exec->child);
 }
 
-/* ---- signals ---- */
-
-/* Returns the next child of 'parent' in the listing of /proc, or 0. */
-static pid_t next_child(DIR *proc, pid_t parent)
-{
-    DIRECTORY_FOREACH (entry, proc) {
-        _cleanup_(freep) char *path = xasprintf("/proc/%s/stat", entry->d_name);
-        char text[128];
-        unsigned pid;
-
-        if (parse_unsigned(entry->d_name, 1, INT32_MAX, &pid) == 0 &&
-            file_read_head(path, text, sizeof text) > 0 &&
-            strtol(strrchr(text, ')') + strlen(") S"), NULL, 10) == parent)
-            return (pid_t)pid;
-    }
-    return 0;
-}
-
-/* SIGSTOP and SIGKILL reach all descendants, also in other process groups. */
-static void signal_children(pid_t parent, int number)
-{
-    _cleanup_(closedirp) DIR *proc = opendir("/proc");
-
-    for (pid_t pid; (pid = next_child(proc, parent)) != 0;) {
-        if ((number == SIGSTOP || number == SIGKILL) && kill(pid, SIGSTOP) == 0)
-            signal_children(pid, number);
-        if (kill(-pid, number) < 0)
-            kill(pid, number);
-    }
-}
+/* ---- while the command runs ---- */
 
 /* Reaps children. Returns whether systemd stops this process. */
 static bool take_signals(struct exec *exec)
@@ -243,25 +195,6 @@ static bool take_signals(struct exec *exec)
     return stops;
 }
 
-/* All are stopped first. Otherwise the reader of a pipeline would act on the end of its writer. */
-static void kill_descendants(void)
-{
-    signal_children(getpid(), SIGSTOP);
-    signal_children(getpid(), SIGKILL);
-}
-
-/* The input stays open meanwhile: a restore must not commit half a dump. */
-static void kill_command(struct exec *exec)
-{
-    for (int round = 0; round < KILL_ROUNDS && exec->status < 0; round++) {
-        kill_descendants();
-        poll(&exec->signals, 1, KILL_PAUSE_MS);
-        take_signals(exec);
-    }
-}
-
-/* ---- while the command runs ---- */
-
 static void serve_client(struct exec *exec)
 {
     struct flow *input = &exec->channel->flows[FLOW_INPUT];
@@ -269,37 +202,56 @@ static void serve_client(struct exec *exec)
 
     if (channel_take_note(exec->channel, NOTE_SIGNAL, &value) && value < NSIG) {
         exec->is_signalled = true;
-        signal_children(getpid(), (int)value);
+        if (exec->status < 0 && kill(-exec->child, (int)value) < 0)
+            kill(exec->child, (int)value);
     }
     if (channel_take_note(exec->channel, NOTE_RESIZE, &value) && exec->terminal >= 0)
         ioctl(exec->terminal, TIOCSWINSZ, &(struct winsize){.ws_row = value >> 16, .ws_col = value});
     if (!flow_is_complete(input) || input->fd < 0)
         return;
     if (exec->terminal < 0)
-        close(TAKE_FD(input->fd));
+        fd_store_close_input(TAKE_FD(input->fd));
     else if (input->end == 0 || write(input->fd, "\4\4", 2) > 0) /* Ctrl-D ends a line, and then the input. */
         input->fd = -1;
 }
 
-/* A filter, as in "exec > >(tee log)", writes its last bytes after the command has exited. */
-static void await_writers(struct exec *exec)
+/* Returns false if a process still uses the flow's pipe at that time. */
+static bool await_pipe(struct exec *exec, enum flow_id id, uint64_t until_ms)
 {
-    const uint64_t until_ms = now_ms() + WRITERS_MS;
+    const struct flow *flow = &exec->channel->flows[id];
+    struct pollfd hang_up = {.fd = flow->fd};
 
-    for (int id = FLOW_OUTPUT; id <= FLOW_ERROR; id++) {
-        struct pollfd hang_up = {.fd = exec->channel->flows[id].fd};
+    close(exec->ends[id]);
+    for (serve_client(exec); flow->fd >= 0 && poll(&hang_up, 1, 0) == 0; serve_client(exec)) {
+        const uint64_t now = now_ms();
 
-        close(exec->ends[id]);
-        for (uint64_t now = now_ms(); hang_up.revents == 0 && now < until_ms; now = now_ms())
-            channel_turn(exec->channel, &hang_up, 1, until_ms - now);
-        if (poll(&hang_up, 1, 0) == 0)
-            channel_send_note(exec->channel, NOTE_WRITER_LEFT, 0);
+        if (now >= until_ms)
+            return false;
+        channel_turn(exec->channel, &hang_up, 1, until_ms - now);
     }
+    return true;
+}
+
+/* A filter, as in "exec > >(tee log)", writes its last bytes after the command has exited. */
+static int await_background(struct exec *exec, struct err *err)
+{
+    const uint64_t until_ms = now_ms() + BACKGROUND_MS;
+
+    if (!await_pipe(exec, FLOW_OUTPUT, until_ms) || !await_pipe(exec, FLOW_ERROR, until_ms))
+        channel_send_note(exec->channel, NOTE_WRITER_LEFT, 0);
+    if (exec->is_signalled || exec->channel->flows[FLOW_INPUT].end == 0 ||
+        await_pipe(exec, FLOW_INPUT, until_ms))
+        return 0;
+    return err_set(err, -EPIPE,
+                   "the command has exited with status %d amid its input, so the background processes that "
+                   "have that input are killed; let it wait for them",
+                   exec->status);
 }
 
 int exec_run(struct channel *channel, const Fleet__StreamRequest *request, struct err *err)
 {
     struct exec exec = {.channel = channel, .request = request, .terminal = -1, .status = -1};
+    bool has_unit_ended = false;
     sigset_t set;
     int r;
 
@@ -318,17 +270,21 @@ int exec_run(struct channel *channel, const Fleet__StreamRequest *request, struc
             r = err_set(err, -ECANCELED,
                         "the command is killed, because its host stops fleet-stream@.service");
         /* A shell ignores SIGTERM, and would hold up the unit's stop until its timeout. */
-        if (r < 0 || fds[1].revents != 0)
-            kill_command(&exec);
-        if (fds[1].revents != 0 && exec.status > EXIT_SIGNAL)
-            channel_send_note(channel, NOTE_UNIT_END, 0);
+        if (fds[1].revents != 0) {
+            guard_kill();
+            close(TAKE_FD(exec.main_process.fd));
+            has_unit_ended = true;
+        }
     }
+    if (has_unit_ended && exec.status > EXIT_SIGNAL)
+        channel_send_note(channel, NOTE_UNIT_END, 0);
     if (r == 0 && exec.terminal < 0)
-        await_writers(&exec);
-    if (r == 0)
-        tie_group(&exec, 0);
-    if (exec.is_signalled)
-        kill_descendants();
+        r = await_background(&exec, err);
+    if (r < 0 || exec.is_signalled) /* The input is still open: a restore must not commit half a dump. */
+        guard_kill();
+    guard_disarm();
+    signal(SIGCHLD, SIG_IGN); /* A zombie would hold up its container's stop while the client reads. */
+    take_signals(&exec);
     sigprocmask(SIG_UNBLOCK, &set, NULL);
     exec_unit_done(&exec.unit);
     return r < 0 ? r : exec.status;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fleet-stream: the far end of one "fleetctl exec", or of one connection of "fleetctl port-forward"
  * (docs/design/streams.md). systemd starts it with a socket as its standard input. fleetd writes a
- * StreamRequest to the socket, and then joins it to the client's stream. */
+ * StreamRequest to the socket, and then joins it to the client's stream. "fleet-stream --stop" runs
+ * afterwards. */
 #include <config.h>
 
 #include <errno.h>
@@ -14,8 +15,10 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/log.h"
+#include "base/str.h"
 #include "fleetd/worker/pipe/message.h"
 #include "fleetd/worker/streams/exec.h"
+#include "fleetd/worker/streams/guard.h"
 #include "protocol/decode.h"
 
 #define CONNECT_S 3
@@ -92,7 +95,7 @@ static void serve(struct channel *channel, const Fleet__StreamRequest *request)
         channel_turn(channel, NULL, 0, UINT64_MAX);
 }
 
-int main(void)
+static int serve_socket(void)
 {
     Fleet__StreamRequest *request = pipe_message_receive(STDIN_FILENO, &fleet__stream_request__descriptor);
     _cleanup_(freep) struct channel *channel = channel_new(false);
@@ -106,5 +109,13 @@ int main(void)
     channel_attach(channel, STDIN_FILENO);
     serve(channel, request);
     decode_free(request);
+    return EXIT_SUCCESS;
+}
+
+int main(int argc, char **argv)
+{
+    if (argc != 2 || !streq(argv[1], "--stop"))
+        return serve_socket();
+    guard_kill();
     return EXIT_SUCCESS;
 }
