@@ -117,7 +117,7 @@ static int check_verified(const struct api_request *request, const struct regist
 
 /* ---- POST /moves ---- */
 
-/* Names the data of earlier revisions, and of units that are not sticky. */
+/* Names the data that stays behind. */
 static int answer_move(struct api_request *request, const struct registry_move *move)
 {
     json_t *json = move_json(request, move);
@@ -135,8 +135,9 @@ static int answer_move(struct api_request *request, const struct registry_move *
 
             if (state_is_within_any(data->items[j], &move->group.directories))
                 continue;
-            text = xasprintf("%s stays on %s, because %s %s", what, hostname_of(request, move->from),
-                             unit->name, home != NULL ? "no longer uses it" : "is not sticky");
+            text =
+                xasprintf("%s stays on %s, because %s %s", what, hostname_of(request, move->from), unit->name,
+                          home != NULL ? "no longer uses it; a rollback will lack it" : "is not sticky");
             http_json_add_text(json, "warnings", text);
         }
     }

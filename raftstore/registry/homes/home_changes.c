@@ -5,6 +5,7 @@
 
 #include <errno.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "raftstore/registry/state.h"
 
@@ -69,7 +70,9 @@ static void gather_users(struct registry *registry, const struct registry_home *
     }
 }
 
-static void change_home(struct registry *registry, const Fleet__HomeChange *change)
+/* 'move' has copied the data, or is NULL. Only a move brings along the data of earlier revisions. */
+static void change_home(struct registry *registry, const Fleet__HomeChange *change,
+                        const struct registry_move *move)
 {
     const bool is_copied = change->step == FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED;
     const struct registry_unit *unit = registry_unit(registry, change->unit);
@@ -84,8 +87,12 @@ static void change_home(struct registry *registry, const Fleet__HomeChange *chan
         return;
     }
     registry_home_changed(registry, change->unit);
-    if (unit != NULL) /* The data of its earlier revisions does not come along. */
-        registry_data_remove(registry, home, &home->data);
+    for (size_t i = home->data.count; unit != NULL && i-- > 0;) {
+        _cleanup_(freep) char *name = xstrdup(home->data.items[i]);
+
+        if (move == NULL || !state_is_within_any(name, &move->group.directories))
+            registry_data_remove(registry, home, &(struct strlist){.items = &name, .count = 1});
+    }
     registry_home_set(registry, change->unit, change->to);
     home->stage = HOME_USED;
     home->backup_version = 0;
@@ -115,7 +122,7 @@ void registry_homes_commit_move(struct registry *registry, const struct registry
 
         change.unit = unit->name;
         if (registry_home_of(registry, unit) != NULL)
-            change_home(registry, &change);
+            change_home(registry, &change, move);
         else if (streq(unit->target, move->from))
             leave_machine(registry, unit, "it moves with a unit that has a new home");
     }
@@ -130,7 +137,8 @@ static bool concerns(const struct registry *registry, const struct registry_move
            (unit != NULL && move_group_is_used_by(&move->group, unit));
 }
 
-/* The target deletes its copy for all units, so the others return to their data on the source. */
+/* The target deletes its copy for all units, so the others return to their data on the source. After a
+ * restore that data may be outdated, so they wait for the user's choice. */
 static void return_others(struct registry *registry, const struct registry_move *move, const char *chosen)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
@@ -146,24 +154,31 @@ static void return_others(struct registry *registry, const struct registry_move 
             strlist_add(&names, home->unit);
     strlist_sort(&names);
     for (size_t i = 0; i < names.count; i++) {
+        struct registry_home *home = (struct registry_home *)registry_recorded_home(registry, names.items[i]);
+
         change.unit = names.items[i];
-        if (registry_recorded_home(registry, change.unit) !=
-            NULL) /* An earlier one may have superseded it. */
-            change_home(registry, &change);
+        if (home == NULL) /* An earlier one has superseded it. */
+            continue;
+        if (!move->is_restored)
+            change_home(registry, &change, move);
+        else if (home->rival_id[0] == '\0')
+            registry_copy_id(home->rival_id, home->machine_id);
     }
 }
 
-/* This is the way out of a committed move whose target does not return. */
+/* This is the way out of a committed move whose target does not return. A user who chooses the target's copy
+ * needs the move to install it. */
 static void move_by_hand(struct registry *registry, const Fleet__HomeChange *change)
 {
-    change_home(registry, change);
+    const bool is_copied = change->step == FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED;
+
+    change_home(registry, change, is_copied ? registry_move_of(registry, change->unit) : NULL);
     for (struct registry_move *move = registry->open_moves; move != NULL; move = move->next) {
         if (move->phase != MOVE_INSTALLING || !streq(move->to, change->from) ||
-            !concerns(registry, move, change->unit))
+            !concerns(registry, move, change->unit) || (is_copied && streq(move->to, change->to)))
             continue;
         registry_move_set_phase(registry, move, MOVE_DISCARDING, "a user has chosen another home");
-        if (!move->is_restored) /* The source's data may be outdated. */
-            return_others(registry, move, change->unit);
+        return_others(registry, move, change->unit);
     }
 }
 

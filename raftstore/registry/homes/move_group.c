@@ -20,6 +20,8 @@ void move_group_fill_query(const struct move_group *group, Fleet__MoveTask *task
     task->required_count = group->required_count;
     query->question = FLEET__HOST_QUESTION__HOST_QUESTION_MOVE;
     query->move = task;
+    query->units = group->units.items;
+    query->n_units = group->units.count;
     query->state_directories = group->directories.items;
     query->n_state_directories = group->directories.count;
 }
@@ -121,10 +123,27 @@ static int check_data(const struct registry_unit *unit, struct err *err)
     return 0;
 }
 
-static void add_all(struct strlist *to, const struct strlist *from)
+/* A rollback needs the directories of earlier revisions. Those that another unit uses now stay with that. */
+static void add_earlier(const struct registry *registry, const struct move_group *group,
+                        const struct registry_unit *unit, struct strlist *all)
 {
-    for (size_t i = 0; i < from->count; i++)
-        strlist_add(to, from->items[i]);
+    const struct registry_unit *owner = registry_history_owner(registry, unit);
+    const struct registry_home *home = registry_home_of(registry, unit);
+
+    for (size_t i = 0; i < owner->revision_count; i++) {
+        const struct state_rules *state = &registry_requirements(unit, owner->revisions[i].content)->state;
+
+        for (size_t j = 0; j < state->directories.count; j++) {
+            char *name = state->directories.items[j];
+            const struct move_group one = {.units = group->units,
+                                           .directories = {.items = &name, .count = 1}};
+
+            if (!strlist_has(all, name) && strlist_has(&home->data, name) &&
+                state_find_fleet_directory(&one.directories) == NULL &&
+                move_group_sharer(registry, &one, home->machine_id) == NULL)
+                strlist_add(all, name);
+        }
+    }
 }
 
 /* 'known' are the directories that exist. */
@@ -140,7 +159,8 @@ static void set_directories(struct move_group *group, struct strlist *all, const
             strlist_add(state_overlaps(&one, known) ? &group->directories : &optional, all->items[i]);
     }
     group->required_count = group->directories.count;
-    add_all(&group->directories, &optional);
+    for (size_t i = 0; i < optional.count; i++)
+        strlist_add(&group->directories, optional.items[i]);
 }
 
 static int find_directories(const struct registry *registry, struct move_group *group, struct err *err)
@@ -155,8 +175,13 @@ static int find_directories(const struct registry *registry, struct move_group *
             continue;
         if (check_data(unit, err) < 0)
             return -EBUSY;
-        add_all(&all, &unit->requirements->state.directories);
-        add_all(&known, &home->directories);
+        for (size_t j = 0; j < unit->requirements->state.directories.count; j++)
+            strlist_add(&all, unit->requirements->state.directories.items[j]);
+        add_earlier(registry, group, unit, &all);
+        for (size_t j = 0; j < home->directories.count; j++) /* A user may have deleted an earlier one. */
+            if (state_overlaps(&(struct strlist){.items = &home->directories.items[j], .count = 1},
+                               &unit->requirements->state.directories))
+                strlist_add(&known, home->directories.items[j]);
     }
     set_directories(group, &all, &known);
     return 0;

@@ -273,6 +273,41 @@ static void test_all_units_of_an_uninstalled_copy_go_back(void **state)
     assert_string_equal(home_of(world, "side.service"), ID_A);
 }
 
+static void test_a_restored_move_starts_no_unit_without_its_copy(void **state)
+{
+    struct world *world = begin(state);
+
+    put(world, "side.service", LAUNCHED(WITH_STATE("side", AND("MachineOf", DB))), 201);
+    has_started(world, "side.service");
+    move_reaches(world, DB, ID_B, MOVE_INSTALLING);
+    ((struct registry_move *)registry_open_moves(world->registry))->is_restored = true;
+    post(world, V1 "/homes", MOVE("copied", ID_B), HAS("false"));
+    assert_int_equal(world->status, 200);
+    assert_int_equal(registry_open_moves(world->registry)->phase, MOVE_INSTALLING);
+    post(world, V1 "/homes", MOVE("copied", ID_A), HAS("true"));
+    assert_int_equal(registry_open_moves(world->registry)->phase, MOVE_DISCARDING);
+    assert_string_equal(registry_recorded_home(world->registry, "side.service")->rival_id, ID_B);
+}
+
+static void test_earlier_directories_move_unless_they_are_in_use(void **state)
+{
+    struct world *world = begin(state);
+
+    put(world, DB, LAUNCHED(WITH_STATE("db old given", "")), 201);
+    has_started(world, DB);
+    put(world, DB, LAUNCHED(WITH_STATE("db", "")), 201);
+    put(world, "heir.service", LAUNCHED(WITH_STATE("given", "")), 201);
+    has_started(world, "heir.service");
+    for (unsigned back = 0; back < 2; back++) {
+        const struct registry_move *move =
+            registry_move(world->registry, move_reaches(world, DB, back ? ID_A : ID_B, MOVE_DONE));
+        _cleanup_(freep) char *names = strlist_join(&move->group.directories, " ");
+
+        assert_string_equal(names, "db old");
+        assert_int_equal(move->group.required_count, 1);
+    }
+}
+
 static void test_a_renamed_unit_goes_back(void **state)
 {
     struct world *world = begin(state);
@@ -413,6 +448,10 @@ int main(void)
                                         world_teardown),
         cmocka_unit_test_setup_teardown(test_all_units_of_an_uninstalled_copy_go_back, world_setup_newest,
                                         world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_restored_move_starts_no_unit_without_its_copy,
+                                        world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_earlier_directories_move_unless_they_are_in_use,
+                                        world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_renamed_unit_goes_back, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_an_uninstalled_copy_is_not_accepted, world_setup_newest,
                                         world_teardown),
