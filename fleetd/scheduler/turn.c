@@ -183,6 +183,7 @@ static const struct controller controllers[] = {
     {.review = scheduler_review_takeovers}, /* Reads the due handovers, which the next row removes. */
     {.review = scheduler_review_handovers, .deadline_ms = scheduler_handovers_deadline_ms},
     {.review = scheduler_review_data_waits},
+    {.review = mover_mark_stopping},
     {.review = scheduler_mark_dependents},
     {.review = scheduler_note_services,
      .init = service_index_init,

@@ -84,13 +84,39 @@ char *mover_misfit(const struct scheduler *scheduler, const struct move_group *g
     return NULL;
 }
 
-/* After a restore, the unit may be running on the installed data already. */
+/* NULL: none runs. A timer's service need not have Type=oneshot. A timer that is stopping may begin a run. */
+static const char *running_job(const struct scheduler *scheduler, const struct registry_move *move)
+{
+    for (size_t i = 0; i < move->group.units.count; i++) {
+        const char *name = move->group.units.items[i];
+        const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+        const struct scheduler_report *report = scheduler_report(scheduler, move->from, name);
+        const bool runs = copy_is_steady(report) || copy_phase(report) == PHASE_STARTING;
+
+        if (unit == NULL)
+            continue;
+        if (scheduler_is_at_work(scheduler, unit) || scheduler_has_open_run(scheduler, name) ||
+            (runs && unit->desired == UNIT_STATE_LOADED &&
+             plan_timer(scheduler_plan(scheduler), name, 0) != NULL) ||
+            (move->phase == MOVE_STOPPING && report != NULL && str_has_suffix(name, ".timer")))
+            return name;
+    }
+    return NULL;
+}
+
 const struct registry_move *mover_hold(const struct scheduler *scheduler, const struct host *host,
                                        const struct registry_unit *unit)
 {
     const struct registry_move *move = registry_holding_move(scheduler->registry, unit, host->id);
 
-    return move != NULL && move->is_restored && host_report(host, unit->name) != NULL ? NULL : move;
+    if (move == NULL || host_report(host, unit->name) == NULL)
+        return move;
+    /* The timers stop first. The other units stay for the last run, which may need them. */
+    if (move->phase == MOVE_STOPPING && unit->requirements->timer_starts == NULL &&
+        strlist_has(&move->group.units, unit->name) && !host_is_letting_go(host, unit->name) &&
+        running_job(scheduler, move) != NULL)
+        return NULL;
+    return move->is_restored ? NULL : move; /* The unit may be running on the installed data already. */
 }
 
 static struct move_run *find_run(const struct scheduler *scheduler, const struct registry_move *move)
@@ -300,17 +326,11 @@ static bool is_prepared(const struct step *s)
 
 static bool has_running_job(const struct step *s)
 {
-    for (size_t i = 0; i < s->move->group.units.count; i++) {
-        const struct registry_unit *unit =
-            registry_unit(s->scheduler->registry, s->move->group.units.items[i]);
+    const char *unit = running_job(s->scheduler, s->move);
 
-        if (unit != NULL &&
-            (scheduler_is_at_work(s->scheduler, unit) || scheduler_has_open_run(s->scheduler, unit->name))) {
-            SAY(s, "the run of %s has not ended", unit->name);
-            return true;
-        }
-    }
-    return false;
+    if (unit != NULL)
+        SAY(s, "the run of %s has not ended", unit);
+    return unit != NULL;
 }
 
 /* A unit keeps its assignment until the machine reports that nothing of it is left. */
@@ -366,7 +386,7 @@ static void review_stopping(const struct step *s)
         propose(s, MOVE_DISCARDING, "the stop and the last copy have taken too long");
         return;
     }
-    if (!may_go_on(s, 1, ABSENT_DOWN_MS) || !has_stopped(s))
+    if (!may_go_on(s, 1, ABSENT_DOWN_MS) || has_running_job(s) || !has_stopped(s))
         return;
     SAY(s, "copying the rest");
     if (transfer(s, MOVE_TASK_SEND_REST))
@@ -448,6 +468,15 @@ static struct move_run *update_run(struct scheduler *scheduler, const struct reg
     }
     run->due_ms = scheduler->now_ms + POLL_MS;
     return run;
+}
+
+void mover_mark_stopping(struct scheduler *scheduler, struct effects *out)
+{
+    for (const struct registry_move *move = registry_open_moves(scheduler->registry); move != NULL;
+         move = move->next)
+        for (size_t i = 0; i < move->group.units.count && move->phase == MOVE_STOPPING; i++)
+            if (scheduler_report(scheduler, move->from, move->group.units.items[i]) != NULL)
+                scheduler_mark(scheduler, move->group.units.items[i]);
 }
 
 void mover_review(struct scheduler *scheduler, struct effects *out)

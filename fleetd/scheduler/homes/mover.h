@@ -27,7 +27,8 @@ struct move_progress mover_progress(const struct scheduler *scheduler, const str
 void mover_take_reply(struct scheduler *scheduler, uint64_t request, const char *error,
                       struct move_progress progress);
 
-/* The controller (turn.c). */
+/* The controllers (turn.c). The first one marks the units that may have stayed for a last run. */
+void mover_mark_stopping(struct scheduler *scheduler, struct effects *out);
 void mover_review(struct scheduler *scheduler, struct effects *out);
 uint64_t mover_deadline_ms(const struct scheduler *scheduler);
 void mover_done(struct scheduler *scheduler);

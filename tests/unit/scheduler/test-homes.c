@@ -502,6 +502,29 @@ static void test_the_last_copy_waits_for_a_destroyed_writer(void **state)
     world_done(&w);
 }
 
+static void test_a_move_waits_for_a_run_that_begins_at_its_stop(void **state)
+{
+    struct world w;
+
+    begin(&w, STICKY);
+    user_submits(&w, "dump.service", WITH(DB), LOADED);
+    user_submits(&w, "dump.timer", "[Timer]\nOnCalendar=daily\n", LAUNCHED);
+    reports(&w, "a", "dump.service", "inactive");
+    reports(&w, "a", "dump.timer", "active");
+    move_reaches(&w, DB, MOVE_STOPPING);
+    advance(&w, 1000);
+    assert_false(is_assigned(&w, "a", "dump.timer"));
+    assert_true(is_assigned(&w, "a", "dump.service"));
+    reports_sub(&w, "a", "dump.service", "active", "running");
+    lets_go(&w, "a", "dump.timer");
+    advance(&w, 1000);
+    assert_true(is_assigned(&w, "a", DB) && is_assigned(&w, "a", "dump.service"));
+    assert_reason(&w, DB, "the run of dump.service has not ended");
+    reports(&w, "a", "dump.service", "inactive");
+    assert_false(is_assigned(&w, "a", DB) || is_assigned(&w, "a", "dump.service"));
+    world_done(&w);
+}
+
 static void joins_with(struct world *w, const char *name, Fleet__DataUse use)
 {
     Fleet__DataUse *list[] = {&use};
@@ -812,6 +835,7 @@ int main(void)
         cmocka_unit_test(test_an_empty_home_binds_while_its_container_starts),
         cmocka_unit_test(test_a_start_without_an_end_may_have_written_data),
         cmocka_unit_test(test_a_boot_may_hide_a_first_start),
+        cmocka_unit_test(test_a_move_waits_for_a_run_that_begins_at_its_stop),
         cmocka_unit_test(test_the_last_copy_waits_for_a_destroyed_writer),
         cmocka_unit_test(test_a_backup_of_an_older_level_is_verified),
         cmocka_unit_test(test_only_a_home_can_say_that_its_data_has_left),
