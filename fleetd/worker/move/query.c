@@ -16,9 +16,11 @@
 #include "fleetd/worker/move/transfer.h"
 #include "fleetd/worker/queries/unit_state.h"
 #include "fleetd/worker/queries/unit_status.h"
+#include "protocol/limits.h"
 #include "protocol/move_task.h"
 
-#define LOCK_POLL_MS 20
+#define POLL_MS   20
+#define LINGER_MS 5000u
 
 /* The service inherits the lock. A task of an ended session must not get it after one of the next session. */
 static int lock(int fd, int cancel_fd, struct err *err)
@@ -26,10 +28,26 @@ static int lock(int fd, int cancel_fd, struct err *err)
     for (;;) {
         const bool is_locked = flock(fd, LOCK_EX | LOCK_NB) == 0;
 
-        if (poll(&(struct pollfd){.fd = cancel_fd, .events = POLLIN}, 1, is_locked ? 0 : LOCK_POLL_MS) > 0)
+        if (poll(&(struct pollfd){.fd = cancel_fd, .events = POLLIN}, 1, is_locked ? 0 : POLL_MS) > 0)
             return err_set(err, -ECANCELED, "the task was cancelled");
         if (is_locked)
             return 0;
+    }
+}
+
+/* With KillMode=process, processes outlive their unit, and could write after the last copy. */
+static int await_processes(sd_bus *bus, const char *unit, int cancel_fd, struct err *err)
+{
+    for (const uint64_t until_ms = now_ms() + LINGER_MS;;) {
+        _cleanup_(json_decrefp) json_t *status = NULL;
+        const int r = unit_status_read(bus, unit, UNIT_ANSWER_MAX, &status, err);
+        const json_t *process = json_array_get(json_object_get(status, "processes"), 0);
+
+        if (process == NULL)
+            return r;
+        if (now_ms() > until_ms || poll(&(struct pollfd){.fd = cancel_fd, .events = POLLIN}, 1, POLL_MS) > 0)
+            return err_set(err, -EBUSY, "process %d has outlived %s, and may still write: use KillMode=mixed",
+                           (int)json_integer_value(json_object_get(process, "pid")), unit);
     }
 }
 
@@ -58,6 +76,8 @@ static int run_task(const Fleet__HostRequest *request, int file, int stream_fd, 
         strlist_add(&argv, request->state_directories[i]);
     if (r >= 0)
         r = unit_status_connect(false, &bus, err);
+    for (size_t i = 0; i < request->n_units && request->move->kind == MOVE_TASK_SEND_REST && r >= 0; i++)
+        r = await_processes(bus, request->units[i], cancel_fd, err);
     return r < 0 ? r : unit_state_run(bus, order, err);
 }
 
