@@ -6,7 +6,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +21,7 @@
 #include "fleetd/worker/shutdown/stand_in.h"
 #include "tests/fuzz/authority.h"
 #include "tests/fuzz/conn.h"
+#include "tests/unit/support/remove-directory.h"
 
 static uv_loop_t loop;
 static char directory[128];
@@ -147,11 +147,6 @@ struct conn *fuzz_host_dials(void (*on_sent)(const uint8_t *bytes, size_t size))
     return conn;
 }
 
-static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk)
-{
-    return remove(path);
-}
-
 void fuzz_host_end(struct fuzz_host *host)
 {
     struct err err = {0};
@@ -160,7 +155,7 @@ void fuzz_host_end(struct fuzz_host *host)
     uv_run(&loop, UV_RUN_DEFAULT);
     r = uv_loop_close(&loop);
     assert(r == 0);
-    (void)nftw(host->config.files_directory, remove_entry, 16, FTW_DEPTH | FTW_PHYS); /* It may not exist. */
+    (void)remove_directory(host->config.files_directory); /* It may not exist. */
     must(member_forget(directory, &err));
     must(rmdir(directory));
     local_machine_free(host->machine);

@@ -8,7 +8,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +21,7 @@
 #include "fleetd/filestore/disk.h"
 #include "fleetd/filestore/file_store.h"
 #include "fleetd/filestore/local_store.h"
+#include "tests/unit/support/remove-directory.h"
 
 #define WRAPS(function) __typeof__(function) __real_##function, __wrap_##function
 
@@ -53,14 +53,9 @@ void sim_files_begin(void)
         sim_fail("cannot create %s: %s", root, strerror(errno));
 }
 
-static int remove_entry(const char *path, const struct stat *st, int kind, struct FTW *place)
-{
-    return remove(path);
-}
-
 void sim_files_end(void)
 {
-    (void)nftw(root, remove_entry, 4, FTW_DEPTH | FTW_PHYS);
+    (void)remove_directory(root);
     free(TAKE_PTR(root));
     for (unsigned i = 0; i < SIM_HOSTS_MAX; i++)
         strlist_done(&hosts[i].fetched);

@@ -2,15 +2,16 @@
 /* Which of a host's drop-ins count for a unit, and in which order (systemd.unit(5)). */
 #include <config.h>
 
-#include <ftw.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stddef.h>
 #include <sys/stat.h>
 
 #include <cmocka.h>
 
 #include "base/alloc.h"
 #include "fleetd/agent/files/host_dropins.h"
+#include "tests/unit/support/remove-directory.h"
 
 static int set_up(void **state)
 {
@@ -18,16 +19,11 @@ static int set_up(void **state)
     return chdir(mkdtemp(*state)) || mkdir("etc", 0700) || mkdir("usr", 0700);
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *ftw)
-{
-    return remove(path);
-}
-
 static int tear_down(void **state)
 {
     _cleanup_(freep) char *top = *state;
 
-    return chdir("/") || nftw(top, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+    return chdir("/") || remove_directory(top);
 }
 
 static void put(const char *folder, const char *name, const char *text)

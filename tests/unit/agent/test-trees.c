@@ -3,7 +3,6 @@
  */
 #include <config.h>
 
-#include <ftw.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <string.h>
@@ -14,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/file.h"
 #include "fleetd/agent/trees/trees.h"
+#include "tests/unit/support/remove-directory.h"
 #include "units/files/manifest.h"
 
 #define PROGRAM "a large program"
@@ -99,11 +99,6 @@ static int setup(void **state)
     return 0;
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *ftw)
-{
-    return remove(path);
-}
-
 static int teardown(void **state)
 {
     struct world *world = *state;
@@ -111,7 +106,7 @@ static int teardown(void **state)
     trees_close(world->trees, ignore, NULL);
     uv_run(&world->loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&world->loop), 0);
-    nftw(world->directory, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    remove_directory(world->directory);
     free(world->samples[0].manifest);
     free(world->samples[1].manifest);
     free(world);
@@ -273,7 +268,7 @@ static void test_a_repair_follows_no_link(void **state)
     _cleanup_(freep) char *path = xasprintf("%s/%s/bin", world->directory, sample->hash);
 
     deliver_program(world);
-    nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    remove_directory(path);
     assert_int_equal(symlink("..", path), 0);
     tree_request_verify(one);
     tree_request_release(request(world, sample));

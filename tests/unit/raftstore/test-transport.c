@@ -4,7 +4,6 @@
 #include <config.h>
 
 #include <errno.h>
-#include <ftw.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -26,6 +25,7 @@
 #include "raftstore/raft/snapshot_assembly.h"
 #include "raftstore/raft/transport.h"
 #include "tests/unit/support/deadline.h"
+#include "tests/unit/support/remove-directory.h"
 
 /* ---- codec ---- */
 
@@ -1077,11 +1077,6 @@ static void make_dir(struct server *s)
     assert_non_null(mkdtemp(s->dir));
 }
 
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)
-{
-    return remove(path);
-}
-
 static bool changed;
 
 static void on_changed(struct raft_change *req, int status)
@@ -1138,7 +1133,7 @@ static void test_libraft(void **state)
 
     for (unsigned i = 0; i < w->count; i++) {
         server_stop(&w->servers[i]);
-        nftw(w->servers[i].dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+        remove_directory(w->servers[i].dir);
     }
     world_end(w);
 }

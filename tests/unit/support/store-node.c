@@ -5,7 +5,6 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -227,16 +226,6 @@ char *node_find_file(const struct node *node, const char *prefix)
         if (strncmp(entry->d_name, prefix, strlen(prefix)) == 0)
             return xasprintf("%s/%s", path, entry->d_name);
     return NULL;
-}
-
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)
-{
-    return remove(path);
-}
-
-void remove_directory(const char *path)
-{
-    nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
 }
 
 void node_wipe(const struct node *node)

@@ -11,6 +11,7 @@
 
 #include "protocol/limits.h"
 #include "raftstore/store.h"
+#include "tests/unit/support/remove-directory.h"
 
 #define NODE_ELECTION_MS 500u
 #define NODE_TEXT_SMALL  64u
@@ -59,7 +60,6 @@ void node_wipe(const struct node *node);
 
 /* Makes a directory on a real disk. */
 void make_test_directory(char *path, size_t size);
-void remove_directory(const char *path);
 /* A text with the names, contents, modes and times of all files in a directory, for comparisons. The caller
  * frees it. */
 char *directory_sum(const char *path);

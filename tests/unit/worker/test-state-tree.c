@@ -4,7 +4,6 @@
 #include <config.h>
 
 #include <fcntl.h>
-#include <ftw.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -17,6 +16,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/worker/clean/state_tree.h"
+#include "tests/unit/support/remove-directory.h"
 
 #define RACES 300
 
@@ -51,11 +51,6 @@ static void assert_all(const char *words, bool exist)
             fail_msg("%s %s", paths.items[i], exist ? "is gone" : "is still there");
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *ftw)
-{
-    return remove(path);
-}
-
 static char *begin(void)
 {
     char *top = xstrdup("/tmp/fleet-state-XXXXXX");
@@ -69,7 +64,7 @@ static char *begin(void)
 static void end(char *top)
 {
     assert_int_equal(chdir("/"), 0);
-    assert_int_equal(nftw(top, remove_entry, 16, FTW_DEPTH | FTW_PHYS), 0);
+    assert_int_equal(remove_directory(top), 0);
     free(top);
 }
 
