@@ -16,6 +16,7 @@
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
+#include "fleetd/scheduler/jobs/timer_jobs.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/liveness/leases.h"
 #include "fleetd/scheduler/moves/handover.h"
@@ -63,21 +64,39 @@ static uint64_t wanted_generation(const struct scheduler *scheduler, const struc
 
 /* ---- what a unit waits for ---- */
 
+/* Whether the registry is yet to learn that the unit's run is over. */
+static bool awaits_result(const struct scheduler *scheduler, const struct host *host,
+                          const struct registry_unit *unit)
+{
+    return host_report(host, unit->name) == NULL &&
+           (scheduler_has_open_run(scheduler, unit->name) || scheduler_would_repeat_start(scheduler, unit));
+}
+
+/* Whether the unit is a timer whose service is yet to come. A job may be in the queue meanwhile. */
+static bool awaits_service(const struct scheduler *scheduler, const struct host *host,
+                           const struct registry_unit *timer)
+{
+    const char *name = timer->requirements->timer_starts;
+    const struct registry_unit *service = name != NULL ? registry_unit(scheduler->registry, name) : NULL;
+
+    if (service == NULL || service->desired == UNIT_STATE_INACTIVE || service->requirements->global ||
+        timer->requirements->global || host_report(host, timer->name) != NULL ||
+        host_is_assigned(host, name, 0))
+        return false;
+    return (service->target[0] == '\0' && service->requirements->job.run_once) ||
+           scheduler_would_repeat_start(scheduler, service) ||
+           plan_timer_service(scheduler_plan(scheduler), timer->name) != NULL;
+}
+
 /* The unit from its MachineOf that must be assigned to the host first, so that systemd there knows what the
  * unit requires; NULL: none. */
 static const char *awaited_peer(const struct scheduler *scheduler, const struct host *host,
                                 const struct registry_unit *unit)
 {
     const struct strlist *peers = &unit->requirements->machine_of;
-    const char *service;
 
-    if ((peers->count == 0 && unit->requirements->timer_starts == NULL) || unit->requirements->global ||
-        host_report(host, unit->name) != NULL)
+    if (peers->count == 0 || unit->requirements->global || host_report(host, unit->name) != NULL)
         return NULL;
-    /* systemd refuses to start a timer without its service. */
-    service = plan_timer_service(scheduler_plan(scheduler), unit->name);
-    if (service != NULL && !host_is_assigned(host, service, 0))
-        return service;
     if (plan_leads_into_circle(scheduler_plan(scheduler), unit->name))
         return NULL; /* The units of a circle would wait for each other for ever. */
     for (size_t i = 0; i < peers->count; i++)
@@ -166,10 +185,12 @@ static struct wait_reason wait_to_arrive(const struct scheduler *scheduler, cons
     const struct host *holder = scheduler_holder(scheduler, unit, host->id);
     const char *other;
 
-    if (scheduler_has_open_run(scheduler, unit->name) && host_report(host, unit->name) == NULL)
+    if (awaits_result(scheduler, host, unit))
         return (struct wait_reason){.kind = WAIT_RUN};
     if (holder != NULL)
         return (struct wait_reason){.kind = WAIT_HOLDER, .unit = unit->name, .holder = holder};
+    if (awaits_service(scheduler, host, unit))
+        return (struct wait_reason){.kind = WAIT_SERVICE, .unit = unit->requirements->timer_starts};
     other = awaited_peer(scheduler, host, unit);
     if (other != NULL)
         return (struct wait_reason){.kind = WAIT_PEER, .unit = other};
@@ -415,7 +436,7 @@ void scheduler_send_held_shares(struct scheduler *scheduler, struct effects *out
 
 /* ---- the following shares ---- */
 
-/* A timer waits for its service only while both have the same machine. */
+/* Also a service that goes to another machine ends the wait of its timer. */
 static void mark_waiting_timers(struct scheduler *scheduler, const char *service)
 {
     const struct registry_unit *timer;

@@ -26,6 +26,7 @@ struct wait_reason {
         WAIT_DATA,       /* The unit's data on the host may be outdated (homes/restore.h). */
         WAIT_HOLDER,     /* 'holder' must let go of the unit. */
         WAIT_PEER,       /* 'unit' must be assigned to the host first. */
+        WAIT_SERVICE,    /* The timer starts 'unit', and systemd refuses it without that. */
         WAIT_COLOCATED,  /* 'holder' must let go of 'unit', which is assigned together with this one. */
         WAIT_CONFLICT,   /* The host must stop 'unit'. */
         WAIT_NEED,       /* The service or job 'need' is not ready. */

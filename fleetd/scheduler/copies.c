@@ -95,7 +95,9 @@ static void describe_global(const struct scheduler *scheduler, const struct host
         part->restart = 0;
     else if (unit->restart > part->generation)
         part->restart = part->generation;
-    if (report != NULL && report->hash[0] != '\0')
+    /* A revision that a restore has lost may run on, but does not start again. */
+    if (report != NULL && report->hash[0] != '\0' &&
+        (copy_may_run(report) || registry_find_content(scheduler->registry, unit, report->hash) != NULL))
         keep_reported(scheduler, host, unit, part);
     else
         set_content(unit, registry_copy_on(unit, host->id)->content, part);

@@ -105,6 +105,8 @@ static char *wait_text(const struct scheduler *scheduler, const struct host *hos
         return holder_text(scheduler, wait->holder, registry_unit(scheduler->registry, wait->unit));
     case WAIT_PEER:
         return xasprintf("waiting for %s to be loaded on %s first (MachineOf=)", wait->unit, name);
+    case WAIT_SERVICE:
+        return xasprintf("waiting for %s, which it starts (fleetctl explain %s)", wait->unit, wait->unit);
     case WAIT_COLOCATED:
         return xasprintf("waiting for %s to stop the co-located unit %s (MachineOf=)",
                          scheduler_hostname(scheduler, wait->holder->id), wait->unit);
@@ -747,6 +749,18 @@ static void find_unfit(struct scheduler_status *status, const struct scheduler *
     machine_reasons_free(machines, count);
 }
 
+/* A stop also waits for a machine that the global unit has ceased to fit. Returns whether it does. */
+static bool add_leaving_global(struct scheduler_status *status, const struct scheduler *scheduler,
+                               const struct registry_unit *unit, const struct host *host)
+{
+    if (unit->desired != UNIT_STATE_LOADED || host->state != MACHINE_READY ||
+        !host_may_have(host, unit->name) || host_has_stray(host, unit->name))
+        return false;
+    set_outcome(status, OUTCOME_WAITING,
+                xasprintf("waiting for the old copy on %s to stop", scheduler_hostname(scheduler, host->id)));
+    return true;
+}
+
 static void status_global(struct scheduler_status *status, const struct scheduler *scheduler,
                           const struct registry_unit *unit, bool brief)
 {
@@ -757,6 +771,8 @@ static void status_global(struct scheduler_status *status, const struct schedule
          host = host->hh.next)
         if (host->state != MACHINE_LOST && scheduler_machine_wants(scheduler, host->id, unit))
             waiting = add_global(status, scheduler, unit, host) || waiting;
+        else
+            waiting = add_leaving_global(status, scheduler, unit, host) || waiting;
     if (waiting)
         return;
     if (!brief)

@@ -159,6 +159,9 @@ static bool may_wait(const struct registry_unit *unit, unsigned depth)
 
     if (rules == NULL)
         return false;
+    if (depth > 0 && sim_is_job(unit->name) && unit->desired != UNIT_STATE_INACTIVE &&
+        unit->target[0] == '\0')
+        return true; /* Its timer waits for it. */
     for (size_t i = 0; i < rules->machine_of.count; i++)
         if (sim_is_job(rules->machine_of.items[i]) ||
             may_wait(registry_unit(laws.truth, rules->machine_of.items[i]), depth + 1))
@@ -216,7 +219,8 @@ static const char *check_unit(const struct sim_host *leader, const struct regist
     if (status->outcome == OUTCOME_WAITING && (no_voter_may_place(leader) || may_wait(unit, 0) ||
                                                is_triggered(unit) || awaits_other_preparation(unit)))
         return NULL;
-    if (sim_is_job(unit->name) && unit->desired == UNIT_STATE_LAUNCHED && unit->target[0] != '\0')
+    if (sim_is_job(unit->name) && unit->desired == UNIT_STATE_LAUNCHED && unit->target[0] != '\0' &&
+        !awaits_choice(unit))
         return UNLIKE("the job %s does not end", unit->name);
     if (status->outcome == OUTCOME_WAITING)
         return UNLIKE("%s is waiting: %s", unit->name, status->reason);

@@ -25,6 +25,27 @@ static bool must_start(const struct scheduler *scheduler, const struct registry_
            last->end_wall_ms == 0 && !scheduler_has_open_run(scheduler, job->name);
 }
 
+/* A service that was started before its timer, or with it, is meant to run on each new machine. */
+bool scheduler_would_repeat_start(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_run *last = registry_last_run(unit);
+    const struct registry_unit *timer;
+    const struct host *host;
+
+    if (last == NULL || last->generation < unit->runs.launch || unit->desired != UNIT_STATE_LAUNCHED ||
+        !unit->requirements->job.ends || unit->requirements->job.remains ||
+        unit->requirements->job.run_once || registry_level(scheduler->registry) < FEATURE_LEVEL_KEEP_RUNS)
+        return false;
+    host = host_find(scheduler->hosts, unit->target);
+    if (host == NULL || host->session_id == 0 || host_report(host, unit->name) != NULL)
+        return false;
+    REGISTRY_FOREACH (timer, scheduler->registry, INDEX_NAMING, unit->name)
+        if (streq(timer->requirements->timer_starts ?: "", unit->name) &&
+            timer->desired == UNIT_STATE_LAUNCHED && timer->runs.launch < unit->runs.launch)
+            return true;
+    return false;
+}
+
 static bool may_run_on(const struct host *host, const struct registry_unit *unit)
 {
     return host != NULL && host->state != MACHINE_LOST &&
@@ -52,7 +73,7 @@ static bool needs_change(const struct scheduler *scheduler, const struct registr
 {
     const struct registry_unit *unit;
 
-    if (must_destroy(scheduler, job))
+    if (must_destroy(scheduler, job) || scheduler_would_repeat_start(scheduler, job))
         return true;
     if ((!must_load(job) && !must_start(scheduler, job)) ||
         registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
@@ -70,7 +91,7 @@ static bool needs_change(const struct scheduler *scheduler, const struct registr
 static bool add_change(const struct scheduler *scheduler, const struct registry_unit *job, void *body)
 {
     Fleet__UnitChange *change = PROPOSAL_ADD((Fleet__ChangeUnits *)body, changes, fleet__unit_change__init);
-    const bool loads = must_load(job);
+    const bool loads = !must_start(scheduler, job);
 
     change->name = xstrdup(job->name);
     change->if_generation = job->generation;
@@ -79,6 +100,7 @@ static bool add_change(const struct scheduler *scheduler, const struct registry_
         change->reason = xstrdup("no timer starts it any more");
         return true;
     }
+    change->keep_run = !scheduler_is_job(job);
     change->desired = loads ? FLEET__DESIRED_STATE__DESIRED_LOADED : FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
     change->reason = xstrdup(loads ? "its timer starts it" : "its machine went down during the run");
     return true;

@@ -947,6 +947,26 @@ static void a_revision_that_fits_nowhere_fails_under_a_new_leader(void **state)
     world_done(&w);
 }
 
+static void a_stop_waits_for_a_machine_that_a_global_unit_leaves(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    gets_metadata(&w, "a", "role", "web");
+    gets_metadata(&w, "b", "role", "web");
+    user_submits(&w, "g.service", WEB_ALL, LAUNCHED);
+    all_report(&w, "active");
+    user_loads(&w, "g.service");
+    gets_metadata(&w, "a", "role", "db");
+    reports(&w, "b", "g.service", "inactive");
+    assert_string_equal(outcome_of(&w, "g.service"), "waiting");
+    watch(&w, "g.service");
+    lets_go(&w, "a", "g.service");
+    check_watched(&w);
+    assert_string_equal(outcome_of(&w, "g.service"), "loaded");
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -986,6 +1006,7 @@ int main(void)
         cmocka_unit_test(a_replica_added_later_does_not_fail_the_rollout),
         cmocka_unit_test(an_instance_that_lost_its_machine_later_does_not_fail_the_rollout),
         cmocka_unit_test(a_revision_that_fits_nowhere_fails_under_a_new_leader),
+        cmocka_unit_test(a_stop_waits_for_a_machine_that_a_global_unit_leaves),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -83,7 +83,7 @@ static void test_a_timer_comes_with_the_unit_that_it_starts(void **state)
     lets_go(&w, "b", "x.timer");
     assert_false(is_assigned(&w, "c", "x.timer")); /* systemd would refuse to start it alone. */
     assert_string_equal(reason_of(&w, "x.timer"),
-                        "waiting for x.service to be loaded on host-c first (MachineOf=)");
+                        "waiting for x.service, which it starts (fleetctl explain x.service)");
     world_forget(&w);
     lets_go(&w, "b", "x.service");
     assert_true(is_assigned(&w, "c", "x.service"));

@@ -372,6 +372,39 @@ static void a_run_ends_before_its_service_follows_new_data(void **state)
     world_done(&w);
 }
 
+static void a_timer_waits_for_its_queued_job(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_submits(&w, "job.service", JOB "MachineMetadata=role=db\n", LAUNCHED);
+    user_submits(&w, "job.timer", "[Timer]\nOnCalendar=hourly\n", LAUNCHED);
+    assert_false(is_assigned(&w, "a", "job.timer"));
+    assert_non_null(strstr(reason_of(&w, "job.timer"), "waiting for job.service"));
+    gets_metadata(&w, "b", "role", "db");
+    assert_true(is_assigned(&w, "b", "job.timer"));
+    world_done(&w);
+}
+
+static void a_boot_repeats_no_start_by_hand(void **state)
+{
+    for (unsigned has_run = 0; has_run < 2; has_run++) {
+        struct world w;
+
+        running(&w, PLAIN_JOB);
+        user_starts(&w, "job.service");
+        if (has_run)
+            succeeds(&w, "a", 2);
+        loses_power(&w, "a");
+        opens_session(&w, "a");
+        assert_int_equal(registry_unit(w.registry, "job.service")->desired,
+                         has_run ? UNIT_STATE_LOADED : UNIT_STATE_LAUNCHED);
+        assert_true(is_assigned(&w, "a", "job.service") && is_assigned(&w, "a", "job.timer"));
+        world_done(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -389,6 +422,8 @@ int main(void)
         cmocka_unit_test(a_job_returns_to_its_timer_on_a_cordoned_machine),
         cmocka_unit_test(a_timer_waits_for_a_job_that_cannot_follow_it),
         cmocka_unit_test(a_run_ends_before_its_service_follows_new_data),
+        cmocka_unit_test(a_timer_waits_for_its_queued_job),
+        cmocka_unit_test(a_boot_repeats_no_start_by_hand),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
