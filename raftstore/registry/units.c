@@ -479,9 +479,12 @@ static void fall_back(struct registry *registry, struct registry_unit *unit, con
     const struct registry_unit *owner = registry_history_owner(registry, unit);
     struct registry_revision *rollout = (struct registry_revision *)registry_rollout(owner);
     const ProtobufCBinaryData text = registry_text_of(registry_kept_copy(unit)->content);
+    /* The command that begins a rolling restart may have given the old copy its generation. */
+    const uint64_t since =
+        registry_kept_copy(unit)->generation - (registry->level >= FEATURE_LEVEL_NEW_HOMES);
 
     /* A restart at once applies to the old copy, too. That of a rollout has ended with the new copy. */
-    if (has_rolling_restart(owner, registry_kept_copy(unit)->generation))
+    if (has_rolling_restart(owner, since))
         unit->restart = 0;
     unit_set_text(registry, unit, &text);
     if (rollout == NULL || rollout->state != ROLLOUT_PAUSED)
