@@ -70,6 +70,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/changes/apply_report.c fleetctl/changes/apply_report.h \
 	fleetctl/changes/apply_request.c fleetctl/changes/apply_request.h \
 	fleetctl/changes/change.c fleetctl/changes/change.h \
+	fleetctl/changes/checkout.c fleetctl/changes/checkout.h \
 	fleetctl/changes/cluster_units.c fleetctl/changes/cluster_units.h \
 	fleetctl/changes/dropin_files.c fleetctl/changes/dropin_files.h \
 	fleetctl/changes/local_files.c fleetctl/changes/local_files.h \

@@ -8,6 +8,7 @@ units_libunits_a_SOURCES = \
 	units/cycle.c units/cycle.h \
 	units/dependencies.c units/dependencies.h \
 	units/directory/dropins.c units/directory/dropins.h \
+	units/directory/repository.c units/directory/repository.h \
 	units/directory/starts.c units/directory/starts.h \
 	units/directory/starts_graph.h units/directory/starts_place.c \
 	units/environment.c units/environment.h \
@@ -30,6 +31,7 @@ units_libunits_a_SOURCES = \
 	units/prefix/leaks.c units/prefix/leaks.h \
 	units/prefix/names.c units/prefix/names.h \
 	units/prefix/rewrite.c units/prefix/rewrite.h \
+	units/prefix/shared.c units/prefix/shared.h \
 	units/prepare/rules.c units/prepare/rules.h \
 	units/quadlet/check.c units/quadlet/check.h \
 	units/quadlet/flags.c units/quadlet/flags.h \

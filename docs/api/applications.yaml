@@ -43,6 +43,7 @@ components:
           type: string
           description: With a slash appended, it is a pattern for the parameter unit of GET /events, and for follow in POST /journals.
         directory: {type: string, description: "Its entry in folders of POST /units; at most the last 160 bytes."}
+        repository: {type: string, description: "Its entries in repositories of POST /units, merged."}
         state: {type: string, enum: [degraded, unknown, changing, running, finished, stopped]}
         reason: {type: string}
         unitCount: {$ref: Count, description: "Without the instances of its templates."}

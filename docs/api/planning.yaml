@@ -19,6 +19,7 @@ paths:
             loseAnyBy: {type: string, description: "The same for each value of this metadata key."}
             units: {type: array, items: {$ref: UnitChange}, description: "As in POST /units. Each needs apply or destroy."}
             folders: {$ref: Strings, description: "As in POST /units."}
+            repositories: {$ref: Strings, description: "As in POST /units."}
             origins: {$ref: Strings, description: "As in POST /units."}
             prune: {type: boolean, description: "As in POST /units."}
             allAtOnce: {type: boolean, description: "As in POST /units."}

@@ -263,6 +263,7 @@ components:
             The names of the applied directories. The cluster identifies a directory by its name together with either its origin,
             or a unit that came from a directory of that name.
         origins: {$ref: Strings, description: "The locations of the folders, as HOST:PATH."}
+        repositories: {$ref: Strings, description: "For each folder, the hashes by which fleetctl identifies its git repository."}
         prune:
           type: boolean
           description: >-

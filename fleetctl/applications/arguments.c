@@ -7,10 +7,12 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "fleetctl/changes/checkout.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/unit_directory.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/local_names.h"
+#include "units/directory/repository.h"
 
 bool application_is_argument(const char *arg)
 {
@@ -29,8 +31,14 @@ static char *normalize(const char *path)
     return xasprintf("/%s", joined);
 }
 
-/* Appends the applications whose directory is 'path' or, unless 'exactly', ends like it. */
-static int find(struct ctl *ctl, const char *path, bool exactly, json_t *found, struct err *err)
+static enum repository_match match_repository(const json_t *application, const char *marks)
+{
+    return repository_compare(ctl_api_text(application, "repository"), marks);
+}
+
+/* Appends the applications of the directory 'path' in the repository with these marks. If 'marks' is NULL,
+ * appends all whose directory ends like 'path'. */
+static int find(struct ctl *ctl, const char *path, const char *marks, json_t *found, struct err *err)
 {
     _cleanup_(freep) char *wanted = normalize(path), *name = ctl_api_escape(strrchr(wanted, '/') + 1),
                           *resource = xasprintf("applications?name=%s", name);
@@ -42,9 +50,9 @@ static int find(struct ctl *ctl, const char *path, bool exactly, json_t *found, 
         _cleanup_(freep) char *stored = normalize(directory);
         const bool is_in_checkout = directory[0] == '.' && path[0] == '/' && str_has_suffix(wanted, stored);
 
-        if (exactly ? streq(directory, path)
-                    : str_has_suffix(stored, wanted) || is_in_checkout ||
-                          streq(wanted + 1, ctl_api_text(application, "id")))
+        if (marks != NULL ? streq(directory, path) && match_repository(application, marks) != REPOSITORY_OTHER
+                          : str_has_suffix(stored, wanted) || is_in_checkout ||
+                                streq(wanted + 1, ctl_api_text(application, "id")))
             json_array_append(found, application);
     }
     return r == -ENOENT ? err_set(err, r, APPLICATIONS_TOO_OLD) : r;
@@ -99,8 +107,9 @@ static bool has_most_units(const json_t *application, const char *directory)
 
 /* The argument of "destroy" is a directory here, with the name 'local'. A path in a git repository, such as
  * "./deploy", may be that of another repository. */
-static int check_directory(const json_t *application, const char *arg, const char *local)
+static int check_directory(const json_t *application, const char *arg, const char *local, const char *marks)
 {
+    const enum repository_match match = match_repository(application, marks);
     const char *stored = ctl_api_text(application, "directory"), *id = ctl_api_text(application, "id");
     _cleanup_(freep) char *as_itself = xasprintf("%s/%s", local, ctl_api_text(application, "name"));
 
@@ -108,10 +117,10 @@ static int check_directory(const json_t *application, const char *arg, const cha
         return ctl_error(
             "Application %s was applied from %s, not from %s; to destroy it anyway: fleetctl destroy %s/",
             arg, stored, local, id);
-    if (local[0] == '.' && !has_most_units(application, arg))
+    if (match == REPOSITORY_OTHER ||
+        (match == REPOSITORY_UNKNOWN && local[0] == '.' && !has_most_units(application, arg)))
         return ctl_error(
-            "Application %s has other units than this directory, and may be from another repository; to "
-            "destroy it anyway: fleetctl destroy %s/",
+            "Application %s seems to be from another repository; to destroy it anyway: fleetctl destroy %s/",
             arg, id);
     return CTL_EXIT_DONE;
 }
@@ -119,14 +128,15 @@ static int check_directory(const json_t *application, const char *arg, const cha
 static int resolve(struct ctl *ctl, const char *arg, bool destroys)
 {
     _cleanup_(freep) char *real = realpath(arg, NULL),
-                          *local = real != NULL ? unit_directory_name(real) : NULL;
+                          *local = real != NULL ? checkout_directory_name(real) : NULL,
+                          *marks = real != NULL ? checkout_marks(real) : NULL;
     _cleanup_(freep) char *id = NULL, *path = NULL;
     _cleanup_(json_decrefp) json_t *found = json_array(), *application = NULL;
     struct err err = {0};
-    int r = local != NULL ? find(ctl, local, true, found, &err) : 0;
+    int r = local != NULL ? find(ctl, local, marks, found, &err) : 0;
 
     if (r == 0 && json_array_size(found) == 0)
-        r = find(ctl, arg, false, found, &err);
+        r = find(ctl, arg, NULL, found, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error retrieving application %s", arg);
     if (json_array_size(found) != 1)
@@ -142,7 +152,7 @@ static int resolve(struct ctl *ctl, const char *arg, bool destroys)
     if (ctl->applications == NULL)
         ctl->applications = json_object();
     json_object_set_nocheck(ctl->applications, arg, application);
-    return destroys && local != NULL ? check_directory(application, arg, local) : CTL_EXIT_DONE;
+    return destroys && local != NULL ? check_directory(application, arg, local, marks) : CTL_EXIT_DONE;
 }
 
 int applications_resolve(struct ctl *ctl, const struct strlist *args, bool destroys)

@@ -16,6 +16,7 @@
 #include "base/utf8.h"
 #include "fleetctl/changes/apply_as.h"
 #include "fleetctl/changes/change.h"
+#include "fleetctl/changes/checkout.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/unit_directory.h"
 #include "fleetctl/files/attach.h"
@@ -213,10 +214,11 @@ static int add_folder_name(struct apply_files *files, const char *path, struct e
 
     if (real == NULL || uname(&host) < 0)
         return err_set(err, -EIO, "%s: %s", path, strerror(errno));
-    name = unit_directory_name(real);
+    name = checkout_directory_name(real);
     origin = xasprintf("%s:%s", host.nodename, real);
     strlist_take(&files->folders, utf8_plain(name, SIZE_MAX));
     strlist_take(&files->origins, utf8_plain(origin, SIZE_MAX));
+    strlist_take(&files->repositories, checkout_marks(real));
     return 0;
 }
 
@@ -505,5 +507,6 @@ void apply_files_done(struct apply_files *files)
     free(files->items);
     strlist_done(&files->folders);
     strlist_done(&files->origins);
+    strlist_done(&files->repositories);
     *files = (struct apply_files){0};
 }

@@ -21,8 +21,9 @@ struct apply_files {
     bool prunes;              /* Set by the caller: the unit of a file that is left out would be destroyed. */
     struct apply_file *items; /* By name. */
     size_t count, capacity;
-    struct strlist folders; /* The names of the folders among the arguments. */
-    struct strlist origins; /* For each folder: "HOST:PATH". */
+    struct strlist folders;      /* The names of the folders among the arguments. */
+    struct strlist origins;      /* For each folder: "HOST:PATH". */
+    struct strlist repositories; /* For each folder: checkout_marks(). */
     struct starts *starts;
 };
 

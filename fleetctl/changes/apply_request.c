@@ -103,6 +103,7 @@ int apply_request_read(struct apply_request *request, struct ctl *ctl, const str
         return CTL_EXIT_FAILED;
     json_object_set_new(request->change.more, "folders", ctl_api_array(&request->files.folders));
     json_object_set_new(request->change.more, "origins", ctl_api_array(&request->files.origins));
+    json_object_set_new(request->change.more, "repositories", ctl_api_array(&request->files.repositories));
     return CTL_EXIT_DONE;
 }
 

@@ -21,20 +21,6 @@
 
 #define LINKS_MAX 40 /* In a row, as in the kernel. */
 
-char *unit_directory_name(const char *real)
-{
-    for (size_t size = strlen(real); size > 0; size--) {
-        _cleanup_(freep) char *git = NULL;
-
-        if (real[size] != '/' && real[size] != '\0')
-            continue;
-        git = xasprintf("%.*s/.git", (int)size, real);
-        if (access(git, F_OK) == 0)
-            return xasprintf(".%s", real[size] != '\0' ? real + size : strrchr(real, '/'));
-    }
-    return xstrdup(real);
-}
-
 /* Perl's documentation ends in .pod, too. */
 bool unit_directory_is_unit(const char *path)
 {

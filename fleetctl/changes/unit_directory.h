@@ -7,11 +7,6 @@
 
 #include "base/str.h"
 
-/* The cluster's name for the directory with this real path. Within a git checkout it is "./prod/units", the
- * same in every clone. The top of a checkout has its own name, and any other directory its whole path. The
- * caller owns the result. */
-char *unit_directory_name(const char *real);
-
 /* Whether an entry is meant as a unit file. Its name may still be wrong. */
 bool unit_directory_is_unit(const char *path);
 

@@ -3,19 +3,32 @@
 
 #include "raftstore/registry/applications.h"
 
+#include <assert.h>
+
 #include "base/alloc.h"
+#include "units/directory/repository.h"
 #include "units/directory/starts.h"
 #include "units/name.h"
 
-const char *application_stored_directory(const char *directory)
+char *application_store_directory(const char *directory, const char *marks)
 {
-    const size_t size = strlen(directory);
-    const char *end;
+    const char *separator = marks[0] != '\0' ? "\n" : "";
+    const size_t size = strlen(marks) + strlen(separator) + strlen(directory);
 
-    if (size <= APPLICATION_DIRECTORY_MAX)
-        return directory;
-    end = directory + size - APPLICATION_DIRECTORY_MAX;
-    return strchr(end, '/') ?: end;
+    assert(strlen(marks) < APPLICATION_DIRECTORY_MAX);
+    if (size > APPLICATION_DIRECTORY_MAX) {
+        directory += size - APPLICATION_DIRECTORY_MAX;
+        directory = strchr(directory, '/') ?: directory;
+    }
+    return xasprintf("%s%s%s", marks, separator, directory);
+}
+
+const char *application_directory(const char *stored)
+{
+    const char *separator =
+        stored != NULL ? memchr(stored, '\n', strnlen(stored, REPOSITORY_MARKS_SIZE_MAX)) : NULL;
+
+    return separator != NULL ? separator + 1 : stored;
 }
 
 const char *application_name(const char *directory)
@@ -60,8 +73,21 @@ const char *registry_application_directory(const struct registry *registry, cons
     /* A unit has none if its file was removed before the upgrade. */
     REGISTRY_FOREACH (unit, registry, INDEX_SET, id)
         if (unit->directory != NULL)
-            return unit->directory;
+            return application_directory(unit->directory);
     return NULL;
+}
+
+/* Marks are only added, so the unit that was applied last has the most. */
+char *registry_application_marks(const struct registry *registry, const char *id)
+{
+    const struct registry_unit *unit;
+    const char *most = "";
+
+    REGISTRY_FOREACH (unit, registry, INDEX_SET, id)
+        if (unit->directory != NULL && application_directory(unit->directory) != unit->directory &&
+            strcspn(unit->directory, "\n") > strcspn(most, "\n"))
+            most = unit->directory;
+    return xstrndup(most, strcspn(most, "\n"));
 }
 
 /* Leaves out the instances that were applied with a file of their own. */

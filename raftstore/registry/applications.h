@@ -9,8 +9,10 @@
 /* Bytes. Each unit of a command has the directory, and the largest request must still fit into one. */
 #define APPLICATION_DIRECTORY_MAX 160u
 
-/* The end of 'directory' that the registry stores. */
-const char *application_stored_directory(const char *directory);
+/* A unit stores "MARKS\nDIRECTORY" (units/directory/repository.h), or only the directory. A long directory
+ * loses its beginning. The caller owns the result. */
+char *application_store_directory(const char *directory, const char *marks);
+const char *application_directory(const char *stored); /* NULL for NULL. */
 const char *application_name(const char *directory);
 
 /* Writes the ID of the unit's application; "": it has none. An instance need not exist. */
@@ -23,6 +25,9 @@ bool registry_application_matches(const struct registry *registry, const char *p
 
 /* NULL: there is no such application, or it was last applied below FEATURE_LEVEL_APPLICATION_NAMES. */
 const char *registry_application_directory(const struct registry *registry, const char *id);
+
+/* The marks of its repository, or "". The caller owns them. */
+char *registry_application_marks(const struct registry *registry, const char *id);
 
 void registry_application_add_units(const struct registry *registry, const char *id, struct strlist *to);
 

@@ -35,6 +35,13 @@ bool prefix_is_implied(const char *word)
     return word[0] == '%' && word[1] != '\0' && strchr("nNp", word[1]) != NULL;
 }
 
+bool prefix_has_implied(const char *text)
+{
+    while (*text != '\0' && !prefix_is_implied(text))
+        text++;
+    return *text != '\0';
+}
+
 static char *pattern_of(const char *word)
 {
     struct strbuf pattern = {0};

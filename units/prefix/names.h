@@ -25,6 +25,7 @@ bool prefix_names_match(const struct name_set *set, const char *word);
 
 /* Whether the word begins with the unit's name, and so gets the prefix by itself. */
 bool prefix_is_implied(const char *word);
+bool prefix_has_implied(const char *text); /* Whether the unit's name is anywhere in the text. */
 
 bool prefix_is_directory_option(const char *option);
 

@@ -107,11 +107,13 @@ json_t *application_summary_json(const struct api_request *request, const char *
                                  const struct application_summary *summary)
 {
     json_t *json = json_object(), *urls = request->stale ? json_array() : urls_json(request, id);
-    _cleanup_(freep) char *fault = summary->state == APPLICATION_RUNNING ? url_fault(urls) : NULL;
+    _cleanup_(freep) char *fault = summary->state == APPLICATION_RUNNING ? url_fault(urls) : NULL,
+                          *marks = registry_application_marks(api_registry(request), id);
 
     http_json_set_text_or_empty(json, "name", application_name(directory));
     http_json_set_text(json, "id", id);
     http_json_set_text(json, "directory", directory);
+    http_json_set_text(json, "repository", marks);
     http_json_set_text(json, "state", words[fault != NULL ? APPLICATION_DEGRADED : summary->state]);
     http_json_set_text_or_empty(json, "reason", fault ?: summary->reason ?: "");
     http_json_set_count(json, "unitCount", registry_index_count(api_registry(request), INDEX_SET, id));

@@ -13,6 +13,7 @@
 #include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
 #include "protocol/api_reasons.h"
+#include "raftstore/registry/applications.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/replicas.h"
 
@@ -100,7 +101,7 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
     http_json_set_if_true(json, "waitsForNeeds", item->waits_for_needs);
     http_json_set_if_true(json, "taken", item->is_taken);
     if (item->action == APPLY_CHANGE && item->set == 0 && unit != NULL)
-        http_json_set_text(json, "directory", unit->directory);
+        http_json_set_text(json, "directory", application_directory(unit->directory));
     set_replicas(json, item, unit);
     /* A restart at once has no part in the rollout that the unit may have. */
     if (rollout != NULL && (item->apply || (item->restart && rollout->restart > 0 && !batch->at_once)))
@@ -164,7 +165,7 @@ static void fill_application(const struct item *item, Fleet__UnitChange *change)
 {
     change->set = item->set;
     if (item->directory != NULL)
-        change->directory = (char *)item->directory;
+        change->directory = item->directory;
 }
 
 static void fill_change(const struct batch *batch, const struct item *item, Fleet__UnitChange *change)

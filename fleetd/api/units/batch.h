@@ -22,7 +22,7 @@ struct item {
     enum apply_action action; /* Of an item with 'apply'. */
     uint64_t folder;          /* The file is in this one of 'folders'; UINT64_MAX: in none. */
     uint64_t set;             /* Of the units of that folder; 0: no change. */
-    const char *directory;    /* The name to store with 'set'; NULL: none. Borrowed from the body. */
+    char *directory;          /* To store with 'set'; NULL: none. */
     bool is_taken;            /* It belongs to another application, so a user should confirm the request. */
     uint64_t replicas;        /* Of a template, from now on; UINT64_MAX: not given. */
     unsigned replicas_before; /* With 'apply': how many it had; 0: none. */
@@ -49,8 +49,9 @@ struct batch {
     struct item *items;
     size_t count;
     struct item *by_name;
-    const json_t *folders; /* Their names. Borrowed from the body. */
-    const json_t *origins; /* Their computers and paths; may be NULL. Borrowed from the body. */
+    const json_t *folders;      /* Their names. Borrowed from the body. */
+    const json_t *origins;      /* Their computers and paths; may be NULL. Borrowed from the body. */
+    const json_t *repositories; /* Their marks; may be NULL. Borrowed from the body. */
     bool dry_run, at_once, prune, force;
     struct strlist down;          /* Replicas that must be active before others are removed. */
     struct strlist pruned;        /* Units that are destroyed because their folder has them no more. */

@@ -31,6 +31,7 @@ void batch_free(void *data)
         free(batch->items[i].failure);
         free(batch->items[i].waiting);
         free(batch->items[i].scaling);
+        free(batch->items[i].directory);
         free(batch->items[i].restarted_by);
         strlist_done(&batch->items[i].warnings);
         strlist_done(&batch->items[i].credential_warnings);
@@ -105,6 +106,7 @@ int batch_read(struct batch *batch, const Fleet__ApiRequest *message, struct err
         {"ifVersion", .count = &batch->if_version, .otherwise = UINT64_MAX},
         {"folders", .array = &batch->folders},
         {"origins", .array = &batch->origins},
+        {"repositories", .array = &batch->repositories},
         {"units", .array = &units},
     };
     int r = api_read_body(message, members, ARRAY_SIZE(members), &batch->body, err);

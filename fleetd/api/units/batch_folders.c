@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The units that came from one folder are a set. The upper half of a set's number is a hash of the folder's
  * name, and the lower half a hash of its origin: the computer and path from which it was applied first. A
- * copy of the folder elsewhere is recognised by its name together with a unit of the set. */
+ * copy of the folder elsewhere is recognised by its name together with a unit of the set, unless it is in
+ * another git repository. */
 #include <config.h>
 
 #include "fleetd/api/units/batch.h"
@@ -14,6 +15,12 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "raftstore/registry/applications.h"
+#include "units/directory/repository.h"
+
+struct folder {
+    uint64_t index;
+    const char *name, *origin, *marks; /* Only the origin may be NULL. */
+};
 
 /* FNV-1a. It is stored: all versions must get the same. */
 static uint32_t hash_name(const char *name)
@@ -32,15 +39,34 @@ static int compare_sets(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* The set of a folder that has no unit of any set. Without an origin it is a new one. */
-static uint64_t own_set(uint32_t hash, const char *origin)
+static char *marks_of(const struct batch *batch, uint64_t set)
 {
-    uint32_t chance = origin != NULL ? hash_name(origin) : 0;
+    char id[REGISTRY_SET_KEY_SIZE];
+
+    registry_set_key(set, id);
+    return registry_application_marks(batch->registry, id);
+}
+
+static enum repository_match match_repository(const struct batch *batch, const struct folder *folder,
+                                              uint64_t set)
+{
+    _cleanup_(freep) char *stored = marks_of(batch, set);
+
+    return repository_compare(stored, folder->marks);
+}
+
+/* The set of a folder that has no unit of any set. Without an origin it is a new one. */
+static uint64_t own_set(const struct batch *batch, const struct folder *folder)
+{
+    uint32_t chance = folder->origin != NULL ? hash_name(folder->origin) : 0;
+    uint64_t set;
 
     while (chance == 0)
         if (getrandom(&chance, sizeof chance, 0) != sizeof chance)
             chance = 0;
-    return (uint64_t)hash << 32 | chance;
+    set = (uint64_t)hash_name(folder->name) << 32 | chance;
+    /* A CI runner may check out each repository at the same path. */
+    return match_repository(batch, folder, set) == REPOSITORY_OTHER ? set ^ hash_name(folder->marks) : set;
 }
 
 /* Older clients named a folder by the last part of its path. */
@@ -52,21 +78,22 @@ static bool has_name(uint64_t set, const char *name)
 }
 
 /* The set of this name that most units of the folder are in already; 0: there is none. */
-static uint64_t find_set(const struct batch *batch, uint64_t folder, const char *name)
+static uint64_t find_set(const struct batch *batch, const struct folder *folder)
 {
     _cleanup_(freep) uint64_t *sets = xcalloc(batch->count, sizeof *sets);
     size_t count = 0, most = 0, same = 0;
     uint64_t found = 0;
 
     for (size_t i = 0; i < batch->count; i++)
-        if (batch->items[i].folder == folder && batch->items[i].before != NULL &&
-            has_name(batch->items[i].before->set, name))
+        if (batch->items[i].folder == folder->index && batch->items[i].before != NULL &&
+            has_name(batch->items[i].before->set, folder->name))
             sets[count++] = batch->items[i].before->set;
     if (count > 1)
         qsort(sets, count, sizeof *sets, compare_sets);
     for (size_t i = 0; i < count; i++) {
         same = i > 0 && sets[i] == sets[i - 1] ? same + 1 : 1;
-        if (same > most) {
+        if (same > most && (i + 1 == count || sets[i + 1] != sets[i]) &&
+            match_repository(batch, folder, sets[i]) != REPOSITORY_OTHER) {
             most = same;
             found = sets[i];
         }
@@ -123,75 +150,106 @@ static int prune(struct batch *batch, const char *name, uint64_t set, bool at_or
     return r;
 }
 
-/* Directories in two git repositories may have one name, such as "./deploy". This one is hardly a clone if it
- * brings new units, and lacks half of the stored ones. */
-static bool is_namesake(const struct batch *batch, uint64_t set)
+struct overlap {
+    size_t shared;  /* Units of the set that the folder has. */
+    size_t missing; /* Units of the set that the folder lacks. */
+    size_t created; /* New units of the folder. */
+};
+
+static struct overlap overlap_of(const struct batch *batch, const struct folder *folder, uint64_t set)
 {
     char id[REGISTRY_SET_KEY_SIZE];
-    size_t shared = 0, created = 0;
+    struct overlap overlap = {0};
 
-    for (size_t i = 0; i < batch->count; i++) {
-        shared += batch->items[i].before != NULL && batch->items[i].before->set == set;
-        created += batch->items[i].set == set && batch->items[i].created;
-    }
+    for (const struct item *item = batch->items; item < batch->items + batch->count; item++)
+        if (item->folder == folder->index) {
+            overlap.shared += item->before != NULL && item->before->set == set;
+            overlap.created += item->created;
+        }
     registry_set_key(set, id);
-    return created > 0 && 2 * shared <= registry_index_count(batch->registry, INDEX_SET, id);
+    overlap.missing = registry_index_count(batch->registry, INDEX_SET, id) - overlap.shared;
+    return overlap;
 }
 
-static void note_taken(struct item *item, const char *directory)
+/* If the marks do not decide, a folder is hardly a copy if it brings new units, and lacks half of the set. */
+static bool is_namesake(const struct batch *batch, const struct folder *folder, uint64_t set)
 {
-    const char *former = item->before->directory, *name = application_name(directory);
+    const struct overlap overlap = overlap_of(batch, folder, set);
+
+    return overlap.created > 0 && overlap.shared <= overlap.missing &&
+           match_repository(batch, folder, set) == REPOSITORY_UNKNOWN;
+}
+
+static void note_taken(const struct batch *batch, const struct folder *folder, struct item *item)
+{
+    const char *former = application_directory(item->before->directory),
+               *name = application_name(folder->name);
 
     /* A directory that was only moved or copied needs no confirmation. */
-    item->is_taken =
-        item->action != APPLY_NOTHING || former == NULL || !streq(application_name(former), name);
-    strlist_take(&item->warnings, xasprintf("it belongs to %s%s (%s), and application %s (%s) takes it over",
-                                            former != NULL ? "application " : "another application",
-                                            former != NULL ? application_name(former) : "",
-                                            former ?: "applied by an earlier version", name, directory));
+    item->is_taken = item->action != APPLY_NOTHING || former == NULL ||
+                     !streq(application_name(former), name) ||
+                     overlap_of(batch, folder, item->before->set).missing > 0;
+    strlist_take(&item->warnings,
+                 xasprintf("it belongs to %s%s (%s%s), and application %.160s (%.160s) takes it over",
+                           former != NULL ? "application " : "another application",
+                           former != NULL ? application_name(former) : "",
+                           former ?: "applied by an earlier version",
+                           streq(former ?: "", folder->name) ? " of another repository or computer" : "",
+                           name, folder->name));
 }
 
-/* Gives the units of a folder its name, and warns about those that it takes from another application. */
-static void name_units(struct batch *batch, uint64_t folder, const char *name, bool is_foreign)
+/* Puts the folder's units into the set, and warns about those that it takes from another application. */
+static void assign_units(struct batch *batch, const struct folder *folder, uint64_t set, bool is_doubtful)
 {
-    for (size_t i = 0; i < batch->count; i++) {
-        struct item *item = &batch->items[i];
+    _cleanup_(freep) char *stored = marks_of(batch, set), *marks = repository_merge(stored, folder->marks);
 
-        if (item->folder != folder)
+    for (struct item *item = batch->items; item < batch->items + batch->count; item++) {
+        if (item->folder != folder->index)
             continue;
+        item->set = set;
         if (registry_level(batch->registry) >= FEATURE_LEVEL_APPLICATION_NAMES)
-            item->directory = application_stored_directory(name);
+            item->directory = application_store_directory(folder->name, marks);
         if (item->before != NULL && item->before->set != 0 &&
-            (item->before->set != item->set || (is_foreign && item->action == APPLY_CHANGE)))
-            note_taken(item, application_stored_directory(name));
+            (item->before->set != set || (is_doubtful && item->action == APPLY_CHANGE)))
+            note_taken(batch, folder, item);
     }
+}
+
+static int assign_folder(struct batch *batch, const struct folder *folder, struct err *err)
+{
+    const uint64_t own = own_set(batch, folder);
+    uint64_t set = find_set(batch, folder) ?: own;
+    const bool is_doubtful = set != own && is_namesake(batch, folder, set);
+
+    /* Many repositories have a "./deploy". Outside git the whole path is the same, so a warning suffices. */
+    if (is_doubtful && folder->marks[0] != '\0')
+        set = own;
+    assign_units(batch, folder, set, is_doubtful);
+    return batch->prune ? prune(batch, folder->name, set, set == own, err) : 0;
 }
 
 int batch_assign_folders(struct batch *batch, struct err *err)
 {
-    for (size_t i = 0; i < batch->count; i++) {
-        const uint64_t folder = batch->items[i].folder;
-        const char *name;
-        uint64_t set, own;
-        int r;
+    int r = 0;
 
-        if (folder == UINT64_MAX || batch->items[i].set != 0)
+    for (size_t i = 0; i < batch->count && r == 0; i++) {
+        const uint64_t index = batch->items[i].folder;
+        const struct folder folder = {
+            .index = index,
+            .name = json_string_value(json_array_get(batch->folders, index)),
+            .origin = json_string_value(json_array_get(batch->origins, index)),
+            .marks = json_string_value(json_array_get(batch->repositories, index)) ?: "",
+        };
+
+        if (index == UINT64_MAX || batch->items[i].set != 0)
             continue;
-        name = json_string_value(json_array_get(batch->folders, folder));
-        if (name == NULL)
+        if (folder.name == NULL)
             return err_set(err, -EINVAL, "unit %s: \"folders\" has no name for its directory",
                            batch->items[i].name);
-        own = own_set(hash_name(name), json_string_value(json_array_get(batch->origins, folder)));
-        set = find_set(batch, folder, name);
-        if (set == 0)
-            set = own;
-        for (size_t j = i; j < batch->count; j++)
-            if (batch->items[j].folder == folder)
-                batch->items[j].set = set;
-        name_units(batch, folder, name, set != own && is_namesake(batch, set));
-        r = batch->prune ? prune(batch, name, set, set == own, err) : 0;
-        if (r < 0)
-            return r;
+        if (strlen(folder.marks) > REPOSITORY_MARKS_SIZE_MAX)
+            return err_set(err, -EINVAL, "an entry of \"repositories\" exceeds %u bytes",
+                           REPOSITORY_MARKS_SIZE_MAX);
+        r = assign_folder(batch, &folder, err);
     }
-    return 0;
+    return r;
 }

@@ -8,6 +8,7 @@
 
 #include <jansson.h>
 
+#include "base/alloc.h"
 #include "raftstore/registry/replicas.h"
 #include "tests/unit/support/api-world.h"
 
@@ -292,6 +293,45 @@ static void taken_units_are_named(void **state)
         assert_int_equal(world->status, 200);
         assert_int_equal(strstr(world->body, "takes it over") != NULL, steps[i].warns);
         assert_int_equal(strstr(world->body, "\"taken\":true") != NULL, steps[i].is_taken);
+    }
+}
+
+static void only_a_clone_prunes(void **state)
+{
+    static const struct {
+        const char *first, *second, *origin, *units, *left;
+    } cases[] = {
+        {"C1 R1", "R1", "ci", "db www", "db www"},    /* A shallow clone. */
+        {"C1 P1", "C1 R1", "ci", "db www", "db www"}, /* The first one was pushed later. */
+        {"C1 P1", "C2 P1", "pc", "db", "db"},         /* An amended first commit. */
+        {"C1 R1", "C1 R2", "ci", "db", "db"},         /* A renamed remote. */
+        {"C1 R1", "", "ci", "db", "db"},              /* An older client. */
+        {"", "R1", "ci", "db", "db"},
+        {"", "R2", "ci", "db wiki", "db web wiki"},
+        {"C1 R1", "C1 R2", "ci", "db wiki", "db web wiki"}, /* One template. */
+        {"C1 P1", "C2 R2", "ci", "db", "db web"},
+        {"R1", "R2", "pc", "wiki", "db web wiki"}, /* One workspace. */
+    };
+    struct world *world = *state;
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *first = xasprintf(",\"origins\":[\"pc\"],\"repositories\":[\"%s\"]",
+                                                 cases[i].first),
+                              *second = xasprintf(PRUNE ",\"origins\":[\"%s\"],\"repositories\":[\"%s\"]",
+                                                  cases[i].origin, cases[i].second);
+        uint64_t version;
+
+        apply_folder(world, "./deploy", "db web", "/bin/true", first);
+        apply_folder(world, "./deploy", cases[i].units, "/bin/true", second);
+        assert_int_equal(world->status, 200);
+        assert_units(world, cases[i].left);
+        version = registry_version(world->registry);
+        apply_folder(world, "./deploy", cases[i].units, "/bin/true", second);
+        assert_int_equal(registry_version(world->registry), version);
+        ask(world, "DELETE", V1 "/units/db.service", NULL);
+        ask(world, "DELETE", V1 "/units/web.service", NULL);
+        ask(world, "DELETE", V1 "/units/wiki.service", NULL);
+        ask(world, "DELETE", V1 "/units/www.service", NULL);
     }
 }
 
@@ -583,6 +623,7 @@ int main(void)
         ROLLOUT_TEST(what_needs_a_free_machine_is_refused_if_there_is_none),
         ROLLOUT_TEST(a_folder_prunes_nothing_of_another_one),
         ROLLOUT_TEST(taken_units_are_named),
+        ROLLOUT_TEST(only_a_clone_prunes),
         cmocka_unit_test_setup_teardown(units_get_their_application_name_after_an_upgrade, world_setup,
                                         world_teardown),
         ROLLOUT_TEST(most_units_of_a_folder_are_never_pruned),

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The git checkout around a directory of units. Both functions take the directory's real path, and the caller
+ * owns their results. */
+#pragma once
+
+/* The cluster's name for the directory. Within a checkout it is "./prod/units", the same in every clone. The
+ * top of a checkout has its own name, and any other directory its whole path. */
+char *checkout_directory_name(const char *real);
+
+/* The repository's marks (units/directory/repository.h); "": there are none. */
+char *checkout_marks(const char *real);

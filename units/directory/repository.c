@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "units/directory/repository.h"
+
+#include <ctype.h>
+
+#include "base/alloc.h"
+#include "units/file.h"
+#include "units/text.h"
+
+static void add(struct strbuf *marks, const char *mark)
+{
+    if (!text_has_word(marks->text ?: "", mark) && marks->size + strlen(mark) < REPOSITORY_MARKS_SIZE_MAX)
+        strbuf_addf(marks, "%s%s", marks->size > 0 ? " " : "", mark);
+}
+
+/* "acme/shop" for git@host:acme/shop.git, and for https://user:token@host/Acme/shop/. */
+static char *remote_name(const char *url)
+{
+    _cleanup_(freep) char *copy = xstrdup(url);
+    const char *owner = "", *name = "";
+
+    for (char *c = copy; *c != '\0'; c++)
+        *c = (char)tolower((unsigned char)*c);
+    for (char *rest = copy, *part; (part = strsep(&rest, "/:@")) != NULL;) {
+        if (str_has_suffix(part, ".git"))
+            *strrchr(part, '.') = '\0';
+        if (part[0] != '\0' && !streq(part, "_git")) { /* Azure has "_git" only in its HTTPS URLs. */
+            owner = name;
+            name = part;
+        }
+    }
+    return xasprintf("%s/%s", owner, name);
+}
+
+void repository_add_mark(struct strbuf *marks, enum repository_mark kind, const char *value)
+{
+    _cleanup_(freep) char *text = kind == MARK_REMOTE ? remote_name(value) : xstrdup(value), *mark = NULL;
+    char hash[UNIT_HASH_SIZE];
+
+    unit_hash(text, strlen(text), hash);
+    mark = xasprintf("%c%.8s", kind, hash);
+    add(marks, mark);
+}
+
+static enum repository_match compare_kind(const char *a, const char *b, enum repository_mark kind)
+{
+    _cleanup_(strlist_done) struct strlist marks = {0};
+
+    strlist_add_split(&marks, a, ' ');
+    for (size_t i = 0; i < marks.count; i++)
+        if (marks.items[i][0] == (char)kind && text_has_word(b, marks.items[i]))
+            return REPOSITORY_SAME;
+    return strchr(a, (int)kind) != NULL && strchr(b, (int)kind) != NULL ? REPOSITORY_OTHER
+                                                                        : REPOSITORY_UNKNOWN;
+}
+
+enum repository_match repository_compare(const char *a, const char *b)
+{
+    const enum repository_match commit = compare_kind(a, b, MARK_COMMIT),
+                                remote = compare_kind(a, b, MARK_REMOTE),
+                                path = compare_kind(a, b, MARK_PATH);
+
+    if (remote == REPOSITORY_SAME || path == REPOSITORY_SAME)
+        return REPOSITORY_SAME;
+    /* With another remote, the repository was renamed, or is another project from the same template. */
+    if (commit == REPOSITORY_SAME)
+        return remote == REPOSITORY_OTHER ? REPOSITORY_UNKNOWN : REPOSITORY_SAME;
+    return commit == REPOSITORY_OTHER || remote == REPOSITORY_OTHER ? REPOSITORY_OTHER : path;
+}
+
+char *repository_merge(const char *stored, const char *marks)
+{
+    _cleanup_(strlist_done) struct strlist words = {0};
+    struct strbuf merged = {0};
+    bool is_related = stored[0] == '\0';
+
+    strbuf_add(&merged, stored);
+    strlist_add_split(&words, marks, ' ');
+    for (size_t i = 0; i < words.count; i++)
+        is_related |= text_has_word(stored, words.items[i]);
+    for (size_t i = 0; i < words.count && is_related; i++)
+        add(&merged, words.items[i]);
+    return strbuf_take(&merged);
+}
