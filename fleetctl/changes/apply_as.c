@@ -17,6 +17,8 @@
 #include "units/prefix/leaks.h"
 #include "units/prefix/rewrite.h"
 #include "units/quadlet/names.h"
+#include "units/requirements.h"
+#include "units/text.h"
 
 #define AS_NAME_MAX       32u
 #define SEARCHED_SIZE_MAX ((uint64_t)16 << 20)
@@ -31,6 +33,23 @@ static bool has_fixed_name(const char *unit)
 }
 
 /* ---- the original ---- */
+
+static void read_addresses(struct shared_view *view, const char *name, const struct unit_file *file)
+{
+    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, name);
+
+    for (size_t i = 0; i < service_taken_count(&r->service); i++) {
+        _cleanup_(freep) char *port = xasprintf("%u", service_taken(&r->service, i)->port);
+
+        name_set_add(&view->ports, port);
+    }
+    for (size_t i = 0; i < r->publish.count; i++) {
+        const struct published_url *url = &r->publish.urls[i];
+        _cleanup_(freep) char *text = xasprintf("%s%s", url->name, streq(url->path, "/") ? "" : url->path);
+
+        name_set_add(&view->urls, text);
+    }
+}
 
 /* Its names count even where the overlay hides them: a reference to a masked unit must not reach the
  * original. */
@@ -48,6 +67,8 @@ static void read_original(struct apply_as *as, const char *path)
     if (local == NULL)
         return; /* The second reading reports errors. */
     prefix_names_add(&as->names, name, local->file);
+    if (is_unit)
+        read_addresses(&as->view, name, local->file);
     UNIT_OPTION_FOREACH (option, local->file, NULL, NULL)
         if (prefix_option_counts(local->file, option))
             prefix_list_resources(option, &resources);
@@ -83,7 +104,7 @@ int apply_as_begin(struct apply_as *as, struct ctl *ctl, const struct strlist *a
     if (args->count != 1 || dropin_files_list(args->items[0], &entries) < 0)
         return err_set(err, -EINVAL, "--as renames a whole application: name one readable directory");
     as->ctl = ctl;
-    as->names.prefix = xasprintf("%s-", name);
+    as->view.prefix = as->names.prefix = xasprintf("%s-", name);
     for (size_t i = 0; i < entries.count; i++) {
         _cleanup_(freep) char *path = xasprintf("%s/%s", args->items[0], entries.items[i]);
 
@@ -98,6 +119,9 @@ void apply_as_done(struct apply_as *as)
     prefix_names_done(&as->names);
     name_set_done(&as->resources);
     name_set_done(&as->seen);
+    name_set_done(&as->view.urls);
+    name_set_done(&as->view.ports);
+    free(as->view.own_ports);
 }
 
 /* ---- leaks ---- */
@@ -110,6 +134,14 @@ static void report(struct apply_as *as, const char *path, unsigned line, char *t
     as->has_failed |= is_error;
     if (name_set_add(&as->seen, message))
         (is_error ? print_error : print_warning)("%s", message);
+}
+
+static char *find_shared(const struct apply_as *as, const char *line, bool is_in_container,
+                         bool *ret_is_certain)
+{
+    _cleanup_(freep) char *text = shared_find(&as->view, line, is_in_container, ret_is_certain);
+
+    return text != NULL ? xasprintf("%s in %s/", text, as->ctl->options.as) : NULL;
 }
 
 /* A drop-in of the overlay is written for this application alone, so what it shares is meant. */
@@ -125,7 +157,8 @@ static void check_option(struct apply_as *as, const struct local_file *local,
     const bool is_upper = str_has_prefix(path, upper),
                is_meant = is_upper && part > 0 && !streq(option->name, "Publish");
     _cleanup_(strlist_done) struct strlist resources = {0};
-    char *leak = prefix_leak_in_option(&as->names, option);
+    _cleanup_(freep) char *leak = prefix_leak_in_option(&as->names, option);
+    bool is_certain = true;
 
     prefix_list_resources(option, &resources);
     for (size_t i = 0; i < resources.count && leak == NULL; i++) {
@@ -137,8 +170,10 @@ static void check_option(struct apply_as *as, const struct local_file *local,
                              "and then one with another value",
                              resource, upper, local_file_name(local->path), name, option->name);
     }
-    if (leak != NULL)
-        report(as, path, line, leak, !is_meant);
+    if (leak == NULL && (str_has_prefix(option->name, "Exec") || streq(option->name, "Environment")))
+        leak = find_shared(as, option->value, streq(option->section, "Container"), &is_certain);
+    if (leak != NULL && (is_certain || !is_meant))
+        report(as, path, line, TAKE_PTR(leak), is_certain && !is_meant);
     else if (!is_upper && prefix_host_path(option) != NULL)
         report(as, path, line,
                xasprintf("the original application uses %s, too: if that has its passwords, addresses or "
@@ -150,9 +185,20 @@ static void check_option(struct apply_as *as, const struct local_file *local,
 static void rewrite_and_check(struct apply_as *as, const char *name, struct local_file *local)
 {
     prefix_rewrite(&as->names, name, local->file);
-    UNIT_OPTION_FOREACH (option, local->file, NULL, NULL)
+    UNIT_OPTION_FOREACH (option, local->file, NULL, NULL) {
+        struct unit_option in_effect = *option;
+
+        in_effect.value = prefix_value_in_effect(local->file, option);
         if (prefix_option_counts(local->file, option))
-            check_option(as, local, option);
+            check_option(as, local, &in_effect);
+        free(in_effect.value);
+    }
+}
+
+static bool is_comment(const char *line)
+{
+    line += strspn(line, " \t");
+    return line[0] == '#' || line[0] == ';' || str_has_prefix(line, "//") || str_has_prefix(line, "-- ");
 }
 
 static void search_file(struct apply_as *as, const struct local_file *unit,
@@ -160,7 +206,13 @@ static void search_file(struct apply_as *as, const struct local_file *unit,
 {
     const bool is_for_container = quadlet_stored_name(unit->file) != NULL;
     _cleanup_(freep) char *path = local_tree_path(&unit->tree, entry),
-                          *key = xasprintf("%d%s", is_for_container, path);
+                          *key = xasprintf("%d%d%s:%s", is_for_container, as->view.has_own_network,
+                                           as->view.own_ports, path),
+                          *upper = xasprintf("/%s/%s", as->ctl->options.as, entry->path);
+    /* A file of the overlay shares an address on purpose, and a page only links to it. */
+    const bool may_share =
+        str_has_suffix(path, upper) || text_has_word(".htm .html .md .txt .xml", strrchr(path, '.') ?: path);
+    unsigned errors = 0, warnings = 0;
     _cleanup_(strbuf_done) struct strbuf text = {0};
     char *rest;
 
@@ -169,12 +221,21 @@ static void search_file(struct apply_as *as, const struct local_file *unit,
         local_tree_load(&unit->tree, entry, &text, NULL) < 0 || strlen(text.text) < text.size)
         return;
     rest = text.text;
-    for (unsigned line = 1, count = 0; rest != NULL && count < FILE_LEAKS_MAX; line++) {
-        char *leak = prefix_leak_in_line(&as->names, strsep(&rest, "\n"), is_for_container);
+    for (unsigned number = 1; rest != NULL && errors < FILE_LEAKS_MAX; number++) {
+        const char *line = strsep(&rest, "\n");
+        _cleanup_(freep) char *leak = NULL;
+        bool is_error = true;
 
-        count += leak != NULL;
-        if (leak != NULL)
-            report(as, path, line, leak, true);
+        if (is_comment(line))
+            continue;
+        leak = prefix_leak_in_line(&as->names, line, is_for_container);
+        if (leak == NULL) {
+            leak = find_shared(as, line, is_for_container, &is_error);
+            is_error = is_error && !may_share;
+        }
+        errors += is_error;
+        if (leak != NULL && (is_error || warnings++ < FILE_LEAKS_MAX))
+            report(as, path, number, TAKE_PTR(leak), is_error);
     }
 }
 
@@ -255,9 +316,35 @@ static int rename_unit(struct apply_as *as, struct apply_file *file, struct err 
     return r < 0 ? r : local_file_check(unit, file->name, err);
 }
 
+/* A unit of the copy, before it is renamed. */
+struct member {
+    struct requirements *requirements;
+    struct strlist ties; /* Its own name, and those of its MachineOf=. */
+};
+
+static void set_view(struct shared_view *view, const struct member *members, size_t count,
+                     const struct member *own)
+{
+    const struct quadlet *quadlet = own->requirements->quadlet;
+    struct strbuf ports = {0};
+
+    for (const struct member *other = members; other < members + count; other++) {
+        const struct service_rules *service = &other->requirements->service;
+        bool is_tied = false;
+
+        for (size_t i = 0; i < own->ties.count; i++)
+            is_tied |= strlist_has(&other->ties, own->ties.items[i]);
+        for (size_t i = 0; i < service_taken_count(service) && is_tied; i++)
+            strbuf_addf(&ports, "%u ", service_taken(service, i)->port);
+    }
+    replace(&view->own_ports, strbuf_take(&ports));
+    view->has_own_network = quadlet != NULL && !strlist_has(&quadlet->networks, "host");
+}
+
 int apply_as_rename(struct apply_as *as, struct apply_files *files)
 {
     const char *name = as->ctl->options.as;
+    _cleanup_(freep) struct member *members = xcalloc(files->count, sizeof *members);
 
     if (files->folders.count != 1) {
         print_error("--as renames a whole application: name a directory with unit files");
@@ -265,17 +352,29 @@ int apply_as_rename(struct apply_as *as, struct apply_files *files)
     }
     replace(&files->folders.items[0], xasprintf("%s/%s", files->folders.items[0], name));
     replace(&files->origins.items[0], xasprintf("%s as %s", files->origins.items[0], name));
-    for (size_t i = 0; i < files->count; i++)
-        prefix_names_add(&as->names, files->items[i].name, files->items[i].local->file);
+    for (size_t i = 0; i < files->count; i++) {
+        const struct apply_file *file = &files->items[i];
+
+        prefix_names_add(&as->names, file->name, file->local->file);
+        members[i].requirements = requirements_new(file->local->file, file->name);
+        strlist_copy(&members[i].ties, &members[i].requirements->machine_of);
+        strlist_add(&members[i].ties, file->name);
+    }
     for (size_t i = 0; i < files->count; i++) {
         struct local_file *unit = files->items[i].local;
         struct err err = {0};
-        const int r = rename_unit(as, &files->items[i], &err);
+        int r;
 
+        set_view(&as->view, members, files->count, &members[i]);
+        r = rename_unit(as, &files->items[i], &err);
         replace(&unit->path, overlay_find(unit->path));
         if (r < 0)
             print_error("%s: %s", unit->path, err_text(&err, r));
         as->has_failed |= r < 0;
+    }
+    for (size_t i = 0; i < files->count; i++) {
+        requirements_free(members[i].requirements);
+        strlist_done(&members[i].ties);
     }
     return as->has_failed ? -EINVAL : 0;
 }

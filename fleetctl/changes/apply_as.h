@@ -4,6 +4,7 @@
 
 #include "fleetctl/changes/apply_files.h"
 #include "units/prefix/names.h"
+#include "units/prefix/shared.h"
 
 /* All zero before apply_as_begin(). */
 struct apply_as {
@@ -11,6 +12,7 @@ struct apply_as {
     struct prefix_names names;
     struct name_set resources; /* Of the original (units/prefix/leaks.h). */
     struct name_set seen;      /* Files that were searched, and lines that were printed. */
+    struct shared_view view;   /* Of the unit that is being renamed. */
     bool has_failed;
 };
 

@@ -120,3 +120,24 @@ def test_prefix_warns_of_the_hosts_files(b: Bench) -> None:
     for line in ("EnvironmentFile=-/srv/shop", "LoadCredential=key:/srv/shop", "WorkingDirectory=/srv/shop"):
         renamed(b, {"x.service": f"{SERVICE}{line}\n"}, ["WARNING", "line 3: the original application uses /srv/shop"])
         renamed(b, {"x.service": f"{SERVICE}{line}/%p\n"})
+
+
+def test_prefix_finds_addresses_of_the_original(b: Bench) -> None:
+    site = {**DB, "x.service": SERVICE + "[X-Fleet]\nAnnounce=80\nPublish=https://a.example\n",
+            "qa/x.service.d/a.conf": "[X-Fleet]\nPublish=\nPublish=https://qa.a.example\n"}
+    local = "Environment=A=1 DB=pg://localhost:5432/a\n"
+    tied = {"y.service": f"{SERVICE}{local}[X-Fleet]\nMachineOf=db.service\n"}
+    for files, said in (
+            ({"y.service": SERVICE + local}, "line 3: localhost:5432 is a port of the original"),
+            ({**tied, "qa/db.service": SERVICE + "[X-Fleet]\nAnnounce=5433\n"}, "localhost:5432"),
+            ({"y.container": WEB + local + "Network=host\n"}, "localhost:5432"),
+            ({"service.d/e.conf": "[Service]\nEnvironmentFile=%Y/e\n", "e": "A=/srv/a\n" * 10 + "B=127.0.0.1:5432"}, "e: line 11"),
+            ({"y.container": WEB + "Environment=URL=https://A.example/b\n"}, "a.example is the URL of the original")):
+        make(b, {**site, **files}, level=12)
+        b.expect(APPLY, 1, "", [said])
+    for files in (tied, {"y.container": WEB + local + "Exec=serve /srv/a\n"},
+                  {"y.service": SERVICE + local, "qa/y.service.d/a.conf": "[Service]\nEnvironment=DB=localhost:5433\n"},
+                  {"y.service": SERVICE + "ExecStop=/opt/a /srv/%p https://qa.a.example/data b@a.example\n"}):
+        renamed(b, {**site, **files})
+    for word in ("/srv/db", "localhost:6379", "localhost", "a.example"):
+        renamed(b, {**site, "y.service": f"{SERVICE}ExecStop=/bin/a -h {word}\n"}, ["WARNING", "line 3", word])

@@ -11,6 +11,7 @@
 #include "units/files/named_paths.h"
 #include "units/prefix/leaks.h"
 #include "units/prefix/rewrite.h"
+#include "units/prefix/shared.h"
 #include "units/requirements.h"
 #include "units/warnings.h"
 
@@ -47,6 +48,8 @@ static void add_prefix(struct unit_file *file)
     _cleanup_(prefix_names_done) struct prefix_names names = {.prefix = xstrdup("a-"),
                                                               .domain = xstrdup(".b")};
     _cleanup_(strlist_done) struct strlist resources = {0};
+    const struct shared_view view = {.prefix = "a-", .own_ports = (char *)"80"};
+    bool is_certain;
 
     unit_file_add(file, QUADLET_SECTION, QUADLET_FILE_OPTION, "web@.container");
     prefix_names_add(&names, "web@.service", file);
@@ -55,6 +58,8 @@ static void add_prefix(struct unit_file *file)
         prefix_list_resources(option, &resources);
         free(prefix_leak_in_option(&names, option));
         free(prefix_leak_in_line(&names, option->value, false));
+        free(prefix_value_in_effect(file, option));
+        free(shared_find(&view, option->value, false, &is_certain));
     }
 }
 

@@ -22,6 +22,29 @@ bool prefix_option_counts(const struct unit_file *file, const struct unit_option
     return !streq(option->name, "Description") && !streq(option->name, "Documentation");
 }
 
+static void add_words(const struct unit_option *option, struct strlist *words)
+{
+    _cleanup_(freep) char *line = xfleet_join_lines(option->value);
+
+    text_split_words(line, false, words);
+}
+
+char *prefix_value_in_effect(const struct unit_file *file, const struct unit_option *option)
+{
+    _cleanup_(strlist_done) struct strlist words = {0}, later = {0};
+
+    if (!streq(option->name, "Environment"))
+        return xstrdup(option->value);
+    add_words(option, &words);
+    while ((option = unit_file_next(file, option->section, option->name, option)) != NULL)
+        add_words(option, &later);
+    for (size_t i = 0; i < words.count; i++)
+        for (size_t j = 0; j < later.count; j++)
+            if (strncmp(words.items[i], later.items[j], strcspn(later.items[j], "=") + 1) == 0)
+                words.items[i][0] = '\0';
+    return strlist_join(&words, " ");
+}
+
 static bool is_mount(const struct unit_option *option)
 {
     return streq(option->name, "Volume") || streq(option->name, "Mount");
@@ -39,10 +62,8 @@ static void add_resource(const char *text, const char *ends, struct strlist *ret
 
     if (strlen(name) > 1 && str_has_suffix(name, "/"))
         name[strlen(name) - 1] = '\0';
-    for (const char *p = name; *p != '\0'; p++)
-        if (prefix_is_implied(p))
-            return;
-    if (STR_INDEX(common, name) < 0 && name[0] != '.' && !str_has_prefix(name, "%Y"))
+    if (!prefix_has_implied(name) && STR_INDEX(common, name) < 0 && name[0] != '.' &&
+        !str_has_prefix(name, "%Y"))
         strlist_take(ret, TAKE_PTR(name));
 }
 
@@ -125,10 +146,9 @@ const char *prefix_host_path(const struct unit_option *option)
         path = strchr(option->value, ':') + 1;
     else if (streq(option->name, "EnvironmentFile") || streq(option->name, "WorkingDirectory"))
         path = option->value + (option->value[0] == '-');
-    for (const char *p = path; *p != '\0'; p++)
-        if (prefix_is_implied(p))
-            return NULL;
-    return path[0] == '/' && path[1] != '\0' && !str_has_prefix(path, "/usr/") ? path : NULL;
+    return !prefix_has_implied(path) && path[0] == '/' && path[1] != '\0' && !str_has_prefix(path, "/usr/")
+               ? path
+               : NULL;
 }
 
 /* ---- text ---- */
@@ -182,11 +202,6 @@ char *prefix_leak_in_option(const struct prefix_names *names, const struct unit_
 
 char *prefix_leak_in_line(const struct prefix_names *names, const char *line, bool is_for_container)
 {
-    static const char *const comments[] = {"#", ";", "//", "-- "};
-
-    for (size_t i = 0; i < ARRAY_SIZE(comments); i++)
-        if (str_has_prefix(line + strspn(line, " \t"), comments[i]))
-            return NULL;
     for (struct mention m = {0}; prefix_next_mention(names, line, &m);)
         if (m.kind == MENTION_DNS || (!is_for_container && m.kind != MENTION_SPECIFIER))
             return describe(names, line, &m, false);

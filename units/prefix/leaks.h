@@ -9,6 +9,9 @@
 /* False for a description, and for a line that a later one resets or replaces. */
 bool prefix_option_counts(const struct unit_file *file, const struct unit_option *option);
 
+/* The option's value, without the variables that a later Environment= sets again. The caller owns it. */
+char *prefix_value_in_effect(const struct unit_file *file, const struct unit_option *option);
+
 /* Appends the resources that the option occupies or writes to, unless they depend on the unit's name. */
 void prefix_list_resources(const struct unit_option *option, struct strlist *ret);
 
