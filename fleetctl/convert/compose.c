@@ -134,7 +134,7 @@ void compose_convert(struct project *p, const char *file_name)
 {
     /* Each step needs the results of the earlier ones for all services. */
     static void (*const steps[])(struct draft *) = {links_read, process_read, except_public_names,
-                                                    keys_convert_service};
+                                                    keys_convert_service, mounts_check_nested};
     _cleanup_(draft_done) struct draft top = {.project = p};
 
     name_set_add(&p->names, QUADLET_REGISTRY_AUTH ".credential"); /* It belongs to the cluster. */

@@ -21,6 +21,7 @@ void draft_done(void *draft)
     name_map_done(&d->environment, NULL);
     name_set_done(&d->host_names);
     name_set_done(&d->ports);
+    name_set_done(&d->relative_mounts);
     name_map_done(&d->links, NULL);
     strbuf_done(&d->mentions);
 }

@@ -19,12 +19,13 @@ struct draft {
     struct draft *peer;
 
     /* Only for services. */
-    struct name_map environment; /* Name -> struct variable */
-    struct name_set host_names;  /* Other services reach it by these. */
-    struct name_set ports;       /* It listens on these: "80", "53/udp". */
-    struct name_map links;       /* Name of another service -> struct link */
-    struct strbuf mentions;      /* Its variables, commands and files, which may name other services. */
-    const char *host_name;       /* Its name for itself, or NULL. */
+    struct name_map environment;     /* Name -> struct variable */
+    struct name_set host_names;      /* Other services reach it by these. */
+    struct name_set ports;           /* It listens on these: "80", "53/udp". */
+    struct name_set relative_mounts; /* Their sources: "./data". */
+    struct name_map links;           /* Name of another service -> struct link */
+    struct strbuf mentions;          /* Its variables, commands and files, which may name other services. */
+    const char *host_name;           /* Its name for itself, or NULL. */
     bool is_job, has_replicas, is_global, has_data, is_announced;
     bool is_used;           /* Another service names it. */
     bool is_server;         /* Its image is a well-known database or the like. */

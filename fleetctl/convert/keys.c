@@ -12,8 +12,10 @@
 #include "fleetctl/convert/passwords.h"
 #include "fleetctl/convert/process.h"
 
-#define START_PERIOD_S 120u /* Compose never kills an unhealthy container, so many files set no period. */
-#define INTERVAL_S     30u  /* The default of Docker and Podman. */
+/* Time for a slow first start. Docker never kills an unhealthy container, so many files set no start_period.
+ */
+#define START_PERIOD_S 120u
+#define INTERVAL_S     30u /* The default of Docker and Podman. */
 #define START_MARGIN_S 90u
 #define NUMBER_MAX     1e15
 

@@ -175,6 +175,11 @@ static void add_files(struct draft *d, const struct mount *m)
 
 /* ---- volumes ---- */
 
+static bool is_below(const char *inner, const char *outer)
+{
+    return str_has_prefix(inner, outer) && inner[strlen(outer)] == '/';
+}
+
 /* Services that share data must share a machine. A directory of the host has a draft without a name. */
 static struct draft *use_data(struct draft *d, const struct mount *m)
 {
@@ -187,16 +192,9 @@ static struct draft *use_data(struct draft *d, const struct mount *m)
     volume->peer = volume->peer ?: d;
     NAME_MAP_FOREACH (struct draft, other, &p->volumes) {
         const char *path = name_map_name(other);
-        const bool is_nested = (str_has_prefix(path, m->source) && path[strlen(m->source)] == '/') ||
-                               (str_has_prefix(m->source, path) && m->source[strlen(path)] == '/');
 
-        if (other == volume || (is_nested && path[0] == '/'))
+        if (other == volume || (path[0] == '/' && (is_below(path, m->source) || is_below(m->source, path))))
             draft_colocate(other->peer, d);
-        else if (is_nested)
-            draft_note(d, NOTE_WARNING, m->at,
-                       "%s and %s become separate volumes: if they must share files, mount the outer one in "
-                       "both places",
-                       path, m->source);
     }
     d->has_data = true;
     return volume;
@@ -227,6 +225,7 @@ static void add_relative(struct draft *d, const struct mount *m)
 
     for (size_t i = 0; i < file.entries.count; i++)
         has_content |= !matches_any(file.entries.items[i], ".gitkeep .gitignore .keep .placeholder README*");
+    name_set_add(&d->relative_mounts, m->source);
     if (is_file || (has_content && (m->is_read_only || matches_any(m->target, configuration))))
         add_files(d, m);
     else if (has_content)
@@ -256,10 +255,11 @@ static void add_absolute(struct draft *d, const struct mount *m)
         draft_note(d, NOTE_WARNING, m->at, "%s " OPENS_MACHINE, m->source);
     if (!matches_any(m->source, "/ /dev /proc /sys /etc/localtime /lib/modules")) {
         draft_note(d, NOTE_WARNING, m->at,
-                   "%s must exist on the unit's machine: create it and add MachineID=, or use a named volume",
+                   "%s is not copied, and must exist on the unit's machine: add MachineID= for the machine "
+                   "that has it, or use a named volume",
                    m->source);
         if (!matches_any(m->source, "/etc /usr") || !m->is_read_only)
-            use_data(d, m);
+            use_data(d, &(struct mount){.at = m->at, .source = path});
     }
     add_line(d, m, m->source);
 }
@@ -345,6 +345,23 @@ void mounts_add_volume(struct draft *d, struct node *item)
     } else {
         project_fail(p, m.at, "the volume %s is not defined: add it to the top-level volumes", m.source);
     }
+}
+
+/* In Compose, a directory also shows the files of the mounts below it. Here a service that backs up ./data
+ * would find nothing of ./data/db. */
+void mounts_check_nested(struct draft *d)
+{
+    NAME_SET_FOREACH (outer, &d->relative_mounts)
+        NAME_MAP_FOREACH (struct draft, volume, &d->project->volumes) {
+            const char *inner = name_map_name(volume);
+
+            if (is_below(inner, outer->name) && project_spend(d->project, d->node->at, strlen(inner)))
+                draft_note(d, name_set_has(&d->relative_mounts, inner) ? NOTE_WARNING : NOTE_BLOCKER,
+                           d->node->at,
+                           "%s becomes a volume of its own, so %s does not find its files in %s: mount it "
+                           "there, too, or move it out",
+                           inner, d->node->key, outer->name);
+        }
 }
 
 /* ---- configs and secrets ---- */

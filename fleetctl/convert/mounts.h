@@ -12,3 +12,6 @@ void mounts_learn_secrets(struct project *p);
 void mounts_add_volume(struct draft *d, struct node *item);
 void mounts_add_config(struct draft *d, struct node *item);
 void mounts_add_secret(struct draft *d, struct node *item);
+
+/* Notes the volumes within a directory that the service mounts. All services must have their mounts. */
+void mounts_check_nested(struct draft *d);

@@ -81,7 +81,9 @@ static const char *substitute(struct expansion *e, unsigned depth, bool counts)
         value = modify(e, name, value, depth, counts);
     if (counts && value == NULL)
         name_set_add(&p->warnings,
-                     project_text(p, "%s: the variable %s is not set, so it is empty: set it in .env",
+                     project_text(p,
+                                  "%s: the variable %s is not set, and is replaced by an empty string: to "
+                                  "give it a value, set it in .env, and convert again",
                                   project_where(p, e->at), name));
     if (!counts || value == NULL || !project_spend(p, e->at, strlen(value)))
         return "";

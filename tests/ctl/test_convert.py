@@ -36,6 +36,10 @@ def test_convert_does_what_the_guide_shows(b: Bench) -> None:
     b.expect(command.split(), 0, output, "")
     b.expect(["verify", "--fatal-warnings", "wiki"], 0, None, "")
     b.expect(["verify", "--fatal-warnings", "--as=staging", "wiki"], 0, None, None)
+    [published] = re.findall(r"```ini\n(.*?)```", GUIDE.read_text(), re.S)
+    web = Path(b.folder, "wiki/wiki-web.container")
+    web.write_text(web.read_text().replace("PublishPort=80:3000", "") + published)
+    b.expect(["verify", "--fatal-warnings", "wiki"], 0, None, "")
 
 
 def test_convert_interpolates_also_in_files_from_windows(b: Bench) -> None:
@@ -200,3 +204,11 @@ def test_convert_gives_a_stranger_nothing_silently(b: Bench) -> None:
     b.file("shop/compose.yaml", WEB + "    volumes: [./link:/a:ro]")
     Path(b.folder, "shop/link").symlink_to("../private")
     b.expect(["convert", "shop/compose.yaml", "e"], 0, None, ["./link is outside of the project"])
+
+
+def test_convert_hides_no_data_from_a_backup(b: Bench) -> None:
+    text = WEB + "    volumes: [%s]\n  db: {image: db, volumes: [%s]}\n"
+    for others in ({}, {"data/db/.keep": ""}):
+        assert "web does not find its files in ./data" in convert(b, text % ("./data:/a:ro", "./data/db:/db"), others, 1)[1]
+    convert(b, text % ("./data:/a, ./data/db:/a/db", "./data/db:/db"))
+    assert "MachineOf=" in str(convert(b, text % ("/srv/a/:/a:ro", "/srv/a/db:/db"))[0])
