@@ -731,6 +731,8 @@ int ctl_api_upgrade(struct ctl_api *api, const char *path, const char *protocol,
     set_request(api, &(struct call){.method = "POST"}, url, &(struct strbuf){0}, timeout_ms);
     curl_easy_setopt(api->easy, CURLOPT_CONNECT_ONLY, 1L);
     curl_easy_setopt(api->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    if (api->tunnel != NULL)
+        tunnel_ignore_keys(api->tunnel);
     r = perform(api, &code, err);
     if (r == 0 && api->tunnel != NULL)
         r = tunnel_serve(api->tunnel, err);

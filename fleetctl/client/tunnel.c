@@ -7,10 +7,10 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "fleetctl/client/ssh.h"
@@ -30,12 +31,13 @@
 #define SSH_FAILED   255 /* ssh's own exit code. */
 #define NO_SUCH_FILE 127 /* The exit code of the remote shell. */
 
-extern char **environ;
+#define REPORT_FD (STDERR_FILENO + 1)
 
 struct tunnel {
     char *host;
     struct strlist argv;
-    bool forwards;        /* "fleetctl fd-forward" runs on the other host. */
+    bool forwards; /* "fleetctl fd-forward" runs on the other host. */
+    bool ignores_keys;
     int listener, handle; /* 'path' names 'handle'. */
     char *path;
     pid_t processes[PROCESSES_MAX]; /* The oldest first. */
@@ -106,6 +108,11 @@ const char *tunnel_path(const struct tunnel *t)
     return t->path;
 }
 
+void tunnel_ignore_keys(struct tunnel *t)
+{
+    t->ignores_keys = true;
+}
+
 /* ---- ending ---- */
 
 /* Whether the process ends within 'timeout_ms'. */
@@ -164,32 +171,46 @@ static void reap_oldest(struct tunnel *t)
 
 /* ---- starting ---- */
 
-/* Starts ssh with 'fd' as its stdin and stdout, and with default signal handling. */
-static int spawn(struct tunnel *t, int fd, pid_t *ret)
+/* Runs ssh with 'fd' as its stdin and stdout, or writes the errno to 'report'. */
+_Noreturn static void run_ssh(const struct tunnel *t, int fd, int report)
 {
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none, defaults;
-    int r;
+    sigset_t blocked;
 
-    sigemptyset(&none);
-    sigemptyset(&defaults);
-    sigaddset(&defaults, SIGPIPE);
-    sigaddset(&defaults, SIGINT);
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, fd, STDIN_FILENO);
-    posix_spawn_file_actions_adddup2(&files, fd, STDOUT_FILENO);
+    sigemptyset(&blocked);
+    if (t->ignores_keys) {
+        sigaddset(&blocked, SIGINT);
+        sigaddset(&blocked, SIGQUIT);
+        prctl(PR_SET_PDEATHSIG, SIGTERM); /* Ctrl-C still ends a prompt for a password. */
+    }
+    sigprocmask(SIG_SETMASK, &blocked, NULL);
+    signal(SIGPIPE, SIG_DFL);
+    signal(SIGINT, SIG_DFL);
+    dup2(fd, STDIN_FILENO);
+    dup2(fd, STDOUT_FILENO);
+    dup3(report, REPORT_FD, O_CLOEXEC);
     /* curl's sockets are inherited. With our end of its own connection, ssh would never read the end of
      * its input. */
-    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setsigdefault(&attributes, &defaults);
-    r = posix_spawnp(ret, t->argv.items[0], &files, &attributes, t->argv.items, environ);
-    posix_spawnattr_destroy(&attributes);
-    posix_spawn_file_actions_destroy(&files);
-    return -r;
+    closefrom(REPORT_FD + 1);
+    execvp(t->argv.items[0], t->argv.items);
+    file_write_all(REPORT_FD, &(int){errno}, sizeof(int));
+    _exit(SSH_FAILED);
+}
+
+static int spawn(const struct tunnel *t, int fd, pid_t *ret)
+{
+    int report[2], error;
+
+    if (pipe2(report, O_CLOEXEC) < 0)
+        return -errno;
+    *ret = fork();
+    if (*ret == 0)
+        run_ssh(t, fd, report[1]);
+    error = *ret < 0 ? errno : 0;
+    close(report[1]);
+    if (read(report[0], &error, sizeof error) > 0)
+        waitpid(*ret, NULL, 0);
+    close(report[0]);
+    return -error;
 }
 
 static void log_words(const struct tunnel *t)

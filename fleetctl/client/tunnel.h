@@ -24,6 +24,9 @@ DEFINE_FREEP(struct tunnel, tunnel)
 /* Returns the path of the tunnel's socket. Borrowed. */
 const char *tunnel_path(const struct tunnel *t);
 
+/* Each later ssh survives the signals of the terminal's keys, so that they can be passed on through it. */
+void tunnel_ignore_keys(struct tunnel *t);
+
 /* Starts an ssh for each new connection, without waiting. To be called after a connection was made. Fails
  * with -ENOTCONN and a text. */
 int tunnel_serve(struct tunnel *t, struct err *err);
