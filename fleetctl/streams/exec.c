@@ -11,6 +11,7 @@
 #include <termios.h>
 
 #include "base/times.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/streams/stream.h"
@@ -37,6 +38,8 @@ static int describe(struct ctl *ctl, const struct strlist *args, bool has_termin
     const struct winsize size = terminal_size();
     const char *term = getenv("TERM");
 
+    if (application_is_argument(args->items[0]))
+        return err_set(err, -EINVAL, "that is an application; name one of its units");
     if (term == NULL || term[0] == '\0')
         term = "xterm";
     *ret = json_pack("{s:s, s:s*, s:o, s:s, s:i, s:i}", "unit", unit, "machine", ctl->options.machine,

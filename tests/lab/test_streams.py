@@ -134,7 +134,7 @@ def test_commands_in_a_service(cluster: Cluster) -> None:
     check_commands(client, home, "box@")
     for words, why in (("fleetd true", "fleetd.service"), ("nothing true", "does not exist"),
                        (f"--machine={client.name} box true", "is not active on"), ("box echo $'\\xff'", "UTF-8"),
-                       ("box echo $(seq 2000)", "1024 words")):
+                       ("box echo $(seq 2000)", "1024 words"), ("box/ true", "is an application")):
         done = shell(client, f"fleetctl exec {words}")
         assert done.returncode == 125 and why in done.stderr, done
     assert shell(client, "echo a | fleetctl exec -t box wc -l").stdout.split() == ["a", "1"]
@@ -259,6 +259,10 @@ def test_each_way_in_passes_the_leader_by(cluster: Cluster) -> None:
         for verb in ("exec box", f"run -q --pipe --machine={home.name}"):
             done = shell(client, f"fleetctl {way} {verb} cat </run/data | cmp - /run/data")
             assert (done.returncode, done.stderr) == (0, ""), done
+        # Ctrl-C signals the whole process group, with its ssh.
+        done = shell(client, f"set -m; coproc fleetctl {way} exec box sh -c 'trap \"exit 5\" INT; sleep 777 & echo; wait'; "
+                             "read -u $COPROC; kill -INT -- -$!; wait $!")
+        assert done.returncode == 5, done
     assert int(shell(leader, received).stdout) - before < MIB
     code, text = on_terminal(client, r"fleetctl run -q --pipe printf 'a\033]0;title\007b'")
     assert code == 0 and "title" in text and "\033" not in text and text.strip().endswith("b"), text
@@ -294,7 +298,11 @@ def test_a_command_outlasts_only_other_daemons(cluster: Cluster) -> None:
     """A broken stream is no success, as it was in kubernetes/kubernetes#73056."""
     client, home = box(cluster)
     running = begin(client, "box", "echo; cat")
-    cluster.wait_leader().systemctl("restart", "fleetd")
+    leader = cluster.wait_leader()
+    home.systemctl("kill", "--signal=STOP", "fleetd")  # The new leader hears of the unit only after the request.
+    leader.systemctl("restart", "fleetd")
+    home.run(["systemd-run", "sh", "-c", "sleep 1; systemctl kill --signal=CONT fleetd"])
+    cluster.ctl(leader, "exec", "box", "true")
     assert running.communicate("still\n", timeout=30) == ("still\n", "")
     for host, action in ((home, "kill -s KILL"), (home, "restart"), (client, "restart")):
         wait_until(lambda: cluster.ctl(client, "exec", "box", "true"), 30, "a stream")

@@ -222,6 +222,18 @@ static int choose_instance(struct api_stream *stream, struct choice *best, struc
                    (unsigned)stream->port, service);
 }
 
+/* A new leader does not know yet which units are active on such a machine. */
+static bool is_a_machine_expected(const struct api_request *request)
+{
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (scheduler_machine_state(api_scheduler(request), machines[i]->id) == MACHINE_EXPECTED)
+            return true;
+    return false;
+}
+
 static int choose(struct api_stream *stream, struct choice *best, struct err *err)
 {
     int r = 0;
@@ -359,7 +371,13 @@ int api_streams_open(struct api_request *request, struct err *err)
             "streams need fleet %s or newer on all machines (fleetctl list-machines shows the older ones)",
             level_row(FEATURE_LEVEL_STREAMS)->version);
     r = choose(stream, &best, err);
-    if (r < 0)
+    if (r < 0 && (r != -EBUSY || !is_a_machine_expected(request)))
         return r;
-    return stream->dry_run ? api_answer_empty(request, 204) : grant(stream, best.machine, err);
+    if (stream->dry_run)
+        return api_answer_empty(request, 204);
+    if (best.machine != NULL)
+        return grant(stream, best.machine, err);
+    api_answer_error(request, 502, "not all machines have connected to the leader yet, and %s",
+                     err_text(err, r));
+    return 0;
 }
