@@ -124,6 +124,21 @@ static void add_scope_warnings(const struct registry *registry, const struct cre
     }
 }
 
+static void add_job_warning(const struct credential_change *change, const struct registry_unit *unit,
+                            json_t *warnings)
+{
+    _cleanup_(freep) char *text = NULL;
+
+    if (change->is_new_value && unit->runs.finished == RUN_FAILED)
+        text =
+            xasprintf("job %s has failed, and is not repeated (fleetctl start %s)", unit->name, unit->name);
+    else if (unit->requirements->job.run_once && strlist_has(&change->restarts, unit->name))
+        text = xasprintf("job %s could not start before, and is started now (see fleetctl list-runs)",
+                         unit->name);
+    if (text != NULL)
+        json_array_append_new(warnings, http_json_text(text));
+}
+
 static int answer_set(struct api_request *request, const struct credential_change *change)
 {
     const struct registry *registry = api_registry(request);
@@ -142,8 +157,10 @@ static int answer_set(struct api_request *request, const struct credential_chang
     for (size_t i = 0; i < change->users.count && credential != NULL; i++) {
         const struct registry_unit *unit = registry_unit(registry, change->users.items[i]);
 
-        if (unit != NULL)
-            json_array_append_new(units, user_json(request, credential, unit, change->is_new_value));
+        if (unit == NULL)
+            continue;
+        json_array_append_new(units, user_json(request, credential, unit, change->is_new_value));
+        add_job_warning(change, unit, warnings);
     }
     http_json_set_array(json, "units", units);
     http_json_set_array(json, "moves", http_json_texts(&change->moves));
@@ -187,6 +204,10 @@ static void fill_restart(const struct api_request *request, const char *name, Fl
 
     fleet__unit_change__init(ret);
     ret->name = unit->name;
+    if (unit->runs.finished == RUN_FAILED) { /* A job has no rollout. */
+        ret->desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
+        return;
+    }
     ret->restart = ret->roll = true;
     ret->file_replicas = unit->replicas.file;
     ret->canary = registry_requirements(unit, registry_wanted_content(unit))->update.canary > 0;

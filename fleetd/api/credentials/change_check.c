@@ -234,10 +234,22 @@ static int check_instances(const struct registry *registry, const struct credent
     return 0;
 }
 
+/* Whether a job has failed before its first process, while the cluster did not have the credential. A job
+ * that has run may have done a part of its work, so only a user repeats it. */
+static bool has_failed_without(const struct registry *registry, const struct registry_unit *unit,
+                               const char *name)
+{
+    const struct registry_run *last = registry_last_run(unit);
+
+    return unit->runs.finished == RUN_FAILED && last != NULL && last->begin_wall_ms == 0 &&
+           last->exit_status == 0 && registry_credential(registry, name) == NULL;
+}
+
 static int add_restart(const struct registry *registry, struct credential_change *change,
                        const struct registry_unit *unit, struct err *err)
 {
-    if (!change->is_new_value || change->no_restart || !credential_restarts(unit))
+    if (!change->is_new_value || change->no_restart ||
+        (!credential_restarts(unit) && !has_failed_without(registry, unit, change->name)))
         return 0;
     if (credential_meets_pause(registry, unit))
         return err_set(

@@ -18,6 +18,16 @@ static void warn(struct strlist *warnings, char *text)
         strlist_take(warnings, text);
 }
 
+/* Returns where the reason goes: only the first missing credential is explained. */
+static struct err *add_missing(struct credential_check *check, const char *name, struct err *err)
+{
+    const bool is_first = check->missing.count == 0;
+
+    if (check->missing.count < SURVEY_NAMES_MAX && !strlist_has(&check->missing, name))
+        strlist_add(&check->missing, name);
+    return is_first ? err : NULL;
+}
+
 static size_t count_files(const struct credential_uses *uses, const char *name)
 {
     size_t count = 0;
@@ -88,13 +98,13 @@ static int check_on_hosts(struct credential_check *check, const struct credentia
     result = survey_result(check->survey, asked);
     if (is_strict && use->is_secret && result.having + result.unknown == 0)
         return err_set(
-            err, -EINVAL,
+            add_missing(check, use->name, err), -EINVAL,
             "unknown credential %s in Secret=: neither the cluster nor Podman on any host has it; add "
             "it with \"fleetctl set-credential %s\"",
             use->name, use->name);
     if (is_strict && result.having + result.unknown == 0)
         return err_set(
-            err, -EINVAL,
+            add_missing(check, use->name, err), -EINVAL,
             "unknown credential %s: neither the cluster nor any host's credential store has it; add "
             "it with \"fleetctl set-credential %s\", or give its path on the host "
             "(LoadCredential=%s:/etc/credstore/%s)",
@@ -128,8 +138,10 @@ int credential_check_unit(struct credential_check *check, const struct credentia
     _cleanup_(credential_list_done) struct credential_list supplied = {0};
     int r = is_new ? check_limits(check->registry, uses, err) : 0;
 
+    if (r < 0)
+        return r;
     registry_credentials_for(check->registry, uses, &supplied);
-    for (size_t i = 0; i < supplied.count && r >= 0; i++) {
+    for (size_t i = 0; i < supplied.count; i++) {
         const struct registry_credential *credential = supplied.items[i];
         _cleanup_(freep) char *why = NULL;
 
@@ -137,16 +149,18 @@ int credential_check_unit(struct credential_check *check, const struct credentia
             continue;
         why = credential_missing_text(credential->name, (enum credential_state)credential->state);
         if (is_new)
-            return err_set(err, -EINVAL, "%s", why);
-        warn(warnings, TAKE_PTR(why));
+            r = err_set(add_missing(check, credential->name, err), -EINVAL, "%s", why);
+        else
+            warn(warnings, TAKE_PTR(why));
     }
-    for (size_t i = 0; i < uses->count && r >= 0; i++) {
+    for (size_t i = 0; i < uses->count; i++) {
         const struct credential_use *use = &uses->items[i];
 
         if (!use->has_default && !is_supplied(&supplied, use->name))
             r = check_on_hosts(check, use,
                                is_new && !credential_is_pattern(use->name) && !has_name(stored, use->name),
-                               warnings, err);
+                               warnings, err)
+                    ?: r;
     }
     return r;
 }

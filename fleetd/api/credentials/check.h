@@ -10,6 +10,7 @@ struct credential_check {
     const struct registry *registry;
     const struct survey *survey; /* NULL: the machines were not asked yet. */
     struct strlist unknown;      /* Without a survey: the names that it must ask for. */
+    struct strlist missing;      /* The names for which a unit was refused. */
 };
 
 /* 'stored': what the unit or its template names so far; may be NULL. 'is_new': the unit file changes;

@@ -2,6 +2,7 @@
 /* Checks the credentials in the unit files of one POST /units. */
 #include <config.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/credentials/check.h"
 #include "fleetd/api/units/batch.h"
@@ -46,8 +47,11 @@ static int check_item(const struct batch *batch, struct item *item, struct crede
         batch_add_replicas(batch, item, &names);
     if (names.count == 0)
         strlist_add(&names, item->name);
-    for (size_t i = 0; i < names.count && r >= 0; i++)
-        r = check_as(batch, item, names.items[i], check, err);
+    for (size_t i = 0; i < names.count; i++) {
+        const int own = check_as(batch, item, names.items[i], check, r < 0 ? NULL : err);
+
+        r = r < 0 ? r : own;
+    }
     return r;
 }
 
@@ -56,15 +60,25 @@ int batch_check_credentials(struct batch *batch, struct strlist *ret_unknown, st
     struct credential_check check = {.registry = batch->registry, .survey = batch->survey};
     int r = 0;
 
-    for (size_t i = 0; i < batch->count && r >= 0; i++) {
+    for (size_t i = 0; i < batch->count && (r >= 0 || check.missing.count > 0); i++) {
         struct item *item = &batch->items[i];
 
         if (item->destroy || item->requirements == NULL || item->requirements->credentials.section == NULL)
             continue;
+        if (r < 0) { /* The error names the other missing credentials, too. */
+            (void)check_item(batch, item, &check, NULL);
+            continue;
+        }
         r = check_item(batch, item, &check, err);
         if (r < 0)
             err_prefix(err, r, "unit %s", item->name);
     }
+    for (size_t i = 1; i < check.missing.count; i++) {
+        _cleanup_(freep) char *before = xstrdup(err_text(err, r));
+
+        err_set(err, r, "%s%s %s", before, i == 1 ? "; also missing:" : ",", check.missing.items[i]);
+    }
+    strlist_done(&check.missing);
     *ret_unknown = check.unknown;
     return r;
 }
