@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "fleetctl/changes/dropin_files.h"
+#include "units/quadlet/flags.h"
 #include "units/quadlet/quadlet.h"
 
 static bool provides(const char *unit_path, const char *name, const char *volume)
@@ -36,20 +37,48 @@ static void replace_source(struct unit_option *option, const char *source, const
         }
 }
 
+/* The file that provides the mount's volume; NULL: there is none. The caller owns the name. */
+static char *find_file(const struct quadlet_mount *mount, const char *path)
+{
+    _cleanup_(freep) char *directory = local_file_template_path(path, ".");
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    if (!mount->is_volume || mount->source[0] == '\0' || quadlet_kind_of(mount->source) == QUADLET_VOLUME)
+        return NULL;
+    dropin_files_list(directory, &names);
+    for (size_t i = 0; i < names.count; i++)
+        if (quadlet_kind_of(names.items[i]) == QUADLET_VOLUME && strchr(names.items[i], '@') == NULL &&
+            provides(path, names.items[i], mount->source))
+            return xstrdup(names.items[i]);
+    return NULL;
+}
+
 static void link_mount(struct unit_option *option, const char *path)
 {
     _cleanup_(quadlet_mount_done) struct quadlet_mount mount =
         quadlet_mount_read(option->name, option->value);
-    _cleanup_(freep) char *directory = local_file_template_path(path, ".");
-    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(freep) char *name = find_file(&mount, path);
 
-    if (!mount.is_volume || mount.source[0] == '\0' || quadlet_kind_of(mount.source) == QUADLET_VOLUME)
-        return;
-    dropin_files_list(directory, &names);
-    for (size_t i = 0; i < names.count; i++)
-        if (quadlet_kind_of(names.items[i]) == QUADLET_VOLUME && strchr(names.items[i], '@') == NULL &&
-            provides(path, names.items[i], mount.source))
-            replace_source(option, mount.source, names.items[i]);
+    if (name != NULL)
+        replace_source(option, mount.source, name);
+}
+
+/* A flag cannot name a file, so fleet's own section does. 'option' has the flag's syntax. */
+static void link_flags(struct unit_file *file, const char *flag, const char *option, const char *path)
+{
+    _cleanup_(strlist_done) struct strlist flags = {0}, values = {0};
+
+    quadlet_own_flags(file, &flags);
+    quadlet_flag_values(&flags, flag, &values);
+    for (size_t i = 0; i < values.count && i < QUADLET_VALUES_MAX; i++) {
+        _cleanup_(quadlet_mount_done) struct quadlet_mount mount =
+            quadlet_mount_read(option, values.items[i]);
+        _cleanup_(freep) char *name = find_file(&mount, path),
+                              *line = name != NULL ? xasprintf("%s %s", name, mount.source) : NULL;
+
+        if (line != NULL)
+            unit_file_add(file, QUADLET_SECTION, QUADLET_VOLUME_OPTION, line);
+    }
 }
 
 void volume_files_link(struct unit_file *file, const char *path)
@@ -61,4 +90,6 @@ void volume_files_link(struct unit_file *file, const char *path)
             link_mount(&file->options[i], path);
             left--;
         }
+    link_flags(file, "volume", "Volume", path);
+    link_flags(file, "mount", "Mount", path);
 }

@@ -5,6 +5,6 @@
 
 #include "units/file.h"
 
-/* Writes the file's name into such Volume= and Mount= lines, if the file says where the data comes from.
- * 'path' is that of a unit in the same directory. */
+/* Makes the unit name the file of each such volume, also in PodmanArgs=, if it says where the data comes
+ * from. 'path' is that of a unit in the same directory. */
 void volume_files_link(struct unit_file *file, const char *path);

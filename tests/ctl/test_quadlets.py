@@ -63,6 +63,9 @@ def test_a_volume_file_with_a_source_counts_under_podmans_name(b: Bench) -> None
     b.expect(["apply", "--no-block", "d"], 0, None, ["c.volume: ignored"])
     assert sent(b)["web.service"][1][1:4] == ["Volume=a.volume:/a", "Mount=type=volume,source=b.volume,dst=/share",
                                               "Volume=systemd-c:/c"]
+    given(b, {"web.container": WEB + "PodmanArgs=-v systemd-a:/a\n", "a.volume": "[Volume]\nDevice=/dev/a\n"})
+    assert "a.volume: ignored" not in str(b.expect(["apply", "--no-block", "d"], 0, None, None))
+    assert "VolumeName=a.volume systemd-a" in sent(b)["web.service"][1]
 
 
 def test_verify_advises_no_cycle(b: Bench) -> None:

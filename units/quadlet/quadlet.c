@@ -159,6 +159,23 @@ static void read_mounts(const struct reader *rd, const char *option)
     }
 }
 
+/* Adds the files of the volumes that only PodmanArgs= mounts. */
+static void read_volume_files(const struct reader *rd)
+{
+    _cleanup_(strlist_done) struct strlist files = {0};
+
+    quadlet_list(rd->file, QUADLET_SECTION, QUADLET_VOLUME_OPTION, &files);
+    for (size_t i = 0; i < files.count && i < QUADLET_VALUES_MAX; i++) {
+        bool is_known = false;
+
+        *strchrnul(files.items[i], ' ') = '\0';
+        for (size_t j = 0; j < rd->quadlet->companion_count; j++)
+            is_known = is_known || streq(rd->quadlet->companions[j].file, files.items[i]);
+        if (!is_known)
+            add_companion(rd, QUADLET_VOLUME, files.items[i]);
+    }
+}
+
 static void read_secrets(const struct reader *rd)
 {
     _cleanup_(strlist_done) struct strlist values = {0};
@@ -225,6 +242,7 @@ struct quadlet *quadlet_new(const struct unit_file *file, const char *name)
         read_mounts(&rd, "Mount");
     }
     read_mounts(&rd, "Volume");
+    read_volume_files(&rd);
     read_ports(&rd);
     read_networks(&rd);
     rd.quadlet->podman = quadlet_podman_need(rd.quadlet, file);
