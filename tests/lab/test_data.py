@@ -151,3 +151,60 @@ def test_volumes(cluster: Cluster) -> None:
     path = f"{head}Volume=/srv/db:/data\n[Service]\nRestart=always\n[X-Fleet]\n"
     expect(apply(cluster, {"p/path.container": f"{path}MachineID={other.name}\n"}), 1)
     expect(apply(cluster, {"p/path.container": f"{path}MachineID={home.name}\n"}), 0)
+
+
+@lab_test(hosts=2, spare=1, long=True, deadline_s=240)
+def test_a_late_machine_with_newer_data(cluster: Cluster) -> None:
+    """Also: a timer's runs are recorded after the restore, and a boot repeats no run that a user has started."""
+    old, new = cluster.lab.hosts
+    here = f"[X-Fleet]\nUpdateWatchSec=100ms\nMachineID={old.name}\n"
+    command = f"{here}[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo ran >>/var/lib/%N'\n"
+    expect(apply(cluster, {"t/tick.service": command, "t/tick.timer": f"{here}[Timer]\nOnCalendar=*:*:0/5\nAccuracySec=1\n",
+                           "t/rare.service": command, "t/rare.timer": f"{here}[Timer]\nOnActiveSec=1d\n"}), 0)
+    cluster.ctl(old, "backup", "/root/backup")
+    cluster.add(new)
+    db = f"{SLEEPS}StateDirectory=db\n[X-Fleet]\nUpdateWatchSec=100ms\n"
+    expect(apply(cluster, {"d/db.service": db}), 0)
+    assert new.is_active("db.service")
+    for host in cluster.hosts:
+        host.run(["sh", "-c", "systemctl stop fleetd; rm -rf /var/lib/fleet/*"], timeout=60)
+        cluster.configure(host, {"bootstrap": None, "join": None})
+    old.run(["fleetd", "--restore", "/root/backup"], timeout=60)
+    for host in cluster.hosts:
+        host.systemctl("start", "fleetd")
+    wait_said(cluster, old, "active", "status", "tick.timer")
+    runs = said(cluster, old, "list-runs", "tick").count("succeeded")
+    expect(apply(cluster, {"d/db.service": db}), 0)
+    new.write("/root/token", cluster.ctl(old, "join-token").stdout, 0o600)
+    cluster.ctl(new, "join", old.ip, "--token-file", "/root/token")
+    wait_said(cluster, old, f"{new.name} has had the data before the restore", "status")
+    assert old.is_active("db.service")
+    cluster.ctl(old, "move", "db", new.name, "--copied")
+    expect(apply(cluster, {"d/pg.service": db}, "--prune"), 0)
+    expect(said(cluster, old, "move", "db", old.name, "--copied"), 1, "pg.service has its data now")
+    wait_until(lambda: said(cluster, old, "list-runs", "tick").count("succeeded") > runs + 1, 30, "the timer's runs")
+
+    cluster.ctl(old, "start", "rare.service")
+    wait_said(cluster, old, "succeeded", "list-runs", "rare")
+    old.power_cut()
+    old.boot()
+    wait_until(lambda: old.is_active("rare.timer"), 60, "the timer")
+    wait_said(cluster, old, "0:", "is-system-running")
+    assert old.read("/var/lib/rare") == "ran\n"
+
+
+@lab_test(hosts=2, long=True, deadline_s=300)
+def test_a_job_gets_its_secret_and_its_volume_file(cluster: Cluster) -> None:
+    image = give_podman(cluster).push("db:1", Image("db"))
+    host, other = cluster.hosts
+    host.write("/srv/share/row", "")
+    job = f"[X-Fleet]\nRunOnce=yes\nMachineID={host.name}\n[Service]\nType=oneshot\n[Container]\nImage={image}\n"
+    files = {"j/job.container": f"{job}Secret=pw\nPodmanArgs=-v systemd-share:/data\nExec=ls /data/row /run/secrets/pw\n",
+             "j/share.volume": "[Volume]\nDevice=/srv/share\nType=none\nOptions=bind\n"}
+    expect(apply(cluster, {**files, "j/web.service": f"{SLEEPS}LoadCredential=key\nLoadCredential=salt\n"}),
+           1, "unknown credential pw", "also missing: key, salt")
+    podman(other, "secret", "create", "pw", "/proc/version")
+    expect(apply(cluster, files), 1, "secrets")
+    host.write("/root/pw", "value")
+    expect(said(cluster, host, "set-credential", "pw", "--file=/root/pw"), 0, "is started now")
+    wait_said(cluster, host, "succeeded", "list-runs", "job")

@@ -54,14 +54,14 @@ char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct r
 
     if (move != NULL && move->phase == MOVE_INSTALLING && !move->is_restored)
         return mover_describe(scheduler, move);
-    if (rival != NULL && home->stage != HOME_USED)
-        return xasprintf("%s is new, and %s has had the data before the restore or recovery; choose a "
-                         "machine: fleetctl move %s MACHINE --copied|--empty",
-                         which, scheduler_hostname(scheduler, rival), home->unit);
     if (rival != NULL && streq(rival, home->machine_id))
         return xasprintf("%s is from a backup or recovery, and the data was moved or deleted since; join the "
                          "machine that has it, and run: fleetctl move %s MACHINE --copied|--empty",
                          which, home->unit);
+    if (rival != NULL && (home->stage != HOME_USED || home->since > registry_lost_since(scheduler->registry)))
+        return xasprintf("%s is new, and %s has had the data before the restore or recovery; choose a "
+                         "machine: fleetctl move %s MACHINE --copied|--empty",
+                         which, scheduler_hostname(scheduler, rival), home->unit);
     if (rival != NULL)
         return xasprintf("%s is from a backup or recovery, and %s has used the data since; choose the "
                          "machine with the current data: fleetctl move %s MACHINE --copied",

@@ -6,21 +6,30 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "fleetd/scheduler/state.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/homes/data.h"
 
-#define LOST_USES_MAX 65536u
+#define LOST_USES_MAX  65536u
+#define RECENT_JOIN_MS 600000u
 
 /* The values of 'unverified_homes' and 'lost_uses', by the name of a unit or of its data. */
 struct last_use {
     uint64_t generation;
     char machine_id[MACHINE_ID_SIZE];
-    bool has_left; /* The unit's home says that it has ceased to be that since the backup. */
+    bool has_left;           /* The unit's home says that it has ceased to be that since the backup. */
+    uint64_t disputed_since; /* The 'since' of the unit's home, if a late machine disputes it; or 0. */
 };
 
 void scheduler_find_restored_homes(struct scheduler *scheduler)
 {
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
+
+    for (size_t i = 0; i < count && registry_lost_since(scheduler->registry) != 0; i++)
+        if (machines[i]->registered && !machines[i]->awaited)
+            name_set_add(&scheduler->joined_machines, machines[i]->id);
     for (const struct registry_home *home = registry_first_home(scheduler->registry); home != NULL;
          home = registry_next_home(scheduler->registry, home)) {
         if (home->backup_version == 0)
@@ -36,6 +45,7 @@ void scheduler_forget_restored_homes(struct scheduler *scheduler)
     name_map_done(&scheduler->unverified_homes, NULL);
     name_map_done(&scheduler->lost_uses, NULL);
     name_set_done(&scheduler->data_waits);
+    name_set_done(&scheduler->joined_machines);
 }
 
 /* ---- what the machines say ---- */
@@ -74,17 +84,6 @@ static void take_use(struct scheduler *scheduler, const char *machine_id, const 
         strlen(use->name) <= STATE_DIRECTORY_SIZE_MAX + 1)
         keep_later(NAME_MAP_ENSURE(&scheduler->lost_uses, use->name, struct last_use), machine_id,
                    use->generation);
-}
-
-/* The reports count, too, because the host may have lost its record. */
-void scheduler_take_data_uses(struct scheduler *scheduler, const char *machine_id,
-                              const Fleet__SessionOpen *open)
-{
-    for (size_t i = 0; i < open->n_data_uses; i++)
-        take_use(scheduler, machine_id, open->data_uses[i]);
-    for (size_t i = 0; i < open->n_reports; i++)
-        keep_later(name_map_get(&scheduler->unverified_homes, open->reports[i]->name), machine_id,
-                   open->reports[i]->generation);
 }
 
 static bool awaits_machines(const struct scheduler *scheduler)
@@ -145,6 +144,23 @@ static const char *rival_of_restored(const struct scheduler *scheduler, const st
                                                  : NULL;
 }
 
+static const char *rival_in_lost_uses(const struct scheduler *scheduler, const struct registry_home *home)
+{
+    const struct rival_query query = {&scheduler->lost_uses, home->unit, home->machine_id, &home->data, 0};
+
+    return find_rival(scheduler->registry, &query);
+}
+
+/* A rival that has called after the verification, unless the registry has one. A move changes 'since'. */
+static const char *late_rival(const struct scheduler *scheduler, const struct registry_home *home)
+{
+    const struct last_use *last = name_map_get(&scheduler->lost_uses, home->unit);
+
+    return last != NULL && last->disputed_since == home->since && home->rival_id[0] == '\0'
+               ? rival_in_lost_uses(scheduler, home)
+               : NULL;
+}
+
 /* Whether the unit is about to create data that it may have had in the lost changes. */
 static bool may_start_anew(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
@@ -189,6 +205,8 @@ const char *scheduler_rival(const struct scheduler *scheduler, const struct regi
 
     if (home->rival_id[0] != '\0')
         return home->rival_id;
+    if (late_rival(scheduler, home) != NULL)
+        return late_rival(scheduler, home);
     if (is_verified_in_memory(scheduler, home))
         return rival_of_restored(scheduler, home);
     unit = home->stage != HOME_USED ? registry_unit(scheduler->registry, home->unit) : NULL;
@@ -210,6 +228,65 @@ bool scheduler_doubts_data(const struct scheduler *scheduler, const struct host 
         return true;
     return home != NULL && (scheduler_rival(scheduler, home) != NULL ||
                             (home->backup_version != 0 && !is_verified_in_memory(scheduler, home)));
+}
+
+/* ---- a machine calls ---- */
+
+static void dispute(struct scheduler *scheduler, const struct registry_home *home, const char *machine_id)
+{
+    if ((home->backup_version != 0 && !scheduler->proposals[PROPOSAL_VERIFIED].in_flight) ||
+        !streq(rival_in_lost_uses(scheduler, home) ?: "", machine_id))
+        return;
+    NAME_MAP_ENSURE(&scheduler->lost_uses, home->unit, struct last_use)->disputed_since = home->since;
+    name_map_ensure(&scheduler->unverified_homes, home->unit, sizeof(struct last_use));
+    scheduler_mark(scheduler, home->unit);
+}
+
+/* Whether a machine that has joined before this term may never have reached a leader since. */
+static bool may_be_unheard(const struct scheduler *scheduler, const char *machine_id)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    return machine != NULL && (host == NULL || !host->called) &&
+           (machine->lost || machine->joined_wall_ms + RECENT_JOIN_MS > scheduler_wall_ms(scheduler));
+}
+
+/* Nothing has waited for a machine that the backup lacks, or that was lost. If an earlier leader may have
+ * heard it, it disputes only homes from the backup: a user may have chosen the others since. */
+static void dispute_late(struct scheduler *scheduler, const char *machine_id, const Fleet__SessionOpen *open)
+{
+    const struct registry *registry = scheduler->registry;
+    const bool is_new = !name_set_has(&scheduler->joined_machines, machine_id);
+    _cleanup_(name_set_done) struct name_set names = {0};
+
+    if (registry_lost_since(registry) == 0 || (!is_new && !may_be_unheard(scheduler, machine_id)))
+        return;
+    name_set_add(&scheduler->joined_machines, machine_id);
+    for (size_t i = 0; i < open->n_data_uses; i++)
+        if (!open->data_uses[i]->left && is_lost_version(registry, open->data_uses[i]->generation))
+            name_set_add(&names, open->data_uses[i]->name);
+    NAME_SET_FOREACH (entry, &names) {
+        const struct registry_home *home = registry_recorded_home(registry, entry->name);
+        const struct strlist *owners = registry_data_owners(registry, entry->name);
+
+        if (home != NULL && (is_new || home->since <= registry_lost_since(registry)))
+            dispute(scheduler, home, machine_id);
+        for (size_t i = 0; i < owners->count && is_new; i++)
+            dispute(scheduler, registry_recorded_home(registry, owners->items[i]), machine_id);
+    }
+}
+
+/* The reports count, too, because the host may have lost its record. */
+void scheduler_take_data_uses(struct scheduler *scheduler, const char *machine_id,
+                              const Fleet__SessionOpen *open)
+{
+    for (size_t i = 0; i < open->n_data_uses; i++)
+        take_use(scheduler, machine_id, open->data_uses[i]);
+    for (size_t i = 0; i < open->n_reports; i++)
+        keep_later(name_map_get(&scheduler->unverified_homes, open->reports[i]->name), machine_id,
+                   open->reports[i]->generation);
+    dispute_late(scheduler, machine_id, open);
 }
 
 /* ---- the controllers ---- */
@@ -249,14 +326,18 @@ void scheduler_verify_homes(struct scheduler *scheduler, struct effects *out)
     for (const struct registry_home *home = registry_first_home(scheduler->registry);
          home != NULL && body.n_changes < CHANGES_PER_COMMAND_MAX;
          home = registry_next_home(scheduler->registry, home)) {
+        const char *late = registry_level(scheduler->registry) >= FEATURE_LEVEL_NEW_HOMES
+                               ? late_rival(scheduler, home)
+                               : NULL;
         Fleet__HomeChange *change;
 
-        if (home->backup_version == 0)
+        if (home->backup_version == 0 && late == NULL)
             continue;
         change = PROPOSAL_ADD(&body, changes, fleet__home_change__init);
         change->step = FLEET__HOME_STEP__HOME_STEP_VERIFIED;
         change->unit = xstrdup(home->unit);
-        change->to = xstrdup(rival_of_restored(scheduler, home) ?: "");
+        change->since = late != NULL ? home->since : 0;
+        change->to = xstrdup(late ?: rival_of_restored(scheduler, home) ?: "");
     }
     if (body.n_changes > 0)
         scheduler_propose(scheduler, PROPOSAL_VERIFIED, &body.base, out);

@@ -2,7 +2,8 @@
 /* Verifies the homes from a backup: a unit may have moved since, and left old data behind. When all machines
  * have called or are lost, the registry learns whether another one has used a home's data last. Until then,
  * and after that if one has, no unit comes to the home. A unit that the backup lacks is checked in the same
- * way before its first start (docs/design/local-state.md). */
+ * way before its first start, and a machine that calls late can still dispute a home
+ * (docs/design/local-state.md). */
 #pragma once
 
 #include "fleetd/scheduler/scheduler.h"

@@ -11,6 +11,7 @@
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/homes/reasons.h"
+#include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/images/disputes.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/moves/drain.h"
@@ -616,13 +617,15 @@ bool problems_unit_is_plainly_well(const struct scheduler *scheduler, const char
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
     const struct host *host = unit != NULL ? host_find(scheduler->hosts, unit->target) : NULL;
+    const struct registry_home *home = registry_recorded_home(scheduler->registry, name);
 
     if (unit == NULL || stuck_rollout(unit) != NULL || failed_run(unit) != NULL ||
         scheduler_find_dispute(scheduler, unit, NULL) || find_missing_value(scheduler, unit, NULL))
         return false;
     if (unit->desired == UNIT_STATE_INACTIVE)
         return registry_first_copy(unit) == NULL && !unit->was_global && !unit->requirements->global;
-    if (host == NULL || is_absent(host) || copy_serving_fault(host_report(host, name)) != NULL)
+    if (host == NULL || is_absent(host) || copy_serving_fault(host_report(host, name)) != NULL ||
+        (home != NULL && scheduler_rival(scheduler, home) != NULL))
         return false;
     return host->state != MACHINE_READY || runs_newest(unit, host_report(host, name));
 }

@@ -214,7 +214,8 @@ static void learn(struct registry *registry, const Fleet__HomeChange *change)
 
     if (home == NULL)
         return;
-    if (change->step == FLEET__HOME_STEP__HOME_STEP_VERIFIED && home->backup_version != 0) {
+    if (change->step == FLEET__HOME_STEP__HOME_STEP_VERIFIED &&
+        (home->backup_version != 0 || change->since == home->since)) {
         home->backup_version = 0;
         if (change->to[0] != '\0' && strlen(change->to) < MACHINE_ID_SIZE)
             registry_copy_id(home->rival_id, change->to);
@@ -252,6 +253,26 @@ static bool is_move(const Fleet__HomeChange *change)
            change->step == FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED;
 }
 
+/* The unit that continues the data of a destroyed one on its machine; NULL: there is none. */
+static const char *find_heir(const struct registry *registry, const struct registry_home *home)
+{
+    if (registry->level < FEATURE_LEVEL_NEW_HOMES || registry_unit(registry, home->unit) != NULL)
+        return NULL;
+    for (size_t i = 0; i < home->data.count; i++) {
+        const struct strlist *owners = registry_data_owners(registry, home->data.items[i]);
+
+        for (size_t j = 0; j < owners->count; j++) {
+            const struct registry_unit *unit = registry_unit(registry, owners->items[j]);
+            const struct registry_home *other = unit != NULL ? registry_home_of(registry, unit) : NULL;
+
+            if (other != NULL && streq(other->machine_id, home->machine_id) &&
+                strncmp(unit->name, home->unit, strcspn(home->unit, "@") + 1) != 0)
+                return unit->name;
+        }
+    }
+    return NULL;
+}
+
 static int check_move(struct registry *registry, const Fleet__HomeChange *change)
 {
     const struct registry_home *home = registry_recorded_home(registry, change->unit);
@@ -263,6 +284,9 @@ static int check_move(struct registry *registry, const Fleet__HomeChange *change
         return registry_refuse(registry, -ESTALE, "unit %s exists, and needs a new home", change->unit);
     if (change->to[0] != '\0' && (machine == NULL || !machine->registered))
         return registry_refuse(registry, -ENOENT, "machine %s does not exist", change->to);
+    if (change->to[0] != '\0' && !streq(change->to, change->from) && find_heir(registry, home) != NULL)
+        return registry_refuse(registry, -EBUSY, "%s was destroyed, and %s has its data now: move that unit",
+                               change->unit, find_heir(registry, home));
     for (const struct registry_move *move = registry->open_moves; move != NULL; move = move->next) {
         if (!concerns(registry, move, change->unit))
             continue;

@@ -812,6 +812,39 @@ static void test_a_rename_among_many_owners(void **state)
     world_done(&w);
 }
 
+static void test_a_late_machine_disputes_a_home_once(void **state)
+{
+    struct world w;
+
+    for (unsigned has_moved = 0; has_moved < 2; has_moved++) {
+        uint64_t backup;
+
+        begin(&w, STICKY);
+        backup = restore_on_a(&w);
+        joins_with_use(&w, "a", 0);
+        joins_with_use(&w, "b", 0);
+        joins_with_use(&w, "c", 0);
+        all_report(&w, "active");
+        joins_with_use(&w, "c", backup + 1); /* Its word has counted before. */
+        assert_string_equal(outcome_of(&w, DB), "active");
+        joins_with_use(&w, "d", has_moved ? backup + 2 : backup);
+        assert_true(is_assigned(&w, "a", DB));
+        assert_int_equal(registry_recorded_home(w.registry, DB)->rival_id[0] != '\0', has_moved);
+        if (has_moved) {
+            assert_reason(&w, DB, "host-d has used the data since");
+            loses_power(&w, "a");
+            opens_session(&w, "a");
+            assert_false(is_assigned(&w, "a", DB));
+            user_moves(&w, DB, "a");
+            leads(&w);
+            joins_with(&w, "d", (Fleet__DataUse){.name = DB, .generation = backup + 2});
+            opens_session(&w, "a");
+            assert_true(is_assigned(&w, "a", DB));
+        }
+        world_done(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -849,6 +882,7 @@ int main(void)
         cmocka_unit_test(test_a_subdirectory_is_part_of_the_data),
         cmocka_unit_test(test_a_drain_says_why_a_skipped_unit_stays),
         cmocka_unit_test(test_a_rename_among_many_owners),
+        cmocka_unit_test(test_a_late_machine_disputes_a_home_once),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
