@@ -773,6 +773,8 @@ void sim_log(int priority, const char *message, const char *const *fields)
         return;
     sim_note(sim.current, "%s", message);
     sim_law_logged();
+    if (!str_has_prefix(message, "Machine ")) /* The refusal of a request may quote these words. */
+        return;
     lost = strstr(message, " is lost: unreachable for") != NULL;
     hung = strstr(message, ": fleetd does not respond there") != NULL ||
            strstr(message, ": fleetd was stopped there") != NULL;

@@ -159,10 +159,12 @@ void sim_law_failed(const struct sim_host *host, const struct sim_unit *unit)
     sim_assigned(host, unit->name)->failed_ms = sim.now_ms;
 }
 
-/* A job that cannot be started on a host has failed there, and is tried elsewhere (docs/design/jobs.md). */
+/* A unit that cannot be started on a host has failed there, and is tried elsewhere. */
 void sim_law_unwritten(const struct sim_host *host, const char *unit)
 {
-    if (sim_is_job(unit))
+    const struct sim_unit *there = sim_systemd_unit(host, unit);
+
+    if (sim_is_job(unit) || there == NULL || !there->running)
         sim_assigned(host, unit)->failed_ms = sim.now_ms;
 }
 
@@ -175,6 +177,16 @@ static bool had_content(const struct history *history, ssize_t i, const char *ha
     while (i >= first && !streq(history->versions[i].hash, hash))
         i--;
     return i >= first;
+}
+
+/* An old copy that could not prepare its last generation is kept with the revision that it ran. */
+static bool is_kept_with(const struct sim_host *host, const struct sim_unit *process)
+{
+    const struct registry_unit *unit = registry_unit(laws.truth, process->name);
+    const struct registry_copy *kept = unit != NULL ? registry_previous_on(unit, host->machine_id) : NULL;
+
+    return kept != NULL && kept->content != NULL && streq(kept->content->hash, process->hash) &&
+           streq(sim_assigned(host, process->name)->began_hash, process->hash);
 }
 
 /* What the rollout of a global unit holds back has the generation before the unit's
@@ -218,7 +230,7 @@ void sim_law_starting(struct sim_host *host, struct sim_unit *unit)
     i = sim_history_index(history, unit->generation);
     /* A timer is stopped before its file is written. Without a leader, the next fleetd starts the old one. */
     if (i < 0 || !is_to_run(history, i, host) ||
-        (!had_content(history, i, unit->hash) &&
+        (!had_content(history, i, unit->hash) && !is_kept_with(host, unit) &&
          !(local->record.halfway && str_has_suffix(unit->name, ".timer"))))
         sim_fail("law 5: %s starts %s, which generation %llu does not say", host->name, unit->name,
                  (unsigned long long)unit->generation);

@@ -189,6 +189,15 @@ static void note_rolled(const struct registry_unit *unit, const Fleet__RolloutCh
         sim_history_of(change->instances[i])->rolled = registry_version(laws.truth) + 1;
 }
 
+/* Such an instance cannot run, and holds back no update that the other instances' peers begin. */
+static bool lacks_peer(const struct registry_unit *instance)
+{
+    const struct strlist *peers = &instance->requirements->machine_of;
+
+    return instance->target[0] == '\0' && peers->count > 0 &&
+           registry_unit(laws.truth, peers->items[0]) == NULL;
+}
+
 void sim_check_rollout(const Fleet__RolloutChange *change)
 {
     const struct registry_unit *unit = registry_unit(laws.truth, change->unit), *instance;
@@ -212,7 +221,7 @@ void sim_check_rollout(const Fleet__RolloutChange *change)
         trying += sim_history_of(instance->name)->rolled > rollout->since &&
                   instance->desired == UNIT_STATE_LAUNCHED && !is_named(change, instance->name) &&
                   (instance->target[0] != '\0' || (!rollout->resumed && !rollout->back)) &&
-                  !has_shown_itself(instance->name);
+                  !has_shown_itself(instance->name) && !lacks_peer(instance);
     if (trying > budget_of(unit) && policy->on_failure != UPDATE_ON_FAILURE_CONTINUE)
         sim_fail("law 12: %zu instances of %s are updated at a time, not %zu", trying, unit->name,
                  budget_of(unit));

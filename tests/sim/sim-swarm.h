@@ -31,5 +31,6 @@ void swarm_check_credentials(const struct registry *registry, const struct sim_h
 /* The seeds from this one up to SIM_FIRST_MOVE_SEED publish URLs, and have units that load the route table.
  */
 #define SIM_FIRST_ROUTE_SEED 900000u
+extern unsigned sim_granted_streams; /* These seeds also ask for streams. */
 /* The seeds from this one on also move units with their data. */
 #define SIM_FIRST_MOVE_SEED 1000000u

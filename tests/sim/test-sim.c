@@ -299,17 +299,20 @@ static void test_the_swarm_draws_everything(void **state)
 static void test_swarm(void **state)
 {
     static const uint64_t found[] = {
-        252,  /* A new leader closes the problem of a credential that a restore has lost. */
-        658,  /* A rollback ends the restart for a new value. */
-        896,  /* An old copy with an old value is not listed as outdated. */
-        927,  /* A new leader closes the problem of a disputed home whose fleetd is stopped. */
-        1022, /* The launched service of a timer never gets a new value. */
-        1058, /* A drain brings a unit to one that conflicts with it, and is yet to be replaced. */
-        1158, /* A new fleetd joins a task of Podman whose output is gone. */
-        1328, /* Law 25: a unit whose global peer cannot be prepared tries other machines again later. */
-        2226, /* A new fleetd restarts a unit before systemd has read the file with its new value. */
-        3155, /* Two replicas with MaxPer=machine=1 swap machines, and wait for each other. */
-        3669, /* Law 36: a volume in PodmanArgs= with start-first gets a warning, and no home. */
+        252,    /* A new leader closes the problem of a credential that a restore has lost. */
+        658,    /* A rollback ends the restart for a new value. */
+        896,    /* An old copy with an old value is not listed as outdated. */
+        927,    /* A new leader closes the problem of a disputed home whose fleetd is stopped. */
+        1022,   /* The launched service of a timer never gets a new value. */
+        1058,   /* A drain brings a unit to one that conflicts with it, and is yet to be replaced. */
+        1158,   /* A new fleetd joins a task of Podman whose output is gone. */
+        1328,   /* Law 25: a unit whose global peer cannot be prepared tries other machines again later. */
+        2226,   /* A new fleetd restarts a unit before systemd has read the file with its new value. */
+        3155,   /* Two replicas with MaxPer=machine=1 swap machines, and wait for each other. */
+        3669,   /* Law 36: a volume in PodmanArgs= with start-first gets a warning, and no home. */
+        5661,   /* A paused global unit starts a revision that a restore has lost. */
+        6160,   /* A failed restart with start-first falls back, and restarts the old copy. */
+        900014, /* The leader grants a stream. */
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(found); i++)
@@ -317,6 +320,7 @@ static void test_swarm(void **state)
             fail_msg("swarm seed %llu: %s", (unsigned long long)found[i], sim.fault);
     run_seeds(&swarm_mode, 1, effort_part(SWARM_SEEDS));
     run_seeds(&swarm_mode, SIM_FIRST_ROUTE_SEED, effort_part(ROUTE_SEEDS));
+    assert_true(sim_granted_streams > 0);
     run_seeds(&swarm_mode, SIM_FIRST_MOVE_SEED, effort_part(MOVE_SEEDS));
 }
 

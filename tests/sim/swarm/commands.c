@@ -352,12 +352,21 @@ static void clean_moved(const struct sim_deed *deed)
                    json_pack("{s:s, s:I}", "unit", move_unit(move), "id", (json_int_t)move->id), NULL, NULL);
 }
 
+unsigned sim_granted_streams;
+
+/* The client's host misses the header "Upgrade" only after the leader has granted the stream. */
+static void on_stream(struct sim_request *request, unsigned status, void *data)
+{
+    if (status == 400 && memmem(request->reply, request->reply_size, "Upgrade", strlen("Upgrade")) != NULL)
+        sim_granted_streams++;
+}
+
 /* Only the request: the simulation has no processes for a stream. */
 static void open_stream(const struct sim_deed *deed)
 {
-    _cleanup_(freep) char *unit = instance_of(deed);
+    _cleanup_(freep) char *unit = instance_of(deed), *body = xasprintf("{\"unit\":\"%s\"}", unit);
 
-    swarm_read(host_a(deed), "POST", "streams", json_pack("{s:s}", "unit", unit), NULL, NULL);
+    sim_http(host_a(deed), "POST", "/fleet/v1/streams", body, on_stream, NULL);
 }
 
 static void clean(const struct sim_deed *deed)

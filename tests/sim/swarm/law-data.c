@@ -86,16 +86,13 @@ static void give_up(const char *unit, uint64_t version)
         *datum_of(unit) = (struct datum){.freed_version = version};
 }
 
-/* Whether a user has given a destroyed unit a new home, while its successor keeps the data elsewhere. */
+/* Whether a user has moved one of two existing units that write the same data. */
 static bool splits_data(const struct registry_event *event)
 {
     const struct app *app = swarm_app_of(event->unit);
-    const char *other = streq(app->name, event->unit) ? app->other_name : app->name;
-    const struct registry_home *own = registry_recorded_home(sim_truth(), event->unit),
-                               *heir = registry_recorded_home(sim_truth(), other ?: "");
 
-    return event->kind == EVENT_MOVED && registry_unit(sim_truth(), event->unit) == NULL && own != NULL &&
-           heir != NULL && !streq(own->machine_id, heir->machine_id);
+    return event->kind == EVENT_MOVED && registry_unit(sim_truth(), app->name) != NULL &&
+           registry_unit(sim_truth(), app->other_name ?: "") != NULL;
 }
 
 void swarm_data_committed(void)
@@ -158,6 +155,8 @@ static const struct version *placement_of(const char *unit, const struct sim_hos
 static bool may_be_apart(const char *unit, const struct sim_host *host, const struct datum *datum)
 {
     const struct version *placed = placement_of(unit, host);
+    const struct history *writer = sim_history_of(datum->writer);
+    const ssize_t then = sim_history_index(writer, placed->version);
 
     /* Sticky=yes gives a reader a home of its own. */
     if ((!writes(unit) &&
@@ -165,7 +164,8 @@ static bool may_be_apart(const char *unit, const struct sim_host *host, const st
         is_loose(unit, placed->rules) || placed->rules->has_machine_id ||
         placed->rules->placement.scheduler != NULL || placed->rules->update.start_first)
         return true;
-    return registry_unit(sim_truth(), datum->writer) != NULL &&
+    return (registry_unit(sim_truth(), datum->writer) != NULL ||
+            (then >= 0 && writer->versions[then].exists)) &&
            (placed->rules->machine_of.count + placed->rules->placement.limit_count > 0 ||
             swarm.options[XFLEET_METADATA] || placed->rules->service.announces ||
             swarm.options[XFLEET_CONFLICTS]);

@@ -40,19 +40,26 @@ static bool has_surge_copy(const struct sim_host *host, const char *unit)
     return sim_surge_ports(host, unit).count > 0;
 }
 
+/* Whether the backup lacks the running revision, and so its names and ports. */
+static bool has_lost_revision(const struct sim_unit *unit)
+{
+    const struct registry_unit *stored = registry_unit(sim_truth(), unit->name);
+
+    return unit->began_ms < swarm.restored_ms && stored != NULL &&
+           registry_find_content(sim_truth(), stored, unit->running_hash) == NULL;
+}
+
 static void check_name(const json_t *services, const char *name, const struct sim_host *host,
                        const struct sim_unit *unit, const struct announced_port *port)
 {
     const json_t *instance =
         find(json_object_get(find(services, "name", name, NULL), "instances"), "unit", unit->name, host);
-    const struct registry_unit *stored = registry_unit(sim_truth(), unit->name);
     const json_t *listed = find(json_object_get(instance, "ports"), "name", port->name, NULL);
     const unsigned own =
         swarm_rules_of(unit)->service.dynamic ? port_map_find(&unit->running_ports, port->port) : port->port;
 
-    if (instance == NULL && unit->began_ms < swarm.restored_ms && stored != NULL &&
-        registry_find_content(sim_truth(), stored, unit->running_hash) == NULL)
-        return; /* The backup lacks the running revision, and so its ports. */
+    if (has_lost_revision(unit))
+        return;
     if (instance == NULL)
         sim_fail("law 23: %s is active on %s, and the name %s does not lead there", unit->name, host->name,
                  name);
@@ -79,6 +86,8 @@ static void check_listed(const char *name, const json_t *instance)
     const struct sim_unit *unit = sim_systemd_unit(host, swarm_text(instance, "unit"));
     _cleanup_(strlist_done) struct strlist names = {0};
 
+    if (unit != NULL && unit->state == SIM_ACTIVE && has_lost_revision(unit))
+        return;
     if (unit != NULL && unit->state == SIM_ACTIVE)
         service_add_names(&swarm_rules_of(unit)->service, unit->name, &names);
     if (!strlist_has(&names, name) && !has_surge_copy(host, swarm_text(instance, "unit")))
@@ -118,6 +127,14 @@ static const struct requirements *reserving_rules(const struct sim_host *host, c
     if (unit != NULL && has_current_copy(unit, host) && unit->requirements->prepare.commands.count > 0 &&
         !streq(process->hash, unit->content->hash))
         return unit->requirements;
+    if (unit != NULL && registry_is_held_back(unit, host->machine_id) &&
+        registry_find_content(sim_truth(), unit, process->running_hash) == NULL) {
+        const struct requirements *held =
+            registry_requirements(unit, registry_content_on(sim_truth(), unit, host->machine_id, ""));
+
+        if (sim_cannot_prepare(held, host))
+            return held;
+    }
     return swarm_rules_of(process);
 }
 

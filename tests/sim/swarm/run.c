@@ -321,6 +321,7 @@ static int compare_steps(const void *x, const void *y)
 
 size_t sim_swarm_plan(uint64_t seed)
 {
+    const bool has_routes = seed >= SIM_FIRST_ROUTE_SEED && seed < SIM_FIRST_MOVE_SEED;
     uint64_t chance = seed * 0x2545f4914f6cdd1du;
     struct menu commands = {0}, troubles = {0};
 
@@ -333,10 +334,8 @@ size_t sim_swarm_plan(uint64_t seed)
     for (size_t i = 0; i < swarm_command_count; i++)
         if (swarm_commands[i].one_in > 0 && swarm_draw(&chance, swarm_commands[i].one_in) == 0)
             add_kind(&commands, &swarm_commands[i].kind);
-    for (size_t i = 0; seed >= SIM_FIRST_ROUTE_SEED && seed < SIM_FIRST_MOVE_SEED && i < swarm_command_count;
-         i++)
-        if (streq(swarm_commands[i].route, "POST streams"))
-            add_kind(&commands, &swarm_commands[i].kind);
+    if (has_routes)
+        add_kind(&commands, command_named("exec"));
     for (size_t i = 0; seed % 2 == 0 && i < ARRAY_SIZE(faults); i++)
         if (swarm_draw(&chance, faults[i].act == deed_reboot ? 2 : 4) == 0)
             add_kind(&troubles, &faults[i]);
@@ -357,7 +356,7 @@ size_t sim_swarm_plan(uint64_t seed)
         plan_moves(chance + 3, &troubles);
     if (seed % 7 == 0)
         plan_new_values(chance + 2);
-    if (seed >= SIM_FIRST_ROUTE_SEED && seed < SIM_FIRST_MOVE_SEED)
+    if (has_routes)
         plan_routes(chance + 4);
     qsort(run.steps, run.count, sizeof *run.steps, compare_steps);
     run.chance = chance;
