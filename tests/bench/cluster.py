@@ -58,6 +58,11 @@ class Bench:
               f"{(cpu_s(leader.process.pid) - begin_s) / len(times) * 1000:.2f} ms of the leader's processor time")
         return p99_s
 
+    def options_of(self, instance: str) -> list[dict[str, str]]:
+        """Each template has its own port, or only one unit would fit on a host."""
+        port = 1 + int(instance.removeprefix("app").partition("@")[0]) % 65535
+        return [*OPTIONS, {"section": "X-Fleet", "name": "Announce", "value": str(port)}] if self.options.announce else OPTIONS
+
     def join(self) -> None:
         self.hosts.command(f"join {EMPTY_HOSTS}")
         self.hosts.wait("sessions", EMPTY_HOSTS, self.deadline_s)
@@ -71,13 +76,13 @@ class Bench:
 
     def fill(self) -> None:
         each = self.options.instances
-        options = [*OPTIONS, {"section": "X-Fleet", "name": "Announce", "value": "80"}] if self.options.announce else OPTIONS
         names = [f"app{number // each}@{number % each}.service" for number in range(self.options.units)]
         batches = [names[first:first + BATCH] for first in range(0, len(names), BATCH)]
         with self.meter.phase("fill"):
             api, begin = self.cluster.leader.api(), time.monotonic()
             for batch in batches:
-                templates = [{"name": name.replace("@0.", "@."), "options": options} for name in batch if "@0." in name]
+                templates = [{"name": name.replace("@0.", "@."), "options": self.options_of(name)}
+                             for name in batch if "@0." in name]
                 api.call("POST", "/units", {"units": templates + [{"name": name, "desiredState": "launched"} for name in batch]})
             stored_s = time.monotonic() - begin
             self.unit_count += len(names)

@@ -93,7 +93,9 @@ struct services {
     uint64_t withdrawn_due_ms;
     struct name_set pinged; /* The ids of the machines that get pings (pings.h). */
     bool is_pinged_outdated;
-    uint64_t pings_due_ms; /* Of the next round; 0: this leader has made none. */
+    uint64_t pinged_kept_until_ms;        /* An outdated set is not rebuilt before. */
+    const struct name_entry *next_pinged; /* The next slice begins here; NULL: the round is complete. */
+    uint64_t pings_due_ms;                /* Of the next slice; 0: this leader has made none. */
     uint64_t needs_due_ms; /* When a unit has waited long enough for others; UINT64_MAX: none waits. */
     uint64_t
         due_ms; /* When a service that is held back must be looked at again; UINT64_MAX: there is none. */

@@ -9,8 +9,12 @@
 #include "fleetd/scheduler/liveness/failure_detector.h"
 #include "raftstore/registry/feature_level.h"
 
-#define ROUND_MS        250u
-#define MACHINES_PER_MS 2u /* With more machines, a round takes longer. */
+#define ROUND_MS 250u
+
+/* These bound the leader's work, whatever the cluster's size. */
+#define MACHINES_PER_MS 2u   /* With more machines, a round takes longer. */
+#define SLICE_MACHINES  500u /* In one turn of the loop. */
+#define UNITS_PER_MS    20u  /* With more units, the set of pinged machines is rebuilt less often. */
 
 /* Counted from a machine's last message. */
 #define PING_ROUND         2u
@@ -28,6 +32,14 @@ static bool has_alternative(const struct service_unit *unit)
     return false;
 }
 
+static bool may_have_any(const struct host *host, const struct strlist *units)
+{
+    for (size_t i = 0; i < units->count; i++)
+        if (host_is_unknown(host) || host_may_have(host, units->items[i]))
+            return true;
+    return false;
+}
+
 static void set_unresponsive(struct scheduler *scheduler, struct host *host, bool is_unresponsive)
 {
     if (host->is_unresponsive != is_unresponsive)
@@ -39,7 +51,7 @@ static void set_unresponsive(struct scheduler *scheduler, struct host *host, boo
 static void find_pinged(struct scheduler *scheduler)
 {
     struct services *services = scheduler->services;
-    bool has_global = false;
+    _cleanup_(strlist_done) struct strlist globals = {0};
 
     name_set_done(&services->pinged);
     NAME_MAP_FOREACH (const struct service_unit, indexed, &services->units) {
@@ -48,13 +60,14 @@ static void find_pinged(struct scheduler *scheduler)
 
         if (unit == NULL || unit->desired == UNIT_STATE_INACTIVE)
             continue;
-        has_global |= unit->requirements->global;
+        if (unit->requirements->global)
+            strlist_add(&globals, unit->name);
         for (const struct registry_copy *copy = registry_first_copy(unit);
              copy != NULL && has_alternative(indexed); copy = registry_next_copy(copy))
             name_set_add(&services->pinged, copy->machine_id);
     }
     for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next) {
-        if (has_global)
+        if (may_have_any(host, &globals))
             name_set_add(&services->pinged, host->id);
         if (name_set_has(&services->pinged, host->id))
             continue;
@@ -104,10 +117,17 @@ void scheduler_ping_round(struct scheduler *scheduler, const uint64_t *servers, 
                           uint64_t now_ms, struct strlist *ret)
 {
     struct services *services = scheduler->services;
+    const struct name_entry *entry = services->next_pinged;
+    const bool is_first = entry == NULL;
+    size_t count = 0;
 
-    if (services->is_pinged_outdated)
+    if (is_first && services->is_pinged_outdated && now_ms >= services->pinged_kept_until_ms) {
         find_pinged(scheduler);
-    NAME_SET_FOREACH (entry, &services->pinged) {
+        services->pinged_kept_until_ms = now_ms + name_map_count(&services->units) / UNITS_PER_MS;
+    }
+    if (is_first)
+        entry = services->pinged.first;
+    for (; entry != NULL && count < SLICE_MACHINES; entry = entry->hh.next, count++) {
         struct host *host = host_find(scheduler->hosts, entry->name);
         const struct registry_machine *machine = registry_machine(scheduler->registry, entry->name);
 
@@ -115,5 +135,6 @@ void scheduler_ping_round(struct scheduler *scheduler, const uint64_t *servers, 
             review(scheduler, host, machine, is_among(machine->server_id, servers, server_count)))
             strlist_add(ret, host->id);
     }
-    services->pings_due_ms = now_ms + later_ms(ROUND_MS, name_set_count(&services->pinged) / MACHINES_PER_MS);
+    services->next_pinged = entry;
+    services->pings_due_ms = now_ms + (is_first ? ROUND_MS : count / MACHINES_PER_MS);
 }

@@ -11,10 +11,10 @@
 
 struct scheduler;
 
-/* Of the next round. UINT64_MAX: no service has several instances. */
+/* Of the next slice of a round. UINT64_MAX: no service has several instances. */
 uint64_t scheduler_pings_due_ms(const struct scheduler *scheduler);
 
-/* Makes a round, and appends the machines that are to get a Ping. 'servers' has the ids of the Raft servers.
- * The next turn sends the changed records. */
+/* Makes that slice, and appends the machines that are to get a Ping. 'servers' has the ids of the Raft
+ * servers. The next turn sends the changed records. */
 void scheduler_ping_round(struct scheduler *scheduler, const uint64_t *servers, size_t server_count,
                           uint64_t now_ms, struct strlist *ret);

@@ -15,6 +15,7 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/discovery/pings.h"
 #include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/problems/problems.h"
@@ -1145,6 +1146,27 @@ static void test_a_wait_for_a_global_unit_looks_at_each_machine_once(void **stat
     assert_in_range(global_wait_cost(160), 1, 2 * global_wait_cost(20));
 }
 
+static void test_pings_reach_all_machines_at_a_bounded_rate(void **state)
+{
+    struct cluster c;
+    size_t total = 0;
+
+    begin_cluster(&c, 750);
+    change_units(&c, "web", 0, 1, SERVICE "Global=yes\nAnnounce=80\n");
+    for (const uint64_t end_ms = c.now_ms + 3000; c.now_ms < end_ms;
+         c.now_ms = scheduler_pings_due_ms(c.scheduler)) {
+        _cleanup_(strlist_done) struct strlist ids = {0};
+
+        scheduler_ping_round(c.scheduler, NULL, 0, c.now_ms, &ids);
+        assert_in_range(ids.count, 0, 500);
+        for (size_t i = 0; i < ids.count; i++)
+            scheduler_session_heard(c.scheduler, ids.items[i], session_of(ids.items[i]), c.now_ms);
+        total += ids.count;
+    }
+    assert_int_equal(total, 4 * 750);
+    end_cluster(&c);
+}
+
 /* ---- processor time ---- */
 
 static void print_time(struct cluster *c, const char *what, unsigned count)
@@ -1237,6 +1259,7 @@ int main(void)
         cmocka_unit_test(test_a_drain_gets_past_units_that_stay),
         cmocka_unit_test(test_a_reboot_costs_the_same_in_a_large_cluster),
         cmocka_unit_test(test_a_wait_for_a_global_unit_looks_at_each_machine_once),
+        cmocka_unit_test(test_pings_reach_all_machines_at_a_bounded_rate),
     };
     const char *machines = getenv("FLEET_TEST_MACHINES");
 
