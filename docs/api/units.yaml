@@ -454,10 +454,11 @@ components:
 
     DeliveryState:
       type: string
-      enum: [active, pending, failed, unknown, unused]
+      enum: [active, pending, failed, unknown, unused, unserved]
       description: >-
         Whether the launched services that load a credential, such as the route table, run with its value. It is "unknown" if a
-        machine does not respond, and "unused" if there is no such service.
+        machine does not respond, and "unused" if there is no such service. For a URL, the units in their PropagatesReloadTo= must
+        run, too; it is "unserved" if the proxies have its route, but no instance serves it.
 
     Ports:
       type: array

@@ -89,6 +89,8 @@ static int print_url(const struct ctl *ctl, const char *unit, const json_t *item
                    streq(ctl_api_text(item, "certificate"), "valid") ? ", with a valid certificate" : "");
     } else if (ctl->options.no_block) {
         print_line("Publishing %s (fleetctl list-services shows the progress)", url);
+    } else if (has_state(item, "unserved")) {
+        print_warning("%s is not served: %s", url, reason);
     } else {
         print_error("Not all proxies serve %s: %s", url, reason);
         results_note(ctl, unit, result_of_exit(exit_of(item)), reason);

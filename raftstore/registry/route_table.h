@@ -9,7 +9,8 @@
 
 #include "raftstore/registry/registry.h"
 
-#define ROUTES_MAX 500u /* So many of the longest lines fit into a credential. */
+/* The table must fit into one credential, even if every line has the maximum length. */
+#define ROUTES_MAX 500u
 
 /* Grows whenever registry_route_table() may have changed. It is not replicated. */
 uint64_t registry_route_changes(const struct registry *registry);

@@ -55,7 +55,7 @@ void delivery_set_json(json_t *json, const struct delivery *delivery)
 {
     static const char *const words[] = {
         [DELIVERY_UNUSED] = "unused",   [DELIVERY_ACTIVE] = "active", [DELIVERY_UNKNOWN] = "unknown",
-        [DELIVERY_PENDING] = "pending", [DELIVERY_FAILED] = "failed",
+        [DELIVERY_PENDING] = "pending", [DELIVERY_FAILED] = "failed", [DELIVERY_UNSERVED] = "unserved",
     };
 
     http_json_set_text(json, "state", words[delivery->state]);

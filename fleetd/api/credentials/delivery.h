@@ -9,7 +9,8 @@
 enum delivery_state {
     DELIVERY_UNUSED, /* No such unit loads the credential. */
     DELIVERY_ACTIVE,
-    DELIVERY_UNKNOWN, /* A machine that does not respond has an older value. */
+    DELIVERY_UNSERVED, /* Only of a URL: the proxies have its route, but no instance serves it. */
+    DELIVERY_UNKNOWN,  /* A machine that does not respond has an older value. */
     DELIVERY_PENDING,
     DELIVERY_FAILED,
 };

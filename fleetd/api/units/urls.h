@@ -6,8 +6,7 @@
 #include "fleetd/api/units/rules.h"
 
 /* Refuses a name and path of another service and a cluster without a service network (-EINVAL), and too many
- * URLs
- * (-E2BIG). 'changed' is sorted. 'pruned' are further units that the request destroys. */
+ * URLs (-E2BIG). 'changed' is sorted. 'pruned' are further units that the request destroys. */
 int api_urls_check(const struct registry *registry, const struct scheduler *scheduler,
                    const struct api_unit_after *changed, size_t count, const struct strlist *pruned,
                    struct err *err);

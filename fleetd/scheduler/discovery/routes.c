@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "fleetd/scheduler/credentials.h"
+#include "fleetd/scheduler/proposals.h"
 #include "fleetd/scheduler/state.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/route_claims.h"
@@ -31,10 +32,14 @@ void scheduler_forget_routes(struct scheduler *scheduler)
 
 /* ---- the table ---- */
 
+bool scheduler_routes_are_current(const struct scheduler *scheduler)
+{
+    return scheduler->routes->seen_changes == registry_route_changes(scheduler->registry);
+}
+
 uint64_t scheduler_routes_deadline_ms(const struct scheduler *scheduler)
 {
-    if (registry_level(scheduler->registry) < FEATURE_LEVEL_NAMES ||
-        scheduler->routes->seen_changes == registry_route_changes(scheduler->registry))
+    if (registry_level(scheduler->registry) < FEATURE_LEVEL_NAMES || scheduler_routes_are_current(scheduler))
         return UINT64_MAX;
     return later_ms(scheduler->routes->retry_ms, proposal_next_ms(&scheduler->proposals[PROPOSAL_ROUTES]));
 }

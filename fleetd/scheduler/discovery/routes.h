@@ -4,7 +4,14 @@
  */
 #pragma once
 
-#include "fleetd/scheduler/proposals.h"
+#include <stdbool.h>
+#include <stdint.h>
+
+struct effects;
+struct scheduler;
+
+/* False from a change of a route until the credential has it. */
+bool scheduler_routes_are_current(const struct scheduler *scheduler);
 
 /* For the table in turn.c. */
 void scheduler_init_routes(struct scheduler *scheduler);

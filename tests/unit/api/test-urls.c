@@ -174,6 +174,40 @@ static void test_a_name_has_one_service(void **state)
     assert_table(world, "https a.test / api 10.96.0.1 80\n");
 }
 
+static void assert_url(struct world *world, const char *text)
+{
+    expect(world, 200, (struct ask){"GET", .path = V1 "/urls/web.service"});
+    assert_has(world, text);
+}
+
+static void test_a_url_is_active_only_if_it_is_served(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, UNIT("web.service", PUBLISH("https://a.test")));
+    assert_table(world, "https a.test / web 10.96.0.2 80\n");
+    apply(world, 200,
+          "{\"name\":\"config.service\",\"desiredState\":\"launched\",\"options\":[" OPTION(
+              "Unit", "PropagatesReloadTo", "proxy.service") SERVICE("ExecStart", "/bin/work")
+              SERVICE("LoadCredential", "fleet.routes") "]}");
+    place(world, "config.service", ID_A);
+    fake_scheduler_status(&world->scheduler, "config.service", OUTCOME_ACTIVE, ID_A, "");
+    fake_scheduler_report(&world->scheduler, "config.service", ID_A, "active", true);
+    world->scheduler.reports[0].report.credentials_since = UINT64_MAX;
+    assert_url(world, "proxy.service does not serve on host-a");
+
+    apply(world, 200, UNIT("proxy.service", FLEET("Global", "yes")));
+    fake_scheduler_report(&world->scheduler, "proxy.service", ID_A, "active", true);
+    fake_scheduler_report(&world->scheduler, "proxy.service", ID_B, "active", true);
+    assert_url(world, "config.service does not serve on host-b");
+    world->scheduler.lost = ID_B;
+    assert_url(world, "\"state\":\"unserved\"");
+    fake_scheduler_report(&world->scheduler, "web.service", ID_A, "active", true);
+    assert_url(world, "\"state\":\"active\"");
+    store_table(world, ROUTE_TABLE_WRITER, "https a.test / web 10.96.0.2 81\n");
+    assert_url(world, "the route table is being updated");
+}
+
 static void test_a_unit_sets_only_its_credentials(void **state)
 {
     static const struct access_caller job = {.kind = ACCESS_LOCAL, .unit = "job.service"},
@@ -278,6 +312,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_malformed_urls_are_refused, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_the_table, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_name_has_one_service, setup, world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_url_is_active_only_if_it_is_served, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_unit_sets_only_its_credentials, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_pattern_keeps_only_its_last_match, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_an_older_credential_keeps_the_name_of_the_table, setup,

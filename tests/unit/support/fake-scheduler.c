@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "fleetd/scheduler/discovery/routes.h"
 #include "fleetd/scheduler/homes/mover.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/placement/facts.h"
@@ -18,6 +19,8 @@
 #include "fleetd/scheduler/reboots/stops.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
 #include "fleetd/scheduler/scenarios/scenario.h"
+#include "raftstore/registry/credentials.h"
+#include "raftstore/registry/route_table.h"
 
 void fake_scheduler_report(struct scheduler *scheduler, const char *unit, const char *machine_id,
                            const char *active, bool launched)
@@ -389,6 +392,14 @@ bool scheduler_instance(const struct scheduler *scheduler, const char *unit, con
 {
     *ret = (struct scheduler_instance){.state = "healthy", .why = "", .updated = true};
     return scheduler->rolls;
+}
+
+bool scheduler_routes_are_current(const struct scheduler *scheduler)
+{
+    _cleanup_(freep) char *table = registry_route_table(scheduler->registry);
+
+    return registry_credential_has_value(registry_credential(scheduler->registry, CREDENTIAL_ROUTES), table,
+                                         strlen(table));
 }
 
 /* Of each unit that announces the service, and was reported as active. */
