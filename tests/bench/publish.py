@@ -20,9 +20,28 @@ from publishing import PUBLISH, copy_example, prepare, self_signed  # type: igno
 GOAL = 0.9
 DEFAULTS = "global\n maxconn 1000\ndefaults\n mode http\n timeout connect 1s\n timeout client 1m\n timeout server 1m\n"
 BACKEND = "frontend web\n bind :8080\n http-request return content-type text/plain string hello\n"
-BY_HAND = ("listen port{port}\n bind :{port} ssl crt /root/site.pem\n option forwardfor\n option {mode}\n"
-           " server web {address}:8080\n")
-PORTS = {"published": 443, "by hand": 444, "by hand, with a connection for each request": 445}
+# Both keep their connections to the instance's own address for ever. The first has the usual rules of a public site.
+BY_HAND = """frontend site
+ bind :81
+ bind :444 ssl crt /root/site.pem alpn h2,http/1.1
+ acl challenge path_beg /.well-known/acme-challenge/
+ http-request redirect scheme https unless {{ ssl_fc }} || challenge
+ http-request del-header x-forwarded- -m beg
+ http-request del-header forwarded
+ http-request del-header x-real-ip
+ http-request set-header X-Forwarded-Proto https
+ use_backend acme if challenge
+ use_backend web if {{ req.hdr(host),field(1,:) -i {name} }}
+frontend bare
+ bind :445 ssl crt /root/site.pem
+ default_backend web
+backend acme
+backend web
+ option forwardfor
+ server web {address}:8080
+"""
+PORTS = {"published": 443, "by hand": 444, "by hand, without any rule": 445}
+METHODS = {"GET": "", "POST": 'wrk.method = "POST"; wrk.body = "a=1"'}  # Scripts of wrk.
 
 
 def set_up(cluster: Cluster) -> None:
@@ -38,17 +57,29 @@ def set_up(cluster: Cluster) -> None:
     cluster.ctl(entry, "set", "service_network=10.96.0.0/16")
     cluster.ctl(entry, "set-credential", "publish.own.site", "--file=/root/site.pem")
     cluster.ctl(entry, "apply", PUBLISH, web, timeout=180)
-    entry.write("/root/hand.cfg", DEFAULTS + BY_HAND.format(port=444, mode="http-keep-alive", address=other.ip)
-                + BY_HAND.format(port=445, mode="http-server-close", address=other.ip))
+    entry.write("/root/hand.cfg", DEFAULTS + BY_HAND.format(name=entry.name, address=other.ip))
     entry.run(["systemd-run", "-pType=notify", "/usr/sbin/haproxy", "-Ws", "-f", "/root/hand.cfg"])
     other.run(["curl", "-skf", f"https://{entry.name}/"])
 
 
 def rate(client: Host, url: str, seconds: int) -> float:
-    said = client.run(["wrk", "-t1", "-c32", f"-d{seconds}", url], timeout=seconds + 30).stdout
+    said = client.run(["wrk", "-t1", "-c32", "-s/root/wrk.lua", f"-d{seconds}", url], timeout=seconds + 30).stdout
     if "Non-2xx" in said or "Socket errors" in said:
         sys.exit(said)
     return float(said.split("Requests/sec:")[1].split()[0])
+
+
+def compare(cluster: Cluster, method: str, options: argparse.Namespace) -> bool:
+    """The machine's speed drifts, so each ratio is of one round."""
+    entry, other = cluster.hosts
+    other.write("/root/wrk.lua", METHODS[method])
+    rounds = [{name: rate(other, f"https://{entry.name}:{port}/", options.seconds) for name, port in PORTS.items()}
+              for _ in range(options.rounds)]
+    ratios = {name: [rates["published"] / rates[name] for rates in rounds] for name in PORTS}
+    for name, own in ratios.items():
+        print(f"{method}, {name}: {statistics.median(rates[name] for rates in rounds):.0f} requests a second; "
+              f"published is {statistics.median(own):.2f} times that ({min(own):.2f} to {max(own):.2f})")
+    return statistics.median(ratios["by hand"]) >= GOAL
 
 
 def main() -> int:
@@ -62,13 +93,8 @@ def main() -> int:
         cluster = Cluster(lab)
         cluster.start()
         set_up(cluster)
-        entry, other = cluster.hosts
-        rounds = [[rate(other, f"https://{entry.name}:{port}/", options.seconds) for port in PORTS.values()]
-                  for _ in range(options.rounds)]
-    medians = [statistics.median(rates) for rates in zip(*rounds)]
-    for name, median in zip(PORTS, medians):
-        print(f"{name}: {median:.0f} requests a second; published is {medians[0] / median:.2f} times that")
-    return 0 if medians[0] >= GOAL * medians[1] else 1
+        results = [compare(cluster, method, options) for method in METHODS]
+    return 0 if all(results) else 1
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 
-from fleet import Cluster, install_names
+from fleet import Cluster, install_names, write_service
 from lab import Host, wait_until
 from publishing import PUBLISH, ROOT, Pebble, copy_example, prepare, self_signed
 from testing import lab_test
@@ -18,9 +18,9 @@ from witness import lives
 
 DEADLINE_S = 90
 
-# Responds with its argument and the X-Forwarded-* headers. After an upgrade, it echoes lines.
+# Responds with its argument and the X-Forwarded-* headers. After an upgrade, it echoes lines. /crash gets no response.
 SERVER = """
-import os, socketserver, sys
+import os, socketserver, sys, time
 class Handler(socketserver.StreamRequestHandler):
     def handle(self):
         while self.respond():
@@ -33,6 +33,13 @@ class Handler(socketserver.StreamRequestHandler):
             self.wfile.write(b"HTTP/1.1 101 OK\\r\\nConnection: upgrade\\r\\nUpgrade: websocket\\r\\n"
                              b"Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\\r\\n\\r\\n")
             self.wfile.writelines(self.rfile)
+        elif head and "/crash" in head[0]:
+            with open("/run/crashes", "a") as log:
+                log.write("x")
+        elif head and "/upload" in head[0]:
+            time.sleep(3)
+            self.rfile.read(20_000_000)
+            self.wfile.write(b"HTTP/1.0 200 OK\\r\\n\\r\\n")
         elif head:
             body = " ".join([sys.argv[1], *(line.split()[1] for line in sorted(head) if line.startswith("x-forwarded-"))])
             self.wfile.write(f"HTTP/1.1 200 OK\\r\\nX-Port: {self.client_address[1]}\\r\\n"
@@ -118,7 +125,7 @@ class Site:
 
     @contextlib.contextmanager
     def without_loss(self, event: str) -> Iterator[None]:
-        """200 requests a second. The proxy cannot repeat POSTs, and sends GETs over shared connections."""
+        """200 requests a second."""
         def lines() -> list[str]:
             return self.visitor.read("/run/load").rpartition("\n")[0].splitlines()
 
@@ -249,9 +256,11 @@ def check_shared_connections(site: Site) -> None:
     def ports(*options: str) -> list[str]:
         return site.get("https://a.test/[1-40]", "--rate", "40/s", "-o/dev/null", "-w%header{x-port} ", *options).split()
 
-    shared = ports()
-    assert 1 < max(map(shared.count, shared)) < 15, shared
-    assert len(set(ports("-XPOST"))) > 35  # Random ports can repeat.
+    for shared in (ports(), ports("-XPOST")):
+        assert 1 < max(map(shared.count, shared)) < 15, shared
+    assert site.code("https://a.test/crash") == "502" and site.host.read("/run/crashes") == "x"
+    site.visitor.run(["truncate", "-s20000000", "/run/upload"])
+    assert site.code("https://a.test/upload", "-T/run/upload") == "200"
 
 
 def check_own_certificates(site: Site) -> None:
@@ -353,7 +362,47 @@ def test_a_name_has_four_attempts_an_hour(cluster: Cluster) -> None:
         assert [attempts_after(pause_s - 40), attempts_after(pause_s)] == [count, count + 1]
 
 
-@lab_test(hosts=3, spare=1, long=True, deadline_s=300)
+def has_keys(host: Host) -> bool:
+    return host.run(["test", "-e", "/run/publish"], check=False).returncode == 0
+
+
+def check_stopped_units(site: Site) -> None:
+    fault = f"publish-proxy.service does not serve on {site.host.name}"
+    site.ctl("stop", "publish-proxy.service")
+    assert fault in site.ctl("apply", "/root/web", status=1) and fault in site.ctl("list-applications")
+    assert fault in site.publish("api", "http://b.test", status=1)
+    site.ctl("start", "publish-proxy.service")
+    assert site.code("http://b.test") == "200"
+
+    site.host.systemctl("stop", "publish-proxy")
+    assert fault in site.ctl("apply", "/root/web", status=1)
+    site.host.run(["systemd-run", "--unit=squatter", "-pType=exec", "socat", "TCP4-LISTEN:80,reuseaddr,fork", "/dev/null"])
+    site.host.systemctl("start", "publish-proxy", check=False)
+    assert fault in site.ctl("apply", "--deadline=5s", "/root/web", status=1)
+    site.host.systemctl("stop", "squatter")
+    wait_until(lambda: fault not in site.ctl("list-services"), DEADLINE_S, "the proxy's restart")
+
+    said = site.publish("api", "http://b.test", replicas=0)
+    assert "no active instance" in said and "Published" not in said, said
+
+
+def check_moved_name(site: Site) -> None:
+    """Two applications exchange their names, and a rollback of both returns them."""
+    def owners() -> list[str]:
+        return [site.get(url)[:3] for url in ("https://a.test", "http://b.test")]
+
+    site.publish("api", "http://b.test")
+    assert "taken" in site.publish("api", "https://a.test", status=1)
+    assert "taken" in site.publish("web", "http://b.test", status=1)
+    site.ctl("apply", "/root/web", "/root/api")
+    assert owners() == ["api", "web"]
+    assert "taken" in site.ctl("rollback", "web@", status=1)
+    site.ctl("rollback", "web@", "api@")
+    wait_until(lambda: owners() == ["web", "api"], DEADLINE_S, "the previous routes")
+    site.publish("api", "http://b.test")
+
+
+@lab_test(hosts=3, spare=1, long=True, deadline_s=500)
 def test_entry_hosts(cluster: Cluster) -> None:
     site = Site(cluster, interval="3s")
     entry = site.host
@@ -367,6 +416,35 @@ def test_entry_hosts(cluster: Cluster) -> None:
     site.ctl("apply", PUBLISH)
     site.publish("api", "https://a.test/api")
     assert site.get("https://a.test/api").startswith("api ") and lives(cluster.hosts, "publish-proxy.service") == proxy
+    former = cluster.hosts[1]
+    wait_until(lambda: not has_keys(former), DEADLINE_S, "the keys to leave")
+    rival = write_service(entry, "rival.service", {"MachineID": entry.name, "Announce": "443"})
+    assert "port 443/tcp is taken by publish-proxy.service" in site.ctl("start", rival, status=1)
+    site.ctl("destroy", "rival.service")
+    check_stopped_units(site)
+    check_moved_name(site)
+
+    site.ctl("destroy", "publish/")
+    assert not has_keys(entry) and "no proxy" in site.ctl("apply", "/root/api")
+    site.ctl("apply", PUBLISH)
+    assert site.code("https://a.test") == "200" and site.ca.orders() == 1
+
+
+@lab_test(hosts=3, spare=1, long=True, deadline_s=300)
+def test_entry_host_without_a_leader(cluster: Cluster) -> None:
+    site = Site(cluster)
+    site.publish("web", "http://a.test", replicas=2)
+    site.ctl("apply", PUBLISH)
+    leader = cluster.wait_leader()
+    [entry] = cluster.others_of(leader)
+    leader.systemctl("stop", "fleetd")
+    entry.systemctl("kill", "--signal=KILL", "publish-proxy")
+    site.wait_trusted("http://a.test")
+    entry.power_cut()
+    entry.boot()
+    assert site.get("http://a.test", at=leader).startswith("web ")
+    leader.systemctl("start", "fleetd")
+    site.wait_trusted("http://a.test")
 
 
 def restore(site: Site) -> None:
