@@ -4,9 +4,10 @@
 from __future__ import annotations
 
 import json
+import re
 import statistics
 
-from containers import Image, give_podman, write_quadlet
+from containers import Image, give_podman, inside, write_quadlet
 from fleet import Cluster
 from lab import Host
 from testing import lab_test
@@ -37,6 +38,10 @@ def compare(host: Host, what: str, *commands: str) -> float:
     return float(fleet_s / floor_s)
 
 
+def enable_quadlet(host: Host) -> None:
+    host.run(["rm", "/etc/systemd/system-generators/podman-system-generator"])
+
+
 @lab_test(long=True, deadline_s=400)
 def test_start_of_a_container(cluster: Cluster) -> None:
     two = cluster.hosts[1]
@@ -44,17 +49,22 @@ def test_start_of_a_container(cluster: Cluster) -> None:
              f"MachineID={two.name}"]
     cluster.wait_voters(3)
     cluster.ctl(two, "load", write_quadlet(two, "web.container", *lines))
-    two.run(["rm", "/etc/systemd/system-generators/podman-system-generator"])
+    enable_quadlet(two)
     two.run(["cp", "/root/web.container", "/etc/containers/systemd/floor.container"])
     two.systemctl("daemon-reload")
     ratio = compare(two, "a loaded container", "systemctl start floor", "systemctl stop floor",
                     "fleetctl start web", "fleetctl stop web")
-
-    # Without fleet, a new file needs a reload. fleet also asks the registry for the tag's digest.
-    cluster.ctl(two, "destroy", "web")
-    compare(two, "a new container",
-            "cp /root/web.container /etc/containers/systemd/floor{0}.container; systemctl daemon-reload; "
-            "systemctl start floor{0}",
-            "systemctl stop floor{0}; rm /etc/containers/systemd/floor{0}.container",
-            "cp /root/web.container /root/new{0}.container; fleetctl start /root/new{0}.container", "fleetctl destroy new{0}")
     assert ratio <= START_RATIO
+
+
+@lab_test(long=True, hosts=1, deadline_s=180)
+def test_a_digest_is_pulled_once_and_outlives_its_tag(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    registry = give_podman(cluster)
+    for name, push in (("single", registry.push), ("list", registry.push_index)):
+        for unit, page in (("a", "old"), ("b", "old"), ("c", "new")):
+            push(f"{name}:1", Image(name + page))
+            cluster.ctl(host, "start", write_quadlet(host, f"{name}-{unit}.container", f"Image={registry.address}/{name}:1"))
+            assert inside(host, f"{name}-{unit}", "cat /www/index.html") == name + page
+        assert len(re.findall(rf"Starting .* Pull the image \S+/{name}@", host.journal(lines=10000))) == 2
+        host.systemctl("restart", f"{name}-b")

@@ -16,8 +16,9 @@
     "{{range $path, $_ := .Config.Volumes}}volume {{$path}}\n{{end}}arch {{.Architecture}}"
 
 /* A listing is the output of this command. */
-#define IMAGE_LIST_VERB   "images --all --no-trunc"
-#define IMAGE_LIST_FORMAT "listed {{.ID}} {{.Repository}}:{{.Tag}}"
+#define IMAGE_LIST_VERB "images --all --no-trunc"
+#define IMAGE_LIST_FORMAT \
+    "listed {{.ID}} {{.Repository}}:{{.Tag}}{{$id := .ID}}{{range .Names}}\nname {{.}} {{$id}}{{end}}"
 
 struct image {
     char id[IMAGE_ID_SIZE]; /* "": there is no such image. */

@@ -151,6 +151,19 @@ static void finish(struct image_pull *pull)
     pull->result = PREPARE_DONE;
 }
 
+/* If the registry has just served the digest, a pull by it would only give the image that name. */
+static void verify_digest(struct image_pull *pull, bool was_served)
+{
+    _cleanup_(freep) char *repository = quadlet_repository(pull->source),
+                          *line = xasprintf("\nname %s@%s sha256:%s\n", repository, image_pull_digest(pull),
+                                            pull->image.id);
+
+    if (was_served && strstr(pull->listing, line) != NULL)
+        finish(pull);
+    else
+        try_digest(pull, PULL_VERIFYING);
+}
+
 static void on_inspected(struct image_pull *pull)
 {
     owned_note_pull(pull->agent, &pull->image, pull->listing);
@@ -159,7 +172,7 @@ static void on_inspected(struct image_pull *pull)
     else if (pull->resolves && pull->image.digests.count > 1)
         enter(pull, PULL_DESCRIBING, pull->source);
     else if (pull->resolves) /* This also names the image by its digest, which stays when the tag moves. */
-        try_digest(pull, PULL_VERIFYING);
+        verify_digest(pull, true);
     else
         finish(pull);
 }
@@ -178,7 +191,7 @@ static void on_done(struct image_pull *pull, const char *output)
         pull->tag_list = xstrdup(output);
         try_digest(pull, PULL_COMPARING);
     } else if (pull->state == PULL_COMPARING && streq(output, pull->tag_list)) {
-        try_digest(pull, PULL_VERIFYING);
+        verify_digest(pull, output[0] != '\0');
     } else if (pull->state == PULL_COMPARING) {
         try_next_digest(pull);
     } else if (pull->state == PULL_VERIFYING ||

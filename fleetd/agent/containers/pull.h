@@ -5,7 +5,8 @@
  *
  * The last three find the digest of a tag. A host knows an image by each list that ever had it, and by a
  * digest of its own if it has built it. DESCRIBING asks the registry for the tag's list, COMPARING for that
- * of one digest, and VERIFYING pulls a digest with an equal list. A single image has an empty list. */
+ * of one digest, and VERIFYING pulls a digest with an equal list, unless the image has that name already. A
+ * single image has an empty list. */
 #pragma once
 
 #include "fleetd/agent/containers/commands.h"
