@@ -29,6 +29,7 @@
 #include "units/name.h"
 
 #define EVENTS_SHOWN_MAX 100u
+#define LONG_WATCH_MS    10000u
 
 /* ---- reading ---- */
 
@@ -119,6 +120,20 @@ bool api_rollout_is_open(const struct registry_unit *unit)
     return rollout != NULL && rollout->state != ROLLOUT_DONE;
 }
 
+/* The present wait, and the later steps' time for watching if that is long. The caller owns the text. */
+static char *waits_text(const struct registry_unit *unit, const struct scheduler_progress *progress)
+{
+    const struct update_policy *policy =
+        &registry_requirements(unit, registry_newest_revision(unit)->content)->update;
+    const size_t parallel = update_policy_parallel(policy, (unsigned)progress->count),
+                 steps = (progress->count - progress->updated + parallel - 1) / parallel;
+    _cleanup_(freep) char *time = duration_format(steps * policy->watch_ms);
+
+    if (progress->waits_for[0] == '\0' || steps * policy->watch_ms < LONG_WATCH_MS)
+        return xstrdup(progress->waits_for);
+    return xasprintf("%s; about %s of watching to follow", progress->waits_for, time);
+}
+
 /* Only the leader knows how far a rollout is. */
 json_t *api_rollout_json(const struct api_request *request, const struct registry_unit *unit)
 {
@@ -126,13 +141,14 @@ json_t *api_rollout_json(const struct api_request *request, const struct registr
     const bool runs = registry_newest_revision(unit)->state == ROLLOUT_RUNNING;
     struct scheduler_progress progress = {.waits_for = ""};
     const bool known = scheduler_rollout_progress(api_scheduler(request), unit->name, &progress);
+    _cleanup_(freep) char *waits = known && runs ? waits_text(unit, &progress) : xstrdup("");
 
     http_json_set_text_or_empty(json, "name", unit->name);
     json_object_set_new(json, "canRollBack", json_boolean(registry_revision_before(unit) != NULL));
     set_count(json, "instances", known, progress.count);
     set_count(json, "updated", known, progress.updated);
     set_count(json, "healthyInstances", known, progress.healthy);
-    http_json_set_text_or_empty(json, "waitsFor", known && runs ? progress.waits_for : "");
+    http_json_set_text_or_empty(json, "waitsFor", waits);
     if (registry_newest_revision(unit)->state == ROLLOUT_PAUSED) {
         _cleanup_(freep) char *text =
             scheduler_pause_text(api_scheduler(request), unit->name, registry_newest_revision(unit)->reason);
