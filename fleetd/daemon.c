@@ -13,6 +13,7 @@
 #include "base/heap.h"
 #include "base/log.h"
 #include "base/times.h"
+#include "fleetd/agent/trees/tree_disk.h"
 #include "fleetd/debug_dump.h"
 #include "fleetd/machine/interfaces.h"
 #include "fleetd/machine/last_ip.h"
@@ -374,6 +375,7 @@ static int make_parts(struct daemon *daemon, struct err *err)
     static const struct leader_callbacks leader_callbacks = {.on_members = on_members};
     struct parts *parts = &daemon->parts;
     const struct config *config = &daemon->config;
+    _cleanup_(freep) char *large_files = xasprintf("%s/" LARGE_NAME, config->files_directory);
     struct identity identity;
     int r = identity_read(config->public_ip, &identity, err);
 
@@ -384,7 +386,7 @@ static int make_parts(struct daemon *daemon, struct err *err)
     if (r < 0)
         return r;
     local_machine_refresh_podman(parts->machine);
-    parts->file_store = file_store_new(parts->loop, config->data_dir, parts->machine);
+    parts->file_store = file_store_new(parts->loop, config->data_dir, large_files, parts->machine);
     parts->worker =
         worker_new(parts->loop, config, parts->machine, parts->file_store, &worker_callbacks, daemon);
     parts->membership =

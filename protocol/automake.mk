@@ -5,6 +5,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/backup_file.c protocol/backup_file.h \
 	protocol/base64.c protocol/base64.h \
 	protocol/channel.c protocol/channel.h \
+	protocol/chunks.c protocol/chunks.h \
 	protocol/file_limits.h \
 	protocol/decode.c protocol/decode.h \
 	protocol/history.c protocol/history.h \

@@ -16,7 +16,7 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz-pattern tests/fuzz/fuzz-pem tests/fuzz/fuzz-podman-output tests/fuzz/fuzz-raft-message tests/fuzz/fuzz-reading \
 	tests/fuzz/fuzz-registry tests/fuzz/fuzz-requirements tests/fuzz/fuzz-session-down tests/fuzz/fuzz-session-up \
 	tests/fuzz/fuzz-progress-file tests/fuzz/fuzz-snapshot tests/fuzz/fuzz-tls-stream tests/fuzz/fuzz-unit-file \
-	tests/fuzz/fuzz-compose tests/fuzz/fuzz-credential tests/fuzz/fuzz-dashboard \
+	tests/fuzz/fuzz-chunks tests/fuzz/fuzz-compose tests/fuzz/fuzz-credential tests/fuzz/fuzz-dashboard \
 	tests/fuzz/fuzz-manifest tests/fuzz/fuzz-named-paths tests/fuzz/fuzz-quadlet \
 	tests/fuzz/fuzz-stream tests/fuzz/fuzz-upgrade tests/fuzz/fuzz-written-unit \
 	tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url

@@ -295,9 +295,8 @@ static int refuse_changed(struct err *err)
     return err_set(err, -EINVAL, "it has changed while fleetctl was reading it");
 }
 
-/* Hashes the file, and appends it to 'ret_bytes' if that is not NULL. */
-static int read_file(const char *real, uint64_t size, char ret_hash[static FILE_HASH_SIZE],
-                     struct strbuf *ret_bytes, struct err *err)
+int local_tree_hash_file(const char *real, uint64_t size, char ret_hash[static FILE_HASH_SIZE],
+                         struct strbuf *ret_bytes, struct err *err)
 {
     _cleanup_(closep) int fd = open(real, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     _cleanup_(freep) uint8_t *buffer = NULL;
@@ -344,7 +343,7 @@ static int hash_entry(const struct local_tree *tree, struct manifest_entry *entr
         return 0;
     }
     read_meter_show(meter, entry->path);
-    r = read_file(real, entry->size, entry->hash, NULL, err);
+    r = local_tree_hash_file(real, entry->size, entry->hash, NULL, err);
     if (r < 0)
         return r;
     memcpy(name_map_ensure(&meter->hashes, real, FILE_HASH_SIZE), entry->hash, FILE_HASH_SIZE);
@@ -399,7 +398,7 @@ int local_tree_load(const struct local_tree *tree, const struct manifest_entry *
     }
     r = resolve(tree, entry->path, &real, err);
     if (r == 0)
-        r = read_file(real, entry->size, hash, ret, err);
+        r = local_tree_hash_file(real, entry->size, hash, ret, err);
     if (r == 0 && !streq(hash, entry->hash))
         r = refuse_changed(err);
     return r < 0 ? err_prefix(err, r, "%s", path) : 0;

@@ -47,3 +47,7 @@ char *local_tree_directory_of(const char *path);
 
 /* For two real paths: the rest of 'path' below 'directory', with its slash. NULL: it is elsewhere. */
 const char *local_tree_below(const char *path, const char *directory);
+
+/* 'real' is no link, and must have this size. 'ret_bytes' may be NULL. */
+int local_tree_hash_file(const char *real, uint64_t size, char ret_hash[static FILE_HASH_SIZE],
+                         struct strbuf *ret_bytes, struct err *err);

@@ -9,34 +9,33 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
-#include <nettle/sha2.h>
-
 #include "base/alloc.h"
-#include "base/hex.h"
 #include "base/size.h"
 #include "base/times.h"
+#include "fleetctl/files/local_tree.h"
 #include "fleetctl/files/progress.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/retry.h"
 #include "protocol/api_reasons.h"
-#include "units/files/manifest.h"
+#include "protocol/chunks.h"
 
-#define PIECE_SIZE ((size_t)1024 * 1024)
-#define PIECE_EXTRA_MS                                                                                    \
-    50000u                  /* For a slow network, and for verifying the whole file after its last piece. \
-                             */
-#define RENEW_MS      5000u /* A reservation lasts 30 s. */
-#define POLL_LEAST_MS 10u
-#define POLL_MOST_MS  250u
-#define BLOCKED_MS    10000u /* The command fails if too few voters can get a copy for this long. */
-#define RESTARTS_MAX  3u     /* Of one file, from its first byte. */
+#define PIECE_SIZE     CHUNK_SPAN
+#define PIECE_EXTRA_MS 50000u /* For a slow network, the search for chunks, and the final verification. */
+#define RENEW_MS       5000u  /* A reservation lasts 30 s. */
+#define POLL_LEAST_MS  10u
+#define POLL_MOST_MS   250u
+#define BLOCKED_MS     10000u /* The command fails if too few voters can get a copy for this long. */
+#define RESTARTS_MAX   3u     /* Of one file, from its first byte. */
 
 struct file {
     const struct store_source *source;
-    uint64_t offset; /* This host's fleetd has this many bytes. */
+    uint64_t offset;      /* This host's fleetd has this many bytes. */
+    uint64_t list_offset; /* It wants the list of chunks from here; the file's size: it does not. */
+    size_t wanted;        /* The next request covers this many bytes at most. */
     unsigned restarts;
-    bool complete; /* This host's fleetd has had the whole file. */
-    bool counted;  /* In 'count' and 'bytes' of the upload. */
+    bool was_damaged; /* Then all of it is sent. */
+    bool complete;    /* This host's fleetd has had the whole file. */
+    bool counted;     /* In 'count' and 'bytes' of the upload. */
 };
 
 struct upload {
@@ -52,7 +51,7 @@ struct upload {
 
     struct progress progress;
     size_t count; /* The files that the cluster has lacked. */
-    uint64_t bytes, sent_bytes;
+    uint64_t bytes, stored_bytes, sent_bytes;
     const char *first_name;
 };
 
@@ -141,26 +140,6 @@ static int read_piece(struct upload *upload, const struct file *file, int fd, ui
     return 0;
 }
 
-static int check_hash(struct upload *upload, const struct file *file, int fd, struct err *err)
-{
-    uint8_t digest[SHA256_DIGEST_SIZE];
-    char hex[FILE_HASH_SIZE];
-    struct sha256_ctx hash;
-
-    sha256_init(&hash);
-    for (uint64_t offset = 0; offset < file->source->size; offset += PIECE_SIZE) {
-        const size_t size = MIN(PIECE_SIZE, file->source->size - offset);
-        const int r = read_piece(upload, file, fd, offset, size, err);
-
-        if (r < 0)
-            return r;
-        sha256_update(&hash, size, (const uint8_t *)upload->piece);
-    }
-    sha256_digest(&hash, sizeof digest, digest);
-    id_to_hex(digest, sizeof digest, hex);
-    return streq(hex, file->source->hash) ? 0 : changed(file, err);
-}
-
 static int check_unchanged(const struct file *file, int fd, const struct stat *before, struct err *err)
 {
     struct stat st;
@@ -181,32 +160,43 @@ static void set_offset(struct upload *upload, struct file *file, uint64_t offset
     if (offset > file->offset)
         retry_reset(&upload->retry);
     file->restarts += offset < file->offset;
-    upload->sent_bytes += offset - file->offset;
+    upload->stored_bytes += offset - file->offset;
     file->offset = offset;
     progress_show(&upload->progress, "Uploading %s: %" PRIu64 "%%", what,
-                  upload->bytes > 0 ? 100 * upload->sent_bytes / upload->bytes : 100);
+                  upload->bytes > 0 ? 100 * upload->stored_bytes / upload->bytes : 100);
 }
 
-/* Sends 'size' bytes, and learns where to continue. Returns 1 if fleetd has the whole file. */
-static int send_piece(struct upload *upload, struct file *file, size_t size, struct err *err)
+static uint64_t number_up_to(const json_t *reply, const char *key, uint64_t max)
+{
+    return json_object_get(reply, key) != NULL ? MIN((uint64_t)ctl_api_number(reply, key), max) : max;
+}
+
+/* Sends 'size' bytes of 'list', or else of the piece, and learns where to continue. Returns 1 if fleetd has
+ * the whole file. */
+static int send_piece(struct upload *upload, struct file *file, size_t size, const void *list,
+                      struct err *err)
 {
     const struct store_source *source = file->source;
     _cleanup_(strbuf_done) struct strbuf received = {0};
     _cleanup_(json_decrefp) json_t *reply = NULL;
     _cleanup_(json_decrefp) json_t *body =
-        json_pack("{s:s,s:I,s:I}", "sha256", source->hash, "size", (json_int_t)source->size, "offset",
-                  (json_int_t)file->offset);
+        json_pack("{s:s,s:I,s:I,s:b,s:b}", "sha256", source->hash, "size", (json_int_t)source->size, "offset",
+                  (json_int_t)(list != NULL ? file->list_offset : file->offset), "isList", list != NULL,
+                  "canList", !file->was_damaged);
     const int r = ctl_api_exchange(upload->ctl->api, "uploads", body,
-                                   &(struct ctl_api_bytes){upload->piece, size, &received}, PIECE_EXTRA_MS,
-                                   &reply, err);
+                                   &(struct ctl_api_bytes){list ?: upload->piece, size, &received},
+                                   PIECE_EXTRA_MS, &reply, err);
     const json_t *offset = json_object_get(reply, "offset");
 
     if (r < 0)
         return r;
     if (!json_is_integer(offset) || (uint64_t)json_integer_value(offset) > source->size ||
-        (size > 0 && (uint64_t)json_integer_value(offset) == file->offset))
+        (size > 0 && list == NULL && (uint64_t)json_integer_value(offset) == file->offset))
         return err_set(err, -EBADMSG, "fleetd's response is invalid");
     set_offset(upload, file, (uint64_t)json_integer_value(offset));
+    upload->sent_bytes += size;
+    file->list_offset = number_up_to(reply, "listOffset", source->size);
+    file->wanted = number_up_to(reply, "wanted", PIECE_SIZE);
     if (ctl_api_flag(reply, "complete"))
         return 1;
     return file->offset < source->size ? 0 : err_set(err, -EBADMSG, "fleetd's response is invalid");
@@ -216,10 +206,16 @@ static int send_piece(struct upload *upload, struct file *file, size_t size, str
 static int send_pieces(struct upload *upload, struct file *file, int fd, const struct stat *before,
                        struct err *err)
 {
-    int r = file->source->size > PIECE_SIZE || file->offset > 0 ? send_piece(upload, file, 0, err) : 0;
+    int r = 0;
 
+    file->list_offset = file->source->size;
+    file->wanted = file->source->size > PIECE_SIZE || file->offset > 0 ? 0 : file->source->size;
     while (r == 0) {
-        const size_t size = MIN(PIECE_SIZE, file->source->size - file->offset);
+        const bool is_list = file->list_offset < file->source->size;
+        const uint64_t offset = is_list ? file->list_offset : file->offset,
+                       rest = file->source->size - offset;
+        const size_t size = MIN(file->wanted, rest);
+        struct chunk_list list;
 
         if (file->restarts > RESTARTS_MAX)
             return err_set(err, -EIO, "fleetd has lost or damaged the file %u times: see its journal",
@@ -228,11 +224,14 @@ static int send_pieces(struct upload *upload, struct file *file, int fd, const s
             (void)reserve(upload, NULL);
             upload->reserved_ms = now_ms();
         }
-        r = read_piece(upload, file, fd, file->offset, size, err);
+        r = read_piece(upload, file, fd, offset, size, err);
         if (r == 0)
             r = check_unchanged(file, fd, before, err);
+        if (r == 0 && is_list)
+            chunks_cut(upload->piece, size, size == rest, &list);
         if (r == 0)
-            r = send_piece(upload, file, size, err);
+            r = send_piece(upload, file, is_list ? list.count * sizeof *list.items : size,
+                           is_list ? list.items : NULL, err);
     }
     return r < 0 ? r : 0;
 }
@@ -247,11 +246,15 @@ static int send_file(struct upload *upload, struct file *file, struct err *err)
         return err_set(err, -EIO, "cannot read %s: %m", file->source->path);
     r = send_pieces(upload, file, fd, &before, err);
     if (r == -EEXIST && streq(ctl_api_reason(upload->ctl->api), API_REASON_WRONG_HASH)) {
-        r = check_hash(upload, file, fd, err);
-        if (r < 0)
-            return r;
+        _cleanup_(freep) char *real = realpath(file->source->path, NULL);
+        char hash[FILE_HASH_SIZE];
+
+        if (real == NULL || local_tree_hash_file(real, file->source->size, hash, NULL, NULL) < 0 ||
+            !streq(hash, file->source->hash))
+            return changed(file, err);
         file->restarts += file->offset == 0;
-        r = -EAGAIN; /* The part from an earlier attempt was damaged. */
+        file->was_damaged = true;
+        r = -EAGAIN; /* The part from an earlier attempt or from another file was damaged. */
     }
     if (r == -EEXIST && streq(ctl_api_reason(upload->ctl->api), API_REASON_NOT_RESERVED))
         r = -EAGAIN; /* There is a new leader. */
@@ -341,7 +344,7 @@ int store_upload(struct ctl *ctl, const struct store_source *sources, size_t cou
         .ctl = ctl,
         .progress = {.quiet = ctl->options.quiet},
         .retry = {.limit_ms = RETRY_TIMEOUT_MS, .pause_ms = RETRY_PAUSE_MS}};
-    _cleanup_(freep) char *what = NULL;
+    _cleanup_(freep) char *what = NULL, *sent = NULL;
     json_t *list;
     int r;
 
@@ -363,6 +366,10 @@ int store_upload(struct ctl *ctl, const struct store_source *sources, size_t cou
         return r;
     progress_done(&upload.progress);
     what = describe(&upload);
-    print_error(dry_run ? "Would upload %s" : "Uploaded %s", what);
+    sent = size_format(upload.sent_bytes);
+    if (!dry_run && upload.sent_bytes < upload.bytes)
+        print_error("Uploaded %s: sent %s, the host had the rest", what, sent);
+    else
+        print_error(dry_run ? "Would upload %s" : "Uploaded %s", what);
     return 0;
 }

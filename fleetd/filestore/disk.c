@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
 #include "base/size.h"
@@ -108,6 +109,17 @@ int disk_read_path(const char *path, uint64_t offset, void *to, size_t size, str
     _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 
     return fd < 0 ? err_set(err, -errno, "cannot open the file: %m") : disk_read(fd, offset, to, size, err);
+}
+
+int disk_read_chunks(int fd, uint64_t offset, uint64_t file_size, struct chunk_list *ret, struct err *err)
+{
+    const size_t size = MIN(file_size - offset, CHUNK_SPAN);
+    _cleanup_(freep) void *bytes = xmalloc(CHUNK_SPAN);
+    const int r = disk_read(fd, offset, bytes, size, err);
+
+    if (r >= 0)
+        chunks_cut(bytes, size, offset + size == file_size, ret);
+    return r;
 }
 
 int file_check_hash(struct sha256_ctx *hash, const struct file_id *id, struct err *err)

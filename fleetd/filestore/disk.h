@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "fleetd/filestore/catalog/file_id.h"
+#include "protocol/chunks.h"
 #include "raftstore/disk_watch.h"
 
 #define FILE_PIECE_SIZE ((size_t)256 * 1024) /* Of a Piece in fleet.proto. All versions use this size. */
@@ -28,6 +29,7 @@ int disk_sync(int fd, struct err *err);
 /* -EBADMSG: the file ends early. */
 int disk_read(int fd, uint64_t offset, void *to, size_t size, struct err *err);
 int disk_read_path(const char *path, uint64_t offset, void *to, size_t size, struct err *err);
+int disk_read_chunks(int fd, uint64_t offset, uint64_t file_size, struct chunk_list *ret, struct err *err);
 
 /* Ends the hash. -EBADMSG: it is not the file's. */
 int file_check_hash(struct sha256_ctx *hash, const struct file_id *id, struct err *err);

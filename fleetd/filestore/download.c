@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/heap.h"
+#include "fleetd/filestore/delta.h"
 #include "fleetd/filestore/disk.h"
 #include "fleetd/filestore/links.h"
 #include "fleetd/filestore/serve.h"
@@ -31,6 +32,11 @@ struct download {
     /* Sources in a row that have sent nothing; those of them without the file; wrong hashes. */
     unsigned failures, absences, mismatches;
     struct err trouble; /* The latest failure of a source. */
+
+    struct delta *delta; /* By the list of the present source. */
+    bool awaits_list;
+    bool has_reused;   /* Some of the written bytes come from seeds. */
+    bool avoids_seeds; /* They have failed once. */
 
     uint64_t asked, queued, written, reported; /* Offsets. */
     unsigned jobs;
@@ -56,7 +62,8 @@ struct downloads {
 struct piece_job {
     struct disk_job job;
     struct download *download;
-    char *own_path; /* The job reads the piece from here; NULL: it has the bytes. */
+    char *own_path; /* The job reads the piece from here; NULL: it has the bytes, or a seed has. */
+    struct delta_run run;
     bool unreadable;
     uint64_t offset;
     size_t size;
@@ -82,6 +89,7 @@ static void end(struct download *d)
     struct downloads *all = d->all;
 
     link_give_back(TAKE_PTR(d->link));
+    delta_free(TAKE_PTR(d->delta));
     d->callbacks = NULL;
     if (d->running) {
         DL_DELETE(all->running, d);
@@ -164,6 +172,9 @@ static int write_piece(struct disk_job *base)
     if (r >= 0 && job->own_path != NULL) {
         r = disk_read_path(job->own_path, job->offset, job->bytes, job->size, &base->err);
         job->unreadable = r < 0;
+    } else if (r >= 0 && job->run.fd >= 0) {
+        r = disk_read(job->run.fd, job->run.offset, job->bytes, job->size, &base->err);
+        job->unreadable = r < 0;
     }
     if (r >= 0)
         r = disk_write(d->fd, job->offset, job->bytes, job->size, &base->err);
@@ -195,7 +206,12 @@ static void take_result(struct download *d, const struct piece_job *job)
 {
     const int r = job->job.r;
 
-    if (job->unreadable) {
+    if (job->unreadable ? job->run.fd >= 0 : r == -EBADMSG && d->has_reused) { /* A seed may have changed. */
+        link_give_back(TAKE_PTR(d->link));
+        d->has_source = d->has_reused = false;
+        d->avoids_seeds = true;
+        d->written = 0;
+    } else if (job->unreadable) {
         complain(d, job->job.err.text);
     } else if (r == -EBADMSG) {
         err_set(&d->trouble, r, "%s", job->job.err.text);
@@ -209,6 +225,8 @@ static void take_result(struct download *d, const struct piece_job *job)
         d->written = 0;
     } else if (r >= 0) {
         d->written = job->offset + job->size;
+        if (job->run.fd >= 0) /* A source closes a link that is idle during a long copy. */
+            d->failures = d->absences = 0;
     }
     if (r < 0 && r != -EBADMSG && r != -ECANCELED && !job->unreadable)
         finish(d, r, &job->job.err);
@@ -231,27 +249,36 @@ static void on_written(struct disk_job *base)
         download_free(d);
 }
 
-/* 'bytes' NULL: the piece comes from this host's copy. */
+static struct delta_run piece_at(const struct download *d, uint64_t offset)
+{
+    return delta_run_at(d->delta, offset, file_piece_size(&d->id, offset));
+}
+
+/* 'bytes' NULL: the piece comes from a seed, or from this host's copy. */
 static void queue_piece(struct download *d, const void *bytes)
 {
-    const size_t size = file_piece_size(&d->id, d->queued);
+    const struct delta_run run = piece_at(d, d->queued);
+    const size_t size = run.size;
     struct piece_job *job = xmalloc(sizeof *job + size);
 
-    *job = (struct piece_job){.job = {.work = write_piece, .done = on_written},
-                              .download = d,
-                              .own_path = bytes == NULL ? local_store_path(d->all->store, &d->id) : NULL,
-                              .offset = d->queued,
-                              .size = size};
+    *job = (struct piece_job){
+        .job = {.work = write_piece, .done = on_written},
+        .download = d,
+        .own_path = bytes == NULL && run.fd < 0 ? local_store_path(d->all->store, &d->id) : NULL,
+        .run = run,
+        .offset = d->queued,
+        .size = size};
     if (bytes != NULL)
         memcpy(job->bytes, bytes, size);
     if (size == FILE_PIECE_SIZE)
         heap_keep_blocks();
+    d->has_reused |= run.fd >= 0;
     d->queued += size;
     d->jobs++;
     disk_queue_add(d->all->queue, &job->job);
 }
 
-static void on_open(void *data)
+static void on_ready(void *data)
 {
     advance(data);
 }
@@ -262,8 +289,15 @@ static void on_piece(const Fleet__Piece *piece, void *data)
 
     if (piece->absent) {
         drop_source(d, NULL);
-    } else if (piece->error[0] != '\0' || piece->data.len != file_piece_size(&d->id, d->queued)) {
-        drop_source(d, piece->error[0] != '\0' ? piece->error : "it has sent a piece of the wrong size");
+    } else if (piece->error[0] != '\0') {
+        drop_source(d, piece->error);
+    } else if (d->awaits_list) {
+        d->awaits_list = false;
+        d->answered = true;
+        if (!delta_add_list(d->delta, piece->chunks.data, piece->chunks.len)) /* As from an older version. */
+            delta_free(TAKE_PTR(d->delta));
+    } else if (piece->data.len != piece_at(d, d->queued).size) {
+        drop_source(d, "it has sent a piece of the wrong size");
     } else {
         d->answered = true;
         d->failures = d->absences = 0;
@@ -285,8 +319,9 @@ static void on_failed(const char *why, void *data)
 static bool take_source(struct download *d)
 {
     static const struct link_callbacks callbacks = {
-        .on_open = on_open, .on_piece = on_piece, .on_failed = on_failed};
+        .on_open = on_ready, .on_piece = on_piece, .on_failed = on_failed};
 
+    delta_free(TAKE_PTR(d->delta));
     while (d->failures < d->sources.count && d->mismatches < d->sources.count) {
         if (reads_own_copy(d) && !local_store_has(d->all->store, &d->id)) {
             drop_source(d, NULL);
@@ -295,8 +330,10 @@ static bool take_source(struct download *d)
         } else {
             if (!reads_own_copy(d))
                 d->link = link_take(&d->all->links, d->all->port, d->sources.items[d->source], &callbacks, d);
+            if (d->link != NULL && !d->avoids_seeds)
+                d->delta = delta_new(d->all->queue, d->all->store, &d->id, on_ready, d);
             d->has_source = true;
-            d->answered = false;
+            d->answered = d->awaits_list = false;
             d->resumed = d->written > 0;
             d->asked = d->queued = d->written;
             return true;
@@ -316,14 +353,22 @@ static void advance(struct download *d)
     }
     if (d->link != NULL && !link_is_open(d->link))
         return;
+    if (delta_state(d->delta) == DELTA_WANTS_LIST && !d->awaits_list) {
+        d->awaits_list = true;
+        link_ask(d->link, &d->id, delta_listed(d->delta), 0);
+    }
     /* The first request goes alone, so that the link stays usable if the host lacks the file. */
-    while (d->asked < d->id.size &&
+    while (delta_state(d->delta) == DELTA_READY && d->asked < d->id.size &&
            d->asked - d->written < (d->answered || d->link == NULL ? TRANSFER_WINDOW : 1) * FILE_PIECE_SIZE) {
-        if (d->link != NULL)
-            link_ask(d->link, &d->id, d->asked);
-        else
+        const struct delta_run run = piece_at(d, d->asked);
+
+        if (d->link != NULL && run.fd < 0)
+            link_ask(d->link, &d->id, d->asked, run.size);
+        else if (d->queued == d->asked) /* Pieces are written in order. */
             queue_piece(d, NULL);
-        d->asked += file_piece_size(&d->id, d->asked);
+        else
+            return;
+        d->asked += run.size;
     }
 }
 

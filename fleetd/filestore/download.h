@@ -2,7 +2,8 @@
 /* Copies a file of the store into an open file, and verifies and syncs it. The first source is this host's
  * own copy, if it has one. If a source fails, the next one continues at the same offset. If the hash is
  * wrong, the source is told so, and the next one begins again; a source that has sent only the last pieces
- * begins again itself. A few downloads run at a time, the smallest first. */
+ * begins again itself. Chunks that this host has in other files are not fetched (delta.h). A few downloads
+ * run at a time, the smallest first. */
 #pragma once
 
 #include "base/str.h"

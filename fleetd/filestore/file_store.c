@@ -174,7 +174,8 @@ void file_store_cancel(struct file_fetch *fetch)
 
 /* ---- life ---- */
 
-struct file_store *file_store_new(uv_loop_t *loop, const char *data_dir, const struct local_machine *machine)
+struct file_store *file_store_new(uv_loop_t *loop, const char *data_dir, const char *seed_dir,
+                                  const struct local_machine *machine)
 {
     static const struct local_store_callbacks local_callbacks = {.on_added = on_added, .on_lost = on_lost};
     static const struct keeper_callbacks keeper_callbacks = {.on_open = on_keeper_open,
@@ -184,6 +185,7 @@ struct file_store *file_store_new(uv_loop_t *loop, const char *data_dir, const s
     files->machine = machine;
     files->queue = disk_queue_new(loop);
     files->local = local_store_new(files->queue, data_dir, &local_callbacks, files);
+    strlist_add(local_store_seed_directories(files->local), seed_dir);
     files->server = file_server_new(files->queue, files->local);
     files->downloads = downloads_new(files->queue, files->local);
     files->keeper = keeper_new(files->local, files->downloads, &keeper_callbacks, files);

@@ -19,8 +19,9 @@
 struct file_fetch;
 struct file_store;
 
-/* 'machine' must outlive it. */
-struct file_store *file_store_new(uv_loop_t *loop, const char *data_dir, const struct local_machine *machine);
+/* 'seed_dir' has the large files of this host's units. 'machine' must outlive it. */
+struct file_store *file_store_new(uv_loop_t *loop, const char *data_dir, const char *seed_dir,
+                                  const struct local_machine *machine);
 void file_store_connect(struct file_store *files, struct port *port); /* This host is a member now. */
 void file_store_stop(struct file_store *files); /* After the HTTP server has closed, before the store. */
 void file_store_free(struct file_store *files); /* When the loop has ended. */

@@ -105,12 +105,14 @@ bool link_is_open(const struct link *link)
     return link->open;
 }
 
-void link_ask(struct link *link, const struct file_id *id, uint64_t offset)
+void link_ask(struct link *link, const struct file_id *id, uint64_t offset, size_t size)
 {
     Fleet__PieceRequest request = FLEET__PIECE_REQUEST__INIT;
 
     request.file = (char *)id->name;
     request.offset = offset;
+    request.size = (uint32_t)size;
+    request.list = size == 0;
     if (link->asked++ == 0)
         link->since_ms = now_ms();
     message_send(link->conn, &request);

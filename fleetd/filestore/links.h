@@ -25,5 +25,6 @@ struct link *link_take(struct links *links, struct port *port, const char *addre
 void link_give_back(struct link *link); /* NULL-safe. */
 
 bool link_is_open(const struct link *link);
-void link_ask(struct link *link, const struct file_id *id, uint64_t offset);
+/* Asks for 'size' bytes, or with 0 for the list of the next chunks. */
+void link_ask(struct link *link, const struct file_id *id, uint64_t offset, size_t size);
 void link_complain(struct link *link, const struct file_id *id); /* The host may have a damaged copy. */

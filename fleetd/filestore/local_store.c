@@ -28,6 +28,7 @@ struct copy {
 struct local_store {
     struct disk_queue *queue;
     char *directory;
+    struct strlist seed_directories;
     const struct local_store_callbacks *callbacks;
     void *data;
     struct copy *copies;
@@ -108,6 +109,11 @@ void local_store_visit(const struct local_store *store, void (*visit)(const stru
 {
     for (const struct copy *copy = store->copies; copy != NULL; copy = copy->hh.next)
         visit(&copy->id, data);
+}
+
+struct strlist *local_store_seed_directories(struct local_store *store)
+{
+    return &store->seed_directories;
 }
 
 char *local_store_path(const struct local_store *store, const struct file_id *id)
@@ -368,6 +374,7 @@ struct local_store *local_store_new(struct disk_queue *queue, const char *data_d
     store->directory = xasprintf("%s/" LOCAL_STORE_DIRECTORY, data_dir);
     store->callbacks = callbacks;
     store->data = data;
+    strlist_add(&store->seed_directories, store->directory);
     begin_listing(store);
     return store;
 }
@@ -394,6 +401,7 @@ void local_store_free(struct local_store *store)
 {
     while (store->copies != NULL)
         forget(store, store->copies);
+    strlist_done(&store->seed_directories);
     free(store->directory);
     free(store);
 }

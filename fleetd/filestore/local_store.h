@@ -6,6 +6,7 @@
  * changes, and when a reader complains. */
 #pragma once
 
+#include "base/str.h"
 #include "fleetd/filestore/catalog/file_id.h"
 #include "fleetd/filestore/disk_queue.h"
 
@@ -35,6 +36,9 @@ size_t local_store_count(const struct local_store *store);
 bool local_store_has(const struct local_store *store, const struct file_id *id);
 void local_store_visit(const struct local_store *store, void (*visit)(const struct file_id *id, void *data),
                        void *data);
+
+/* The directories with seeds (delta.h), at first only the store's. Add others before any transfer. */
+struct strlist *local_store_seed_directories(struct local_store *store);
 
 /* The caller owns the text. */
 char *local_store_path(const struct local_store *store, const struct file_id *id);

@@ -43,9 +43,13 @@ int piece_body_parse(const char *body, size_t size, struct piece_body *ret, stru
         r = file_id_from_json(json, &piece.id, err);
     if (r >= 0)
         r = http_json_get_count(json, "offset", 0, &piece.offset, err);
+    if (r >= 0)
+        r = http_json_get_bool(json, "canList", &piece.can_list, err);
+    if (r >= 0)
+        r = http_json_get_bool(json, "isList", &piece.is_list, err);
     if (r < 0)
         return err_prefix(err, -EINVAL, "unable to decode body");
-    if (piece.offset > piece.id.size || piece.size > piece.id.size - piece.offset)
+    if (piece.offset > piece.id.size || (!piece.is_list && piece.size > piece.id.size - piece.offset))
         return err_set(err, -EINVAL, "the bytes reach beyond the end of the file");
     *ret = piece;
     return 0;

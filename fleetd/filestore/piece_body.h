@@ -12,6 +12,8 @@ struct piece_body {
     uint64_t offset;
     const char *bytes; /* Borrowed from the body. */
     size_t size;       /* They end within the file. */
+    bool can_list;     /* The client sends lists of chunks on request. */
+    bool is_list;      /* The bytes are such a list. */
 };
 
 /* Both fail with -EINVAL and a text. */

@@ -4,8 +4,10 @@
 #include "fleetd/filestore/serve.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <utlist.h>
 
@@ -34,6 +36,8 @@ enum reader_state { READER_IDLE, READER_WAITING, READER_READING, READER_SENDING 
 struct wanted_piece {
     struct file_id id;
     uint64_t offset;
+    size_t size_max;
+    bool is_list;
 };
 
 /* A machine with at least one reader. */
@@ -70,6 +74,7 @@ struct read_job {
     struct reader *reader;
     struct wanted_piece piece;
     char *path; /* NULL: this host does not have the file. */
+    struct chunk_list list;
     size_t size;
     uint8_t bytes[];
 };
@@ -119,10 +124,13 @@ static void take_turns(struct file_server *server);
 static int read_piece(struct disk_job *base)
 {
     struct read_job *job = (struct read_job *)base;
+    _cleanup_(closep) int fd = job->path != NULL ? open(job->path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
 
-    return job->path == NULL
-               ? -ENOENT
-               : disk_read_path(job->path, job->piece.offset, job->bytes, job->size, &base->err);
+    if (fd < 0)
+        return job->path == NULL ? -ENOENT : err_set(&base->err, -errno, "cannot open the file: %m");
+    return job->piece.is_list
+               ? disk_read_chunks(fd, job->piece.offset, job->piece.id.size, &job->list, &base->err)
+               : disk_read(fd, job->piece.offset, job->bytes, job->size, &base->err);
 }
 
 static bool was_sent_until(const struct reader *reader, const struct file_id *id, uint64_t offset)
@@ -133,7 +141,7 @@ static bool was_sent_until(const struct reader *reader, const struct file_id *id
 static void note_sent(struct reader *reader, const struct wanted_piece *piece, size_t size)
 {
     if (piece->offset == 0 || was_sent_until(reader, &piece->id, piece->offset))
-        reader->sent = (struct wanted_piece){piece->id, piece->offset + size};
+        reader->sent = (struct wanted_piece){.id = piece->id, .offset = piece->offset + size};
 }
 
 static void on_read(struct disk_job *base)
@@ -155,6 +163,9 @@ static void on_read(struct disk_job *base)
         piece.absent = true;
     } else if (base->r < 0) {
         piece.error = base->err.text;
+    } else if (job->piece.is_list) {
+        piece.chunks =
+            (ProtobufCBinaryData){job->list.count * sizeof(struct chunk), (uint8_t *)job->list.items};
     } else {
         piece.data = (ProtobufCBinaryData){.len = job->size, .data = job->bytes};
         note_sent(reader, &job->piece, job->size);
@@ -168,7 +179,8 @@ static void begin_reading(struct reader *reader)
     struct file_server *server = reader->server;
     const struct wanted_piece piece = reader->requests[0];
     const bool has = local_store_has(server->store, &piece.id);
-    const size_t size = has ? file_piece_size(&piece.id, piece.offset) : 0;
+    const size_t size =
+        has && !piece.is_list ? MIN(piece.size_max, file_piece_size(&piece.id, piece.offset)) : 0;
     struct read_job *job = xmalloc(sizeof *job + size);
 
     *job = (struct read_job){.job = {.work = read_piece, .done = on_read},
@@ -178,7 +190,7 @@ static void begin_reading(struct reader *reader)
                              .size = size};
     memmove(reader->requests, reader->requests + 1, --reader->request_count * sizeof piece);
     set_state(reader, READER_READING);
-    if (size == FILE_PIECE_SIZE)
+    if (size == FILE_PIECE_SIZE || piece.is_list)
         heap_keep_blocks();
     disk_queue_add(server->queue, &job->job);
 }
@@ -207,7 +219,8 @@ static bool take_request(struct reader *reader, const Fleet__PieceRequest *reque
         reader->sent = (struct wanted_piece){0};
         return true;
     }
-    reader->requests[reader->request_count++] = (struct wanted_piece){id, request->offset};
+    reader->requests[reader->request_count++] =
+        (struct wanted_piece){id, request->offset, request->size ?: FILE_PIECE_SIZE, request->list};
     if (reader->state == READER_IDLE)
         set_state(reader, READER_WAITING);
     take_turns(reader->server);

@@ -4,12 +4,14 @@
 #include "fleetd/filestore/uploads.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include <utlist.h>
 
 #include "base/alloc.h"
 #include "base/heap.h"
 #include "base/times.h"
+#include "fleetd/filestore/delta.h"
 #include "fleetd/filestore/disk.h"
 #include "fleetd/filestore/piece_body.h"
 #include "fleetd/filestore/verify.h"
@@ -18,9 +20,10 @@
 
 #define UPLOADS_MAX 16u
 #define OFFER_MS    4000u  /* The longest wait for the leader's verdict. */
+#define COPY_MS     1000u  /* A request copies from seeds for this long. */
 #define IDLE_MS     30000u /* Then the next piece needs a new verdict. The partial file stays longer. */
 
-/* OFFERED -> BUSY (opening) -> IDLE <-> BUSY (writing) -> BUSY (verifying, committing) */
+/* OFFERED -> BUSY (opening) -> IDLE <-> BUSY (searching, writing) -> BUSY (verifying, committing) */
 enum upload_state { UPLOAD_OFFERED, UPLOAD_BUSY, UPLOAD_IDLE };
 
 struct upload {
@@ -30,6 +33,7 @@ struct upload {
     uint64_t since_ms;
     int fd;
     uint64_t offset; /* The partial file has this many bytes. */
+    struct delta *delta;
     struct verification *verification;
     struct http_request *request; /* The request that waits, or NULL. 'piece' is its body. */
     struct piece_body piece;
@@ -56,10 +60,10 @@ static void reply_json(struct http_request *request, unsigned status, json_t *js
     http_reply(request, status, "application/json", text, size);
 }
 
-static void reply_offset(struct http_request *request, uint64_t offset, bool complete)
+static void reply_complete(struct http_request *request, uint64_t size)
 {
     if (request != NULL)
-        reply_json(request, 200, json_pack("{s:I,s:b}", "offset", (json_int_t)offset, "complete", complete));
+        reply_json(request, 200, json_pack("{s:I,s:b}", "offset", (json_int_t)size, "complete", true));
 }
 
 static void reply_error(struct http_request *request, unsigned status, const char *reason, const char *text)
@@ -73,6 +77,7 @@ static void reply_error(struct http_request *request, unsigned status, const cha
 /* The partial file stays. */
 static void upload_free(struct upload *upload)
 {
+    delta_free(upload->delta);
     verify_cancel(upload->verification);
     if (upload->fd >= 0)
         disk_queue_discard(upload->all->queue, upload->fd, NULL);
@@ -100,7 +105,7 @@ static void on_committed(int r, const struct err *err, void *data)
         fail(upload, r, err);
         return;
     }
-    reply_offset(upload->request, upload->id.size, true);
+    reply_complete(upload->request, upload->id.size);
     upload_free(upload);
 }
 
@@ -123,7 +128,7 @@ struct write_job {
     struct upload *upload;
     int fd;
     uint64_t offset;
-    size_t size;
+    struct delta_run run;
     char bytes[];
 };
 
@@ -131,9 +136,12 @@ static void proceed(struct upload *upload);
 
 static int write_piece(struct disk_job *base)
 {
-    const struct write_job *job = (struct write_job *)base;
+    struct write_job *job = (struct write_job *)base;
 
-    return disk_write(job->fd, job->offset, job->bytes, job->size, &base->err);
+    if (job->run.fd >= 0 &&
+        disk_read(job->run.fd, job->run.offset, job->bytes, job->run.size, &base->err) < 0)
+        return -EBADMSG; /* The client begins again, without seeds. */
+    return disk_write(job->fd, job->offset, job->bytes, job->run.size, &base->err);
 }
 
 static void on_written(struct disk_job *base)
@@ -144,22 +152,63 @@ static void on_written(struct disk_job *base)
         fail(job->upload, base->r, &base->err);
         return;
     }
-    job->upload->offset += job->size;
+    job->upload->offset += job->run.size;
     proceed(job->upload);
 }
 
 /* The job has a copy of the bytes, because the client may go at any time. */
-static void begin_writing(struct upload *upload)
+static void begin_writing(struct upload *upload, struct delta_run run)
 {
-    struct write_job *job = xmalloc(sizeof *job + upload->piece.size);
+    struct write_job *job = xmalloc(sizeof *job + run.size);
 
     *job = (struct write_job){.job = {.work = write_piece, .done = on_written},
                               .upload = upload,
                               .fd = upload->fd,
                               .offset = upload->offset,
-                              .size = upload->piece.size};
-    memcpy(job->bytes, upload->piece.bytes, job->size);
+                              .run = run};
+    if (run.fd < 0)
+        memcpy(job->bytes, upload->piece.bytes, run.size);
     disk_queue_add(upload->all->queue, &job->job);
+}
+
+static void on_delta(void *upload)
+{
+    proceed(upload);
+}
+
+/* Tells the client what to send next. */
+static void await_client(struct upload *upload, const char *key, uint64_t value)
+{
+    upload->state = UPLOAD_IDLE;
+    upload->since_ms = now_ms();
+    if (upload->request != NULL)
+        reply_json(TAKE_PTR(upload->request), 200,
+                   json_pack("{s:I,s:b,s:I}", "offset", (json_int_t)upload->offset, "complete", false, key,
+                             (json_int_t)value));
+}
+
+static void reuse_or_await(struct upload *upload)
+{
+    const struct piece_body *piece = &upload->piece;
+
+    if (upload->delta == NULL && piece->can_list)
+        upload->delta = delta_new(upload->all->queue, upload->all->store, &upload->id, on_delta, upload);
+    if (delta_state(upload->delta) == DELTA_WANTS_LIST && upload->request != NULL && piece->is_list &&
+        piece->offset == delta_listed(upload->delta) &&
+        !delta_add_list(upload->delta, piece->bytes, piece->size)) {
+        reply_error(upload->request, 400, "", "the list of chunks is invalid");
+        upload_free(upload);
+    } else if (delta_state(upload->delta) == DELTA_WANTS_LIST) {
+        await_client(upload, "listOffset", delta_listed(upload->delta));
+    } else if (delta_state(upload->delta) == DELTA_READY) {
+        const struct delta_run run =
+            delta_run_at(upload->delta, upload->offset, MIN(CHUNK_SPAN, upload->id.size - upload->offset));
+
+        if (run.fd >= 0 && now_ms() - upload->since_ms < COPY_MS)
+            begin_writing(upload, run);
+        else
+            await_client(upload, "wanted", run.fd < 0 ? run.size : 0);
+    }
 }
 
 /* A piece at another offset is not written: the response tells the client where to continue. */
@@ -174,12 +223,11 @@ static void proceed(struct upload *upload)
 
         upload->verification =
             verify_begin(upload->all->queue, path, &upload->id, false, on_verified, upload);
-    } else if (upload->request != NULL && upload->piece.size > 0 && upload->piece.offset == upload->offset) {
-        begin_writing(upload);
+    } else if (upload->request != NULL && !upload->piece.is_list && upload->piece.size > 0 &&
+               upload->piece.offset == upload->offset) {
+        begin_writing(upload, (struct delta_run){.fd = -1, .size = upload->piece.size});
     } else {
-        upload->state = UPLOAD_IDLE;
-        upload->since_ms = now_ms();
-        reply_offset(TAKE_PTR(upload->request), upload->offset, false);
+        reuse_or_await(upload);
     }
 }
 
@@ -258,7 +306,7 @@ void uploads_request(struct uploads *all, struct http_request *request)
     heap_keep_blocks();
     upload = find(all, &piece.id);
     if (local_store_has(all->store, &piece.id)) {
-        reply_offset(request, piece.id.size, true);
+        reply_complete(request, piece.id.size);
     } else if (upload == NULL && all->count < UPLOADS_MAX) {
         offer(all, request, &piece);
     } else if (upload == NULL || upload->state != UPLOAD_IDLE) {
@@ -268,6 +316,7 @@ void uploads_request(struct uploads *all, struct http_request *request)
     } else {
         upload->request = request;
         upload->piece = piece;
+        upload->since_ms = now_ms();
         proceed(upload);
     }
 }
@@ -315,7 +364,7 @@ void uploads_stop(struct uploads *all)
 
     all->stopped = true;
     DL_FOREACH_SAFE (all->list, upload, next)
-        if (upload->state != UPLOAD_BUSY ||
+        if (upload->state != UPLOAD_BUSY || delta_state(upload->delta) == DELTA_BUSY ||
             upload->verification != NULL) /* The others end with their jobs. */
             upload_free(upload);
 }

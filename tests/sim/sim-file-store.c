@@ -111,7 +111,7 @@ int __wrap_fsync(int fd)
 
 /* ---- the file store ---- */
 
-struct file_store *__wrap_file_store_new(uv_loop_t *loop, const char *data_dir,
+struct file_store *__wrap_file_store_new(uv_loop_t *loop, const char *data_dir, const char *seed_dir,
                                          const struct local_machine *machine)
 {
     const struct sim_host *host = loop->data;
@@ -123,7 +123,7 @@ struct file_store *__wrap_file_store_new(uv_loop_t *loop, const char *data_dir,
     if (mkdir(directory, 0700) < 0 && errno != EEXIST)
         sim_fail("cannot create %s: %s", directory, strerror(errno));
     hosts[host->index].loop = xmemdup(loop, sizeof *loop);
-    return __real_file_store_new(hosts[host->index].loop, directory, machine);
+    return __real_file_store_new(hosts[host->index].loop, directory, directory, machine);
 }
 
 void __wrap_file_store_free(struct file_store *files)

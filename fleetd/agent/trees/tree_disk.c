@@ -23,7 +23,6 @@
 
 #define NEW_NAME    ".new"
 #define OLD_PREFIX  ".old-"
-#define LARGE_NAME  ".large"
 #define PART_SUFFIX ".part"
 #define READ_SIZE   ((size_t)64 * 1024)
 

@@ -17,6 +17,8 @@
 #include "protocol/fleet.pb-c.h"
 #include "units/files/manifest.h"
 
+#define LARGE_NAME ".large"
+
 bool tree_disk_has(const char *directory, const char *hash);
 
 /* A number that changes if one of the tree's files is written, replaced or removed. Reads no bytes. */

@@ -18,6 +18,7 @@
 #include "base/times.h"
 #include "fleetd/filestore/disk.h"
 #include "fleetd/filestore/download.h"
+#include "fleetd/filestore/links.h"
 #include "fleetd/filestore/message.h"
 #include "fleetd/filestore/serve.h"
 
@@ -59,6 +60,19 @@ int __wrap_fstatvfs(int fd, struct statvfs *ret) /* NOLINT(bugprone-reserved-ide
         ret->f_bavail = pretended / ret->f_frsize;
     return r;
 }
+
+static size_t asked_bytes;
+static bool sources_are_old; /* They ignore the new fields of a request. */
+
+/* NOLINTBEGIN(bugprone-reserved-identifier) */
+typeof(link_ask) __real_link_ask, __wrap_link_ask;
+
+void __wrap_link_ask(struct link *link, const struct file_id *file, uint64_t offset, size_t size)
+{
+    asked_bytes += size;
+    __real_link_ask(link, file, offset, sources_are_old ? FILE_PIECE_SIZE : size);
+}
+/* NOLINTEND(bugprone-reserved-identifier) */
 
 #define RUN_UNTIL(condition)                                              \
     for (const uint64_t end_ms = now_ms() + DEADLINE_MS; !(condition);) { \
@@ -201,7 +215,8 @@ static int set_up(void **state)
     for (size_t i = 0; i < SIZE; i++)
         bytes[i] = (uint8_t)(i % 251);
     choose_file(SIZE);
-    free_bytes = 0;
+    free_bytes = asked_bytes = 0;
+    sources_are_old = false;
     uv_loop_init(&loop);
     for (struct host *host = hosts; host < hosts + ARRAY_SIZE(hosts); host++) {
         _cleanup_(freep) char *path = NULL;
@@ -475,6 +490,80 @@ static void test_only_a_reader_of_the_whole_file_can_complain(void **state)
     RUN_UNTIL(hosts[1].lost == 1);
 }
 
+/* The first host gets the file's predecessor, whose path is returned. The change shifts most bytes. */
+static char *start_with_seed(bool first_source_is_damaged)
+{
+    uint64_t random = 1;
+    char *seed;
+
+    for (size_t i = 0; i < SIZE; i++) {
+        random = random * UINT64_C(6364136223846793005) + 1;
+        bytes[i] = i / CHUNK_SPAN == 3 ? 0 : (uint8_t)(random >> 56); /* Zeros make equal chunks. */
+    }
+    choose_file(SIZE);
+    put(&hosts[0], "", SIZE, false, 0);
+    seed = path_in(&hosts[0], "");
+    memmove(bytes + 1007, bytes + 1000, SIZE - 1007);
+    bytes[SIZE / 3]++;
+    choose_file(SIZE);
+    put(&hosts[1], "", SIZE, first_source_is_damaged, 0);
+    put(&hosts[2], "", SIZE, false, 0);
+    start_hosts();
+    return seed;
+}
+
+static void test_only_changed_chunks_are_fetched(void **state)
+{
+    free(start_with_seed(false));
+    assert_int_equal(fetch(), 0);
+    assert_in_range(asked_bytes, 1, 3 * CHUNK_SIZE_MAX);
+    asked_bytes = 0;
+    sources_are_old = true;
+    assert_int_equal(fetch(), 0);
+    assert_int_equal(asked_bytes, SIZE);
+}
+
+static void test_a_seed_changes_during_the_download(void **state)
+{
+    _cleanup_(freep) char *seed = start_with_seed(false);
+    _cleanup_(closep) int fd = open(seed, O_WRONLY | O_CLOEXEC);
+
+    for (int shrinks = 0; shrinks <= 1; shrinks++) {
+        asked_bytes = 0;
+        begin_fetch();
+        RUN_UNTIL(asked_bytes > 0);
+        assert_true((shrinks ? ftruncate(fd, SIZE / 4) : pwrite(fd, "damage", 6, SIZE / 2)) >= 0);
+        assert_int_equal(end_fetch(), 0);
+        assert_true(asked_bytes > SIZE);
+    }
+    assert_int_equal(hosts[2].accepted, 0); /* The first source was not blamed. */
+}
+
+static void test_a_seed_hides_no_damaged_source(void **state)
+{
+    free(start_with_seed(true));
+    assert_int_equal(fetch(), 0);
+    RUN_UNTIL(hosts[1].lost == 1);
+}
+
+static void test_a_download_with_a_seed_is_interrupted(void **state)
+{
+    free(start_with_seed(false));
+    for (unsigned turns = 1; turns < 32; turns *= 2) {
+        struct download *download = begin_fetch();
+
+        for (unsigned i = 0; i < turns && !outcome.done; i++)
+            uv_run(&loop, UV_RUN_ONCE);
+        download_cancel(outcome.done ? NULL : download);
+    }
+    asked_bytes = 0;
+    begin_fetch();
+    RUN_UNTIL(asked_bytes > 0);
+    port_close(TAKE_PTR(hosts[1].port), on_closed, NULL);
+    assert_int_equal(end_fetch(), 0);
+    assert_in_range(asked_bytes, 1, 4 * CHUNK_SIZE_MAX);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -494,6 +583,10 @@ int main(void)
         TEST(test_idle_readers_of_one_machine_delay_no_other),
         TEST(test_all_readers_of_one_machine_get_their_turn),
         TEST(test_only_a_reader_of_the_whole_file_can_complain),
+        TEST(test_only_changed_chunks_are_fetched),
+        TEST(test_a_seed_changes_during_the_download),
+        TEST(test_a_seed_hides_no_damaged_source),
+        TEST(test_a_download_with_a_seed_is_interrupted),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
