@@ -32,6 +32,15 @@ while True:
     print(count[0], flush=True)
     time.sleep(0.1)
 """
+VISITS = """
+import socket
+listener = socket.socket(fileno=3)
+while True:
+    with listener.accept()[0] as client, open("/var/lib/db/visits", "a+") as visits:
+        print(socket.gethostname(), file=visits)
+        visits.seek(0)
+        client.sendall(visits.read().encode())
+"""
 ODD_FILES = """set -e; cd $0; mkdir -p empty a b locked; echo 1 >a/f; echo 2 >b/f; touch -d @5 a/f b/f; echo x >one; ln one two
 echo y >'#new
 line'; ln -s /etc/passwd link; mkfifo fifo; truncate -s 64M sparse; echo z >locked/setuid; echo gone >gone; echo kind >kind
@@ -205,6 +214,101 @@ def test_the_last_pass_reads_only_changed_files_and_finds_all(cluster: Cluster) 
     assert 0 < total_bytes < 100, total_bytes
 
 
+@lab_test(hosts=2, deadline_s=200, long=True)
+def test_a_renamed_file_and_an_earlier_directory_arrive(cluster: Cluster) -> None:
+    source = start_counter(cluster, "StateDirectory=db")
+    [target] = cluster.others_of(source)
+    ctl(cluster, "apply", write(cluster, DB, "[Service]", "ExecStart=/bin/sleep inf", "StateDirectory=new",
+                                "ExecStop=/usr/local/bin/hold stop"))
+    sh(source, "cd /var/lib/new; mkdir log; head -c 5M /dev/urandom >log/1; touch -d @5 log/1")
+    hold_move(cluster, target, "stop")
+    with next(target.root.glob("var/lib/.fleet-move-*-new/partial/log/1")).open("rb") as first_copy:
+        sh(source, "cd /var/lib/new/log; mv 1 2; echo changed 1<>2; touch -d @5 2")
+        expected = (source.root / "var/lib/new/log/2").read_bytes()
+        release(cluster)
+        wait_until(lambda: get(cluster, "moves")[-1], 60, "the end", accept=lambda move: move["phase"] == "done")
+        assert first_copy.read() == expected and sh(target, "ls /var/lib/new/log") == "2\n"
+    ctl(cluster, "rollback", DB)
+    assert settle(cluster) is target
+
+
+@lab_test(hosts=2, deadline_s=200, long=True)
+def test_a_process_outlives_its_unit(cluster: Cluster) -> None:
+    cluster.ctl(cluster.hosts[0], "start", write(
+        cluster, DB, "[Service]", "StateDirectory=db", "KillMode=process",
+        "ExecStart=/bin/sh -c '(until test -e /run/end; do sleep 0.1; done; echo late >>/var/lib/db/log) & exec sleep inf'"))
+    [source] = cluster.wait_active(DB)
+    [target] = cluster.others_of(source)
+    ctl(cluster, "move", DB, status=1, says="has outlived db.service")
+    assert cluster.where_truly(DB) == [source]
+    ctl(cluster, "unload", DB)
+    source.systemctl("daemon-reload")
+    ctl(cluster, "move", DB, status=1, says="has outlived db.service")
+    source.write("/run/end", "")
+    ctl(cluster, "move", DB)
+    assert target.read("/var/lib/db/log") == "late\nlate\n"
+
+
+@lab_test(hosts=2, deadline_s=200, long=True)
+def test_a_run_begins_as_its_timer_stops(cluster: Cluster) -> None:
+    source = start_counter(cluster, "StateDirectory=db")
+    [target] = cluster.others_of(source)
+    ctl(cluster, "load", write(cluster, "dump.service", "[Service]", "Type=oneshot", "StateDirectory=db",
+                               "ExecStart=/usr/local/bin/hold dump", "ExecStart=/bin/touch /var/lib/db/dumped"))
+    ctl(cluster, "start", write(cluster, "dump.timer", "[Timer]", "OnCalendar=yearly"))
+    source.write("/run/hold-dump", "")
+    source.run(["systemd-run", "-p", "PartOf=dump.timer", "-p", "After=dump.timer",
+                "-p", "ExecStop=/bin/systemctl start --no-block --job-mode=ignore-dependencies dump.service", "sleep", "inf"])
+    ctl(cluster, "move", "--no-block", DB)
+    wait_until(lambda: get(cluster, "moves")[-1], 60, "the move to wait",
+               accept=lambda move: move["phase"] == "stopping" and "the run of dump.service" in move["status"])
+    assert cluster.where_truly(DB) == [source]
+    release(cluster)
+    assert settle(cluster) is target and (target.root / "var/lib/db/dumped").exists()
+    assert cluster.wait_active("dump.timer") == [target]
+
+
+@lab_test(hosts=2, deadline_s=200, long=True, conf={"feature_level": "11"})
+def test_a_socket_activated_service_moves_after_an_upgrade(cluster: Cluster) -> None:
+    def visit(host: Host) -> list[str]:
+        return host.run(["bash", "-c", "cat </dev/tcp/127.0.0.1/7000"]).stdout.split()
+
+    for host in cluster.hosts:
+        host.write("/usr/local/bin/visits.py", VISITS)
+    ctl(cluster, "load", write(cluster, DB, "[Service]", "StateDirectory=db", "ExecStart=/usr/bin/python3 /usr/local/bin/visits.py"))
+    ctl(cluster, "start", write(cluster, "db.socket", "[Socket]", "ListenStream=127.0.0.1:7000", "[X-Fleet]", f"MachineOf={DB}"))
+    [source] = cluster.wait_active("db.socket")
+    [target] = cluster.others_of(source)
+    assert visit(source) == [source.name]
+    wait_until(lambda: get(cluster, "homes"), 30, "the home")
+    for host in cluster.hosts:
+        ctl(cluster, "move", DB, status=1, says="when all hosts run fleet 2.12")
+        cluster.configure(host, {"feature_level": None})
+        host.systemctl("restart", "fleetd")
+        cluster.wait_ready()
+    wait_until(lambda: cluster.ctl(source, "move", "--dry-run", DB, check=False).returncode == 0, 60, "the new feature level")
+    ctl(cluster, "move", DB)
+    assert cluster.where_truly("db.socket") == [target] and not cluster.where_truly(DB)
+    assert visit(target) == [source.name, target.name]
+
+
+@lab_test(hosts=2, deadline_s=400, long=True)
+def test_a_pod_moves_with_all_its_volumes(cluster: Cluster) -> None:
+    image = give_podman(cluster).push("plain:1", Image("", {"start": "echo start >>/data/log; exec sleep 999"}))
+    write(cluster, "blog/blog.pod", "[Pod]")
+    for name in ("db", "web"):
+        write(cluster, f"blog/{name}.container", "[Container]", f"Image={image}", "Pod=blog.pod", f"Volume={name}:/data",
+              "Exec=sh /start", "RunInit=yes")
+    ctl(cluster, "apply", "/root/blog/")
+    [home] = cluster.wait_active(DB)
+    for starts, unit in ((2, DB), (3, "web.service")):
+        [home] = cluster.others_of(home)
+        ctl(cluster, "move", unit)
+        assert [cluster.where_truly(name) for name in (DB, "web.service", "blog-pod.service")] == [[home]] * 3
+        wait_until(lambda: sh(home, "cat /var/lib/containers/storage/volumes/*/_data/log"), 10, "the logs of all starts",
+                   accept=lambda text: text == "start\n" * 2 * starts)
+
+
 @lab_test(hosts=2, deadline_s=120, long=True)
 def test_rsync_sees_only_its_directory(cluster: Cluster) -> None:
     [target] = cluster.others_of(start_counter(cluster, "StateDirectory=db"))
@@ -340,7 +444,7 @@ def move_under_pgbench(cluster: Cluster, data: str) -> Host:
     wait_until(lambda: sql(source, "select 1"), 120, "the database")
     sh(target, f"{bench} -q -i -I dtGvp -s {os.environ.get('FLEET_MOVE_SCALE', '1')}")
     expected = sh(source, owners)
-    load = target.popen(["sh", "-c", f"{bench} -n -T 900 -R 200 -l >/dev/null 2>&1"])
+    load = target.popen(["sh", "-c", f"{bench} -n -T 900 -l >/dev/null 2>&1"])
     wait_until(lambda: int(sql(source, "select count(*) from pgbench_history")) > 0, 30, "the load")
     print(ctl(cluster, "move", "db", target.name))
     load.wait(30)

@@ -66,8 +66,7 @@ void jail_enter(int directory, bool may_write)
     int status;
     pid_t pid;
 
-    must(fchdir(directory),
-         "fchdir"); /* Unlike a descriptor, the working directory enters the new namespace. */
+    must(fchdir(directory), "fchdir"); /* A descriptor would not enter the new namespace. */
     must(unshare(CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWNET | CLONE_NEWIPC), "unshare");
     pid = fork();
     must(pid, "fork");

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Confines a program that must be root, but handles the files of a service and the bytes of another machine.
- */
+/* Confines a program that must be root, but handles a service's files and another machine's bytes. */
 #pragma once
 
 #include <stdbool.h>

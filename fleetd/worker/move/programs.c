@@ -5,6 +5,7 @@
 
 #include <endian.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
@@ -19,22 +20,18 @@
 
 #define EXIT_NOT_FOUND 127
 #define RSYNC_VANISHED 24
+#define FLUSH_MS       100
 #define LINE_SIZE      4096u
 #define CHUNK_SIZE     (128u * 1024)
 
 struct child {
-    struct strlist argv;
+    const char *const *argv;
     int fds[4];    /* Its descriptors 0 to 3; 0: it inherits that one. */
     int directory; /* For its jail; 0: it has none. */
     bool may_write;
 };
 
-static void child_done(struct child *child)
-{
-    strlist_done(&child->argv);
-}
-
-static pid_t spawn(struct child *child)
+static pid_t spawn(const struct child *child)
 {
     const pid_t pid = fork();
 
@@ -47,8 +44,7 @@ static pid_t spawn(struct child *child)
         jail_enter(child->directory, child->may_write);
     if (child->fds[3] != 0)
         fcntl(dup2(child->fds[3], 3), F_SETFD, 0);
-    strlist_take(&child->argv, NULL);
-    execvp(child->argv.items[0], child->argv.items);
+    execvp(child->argv[0], (char *const *)child->argv);
     (void)fprintf(stderr, "%s\n", strerror(errno));
     _exit(EXIT_NOT_FOUND);
 }
@@ -73,7 +69,7 @@ static int capture(struct child *child, char **ret, struct err *err)
     _cleanup_(closep) int output = memfd_create("output", MFD_CLOEXEC),
                           errors = memfd_create("errors", MFD_CLOEXEC);
     _cleanup_(freep) char *why = NULL;
-    const char *name = child->argv.items[0];
+    const char *name = child->argv[0];
     int status;
 
     child->fds[STDOUT_FILENO] = output;
@@ -91,20 +87,15 @@ static int capture(struct child *child, char **ret, struct err *err)
 
 int podman_run(const char *const *arguments, char **ret, struct err *err)
 {
-    _cleanup_(child_done) struct child child = {0};
-
-    strlist_add(&child.argv, "podman");
-    for (; *arguments != NULL; arguments++)
-        strlist_add(&child.argv, *arguments);
-    return capture(&child, ret, err);
+    return capture(&(struct child){.argv = arguments}, ret, err);
 }
 
 int rsync_check(struct err *err)
 {
     _cleanup_(closep) int directory = open("/usr", O_PATH | O_CLOEXEC);
-    _cleanup_(child_done) struct child child = {.directory = directory};
+    /* The option is one of 3.2. */
+    struct child child = {ARGUMENTS("rsync", "--compress-choice=zlib", "--version"), .directory = directory};
 
-    strlist_add_split(&child.argv, "rsync --compress-choice=zlib --version", ' '); /* An option of 3.2. */
     return capture(&child, NULL, err);
 }
 
@@ -204,17 +195,34 @@ static void read_output(const struct rsync_run *run, int fd, struct err *cause)
     }
 }
 
+/* Keeps the disk at work while rsync receives, so that the sync at the end is short. The process opens the
+ * directory anew, because each open file reports a failed write only once. */
+static pid_t start_flusher(int directory, int rsync_output)
+{
+    const pid_t pid = fork();
+
+    if (pid != 0)
+        return pid;
+    directory = openat(directory, ".", O_RDONLY | O_CLOEXEC);
+    while (poll(&(struct pollfd){.fd = rsync_output}, 1, FLUSH_MS) == 0)
+        syncfs(directory);
+    _exit(EXIT_SUCCESS);
+}
+
 int rsync_run(const struct rsync_run *run, struct err *err)
 {
-    _cleanup_(child_done) struct child child = {.directory = run->directory, .may_write = run->list < 0};
+    _cleanup_(strlist_done) struct strlist argv = {0};
+    struct child child = {.directory = run->directory, .may_write = run->list < 0};
     struct err cause = {0};
     int link[2], output[2], status;
-    pid_t rsync, in, out;
+    pid_t rsync, in, out, flusher;
     bool is_whole;
 
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, link) < 0 || pipe2(output, O_CLOEXEC) < 0)
         return err_set(err, -errno, "cannot run rsync: %s", strerror(errno));
-    make_command(run, &child.argv);
+    make_command(run, &argv);
+    strlist_take(&argv, NULL);
+    child.argv = (const char *const *)argv.items;
     child.fds[STDIN_FILENO] = child.may_write ? link[1] : run->list;
     child.fds[STDOUT_FILENO] = child.may_write ? link[1] : output[1];
     child.fds[STDERR_FILENO] = output[1];
@@ -226,11 +234,13 @@ int rsync_run(const struct rsync_run *run, struct err *err)
     in = start_pump(pump_in, link[0], run->stream);
     out = start_pump(pump_out, link[0], run->stream);
     close(link[0]);
+    flusher = child.may_write ? start_flusher(run->directory, output[0]) : -1;
     read_output(run, output[0], &cause);
+    (void)exit_status(flusher);
     status = exit_status(rsync);
     is_whole = exit_status(out) == 0;
     if (exit_status(in) != 0 || !is_whole)
-        return err_set(err, -EPIPE, "the connection to the other machine has ended");
+        return err_set(err, -EPIPE, STREAM_ENDED);
     if (status == 0 || status == RSYNC_VANISHED)
         return 0;
     return err_set(err, -EIO, "%s", cause.text[0] != '\0' ? cause.text : "rsync has failed");

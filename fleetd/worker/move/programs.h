@@ -7,7 +7,9 @@
 
 #include "base/err.h"
 
+#define STREAM_ENDED   "the connection to the other machine has ended"
 #define ARGUMENTS(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define PODMAN(...)    ARGUMENTS("podman", __VA_ARGS__)
 
 /* *ret is the first line of its output; 'ret' may be NULL. -ENOENT: its exit status is 1. */
 int podman_run(const char *const *arguments, char **ret, struct err *err);

@@ -2,8 +2,7 @@
 /* Finds the files that may have changed since the last pass of a move. Size and mtime do not show that: a
  * program can set them, rename a directory, or write through mmap. So a pass records a stamp of each file's
  * path, inode and ctime, then syncs the file system, and only then copies. After a sync, a write through mmap
- * sets the ctime.
- */
+ * sets the ctime. */
 #pragma once
 
 #include <stdint.h>

@@ -84,16 +84,16 @@ static int locate_volume(struct site *site, bool creates, struct err *err)
 {
     const char *volume = volume_of(site);
     _cleanup_(freep) char *path = NULL;
-    int r = podman_run(ARGUMENTS("volume", "inspect", MOUNTPOINT_FORMAT, "--", volume), &path, err);
+    int r = podman_run(PODMAN("volume", "inspect", MOUNTPOINT_FORMAT, "--", volume), &path, err);
 
     site->has_volume = r == 0;
-    if (r < 0 && podman_run(ARGUMENTS("volume", "exists", "--", volume), NULL, NULL) != -ENOENT)
+    if (r < 0 && podman_run(PODMAN("volume", "exists", "--", volume), NULL, NULL) != -ENOENT)
         return -EIO;
     if (r < 0 && creates)
-        return podman_run(ARGUMENTS("volume", "create", "--", volume), NULL, err) < 0
+        return podman_run(PODMAN("volume", "create", "--", volume), NULL, err) < 0
                    ? -EIO
                    : locate_volume(site, false, err);
-    if (r < 0 && podman_run(ARGUMENTS("info", "--format={{.Store.VolumePath}}"), &path, err) < 0)
+    if (r < 0 && podman_run(PODMAN("info", "--format={{.Store.VolumePath}}"), &path, err) < 0)
         return -EIO;
     if (site->has_volume && !str_has_suffix(path, site->data))
         return err_set(err, -ENOTSUP, "it has a driver or a device: bring its data along, and use --copied");
@@ -253,7 +253,7 @@ static int remove_if_empty(struct site *site, struct err *err)
     if (has_data(site))
         return 0;
     if (site->has_volume)
-        return podman_run(ARGUMENTS("volume", "rm", "--", volume_of(site)), NULL, err);
+        return podman_run(PODMAN("volume", "rm", "--", volume_of(site)), NULL, err);
     (void)unlinkat(site->parent, site->data, AT_REMOVEDIR);
     return check_other_place(site, true, err);
 }

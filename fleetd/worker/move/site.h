@@ -2,8 +2,8 @@
 /* A site is the place of one state directory or volume on this host. Beside it, a move has a work directory
  * that only root can enter. So each change of a site is one rename:
  *
- *      target:  WORK/partial --> WORK/complete --> the data        (and anything in its way -->
- * WORK/displaced) source:  the data --> WORK/old */
+ *      target:  WORK/partial --> WORK/complete --> the data; anything in its way --> WORK/displaced
+ *      source:  the data --> WORK/old */
 #pragma once
 
 #include <stdbool.h>

@@ -6,12 +6,14 @@
 #include <endian.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/size.h"
 #include "base/times.h"
@@ -21,7 +23,10 @@
 #define STREAM          STDIN_FILENO
 #define BOOT_ID_LENGTH  36u
 #define PASSES_MAX      3u
-#define SHORT_PASS_MS   1000u /* A further pass would not shorten the downtime. */
+#define SHORT_PASS_MS   1000u     /* A further pass would not shorten the downtime. */
+#define COMPARE_RATE    400000u   /* Bytes per ms, assumed after a short pass. */
+#define COMPARE_MARGIN  4u        /* Each change slows a comparison, and a database makes many at its stop. */
+#define RENAME_SIZE_MIN (4 << 20) /* A smaller file is not worth a round trip. */
 #define STAMPS_SIZE_MAX (1u << 30)
 
 enum order_kind {
@@ -30,8 +35,8 @@ enum order_kind {
     ORDER_OPEN_PRIVATE, /* The same for a directory of DynamicUser=. */
     ORDER_MEASURE,      /* The value is the site's size. The answer is an enum copy_kind. */
     ORDER_RSYNC,        /* The value is an enum rsync_mode. The bytes of rsync come before the answer. */
-    ORDER_SYNC,
     ORDER_COMPLETE,
+    ORDER_RENAME, /* The value is a likeness(), and a path of PATH_MAX bytes follows. See rename_like(). */
 };
 
 enum copy_kind { COPY_PLAIN, COPY_HAS_LINKS, COPY_EMPTY };
@@ -40,19 +45,20 @@ struct order {
     uint64_t kind, value; /* Big-endian. */
 };
 
-static int broken(struct err *err)
-{
-    return err_set(err, -EPIPE, "the connection to the other machine has ended");
-}
-
 static int put(const void *bytes, size_t size, struct err *err)
 {
-    return file_write_all(STREAM, bytes, size) < 0 ? broken(err) : 0;
+    return file_write_all(STREAM, bytes, size) < 0 ? err_set(err, -EPIPE, STREAM_ENDED) : 0;
 }
 
 static int get(void *bytes, size_t size, struct err *err)
 {
-    return file_read_all(STREAM, bytes, size) != (ssize_t)size ? broken(err) : 0;
+    return file_read_all(STREAM, bytes, size) != (ssize_t)size ? err_set(err, -EPIPE, STREAM_ENDED) : 0;
+}
+
+/* Identifies a file across a rename. This is only a hint, because rsync compares the content. */
+static uint64_t likeness(const struct stat *st)
+{
+    return (uint64_t)st->st_mtim.tv_sec * 1000000000u + st->st_mtim.tv_nsec + st->st_size;
 }
 
 /* ---- the sender ---- */
@@ -60,6 +66,7 @@ static int get(void *bytes, size_t size, struct err *err)
 struct sender {
     const struct site *site;
     int data, list;
+    char path[PATH_MAX]; /* For ORDER_RENAME. */
     int stamps_directory;
     char stamps_name[48];
     char overwrite_name[64]; /* This file beside the stamps tells later passes to use RSYNC_OVERWRITE. */
@@ -82,6 +89,8 @@ static int order(struct sender *s, enum order_kind kind, uint64_t value, struct 
     uint8_t answer = 0;
     int r = put(&(struct order){htobe64(kind), htobe64(value)}, sizeof(struct order), err);
 
+    if (r >= 0 && kind == ORDER_RENAME)
+        r = put(s->path, sizeof s->path, err);
     if (r >= 0 && kind == ORDER_RSYNC)
         r = rsync_run(
             &(struct rsync_run){(enum rsync_mode)value, s->data, STREAM, s->list, on_progress, &s->progress},
@@ -101,43 +110,61 @@ static int find_changes(struct sender *s, struct scan *scan, struct err *err)
         scan->copied = (struct stamps){.items = (void *)bytes, .count = size / sizeof(uint64_t)};
     if (scan_tree(scan, s->data, err) < 0)
         return -EIO;
-    closep(&s->list);
-    s->list = memfd_create("changed", MFD_CLOEXEC);
-    if (s->list < 0 || file_write_all(s->list, scan->changed.text, scan->changed.size) < 0 ||
-        lseek(s->list, 0, SEEK_SET) < 0)
-        return err_set(err, -EIO, "cannot list its files: %s", strerror(errno));
     s->progress.pass++;
     s->progress.total_bytes = scan->changed_bytes;
     on_progress(0, &s->progress);
     return 0;
 }
 
-static enum rsync_mode choose_mode(const struct sender *s, const struct scan *scan, int copy_kind)
+/* Sorts out the files whose content the receiver seems to have, such as the logs that a database recycles. */
+static int follow_renames(struct sender *s, const struct strbuf *changed, struct strbuf *alike,
+                          struct strbuf *others, struct err *err)
 {
-    if (copy_kind == COPY_HAS_LINKS)
-        return RSYNC_REPLACE;
-    if (scan->has_holes)
-        return RSYNC_PATCH_SPARSE;
-    return faccessat(s->stamps_directory, s->overwrite_name, F_OK, 0) == 0 ? RSYNC_OVERWRITE : RSYNC_PATCH;
+    for (size_t at = 0, size; at < changed->size; at += size) {
+        struct stat st;
+        int r = 0;
+
+        size = (size_t)snprintf(s->path, sizeof s->path, "%s", changed->text + at) + 1;
+        if (fstatat(s->data, s->path, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_size >= RENAME_SIZE_MIN)
+            r = order(s, ORDER_RENAME, likeness(&st), err);
+        if (r < 0)
+            return r;
+        strbuf_add_bytes(r > 0 ? alike : others, s->path, size);
+    }
+    return 0;
+}
+
+static int send_files(struct sender *s, const struct strbuf *paths, enum rsync_mode mode, struct err *err)
+{
+    if (ftruncate(s->list, 0) < 0 ||
+        pwrite(s->list, paths->text ?: "", paths->size, 0) != (ssize_t)paths->size ||
+        lseek(s->list, 0, SEEK_SET) < 0)
+        return err_set(err, -EIO, "cannot list its files: %s", strerror(errno));
+    return paths->size > 0 ? order(s, ORDER_RSYNC, mode, err) : 0;
 }
 
 /* Also learns whether it is quicker to compare files or to send them. */
 static int send_changes(struct sender *s, const struct scan *scan, struct err *err)
 {
-    const int copy_kind = order(s, ORDER_MEASURE, scan->disk_bytes, err);
-    const uint64_t begin_ms = now_ms();
-    uint64_t ms;
-    int r;
+    _cleanup_(strbuf_done) struct strbuf alike = {0}, others = {0};
+    const bool is_fast = faccessat(s->stamps_directory, s->overwrite_name, F_OK, 0) == 0;
+    enum rsync_mode mode;
+    uint64_t begin_ms, ms;
+    int copy_kind, r = follow_renames(s, &scan->changed, &alike, &others, err);
 
-    if (copy_kind < 0 || scan->changed.size == 0)
-        return copy_kind;
-    r = order(s, ORDER_RSYNC, choose_mode(s, scan, copy_kind), err);
     if (r >= 0)
-        r = order(s, ORDER_SYNC, 0, err);
+        r = order(s, ORDER_RSYNC, RSYNC_PRUNE, err);
+    r = copy_kind = r < 0 ? r : order(s, ORDER_MEASURE, scan->disk_bytes, err);
+    mode = copy_kind == COPY_HAS_LINKS ? RSYNC_REPLACE : scan->has_holes ? RSYNC_PATCH_SPARSE : RSYNC_PATCH;
+    begin_ms = now_ms();
+    if (r >= 0)
+        r = send_files(s, &others, mode == RSYNC_PATCH && is_fast ? RSYNC_OVERWRITE : mode, err);
+    if (r >= 0)
+        r = send_files(s, &alike, mode, err);
     ms = now_ms() - begin_ms + 1;
     if (copy_kind == COPY_EMPTY)
         s->whole_rate = scan->disk_bytes / ms;
-    else if (r >= 0 && ms > SHORT_PASS_MS && scan->changed_bytes / ms < s->whole_rate)
+    else if ((ms > SHORT_PASS_MS ? scan->changed_bytes / ms : COMPARE_RATE) < s->whole_rate * COMPARE_MARGIN)
         (void)mknodat(s->stamps_directory, s->overwrite_name, S_IFREG | 0600, 0);
     return r;
 }
@@ -149,8 +176,6 @@ static int send_pass(struct sender *s, struct err *err)
     int r = find_changes(s, &scan, err);
     const bool is_armed = r >= 0 && scan_arm(s->site->parent, probe);
 
-    if (r >= 0)
-        r = order(s, ORDER_RSYNC, RSYNC_PRUNE, err);
     if (r >= 0)
         r = send_changes(s, &scan, err);
     if (r >= 0 && is_armed) /* If this fails, the older stamps are still true. */
@@ -211,15 +236,15 @@ static int send_site(struct sender *s, struct site *site, size_t index, bool is_
 int transfer_send(struct site *sites, size_t count, bool is_last, struct err *err)
 {
     _cleanup_(closep) int directory = open(MOVES_DIRECTORY, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    struct sender s = {.list = -1, .stamps_directory = directory};
-    int r = get(s.boot_id, BOOT_ID_LENGTH, err);
+    _cleanup_(closep) int list = memfd_create("changed", MFD_CLOEXEC);
+    struct sender s = {.list = list, .stamps_directory = directory};
+    int r = list < 0 ? -errno : get(s.boot_id, BOOT_ID_LENGTH, err);
 
     for (size_t i = 0; i < count && r >= 0; i++) {
         r = send_site(&s, &sites[i], i, is_last, err);
         if (r < 0)
             site_blame(&sites[i], r, err);
     }
-    closep(&s.list);
     return r < 0 ? r : order(&s, ORDER_END, 0, err);
 }
 
@@ -275,6 +300,27 @@ static int measure(const struct receiver *r, uint64_t size, struct err *err)
     return err_set(err, -ENOSPC, "it needs %s, but the disk has only %s of space", needed, left);
 }
 
+/* Returns whether the path has a file of this likeness. If the path does not exist, such a file of the same
+ * directory gets it. Follows no link, and never leaves 'parent'. */
+static bool rename_like(int parent, char *path, uint64_t wanted)
+{
+    const char *part = strsep(&path, "/");
+    _cleanup_(closedirp) DIR *dir = streq(part, "..") ? NULL : directory_open_at(parent, part, O_NOFOLLOW);
+    struct stat st;
+
+    if (dir == NULL || path == NULL)
+        return false;
+    if (strchr(path, '/') != NULL)
+        return rename_like(dirfd(dir), path, wanted);
+    if (fstatat(dirfd(dir), path, &st, AT_SYMLINK_NOFOLLOW) == 0)
+        return likeness(&st) == wanted;
+    DIRECTORY_FOREACH (entry, dir)
+        if (fstatat(dirfd(dir), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode) &&
+            likeness(&st) == wanted)
+            return renameat(dirfd(dir), entry->d_name, dirfd(dir), path) == 0;
+    return false;
+}
+
 static int complete(struct receiver *r, struct err *err)
 {
     if (syncfs(r->copy) < 0 || renameat(r->work, SITE_PARTIAL, r->work, SITE_COMPLETE) < 0 ||
@@ -287,6 +333,8 @@ static int complete(struct receiver *r, struct err *err)
 /* Returns the answer. */
 static int obey(struct receiver *r, uint64_t kind, uint64_t value, struct err *err)
 {
+    char path[PATH_MAX + 1] = "";
+
     if (kind == ORDER_END)
         return 0;
     if ((kind == ORDER_OPEN || kind == ORDER_OPEN_PRIVATE) && value < r->count)
@@ -294,9 +342,10 @@ static int obey(struct receiver *r, uint64_t kind, uint64_t value, struct err *e
     if (r->copy >= 0 && kind == ORDER_MEASURE)
         return measure(r, value, err);
     if (r->copy >= 0 && kind == ORDER_RSYNC && value < RSYNC_MODE_COUNT)
-        return rsync_run(&(struct rsync_run){(enum rsync_mode)value, r->copy, STREAM, .list = -1}, err);
-    if (r->copy >= 0 && kind == ORDER_SYNC)
-        return syncfs(r->copy) < 0 ? disk_error(err) : 0;
+        return rsync_run(&(struct rsync_run){(enum rsync_mode)value, r->copy, STREAM, .list = -1}, err)
+                   ?: (syncfs(r->copy) < 0 ? disk_error(err) : 0);
+    if (r->copy >= 0 && kind == ORDER_RENAME)
+        return get(path, PATH_MAX, err) ?: rename_like(r->copy, path, value);
     if (r->copy >= 0 && kind == ORDER_COMPLETE)
         return complete(r, err);
     return err_set(err, -EPROTO, "the other machine has sent an invalid order");
