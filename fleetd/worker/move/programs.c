@@ -6,7 +6,6 @@
 #include <endian.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -19,6 +18,7 @@
 #include "fleetd/worker/move/jail.h"
 
 #define EXIT_NOT_FOUND 127
+#define RSYNC_PARTIAL  23 /* RSYNC_PRUNE cannot look below a file that has become a directory. */
 #define RSYNC_VANISHED 24
 #define FLUSH_MS       100
 #define LINE_SIZE      4096u
@@ -241,7 +241,7 @@ int rsync_run(const struct rsync_run *run, struct err *err)
     is_whole = exit_status(out) == 0;
     if (exit_status(in) != 0 || !is_whole)
         return err_set(err, -EPIPE, STREAM_ENDED);
-    if (status == 0 || status == RSYNC_VANISHED)
+    if (status == 0 || status == RSYNC_VANISHED || (status == RSYNC_PARTIAL && run->mode == RSYNC_PRUNE))
         return 0;
     return err_set(err, -EIO, "%s", cause.text[0] != '\0' ? cause.text : "rsync has failed");
 }
