@@ -17,7 +17,7 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz-registry tests/fuzz/fuzz-requirements tests/fuzz/fuzz-session-down tests/fuzz/fuzz-session-up \
 	tests/fuzz/fuzz-progress-file tests/fuzz/fuzz-snapshot tests/fuzz/fuzz-tls-stream tests/fuzz/fuzz-unit-file \
 	tests/fuzz/fuzz-chunks tests/fuzz/fuzz-compose tests/fuzz/fuzz-credential tests/fuzz/fuzz-dashboard \
-	tests/fuzz/fuzz-manifest tests/fuzz/fuzz-named-paths tests/fuzz/fuzz-quadlet \
+	tests/fuzz/fuzz-manifest tests/fuzz/fuzz-move tests/fuzz/fuzz-named-paths tests/fuzz/fuzz-quadlet \
 	tests/fuzz/fuzz-stream tests/fuzz/fuzz-upgrade tests/fuzz/fuzz-written-unit \
 	tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url
 if FUZZ
@@ -37,6 +37,7 @@ tests_fuzz_fuzz_compose_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_dashboard_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_upgrade_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_file_store_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=fallocate
+tests_fuzz_fuzz_move_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=site_open_target,--wrap=jail_enter,--wrap=syncfs
 tests_fuzz_fuzz_decode_SOURCES = tests/fuzz/fuzz-decode.c $(COUNT_DECODING)
 tests_fuzz_fuzz_decode_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=xmalloc
 # A leader without Raft or a network; and a host without either.

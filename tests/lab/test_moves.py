@@ -275,7 +275,8 @@ def test_a_socket_activated_service_moves_after_an_upgrade(cluster: Cluster) -> 
 
     for host in cluster.hosts:
         host.write("/usr/local/bin/visits.py", VISITS)
-    ctl(cluster, "load", write(cluster, DB, "[Service]", "StateDirectory=db", "ExecStart=/usr/bin/python3 /usr/local/bin/visits.py"))
+    ctl(cluster, "load", write(cluster, DB, "[Service]", "StateDirectory=db",
+                               "ExecStart=/usr/bin/python3 /usr/local/bin/visits.py"))
     ctl(cluster, "start", write(cluster, "db.socket", "[Socket]", "ListenStream=127.0.0.1:7000", "[X-Fleet]", f"MachineOf={DB}"))
     [source] = cluster.wait_active("db.socket")
     [target] = cluster.others_of(source)
