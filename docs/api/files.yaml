@@ -124,6 +124,8 @@ paths:
                 sha256: {$ref: Sha256}
                 size: {$ref: Count}
                 offset: {$ref: Count}
+                canList: {type: boolean, description: "The client follows listOffset, so the host may reuse parts of its other files."}
+                isList: {type: boolean, description: "The bytes are the list of the chunks at the offset (protocol/chunks.h in the sources)."}
       responses:
         200:
           description: The progress.
@@ -133,6 +135,8 @@ paths:
             properties:
               offset: {$ref: Count, description: "How many bytes the host has."}
               complete: {type: boolean, description: "The host has verified the whole file."}
+              listOffset: {$ref: Count, description: "The host wants the list of chunks from this offset."}
+              wanted: {$ref: Count, description: "How many bytes to send next. With 0, repeat the request without bytes."}
         409: {$ref: Failure, description: "The reason is not-reserved or wrong-hash."}
         507: {$ref: Failure, description: "The host's disk is too full."}
 

@@ -104,8 +104,8 @@ class Bench:
         return took_s
 
     def jobs(self) -> None:
-        alone: dict[str, Callable[[int], float]] = {"systemd, one template": partial(self.run_jobs_alone, "jobs"),
-                                                    "systemd, a file each": partial(self.run_jobs_alone, "job_files")}
+        alone: dict[str, Callable[[int], float]] = {"systemd, a file each": partial(self.run_jobs_alone, "job_files"),
+                                                    "systemd, one template": partial(self.run_jobs_alone, "jobs")}
         report(f"{self.count} short jobs", alternate(alone | for_each(self.clusters, self.run_jobs), self.rounds))
 
     def roll_out(self, system: System, number: int) -> float:

@@ -1,0 +1,100 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Measures the waits of a release on three lab hosts, each beside its floor. Exits with 1 if a goal is missed. It needs
+root, and Quadlet for containers and archives: on Debian 12, run it by "tests/lab/release.py trixie"."""
+
+from __future__ import annotations
+
+import argparse
+import random
+import sys
+from pathlib import Path
+
+LAB = Path(__file__).resolve().parent.parent / "lab"
+sys.path[1:1] = [str(LAB), str(LAB / "harness")]
+
+from containers import Image, give_podman, inside, podman, write_quadlet  # type: ignore[import]  # noqa: E402
+from files import MB, timed  # noqa: E402
+from fleet import Cluster  # type: ignore[import]  # noqa: E402
+from lab import Lab, exit_on_signals  # type: ignore[import]  # noqa: E402
+from test_container_speed import compare, enable_quadlet  # type: ignore[import]  # noqa: E402
+from test_releases import WEB, release  # type: ignore[import]  # noqa: E402
+from testing import NotHere  # type: ignore[import]  # noqa: E402
+
+ROWS = ("container", "archive", "watch")
+START_RATIO = 1.3
+SENT_MAX = 5 * MB
+
+
+def container(cluster: Cluster, tag: str, digest: str) -> bool:
+    """Without fleet, a new file needs a reload. Only fleet asks the registry for a tag's digest."""
+    host, ratios = cluster.hosts[1], []
+    enable_quadlet(host)
+    podman(host, "pull", tag)
+    for kind, lines in {"a tag": [f"Image={tag}"], "a digest": [f"Image={tag.rpartition(':')[0]}@{digest}"],
+                        "Pull=never": [f"Image={tag}", "Pull=never"]}.items():
+        write_quadlet(host, "web.container", *lines, "PublishPort=80:8080", "[X-Fleet]", f"MachineID={host.name}")
+        ratios.append(compare(
+            host, f"a new container with {kind}",
+            "cp /root/web.container /etc/containers/systemd/floor{0}.container; systemctl daemon-reload; "
+            "systemctl start floor{0}", "systemctl stop floor{0}; rm /etc/containers/systemd/floor{0}.container",
+            "cp /root/web.container /root/new{0}.container; fleetctl start /root/new{0}.container", "fleetctl destroy new{0}"))
+    return bool(max(ratios) <= START_RATIO)
+
+
+def archive(cluster: Cluster, tag: str, size_mb: int) -> bool:
+    """Podman builds and saves both versions. The floor is the changed layer."""
+    client = cluster.hosts[0]
+    write_quadlet(client, "site/site.container", "Image=oci-archive:./site.tar", "[X-Fleet]", "Global=yes", "UpdateWatchSec=0")
+    client.write("/root/image/Containerfile", f"FROM {tag}\nCOPY base /base\nCOPY app /app\n")
+    client.run(["sh", "-c", f"head -c {(size_mb - 2) * MB} /dev/urandom >/root/image/base"])
+    for version in ("first", "next"):
+        (client.root / "root/image/app").write_bytes(f"{version}\n".encode() + random.randbytes(MB))
+        client.run(["sh", "-ec", "podman build -q -t site /root/image; rm -f /root/site/site.tar; "
+                    "podman save -q --format=oci-archive -o /root/site/site.tar site"], timeout=600)
+        sizes = release(cluster, client, "/root/site")
+        assert {inside(host, "site.service", "head -n 1 /app") for host in cluster.hosts} == {version}
+        print(f"       the {version} archive of {size_mb} MB, with a new layer of 1 MB: {sizes[0] / MB:.1f} MB to the cluster, "
+              f"{max(sizes[1:]) / MB:.1f} MB to a host at most")
+    return bool(max(sizes) <= SENT_MAX)
+
+
+def watch(cluster: Cluster) -> bool:
+    """The floor is the time for watching that the unit file asks for."""
+    host = cluster.hosts[0]
+    for version, (line, floor_s) in enumerate([("UpdateWatchSec=0", None), ("", 30), ("UpdateWatchSec=1s", 3)]):
+        host.write("/root/web@.service", WEB.format(version=version, delay_s=0) + line + "\n")
+        took_s = timed(host, "fleetctl apply /root/web@.service")
+        if floor_s is not None:
+            print(f"       3 replicas with a health check and {line or 'defaults'}: {took_s:.1f} s, watching alone {floor_s} s")
+    return True
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="tools/bench releases", description=__doc__)
+    parser.add_argument("--build", type=Path, required=True)
+    parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS)
+    parser.add_argument("--size", type=int, default=200, help="of the archive, in MB (default: 200)")
+    options = parser.parse_args()
+    exit_on_signals()
+    with Lab(3, build=options.build.resolve()) as lab:
+        cluster = Cluster(lab)
+        cluster.start()
+        cluster.wait_voters(3)
+        rows = {"watch": lambda: watch(cluster)}
+        if set(options.rows) != {"watch"}:
+            image = Image("one")
+            tag = give_podman(cluster).push("web:1", image)
+            rows["container"] = lambda: container(cluster, tag, image.digest)
+            rows["archive"] = lambda: archive(cluster, tag, options.size)
+        missed = [row for row in options.rows if not rows[row]()]
+    if missed:
+        print(f"MISSED: {', '.join(missed)}")
+    return 1 if missed else 0
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except NotHere as error:
+        sys.exit(f"tools/bench: {error}")
