@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import subprocess
 import tempfile
@@ -13,7 +12,7 @@ from pathlib import Path
 
 from fleet import TOP, Cluster, write_service
 from lab import BASE_DIR, Host, Lab, wait_until
-from packages import like_a_server, package_of, portable_package, unpack_tarball
+from packages import PORTABLE_ENV, like_a_server, package_of, portable_package, unpack_tarball
 from pages import Reader
 from test_packages import apt_install, bring_packages, files_of_fleet, run
 from testing import lab_test
@@ -279,6 +278,6 @@ def test_two_builds_have_the_same_bytes(lab: Lab) -> None:
     first = [package(lab, suffix) for suffix in (".tar.gz", ".rpm", ".raw")]
     with tempfile.TemporaryDirectory(dir=BASE_DIR) as directory:
         subprocess.run([TOP / "tools/package", "--format=tar,rpm,sysext", directory], check=True, stdout=subprocess.DEVNULL,
-                       umask=0o077, env={**os.environ, "CFLAGS": "-O0", "XDG_CACHE_HOME": directory, "TZ": "Asia/Tokyo"})
+                       umask=0o077, env={**PORTABLE_ENV, "XDG_CACHE_HOME": directory, "TZ": "Asia/Tokyo"})
         for path in first:
             assert path.read_bytes() == Path(directory, path.name).read_bytes(), path.name

@@ -13,6 +13,7 @@ from fleet import TOP
 from lab import Host, wait_until
 
 DEFAULT_ROUTE = "ip route add default dev $(ip -o -4 route | sed -n 's/.* dev \\([^ ]*\\).*/\\1/p' | head -n 1)"
+PORTABLE_ENV = {"CFLAGS": "-O0", **os.environ}  # An empty CFLAGS gives the flags of a release.
 HOLD_LOCK = """import fcntl, os
 fcntl.lockf(os.open("/var/lib/dpkg/lock-frontend", os.O_RDWR | os.O_CREAT), fcntl.LOCK_EX)
 print("locked", flush=True)
@@ -36,13 +37,13 @@ def package_of(build: Path, release: str = "") -> Path:
 
 @cache
 def portable_package(build: Path, suffix: str, arch: str = "") -> Path:
-    """The ".tar.gz", ".rpm" or ".raw", without optimization. FLEET_LAB_PORTABLE names a directory that has it already."""
+    """The ".tar.gz", ".rpm" or ".raw". FLEET_LAB_PORTABLE names a directory that has it already."""
     if not arch and (given := os.environ.get("FLEET_LAB_PORTABLE")):
         [package] = Path(given).glob(f"*{suffix}")
         return package
     kind = {".tar.gz": "tar", ".rpm": "rpm", ".raw": "sysext"}[suffix]
     command = [f"{TOP}/tools/package", f"--format={kind}", *([f"--arch={arch}"] if arch else []), f"{build}/portable"]
-    return Path(subprocess.check_output(command, text=True, env={**os.environ, "CFLAGS": "-O0"}).strip())
+    return Path(subprocess.check_output(command, text=True, env=PORTABLE_ENV).strip())
 
 
 def unpack_tarball(host: Host) -> None:
