@@ -67,7 +67,8 @@ def test_podman_4_9(cluster: Cluster) -> None:
     refused = cluster.ctl(old, "apply", newer, check=False)
     assert refused.returncode != 0 and "Podman 5.0 or newer, which StopTimeout= needs" in refused.stderr, refused
     cluster.ctl(old, "start", "--no-block", write_quadlet(old, "shop.pod"))
-    wait_until(lambda: "a pod needs Podman 5.3" in cluster.ctl(old, "status", "shop-pod", check=False).stdout, 30, "the reason")
+    wait_until(lambda: cluster.ctl(old, "status", "shop-pod", check=False), 30, "the reason",
+               accept=lambda said: "a pod needs Podman 5.3" in said.stderr)
     assert lives([old], "web@*", "gated.service") == running
     set_up_podman([new])
     assert cluster.wait_active("shop-pod.service", deadline_s=90) == [new]
