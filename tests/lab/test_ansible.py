@@ -309,3 +309,6 @@ def test_ansible_installs_the_tarball(lab: Lab) -> None:
     assert refused.returncode != 0 and '"stderr": "The host has a newer version' in refused.stdout, refused.stdout[-2000:]
     assert changes(play(control, "-e", "fleet_allow_downgrade=true"))["node1"] == 0
     assert len({host.read("/usr/local/lib/fleet/VERSION") for host in hosts}) == 1
+    hosts[1].write("/usr/local/lib/fleet/SHA256SUMS", "of another build\n")
+    play(control, "--limit=node2")
+    assert hosts[1].read("/usr/local/lib/fleet/SHA256SUMS") == hosts[0].read("/usr/local/lib/fleet/SHA256SUMS")

@@ -13,8 +13,8 @@ from pathlib import Path
 from fleet import TOP, Cluster, write_service
 from lab import BASE_DIR, Host, Lab, wait_until
 from packages import PORTABLE_ENV, like_a_server, package_of, portable_package, unpack_tarball
-from pages import Reader
-from test_packages import apt_install, bring_packages, files_of_fleet, run
+from pages import apply_readme_example
+from test_packages import DAEMONS, apt_install, bring_packages, cited_documents, files_of_fleet, run
 from testing import lab_test
 from witness import lives
 
@@ -27,6 +27,10 @@ SEAL = "find . -type f ! -name SHA256SUMS | xargs sha256sum >SHA256SUMS"
 def package(lab: Lab, suffix: str, arch: str = "") -> Path:
     assert lab.build is not None
     return portable_package(lab.build, suffix, arch)
+
+
+def guide_commands(heading: str) -> str:
+    return str(re.findall(rf"^## {heading}\n.*?^```sh\n(.*?)^```", (TOP / "docs/guide/install.md").read_text(), re.S | re.M)[0])
 
 
 def form_cluster(hosts: Sequence[Host]) -> Cluster:
@@ -67,8 +71,8 @@ def assert_removed(host: Host, before: set[str]) -> None:
     left = {path for path in files_of_fleet(host) - before if not path.startswith(("/etc/fleet/", "/var/lib/fleet"))}
     assert not left, left
     assert (host.data_dir / "member").exists() and "fleet" not in host.read("/etc/nsswitch.conf")
-    assert run(host, "pgrep -l '^fleet'", check=False).stdout == ""
-    assert run(host, "systemctl list-units --state=active,failed --no-legend 'fleet*.service' 'fleet*.path'").stdout == ""
+    assert run(host, DAEMONS, check=False).stdout == ""
+    assert run(host, "systemctl list-units --state=active,failed --no-legend 'fleet*'").stdout == ""
 
 
 def refusal(host: Host, command: str) -> str:
@@ -93,7 +97,7 @@ def test_tarballs_and_a_debian_package_form_a_cluster(lab: Lab) -> None:
     cluster.ctl(debian, "join", minimal[0].ip, "--token-file=-", input=cluster.ctl(minimal[0], "join-token").stdout)
     cluster.hosts.append(debian)
     cluster.wait_ready()
-    Reader(cluster, TOP / "README.md").follow()
+    apply_readme_example(cluster)
     for host in lab.hosts:
         use_helpers(cluster, host)
 
@@ -118,7 +122,7 @@ def test_tarballs_and_a_debian_package_form_a_cluster(lab: Lab) -> None:
         assert_removed(host, before[host])
         assert run(host, "find /usr/local -type f").stdout == ""
     run(debian, "dpkg --remove fleetd")
-    assert "fleet" not in debian.read("/etc/nsswitch.conf") + run(debian, "pgrep -l .").stdout
+    assert "fleet" not in debian.read("/etc/nsswitch.conf") + run(debian, DAEMONS, check=False).stdout
 
 
 @lab_test(hosts=1, systems={1: "trixie"}, deadline_s=3000, long=True)
@@ -140,7 +144,7 @@ def test_installer_respects_the_host(lab: Lab) -> None:
     assert not [path for path in files_of_fleet(host) - before if not (host.root / path[1:]).is_dir()]
 
     # A download of a user with a strict umask, a mask, a host with authselect's link, and a start that fails at first.
-    run(host, "chown -R nobody fleet && chmod -R go= fleet && systemctl mask fleet-resolver.path")
+    run(host, "chown -R nobody fleet && chmod -R go= fleet && chmod a=rw fleet/bin/* && systemctl mask fleet-resolver.path")
     run(host, "mv /etc/nsswitch.conf /etc/generated && ln -s generated /etc/nsswitch.conf")
     host.write("/run/systemd/system/fleetd.service.d/fail.conf",
                "[Service]\nExecStartPre=grep -q own=yes /etc/fleet/fleet.conf\n")
@@ -148,7 +152,12 @@ def test_installer_respects_the_host(lab: Lab) -> None:
     host.write("/etc/fleet/fleet.conf", "metadata = own=yes\n")
     said = run(host, "fleet/install.sh").stdout
     assert VERDICT in said and 'before "dns"' in said and (host.root / "etc/nsswitch.conf").is_symlink(), said
-    assert run(host, "find /usr/local -path '*fleet*' ! '(' -user root -perm -o+r ')'").stdout == ""
+    assert run(host, "find /usr/local -path '*fleet*' -type f,d ! '(' -user root -perm -o+r ! -perm /go+w ')'").stdout == ""
+    assert run(host, "find /usr/local -type f -perm /ug+s").stdout == ""
+    assert run(host, "getent group fleet").stdout.endswith(":\n")
+    for script in ("libexec/fleet-setup", "lib/fleet/install.sh"):
+        assert "needs root" in refusal(host, f"runuser -u nobody /usr/local/{script} remove")
+    assert "can only remove" in refusal(host, "/usr/local/lib/fleet/install.sh")
     assert host.show("fleet-resolver.path", "LoadState") == "masked"
     cluster = form_cluster([host])
     cluster.ctl(host, "start", write_service(host, "on-one.service"))
@@ -168,6 +177,79 @@ def test_installer_respects_the_host(lab: Lab) -> None:
     assert lives([host], "on-*") == units and cluster.machines(host)[0].metadata == "own=yes"
 
 
+@lab_test(hosts=1, systems={1: "trixie"}, deadline_s=3000, long=True)
+def test_interrupted_installer(lab: Lab) -> None:
+    [host] = lab.hosts
+    like_a_server(host)
+    before = files_of_fleet(host)
+    tarball = package(lab, ".tar.gz")
+    run(host, "mount -t tmpfs -o noexec x /tmp")
+    for path in (tarball, Path(f"{tarball}.sha256")):
+        host.install(path, f"/root/my downloads/{path.name}", 0o644)
+
+    def killed_at(program: str, argument: str, command: str) -> None:
+        host.write("/root/killer", f'#!/bin/sh\ncase "$*" in *{argument}*) kill -KILL 0; esac\nexec /root/real "$@"\n', 0o755)
+        host.write("/root/script", f"cp /usr/bin/{program} real\nmount --bind killer /usr/bin/{program}\n{command}")
+        assert run(host, "unshare --mount setsid sh -e script; echo $?").stdout.endswith("137\n")
+
+    def rebuild() -> None:
+        run(host, f"cd /tmp/my*/*/ && for file in bin/* libexec/*; do echo >>$file; done && {SEAL}")
+
+    def finish() -> None:
+        with only_fleet_restarts(cluster, host):
+            assert VERDICT in run(host, install).stdout
+        run(host, f"cmp /tmp/my*/*/bin/fleetd /proc/{host.main_pid('fleetd')}/exe")
+
+    install = "sh /tmp/my*/*/install.sh"
+    killed_at("timeout", "check-host", f"mv my* /tmp\ncd /tmp/my*\n{guide_commands('The tarball')}")
+    cluster = form_cluster([host])
+    use_helpers(cluster, host)
+    rebuild()
+    finish()
+    for program in ("install", "mv"):
+        rebuild()
+        killed_at(program, "fleet-lease", install)
+        finish()
+    rebuild()
+    killed_at("install", "fleet-lease", install)
+    remove = "/usr/local/lib/fleet/install.sh remove"
+    killed_at("rm", "fleetctl.1", remove)
+    run(host, remove)
+    assert_removed(host, before)
+
+
+@lab_test(hosts=1, deadline_s=3000, long=True)
+def test_tarball_and_debian_package_replace_each_other(lab: Lab) -> None:
+    [host] = lab.hosts
+    assert lab.build is not None
+    bring_packages(host, package_of(lab.build).parent)
+    unpack_tarball(host)
+    run(host, "dpkg -i fleetd_*.deb && echo 'metadata = own=yes' >/etc/fleet/fleet.conf")
+    cluster = form_cluster([host])
+    cluster.ctl(host, "start", write_service(host, "on-all.service", {"Global": "yes", "ExecHealthCheck": "/bin/true"}))
+
+    def change(commands: str) -> None:
+        units = lives([host], "on-*")
+        assert VERDICT in run(host, commands).stdout
+        assert host.show("fleetd", "UnitFileState") == "enabled" and "own=yes" in host.read("/etc/fleet/fleet.conf")
+        wait_for_names(host)
+        run(host, "fleetctl run --wait true")
+        assert units and lives([host], "on-*") == units
+        host.systemctl("restart", "on-all.service")  # Its health checker has another path now.
+
+    back = "fleet/install.sh remove && dpkg -i --force-confold fleetd_*.deb"
+    change("dpkg --remove fleetd && fleet/install.sh")
+    assert "would hide this package" in run(host, "dpkg -i fleetd_*.deb", check=False).stderr
+    change(back)
+    change("dpkg --remove fleetd && fleet/install.sh && dpkg --purge fleetd")
+    change(back)
+
+    # The purge of an older package knows no other format.
+    run(host, "dpkg --remove fleetd && sed -i '/^Package: fleetd$/,/^$/s/^Version: .*/Version: 2.11.0/' /var/lib/dpkg/status")
+    assert "delete /var/lib/dpkg/info/fleetd.postrm" in run(host, "fleet/install.sh", check=False).stderr
+    change("rm /var/lib/dpkg/info/fleetd.postrm && fleet/install.sh && dpkg --purge fleetd")
+
+
 @lab_test(hosts=1, systems={1: "server"}, deadline_s=3000, long=True)
 def test_rpm(lab: Lab) -> None:
     [host] = lab.hosts
@@ -176,6 +258,7 @@ def test_rpm(lab: Lab) -> None:
     host.install(package(lab, ".rpm"), "/root/new.rpm", 0o644)
     assert "rsync" in run(host, "rpm -qp --recommends new.rpm").stdout
     assert VERDICT in run(host, "rpm --install --nodeps new.rpm").stdout  # rpm does not know Debian's packages.
+    host.run(["ls", "-d", *cited_documents()])
     run(host, "rpm --verify --nodeps fleetd && echo 'metadata = own=yes' >/etc/fleet/fleet.conf")
     cluster = form_cluster([host])
     use_helpers(cluster, host)
@@ -209,11 +292,14 @@ def test_system_extension(lab: Lab) -> None:
     use_helpers(cluster, host)
     with only_fleet_restarts(cluster, host):
         run(host, "systemd-sysext refresh && /usr/libexec/fleet-setup upgrade")
+    run(host, "mkdir /etc/ld.so.cache~")  # ldconfig fails, as on a full disk.
     host.power_cut()
     host.boot()
     like_a_server(host)
     wait_until(lambda: host.is_active("on-node1.service") and host.is_active("fleet-setup.service"), 60, "the unit after a boot")
     wait_for_names(host)
+    assert "despite the error" in host.journal("fleet-setup.service")
+    run(host, "rmdir /etc/ld.so.cache~")
     run(host, "/usr/libexec/fleet-setup remove && rm /etc/extensions/fleet && systemd-sysext refresh")
     run(host, "systemctl stop fleet-setup && rm -r /var/lib/containers/image")
     assert_removed(host, before)
@@ -260,12 +346,12 @@ def test_contents_and_needs(lab: Lab) -> None:
 
 @lab_test(hosts=1, deadline_s=3600, long=True)
 def test_arm64_programs_run_under_qemu(lab: Lab) -> None:
-    script = """cd /tmp && tar xf "$0" && cd fleet-*-arm64
+    script = """cd /tmp && tar xz && cd fleet-*-arm64 || exit
         for program in bin/* libexec/*; do
             [ "$(head -c 2 $program)" = '#!' ] || { timeout 20 qemu-aarch64 $program --version 2>&1; echo "$program: status $?"; }
         done"""
-    said = subprocess.run([TOP / "tests/lab/release.py", "--arch=arm64", "bookworm", "unshare", "--net", "sh", "-c", script,
-                           package(lab, ".tar.gz", "arm64")], check=True, text=True, stdout=subprocess.PIPE).stdout
+    said = subprocess.run([TOP / "tests/lab/release.py", "--arch=arm64", "bookworm", "unshare", "--net", "sh", "-c", script],
+                          input=package(lab, ".tar.gz", "arm64").read_bytes(), check=True, stdout=subprocess.PIPE).stdout.decode()
     statuses = dict(re.findall(r"^(\S+): status (\d+)$", said, re.MULTILINE))
     assert statuses["bin/fleetd"] == statuses["bin/fleetctl"] == "0", said
     # The helpers refuse the option, or run until the timeout.

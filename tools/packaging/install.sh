@@ -31,6 +31,11 @@ fail()
     exit 1
 }
 
+cannot_write()
+{
+    fail "cannot write $1, so nothing was changed: free some space, or make it writable"
+}
+
 checksum()
 {
     if [ -L "$1" ]; then
@@ -60,7 +65,8 @@ choose_path()
 
 check_host()
 {
-    [ -e SHA256SUMS ] || fail "this copy can only remove fleet: to install it, run the install.sh of a tarball"
+    [ "$(pwd -P)" != "$(realpath -m $own)" ] ||
+        fail "this copy can only remove fleet: to install it, run the install.sh of a tarball"
     sha256sum --quiet --check SHA256SUMS >&2 || fail "the files are damaged: download and unpack the tarball again"
     systemd=$(systemctl --version 2>/dev/null | sed -n '1s/^systemd \([0-9]*\).*/\1/p')
     [ "${systemd:-0}" -ge 252 ] || fail "fleet needs systemd 252 or later, but this host has ${systemd:-none}"
@@ -68,14 +74,13 @@ check_host()
         [ ! -e "$other" ] || [ "$(realpath "$other")" = "$(realpath -m $prefix/bin/fleetd)" ] ||
             fail "$other belongs to another installation of fleet: upgrade that one, or remove it first"
     done
-    { mkdir -p $own 2>/dev/null && [ -w $own ]; } || fail "$prefix is read-only: use the sysext image"
+    { mkdir -p $own && [ -w $own ]; } || fail "$prefix is full or read-only: free some space, or use the sysext image"
     # A copy, because the tarball may be on a file system with noexec.
-    for program in bin/fleetd libexec/fleet-forward; do
-        install -m 755 $program $own/trial
+    for program in libexec/fleet-forward bin/fleetd; do
+        install -m 755 $program $own/trial || cannot_write $own
         ! missing=$(ldd $own/trial 2>&1 | grep -m 1 -o '[^[:space:]].*not found') ||
             fail "fleet needs glibc 2.34, libsystemd and libmnl: $missing"
     done
-    install -m 755 bin/fleetd $own/trial
     $own/trial --version >/dev/null 2>&1 || fail "fleetd does not run on this host: take the tarball for $(uname -m)"
 }
 
@@ -83,7 +88,6 @@ check_host()
 stage()
 {
     [ -d "${2%/*}" ] || mkdir -p "${2%/*}"
-    echo "$2" >>"$work/staged"
     if [ -L "$1" ]; then
         ln -sfn "$(readlink "$1")" "$2.fleet~"
     else
@@ -94,8 +98,10 @@ stage()
 # Nothing is replaced before all is written, so a full disk leaves the old version whole.
 stage_files()
 {
-    find bin etc lib libexec share install.sh VERSION -type d -o -perm -u+x -printf '%p 755\n' -o -printf '%p 644\n' |
-        sort >"$work/files"
+    {
+        find bin libexec install.sh -type d -o -printf '%p 755\n' # A copy of the tarball's files may have lost its modes.
+        find etc lib share SHA256SUMS VERSION -type d -o -perm -u+x -printf '%p 755\n' -o -printf '%p 644\n'
+    } | sort >"$work/files"
     while read -r file mode; do
         choose_path "$file"
         if [ "${path#/etc/systemd/system/}" != "$path" ] && [ ! -L "$file" ]; then
@@ -109,7 +115,8 @@ stage_files()
         elif is_edited "$path" "$old"; then
             say "kept your $path"
         else
-            stage "$file" "$path" "$mode" || fail "cannot write $path, so nothing was changed: free some space, or make it writable"
+            echo "$path" >>"$work/staged"
+            stage "$file" "$path" "$mode" || cannot_write "$path"
         fi
     done <"$work/files"
 }
@@ -133,10 +140,16 @@ remove_others()
         if is_configuration "$path"; then
             say "kept $path"
         else
-            rm -f "$path"
+            rm -f "$path" "$path.fleet~"
         fi
     done
     find $prefix/share/fleet $prefix/share/doc/fleet -type d -empty -delete 2>/dev/null || true
+}
+
+# write_manifest FILE...: also flushes the files that it lists.
+write_manifest()
+{
+    cat "$@" >$manifest.new && sync --file-system $own /etc && mv $manifest.new $manifest
 }
 
 # A rename also replaces a program that runs.
@@ -145,8 +158,8 @@ commit_files()
     if [ ! -s $pending ]; then
         if [ -n "$installed" ]; then echo upgrade; else echo install; fi >$pending
     fi
-    cat "$work/manifest" >>$manifest
-    sync --file-system $own /etc
+    touch $manifest
+    write_manifest $manifest "$work/manifest" || cannot_write $manifest
     while read -r path; do
         mv -fT "$path.fleet~" "$path"
     done <"$work/staged"
@@ -164,9 +177,7 @@ install_fleet()
         say "fleet $version is installed already: no file has changed"
     fi
     remove_others
-    cp "$work/manifest" $manifest.new
-    sync --file-system $own /etc
-    mv $manifest.new $manifest
+    write_manifest "$work/manifest"
     if [ -e /sys/fs/selinux/enforce ] && command -v restorecon >/dev/null; then
         xargs restorecon -F -i <"$work/wanted"
     fi
@@ -184,10 +195,11 @@ remove_fleet()
         say "no tarball of fleet is installed: nothing to remove"
         return
     fi
-    echo install >$pending || fail "cannot write to $own: free some space, or make it writable"
+    echo install >$pending || cannot_write $pending
     [ ! -x $setup ] || $setup remove
+    echo "- $own/install.sh" >"$work/manifest" # It goes last, so that an interrupted removal can be repeated.
     remove_others
-    rm $manifest $pending
+    rm -f $own/install.sh $own/install.sh.fleet~ $manifest $pending
     [ ! -d /run/systemd/system ] || systemctl daemon-reload
     say "removed fleet; its data in /var/lib/fleet and /var/lib/fleet-files, /etc/fleet, and its users and groups stay"
 }
@@ -195,7 +207,7 @@ remove_fleet()
 clean_up()
 {
     sed 's/$/.fleet~/' "$work/staged" | xargs rm -f
-    [ ! -e $own/trial ] || rm $own/trial
+    [ ! -w $own ] || rm -f $own/trial $manifest.new
     rm -r "$work"
     rmdir $own 2>/dev/null || true
 }
@@ -214,5 +226,5 @@ flock --nonblock 9 || fail "another install.sh is running: wait until it has end
 work=$(mktemp -d)
 touch "$work/staged" "$work/manifest"
 trap clean_up EXIT
-trap 'exit 1' HUP INT TERM
+trap 'exit 1' HUP INT PIPE TERM
 $task

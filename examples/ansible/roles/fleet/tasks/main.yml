@@ -33,8 +33,10 @@
 - name: Inspect the installation
   ansible.builtin.shell: |
     {% if fleet_is_tarball %}
-    installed=$(cat /usr/local/lib/fleet/VERSION) || echo new
-    wanted=$(tar -xOf /var/cache/fleet-package/fleet.tar.gz --wildcards '*/VERSION')
+    [ -e /usr/local/lib/fleet/VERSION ] || echo new
+    # A new build of one version can have newer libraries.
+    installed=$(cat /usr/local/lib/fleet/SHA256SUMS /usr/local/lib/fleet/VERSION)
+    wanted=$(tar -xOf /var/cache/fleet-package/fleet.tar.gz --wildcards '*/SHA256SUMS' '*/VERSION')
     [ -n "$installed" ] && [ "$installed" = "$wanted" ] && [ ! -e /usr/local/lib/fleet/pending ] || echo outdated
     {% else %}
     installed=$(dpkg-query --show --showformat='${db:Status-Status} ${Version}' fleetd) || echo new
