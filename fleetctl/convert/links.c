@@ -362,12 +362,25 @@ static void connect_locally(struct draft *d, struct draft *other, bool waits)
         draft_add(other, at, IN_OWN, "NetworkAlias", name->name);
 }
 
+/* Whether 'd' may reach 'other' at a port of the host, as a proxy does by localhost:8080. */
+static bool meets_on_host(const struct draft *d, const struct draft *other)
+{
+    const bool sees_host = name_set_has(&d->lines[IN_OWN], "Network=host") ||
+                           strstr(d->mentions.text ?: "", "host.docker.internal") != NULL;
+    const bool is_on_host =
+        name_set_has(&other->lines[IN_OWN], "Network=host") || node_child(other->node, "ports") != NULL;
+
+    return sees_host && is_on_host && !d->has_replicas && !other->has_replicas;
+}
+
 static void connect_pair(struct draft *d, struct draft *other)
 {
     struct project *p = d->project;
     const struct link *link = name_map_get(&d->links, name_map_name(other));
     const bool waits = link != NULL && link->waits;
 
+    if (meets_on_host(d, other))
+        draft_colocate(other, d);
     if (other->is_job) {
         if (waits)
             draft_add(d, d->node->at, IN_FLEET, "Needs", project_text(p, "%s.service", other->name));

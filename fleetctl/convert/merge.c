@@ -20,25 +20,50 @@ static void make_map(struct project *p, struct node *node)
     node->kind = NODE_MAP;
 }
 
-static const char *mount_target(struct project *p, const struct node *item)
+static const char *child_text(struct project *p, const struct node *map, const char *key)
 {
-    const char *text = item->text ?: node_text(p, node_child(item, "target") ?: node_child(item, "source")),
-               *colon = strchr(text, ':');
-
-    return colon != NULL ? project_keep(p, xstrndup(colon + 1, strcspn(colon + 1, ":"))) : text;
+    return node_text(p, node_child(map, key));
 }
 
-/* The base's items come first. A mount replaces the base's mount at the same path. */
+static const char *strip(struct project *p, const char *prefix, const char *text, const char *suffix)
+{
+    text += str_has_prefix(text, prefix) ? strlen(prefix) : 0;
+    return project_keep(p,
+                        xstrndup(text, strlen(text) - (str_has_suffix(text, suffix) ? strlen(suffix) : 0)));
+}
+
+/* The same text for all spellings of a port, or of a mount's path in the container. */
+static const char *identity_of(struct project *p, const char *key, const struct node *item)
+{
+    const char *text = item->text
+                           ?: child_text(p, item, node_child(item, "target") != NULL ? "target" : "source"),
+               *colon = strchr(text, ':');
+
+    if (streq(key, "ports")) {
+        if (item->kind == NODE_MAP)
+            text =
+                strip(p, ":",
+                      project_text(p, "%s:%s:%s/%s", child_text(p, item, "host_ip"),
+                                   child_text(p, item, "published"), text, child_text(p, item, "protocol")),
+                      "/");
+        return strip(p, "0.0.0.0:", text, "/tcp");
+    }
+    if (colon != NULL)
+        text = project_keep(p, xstrndup(colon + 1, strcspn(colon + 1, ":")));
+    return strip(p, streq(key, "secrets") ? "/run/secrets/" : "/", text, "/");
+}
+
+/* The base's items come first. A port or mount replaces the base's one with the same identity. */
 static void inherit_items(struct project *p, struct node *own, struct node *base)
 {
-    _cleanup_(name_set_done) struct name_set targets = {0};
+    _cleanup_(name_set_done) struct name_set identities = {0};
     struct node list = {.kind = NODE_LIST, .key = own->key, .at = own->at, .next = own->next};
 
     NODE_FOREACH (item, own)
-        name_set_add(&targets, mount_target(p, item));
+        name_set_add(&identities, identity_of(p, own->key, item));
     NODE_FOREACH (item, base)
-        if (!matches_any(own->key, "volumes devices configs secrets") ||
-            !name_set_has(&targets, mount_target(p, item)))
+        if (!matches_any(own->key, "ports volumes devices configs secrets") ||
+            !name_set_has(&identities, identity_of(p, own->key, item)))
             node_add_copy(p, &list, item);
     NODE_FOREACH (item, own)
         node_add_copy(p, &list, item);
@@ -59,8 +84,13 @@ static void inherit(struct project *p, struct node *map, const struct node *base
         own->is_used = false;
         if (own->replaces)
             continue;
-        if (own->kind == NODE_NULL && from->kind == NODE_MAP)
-            own->kind = NODE_MAP;
+        /* A key without a value keeps the base's value, unless it is a variable or a command. */
+        if (own->kind == NODE_NULL && !matches_any(map->key ?: "", "environment labels") &&
+            !matches_any(own->key, "command entrypoint test")) {
+            own->kind = from->kind;
+            own->text = from->text;
+            own->at = from->at;
+        }
         if (matches_any(own->key, "environment labels annotations sysctls depends_on networks")) {
             make_map(p, own);
             make_map(p, from);

@@ -212,3 +212,22 @@ def test_convert_hides_no_data_from_a_backup(b: Bench) -> None:
         assert "web does not find its files in ./data" in convert(b, text % ("./data:/a:ro", "./data/db:/db"), others, 1)[1]
     convert(b, text % ("./data:/a, ./data/db:/a/db", "./data/db:/db"))
     assert "MachineOf=" in str(convert(b, text % ("/srv/a/:/a:ro", "/srv/a/db:/db"))[0])
+
+
+def test_convert_merges_other_spellings(b: Bench) -> None:
+    files, _ = convert(b, WEB + """    user: app
+    ports: ["80:80", {target: 81, published: 81}]
+    volumes: ["/srv/a:/data"]
+    secrets: [a]
+secrets: {a: {external: true}, b: {external: true}}
+""", {"compose.override.yaml": """services:
+  web: {user: , ports: [80:80/tcp, "0.0.0.0:81:81"], volumes: ["/srv/b:/data/"], secrets: [{source: b, target: /run/secrets/a}]}
+"""})
+    assert sorted(re.findall("(?:PublishPort|User|Volume|Secret)=(.*)", files["shop-web.container"])) == [
+        "/srv/b:/data/", "0.0.0.0:81:81", "80:80/tcp", "app", "shop-b,target=/run/secrets/a"], files
+
+
+def test_convert_keeps_users_of_the_hosts_ports_together(b: Bench) -> None:
+    for line in ("network_mode: host", "command: proxy host.docker.internal:81"):
+        files, _ = convert(b, f"{WEB}    {line}\n  app: {{image: app, ports: ['81:80']}}\n  cache: {{image: redis}}\n")
+        assert re.findall("MachineOf=(.*)", "".join(files.values())) == ["shop-app.service"], files

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Any Compose file; behind "@@" comes the text of all other files. No result leaves its directory, and none
- * has an option that runs a command on the host. */
+/* Any Compose file. Behind "@@" comes the text of the override file and all other YAML files if it begins
+ * with "services:", or else of the remaining files. No result leaves its directory, and none has an option
+ * that runs a command on the host. */
 #include <config.h>
 
 #include <assert.h>
@@ -16,8 +17,9 @@ static int read_input(const char *path, size_t size_max, struct project_file *re
     const bool is_main = streq(path, "compose.yaml");
     const char *start = is_main || separator == NULL ? input : separator + 2;
     const size_t size = (size_t)((is_main ? separator ?: input_end : input_end) - start);
+    const bool is_yaml = memmem(start, size, "services:", strlen("services:")) == start;
 
-    if (!is_main && separator == NULL)
+    if (!is_main && (separator == NULL || matches_any(path, "*.y*ml") != is_yaml))
         return -ENOENT;
     ret->is_directory = str_has_suffix(path, "dir");
     if (ret->is_directory)
