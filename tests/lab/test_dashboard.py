@@ -69,6 +69,23 @@ def start(cluster: Cluster, name: str, text: str) -> None:
 
 
 @lab_test(deadline_s=300, long=True)
+def test_a_degraded_application_is_not_well(cluster: Cluster) -> None:
+    name = "<img src=x>"
+    for unit in ("left", "right"):
+        cluster.hosts[0].write(f"/root/{name}/{unit}.service", showcase.service(unit, showcase.SLEEP))
+    ctl(cluster, "apply", f"/root/{name}")
+    ctl(cluster, "stop", "left")
+    with visit(cluster, "#/") as tab:
+        tab.wait_text(f"{name} · 1 of 1 active", "[aria-label=Applications]")
+        tab.wait_text("degraded", "[aria-label=Applications]")
+        tab.wait_text("No errors, but 1 degraded application", "h1")
+        tab.click("[aria-label=Applications] a", name)
+        tab.wait_text("left.service: it is stopped", ".heading")
+        assert tab.texts("tbody th") == [name] and not tab.texts("main img")
+    ctl(cluster, "destroy", f"{name}/")
+
+
+@lab_test(deadline_s=300, long=True)
 def test_problems_have_reasons_and_counts_have_rows(cluster: Cluster) -> None:
     with visit(cluster, "#/") as tab:
         tab.wait_text("ready for its first unit", "h1")

@@ -89,7 +89,8 @@ function consequences(others) {
  */
 export function problemList(problems, lastErrors) {
   return h("ul.items.problems", {}, byCause(problems).map(({ lead, others }) => {
-    const tone = toneOf(lead.severity);
+    const { severity } = others.find((problem) => problem.severity === "error") ?? lead;
+    const tone = toneOf(severity);
     const lastError = lastErrors?.get(keyOf(lead));
     // A rollback helps more than a look at the instance that the release has broken.
     const rollout = others.find(({ kind, unit }) => kind === "rollout-stuck" && unit === lead.cause);
@@ -98,7 +99,7 @@ export function problemList(problems, lastErrors) {
       icon(tone),
       h("div", {},
         h("p", {},
-          h("span.unseen", {}, `${lead.severity}: `),
+          h("span.unseen", {}, `${severity}: `),
           h("span.strong", {}, problemLink(lead)),
           h("span.muted", {}, where(lead), " · ", time(lead.since))),
         lastError && h("code.last-error", {}, lastError),

@@ -4,10 +4,13 @@
 /** @import { Reboots, Rollout } from "../types.js" */
 import { h } from "../core/dom.js";
 import { detail, machineLink, time, unitLink } from "./basics.js";
-import { badge, stateBar } from "./states.js";
+import { badge, stateBar, withError } from "./states.js";
 
-/** @param {Rollout} rollout */
-function rolloutItem(rollout) {
+/**
+ * @param {Rollout} rollout
+ * @param {boolean} hasError
+ */
+function rolloutItem(rollout, hasError) {
   const [all, updated, healthy] = [rollout.instances ?? 0, rollout.updated ?? 0, rollout.healthyInstances ?? 0];
   const parts = [
     { state: "done", count: healthy },
@@ -19,15 +22,18 @@ function rolloutItem(rollout) {
     h("div", {},
       h("span.strong", {}, unitLink(rollout.name)),
       h("span.muted", {}, ` to revision ${rollout.revision}`, rollout.message && ` · ${rollout.message}`),
-      stateBar(parts.filter(({ count }) => count > 0)),
+      stateBar(withError(parts.filter(({ count }) => count > 0), hasError)),
       detail(`${updated} of ${all} updated, ${healthy} healthy`),
       detail(rollout.reason || rollout.waitsFor)),
     badge(rollout.state));
 }
 
-/** @param {Rollout[]} rollouts */
-export function rolloutList(rollouts) {
-  return h("ul.items", {}, rollouts.map(rolloutItem));
+/**
+ * @param {Rollout[]} rollouts
+ * @param {(name: string) => boolean} isStuck
+ */
+export function rolloutList(rollouts, isStuck) {
+  return h("ul.items", {}, rollouts.map((rollout) => rolloutItem(rollout, rollout.state === "failed" || isStuck(rollout.name))));
 }
 
 /** @param {Reboots} queue */

@@ -26,11 +26,13 @@ const EVENTS_READ = 100;
  * @param {Overview} overview
  * @returns {[Tone, string]}
  */
-function verdict({ errors, warnings, causeCount, settled, unitCount }) {
+function verdict({ errors, warnings, causeCount, settled, unitCount, applications = [] }) {
+  const degraded = applications.filter(({ state }) => state === "degraded").length;
   const problems = causeCount ?? errors + warnings;
   if (errors > 0) return ["bad", `${count(problems, "problem")} ${problems === 1 ? "needs" : "need"} attention`];
   if (warnings > 0) return ["warn", `No errors, but ${count(problems, "warning")}`];
   if (!settled) return ["busy", "No problems; changes are under way"];
+  if (degraded > 0) return ["warn", `No errors, but ${count(degraded, "degraded application")}`];
   return ["good", unitCount > 0 ? "All is well" : "The cluster is ready for its first unit"];
 }
 
@@ -93,8 +95,10 @@ function machineItem(machine) {
 /** @param {Overview} overview */
 function applicationsCard({ applications = [], applicationCount = 0 }) {
   const more = applicationCount - APPLICATIONS_SHOWN;
+  // The server sorts by the states of the units, but a URL can degrade an application, too.
+  const sorted = [...applications].sort((a, b) => Number(b.state === "degraded") - Number(a.state === "degraded"));
   return applications.length > 0 && card("Applications", [
-    applicationList(applications.slice(0, APPLICATIONS_SHOWN)),
+    applicationList(sorted.slice(0, APPLICATIONS_SHOWN)),
     more > 0 && note(`${more} more: `, command("fleetctl list-applications")),
   ], h("a", { href: href("units") }, "All units"));
 }
@@ -134,7 +138,8 @@ export function overviewScreen() {
         h("div.columns", {},
           h("div", {},
             applicationsCard(overview),
-            rollouts.length > 0 && card("Rollouts", rolloutList(rollouts)),
+            rollouts.length > 0 && card("Rollouts", rolloutList(rollouts, (name) =>
+              overview.problems.some(({ kind, unit }) => kind === "rollout-stuck" && unit === name))),
             rebootsCard(reboots),
             card("Machines", h("ul.items.roster", {}, machines.slice(0, MACHINES_SHOWN).map(machineItem)),
               h("a", { href: href("machines") }, "All machines"))),

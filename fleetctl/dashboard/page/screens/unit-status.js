@@ -71,7 +71,7 @@ export function statusTab(context) {
         unit.state === "unplaced" && placement.view(unit, instances),
         hasCrashed(unit.state) &&
           card("Last lines", loaded(lastWords, (journal) => journalView(journal, "The journal has no lines.")), journalLink),
-        unit.rollout && card("Rollout", rolloutList([unit.rollout])),
+        unit.rollout && card("Rollout", rolloutList([unit.rollout], () => unit.state === "stuck")),
         card("Instances", [
           instances.length > 0 ? instanceTable(name, instances) : empty("No instances."),
           pager(context.route, instances.length, unit.instanceCount),
