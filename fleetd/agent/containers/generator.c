@@ -4,9 +4,11 @@
 #include "fleetd/agent/containers/generator.h"
 
 #include <errno.h>
+#include <fcntl.h>
 
 #include "base/alloc.h"
 #include "base/directory.h"
+#include "base/file.h"
 #include "base/podman_generator.h"
 #include "fleetd/agent/containers/amend.h"
 #include "fleetd/agent/containers/disk.h"
@@ -14,7 +16,8 @@
 #include "fleetd/agent/containers/service.h"
 #include "units/exec_line.h"
 
-#define DONE_FILE "done" /* The generator has succeeded in this directory. */
+#define DONE_FILE      "done" /* The generator has succeeded in this directory. */
+#define HOSTS_FILE_MAX ((size_t)1 << 20)
 
 static char *directory_of(const struct preparation *p, const struct container_state *state)
 {
@@ -40,6 +43,36 @@ int container_read_generated(const struct preparation *p, const struct container
     return read_unit_file(directory, service, ret, err);
 }
 
+/* Podman copies the host's /etc/hosts into a container. */
+static bool is_in_hosts_file(const char *name)
+{
+    _cleanup_(freep) char *text = NULL;
+
+    if (file_read_at(AT_FDCWD, "/etc/hosts", FILE_REGULAR, HOSTS_FILE_MAX, &text, NULL) < 0)
+        return false;
+    for (char *rest = text, *line; (line = strsep(&rest, "\n")) != NULL;)
+        for (char *words = strsep(&line, "#"); words != NULL;)
+            if (strcasecmp(strsep(&words, " \t\r"), name) == 0)
+                return true;
+    return false;
+}
+
+/* The short name of a service hides no name of the host, unless the unit has it as an alias. */
+static void list_hosts(const struct preparation *p, struct strlist *ret)
+{
+    const struct service_rules *rules = &p->requirements->service;
+
+    for (size_t i = 0; i < p->assignment->n_needed_hosts; i++) {
+        const char *entry = p->assignment->needed_hosts[i];
+        _cleanup_(freep) char *name = xstrndup(entry, strcspn(entry, ":")),
+                              *alias = xasprintf("%s:%s", name, name);
+
+        if (!strlist_has(&rules->known, name) || strlist_has(&rules->aliases, alias) ||
+            !is_in_hosts_file(name))
+            strlist_add(ret, entry);
+    }
+}
+
 static int make_input(const struct preparation *p, const struct container_state *state,
                       struct generator_input *ret, struct err *err)
 {
@@ -60,8 +93,7 @@ static int make_input(const struct preparation *p, const struct container_state 
     };
     int r = 0;
 
-    for (size_t i = 0; i < p->assignment->n_needed_hosts; i++)
-        strlist_add(&hosts, p->assignment->needed_hosts[i]);
+    list_hosts(p, &hosts);
     for (size_t i = 0; i < quadlet->companion_count && r >= 0; i++) {
         const char *name = quadlet->companions[i].file;
 
