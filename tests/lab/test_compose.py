@@ -146,3 +146,28 @@ def test_words_names_and_shared_volumes(cluster: Cluster) -> None:
         for client, server in (("a", "b"), ("b", "a"), ("a", "side")):
             run(f"{name}-{server}", f"echo {name}-{server} >/www/index.html")
             assert run(f"{name}-{client}", f"wget -qO- -T 20 http://{server}:8080/") == f"{name}-{server}", (name, server)
+
+
+@lab_test(hosts=2, deadline_s=400, long=True)
+def test_data_outlasts_namesakes_renames_and_destroy(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    registry = with_addresses(cluster)
+    registry.push("box:1", Image("box"))
+    text = ("services: {db: {image: '$REGISTRY/box:1', environment: [PASSWORD=$DB_PASSWORD], stop_grace_period: 1s,\n"
+            "                volumes: [%s:/data]}}\n")
+    [credential] = deploy(cluster, text % "./data", registry.address)
+    [home] = cluster.where_truly("shop-db.service")
+    inside(home, "shop-db.service", "echo rows >/data/rows")
+    assert "another value" in cluster.ctl(one, "set-credential", credential, "--new", input="other", check=False).stderr
+
+    one.run(["mv", "/root/units", "/root/store"])
+    ctl(cluster, "apply", "--prune", "/root/store")
+    assert "systemd-shop-data" in ctl(cluster, "destroy", "store/").stdout
+    ctl(cluster, "apply", "/root/store")
+    assert inside(home, "shop-db.service", 'echo "$PASSWORD" $(cat /data/rows)') == f"{PASSWORD} rows"
+
+    # Unlike Docker, Podman creates no empty directory for a missing path of the host.
+    one.write("/root/shop/compose.yaml", text.replace("db:", "files:") % "/srv/absent")
+    assert "MachineID=" in ctl(cluster, "convert", "/root/shop/compose.yaml", "/root/bound").stderr
+    failed = cluster.ctl(one, "apply", "/root/bound", check=False, timeout=120)
+    assert failed.returncode == 1 and "/srv/absent" in failed.stdout + failed.stderr, failed

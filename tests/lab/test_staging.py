@@ -103,7 +103,7 @@ def test_containers_find_their_own_services_by_short_names(cluster: Cluster) -> 
 
 
 @lab_test(hosts=1, deadline_s=900, long=True)
-def test_an_upgrade_hides_no_name_of_a_podman_network(lab: Lab) -> None:
+def test_an_upgrade_names_the_application_and_hides_no_host(lab: Lab) -> None:
     [host] = lab.hosts
     cluster = Cluster(lab)
     new, cluster.build = cluster.build, previous_build(LEVEL_10)
@@ -114,7 +114,9 @@ def test_an_upgrade_hides_no_name_of_a_podman_network(lab: Lab) -> None:
     write_quadlet(host, "app/own.network")
     write_quadlet(host, "app/db.container", *head, "ContainerName=db", "Exec=sh -c 'httpd -p 81 -h /www; exec serve'", *SERVED)
     write_quadlet(host, "app/cache.container", *head, *SERVED)
-    write_quadlet(host, "app/web.container", *head, "[X-Fleet]", "Needs=db cache", "MachineOf=db.service")
+    write_quadlet(host, "app/mail.container", *head, *SERVED)
+    host.write("/etc/hosts", host.read("/etc/hosts") + f"{host.ip} relay Mail # cache\n")
+    write_quadlet(host, "app/web.container", *head, "[X-Fleet]", "Needs=db cache mail", "MachineOf=db.service")
     ctl("set", "service_network=10.96.0.0/16")
     ctl("apply", "/root/app")
     assert inside(host, "web.service", "wget -qO- -T 5 http://db:81/") == "page"
@@ -124,6 +126,7 @@ def test_an_upgrade_hides_no_name_of_a_podman_network(lab: Lab) -> None:
     cluster.build = new
     switch(cluster, host, new)
     wait_until(lambda: cluster.ctl(host, "list-applications"), 30, "the new feature level")
+    assert ctl("list-applications", "--no-legend") == ""
     ctl("apply", "/root/app")
     assert ctl("list-applications", "--no-legend", "--fields=name").split() == ["app"]
     host.write("/root/app/web.container.d/label.conf", "[X-Fleet]\nLabels=a=b\n")
@@ -134,6 +137,8 @@ def test_an_upgrade_hides_no_name_of_a_podman_network(lab: Lab) -> None:
     for unit in ("web.service", "qa-web.service"):
         for address in ("db:81", "cache:8080"):
             assert inside(host, unit, f"wget -qO- -T 5 http://{address}/") == "page", (unit, address)
+    for unit, address in (("web.service", host.ip), ("qa-web.service", "10.96.")):
+        assert inside(host, unit, "grep -iE '[[:space:]]mail( |$)' /etc/hosts").startswith(address), unit
     host.write("/root/app/cache.container.d/name.conf", "[X-Fleet]\nNeeds=db:db\n")
     ctl("apply", "/root/app")
     ctl("restart", "cache")
@@ -196,6 +201,45 @@ def test_destroy_spares_another_repository(cluster: Cluster) -> None:
     assert refused.returncode == 1 and "another repository" in refused.stderr and cluster.where_truly("a.service"), refused
     cluster.ctl(host, "destroy", "/root/a/deploy/")
     host.run(["sh", "-c", "cd /root/b && fleetctl apply --as=deploy deploy/ && fleetctl destroy deploy/"])
+
+
+@lab_test(hosts=1, deadline_s=300, long=True)
+def test_only_clones_are_one_application(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+
+    def shell(script: str, status: int = 0) -> str:
+        done = host.run(["sh", "-ec", f"cd /root; {script}"], check=False, timeout=120)
+        assert done.returncode == status, done
+        return done.stdout + done.stderr
+
+    for name, units in (("shop", "db web a b c"), ("wiki", "db web a")):
+        for unit in units.split():
+            host.write(f"/root/{name}/deploy/{unit}.service", "[Service]\nExecStart=sleep infinity\n[X-Fleet]\nUpdateWatchSec=0\n")
+        shell(f"cd {name}; git init -q; git add .; "
+              "for n in 1 2; do git -c user.name=a -c user.email=a@a.example commit -q --allow-empty -m $n; done")
+    shell("fleetctl apply shop/deploy")
+    before = lives([host], "db.service", "web.service", "c.service")
+    shell("git clone -q shop full; git clone -q --depth=1 file:///root/shop ci; git -C shop worktree add -q ../tree")
+    shell("git clone -q --depth=1 file:///root/wiki wiki-ci; rm full/deploy/b.service ci/deploy/b.service tree/deploy/b.service")
+
+    def check() -> None:
+        for name in ("full", "ci", "tree", "wiki", "wiki-ci"):
+            text = shell(f"fleetctl apply --dry-run --prune {name}/deploy")
+            assert ("would be destroyed" in text, "another repository" in text) == ("wiki" not in name, "wiki" in name), text
+
+    check()
+    shell("git -C shop remote add origin git@git.example:Acme/shop.git; fleetctl apply shop/deploy")
+    shell("git -C ci remote set-url origin https://ci:token@git.example/acme/shop")
+    shell("git -C wiki-ci remote set-url origin https://git.example/acme/wiki")
+    shell("fleetctl backup backup; systemctl stop fleetd; rm -rf /var/lib/fleet/*")
+    restore(cluster, host, "/root/backup")
+    check()
+    assert "nothing was changed" in shell("script -qec 'fleetctl apply wiki/deploy' /dev/null", 1)
+    assert "another repository" in shell("cd wiki; fleetctl destroy deploy/", 1)
+    assert "Destroyed b.service" in shell("fleetctl apply --prune ci/deploy")
+    assert "Destroyed" not in shell("fleetctl apply --prune wiki/deploy")
+    assert lives([host], *before) == before
+    assert shell("mv shop moved; fleetctl destroy moved/deploy/").split() == ["Destroyed", "c.service"]
 
 
 @lab_test(long=True)
