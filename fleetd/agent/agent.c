@@ -83,6 +83,8 @@ static void want_absent(struct agent *agent, struct local_unit *unit)
 {
     if (unit->desired == AGENT_DESIRED_ABSENT)
         return;
+    if (unit->desired == AGENT_DESIRED_UNKNOWN) /* Its next machine must learn of a timer's last run. */
+        agent_timer_outdated(agent, unit);
     unit->desired = AGENT_DESIRED_ABSENT;
     agent_unit_leave_stopped(agent, unit);
     unit->batch = agent->batch;

@@ -12,6 +12,16 @@
 /* The rest comes with the next command. */
 #define TIMERS_PER_COMMAND_MAX 1000u
 
+/* A new fleetd that is told to remove a timer cannot tell a run from the time in the stamp file. */
+static bool is_stamp(const struct registry_runs *runs, const struct registry_timer *run)
+{
+    const uint64_t ms = run->triggered_wall_ms;
+
+    return ms == run->planned_wall_ms &&
+           (ms == runs->timer.triggered_wall_ms || ms == runs->timer_before.triggered_wall_ms ||
+            ms == runs->first_start_wall_ms || ms == runs->calendar_wall_ms);
+}
+
 void scheduler_take_timer(struct scheduler *scheduler, const struct checked_report *report)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, checked_report_unit(report));
@@ -22,7 +32,7 @@ void scheduler_take_timer(struct scheduler *scheduler, const struct checked_repo
         registry_level(scheduler->registry) < FEATURE_LEVEL_JOBS)
         return;
     run = (struct registry_timer){message->planned_wall_ms, message->triggered_wall_ms};
-    if (!registry_timer_is_new(&unit->runs, &run))
+    if (!registry_timer_is_new(&unit->runs, &run) || is_stamp(&unit->runs, &run))
         return;
     open = NAME_MAP_ENSURE(&scheduler->jobs->open_timers, unit->name, struct registry_timer);
     if (run.planned_wall_ms > open->planned_wall_ms)
