@@ -81,9 +81,16 @@ bool sim_awaits_preparation(const struct registry_unit *unit)
     return !unit->requirements->global && awaits_preparation(unit, NULL, 0);
 }
 
-/* A unit that cannot be prepared itself has failed, and does not wait. */
+/* A unit that cannot be prepared itself has failed, and waits only for a peer that cannot be prepared either.
+ */
 static bool awaits_other_preparation(const struct registry_unit *unit)
 {
+    for (size_t i = 0; i < unit->requirements->machine_of.count; i++) {
+        const struct registry_unit *peer = registry_unit(laws.truth, unit->requirements->machine_of.items[i]);
+
+        if (peer != NULL && is_unprepared(peer, sim_host_by_id(peer->target)))
+            return true;
+    }
     return sim_awaits_preparation(unit) && !is_unprepared(unit, sim_host_by_id(unit->target));
 }
 

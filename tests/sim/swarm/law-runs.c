@@ -23,6 +23,7 @@ struct success {
     uint64_t begun_wall_ms;   /* The newest planned time whose run has begun. */
     bool is_spent;            /* A user has asked for another run since. */
     bool may_be_forgotten;    /* The host's disk was full, or a backup was restored. */
+    bool ran_at_restore;      /* The cluster cannot know which jobs have succeeded before its start. */
     struct success *next;
 };
 
@@ -91,6 +92,10 @@ void swarm_runs_restored(void)
 {
     for (struct success *success = successes; success != NULL; success = success->next)
         success->may_be_forgotten = true;
+    for (unsigned i = 0; i < swarm.host_count; i++)
+        for (const struct sim_unit *unit = sim_systemd_units(&sim.hosts[i]); unit != NULL; unit = unit->next)
+            if (unit->running && registry_unit(sim_truth(), unit->name) != NULL)
+                success_of(unit->name)->ran_at_restore = true;
 }
 
 /* Whether the cluster may not have heard of the success in time: it has given up one of the two hosts. */
@@ -118,6 +123,9 @@ static void check_needed_jobs(const struct sim_host *host, const struct sim_unit
 {
     const struct strlist *jobs = &swarm_rules_of(unit)->service.jobs;
 
+    if (jobs->count > 0 && success_of(unit->name)->ran_at_restore &&
+        unit->since_generation < REGISTRY_VERSION_LEAP)
+        return;
     for (size_t i = 0; i < jobs->count && unit->triggered_for_wall_ms == 0; i++)
         if (swarm_success_ms(jobs->items[i]) == 0)
             sim_fail("law 22: %s starts %s, but its job %s has never succeeded", host->name, unit->name,
