@@ -463,12 +463,18 @@ static void place_unit(struct registry *registry, struct registry_unit *unit,
     }
 }
 
-/* Whether a rollout has begun to restart the unit since that version. */
-static bool has_rolling_restart(const struct registry_unit *owner, uint64_t since)
+/* Whether a rollout has begun to restart the unit since that version. Its own command may have that version,
+ * and it may have taken over the restart of an earlier rollout. */
+static bool has_rolling_restart(const struct registry *registry, const struct registry_unit *owner,
+                                uint64_t since)
 {
-    for (size_t i = 0; i < owner->revision_count; i++)
-        if (owner->revisions[i].restart > since)
+    for (size_t i = 0; i < owner->revision_count; i++) {
+        const struct registry_revision *revision = &owner->revisions[i];
+
+        if (revision->restart > since ||
+            (registry->level >= FEATURE_LEVEL_NEW_HOMES && revision->restart > 0 && revision->since >= since))
             return true;
+    }
     return false;
 }
 
@@ -479,12 +485,9 @@ static void fall_back(struct registry *registry, struct registry_unit *unit, con
     const struct registry_unit *owner = registry_history_owner(registry, unit);
     struct registry_revision *rollout = (struct registry_revision *)registry_rollout(owner);
     const ProtobufCBinaryData text = registry_text_of(registry_kept_copy(unit)->content);
-    /* The command that begins a rolling restart may have given the old copy its generation. */
-    const uint64_t since =
-        registry_kept_copy(unit)->generation - (registry->level >= FEATURE_LEVEL_NEW_HOMES);
 
     /* A restart at once applies to the old copy, too. That of a rollout has ended with the new copy. */
-    if (has_rolling_restart(owner, since))
+    if (has_rolling_restart(registry, owner, registry_kept_copy(unit)->generation))
         unit->restart = 0;
     unit_set_text(registry, unit, &text);
     if (rollout == NULL || rollout->state != ROLLOUT_PAUSED)

@@ -175,6 +175,26 @@ static enum prepare_result take_values(struct preparation *p, const struct offer
     return accept_offer(offer, tokens, &err) < 0 ? prepare_fail(p, "%s", err.text) : PREPARE_DONE;
 }
 
+/* A value that arrives while a revision is being prepared would make that revision restart the unit in place.
+ * With start-first, the revision keeps the running values, and the new value's own rollout replaces the copy.
+ */
+static bool keeps_running_values(const struct preparation *p, const struct offer *offer,
+                                 const struct strlist *taken)
+{
+    const struct local_unit *unit = p->unit;
+    _cleanup_(offer_done) struct offer running = {.directory = offer->directory};
+
+    if (taken == NULL || !p->requirements->update.start_first || unit == NULL || unit->written == NULL ||
+        has_revision(p) || agent_unit_is_down(unit) || !unit->record.launched ||
+        unit->record.asked < p->assignment->restart || find_awaited(p, offer) != NULL)
+        return false;
+    written_unit_select(&unit->written->tokens, GRANT_STEP ":", &running.present);
+    for (size_t i = 0; i < taken->count; i++)
+        if (!strlist_has(&running.present, taken->items[i]))
+            return false;
+    return taken->count > 0 && has_all_files(&running);
+}
+
 static enum prepare_result prepare(struct preparation *p, void **state)
 {
     _cleanup_(offer_done) struct offer offer = {.directory = p->agent->credentials_directory,
@@ -185,15 +205,17 @@ static enum prepare_result prepare(struct preparation *p, void **state)
     struct strlist *tokens = NEW0(struct strlist);
     enum prepare_result result = PREPARE_DONE;
 
-    if (*state != NULL)
-        release(p, *state);
-    *state = tokens;
     if (has_revision(p))
         written_unit_select(&p->unit->written->tokens, GRANT_STEP ":", &offer.present);
     if (goes_on(p) && has_all_files(&offer))
         strlist_copy(tokens, &offer.present);
+    else if (keeps_running_values(p, &offer, *state))
+        strlist_copy(tokens, *state);
     else
         result = take_values(p, &offer, tokens);
+    if (*state != NULL)
+        release(p, *state);
+    *state = tokens;
     for (size_t i = 0; i < tokens->count; i++)
         prepare_use(p, tokens->items[i]);
     return result;

@@ -136,6 +136,8 @@ static void note_restart(struct agent *agent, struct local_unit *unit)
         return; /* It is a timer that goes on, or a service whose next run waits at the gate. */
     if ((unit->file.is_missing || unit->claim.is_same) && unit->record.hash[0] == '\0')
         return; /* Nothing suggests that the process is outdated. */
+    if (unit->generation < unit->record.asked)
+        unit->record.restarting = 0; /* A restore has brought back a generation whose restart is long over. */
     unit->record.restart = true;
     agent_unit_save_record(agent, unit);
 }

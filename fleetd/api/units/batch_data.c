@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/homes/restore.h"
 #include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/replicas.h"
 #include "units/name.h"
@@ -50,8 +51,16 @@ static void check_data(const struct batch *batch, struct item *item, const struc
     const struct data_place place = registry_find_data(batch->registry, user, name);
     const struct registry_home *own = registry_recorded_home(batch->registry, user->unit);
     _cleanup_(freep) char *what = state_describe_data(name);
+    const struct registry_machine *former =
+        registry_machine(batch->registry, scheduler_lost_owner(batch->scheduler, name) ?: "");
     const char *machine;
 
+    if (former != NULL && !strlist_has(&user->requirements->state.written, name))
+        strlist_take(
+            &item->warnings,
+            xasprintf("%s was on %s before the restore or recovery, and is empty on any other machine: "
+                      "apply the unit that writes it first",
+                      what, former->hostname));
     if (place.home == NULL || (own != NULL && strlist_has(&own->data, name) &&
                                (item->before != NULL || own->since >= place.home->since)))
         return;

@@ -213,6 +213,14 @@ const char *scheduler_rival(const struct scheduler *scheduler, const struct regi
     return unit != NULL ? scheduler_rival_of_new(scheduler, unit) : NULL;
 }
 
+const char *scheduler_lost_owner(const struct scheduler *scheduler, const char *data)
+{
+    const struct last_use *last = name_map_get(&scheduler->lost_uses, data);
+
+    return last != NULL && registry_data_owners(scheduler->registry, data)->count == 0 ? last->machine_id
+                                                                                       : NULL;
+}
+
 bool scheduler_doubts_data(const struct scheduler *scheduler, const struct host *host,
                            const struct registry_unit *unit)
 {

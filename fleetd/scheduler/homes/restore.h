@@ -25,6 +25,8 @@ void scheduler_await_data(struct scheduler *scheduler, const char *unit);
 const char *scheduler_rival(const struct scheduler *scheduler, const struct registry_home *home);
 /* The rival of a unit that has not started yet, unless the registry has it. */
 const char *scheduler_rival_of_new(const struct scheduler *scheduler, const struct registry_unit *unit);
+/* The machine that has used the data in the lost changes, if no home has it; NULL: none. */
+const char *scheduler_lost_owner(const struct scheduler *scheduler, const char *data);
 
 /* The controllers (turn.c). */
 void scheduler_review_data_waits(struct scheduler *scheduler, struct effects *out);

@@ -39,7 +39,8 @@ static bool is_one_of_many(const struct registry *registry, const struct registr
 {
     const struct registry_unit *template = registry_history_owner(registry, follower);
 
-    return template->replicas.number_count > 1 && strlist_has(&template->requirements->machine_of, peer);
+    return template->replicas.number_count > 1 &&
+           strlist_has(&registry_requirements(template, follower->content)->machine_of, peer);
 }
 
 /* The next follower that is updated together with the unit; NULL behind the last one. */

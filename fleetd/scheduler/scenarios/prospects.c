@@ -95,7 +95,9 @@ static void add_move(struct search *search, const struct plan_unit *unit, const 
 static char *sticky_text(const struct scheduler *scheduler, const struct plan_unit *unit)
 {
     const struct registry_unit *stored = registry_unit(scheduler->registry, unit->name);
-    const struct registry_home *home = scheduler_binding(scheduler, stored);
+    const struct registry_home *home =
+        scheduler_binding(scheduler, stored)
+            ?: registry_recorded_home(scheduler->registry, unit->name); /* It is empty. */
     const char *name = registry_home_name(scheduler->registry, home);
 
     return streq(home->unit, unit->name) ? xasprintf("it is sticky, and stays with its state on %s", name)

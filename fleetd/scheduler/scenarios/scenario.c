@@ -66,6 +66,14 @@ static bool would_stay_lost(const struct scheduler *scheduler, const struct regi
     return (!unit->leased || host->unlisted) && (!host->called || host_may_have(host, unit->name));
 }
 
+/* An empty home binds its unit once the machine is silent (scheduler_binding()). */
+static bool has_empty_home(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct registry_home *home = registry_recorded_home(registry, unit->name);
+
+    return home != NULL && home->stage == HOME_EMPTY && registry_is_sticky(registry, unit->requirements);
+}
+
 /* A new leader does not know where the unit has failed. Those machines come first in 'avoided'. */
 static void forget_failures(const struct scheduler *scheduler, struct plan_unit *facts)
 {
@@ -87,6 +95,10 @@ static void add_unit(const struct scheduler *scheduler, const struct scenario *s
     if (scenario->loses_leader)
         forget_failures(scheduler, &facts);
     facts.pinned = facts.pinned || (is_lost(scenario, facts.target) && would_stay_lost(scheduler, unit));
+    if (is_lost(scenario, facts.target) && has_empty_home(scheduler->registry, unit)) {
+        facts.bound_to = facts.target;
+        facts.pinned = true;
+    }
     GROW(changed->units, changed->unit_capacity, changed->facts.unit_count + 1);
     changed->facts.units = changed->units;
     changed->units[changed->facts.unit_count++] = facts;
@@ -108,6 +120,7 @@ static void add_units(const struct scheduler *scheduler, const struct scenario *
     NAME_SET_FOREACH (machine, &scenario->lost)
         REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, machine->name)
             if ((registry_first_previous(unit) != NULL || would_stay_lost(scheduler, unit) ||
+                 has_empty_home(scheduler->registry, unit) ||
                  scheduler_failures(scheduler, unit->name) != NULL) &&
                 name_set_add(&added, unit->name))
                 add_unit(scheduler, scenario, *kept_plan_unit(scheduler->planning.kept, unit->name), changed);

@@ -492,6 +492,11 @@ struct move_progress mover_progress(const struct scheduler *scheduler, const str
     return (struct move_progress){0};
 }
 
+const char *scheduler_lost_owner(const struct scheduler *scheduler, const char *data)
+{
+    return NULL;
+}
+
 const char *scheduler_rival(const struct scheduler *scheduler, const struct registry_home *home)
 {
     return NULL;
