@@ -266,7 +266,7 @@ static bool is_unprepared(const struct registry_unit *unit)
 
     return sim_cannot_prepare(unit->requirements, host) &&
            (there == NULL || !there->running || unit->requirements->job.run_once ||
-            registry_first_previous(unit) != NULL);
+            unit->requirements->job.ends || registry_first_previous(unit) != NULL);
 }
 
 static bool leaves_with_unprepared(const struct registry_unit *unit, const char *reason,
@@ -293,6 +293,9 @@ static bool may_leave(const struct registry_unit *unit, const char *reason, cons
 
     if (registry_in_handover(unit))
         return true; /* It could not run there, and still runs where it was. */
+    if (str_has_prefix(reason, "could not run on ") && rules->prepare.needed &&
+        sim_host_by_id(unit->target)->disk_full)
+        return true; /* The host cannot write the service that prepares it. */
     if (is_unprepared(unit) || leaves_with_unprepared(unit, reason, schedule))
         return true;
     return is_machine_given_up(unit, term) ||

@@ -309,7 +309,10 @@ static void test_swarm(void **state)
         1328,   /* Law 25: a unit whose global peer cannot be prepared tries other machines again later. */
         2226,   /* A new fleetd restarts a unit before systemd has read the file with its new value. */
         3155,   /* Two replicas with MaxPer=machine=1 swap machines, and wait for each other. */
+        3611,   /* A new value during a preparation restarts a start-first unit in place. */
         3669,   /* Law 36: a volume in PodmanArgs= with start-first gets a warning, and no home. */
+        4733,   /* A revision that has taken over a restart falls back, and restarts the old copy. */
+        5026,   /* Replicas whose older revision follows one unit are all updated with it. */
         5661,   /* A paused global unit starts a revision that a restore has lost. */
         6160,   /* A failed restart with start-first falls back, and restarts the old copy. */
         8224,   /* A new fleetd removes a timer without reporting its last run. */
@@ -327,6 +330,8 @@ static void test_swarm(void **state)
 
 static void test_plans_come_true(void **state)
 {
+    run_seeds(&plan_mode, 36, 1); /* The plan moves a unit off its empty home. */
+    run_seeds(&plan_mode, 78, 1); /* A restore brings back OnDisconnect=stop without a restart. */
     run_seeds(&plan_mode, 1, PLAN_SEEDS);
     assert_true(sim_plan_counts.moves > 0 && sim_plan_counts.unplaced > 0);
 }

@@ -13,6 +13,7 @@
 #include <utlist.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/credentials.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "tests/sim/swarm/swarm.h"
 
@@ -257,6 +258,18 @@ bool swarm_was_rolled(const struct app *app, const char *hash, uint64_t generati
     return false;
 }
 
+/* Then each revision restarts the copy, even one that changes only [X-Fleet]. */
+static bool has_old_value(const struct instance *instance)
+{
+    _cleanup_(credential_list_done) struct credential_list used = {0};
+
+    registry_credentials_for(sim_truth(), &sim_rules(instance->hash, instance->name)->credentials, &used);
+    for (size_t i = 0; i < used.count; i++)
+        if (used.items[i]->since > instance->generation)
+            return true;
+    return false;
+}
+
 /* Whether a rollout may have stopped the last healthy copy before it started the new one. */
 static bool is_updated_in_place(const struct instance *instance)
 {
@@ -266,7 +279,9 @@ static bool is_updated_in_place(const struct instance *instance)
     if (instance->app->stopped_version > instance->generation)
         return true;
     LL_FOREACH (rolls, roll)
-        if (replaces_copy(roll, instance->app, instance->hash, instance->generation) &&
+        if (replaces_copy(roll, instance->app,
+                          roll->since > instance->generation && has_old_value(instance) ? "" : instance->hash,
+                          instance->generation) &&
             (!roll->starts_first || instance->cramped_version > instance->generation ||
              !can_run_twice(instance->name, sim_rules(instance->hash, instance->name)) ||
              !can_run_twice(instance->name, sim_rules(roll->hash, instance->name))))

@@ -17,6 +17,7 @@ struct datum {
     const char *writer;          /* The unit that has done that. */
     uint64_t since_version;      /* When it was first written there. */
     uint64_t freed_version;      /* An assignment before this version does not bind the data. */
+    bool is_forgotten;           /* The restored backup lacks its writer, which has not run since. */
 };
 
 static struct {
@@ -133,6 +134,8 @@ void swarm_data_restored(void)
             datum->since_version = sim_truth_version();
             if (datum->host != NULL && !swarm_backup_knows(datum->writer, datum->host))
                 datum->host = NULL;
+            datum->is_forgotten =
+                datum->host != NULL && registry_recorded_home(sim_truth(), datum->writer) == NULL;
         }
 }
 
@@ -155,6 +158,7 @@ static const struct version *placement_of(const char *unit, const struct sim_hos
 static bool may_be_apart(const char *unit, const struct sim_host *host, const struct datum *datum)
 {
     const struct version *placed = placement_of(unit, host);
+    const struct app *app = swarm_app_of(datum->writer);
     const struct history *writer = sim_history_of(datum->writer);
     const ssize_t then = sim_history_index(writer, placed->version);
 
@@ -164,7 +168,10 @@ static bool may_be_apart(const char *unit, const struct sim_host *host, const st
         is_loose(unit, placed->rules) || placed->rules->has_machine_id ||
         placed->rules->placement.scheduler != NULL || placed->rules->update.start_first)
         return true;
+    if (!writes(unit) && datum->is_forgotten)
+        return true;
     return (registry_unit(sim_truth(), datum->writer) != NULL ||
+            (!writes(unit) && registry_unit(sim_truth(), app->name) != NULL) ||
             (then >= 0 && writer->versions[then].exists)) &&
            (placed->rules->machine_of.count + placed->rules->placement.limit_count > 0 ||
             swarm.options[XFLEET_METADATA] || placed->rules->service.announces ||
@@ -188,6 +195,7 @@ void swarm_data_began(const struct sim_host *host, const struct sim_unit *unit)
     } else if (writes(unit->name) && !swarm_fails_in_podman(host, unit)) {
         datum->since_version = datum->host == NULL ? sim_truth_version() : datum->since_version;
         datum->host = host;
+        datum->is_forgotten = false;
         datum->writer = sim_history_of(unit->name)->unit;
     }
 }

@@ -132,6 +132,16 @@ static void check_needed_jobs(const struct sim_host *host, const struct sim_unit
                      jobs->items[i]);
 }
 
+/* Its machine may have gone down between the trigger and the first process. */
+static bool has_interrupted_run(const struct success *success)
+{
+    const struct registry_unit *job = registry_unit(sim_truth(), success->unit);
+    const struct registry_run *last = job != NULL ? registry_last_run(job) : NULL;
+
+    return last != NULL && last->result == RUN_INTERRUPTED &&
+           last->planned_wall_ms > success->planned_wall_ms;
+}
+
 void swarm_runs_began(const struct sim_host *host, const struct sim_unit *unit)
 {
     struct success *success = swarm_rules_of(unit)->job.ends ? success_of(unit->name) : NULL;
@@ -148,7 +158,7 @@ void swarm_runs_began(const struct sim_host *host, const struct sim_unit *unit)
         swarm_was_rolled(app, success->hash, success->generation))
         return;
     /* The leader repeats a run of a timer that was interrupted. */
-    if (success->begun_wall_ms <= success->planned_wall_ms)
+    if (success->begun_wall_ms <= success->planned_wall_ms && !has_interrupted_run(success))
         sim_fail("law 22: %s runs %s again, which has succeeded on %s", host->name, unit->name,
                  success->host->name);
 }

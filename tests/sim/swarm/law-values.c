@@ -42,13 +42,22 @@ static void check_value(const struct sim_host *host, const struct sim_unit *proc
                  host->name, credential->name);
 }
 
-void swarm_values_at_rest(void)
+static bool has_old_routes(void)
 {
-    _cleanup_(credential_list_done) struct credential_list all = {0};
     const struct registry_credential *stored = registry_credential(sim_truth(), CREDENTIAL_ROUTES);
     _cleanup_(freep) char *table = registry_route_table(sim_truth());
 
-    if ((stored != NULL || table[0] != '\0') && !registry_credential_has_value(stored, table, strlen(table)))
+    return (stored != NULL || table[0] != '\0') &&
+           !registry_credential_has_value(stored, table, strlen(table));
+}
+
+void swarm_values_at_rest(void)
+{
+    _cleanup_(credential_list_done) struct credential_list all = {0};
+
+    if (has_old_routes())
+        swarm_run_for(1000); /* A unit may just have expired. */
+    if (has_old_routes())
         sim_fail("law 37: " CREDENTIAL_ROUTES " differs from the units' routes");
     registry_list_credentials(sim_truth(), &all);
     for (size_t i = 0; i < all.count; i++)

@@ -477,7 +477,10 @@ static bool awaits_lease(void)
 
 static void wait_for_rest(void)
 {
-    uint64_t until_ms = sim.now_ms + SETTLE_MS;
+    /* A unit that no machine can prepare tries them in turn. Its pauses begin with this interval, and double.
+     */
+    const uint64_t settle_ms = swarm.options[XFLEET_FAILURE_INTERVAL] ? DEADLINE_MS : SETTLE_MS;
+    uint64_t until_ms = sim.now_ms + settle_ms;
 
     for (run.changed_ms = sim.now_ms;
          sim.now_ms - run.changed_ms < rest_ms() || !swarm_is_quiet_since(sim.now_ms);) {
@@ -489,7 +492,7 @@ static void wait_for_rest(void)
         if (swarm_reboots_go_on()) {
             switch_on();
             run.changed_ms = sim.now_ms;
-            until_ms = sim.now_ms + SETTLE_MS;
+            until_ms = sim.now_ms + settle_ms;
         }
         if (sim.now_ms > until_ms)
             sim_fail("it does not come to rest");
