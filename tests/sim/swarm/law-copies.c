@@ -108,11 +108,15 @@ static bool is_healthy(const struct sim_unit *unit)
 
 static void note_healthy(struct instance *instance, const struct sim_host *host, const struct sim_unit *unit)
 {
+    const bool has_moved = instance->copy_host != host;
+
     instance->is_owed = true;
     instance->copy_host = host;
     instance->generation = unit->since_generation;
     instance->began_ms = unit->began_ms;
     memcpy(instance->hash, swarm_revision_of(unit), sizeof instance->hash);
+    if (has_moved)
+        swarm_copies_committed(); /* A running rollout may have no other machine than this one. */
 }
 
 void swarm_copies_look(void)
