@@ -157,6 +157,7 @@ def test_installer_respects_the_host(lab: Lab) -> None:
     assert run(host, "getent group fleet").stdout.endswith(":\n")
     for script in ("libexec/fleet-setup", "lib/fleet/install.sh"):
         assert "needs root" in refusal(host, f"runuser -u nobody /usr/local/{script} remove")
+    assert "another install.sh" in refusal(host, "flock /run/fleet-install.lock fleet/install.sh")
     assert "can only remove" in refusal(host, "/usr/local/lib/fleet/install.sh")
     assert host.show("fleet-resolver.path", "LoadState") == "masked"
     cluster = form_cluster([host])

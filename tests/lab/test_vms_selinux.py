@@ -8,12 +8,14 @@ import re
 from lab import Lab, wait_until
 from packages import unpack_tarball
 from test_packages import run
-from test_portable import VERDICT, package
+from test_portable import VERDICT, guide_commands, package
 from testing import Needs
 from vm_fleet import DEADLINE_S
 
 SHARED = True
 NEEDS = Needs(hosts=0, vms=1, selinux=True, deadline_s=3000, long=True)
+# The image's own boot has denials, too.
+DENIALS = "journalctl --since=@$(stat -c %W fleet) -o cat --grep 'avc: +denied' _TRANSPORT=audit"
 FILES = {
     "html/page": "a shipped file\n",
     "program.service": "[Service]\nType=exec\nExecStart=%Y/sleep infinity\n[X-Fleet]\nUpdateWatchSec=0\n",
@@ -26,6 +28,7 @@ def test_selinux_enforcing(lab: Lab) -> None:
     [vm] = lab.vms
     unpack_tarball(vm)
     assert "loaded the SELinux module" in run(vm, "setenforce 1 && fleet/install.sh && fleetctl init").stdout
+    assert ":bin_t:" in run(vm, "stat -c %C /usr/local/libexec/fleet-stream").stdout
     run(vm, "chcon -t var_lib_t /var/lib/fleet-files")
     assert "lacks the SELinux type" in run(vm, "fleetctl check-host", check=False).stdout
     run(vm, "restorecon -R /var/lib/fleet-files")
@@ -36,9 +39,11 @@ def test_selinux_enforcing(lab: Lab) -> None:
     wait_until(lambda: FILES["html/page"] in vm.journal("box.service"), DEADLINE_S, "the container to read its file")
     assert sorted(re.findall(r"system_r:(\w+)", run(vm, "ps -C sleep -o label=").stdout)) == ["container_t", "initrc_t"]
     assert run(vm, "echo in | fleetctl run --pipe cat && fleetctl exec program getenforce").stdout == "in\nEnforcing\n"
+    assert run(vm, "echo in | fleetctl exec box /busybox cat").stdout == "in\n"
+    assert "/dev/pts/" in run(vm, "fleetctl exec -t box /busybox tty </dev/null").stdout
 
     # The image lets Podman itself pass, so only the log shows what it would be denied.
-    denials = run(vm, "journalctl -o cat --grep 'avc: +denied' _TRANSPORT=audit").stdout
+    denials = run(vm, DENIALS).stdout
     assert not re.findall(r".*tcontext=\S+:(?:initrc_runtime|bin)_t:.*", denials), denials
 
 
@@ -46,9 +51,12 @@ def test_image_takes_over_from_the_tarball(lab: Lab) -> None:
     [vm] = lab.vms
     pid = vm.main_pid("program.service")
     assert "removed the SELinux module" in run(vm, "fleet/install.sh remove").stdout
-    vm.install(package(lab, ".raw"), "/etc/extensions/fleet.raw", 0o644)
-    run(vm, "setenforce 0 && modprobe loop && systemd-sysext refresh")
-    wait_until(lambda: VERDICT in vm.journal("fleet-setup.service"), 3 * DEADLINE_S, "the setup")
+    vm.install(package(lab, ".raw"), "/root/fleet-1.raw", 0o644)
+    run(vm, "setenforce 0 && modprobe loop")
+    commands = "cd /root\n" + guide_commands("The system extension")
+    assert VERDICT in vm.run(["sh", "-ec", commands], timeout=3 * DEADLINE_S).stdout
+    upgrade = vm.run(["sh", "-ec", commands + "/usr/libexec/fleet-setup upgrade"], timeout=3 * DEADLINE_S)
+    assert "restarted fleetd" in upgrade.stdout, upgrade
     assert "Read-only" in run(vm, "touch /usr/file", check=False).stderr
     run(vm, "/usr/bin/fleetctl run --wait true")
     assert vm.main_pid("program.service") == pid != 0

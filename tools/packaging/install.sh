@@ -227,4 +227,4 @@ work=$(mktemp -d)
 touch "$work/staged" "$work/manifest"
 trap clean_up EXIT
 trap 'exit 1' HUP INT PIPE TERM
-$task
+$task 9>&- # The shell keeps the lock. SELinux would log a denial for each confined program that inherits it.
