@@ -15,6 +15,7 @@
 #include "base/times.h"
 #include "fleetd/journal/fatal.h"
 #include "fleetd/leader/admission.h"
+#include "fleetd/leader/invitations.h"
 #include "fleetd/leader/leader_proof.h"
 #include "fleetd/leader/sessions.h"
 #include "fleetd/machine/interfaces.h"
@@ -316,6 +317,8 @@ static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct 
             r = admission_check_present_key(cluster->parts->leader, conn, hello->machine_id, err);
         return r < 0 ? r : file_store_accept(cluster->parts->file_store, conn, hello, ret, ret_data, err);
     }
+    if (hello->purpose == FLEET__PURPOSE__PURPOSE_SESSION && conn_rank(conn) == CONN_RANK_SPARE)
+        return invitations_accept(cluster->parts->leader, conn, hello, ret, ret_data, err);
     if (!store_leads(cluster->store)) {
         strncpy(leader_address, leader_hint(cluster), ADDRESS_MAX);
         return err_set(err, -EAGAIN, "this host does not lead");

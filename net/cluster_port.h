@@ -192,7 +192,8 @@ uint64_t conn_busy_ms(const struct conn *conn);
 /* For PURPOSE_SESSION, right after port_dial(). PURPOSE_RAFT and PURPOSE_IDENTIFY have the highest rank. */
 void conn_set_rank(struct conn *conn, enum conn_rank rank);
 enum conn_rank conn_rank(const struct conn *conn);
-/* Hands the connection to another owner, which gets all further events. */
+/* Hands the connection to another owner, which gets all further events. NULL: the caller closes it now, and
+ * wants no on_close. */
 void conn_set_callbacks(struct conn *conn, const struct conn_callbacks *callbacks, void *data);
 /* Whether a new TLS handshake would have the same result: this host's certificate and authorities are still
  * the same, and the peer's certificate has not expired. False without TLS. */

@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/hostname.h"
+#include "base/times.h"
 
 #define USER_TIMEOUT_MS 10000 /* If the peer does not acknowledge sent bytes for this long, it is gone. */
 #define KEEPALIVE_S     10
@@ -261,6 +262,23 @@ uint64_t conn_busy_ms(const struct conn *conn)
 void conn_set_rank(struct conn *conn, enum conn_rank rank)
 {
     conn->rank = rank;
+}
+
+enum conn_rank conn_rank(const struct conn *conn)
+{
+    return conn->rank;
+}
+
+void conn_set_callbacks(struct conn *conn, const struct conn_callbacks *callbacks, void *data)
+{
+    conn->callbacks = callbacks;
+    conn->data = data;
+}
+
+bool conn_is_current(const struct conn *conn)
+{
+    return conn_peer_info(conn) != NULL && conn->credentials == conn->port->credentials &&
+           wall_ms() < conn->peer_info.not_after_ms;
 }
 
 void conn_set_patience(struct conn *conn, uint64_t ms)

@@ -84,6 +84,8 @@ static bool find_ordinary_place(struct conn *conn)
     const uint64_t stalled_ms = port_members_per_second(port) > 0 ? STALLED_BUSY_MS : STALLED_MS;
     struct conn *other;
 
+    if (conn->rank == CONN_RANK_SPARE)
+        return lane->count + port->load.backlog < HANDSHAKES_MAX / 2;
     if (lane->count + port->load.backlog <
         HANDSHAKES_MAX + (conn->rank == CONN_RANK_URGENT ? URGENT_PLACES : 0))
         return true;

@@ -16,11 +16,13 @@
 #define ALPN_IDENTIFY "fleet-identify/1"
 /* A session names its rank as a second protocol, which no server selects. Older versions ignore it. */
 #define ALPN_SEEKING "fleet-seeking/1"
+#define ALPN_SPARE   "fleet-spare/1"
 #define ALPN_URGENT  "fleet-urgent/1"
 #define ALPN_VOTER   "fleet-voter/1"
 
 static const struct tls_protocol ranked_sessions[][2] = {
     [CONN_RANK_SEEKING] = {{.name = ALPN_SESSION}, {.name = ALPN_SEEKING}},
+    [CONN_RANK_SPARE] = {{.name = ALPN_SESSION}, {.name = ALPN_SPARE}},
     [CONN_RANK_URGENT] = {{.name = ALPN_SESSION}, {.name = ALPN_URGENT}},
     [CONN_RANK_CONSENSUS] = {{.name = ALPN_SESSION}, {.name = ALPN_VOTER}},
 };
@@ -62,6 +64,8 @@ enum conn_rank conn_claimed_rank(const uint8_t *bytes, size_t size)
         return CONN_RANK_CONSENSUS;
     if (mentions(bytes, size, ALPN_SEEKING))
         return CONN_RANK_SEEKING;
+    if (mentions(bytes, size, ALPN_SPARE))
+        return CONN_RANK_SPARE;
     return mentions(bytes, size, ALPN_URGENT) ? CONN_RANK_URGENT : CONN_RANK_ORDINARY;
 }
 

@@ -12,6 +12,7 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/host_names.c fleetd/leader/host_names.h \
 	fleetd/leader/host_queries.c fleetd/leader/host_queries.h \
 	fleetd/leader/inbox.c fleetd/leader/inbox.h \
+	fleetd/leader/invitations.c fleetd/leader/invitations.h \
 	fleetd/leader/join_requests.c fleetd/leader/join_requests.h \
 	fleetd/leader/join_server.c fleetd/leader/join_server.h \
 	fleetd/leader/leader.c fleetd/leader/leader.h \

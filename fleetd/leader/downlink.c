@@ -586,6 +586,16 @@ const struct conn_callbacks *downlink_accept(struct downlink *downlink, struct c
     return &conn_callbacks;
 }
 
+void downlink_invite(struct downlink *downlink, struct conn *conn, const char *machine_id,
+                     Fleet__Invitation *invitation)
+{
+    void *link;
+    const struct conn_callbacks *callbacks = downlink_accept(downlink, conn, machine_id, &link);
+
+    conn_set_callbacks(conn, callbacks, link);
+    send_down(link, SESSION_DOWN(INVITATION, .invitation = invitation));
+}
+
 bool downlink_send(struct downlink *downlink, const char *machine_id, const Fleet__SessionDown *message)
 {
     struct link *link = link_find(downlink, machine_id);

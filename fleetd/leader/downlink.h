@@ -49,6 +49,9 @@ struct downlink *downlink_new(struct throttle *throttle, const struct downlink_c
  * ends: a machine has at most one such connection, and one open session. */
 const struct conn_callbacks *downlink_accept(struct downlink *downlink, struct conn *conn,
                                              const char *machine_id, void **ret_data);
+/* Takes over a spare connection of that machine, and sends the invitation. */
+void downlink_invite(struct downlink *downlink, struct conn *conn, const char *machine_id,
+                     Fleet__Invitation *invitation);
 
 /* Does the same for a machine that is no member any more. The machine is told so, and the connection ends. */
 const struct conn_callbacks *downlink_accept_removed(void);

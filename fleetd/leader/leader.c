@@ -123,7 +123,8 @@ static uint64_t reconnect_spread_ms(const struct leader *leader)
 
 static void pace_reconnects(struct leader *leader)
 {
-    const uint64_t excused_ms = reconnects_excused_ms(&leader->reconnects, port_is_busy(leader->port),
+    const bool is_busy = port_is_busy(leader->port) || invitations_deadline_ms(leader) != UINT64_MAX;
+    const uint64_t excused_ms = reconnects_excused_ms(&leader->reconnects, is_busy,
                                                       downlink_session_count(leader->downlink), now_ms());
 
     downlink_set_reconnect_ms(leader->downlink, reconnect_spread_ms(leader));
@@ -189,6 +190,7 @@ static void do_chores(struct leader *leader)
     leader_learn_members(leader);
     join_server_tick(leader->join_server);
     downlink_tick(leader->downlink);
+    invitations_check(leader);
     certifier_tick(leader->certifier);
     registrations_resume(leader);
     if (!store_leads(leader->store))
@@ -250,6 +252,7 @@ void leader_start(struct leader *leader, uint64_t term)
     leader_carry_out(leader, &effects);
     note_leadership(leader, term);
     removals_begin(leader->removals);
+    invitations_begin(leader);
     do_chores(leader);
 }
 
@@ -280,6 +283,7 @@ void leader_turn(struct leader *leader)
     leader->throttle.paused = leader->scheduler != NULL && scheduler_is_loading(leader->scheduler);
     if (leader->scheduler != NULL && scheduler_leads(leader->scheduler))
         throttle_step(&leader->throttle);
+    invitations_step(leader);
     port_set_backlog(leader->port, throttle_waiting_openings(&leader->throttle));
     leader_apply_changes(leader);
     if (!leader->stopping)
@@ -295,6 +299,8 @@ uint64_t leader_deadline_ms(const struct leader *leader)
         deadline = throttle_deadline_ms(&leader->throttle);
     if (scheduler_pings_due_ms(leader->scheduler) < deadline)
         deadline = scheduler_pings_due_ms(leader->scheduler);
+    if (invitations_deadline_ms(leader) < deadline)
+        deadline = invitations_deadline_ms(leader);
     if (api < deadline)
         deadline = api;
     return lease_grants < deadline ? lease_grants : deadline;
@@ -413,6 +419,7 @@ void leader_free(struct leader *leader)
     if (leader->downlink != NULL)
         downlink_free(leader->downlink);
     throttle_drop_deferred(&leader->throttle);
+    invitations_done(&leader->invitations);
     lease_grants_free(leader->lease_grants);
     host_clocks_clear(&leader->host_clocks);
     machine_list_free(leader->machine_list);

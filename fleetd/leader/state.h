@@ -14,6 +14,7 @@
 #include "fleetd/leader/certificates.h"
 #include "fleetd/leader/downlink.h"
 #include "fleetd/leader/host_clocks.h"
+#include "fleetd/leader/invitations.h"
 #include "fleetd/leader/join_server.h"
 #include "fleetd/leader/leader.h"
 #include "fleetd/leader/lease_grants.h"
@@ -66,6 +67,7 @@ struct leader {
     unsigned lapses_in_flight; /* Commands of early_lapse_check() without an outcome. */
     uint64_t port_check_turn;  /* Chooses the machine that tries this host's cluster port next. */
     struct reconnects reconnects;
+    struct invitations invitations;
     struct host_clocks host_clocks;
     struct registration *registrations;
     struct strlist announced; /* Members' addresses that all hosts with a session know from this leader. */

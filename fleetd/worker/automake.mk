@@ -8,6 +8,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/data_uses.c fleetd/worker/data_uses.h \
 	fleetd/worker/share.c fleetd/worker/share.h \
 	fleetd/worker/state.h \
+	fleetd/worker/spares.c fleetd/worker/spares.h \
 	fleetd/worker/uplink.c fleetd/worker/uplink.h \
 	fleetd/worker/worker.c fleetd/worker/worker.h \
 	fleetd/worker/discovery/names.c fleetd/worker/discovery/names.h \

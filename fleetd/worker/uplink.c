@@ -15,20 +15,23 @@
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/worker/redial.h"
+#include "fleetd/worker/spares.h"
 #include "net/tls_alert.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
 #include "protocol/report_pieces.h"
 #include "raftstore/registry/copies.h"
+#include "raftstore/registry/feature_level.h"
 
 #define REFUSED_MS         500u
 #define NAMED_FAILURES_MAX 20u
 #define REDIRECTS_MAX      3u /* In a row. A host with two addresses could otherwise keep a caller forever. */
 /* The timeout for one address. It is short, because a dead host does not answer, and others may. */
 #define DIALLING_MS           1000u
-#define HURRY_MS              250u  /* The longest pause when a request begins to wait. */
-#define INFORMED_MS           1000u /* How long to wait for systemd to tell which units run here. */
-#define OPENING_MS            3000u /* How long to wait for the answer to SessionOpen. */
+#define HURRY_MS              250u   /* The longest pause when a request begins to wait. */
+#define INFORMED_MS           1000u  /* How long to wait for systemd to tell which units run here. */
+#define OPENING_MS            3000u  /* How long to wait for the answer to SessionOpen. */
+#define INVITED_MS            12000u /* The same after an invitation. A new call would only add a handshake. */
 #define HEARTBEAT_MS_MIN      100u
 #define HEARTBEATS_MISSED_MAX 3u
 #define UNPROVED_LOG_MS       60000u
@@ -42,6 +45,8 @@
 #define SILENT_POLL    6u
 /* The spread grows by 1 ms with each machine. More machines would burden the leader with heartbeats. */
 #define POLLED_SPREAD_MS_MAX 500u
+/* With no more machines, a new leader soon has a handshake with each. */
+#define UNSPARED_SPREAD_MS_MAX 100u
 
 static const struct budget_rate undecoded_log_rate = {.burst = 2, .refill_ms = 120000};
 
@@ -84,8 +89,11 @@ struct uplink {
     bool named; /* Raft has named 'leader'. Then no other member is asked. */
     struct strlist members;
     size_t next_member;
-    size_t sought;       /* Calls with CONN_RANK_SEEKING since a leader was known last. */
-    enum conn_rank rank; /* Of 'conn'. */
+    struct spares spares;
+    uint64_t invitation_due_ms; /* Until then, members with a spare connection are not called. */
+    bool invited;               /* 'conn' was a spare connection. */
+    size_t sought;              /* Calls with CONN_RANK_SEEKING since a leader was known last. */
+    enum conn_rank rank;        /* Of 'conn'. */
     uint64_t heartbeat_ms;
     uint64_t heard_ms; /* When the leader was heard last, on the loop's clock. */
     uint64_t sequence, share_version;
@@ -217,10 +225,19 @@ static void open_session(struct uplink *uplink)
 
     uplink->share_version = 0;
     uplink->state = UPLINK_OPENING;
-    set_timer(uplink, redial_patience_ms(&uplink->redial, OPENING_MS));
+    set_timer(uplink, uplink->invited ? INVITED_MS : redial_patience_ms(&uplink->redial, OPENING_MS));
     if (!send_open(uplink, *open))
         give_up(uplink, "this machine has too many units to report them all");
     fleet__session_open__free_unpacked(open, NULL);
+}
+
+static void keep_spares(struct uplink *uplink)
+{
+    if (uplink->redial.spread_ms > UNSPARED_SPREAD_MS_MAX && !uplink->named &&
+        uplink->leader_level >= FEATURE_LEVEL_LARGE && conn_peer_info(uplink->conn) != NULL)
+        spares_tick(&uplink->spares, uplink->redial.spread_ms, random_number());
+    else
+        spares_tick(&uplink->spares, 0, 0);
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -243,6 +260,7 @@ static void on_timer(uv_timer_t *timer)
             give_up(uplink, "the leader is silent");
             break;
         }
+        keep_spares(uplink);
         send_heartbeat(uplink, false);
         set_timer(uplink, uplink->heartbeat_ms);
         break;
@@ -270,6 +288,14 @@ static bool is_leader(struct uplink *uplink, const struct conn *conn)
     return false;
 }
 
+static void meet_leader(struct uplink *uplink, const char *machine_id, unsigned level)
+{
+    uplink->greeted = true;
+    uplink->leader_level = level;
+    snprintf(uplink->leader_id, sizeof uplink->leader_id, "%s", machine_id);
+    set_timer(uplink, INFORMED_MS);
+}
+
 static void on_open(struct conn *conn, const Fleet__Welcome *welcome, void *data)
 {
     struct uplink *uplink = data;
@@ -278,10 +304,7 @@ static void on_open(struct conn *conn, const Fleet__Welcome *welcome, void *data
         give_up(uplink, "a host says that it leads, and does not prove that it has the cluster's data");
         return;
     }
-    uplink->greeted = true;
-    uplink->leader_level = welcome->level;
-    snprintf(uplink->leader_id, sizeof uplink->leader_id, "%s", welcome->machine_id);
-    set_timer(uplink, INFORMED_MS);
+    meet_leader(uplink, welcome->machine_id, welcome->level);
     uplink_continue(uplink);
 }
 
@@ -309,6 +332,8 @@ static void on_accepted(struct uplink *uplink, const Fleet__SessionAccepted *acc
     uplink->sought = 0;
     uplink->heartbeat_ms =
         accepted->heartbeat_ms > HEARTBEAT_MS_MIN ? accepted->heartbeat_ms : HEARTBEAT_MS_MIN;
+    uplink->invitation_due_ms = 0;
+    spares_set_members(&uplink->spares, accepted->members, accepted->n_members, uplink->dialled);
     set_trouble(uplink, "");
     set_timer(uplink, uplink->heartbeat_ms);
     if (uplink->callbacks.on_accepted(accepted, uplink->data) < 0) {
@@ -316,6 +341,8 @@ static void on_accepted(struct uplink *uplink, const Fleet__SessionAccepted *acc
         return;
     }
     uplink->followed = (struct followed_leader){.term = accepted->term, .recoveries = accepted->recoveries};
+    if (uplink->invited && uplink->leased) /* The leader may hold the first assignments back. */
+        send_heartbeat(uplink, false);
 }
 
 static void on_share(struct uplink *uplink, const Fleet__Share *share)
@@ -373,6 +400,15 @@ static void on_heartbeat_answer(struct uplink *uplink, const Fleet__Heartbeat *a
     }
 }
 
+static void on_members(struct uplink *uplink, const Fleet__SessionDown *message)
+{
+    if (uplink->state != UPLINK_OPEN)
+        return;
+    spares_set_members(&uplink->spares, message->members->addresses, message->members->n_addresses,
+                       uplink->dialled);
+    uplink->callbacks.on_message(message, uplink->data);
+}
+
 static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, void *data)
 {
     struct uplink *uplink = data;
@@ -392,8 +428,8 @@ static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, voi
         if (uplink->state == UPLINK_OPEN)
             send_up(uplink, SESSION_UP(PONG, .pong = message->ping));
         break;
+    case FLEET__SESSION_DOWN__MESSAGE_MEMBERS: on_members(uplink, message); break;
     case FLEET__SESSION_DOWN__MESSAGE_PRIVATE_PORTS:
-    case FLEET__SESSION_DOWN__MESSAGE_MEMBERS:
     case FLEET__SESSION_DOWN__MESSAGE_HOST_REQUEST:
         if (uplink->state == UPLINK_OPEN)
             uplink->callbacks.on_message(message, uplink->data);
@@ -481,6 +517,12 @@ static uint64_t choose_pause_ms(struct uplink *uplink, enum redial_cause cause, 
     return uplink->named ? REDIAL_MS_MIN : pause_ms; /* A named leader is elected, and soon ready. */
 }
 
+static void forget_call(struct uplink *uplink)
+{
+    uplink->invited = uplink->greeted = false;
+    uplink->refused = uplink->undecoded = uplink->gave_up = uplink->timed_out = false;
+}
+
 static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome *refusal, void *data)
 {
     struct uplink *uplink = data;
@@ -502,16 +544,49 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
         set_trouble(uplink, reason);
     else
         set_trouble_with(uplink, uplink->dialled, reason);
+    if (cause == REDIAL_CLOSED) /* A new leader waits for the spread and agent_ttl, which is longer. */
+        uplink->invitation_due_ms = uv_now(uplink->loop) + 2 * uplink->redial.spread_ms;
     choose_address(uplink, cause, conn_busy_ms(conn), refusal);
     set_timer(uplink, choose_pause_ms(uplink, cause, conn_busy_ms(conn)));
     uplink->state = UPLINK_SEARCHING;
-    uplink->greeted = uplink->refused = uplink->undecoded = uplink->gave_up = uplink->timed_out = false;
+    forget_call(uplink);
     if (was_open)
         uplink->callbacks.on_lost(reason, uplink->data);
 }
 
 static const struct conn_callbacks conn_callbacks = {
     .on_open = on_open, .on_message = on_message, .on_close = on_close};
+
+/* An open session ends only for a later term. Its leader may have lost power, and would be missed too late
+ * for the lease. */
+static bool on_invitation(struct conn *conn, const struct spare_peer *peer,
+                          const Fleet__Invitation *invitation, void *data)
+{
+    static const char why[] = "there is a new leader";
+    struct uplink *uplink = data;
+    const bool was_open = uplink->state == UPLINK_OPEN;
+
+    if (uplink->named || invitation->recoveries != uplink->followed.recoveries ||
+        invitation->term < uplink->followed.term + was_open)
+        return false;
+    if (uplink->conn != NULL) { /* It may linger for a second, which this host does not wait for. */
+        conn_set_callbacks(uplink->conn, NULL, NULL);
+        conn_close(uplink->conn, why);
+    }
+    forget_call(uplink);
+    set_trouble(uplink, why);
+    forget_leader(uplink);
+    snprintf(uplink->dialled, sizeof uplink->dialled, "%s", peer->address);
+    uplink->state = UPLINK_GREETING;
+    uplink->conn = conn;
+    uplink->invited = true;
+    conn_set_callbacks(conn, &conn_callbacks, uplink);
+    meet_leader(uplink, peer->machine_id, peer->level);
+    if (was_open)
+        uplink->callbacks.on_lost(why, uplink->data);
+    uplink_continue(uplink);
+    return true;
+}
 
 /* The next member in turn, but not the one that has just failed. */
 static const char *next_member(struct uplink *uplink)
@@ -551,6 +626,11 @@ static void search(struct uplink *uplink)
         return;
     }
     snprintf(uplink->dialled, sizeof uplink->dialled, "%s", address);
+    if (!uplink->named && uv_now(uplink->loop) < uplink->invitation_due_ms &&
+        spares_reach(&uplink->spares, address)) {
+        set_timer(uplink, uplink->redial.spread_ms / 2 / spares_count(&uplink->spares));
+        return;
+    }
     uplink->state = UPLINK_GREETING;
     uplink->conn =
         port_dial(uplink->port, address, FLEET__PURPOSE__PURPOSE_SESSION, 0, &conn_callbacks, uplink);
@@ -572,6 +652,8 @@ struct uplink *uplink_new(uv_loop_t *loop, struct port *port, const struct uplin
     uplink->port = port;
     uplink->callbacks = *callbacks;
     uplink->data = data;
+    uplink->spares =
+        (struct spares){.loop = loop, .port = port, .on_invitation = on_invitation, .data = uplink};
     uplink->next_member = random_number(); /* So the hosts do not all ask the same member first. */
     set_trouble(uplink, "looking for the leader");
     uv_timer_init(loop, &uplink->timer);
@@ -646,6 +728,7 @@ void uplink_hurry(struct uplink *uplink)
     if (uplink->state == UPLINK_OPEN || uplink->state == UPLINK_CLOSED || uplink->redial.urgent)
         return;
     uplink->redial.urgent = true;
+    uplink->invitation_due_ms = 0;
     if (uplink->state == UPLINK_SEARCHING && uplink->timer_ms > now + HURRY_MS)
         set_timer(uplink, random_number() % HURRY_MS);
 }
@@ -687,6 +770,11 @@ bool uplink_is_open(const struct uplink *uplink)
     return uplink->state == UPLINK_OPEN;
 }
 
+size_t uplink_spare_count(const struct uplink *uplink)
+{
+    return spares_count(&uplink->spares);
+}
+
 const char *uplink_leader(const struct uplink *uplink)
 {
     return uplink->state == UPLINK_OPEN ? uplink->dialled : "";
@@ -718,6 +806,7 @@ void uplink_close(struct uplink *uplink, void (*done)(void *data), void *data)
     uplink->closed = done;
     uplink->closed_data = data;
     uv_timer_stop(&uplink->timer);
+    spares_done(&uplink->spares);
     if (uplink->conn != NULL)
         conn_close(uplink->conn, "fleetd is stopping");
     else

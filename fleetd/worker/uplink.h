@@ -88,6 +88,7 @@ void uplink_hurry(struct uplink *uplink);
 void uplink_continue(struct uplink *uplink);
 
 bool uplink_is_open(const struct uplink *uplink);
+size_t uplink_spare_count(const struct uplink *uplink); /* Of open spare connections (spares.h). */
 /* The address of the leader whose session is open, or "". */
 const char *uplink_leader(const struct uplink *uplink);
 /* While the session is open: the highest feature level that the leader's version supports. */

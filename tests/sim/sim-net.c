@@ -590,6 +590,22 @@ void conn_set_rank(struct conn *conn, enum conn_rank rank)
 {
 }
 
+enum conn_rank conn_rank(const struct conn *conn)
+{
+    return CONN_RANK_ORDINARY;
+}
+
+void conn_set_callbacks(struct conn *conn, const struct conn_callbacks *callbacks, void *data)
+{
+    conn->callbacks = callbacks;
+    conn->data = data;
+}
+
+bool conn_is_current(const struct conn *conn)
+{
+    return false;
+}
+
 bool conn_is_connected(const struct conn *conn)
 {
     return conn->connected && !conn->closing;

@@ -19,6 +19,7 @@
 #include "fleetd/leader/join_requests.h"
 #include "fleetd/leader/leader_proof.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/machine/state.h"
 #include "fleetd/security/authority.h"
 #include "tests/unit/support/cluster-world.h"
 #include "tests/unit/support/fake-scheduler.h"
@@ -38,6 +39,7 @@ struct pretence {
     uint64_t server_id;
     Fleet__Purpose purpose;
     bool plain, trusted, proof_ended, dialled;
+    bool closed, invited;
 };
 
 static struct world {
@@ -783,6 +785,82 @@ static void test_another_machine_as_a_server(void **state)
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
+/* ---- spare connections ---- */
+
+bool conn_is_current(const struct conn *conn)
+{
+    return of(conn)->trusted;
+}
+
+void conn_set_callbacks(struct conn *conn, const struct conn_callbacks *callbacks, void *data)
+{
+}
+
+void conn_close(struct conn *conn, const char *reason)
+{
+    ((struct pretence *)conn)->closed = true;
+}
+
+void downlink_invite(struct downlink *downlink, struct conn *conn, const char *machine_id,
+                     Fleet__Invitation *invitation)
+{
+    ((struct pretence *)conn)->invited = true;
+}
+
+uint64_t store_term(const struct store *store)
+{
+    return 2;
+}
+
+static int offer_spare(struct pretence *it, bool sends)
+{
+    const Fleet__Hello hello = {.machine_id = it->info.name.id};
+    const struct conn_callbacks *callbacks;
+    void *data;
+    const int r = invitations_accept(&w.leader, (struct conn *)it, &hello, &callbacks, &data, NULL);
+
+    if (r == 0 && sends)
+        callbacks->on_message((struct conn *)it, NULL, 0, data);
+    return r;
+}
+
+static bool is_invited(const struct pretence *it)
+{
+    static struct local_machine machine;
+
+    w.leader.machine = &machine;
+    w.leader.invitations.next_ms = 0;
+    invitations_step(&w.leader);
+    assert_int_not_equal(it->invited, it->closed);
+    return it->invited;
+}
+
+static void test_a_member_has_one_silent_spare_connection(void **state)
+{
+    struct pretence forged = session(), talking = session(), older = session(), newer = session();
+
+    memcpy(forged.info.key_id, key_b, sizeof forged.info.key_id);
+    assert_int_equal(offer_spare(&forged, false), -EACCES);
+    assert_int_equal(offer_spare(&talking, true), 0);
+    assert_false(is_invited(&talking));
+    assert_int_equal(offer_spare(&older, false), 0);
+    assert_int_equal(offer_spare(&newer, false), 0);
+    assert_false(is_invited(&older));
+    assert_true(is_invited(&newer));
+}
+
+static void test_a_spare_connection_outlives_no_rotation_or_removal(void **state)
+{
+    struct pretence rotated = session(), removed = session();
+
+    assert_int_equal(offer_spare(&rotated, false), 0);
+    rotated.trusted = false;
+    assert_false(is_invited(&rotated));
+    assert_int_equal(offer_spare(&removed, false), 0);
+    is_removed(A);
+    assert_false(is_invited(&removed));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -809,6 +887,8 @@ int main(void)
         TEST(test_a_certificate_leaves_an_odd_name_out),
         TEST(test_what_is_refused_is_not_said_without_end),
         TEST(test_another_machine_as_a_server),
+        TEST(test_a_member_has_one_silent_spare_connection),
+        TEST(test_a_spare_connection_outlives_no_rotation_or_removal),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,8 +16,10 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "fleetd/leader/downlink.h"
 #include "fleetd/worker/uplink.h"
 #include "protocol/report_pieces.h"
+#include "raftstore/registry/feature_level.h"
 #include "tests/unit/support/port-world.h"
 
 static const uint8_t cluster_id[CLUSTER_ID_SIZE] = {7}, other_id[CLUSTER_ID_SIZE] = {8};
@@ -330,6 +332,105 @@ static void test_only_answers_prolong_the_request_to_discard(void **state)
     host_done(&host);
 }
 
+/* ---- spare connections ---- */
+
+/* The host gets a session in term 5 of a large cluster. The server also plays the other voter, under a second
+ * address. Returns its end of the spare connection, which follows that of the session. */
+static struct end *connect_spare(struct host *host, struct fixture *f, bool voter_proves)
+{
+    _cleanup_(freep) char *voter = xasprintf("127.0.0.2:%u", server_port(f));
+    struct port_identity identity = identity_of(1);
+    Fleet__SessionAccepted accepted = FLEET__SESSION_ACCEPTED__INIT;
+    Fleet__Heartbeat heartbeat = FLEET__HEARTBEAT__INIT;
+    struct end *session, *spare;
+
+    identity.level = FEATURE_LEVEL;
+    port_set_identity(f->server, &identity);
+    assert_int_equal(port_listen(f->server, voter, NULL), 0);
+    f->server_proves = true;
+    host_init(host, f);
+    WAIT(f, f->accepted_count > 0 && f->accepted[f->accepted_count - 1].messages == 1);
+    session = &f->accepted[f->accepted_count - 1];
+    spare = session + 1;
+    f->server_proves = voter_proves;
+    accepted.term = 5;
+    accepted.heartbeat_ms = patient_ms(400);
+    accepted.members = &voter;
+    accepted.n_members = 1;
+    send_down(session, SESSION_DOWN(ACCEPTED, .accepted = &accepted));
+    heartbeat.reconnect_ms = 101;
+    send_down(session, SESSION_DOWN(HEARTBEAT, .heartbeat = &heartbeat));
+    session->echo = true; /* A heartbeat has the same encoding in both directions. */
+    WAIT(f, uplink_spare_count(host->uplink) == 1 || spare->closed);
+    return spare;
+}
+
+static void invite(struct end *spare, uint64_t term)
+{
+    Fleet__Invitation invitation = FLEET__INVITATION__INIT;
+
+    invitation.term = term;
+    send_down(spare, SESSION_DOWN(INVITATION, .invitation = &invitation));
+}
+
+static void assert_unused(struct host *host, struct end *spare)
+{
+    WAIT(host->f, spare->closed);
+    assert_int_equal(spare->messages, 0);
+    assert_true(uplink_is_open(host->uplink));
+    host_done(host);
+}
+
+static void test_a_later_leader_takes_over_on_a_spare_connection(void **state)
+{
+    struct fixture *f = *state;
+    struct host host;
+    struct end *spare = connect_spare(&host, f, true);
+
+    assert_int_equal(conn_rank(spare->conn), CONN_RANK_SPARE);
+    invite(spare, 6);
+    assert_ptr_equal(take_in(&host, 6, 0), spare);
+    WAIT(f, host.followed == 2 && spare[-1].closed);
+    assert_ptr_equal(&f->accepted[f->accepted_count - 1], spare);
+    host_done(&host);
+}
+
+static void test_an_invitation_needs_a_later_term(void **state)
+{
+    struct host host;
+    struct end *spare = connect_spare(&host, *state, true);
+
+    invite(spare, 5);
+    assert_unused(&host, spare);
+}
+
+static void test_a_spare_connection_needs_a_proof(void **state)
+{
+    struct host host;
+
+    assert_unused(&host, connect_spare(&host, *state, false));
+}
+
+static void test_a_spare_connection_ends_with_the_credentials(void **state)
+{
+    struct host host;
+    struct end *spare = connect_spare(&host, *state, true);
+
+    secure_port(host.f->client, CLUSTER_ROTATED, 2);
+    invite(spare, 6);
+    assert_unused(&host, spare);
+}
+
+static void test_a_spare_connection_ends_with_the_membership(void **state)
+{
+    Fleet__Members none = FLEET__MEMBERS__INIT;
+    struct host host;
+    struct end *spare = connect_spare(&host, *state, true);
+
+    send_down(spare - 1, SESSION_DOWN(MEMBERS, .members = &none));
+    assert_unused(&host, spare);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -341,7 +442,17 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_damaged_records_do_not_end_the_session, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_pause_grows_while_messages_do_not_decode, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_answers_prolong_the_request_to_discard, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_later_leader_takes_over_on_a_spare_connection, setup_secure,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_an_invitation_needs_a_later_term, setup_secure, teardown),
+        cmocka_unit_test_setup_teardown(test_a_spare_connection_needs_a_proof, setup_secure, teardown),
+        cmocka_unit_test_setup_teardown(test_a_spare_connection_ends_with_the_credentials, setup_secure,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_spare_connection_ends_with_the_membership, setup_secure,
+                                        teardown),
     };
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    port_world_done();
+    return failed;
 }

@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/leader/invitations.h"
+
+#include <assert.h>
+#include <errno.h>
+
+#include "base/times.h"
+#include "fleetd/leader/admission.h"
+#include "fleetd/leader/state.h"
+
+/* In THROTTLE_SLICE_MS, less the sessions that still wait to open. */
+#define INVITATIONS_AT_ONCE 64u
+
+struct held_spare {
+    struct invitations *invitations;
+    struct conn *conn;
+};
+
+static struct conn *take_connection(struct held_spare *spare)
+{
+    struct conn *conn = spare->conn;
+
+    conn_set_callbacks(conn, NULL, NULL);
+    name_map_remove(&spare->invitations->spares, spare);
+    return conn;
+}
+
+static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, void *data)
+{
+    conn_close(take_connection(data), "it has sent a message without an invitation");
+}
+
+static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome *refusal, void *data)
+{
+    take_connection(data);
+}
+
+/* Stricter than leader_accept_session(). A machine in any special case calls the leader itself. */
+static bool is_admitted(const struct leader *leader, const struct conn *conn, const char *machine_id)
+{
+    const struct registry *registry = store_registry(leader->store);
+    const struct registry_machine *machine = registry_machine(registry, machine_id);
+
+    return conn_is_current(conn) && machine != NULL && machine->registered &&
+           machine->server_id == conn_peer_server_id(conn) &&
+           registry_removed(registry, machine_id) == NULL &&
+           admission_check_present_key(leader, conn, machine_id, NULL) >= 0;
+}
+
+/* Returns whether the connection stays. */
+static bool check_spare(const struct leader *leader, struct held_spare *spare)
+{
+    if (is_admitted(leader, spare->conn, name_map_name(spare)))
+        return true;
+    conn_close(take_connection(spare), "it is no longer admitted");
+    return false;
+}
+
+int invitations_accept(struct leader *leader, struct conn *conn, const Fleet__Hello *hello,
+                       const struct conn_callbacks **ret, void **ret_data, struct err *err)
+{
+    static const struct conn_callbacks callbacks = {.on_message = on_message, .on_close = on_close};
+    struct held_spare *spare = name_map_get(&leader->invitations.spares, hello->machine_id);
+
+    if (!is_admitted(leader, conn, hello->machine_id))
+        return err_set(err, -EACCES, "this host does not know machine %s as a member with that key",
+                       hello->machine_id);
+    if (spare != NULL)
+        conn_close(take_connection(spare), "the machine has a newer spare connection");
+    spare = NAME_MAP_ENSURE(&leader->invitations.spares, hello->machine_id, struct held_spare);
+    *spare = (struct held_spare){.invitations = &leader->invitations, .conn = conn};
+    *ret = &callbacks;
+    *ret_data = spare;
+    return 0;
+}
+
+void invitations_check(struct leader *leader)
+{
+    NAME_MAP_FOREACH (struct held_spare, spare, &leader->invitations.spares)
+        check_spare(leader, spare);
+}
+
+void invitations_begin(struct leader *leader)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, store_registry(leader->store), INDEX_LEASED_ACTIVE, "")
+        if (name_map_get(&leader->invitations.spares, unit->target) != NULL)
+            name_set_add(&leader->invitations.urgent, unit->target);
+}
+
+static struct held_spare *next_spare(struct invitations *invitations)
+{
+    while (invitations->urgent.first != NULL) {
+        struct held_spare *spare = name_map_get(&invitations->spares, invitations->urgent.first->name);
+
+        name_set_remove(&invitations->urgent, invitations->urgent.first->name);
+        if (spare != NULL)
+            return spare;
+    }
+    return name_map_first(&invitations->spares);
+}
+
+static void invite(struct leader *leader, struct held_spare *spare)
+{
+    Fleet__Invitation invitation = FLEET__INVITATION__INIT;
+
+    invitation.term = store_term(leader->store);
+    invitation.recoveries = local_machine_member(leader->machine)->history.recoveries;
+    downlink_invite(leader->downlink, spare->conn, name_map_name(spare), &invitation);
+    name_map_remove(&leader->invitations.spares, spare);
+}
+
+uint64_t invitations_deadline_ms(const struct leader *leader)
+{
+    if (name_map_count(&leader->invitations.spares) == 0 || leader->stopping ||
+        !scheduler_leads(leader->scheduler))
+        return UINT64_MAX;
+    return leader->invitations.next_ms;
+}
+
+void invitations_step(struct leader *leader)
+{
+    struct held_spare *spare;
+
+    if (invitations_deadline_ms(leader) > now_ms())
+        return;
+    leader->invitations.next_ms = now_ms() + THROTTLE_SLICE_MS;
+    if (leader->throttle.paused)
+        return;
+    for (unsigned count = throttle_waiting_openings(&leader->throttle);
+         count < INVITATIONS_AT_ONCE && (spare = next_spare(&leader->invitations)) != NULL; count++)
+        if (check_spare(leader, spare))
+            invite(leader, spare);
+}
+
+void invitations_done(struct invitations *invitations)
+{
+    assert(name_map_count(&invitations->spares) == 0);
+    name_set_done(&invitations->urgent);
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A voter or standby holds one spare connection of each machine (fleetd/worker/spares.h). When it leads, it
+ * invites the machines to open their sessions there: as fast as it serves them, and those with leases first.
+ *
+ * Before its invitation, a connection grants nothing, and any message ends it. The machine is checked when it
+ * connects, once a second, and again at the invitation. */
+#pragma once
+
+#include "base/name_map.h"
+#include "base/name_set.h"
+#include "net/cluster_port.h"
+
+struct leader;
+
+/* {0} has no connections. The port closes them before invitations_done(). */
+struct invitations {
+    struct name_map spares; /* By machine id. */
+    struct name_set urgent; /* The machines that are invited first. */
+    uint64_t next_ms;       /* The earliest time for further invitations. */
+};
+
+/* A host connects with CONN_RANK_SPARE. Like leader_accept_session(). */
+int invitations_accept(struct leader *leader, struct conn *conn, const Fleet__Hello *hello,
+                       const struct conn_callbacks **ret, void **ret_data, struct err *err);
+void invitations_check(struct leader *leader); /* Once a second. */
+
+void invitations_begin(struct leader *leader);                 /* This host leads now. */
+void invitations_step(struct leader *leader);                  /* In each turn of the loop. */
+uint64_t invitations_deadline_ms(const struct leader *leader); /* UINT64_MAX: no machine is to be invited. */
+
+void invitations_done(struct invitations *invitations);
