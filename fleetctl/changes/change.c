@@ -9,13 +9,16 @@
 #define CONFLICT_RETRIES  3
 
 /* Returns how many units from 'start' on fit into one request. */
-static size_t chunk_size(const json_t *units, size_t start)
+static size_t chunk_size(const json_t *units, const json_t *replicas, size_t start)
 {
-    size_t bytes = 0, i;
+    size_t bytes = 0, weight = 0, i;
 
-    for (i = start; i < json_array_size(units) && i - start < CHANGE_UNITS_MAX; i++) {
+    for (i = start; i < json_array_size(units); i++) {
+        const json_t *count = json_object_get(replicas, ctl_api_text(json_array_get(units, i), "name"));
+
+        weight += (size_t)json_integer_value(count) ?: 1;
         bytes += json_dumpb(json_array_get(units, i), NULL, 0, JSON_COMPACT) + 1;
-        if (bytes > CHANGE_BYTES_MAX && i > start)
+        if ((bytes > CHANGE_BYTES_MAX || weight > CHANGE_UNITS_MAX) && i > start)
             break;
     }
     return i - start;
@@ -49,7 +52,7 @@ static int post_all(struct ctl_api *api, struct change_request *c, bool dry, str
     for (size_t start = 0, count; start < total; start += count) {
         int r;
 
-        count = chunk_size(c->units, start);
+        count = chunk_size(c->units, c->replicas, start);
         r = post_chunk(api, c, start, count, dry, err);
         if (r < 0 && start > 0 && !dry)
             return err_prefix(err, r, "the first %zu of %zu units were changed, the others %s", start, total,
@@ -62,12 +65,12 @@ static int post_all(struct ctl_api *api, struct change_request *c, bool dry, str
 
 bool change_fits(const json_t *units)
 {
-    return chunk_size(units, 0) == json_array_size(units);
+    return chunk_size(units, NULL, 0) == json_array_size(units);
 }
 
 int change_send(struct ctl_api *api, struct change_request *c, struct err *err)
 {
-    if (!c->dry_run && !change_fits(c->units)) {
+    if (!c->dry_run && chunk_size(c->units, c->replicas, 0) < json_array_size(c->units)) {
         int r = post_all(api, c, true, err);
 
         if (r < 0)

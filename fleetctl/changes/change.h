@@ -17,6 +17,8 @@
 struct change_request {
     const json_t *units; /* The array of changes for the API; it may be empty. */
     json_t *more;        /* More members for the body; NULL: none. */
+    /* Name -> the number of its replicas, which count for CHANGE_UNITS_MAX. NULL: each change counts once. */
+    const json_t *replicas;
     bool dry_run;
     json_t *replies;    /* An array that gets the answer's items; may be NULL. */
     json_int_t version; /* Of the registry, after the change. */

@@ -240,8 +240,16 @@ bool cluster_units_matches(const struct strlist *args, const char *name)
 
 bool cluster_units_add_replicas(const json_t *template, struct strlist *names)
 {
-    JSON_FOREACH (name, json_object_get(template, "replicaUnits"))
-        if (json_is_string(name) && !strlist_has(names, json_string_value(name)))
+    const json_t *replicas = json_object_get(template, "replicaUnits");
+    const char *own = ctl_api_text(template, "name");
+    const size_t prefix_size = strcspn(own, "@");
+    _cleanup_(strlist_done) struct strlist known = {0}; /* 'names' may have the replicas of many templates. */
+
+    for (size_t i = 0; i < names->count && replicas != NULL; i++)
+        if (strncmp(names->items[i], own, prefix_size) == 0 && names->items[i][prefix_size] == '@')
+            strlist_add(&known, names->items[i]);
+    JSON_FOREACH (name, replicas)
+        if (json_is_string(name) && !strlist_has(&known, json_string_value(name)))
             strlist_add(names, json_string_value(name));
     return json_object_get(template, "replicas") != NULL;
 }

@@ -37,6 +37,7 @@ struct removal {
     struct strlist targets;  /* Those to wait for. */
     struct strlist triggers; /* Lines of §1.6 for units that are not waited for. */
     json_t *changes;
+    json_t *replicas; /* As in struct change_request. */
     /* Name -> the earlier generation of a unit that was loaded already. */
     json_t *before;
     /* Not the first try: this command may have destroyed a missing unit. */
@@ -54,6 +55,7 @@ static void removal_done(struct removal *m)
     strlist_done(&m->triggers);
     json_decref(m->changes);
     json_decref(m->before);
+    json_decref(m->replicas);
 }
 
 /* Refuses a unit, and prints the reason once, even after several tries. */
@@ -93,9 +95,13 @@ static void plan_change(struct removal *m, const json_t *unit)
     const bool global = cluster_units_is_global(unit);
 
     add_targets(m, name, unit);
+    json_object_set_new(m->replicas, name,
+                        json_integer((json_int_t)json_array_size(json_object_get(unit, "replicaUnits"))));
     if ((global && action->desired != NULL) || m->ctl->options.no_block)
         strlist_take(&m->triggers,
                      xasprintf("Triggered %sunit %s %s", global ? "global " : "", name, action->verb));
+    if (m->what == WAIT_DESTROY && ctl_api_text(unit, "replicaOf")[0] != '\0')
+        return; /* It goes with its template, which may be in another request. */
     if (m->what == WAIT_DESTROY)
         json_array_append_new(m->changes, json_pack("{s:s, s:b}", "name", name, "destroy", 1));
     else if (m->what == WAIT_STOP)
@@ -194,8 +200,10 @@ static int plan(struct removal *m, const struct strlist *args, struct err *err)
 
 static int commit(struct removal *m, const struct strlist *args, json_t *generations, struct err *err)
 {
+    _cleanup_(json_decrefp) json_t *replies = json_array();
     int r;
 
+    m->replicas = json_object();
     for (struct retry retry = {0};;) {
         *err = (struct err){0};
         m->again = retry.waits > 0;
@@ -204,7 +212,10 @@ static int commit(struct removal *m, const struct strlist *args, json_t *generat
             return r;
         if (!m->again)
             say_unknown(m);
-        r = change_post(m->ctl->api, m->changes, generations, err);
+        r = change_send(
+            m->ctl->api,
+            &(struct change_request){.units = m->changes, .replicas = m->replicas, .replies = replies}, err);
+        change_collect(replies, "generation", generations);
         if (!change_try_again(&retry, r))
             return r;
     }
