@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "units/name.h"
+#include "units/quadlet/quadlet.h"
 #include "units/xfleet.h"
 
 /* Whether the option names units that systemd starts. */
@@ -107,4 +108,28 @@ void instances_find(const struct unit_file *file, const char *name, struct strli
 char *instances_template(const char *instance)
 {
     return unit_name_is_template(instance) ? xstrdup(instance) : unit_name_template(instance);
+}
+
+/* The usual places for "%i". fleet replaces no specifiers there. */
+static bool is_only_for_systemd(const struct unit_option *option)
+{
+    if (streq(option->section, "Service"))
+        return str_has_prefix(option->name, "Exec") || str_has_prefix(option->name, "Environment");
+    return streq(option->section, "Unit") && streq(option->name, "Description");
+}
+
+bool instances_are_alike(const struct unit_file *file, const char *name)
+{
+    if (!unit_name_is_instance(name) || !str_has_suffix(name, ".service") ||
+        quadlet_stored_name(file) != NULL)
+        return false;
+    for (size_t i = 0; i < file->count; i++) {
+        const struct unit_option *option = &file->options[i];
+        /* A dependency on an instance does not count for that instance itself. */
+        const char *sign = strpbrk(option->value, streq(option->section, "Unit") ? "%@" : "%");
+
+        if (sign != NULL && !streq(sign, "%") && !is_only_for_systemd(option)) /* "10%" has no specifier. */
+            return false;
+    }
+    return true;
 }

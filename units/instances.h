@@ -25,3 +25,7 @@ char *instances_activated(const struct unit_file *file, const char *name);
 
 /* Returns the template of one of these names, which may be a template itself. The caller owns it. */
 char *instances_template(const char *instance);
+
+/* Whether 'name' is an instance, and requirements_new() is sure to have the same result for
+ * all other instances of its template with this file. */
+bool instances_are_alike(const struct unit_file *file, const char *name);

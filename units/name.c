@@ -182,10 +182,13 @@ bool unit_name_is_instance(const char *name)
 char *unit_name_template(const char *name)
 {
     struct unit_name_parts parts;
+    char *template;
 
     if (unit_name_split(name, &parts) < 0 || !parts.has_at || parts.instance_size == 0)
         return NULL;
-    return xasprintf("%.*s@%s", (int)parts.prefix_size, name, parts.suffix);
+    template = xstrdup(name);
+    memcpy(template + parts.prefix_size + 1, parts.suffix, strlen(parts.suffix) + 1);
+    return template;
 }
 
 char *unit_name_instance(const char *name, const char *instance)

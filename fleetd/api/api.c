@@ -246,6 +246,7 @@ void api_tick(struct api *api, uint64_t now_ms)
     api_backup_tick(api, now_ms);
     api_cluster_tick(api, now_ms);
     api_sleepers_tick(api->event_reads, SIZE_MAX, now_ms);
+    api_sleepers_tick(api->growth_waits, SIZE_MAX, now_ms);
     api_overview_tick(api, now_ms);
     api_reads_tick(api);
     api_sleepers_tick(api->plans, 1, now_ms); /* One plan in each turn of the loop. */
@@ -258,7 +259,7 @@ uint64_t api_deadline_ms(const struct api *api)
         api_pipe_deadline_ms(api),           api_backup_deadline_ms(api),
         api_cluster_deadline_ms(api),        api_sleepers_deadline_ms(api->event_reads),
         api_overview_deadline_ms(api),       api_sleepers_deadline_ms(api->plans),
-        read_queue_deadline_ms(&api->reads),
+        read_queue_deadline_ms(&api->reads), api_sleepers_deadline_ms(api->growth_waits),
     };
     uint64_t first = UINT64_MAX;
 

@@ -492,7 +492,7 @@ static void on_proposed(enum store_outcome outcome, const struct registry_result
 
         request->held = true;
         answer_result(request, result, request->applied);
-        assert(request->answered);
+        assert(request->answered || request->sleepers != NULL);
         if (!was_held)
             api_request_release(request);
     }
@@ -630,7 +630,8 @@ void api_request_queue(struct api_request *request, api_step *compute)
 
     request->compute = compute;
     read_queue_add(&api->reads, &request->read, &request->client, now_ms);
-    if (request->client.class == QUOTA_ACTION || read_queue_next(&api->reads, now_ms) == &request->read)
+    if (request->client.class == QUOTA_ACTION || request->proposed ||
+        read_queue_next(&api->reads, now_ms) == &request->read)
         serve_read(request);
 }
 

@@ -29,6 +29,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/homes/reasons.c fleetd/scheduler/homes/reasons.h \
 	fleetd/scheduler/homes/restore.c fleetd/scheduler/homes/restore.h \
 	fleetd/scheduler/homes/uses.c fleetd/scheduler/homes/uses.h \
+	fleetd/scheduler/growth.c fleetd/scheduler/growth.h \
 	fleetd/scheduler/host_index.c fleetd/scheduler/host_index.h \
 	fleetd/scheduler/images/disputes.c fleetd/scheduler/images/disputes.h \
 	fleetd/scheduler/images/inquiry.c fleetd/scheduler/images/inquiry.h \

@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/events/crashes.h"
 #include "fleetd/scheduler/events/notes.h"
 #include "fleetd/scheduler/gate.h"
+#include "fleetd/scheduler/growth.h"
 #include "fleetd/scheduler/homes/mover.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
@@ -167,6 +168,10 @@ static const struct controller controllers[] = {
      .proposal = PROPOSAL_RUNS},
 
     /* PLACE: proposes where units run. The decision also checks the requests of external schedulers. */
+    {.review = scheduler_propose_growth,
+     .deadline_ms = scheduler_growth_deadline_ms,
+     .outcome = scheduler_end_growth,
+     .proposal = PROPOSAL_REPLICAS},
     {.review = scheduler_decide,
      .deadline_ms = scheduler_decision_deadline_ms,
      .lead = scheduler_begin_placing,

@@ -9,13 +9,28 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/name_hash.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/state.h"
+#include "units/instances.h"
 #include "units/name.h"
 #include "units/restart.h"
 
 /* From this feature level on, no agent restarts a unit for UNIT_DIFFERS_OUTSIDE. */
 #define FEATURE_LEVEL_NO_RESTART 8u
+
+/* Of the template whose instance has been read last, if its instances are alike. */
+struct shared_requirements {
+    char *template;
+    struct requirements *requirements;
+};
+
+static void shared_free(struct shared_requirements *shared)
+{
+    if (shared != NULL)
+        requirements_free(shared->requirements);
+    free(shared);
+}
 
 struct registry_content *registry_content_get(struct registry *registry, const void *text, size_t size)
 {
@@ -58,6 +73,7 @@ static void free_if_unused(struct registry_content *content)
 {
     if (content->references > 0 || content->pins > 0)
         return;
+    shared_free(content->shared);
     free(content->resolutions);
     free(content->record);
     free((char *)content->text);
@@ -99,9 +115,21 @@ struct unit_file *registry_content_parse(const struct registry_content *content)
 
 struct requirements *registry_content_requirements(const struct registry_content *content, const char *name)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(content);
+    struct shared_requirements **shared =
+        &((struct registry_content *)content)->shared; /* Only a cache changes. */
+    _cleanup_(freep) char *template =
+        name != NULL && unit_name_is_instance(name) ? unit_name_template(name) : NULL;
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
 
-    return requirements_new(file, name);
+    if (template != NULL && *shared != NULL && streq((*shared)->template, template))
+        return requirements_ref((*shared)->requirements);
+    file = registry_content_parse(content);
+    if (template == NULL || !instances_are_alike(file, name))
+        return requirements_new(file, name);
+    shared_free(*shared);
+    *shared = NEW_NAMED(struct shared_requirements, template, template);
+    (*shared)->requirements = requirements_new(file, name);
+    return requirements_ref((*shared)->requirements);
 }
 
 bool registry_content_runs_alike(const struct registry_content *content, const char *text, size_t size)

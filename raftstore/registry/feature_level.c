@@ -173,7 +173,9 @@ unsigned level_of_command(const Fleet__Command *command)
     case FLEET__COMMAND__BODY_CHANGE_METADATA:
     case FLEET__COMMAND__BODY_SET_LEASE:
     case FLEET__COMMAND__BODY_SET_LEVEL: return 0;
-    case FLEET__COMMAND__BODY_CHANGE_UNITS: return level_of_units(command->change_units);
+    case FLEET__COMMAND__BODY_CHANGE_UNITS:
+        return command->change_units->adds_replicas ? FEATURE_LEVEL_LARGE
+                                                    : level_of_units(command->change_units);
     case FLEET__COMMAND__BODY_CHANGE_MACHINES: return level_of_changes(command->change_machines);
     case FLEET__COMMAND__BODY_CHANGE_SETTINGS: return level_of_settings(command->change_settings);
     case FLEET__COMMAND__BODY_ROTATE_AUTHORITY:

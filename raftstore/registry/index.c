@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/replicas.h"
 #include "raftstore/registry/route_claims.h"
 #include "raftstore/registry/state.h"
 #include "units/instances.h"
@@ -176,6 +177,7 @@ static void find_keys(struct indexing *to, const struct registry_unit *unit)
     }
     add_keys(to, INDEX_DATA, &r->state.used);
     add_if(to, INDEX_EXPIRING, r->job.expire_ms > 0 || r->job.is_removed);
+    add_if(to, INDEX_GROWING, registry_replicas_missing(unit) > 0);
     add_if(to, INDEX_WITH_FILES, has_files(unit));
     add_if(to, INDEX_LEASED, r->stop_ms > 0);
     add_if(to, INDEX_LEASED_ACTIVE, r->stop_ms > 0 && active);
@@ -225,6 +227,7 @@ void registry_index_changes(struct registry *registry)
 
 void registry_index_remove(struct registry *registry, struct registry_unit *unit)
 {
+    registry_forget_replica(registry, unit->name);
     for (size_t i = 0; i < unit->listings.count; i++)
         leave_list(registry, unit->listings.items[i], unit->name);
     free(unit->listings.items);

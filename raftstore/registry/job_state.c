@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/numbering.h"
 #include "raftstore/registry/contents.h"
+#include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
 
 /* ---- questions ---- */
@@ -45,6 +46,8 @@ enum job_state registry_job_state(const struct registry *registry, const char *n
         return strlist_has(&registry->destroyed_jobs, name) ? JOB_SUCCEEDED : JOB_MISSING;
     if (!job->requirements->job.run_once || job->requirements->global)
         return JOB_NOT_A_JOB;
+    if (registry_replicas_missing(job) > 0 && registry_is_growing(registry))
+        return JOB_PENDING;
     for (size_t i = 0; (instance = registry_rollout_instance(registry, job, i)) != NULL; i++) {
         const enum job_state own = state_of_instance(instance);
 
@@ -133,6 +136,8 @@ void registry_forget_unused_successes(struct registry *registry)
     if (jobs->count == 0)
         return;
     registry_index_changes(registry);
+    if (registry_is_growing(registry)) /* The replicas that are yet to come may name any of them. */
+        return;
     for (const struct registry_unit *unit = registry_first_rollout(registry); unit != NULL;
          unit = registry_next_rollout(unit))
         add_named_by_rollout(registry, unit, &named);

@@ -8,6 +8,9 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/name_hash.h"
+#include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/state.h"
 #include "units/name.h"
 
 unsigned registry_replicas_goal(const struct registry_unit *template)
@@ -24,6 +27,20 @@ unsigned registry_replicas_wanted(const struct registry_unit *template)
     return template->replicas.desired != UNIT_STATE_INACTIVE ? registry_replicas_goal(template) : 0;
 }
 
+unsigned registry_replicas_missing(const struct registry_unit *template)
+{
+    const unsigned wanted = registry_replicas_wanted(template);
+
+    return wanted > template->replicas.number_count ? wanted - (unsigned)template->replicas.number_count : 0;
+}
+
+bool registry_is_growing(const struct registry *registry)
+{
+    return registry_index_count(registry, INDEX_GROWING, "") > 0 &&
+           registry_level(registry) >= FEATURE_LEVEL_LARGE &&
+           registry_unit_count(registry) < level_units_max(registry_level(registry));
+}
+
 char *registry_replica_name(const char *template, uint32_t number)
 {
     struct unit_name_parts parts;
@@ -31,6 +48,52 @@ char *registry_replica_name(const char *template, uint32_t number)
     if (unit_name_split(template, &parts) < 0)
         return xstrdup(template);
     return xasprintf("%.*s@%u%s", (int)parts.prefix_size, template, number, parts.suffix);
+}
+
+/* Requests and rollouts visit all replicas many times, and a lookup by name would be most of that work. */
+struct found_replicas {
+    size_t count;
+    struct found_replica {
+        uint32_t number;
+        const struct registry_unit *unit;
+    } items[];
+};
+
+static struct found_replica *cache_slot(struct name_map *cache, const struct registry_unit *template,
+                                        size_t index)
+{
+    struct found_replicas *found = name_map_get(cache, template->name);
+    const size_t count = template->replicas.number_count;
+
+    assert(index < count);
+    if (found == NULL || found->count < count) {
+        name_map_remove(cache, found);
+        found = name_map_ensure(cache, template->name, sizeof *found + count * sizeof *found->items);
+        found->count = count;
+    }
+    return &found->items[index];
+}
+
+const struct registry_unit *registry_replica(const struct registry *registry,
+                                             const struct registry_unit *template, size_t index)
+{
+    struct found_replica *slot = cache_slot((struct name_map *)&registry->found_replicas, template, index);
+    const uint32_t number = template->replicas.numbers[index];
+
+    if (slot->unit == NULL || slot->number != number) {
+        _cleanup_(freep) char *name = registry_replica_name(template->name, number);
+
+        slot->number = number;
+        NAME_HASH_FIND(registry->units, name, slot->unit);
+    }
+    return slot->unit;
+}
+
+void registry_forget_replica(struct registry *registry, const char *name)
+{
+    _cleanup_(freep) char *template = unit_name_template(name);
+
+    name_map_remove(&registry->found_replicas, name_map_get(&registry->found_replicas, template ?: name));
 }
 
 /* The number of an instance that may be a replica; 0: it cannot be one. */

@@ -79,14 +79,16 @@ const struct registry_content *registry_wanted_content(const struct registry_uni
 const struct registry_unit *registry_rollout_instance(const struct registry *registry,
                                                       const struct registry_unit *unit, size_t index)
 {
-    _cleanup_(freep) char *name = NULL;
+    const struct registry_unit *replica;
 
     if (!unit_name_is_template(unit->name))
         return index == 0 ? unit : NULL;
     if (index >= unit->replicas.number_count)
         return NULL;
-    name = registry_replica_name(unit->name, unit->replicas.numbers[index]);
-    return registry_unit(registry, name);
+    replica = registry_replica(registry, unit, index);
+    if (replica != NULL && registry->applying)
+        registry_unit_open((struct registry *)registry, (struct registry_unit *)replica);
+    return replica;
 }
 
 const struct registry_unit *registry_history_owner(const struct registry *registry,

@@ -115,6 +115,10 @@ struct registry {
     struct registry_list *indexes[INDEX_COUNT]; /* Each by key. */
     uint64_t route_changes;                     /* See registry_route_changes(). */
     /* A command may change any unit that it looks up. These are opened, and get a new record at its end. */
+    /* While a command is applied that may leave replicas out: how many it may still create. Otherwise NULL.
+     */
+    unsigned *replicas_left;
+    struct name_map found_replicas; /* The cache of registry_replica(), by template. */
     bool applying;
     struct registry_unit *opened;
     struct unit_records *unit_records;

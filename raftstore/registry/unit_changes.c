@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The command ChangeUnits. A change of a template is made to its replicas, too, at once or by a rollout
  * (revisions.h). After each command:
- *  - a template has as many replicas as it wants, unless the cluster has no room for more units;
+ *  - a template has as many replicas as it wants, unless the cluster has no room for more units, or the
+ *    command has reached REPLICAS_PER_COMMAND;
  *  - a new replica has the lowest number that no unit had. Surplus replicas go as surplus.h says.
  */
 #include <config.h>
@@ -48,12 +49,9 @@ static void remove_surplus(struct registry *registry, struct registry_unit *temp
 /* Somebody may have destroyed a replica by its name. */
 static void forget_missing(const struct registry *registry, struct registry_unit *template)
 {
-    for (size_t i = template->replicas.number_count; i-- > 0;) {
-        _cleanup_(freep) char *name = registry_replica_name(template->name, template->replicas.numbers[i]);
-
-        if (registry_unit(registry, name) == NULL)
+    for (size_t i = template->replicas.number_count; i-- > 0;)
+        if (registry_replica(registry, template, i) == NULL)
             registry_replicas_remove_number(&template->replicas, template->replicas.numbers[i]);
-    }
 }
 
 /* While a rollout waits for a user, new replicas get the content that was healthy before. */
@@ -68,20 +66,26 @@ static const struct registry_content *content_of_new(const struct registry_unit 
     return healthy != NULL ? healthy->content : template->content;
 }
 
-/* A replica that is added during a rollout need not be restarted by it, and does not fail it by finding no
- * machine. */
-static void join_rollout(struct registry *registry, const struct registry_unit *template, const char *name)
+static bool has_earlier_rollout(const struct registry *registry, const struct registry_unit *template)
+{
+    return registry_rollout(template) != NULL && registry_rollout(template)->since < registry->version;
+}
+
+/* A replica that is added during a rollout need not be restarted by it. If it 'is_excused', it does not fail
+ * the rollout by finding no machine. */
+static void join_rollout(struct registry *registry, const struct registry_unit *template, const char *name,
+                         bool is_excused)
 {
     const struct registry_revision *rollout = registry_rollout(template);
     struct registry_unit *unit = find_unit(registry, name);
 
     if (rollout != NULL && unit->desired == UNIT_STATE_LAUNCHED)
         unit->restart = rollout->restart;
-    if (rollout != NULL && rollout->since < registry->version)
+    if (is_excused)
         registry_unit_excuse(registry, unit);
 }
 
-static void add_missing(struct registry *registry, struct registry_unit *template)
+static void add_missing(struct registry *registry, struct registry_unit *template, bool are_excused)
 {
     const unsigned wanted = registry_replicas_wanted(template);
     const struct registry_content *content = content_of_new(template);
@@ -100,8 +104,43 @@ static void add_missing(struct registry *registry, struct registry_unit *templat
         registry_unit_set_timer(registry, name, NULL, NULL);
         change.name = name;
         registry_unit_change(registry, &change);
-        join_rollout(registry, template, name);
+        join_rollout(registry, template, name, are_excused);
         registry_replicas_add_number(&template->replicas, number);
+    }
+}
+
+/* Whether the template's missing replicas are within the limit of the command. Counts them if they are. */
+static bool reserve_replicas(const struct registry_unit *template, unsigned *left)
+{
+    const unsigned missing = registry_replicas_missing(template);
+
+    if (missing > *left && *left < REPLICAS_PER_COMMAND)
+        return false;
+    *left -= missing < *left ? missing : *left;
+    return true;
+}
+
+/* A later command would not know that replicas are excused, so those are never left to it. */
+static void add_missing_or_defer(struct registry *registry, struct registry_unit *template)
+{
+    const bool are_excused = has_earlier_rollout(registry, template);
+
+    if (are_excused || registry->replicas_left == NULL || reserve_replicas(template, registry->replicas_left))
+        add_missing(registry, template, are_excused);
+}
+
+static void add_deferred(struct registry *registry)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    unsigned left = REPLICAS_PER_COMMAND;
+    const struct registry_unit *template;
+
+    REGISTRY_FOREACH (template, registry, INDEX_GROWING, "")
+        if (reserve_replicas(template, &left))
+            strlist_add(&names, template->name);
+    for (size_t i = 0; i < names.count; i++) {
+        add_missing(registry, find_unit(registry, names.items[i]), false);
+        strlist_add(&registry->changes.units, names.items[i]);
     }
 }
 
@@ -118,6 +157,13 @@ static void change_replicas(struct registry *registry, const struct registry_uni
     copy.again = change->again;
     copy.keep_run = change->keep_run;
     copy.keeps_result = change->keeps_result;
+    if (!copy.has_text && copy.desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED && !copy.restart &&
+        !copy.again) {
+        /* This is all that an empty change does. */
+        for (size_t i = 0; i < template->replicas.number_count; i++)
+            registry_home_touch_peers(registry, registry_replica(registry, template, i));
+        return;
+    }
     for (size_t i = 0; i < template->replicas.number_count; i++) {
         _cleanup_(freep) char *name = registry_replica_name(template->name, template->replicas.numbers[i]);
 
@@ -168,7 +214,7 @@ static void change_template(struct registry *registry, const Fleet__UnitChange *
     forget_missing(registry, template);
     remove_surplus(registry, template, registry_replicas_wanted(template));
     change_replicas(registry, template, change);
-    add_missing(registry, template);
+    add_missing_or_defer(registry, template);
     /* Other templates keep their generation: versions without replicas must reach the same registry. */
     if (change->scale || was_started || template->replicas.desired != UNIT_STATE_INACTIVE)
         registry_unit_touch(registry, template);
@@ -193,7 +239,7 @@ static void change_any(struct registry *registry, const Fleet__UnitChange *chang
     if (template == NULL)
         return;
     forget_missing(registry, (struct registry_unit *)template);
-    add_missing(registry, (struct registry_unit *)template);
+    add_missing(registry, (struct registry_unit *)template, has_earlier_rollout(registry, template));
 }
 
 static bool is_launched_after(const struct registry_unit *unit, const Fleet__UnitChange *change)
@@ -298,6 +344,7 @@ static bool has_history(const struct registry *registry, const Fleet__UnitChange
 int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUnits *command)
 {
     struct registry_revision about = {.user = command->user, .message = command->message, .reason = ""};
+    unsigned replicas_left = REPLICAS_PER_COMMAND;
     int r;
 
     for (size_t i = 0; i < command->n_changes; i++) {
@@ -309,6 +356,9 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
     if (r < 0)
         return r;
     registry->version++;
+    if (command->adds_replicas)
+        add_deferred(registry);
+    registry->replicas_left = registry->level >= FEATURE_LEVEL_LARGE ? &replicas_left : NULL;
     /* A command may name a unit twice. Each change must be valid after the one before it. */
     for (size_t i = 0; i < command->n_changes; i++) {
         const Fleet__UnitChange *change = command->changes[i];
@@ -334,6 +384,7 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
         if (i + 1 == command->n_changes || !streq(command->changes[i + 1]->name, change->name))
             note_event(registry, change, before, &about);
     }
+    registry->replicas_left = NULL;
     registry_forget_unused_successes(registry);
     registry_files_end_command(registry, command);
     return 0;

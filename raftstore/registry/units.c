@@ -35,11 +35,14 @@ static void replace_rules(struct unit_file *file, const char *text)
 static void unit_read_content(struct registry_unit *unit)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(unit->content);
+    const bool follows_timer = unit->timer != NULL && unit->timer_rules[0] != '\0';
 
-    if (unit->timer != NULL && unit->timer_rules[0] != '\0')
+    if (follows_timer)
         replace_rules(file, unit->timer_rules);
     requirements_free(unit->requirements);
-    unit->requirements = requirements_new(file, unit->name);
+    unit->requirements = !follows_timer && instances_are_alike(file, unit->name)
+                             ? registry_content_requirements(unit->content, unit->name)
+                             : requirements_new(file, unit->name);
     strlist_done(&unit->instances);
     instances_find(file, unit->name, &unit->instances);
 }

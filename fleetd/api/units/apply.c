@@ -11,6 +11,8 @@
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
+#include "units/instances.h"
+#include "units/name.h"
 
 const char *apply_action_word(enum apply_action action)
 {
@@ -196,6 +198,15 @@ static int check_instance(const struct registry *registry, const struct plan_fac
     return err_set(err, -EINVAL, "%s would be stopped, because no machine has %s", instance->name, unmet);
 }
 
+static bool fits_anywhere(const struct unit_file *file, const char *name)
+{
+    _cleanup_(freep) char *first =
+        unit_name_is_template(name) ? registry_replica_name(name, 1) : xstrdup(name);
+    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, first);
+
+    return !r->has_machine_id && r->metadata_count + r->credentials.count == 0;
+}
+
 int apply_check_machines(const struct registry *registry, const struct registry_unit *unit, const char *text,
                          size_t text_size, struct err *err)
 {
@@ -203,17 +214,24 @@ int apply_check_machines(const struct registry *registry, const struct registry_
     _cleanup_(freep) struct plan_machine *machines = NULL;
     _cleanup_(freep) struct plan_label *labels = NULL;
     const struct registry_unit *instance;
+    const struct requirements *passed = NULL; /* Further replicas with these would pass, too. */
     struct plan_facts facts = {0};
     int r = unit_file_parse(text, text_size, &file, err);
 
     if (r < 0)
         return r;
+    if (fits_anywhere(file, unit->name))
+        return 0;
     facts.machines = machines = machine_facts_new(registry, &labels, &facts.machine_count);
     for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
-        r = instance->desired == UNIT_STATE_LAUNCHED ? check_instance(registry, &facts, instance, file, err)
-                                                     : 0;
+        if (instance->desired != UNIT_STATE_LAUNCHED ||
+            (instance->requirements == passed && registry_home_of(registry, instance) == NULL))
+            continue;
+        r = check_instance(registry, &facts, instance, file, err);
         if (r < 0)
             return r;
+        if (instances_are_alike(file, instance->name))
+            passed = instance->requirements;
     }
     return 0;
 }

@@ -144,8 +144,30 @@ static int answer_units(struct api_request *request, const struct batch *batch, 
     return api_answer_json(request, json);
 }
 
+/* The response waits until the templates of the request have all their replicas. */
+static uint64_t answer_due_ms(const struct api_request *request)
+{
+    const struct batch *batch = request->work;
+
+    for (size_t i = 0; i < batch->count && registry_is_growing(batch->registry); i++) {
+        const struct registry_unit *unit = registry_unit(batch->registry, batch->items[i].name);
+
+        if (unit != NULL && registry_replicas_missing(unit) > 0)
+            return UINT64_MAX;
+    }
+    return 0;
+}
+
+static int await_replicas(struct api_request *request, api_step *answer)
+{
+    request->proposed = true; /* No response may say that nothing was changed. */
+    return api_request_sleep(request, &request->api->growth_waits, answer_due_ms, answer);
+}
+
 static int batch_applied(struct api_request *request, struct err *err)
 {
+    if (answer_due_ms(request) > 0)
+        return await_replicas(request, batch_applied);
     return answer_units(request, request->work, request->version, false);
 }
 
@@ -154,11 +176,15 @@ static int batch_applied(struct api_request *request, struct err *err)
 /* A new text or a restart reaches the instances by a rollout. */
 static void fill_rollout(const struct batch *batch, const struct item *item, Fleet__UnitChange *change)
 {
+    const struct registry_revision *newest =
+        item->before != NULL ? registry_newest_revision(item->before) : NULL;
+
     change->roll = true;
     change->at_once = batch->at_once;
     change->canary = batch_requirements(item)->update.canary > 0;
-    change->was_healthy =
-        item->before != NULL && apply_is_healthy(batch->registry, batch->scheduler, item->before);
+    /* A revision that has been healthy stays so, and its instances need no check. */
+    change->was_healthy = item->before != NULL && (newest == NULL || !newest->healthy) &&
+                          apply_is_healthy(batch->registry, batch->scheduler, item->before);
 }
 
 static void fill_application(const struct item *item, Fleet__UnitChange *change)
@@ -267,8 +293,10 @@ static int batch_propose(struct batch *batch, struct api_request *request)
         changes[count].name = batch->pruned.items[i];
         changes[count++].destroy = true;
     }
-    if (count == 0)
-        return answer_units(request, batch, registry_version(batch->registry), false);
+    if (count == 0) {
+        request->version = registry_version(batch->registry);
+        return batch_applied(request, NULL);
+    }
     for (size_t i = 0; i < count; i++)
         list[i] = &changes[i];
     body.n_changes = count;
@@ -280,6 +308,8 @@ static int batch_propose(struct batch *batch, struct api_request *request)
 
 static int answer_repeated(struct api_request *request, struct err *err)
 {
+    if (answer_due_ms(request) > 0)
+        return await_replicas(request, answer_repeated);
     return answer_units(request, request->work, request->version, true);
 }
 

@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/status.h"
+#include "units/instances.h"
 #include "units/name.h"
 
 struct trial {
@@ -31,11 +32,17 @@ static void add_instances(struct trial *trial, const struct registry *registry,
                           const struct registry_unit *unit, const struct unit_file *file, size_t kept)
 {
     const struct registry_unit *instance;
+    const struct requirements *shared = NULL;
 
     for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
+        struct requirements *r = NULL;
+
+        if (i < kept)
+            r = shared != NULL ? requirements_ref(shared) : requirements_new(file, instance->name);
+        if (i == 0 && r != NULL && instances_are_alike(file, instance->name))
+            shared = r;
         GROW(trial->changes, trial->capacity, trial->count + 1);
-        trial->changes[trial->count++] = (struct scheduler_trial){
-            .unit = instance, .requirements = i < kept ? requirements_new(file, instance->name) : NULL};
+        trial->changes[trial->count++] = (struct scheduler_trial){.unit = instance, .requirements = r};
     }
 }
 

@@ -153,7 +153,10 @@ int api_change_check_room(const struct registry *registry, size_t created, size_
 {
     const unsigned limit = level_units_max(registry_level(registry));
     size_t count = registry_unit_count(registry);
+    const struct registry_unit *template;
 
+    REGISTRY_FOREACH (template, registry, INDEX_GROWING, "")
+        count += registry_replicas_missing(template);
     if (created > destroyed && count + created - destroyed > limit)
         return err_set(err, -ENOSPC, "the cluster has %zu units, the limit is %u: destroy some first", count,
                        limit);

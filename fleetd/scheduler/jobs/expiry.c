@@ -102,6 +102,8 @@ static struct facts facts_of(const struct registry *registry, const struct regis
             add_facts(&facts, &one, i == 0);
         }
     }
+    if (registry_replicas_missing(unit) > 0 && registry_is_growing(registry))
+        facts.finished_ms = 0;
     return facts;
 }
 

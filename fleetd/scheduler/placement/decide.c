@@ -22,6 +22,7 @@
 #include "fleetd/scheduler/placement/external.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/replicas.h"
 
 /* The estimated size that one Schedule command may have. What does not fit is decided when the command is
  * done. */
@@ -489,7 +490,7 @@ static bool may_move(const struct scheduler *scheduler, const char *unit)
 static bool may_decide(const struct scheduler *scheduler)
 {
     return scheduler->placing.wanted && !scheduler->placing.off &&
-           !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight &&
+           !registry_is_growing(scheduler->registry) && !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight &&
            !scheduler_move_awaits_run(scheduler, may_move);
 }
 

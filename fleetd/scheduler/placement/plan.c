@@ -11,6 +11,7 @@
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/facts.h"
+#include "fleetd/scheduler/rollouts/agenda.h"
 #include "raftstore/registry/job_state.h"
 #include "units/name.h"
 
@@ -52,10 +53,10 @@ static void note_unit(struct scheduler *scheduler, const char *name)
     scheduler->index.globals_stale |= unit != NULL && unit->requirements->global;
     HOST_FOREACH (host, holders)
         host_outdate_unit(host, name);
-    for (size_t i = 0; unit != NULL && unit->replicas.number_count > 0 &&
-                       (instance = registry_rollout_instance(scheduler->registry, unit, i)) != NULL;
-         i++)
-        scheduler_outdate(scheduler, instance->name);
+    /* The first review of a rollout outdates its instances itself. */
+    if (unit != NULL && unit->replicas.number_count > 0 && !agenda_may_postpone(scheduler, unit))
+        for (size_t i = 0; (instance = registry_rollout_instance(scheduler->registry, unit, i)) != NULL; i++)
+            scheduler_outdate(scheduler, instance->name);
     if (unit != NULL && before != NULL && !unit->requirements->job.run_once &&
         !before->requirements->job.run_once)
         return;

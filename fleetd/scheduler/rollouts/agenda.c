@@ -7,8 +7,8 @@
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
-/* Instances that are reviewed: about a tenth of a processor, and 20 ms at a time. */
-static const struct budget_rate rate = {.burst = 10000, .refill_ms = 100};
+/* Instances that are reviewed: about a tenth of a processor. */
+static const struct budget_rate rate = {.burst = AGENDA_INSTANCES_AT_ONCE, .refill_ms = 20};
 /* A rollout with no more instances is reviewed at once. That costs about as much as the report. */
 #define INSTANCES_FEW 20u
 
@@ -31,6 +31,16 @@ void agenda_add_all(struct scheduler *scheduler, struct name_set *units, uint64_
             agenda_add(scheduler, view, due_ms);
     }
     name_set_done(units);
+}
+
+bool agenda_may_postpone(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout = registry_rollout(unit);
+
+    return unit->replicas.number_count > INSTANCES_FEW && rollout != NULL &&
+           rollout->since > scheduler->first_version && agenda_find_view(scheduler, unit->name) == NULL &&
+           registry_index_count(scheduler->registry, INDEX_HANDOVER, "") == 0 &&
+           registry_is_outdated(rollout, registry_rollout_instance(scheduler->registry, unit, 0));
 }
 
 /* ---- marks ---- */

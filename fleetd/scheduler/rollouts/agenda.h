@@ -16,3 +16,8 @@ void agenda_take_due(struct scheduler *scheduler, struct name_set *ret);
 uint64_t agenda_deadline_ms(const struct scheduler *scheduler);
 
 struct rollout_view *agenda_find_view(const struct scheduler *scheduler, const char *unit);
+
+#define AGENDA_INSTANCES_AT_ONCE 2000u
+
+/* Whether the first review of the unit's rollout may wait: it is large, and has changed no instance yet. */
+bool agenda_may_postpone(const struct scheduler *scheduler, const struct registry_unit *unit);

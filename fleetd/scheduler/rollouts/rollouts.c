@@ -96,6 +96,7 @@ void scheduler_forget_rollouts(struct scheduler *scheduler)
     name_map_done(&scheduler->rollouts->views, NULL);
     timetable_done(&scheduler->rollouts->agenda);
     name_set_done(&scheduler->rollouts->linked);
+    name_set_done(&scheduler->rollouts->postponed);
     name_set_done(&scheduler->rollouts->unstepped);
     name_set_done(&scheduler->rollouts->unplaced);
     name_set_done(&scheduler->rollouts->placing);
@@ -616,7 +617,9 @@ static void take_step(struct review *r, struct steps *steps)
     note_numbers(r);
     note_outlook(r);
     rollout_review_requests(r);
-    if (r->rollout->state == ROLLOUT_RUNNING && may_step)
+    if (registry_is_growing(r->scheduler->registry) || name_set_count(&r->scheduler->rollouts->postponed) > 0)
+        review_again_at(r, r->scheduler->now_ms + SCHEDULER_RETRY_MS);
+    else if (r->rollout->state == ROLLOUT_RUNNING && may_step)
         decide(r, steps);
     else if (r->rollout->paused_for_needs != 0 && may_step)
         continue_after_needs(r, steps);
@@ -636,20 +639,35 @@ static int compare_reviews(const void *a, const void *b)
     return strcmp(x->unit->name, y->unit->name);
 }
 
+static void postpone(struct scheduler *scheduler, const struct registry_unit *template)
+{
+    struct rollout_view *view = get_view(scheduler, template, registry_rollout(template));
+
+    view->count = template->replicas.number_count;
+    agenda_add(scheduler, view, scheduler->now_ms);
+    name_set_add(&scheduler->rollouts->postponed, template->name);
+}
+
 /* Observes all instances before the first decision, which may depend on those of another rollout. */
 static void review_all(struct scheduler *scheduler, const struct name_set *due, struct steps *steps)
 {
     _cleanup_(freep) struct review *reviews = xcalloc(name_set_count(due), sizeof *reviews);
-    size_t count = 0;
+    size_t count = 0, instances = 0;
 
     NAME_SET_FOREACH (entry, due) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, entry->name);
         const struct registry_revision *rollout = unit != NULL ? registry_rollout(unit) : NULL;
 
+        name_set_remove(&scheduler->rollouts->postponed, entry->name);
         if (rollout == NULL) {
             remove_view(scheduler, agenda_find_view(scheduler, entry->name));
             continue;
         }
+        if (instances >= AGENDA_INSTANCES_AT_ONCE && agenda_may_postpone(scheduler, unit)) {
+            postpone(scheduler, unit);
+            continue;
+        }
+        instances += unit->replicas.number_count;
         reviews[count] = (struct review){.scheduler = scheduler,
                                          .unit = unit,
                                          .rollout = rollout,

@@ -42,6 +42,7 @@ struct rollouts {
     struct timetable agenda; /* The next review of each view. */
     struct budget budget;    /* For the instances that are reviewed. */
     struct name_set linked;  /* Those that depend on other units, and so are due after any mark or review. */
+    struct name_set postponed; /* Those without a first review. No rollout takes a step meanwhile. */
     struct name_set unstepped; /* Those that wait for the outcome of the command in flight. */
     struct name_set unplaced;  /* Those with an unplaced instance; due after marks.machines_changed. */
     struct name_set placing;   /* Those with an instance about to be placed; due after marks.all_placed. */

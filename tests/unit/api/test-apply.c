@@ -57,6 +57,37 @@ static void a_scaled_number_stays_until_the_line_changes(void **state)
     assert_has(world, "\"replicas\":4");
 }
 
+#define LARGE(name) "{\"name\":\"" name "\",\"replicas\":600,\"desiredState\":\"launched\"," PLAIN "}"
+
+static void the_response_waits_for_all_replicas(void **state)
+{
+    const struct ask request = {.method = "POST",
+                                .path = V1 "/units",
+                                .content_type = "application/json",
+                                .content_type_count = 1,
+                                .request_id = "0123456789abcdef",
+                                .body = "{\"units\":[" LARGE("a@.service") "," LARGE("b@.service") "]}"};
+    Fleet__ChangeUnits more = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    struct world *world = *state;
+
+    for (unsigned leaders = 0; leaders < 2; leaders++) {
+        assert_int_not_equal(ask_raw(world, &request), 0);
+        api_tick(world->api, world->now_ms);
+        api_yield(world->api);
+        assert_error(world, 504, "outcome unknown");
+    }
+    assert_int_not_equal(ask_raw(world, &request), 0);
+    assert_int_equal(registry_unit_count(world->registry), 602);
+    more.adds_replicas = true;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &more;
+    world_apply(world, &command);
+    api_tick(world->api, world->now_ms);
+    assert_int_equal(world->status, 200);
+    assert_int_equal(registry_unit_count(world->registry), 1202);
+}
+
 #define SCALE(number, more) "{\"units\":[{\"name\":\"" WEB "\",\"replicas\":" number "}]" more "}"
 
 static void running_replicas_stay_while_a_remaining_one_is_down(void **state)
@@ -635,6 +666,8 @@ int main(void)
         ROLLOUT_TEST(a_pause_says_who_and_why),
         ROLLOUT_TEST(failed_instances_are_named),
         ROLLOUT_TEST(a_replica_names_its_template),
+        cmocka_unit_test_setup_teardown(the_response_waits_for_all_replicas, world_setup_newest,
+                                        world_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

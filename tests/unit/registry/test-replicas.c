@@ -369,6 +369,32 @@ static void by_chance(void **state)
     }
 }
 
+static void only_equal_requirements_are_shared(void **state)
+{
+    static const struct {
+        const char *text;
+        bool shared;
+    } cases[] = {
+        {TEXT(2) "Conflicts=web@*.service\n[Service]\nExecStop=/bin/echo %i\n", true},
+        {TEXT(2) "UpdateParallel=10%\n", true},
+        {TEXT(2) "MachineOf=db@%i.service\n", false},
+        {TEXT(2) "[Service]\nStateDirectory=web/%i\n", false},
+        {TEXT(2) "[Service]\nLoadCredential=key-%i\n", false},
+        {TEXT(2) "[Unit]\nAfter=web@1.service\n", false},
+    };
+    _cleanup_(registry_freep) struct registry *registry = registry_new();
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        const struct requirements *first;
+
+        change(registry, (struct change){.name = "web@.service", .text = cases[i].text, .desired = LAUNCHED});
+        change(registry, (struct change){.name = "other@1.service", .text = cases[i].text});
+        first = registry_unit(registry, "web@1.service")->requirements;
+        assert_int_equal(registry_unit(registry, "web@2.service")->requirements == first, cases[i].shared);
+        assert_ptr_not_equal(registry_unit(registry, "other@1.service")->requirements, first);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -379,6 +405,7 @@ int main(void)
         cmocka_unit_test(other_templates_are_as_before),
         cmocka_unit_test(a_restart_reaches_all),
         cmocka_unit_test(the_fullest_zone_goes_first),
+        cmocka_unit_test(only_equal_requirements_are_shared),
         cmocka_unit_test(by_chance),
     };
 

@@ -622,6 +622,46 @@ static void a_restart_goes_back_to_nothing(void **state)
     world_done(&w);
 }
 
+/* The first template takes all replicas that one command may create. */
+static void apply_in_two_commands(struct world *w, const char *text)
+{
+    three_machines(w);
+    raise_level(w);
+    w->refuse_replicas = true;
+    user_applies_both(w, "large@.service", PLAIN "[X-Fleet]\nReplicas=1000\nMachineOf=web@%i.service\n", WEB,
+                      text);
+    advance(w, 2000);
+    assert_null(registry_unit(w->registry, "web@1.service"));
+    assert_int_equal(newest(w)->state, ROLLOUT_RUNNING);
+    assert_int_equal(registry_rollout(registry_unit(w->registry, "large@.service"))->state, ROLLOUT_RUNNING);
+    w->refuse_replicas = false;
+}
+
+static void a_new_leader_completes_a_large_request(void **state)
+{
+    struct world w;
+
+    apply_in_two_commands(&w, FIRST);
+    leads(&w);
+    opens_session(&w, "a");
+    opens_session(&w, "b");
+    opens_session(&w, "c");
+    advance(&w, 1000);
+    assert_string_not_equal(placed_on(&w, "web@3.service"), "");
+    assert_string_equal(placed_on(&w, "large@3.service"), placed_on(&w, "web@3.service"));
+    world_done(&w);
+}
+
+static void a_later_replica_without_a_machine_fails_the_rollout(void **state)
+{
+    struct world w;
+
+    apply_in_two_commands(&w, FIRST "MachineMetadata=role=none\n");
+    advance(&w, 2000);
+    assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -651,6 +691,8 @@ int main(void)
         cmocka_unit_test(a_rollback_stops_nothing_that_runs),
         cmocka_unit_test(a_flapping_instance_delays_no_end),
         cmocka_unit_test(a_restart_goes_back_to_nothing),
+        cmocka_unit_test(a_new_leader_completes_a_large_request),
+        cmocka_unit_test(a_later_replica_without_a_machine_fails_the_rollout),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -337,6 +337,7 @@ static void do_propose(struct world *w, struct effect *effect)
         applied = !w->refuse_marks;
         break;
     case PROPOSAL_ROLLOUTS: w->rollout_steps++; break;
+    case PROPOSAL_REPLICAS: applied = !w->refuse_replicas; break;
     default: break;
     }
     if (held != NULL)

@@ -98,6 +98,7 @@ struct world {
     uint64_t shutdown_wait_ms; /* What machines say when they are shut down. */
     uint64_t runs;             /* That have ended on any machine. */
     bool refuse_lease;         /* The next SetLease command is refused. */
+    bool refuse_replicas;      /* PROPOSAL_REPLICAS is refused. */
     bool refuse_marks;         /* PROPOSAL_MACHINES has no effect on the registry. */
     unsigned rollout_steps, schedules, shares, drops, logs, placements, moves, marks, leases, records,
         noted;                /* Effects since world_forget(). */
