@@ -3,7 +3,7 @@
  * session with fleetd's own port and uplink. It reports every assigned unit as started and every job as
  * succeeded, and starts nothing. Its metadata is simulated=yes.
  *
- *      bench-hosts ADDRESS TOKEN
+ *      bench-hosts ADDRESS TOKEN FIRST-NUMBER
  *
  * Each line of the standard input is a command, and gets one line of JSON with the counters:
  *
@@ -12,6 +12,7 @@
  *      boot N      gives the first N hosts a new boot id, no units, and a new session
  *      first N     lets the counter "first" be that of the units on the first N hosts
  *      skip TEXT   lets "first", "removed" and "started" skip the units whose names begin with TEXT, if any
+ *      survey      brings the counters "spares", "leases" and "expired" up to date
  *      count       does nothing else */
 #include <config.h>
 
@@ -61,9 +62,10 @@ struct host {
     struct unit *units;
     uint64_t share;
     bool was_booted;
-    bool wants_lease;                  /* From its first unit with OnDisconnect=stop on. */
-    uint64_t asked_sequence, asked_ms; /* Of the latest heartbeat. */
-    uint64_t lease_until_ms;           /* 0: it has no lease. */
+    bool wants_lease;        /* From its first unit with OnDisconnect=stop on. */
+    uint64_t asked_sequence; /* Of the latest heartbeat. */
+    uint64_t asked_ms[4];    /* When it and those before were sent. */
+    uint64_t lease_until_ms; /* 0: it has no lease. */
 };
 
 static struct {
@@ -73,9 +75,10 @@ static struct {
     struct join_token token;
     struct host **hosts;
     size_t host_count, host_capacity;
-    size_t wanted, joining, sessions, units;
+    size_t wanted, joining, sessions, spares, units;
     size_t asking, leases; /* Hosts that want a lease, and those that have one. */
     uint64_t expired;      /* Leases, since the start. */
+    size_t first_number;   /* Of its first host. Other processes play those before. */
     size_t first_count;
     char skipped[64];
     /* Since the start: sessions, units that were removed, and units that were new or got another content. */
@@ -226,6 +229,8 @@ static int on_share(const Fleet__Share *share, void *data)
     for (size_t i = 0; i < reports.count; i++)
         fleet__unit_report__free_unpacked(reports.items[i], NULL);
     free(reports.items);
+    if (host->wants_lease && !share->more) /* As fleetd does. */
+        uplink_send_heartbeat(host->uplink);
     return 0;
 }
 
@@ -299,7 +304,7 @@ static bool on_heartbeat(uint64_t sequence, void *data)
     struct host *host = data;
 
     host->asked_sequence = sequence;
-    host->asked_ms = now_ms();
+    host->asked_ms[sequence % ARRAY_SIZE(host->asked_ms)] = now_ms();
     return host->wants_lease;
 }
 
@@ -308,10 +313,10 @@ static void on_lease(uint64_t sequence, uint64_t lease_ms, void *data)
     struct host *host = data;
 
     check_lease(host);
-    if (sequence != host->asked_sequence)
+    if (host->asked_sequence - sequence >= ARRAY_SIZE(host->asked_ms))
         return;
     crowd.leases += host->lease_until_ms == 0;
-    host->lease_until_ms = host->asked_ms + lease_ms;
+    host->lease_until_ms = host->asked_ms[sequence % ARRAY_SIZE(host->asked_ms)] + lease_ms;
 }
 
 static void on_lost(const char *why, void *data)
@@ -462,7 +467,7 @@ static void join_next(void)
 {
     for (; crowd.wanted > 0 && crowd.joining < JOINING_MAX; crowd.wanted--, crowd.joining++) {
         GROW(crowd.hosts, crowd.host_capacity, crowd.host_count + 1);
-        crowd.hosts[crowd.host_count] = host_new(crowd.host_count);
+        crowd.hosts[crowd.host_count] = host_new(crowd.first_number + crowd.host_count);
         crowd.host_count++;
     }
 }
@@ -515,6 +520,16 @@ static size_t count_first(void)
     return count;
 }
 
+static void survey(void)
+{
+    crowd.spares = 0;
+    for (size_t i = 0; i < crowd.host_count; i++) {
+        check_lease(crowd.hosts[i]);
+        if (crowd.hosts[i]->uplink != NULL)
+            crowd.spares += uplink_spare_count(crowd.hosts[i]->uplink);
+    }
+}
+
 /* The caller waits for each reply, so one read returns one line. */
 static void on_command(uv_poll_t *poll, int status, int events)
 {
@@ -530,12 +545,15 @@ static void on_command(uv_poll_t *poll, int status, int events)
         boot(strtoul(line + strlen("boot "), NULL, 10));
     else if (str_has_prefix(line, "first "))
         crowd.first_count = strtoul(line + strlen("first "), NULL, 10);
+    else if (str_has_prefix(line, "survey"))
+        survey();
     else if (str_has_prefix(line, "skip "))
         snprintf(crowd.skipped, sizeof crowd.skipped, "%.*s", (int)strcspn(line + strlen("skip "), "\n"),
                  line + strlen("skip "));
     join_next();
     printf("{\"sessions\": %zu, \"units\": %zu, \"first\": %zu, \"asking\": %zu, \"leases\": %zu, ",
            crowd.sessions, crowd.units, count_first(), crowd.asking, crowd.leases);
+    printf("\"spares\": %zu, ", crowd.spares);
     printf("\"opened\": %" PRIu64 ", \"removed\": %" PRIu64 ", \"started\": %" PRIu64
            ", \"expired\": %" PRIu64 "}\n",
            crowd.opened, crowd.removed, crowd.started, crowd.expired);
@@ -547,12 +565,13 @@ int main(int argc, char **argv)
     struct err err = {0};
     uv_poll_t input;
 
-    if (argc != 3) {
-        fprintf(stderr, "usage: bench-hosts ADDRESS TOKEN\n");
+    if (argc != 4) {
+        fprintf(stderr, "usage: bench-hosts ADDRESS TOKEN FIRST-NUMBER\n");
         return 2;
     }
     check(join_token_parse(argv[2], &crowd.token, &err), &err);
     strlist_add(&crowd.addresses, argv[1]);
+    crowd.first_number = strtoul(argv[3], NULL, 10);
     uv_loop_init(&crowd.loop);
     crowd.handshaker = tls_handshaker_new(&crowd.loop, 0);
     check(uv_poll_init(&crowd.loop, &input, STDIN_FILENO), &err);

@@ -16,7 +16,6 @@ from meter import Meter
 from voters import Cluster, Failure, Voter, cpu_s, wait_for
 
 REPLICAS_MAX = 1000
-REPLICAS_OF_MANY = 100
 JOB = "[Service]\nType=oneshot\nExecStart=/bin/true\n[X-Fleet]\nRunOnce=yes\n"
 
 
@@ -74,12 +73,15 @@ class Changes:
             self.ctl(self.cluster.leader, "apply", *self.new_revision(names, option))
 
     def rollouts(self) -> None:
-        hosts, count = self.hosts.command()["sessions"], self.options.templates
+        hosts, count, each = self.hosts.command()["sessions"], self.options.templates, self.options.replicas
         self.roll("replicas", f"{REPLICAS_MAX} replicas", ["large@.service"], f"Replicas={REPLICAS_MAX}", REPLICAS_MAX)
         if count > 0:
-            self.roll("templates", f"{count} templates of {REPLICAS_OF_MANY} replicas",
-                      [f"many{number}@.service" for number in range(count)], f"Replicas={REPLICAS_OF_MANY}",
-                      count * REPLICAS_OF_MANY)
+            names, what = [f"many{number}@.service" for number in range(count)], f"{count} templates of {each} replicas"
+            self.roll("templates", what, names, f"Replicas={each}", count * each)
+            with self.step("templates-again", f"unchanged apply of {what}", started=0):
+                self.ctl(self.cluster.leader, "apply", *(str(self.cluster.directory / name) for name in names))
+            with self.step("templates-destroy", f"destruction of {what}", units=-count * each, removed=count * each):
+                self.ctl(self.cluster.leader, "destroy", *names)
         self.roll("global", f"a global unit on {hosts} hosts", ["everywhere.service"],
                   "Global=yes\nMachineMetadata=simulated=yes", hosts)
 
@@ -122,6 +124,7 @@ class Changes:
         """Kills the leader during a rollout and a drain. The clients talk to another voter, and must not notice."""
         cluster, option = self.cluster, f"Replicas={REPLICAS_MAX}"
         cluster.revive(self.deadline_s)
+        self.hosts.wait_spares(self.deadline_s)
         self.ctl(cluster.find_leader(), "apply", *self.new_revision(["failover@.service"], option))
         # A replica that is updated during its handover moves once more. All other units must move once, or not at all.
         self.hosts.command("skip failover@")

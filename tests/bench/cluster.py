@@ -14,11 +14,11 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
-from changes import REPLICAS_MAX, REPLICAS_OF_MANY, Changes
+from changes import REPLICAS_MAX, Changes
 from meter import Meter
 from voters import Api, Cluster, Failure, Voter, accepted_connections, cpu_s, end_children, enter_namespaces, print_logs, wait_for
 
-PHASES = ("start", "idle", "list", "kill", "lose", "rollout", "boot", "jobs", "drain", "failover")
+PHASES = ("start", "idle", "list", "kill", "freeze", "lose", "rollout", "boot", "jobs", "drain", "failover")
 OPTIONS = [{"section": "Service", "name": "ExecStart", "value": "/bin/sleep infinity"}]
 BATCH = 1000  # Units in one request, as fleetctl sends them.
 EMPTY_HOSTS = 3
@@ -73,11 +73,15 @@ class Bench:
             self.hosts.command(f"join {self.options.hosts - EMPTY_HOSTS}")
             self.hosts.wait("sessions", self.options.hosts, self.deadline_s)
             print(f"{self.options.hosts} hosts have joined after {time.monotonic() - begin:.1f} s")
+            self.hosts.wait_spares(self.deadline_s)
+            print(f"    with spare connections after {time.monotonic() - begin:.1f} s")
 
     def fill(self) -> None:
         each = self.options.instances
         names = [f"app{number // each}@{number % each}.service" for number in range(self.options.units)]
         batches = [names[first:first + BATCH] for first in range(0, len(names), BATCH)]
+        follower = next(voter for voter in self.cluster.voters if voter is not self.cluster.leader)
+        follower_s = cpu_s(follower.process.pid)
         with self.meter.phase("fill"):
             api, begin = self.cluster.leader.api(), time.monotonic()
             for batch in batches:
@@ -92,6 +96,9 @@ class Bench:
                 self.wait_active(api, batch)
             print(f"{len(names)} units: stored after {stored_s:.1f} s, placed and sent after {sent_s:.1f} s, "
                   f"reported as active after {time.monotonic() - begin:.1f} s")
+        print(f"    a follower, which only stores them: {cpu_s(follower.process.pid) - follower_s:.2f} s of processor time")
+        with self.meter.stall_watch("without a request", self.cluster.leader):
+            time.sleep(2)
 
     def start(self) -> None:
         with self.meter.phase("start", watches_stalls=False):
@@ -148,31 +155,42 @@ class Bench:
             return False
         return True
 
-    def kill(self) -> None:
+    def kill(self, silently: bool = False) -> None:
+        name = "freeze" if silently else "kill"
         cluster, before, connections = self.cluster, self.hosts.command(), accepted_connections()
         print(f"the leader's memory: at most {cluster.find_leader().memory_mb('VmHWM'):.0f} MB")
         others = [voter for voter in cluster.voters if voter is not cluster.leader]
-        begin_s = {pid: cpu_s(pid) for pid in [voter.process.pid for voter in others] + [self.hosts.process.pid]}
+        begin_s = {voter.process.pid: cpu_s(voter.process.pid) for voter in others}
+        hosts_begin_s, elections = self.hosts.cpu_s(), sum(voter.elections() for voter in others)
         with ExitStack() as stack:
-            stack.enter_context(self.meter.profile("kill", cluster.voters))
+            stack.enter_context(self.meter.profile(name, cluster.voters))
             for voter in others:
-                stack.enter_context(self.meter.stall_watch(f"kill ({voter.name})", voter))
+                stack.enter_context(self.meter.stall_watch(f"{name} ({voter.name})", voter))
             begin = time.monotonic()
-            cluster.kill_leader()
+            cluster.kill_leader(silently)
             wait_for(lambda: self.write(others[0]), self.deadline_s, "a write")
             write_s = time.monotonic() - begin
             wait_for(lambda: self.hosts.command()["opened"] >= before["opened"] + self.options.hosts, self.deadline_s, "sessions")
             self.hosts.wait("sessions", self.options.hosts, self.deadline_s)
             sessions_s = time.monotonic() - begin
         used_s = {pid: cpu_s(pid) - seconds for pid, seconds in begin_s.items()}
-        leader, after = cluster.find_leader(), self.hosts.command()
-        print(f"leader killed: next write after {write_s:.2f} s, all sessions after {sessions_s:.1f} s")
-        print(f"    {(accepted_connections() - connections) / self.options.hosts:.1f} connections for each host, "
-              f"{cluster.elections()} elections, {after['removed'] - before['removed']} units moved")
+        hosts_s, connections = self.hosts.cpu_s() - hosts_begin_s, accepted_connections() - connections
+        if self.options.leased > 0:  # Until all leases of the old leader have ended.
+            time.sleep(max(begin + self.options.ttl - time.monotonic(), 0))
+        leader, after = cluster.find_leader(), self.hosts.command("survey")
+        print(f"leader {'frozen' if silently else 'killed'}: next write after {write_s:.2f} s, "
+              f"all sessions after {sessions_s:.1f} s ({sessions_s / write_s:.1f} times that)")
+        print(f"    {connections / self.options.hosts:.1f} connections for each host, "
+              f"{cluster.elections() - elections} elections, {after['removed'] - before['removed']} units moved")
         if self.options.leased > 0:
             print(f"    {after['expired'] - before['expired']} of {before['leases']} leases have expired")
-        print(f"    processor time: simulated hosts {used_s.pop(self.hosts.process.pid):.2f} s, "
+        print(f"    processor time: simulated hosts {hosts_s:.2f} s, "
               f"new leader {used_s.pop(leader.process.pid):.2f} s, other voter {sum(used_s.values()):.2f} s")
+
+    def freeze(self) -> None:
+        self.cluster.revive(self.deadline_s)
+        self.hosts.wait_spares(self.deadline_s)
+        self.kill(silently=True)
 
     def lose(self) -> None:
         if self.options.lose == 0:
@@ -191,8 +209,8 @@ class Bench:
         self.fill()
         self.print_sizes()
         changes = Changes(self.cluster, self.meter, self.options)
-        for name, measure in zip(PHASES, (self.start, self.idle, self.list_units, self.kill, self.lose, changes.rollouts,
-                                          changes.boot, changes.jobs, changes.drains, changes.failover)):
+        for name, measure in zip(PHASES, (self.start, self.idle, self.list_units, self.kill, self.freeze, self.lose,
+                                          changes.rollouts, changes.boot, changes.jobs, changes.drains, changes.failover)):
             if name == "kill" and self.options.globals > 0:
                 self.start_globals()
             if name == "kill" and self.options.leased > 0:
@@ -228,7 +246,8 @@ def make_parser() -> argparse.ArgumentParser:
     add("--leased", type=at_least(0), default=0, help="units with OnDisconnect=stop, started at the same time (none)")
     add("--lose", type=at_least(0), help="hosts to lose (a tenth)")
     add("--templates", type=at_least(0),
-        help=f"templates of {REPLICAS_OF_MANY} replicas that are rolled out at once (one for each 25 hosts)")
+        help="templates that are rolled out at once (one for each 25 hosts)")
+    add("--replicas", type=at_least(1), default=100, help="replicas of each of those templates (%(default)s)")
     add("--parallel", default="10%", help="UpdateParallel= of the rollouts (%(default)s)")
     add("--drain", type=at_least(1), help="hosts that are booted or drained together (a twentieth)")
     add("--jobs", type=at_least(0), help="jobs (one for each host)")
@@ -252,7 +271,7 @@ def parse_options() -> argparse.Namespace:
     room = max(UNITS_MAX - used, 0)
     options.jobs = min(options.hosts, room // 2) if options.jobs is None else options.jobs
     if options.templates is None:
-        options.templates = min(options.hosts // 25, room // 2 // (REPLICAS_OF_MANY + 1))
+        options.templates = min(options.hosts // 25, room // 2 // (options.replicas + 1))
     if 3 * options.lose >= options.hosts:
         parser.error("argument --lose: must be less than a third of the hosts")
     if {"drain", "failover"} & set(options.phases) and 2 * options.drain + 1 >= options.hosts - options.lose:

@@ -76,14 +76,14 @@ class Meter:
     def phase(self, name: str, watches_stalls: bool = True) -> Iterator[None]:
         """Prints what the phase has cost the leader."""
         leader, hosts = self.cluster.find_leader(), self.cluster.hosts
-        begin_s, hosts_begin_s = cpu_s(leader.process.pid), cpu_s(hosts.process.pid)
+        begin_s, hosts_begin_s = cpu_s(leader.process.pid), hosts.cpu_s()
         with ExitStack() as stack:
             stack.enter_context(self.profile(name, [leader]))
             if watches_stalls:
                 stack.enter_context(self.stall_watch(name, leader))
             yield
         print(f"    processor time: leader {cpu_s(leader.process.pid) - begin_s:.2f} s, simulated hosts "
-              f"{cpu_s(hosts.process.pid) - hosts_begin_s:.2f} s; the leader has {leader.memory_mb('VmRSS'):.0f} MB")
+              f"{hosts.cpu_s() - hosts_begin_s:.2f} s; the leader has {leader.memory_mb('VmRSS'):.0f} MB")
 
     def print_stalls(self) -> None:
         print("longest stall of the loop (and most processor time in one stall):")

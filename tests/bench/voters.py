@@ -16,6 +16,7 @@ import subprocess
 import sys
 import time
 import uuid
+from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -25,6 +26,8 @@ INSIDE = "FLEET_BENCH_INSIDE"
 # The empty /run hides the machine's own systemd and fleet from the voter.
 START_VOTER = """mount -t tmpfs tmpfs /run && mount --bind "$1/machine-id" /etc/machine-id && hostname "$2" &&
 exec "$3" --config "$1/fleet.conf" """
+CROWD_MAX = 5000  # Hosts in one process. Each needs three file descriptors.
+UNSPARED_MAX = 100
 ENDING_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 CHILDREN: list[subprocess.Popen[Any]] = []
 
@@ -178,21 +181,50 @@ class Voter:
         self.process.wait()
 
 
-class Hosts:
-    """The simulated hosts; see bench-hosts.c."""
+class Crowd:
+    """One process with simulated hosts; see bench-hosts.c."""
 
-    def __init__(self, build: Path, address: str, token: str) -> None:
-        self.process = subprocess.Popen([build / "tests/bench/bench-hosts", address, token], text=True, stdin=subprocess.PIPE,
-                                        stdout=subprocess.PIPE)
+    def __init__(self, arguments: list[str]) -> None:
+        self.process = subprocess.Popen(arguments, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.size = 0
         CHILDREN.append(self.process)
 
-    def command(self, line: str = "count") -> dict[str, int]:
+    def command(self, line: str) -> dict[str, int]:
         assert self.process.stdin is not None and self.process.stdout is not None
         print(line, file=self.process.stdin, flush=True)
         reply = self.process.stdout.readline()
         if not reply:
             raise Failure("the simulated hosts have ended")
         return dict(json.loads(reply))
+
+
+class Hosts:
+    """All simulated hosts."""
+
+    def __init__(self, build: Path, address: str, token: str) -> None:
+        self.crowds = [Crowd([str(build / "tests/bench/bench-hosts"), address, token, str(first)]) for first in (0, CROWD_MAX)]
+
+    def command(self, line: str = "count") -> dict[str, int]:
+        """Divides a number of hosts among the processes, and adds up their counters."""
+        verb, _, argument = line.partition(" ")
+        left = int(argument) if argument.isdigit() else None
+        counters: Counter[str] = Counter()
+        for crowd in reversed(self.crowds) if verb == "lose" else self.crowds:
+            if left is not None:
+                part = min(left, CROWD_MAX - crowd.size if verb == "join" else crowd.size)
+                crowd.size += {"join": part, "lose": -part}.get(verb, 0)
+                line, left = f"{verb} {part}", left - part
+            counters.update(crowd.command(line))
+        return dict(counters)
+
+    def cpu_s(self) -> float:
+        return sum(cpu_s(crowd.process.pid) for crowd in self.crowds)
+
+    def wait_spares(self, deadline_s: float) -> None:
+        """Waits until each host of a large cluster has a spare connection to both followers."""
+        count = self.command()["sessions"]
+        if count > UNSPARED_MAX:
+            wait_for(lambda: self.command("survey")["spares"] == 2 * count, deadline_s, "spare connections", 0.2)
 
     def wait(self, counter: str, value: int, deadline_s: float) -> None:
         try:
@@ -225,14 +257,16 @@ class Cluster:
         self.leader = next(voter for voter in self.voters if voter.machine_id == machine_id)
         return self.leader
 
-    def kill_leader(self) -> None:
+    def kill_leader(self, silently: bool = False) -> None:
+        """'silently': its connections stay open until revive(), as after a power cut."""
         self.voters.remove(self.leader)
         self.killed.append(self.leader)
-        self.leader.kill()
+        self.leader.process.send_signal(signal.SIGSTOP if silently else signal.SIGKILL)
 
     def revive(self, deadline_s: float) -> None:
         """Starts the killed leaders again, and waits until they have sessions."""
         for voter in self.killed:
+            voter.kill()
             voter.start()
         self.voters += self.killed
         self.killed = []

@@ -40,11 +40,12 @@ def test_voters_do_not_wait_for_a_killed_leader(cluster: Cluster) -> None:
 def test_a_thousand_hosts_lose_their_leader(cluster: Cluster) -> None:
     """With the benchmark's simulated hosts, beside the lab."""
     done = subprocess.run([sys.executable, "-B", TOP / "tests/bench/cluster.py", "--build", cluster.build, "--hosts=1000",
-                           "--units=2000", "--phases=kill"], capture_output=True, text=True, timeout=280)
+                           "--units=2000", "--leased=1000", "--phases=kill"], capture_output=True, text=True, timeout=280)
     assert done.returncode == 0, done.stdout + done.stderr
     counts = r"([\d.]+) connections for each host, (\d+) elections, (\d+) units moved"
     [(calls, elections, moved)] = re.findall(counts, done.stdout)
     assert float(calls) < 8 and (elections, moved) == ("1", "0"), done.stdout
+    assert " 0 of 1000 leases have expired" in done.stdout, done.stdout
 
 
 def survive(cluster: Cluster, incident: str) -> None:
