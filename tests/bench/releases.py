@@ -18,7 +18,7 @@ from files import MB, timed  # noqa: E402
 from fleet import Cluster  # type: ignore[import]  # noqa: E402
 from lab import Lab, exit_on_signals  # type: ignore[import]  # noqa: E402
 from test_container_speed import compare, enable_quadlet  # type: ignore[import]  # noqa: E402
-from test_releases import WEB, release  # type: ignore[import]  # noqa: E402
+from test_release_costs import WEB, release  # type: ignore[import]  # noqa: E402
 from testing import NotHere  # type: ignore[import]  # noqa: E402
 
 ROWS = ("container", "archive", "watch")

@@ -1,80 +1,98 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A release sends only the changed parts of a large file, and says where its time goes."""
+"""Hosts of two releases of Debian in one cluster, as while one host after the other is upgraded: their libraft, libsystemd and
+other libraries differ. The other release's fleetd runs on this machine's files, with all of its libraries."""
 
 from __future__ import annotations
 
-import hashlib
-import json
-import random
+import os
+import platform
 import re
+import subprocess
+import sys
 from pathlib import Path
 
-from containers import write_bytes
-from fleet import Cluster
-from lab import Host, wait_until
-from test_file_store import MIB, api, copies, runs
+import release
+from fleet import TOP, Cluster, write_service
+from lab import Host, Lab, wait_until
+from test_ledger import start_clients, stop_clients
+from test_versions import check_alike, check_ledger, check_units
 from testing import lab_test
+from witness import fleetd_pid, wait_once_each
 
-WEB = """[Service]
-ExecStart=/bin/sh -c 'sleep {delay_s}; touch /run/ready-%i-{version}; exec sleep infinity'
-[X-Fleet]
-Replicas=3
-ExecHealthCheck=/usr/bin/test -e /run/ready-%i-{version}
-"""
-
-
-def received(host: Host) -> int:
-    return int(host.read("/proc/1/net/dev").partition("eth0:")[2].split()[0])
+ALONE = True  # Building takes all processors.
+OTHER = "bookworm" if platform.freedesktop_os_release().get("VERSION_CODENAME") == "trixie" else "trixie"
+FOLDER = "/opt/other"
+NAMES = [f"job@{number}.service" for number in range(6)]
 
 
-def release(cluster: Cluster, client: Host, directory: str) -> list[float]:
-    """Applies the directory. Returns the bytes that fleetctl says it has sent, and those that each host has received."""
-    before = [received(host) for host in cluster.hosts]
-    said = client.run(["fleetctl", "apply", directory], timeout=300).stderr
-    sent = re.search(r": sent ([\d.]+)([KM])", said) or re.search(r"Uploaded .* \(([\d.]+)(M)", said)
-    assert sent, said
-    return [float(sent[1]) * {"K": 1024, "M": MIB}[sent[2]], *(received(host) - old for host, old in zip(cluster.hosts, before))]
+def on_other(*command: str | Path) -> str:
+    """What a command says that runs on the other release's files."""
+    return subprocess.run([sys.executable, "-B", TOP / "tests/lab/release.py", OTHER, *command], check=True, text=True,
+                          stdout=subprocess.PIPE, env=os.environ | {"PYTHONPATH": f"{TOP}/tests/lab:{TOP}/tests/lab/harness"}, cwd=TOP).stdout
 
 
-def release_program(cluster: Cluster, name: str, payload: bytes) -> list[float]:
-    client, program = cluster.hosts[0], Path("/bin/sleep").read_bytes() + payload
-    client.write(f"/root/{name}/{name}.service",
-                 "[Service]\nType=exec\nExecStart=%Y/sleep infinity\n[X-Fleet]\nGlobal=yes\nUpdateWatchSec=0\n")
-    write_bytes(client, f"/root/{name}/sleep", program)
-    client.run(["chmod", "755", f"/root/{name}/sleep"])
-    sizes = release(cluster, client, f"/root/{name}")
-    assert {runs(host, f"{name}.service") for host in cluster.hosts} == {hashlib.sha256(program).hexdigest()}
-    return sizes
+def build_other() -> list[Path]:
+    """fleetd, built for the other release, its loader, and its libraries."""
+    build = TOP / f"build-{OTHER}"
+    on_other("/usr/bin/python3", "-B", "-c", "import pathlib, sys, release; release.build(pathlib.Path(sys.argv[1]))", build)
+    needed = re.findall(r"(/\S+) \(0x", on_other("ldd", build / "fleetd/fleetd"))
+    root = release.installed(OTHER)
+    return [build / "fleetd/fleetd", *(root / path.lstrip("/") for path in needed)]
 
 
-@lab_test(long=True, conf={"voters": "1"}, deadline_s=180)
-def test_only_changed_parts_are_sent(cluster: Cluster) -> None:
-    client = cluster.hosts[0]
-    a, b, other = (random.Random(seed).randbytes(6 * MIB) for seed in range(3))
-    assert max(release_program(cluster, "app", a + b)) > 12 * MIB
-    wait_until(lambda: sum(bool(copies(host)) for host in cluster.hosts) == 2, 30, "a voter, a standby, and a worker")
-    assert release_program(cluster, "newer", other + other)[0] > 11 * MIB
-    assert max(release_program(cluster, "app", b + b"moved" + a)) < MIB
-    for host in cluster.hosts:
-        host.systemctl("restart", "fleetd")
-    cluster.wait_ready()
-    assert max(release_program(cluster, "renamed", a + b"again" + other)) < MIB
-    cluster.ctl(client, "rollback", "app.service")
-
-    file = {"sha256": "0" * 64, "size": 12 * MIB}
-    api(client, "file-store", json.dumps({"files": [file]}))
-    assert api(client, "uploads", json.dumps({**file, "canList": True}))["listOffset"] == 0
-    assert api(client, "uploads", json.dumps({**file, "isList": True}) + "\n" + "x" * 32)["error"]["code"] == 400
-    assert api(client, "uploads", json.dumps(file) + "\nbytes")["offset"] == 5
+def bring(host: Host, files: list[Path]) -> None:
+    """Gives a host that fleetd; its units run on."""
+    loader = next(path.name for path in files if path.name.startswith("ld-linux"))
+    for path in files:
+        host.install(path, f"{FOLDER}/{path.name}")
+    host.write("/usr/sbin/fleetd.new", f'#!/bin/sh\nexec {FOLDER}/{loader} --library-path {FOLDER} {FOLDER}/fleetd "$@"\n', 0o755)
+    host.run(["mv", "/usr/sbin/fleetd.new", "/usr/sbin/fleetd"])
+    host.systemctl("restart", "fleetd")
 
 
-@lab_test(long=True, hosts=1, deadline_s=120)
-def test_a_release_says_where_its_time_goes(cluster: Cluster) -> None:
-    [host] = cluster.hosts
-    host.write("/root/web@.service", WEB.format(version=1, delay_s=0) + "UpdateWatchSec=0\n")
-    cluster.ctl(host, "apply", "/root/web@.service")
-    host.write("/root/web@.service", WEB.format(version=2, delay_s=3))
-    said = host.run(["fleetctl", "apply", "/root/web@.service"], timeout=100).stderr
-    for text in ("its health check has yet to pass", "(UpdateWatchSec=); about 20s of watching to follow",
-                 "(UpdateWatchSec=); about 10s of watching to follow", "(UpdateWatchSec=)\n"):
-        assert text in said, said
+def lead(cluster: Cluster, host: Host) -> None:
+    cluster.ctl(host, "promote", host.name)
+    wait_until(lambda: cluster.ctl(host, "transfer-leadership", host.name, check=False), 30, f"{host.name} to lead",
+               accept=lambda done: done.returncode == 0)
+    wait_until(cluster.leader, 20, f"{host.name} to lead", accept=lambda leader: leader is host)
+    cluster.ctl(host, "promote", "--automatic", host.name)
+
+
+@lab_test(hosts=5, spare=1, conf={"agent_ttl": "3s", "voters": "3"}, deadline_s=1500, long=True)
+def test_hosts_of_two_releases(lab: Lab, cluster: Cluster) -> None:
+    """Either leads, adds members, sends snapshots and takes them, while clients write."""
+    files = build_other()
+    one, two, three, _ = cluster.hosts
+    write_service(one, "job@.service")
+    cluster.ctl(one, "start", *(f"/root/units/{name}" for name in NAMES))
+    running = wait_once_each(cluster.hosts, NAMES, 15)
+    start_clients(cluster)
+    for host in (two, three):
+        bring(host, files)
+        cluster.wait_ready(4)
+        check_units(cluster, running)
+    cluster.wait_voters(3)
+
+    newcomer = next(host for host in lab.hosts if host not in cluster.hosts)
+    for leader in (two, one, three):
+        lead(cluster, leader)
+        # Each leader replaces voters: a new voter gets the leader's snapshot or log.
+        for host in cluster.hosts:
+            if host is not leader:
+                cluster.ctl(leader, "demote", host.name, timeout=60)
+                cluster.wait_voters(3)
+                cluster.ctl(leader, "promote", "--automatic", host.name, timeout=60)
+                cluster.wait_voters(3)
+        pid = fleetd_pid(leader)
+        leader.systemctl("kill", "--signal=KILL", "fleetd")
+        wait_until(lambda: fleetd_pid(leader), 20, "another fleetd", accept=lambda now: now not in (0, pid))
+        cluster.wait_ready(4)
+        cluster.wait_voters(3)
+        check_units(cluster, running)
+
+    stop_clients(cluster)
+    check_ledger(cluster)
+    check_alike(cluster)
+    lead(cluster, three)
+    cluster.add(newcomer)
+    check_units(cluster, running)
