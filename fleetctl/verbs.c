@@ -163,8 +163,9 @@ const struct verb verbs[] = {
      0, 0, NULL, LIST, .listing = &applications_listing},
     {"list-client-certs", VERBS_CLUSTER, "", "List client certificates for the remote API",
      "Fields: {fields}.", 0, 0, NULL, LIST, .listing = &client_certs_listing},
-    {"list-credentials", VERBS_UNITS, "[NAME|PATTERN...]", "List credentials and the units that use them",
-     "No command shows a value. Fields: {fields}.", 0, ANY, NULL, LIST, .listing = &credentials_listing},
+    {"list-credentials", VERBS_CREDENTIALS, "[NAME|PATTERN...]",
+     "List credentials and the units that use them", "No command shows a value. Fields: {fields}.", 0, ANY,
+     NULL, LIST, .listing = &credentials_listing},
     {"list-machines", VERBS_MACHINES, "", "List the machines of the cluster", "Fields: {fields}.", 0, ANY,
      NULL, LIST, .run = verb_list_machines, .listing = &machines_listing},
     {"list-members", VERBS_MACHINES, "", "List Raft voters, non-voters and the leader",
@@ -234,11 +235,11 @@ const struct verb verbs[] = {
     {"reload", VERBS_UNITS, "UNIT|PATTERN...", "Reload the configuration of units",
      "Runs ExecReload= on every machine that has the units.", 1, ANY, "No units given", "no-block full label",
      .run = verb_reload},
-    {"remove-credential", VERBS_UNITS, "NAME...", "Remove credentials",
+    {"remove-credential", VERBS_CREDENTIALS, "NAME...", "Remove credentials",
      "The command is refused while a loaded or started unit uses the credential, unless --force is given. "
      "Running units then keep it, but wait for it at their next start.",
      1, ANY, "No credentials given", "force", .run = verb_remove_credential},
-    {"remove-machine", VERBS_CLUSTER, "MACHINE...", "Remove machines from the cluster permanently",
+    {"remove-machine", VERBS_MACHINES, "MACHINE...", "Remove machines from the cluster permanently",
      "A removed machine stops its units, and needs a new token to join again. Drain a machine that has units "
      "first, or use --force: its units are then stopped before they start elsewhere. A voter cannot be "
      "removed, even with --force, while too few of the other voters are reachable.",
@@ -291,7 +292,7 @@ const struct verb verbs[] = {
      "\"list-settings\" shows all settings. NAME= restores the default. Either all given settings change, or "
      "none.",
      1, ANY, "No settings given", "", .run = verb_set},
-    {"set-credential", VERBS_UNITS, "NAME", "Store a password or key for units",
+    {"set-credential", VERBS_CREDENTIALS, "NAME", "Store a password or key for units",
      "Reads the value from standard input or --file, and stores its bytes unchanged. On a terminal it reads "
      "one line without showing it. Units get it with LoadCredential=NAME or ImportCredential=. A new value "
      "restarts them in a rolling update; exits with 1 if they do not become healthy.",

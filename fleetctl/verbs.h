@@ -18,6 +18,7 @@ typedef int verb_run(struct ctl *ctl, const struct strlist *args);
 enum verb_group {
     VERBS_UNITS,
     VERBS_UPDATES,
+    VERBS_CREDENTIALS,
     VERBS_JOBS,
     VERBS_SERVICES,
     VERBS_MACHINES,

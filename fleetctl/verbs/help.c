@@ -19,6 +19,7 @@ static const char *const everyday[] = {"apply", "status",  "journal", "list-unit
 static const char *const group_titles[] = {
     [VERBS_UNITS] = "Units",
     [VERBS_UPDATES] = "Updates and scaling",
+    [VERBS_CREDENTIALS] = "Credentials",
     [VERBS_JOBS] = "Jobs and timers",
     [VERBS_SERVICES] = "Service discovery",
     [VERBS_MACHINES] = "Machines",
