@@ -131,7 +131,7 @@ def test_prefix_finds_addresses_of_the_original(b: Bench) -> None:
             ({"y.service": SERVICE + local}, "line 3: localhost:5432 is a port of the original"),
             ({**tied, "qa/db.service": SERVICE + "[X-Fleet]\nAnnounce=5433\n"}, "localhost:5432"),
             ({"y.container": WEB + local + "Network=host\n"}, "localhost:5432"),
-            ({"service.d/e.conf": "[Service]\nEnvironmentFile=%Y/e\n", "e": "A=/srv/a\n" * 10 + "B=127.0.0.1:5432"}, "e: line 11"),
+            ({"service.d/e.conf": "[Service]\nEnvironmentFile=%Y/e\n", "e": "A=/srv/a\n" * 10 + "B=127.0.0.1:5432"}, "line 11"),
             ({"y.container": WEB + "Environment=URL=https://A.example/b\n"}, "a.example is the URL of the original")):
         make(b, {**site, **files}, level=12)
         b.expect(APPLY, 1, "", [said])

@@ -173,7 +173,7 @@ def test_markup_stays_text(cluster: Cluster) -> None:
 def test_one_cause_is_one_problem_of_one_application(cluster: Cluster) -> None:
     event = "2026-01-02 03:04:05.6 +0000 UTC m=+0.1 container died 1f (image=fatal)"
     cluster.hosts[0].write("/root/wiki/crash", f"echo FATAL: no such table; echo bye; echo '{event}' |\n"
-                                               "systemd-cat -t podman sh -c 'cat; sleep 1'\n"
+                                               "systemd-cat -t podman sh -c 'read line; echo $line; sleep 1'\n"
                                                "systemd-cat -t conmon sh -c 'echo Failed to open a file; sleep 1'; exit 1\n")
     crash = "/bin/sh %Y/crash"
     for name, text in (("store@", showcase.service("Store", crash, "Replicas=2", "Announce=81", "Publish=https://wiki.example",

@@ -214,7 +214,8 @@ def test_only_clones_are_one_application(cluster: Cluster) -> None:
 
     for name, units in (("shop", "db web a b c"), ("wiki", "db web a")):
         for unit in units.split():
-            host.write(f"/root/{name}/deploy/{unit}.service", "[Service]\nExecStart=sleep infinity\n[X-Fleet]\nUpdateWatchSec=0\n")
+            host.write(f"/root/{name}/deploy/{unit}.service",
+                       "[Service]\nExecStart=sleep infinity\n[X-Fleet]\nUpdateWatchSec=0\n")
         shell(f"cd {name}; git init -q; git add .; "
               "for n in 1 2; do git -c user.name=a -c user.email=a@a.example commit -q --allow-empty -m $n; done")
     shell("fleetctl apply shop/deploy")
