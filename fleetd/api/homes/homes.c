@@ -163,6 +163,64 @@ static const struct registry_unit *find_sticky(const struct registry *registry,
     return instance;
 }
 
+/* Data that the revision writes, and that has not come to the instance's later home; NULL: there is none. */
+static const char *find_absent_data(const struct registry *registry, const struct registry_unit *instance,
+                                    const struct registry_revision *revision)
+{
+    const struct registry_home *home = registry_home_of(registry, instance);
+    const struct strlist *written;
+
+    if (home == NULL || home->since <= revision->since || registry_level(registry) < FEATURE_LEVEL_DATA)
+        return NULL;
+    written = &registry_requirements(instance, revision->content)->state.written;
+    for (size_t i = 0; i < written->count; i++)
+        if (!state_is_within_any(written->items[i], &home->data) &&
+            !state_is_within_any(written->items[i], &instance->requirements->state.written))
+            return written->items[i];
+    return NULL;
+}
+
+/* Whether fleet has moved the unit since that version, and not back. It forgets old moves. */
+static bool has_moved_away(const struct registry *registry, const struct registry_home *home, uint64_t since)
+{
+    const struct registry_move *lists[] = {registry_past_moves(registry), registry_open_moves(registry)};
+
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        for (const struct registry_move *move = lists[i]; move != NULL; move = move->next)
+            if (move->id > since && (move->phase == MOVE_RETIRING || move->phase == MOVE_DONE) &&
+                strlist_has(&move->group.units, home->unit))
+                return !streq(move->from, home->machine_id);
+    return false;
+}
+
+/* A user who has moved a unit by hand may have copied all its data, and only gets a warning. */
+static int check_earlier_data(const struct registry *registry, const struct registry_unit *unit,
+                              const struct registry_revision *to, json_t *warnings, struct err *err)
+{
+    const struct registry_unit *instance;
+    _cleanup_(freep) char *text = NULL;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
+        const struct registry_home *home = registry_home_of(registry, instance);
+        const char *data = find_absent_data(registry, instance, to);
+        _cleanup_(freep) char *what = data != NULL ? state_describe_data(data) : NULL;
+
+        if (data != NULL && has_moved_away(registry, home, to->since))
+            return err_set(err, -EBUSY,
+                           "revision %u uses %s, which has not moved to %s with %s; copy it there, and apply "
+                           "that file (fleetctl cat --revision=%u %s)",
+                           to->number, what, registry_home_name(registry, home), instance->name, to->number,
+                           unit->name);
+        if (data != NULL && text == NULL)
+            text =
+                xasprintf("revision %u of %s uses %s, which may be empty or outdated on its present home, %s",
+                          to->number, instance->name, what, registry_home_name(registry, home));
+    }
+    if (text != NULL)
+        json_array_append_new(warnings, http_json_text(text));
+    return 0;
+}
+
 int api_home_check_rollback(const struct registry *registry, const Fleet__RolloutChange *change,
                             json_t *warnings, struct err *err)
 {
@@ -173,7 +231,8 @@ int api_home_check_rollback(const struct registry *registry, const Fleet__Rollou
     const struct requirements *after = to != NULL ? registry_requirements(unit, to->content) : NULL;
     _cleanup_(freep) char *text = NULL;
 
-    if (api_home_check_at_rest(registry, unit, err) < 0)
+    if (api_home_check_at_rest(registry, unit, err) < 0 ||
+        (to != NULL && check_earlier_data(registry, unit, to, warnings, err) < 0))
         return -EBUSY;
     if (sticky == NULL || after == NULL || registry_is_sticky(registry, after))
         return 0;

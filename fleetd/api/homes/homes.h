@@ -43,7 +43,7 @@ int api_home_check_revision(const struct registry *registry, const struct requir
                             struct err *err);
 
 /* Checks a rollback of a unit that has a home. Refuses one that would take the unit away from its state:
- * -EBUSY. Appends a text to 'warnings' if the unit only ceases to be sticky. */
+ * -EBUSY. Appends a text to 'warnings' if the unit only ceases to be sticky, or its data is in doubt. */
 int api_home_check_rollback(const struct registry *registry, const Fleet__RolloutChange *change,
                             json_t *warnings, struct err *err);
 

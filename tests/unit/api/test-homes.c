@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/homes/homes.h"
 #include "raftstore/registry/homes/moves.h"
 #include "tests/unit/support/api-world.h"
 
@@ -308,6 +309,29 @@ static void test_earlier_directories_move_unless_they_are_in_use(void **state)
     }
 }
 
+static void test_a_rollback_names_data_that_has_not_moved(void **state)
+{
+    struct world *world = begin(state);
+    const Fleet__RolloutChange change = {.unit = DB, .back_to = 2};
+    json_t *warnings = json_array();
+    struct err err = {0};
+
+    put(world, DB, LAUNCHED(WITH_STATE("db given", "")), 201);
+    has_started(world, DB);
+    put(world, DB, LAUNCHED(WITH_STATE("db", "")), 201);
+    put(world, "heir.service", LAUNCHED(WITH_STATE("given", "")), 201);
+    has_started(world, "heir.service");
+    assert_int_equal(api_home_check_rollback(world->registry, &change, warnings, &err), 0);
+    assert_int_equal(json_array_size(warnings), 0);
+    move_reaches(world, DB, ID_B, MOVE_DONE);
+    assert_true(api_home_check_rollback(world->registry, &change, warnings, &err) < 0);
+    assert_non_null(strstr(err.text, "given, which has not moved"));
+    move_reaches(world, DB, ID_A, MOVE_DONE);
+    assert_int_equal(api_home_check_rollback(world->registry, &change, warnings, NULL), 0);
+    assert_int_equal(json_array_size(warnings), 1);
+    json_decref(warnings);
+}
+
 static void test_a_renamed_unit_goes_back(void **state)
 {
     struct world *world = begin(state);
@@ -452,6 +476,8 @@ int main(void)
                                         world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_earlier_directories_move_unless_they_are_in_use,
                                         world_setup_newest, world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_rollback_names_data_that_has_not_moved, world_setup_newest,
+                                        world_teardown),
         cmocka_unit_test_setup_teardown(test_a_renamed_unit_goes_back, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_an_uninstalled_copy_is_not_accepted, world_setup_newest,
                                         world_teardown),
