@@ -116,6 +116,8 @@ static void describe_previous(const struct scheduler *scheduler, const struct ho
     if (report != NULL && unit->desired == UNIT_STATE_LAUNCHED && !registry_in_handover(unit) &&
         (!copy_is_launched(report) || copy_is_down(report)))
         part->desired = UNIT_STATE_LOADED;
+    if (unit->runs.finished != RUN_NONE) /* It stays for its timer (jobs/moves.c). */
+        part->desired = UNIT_STATE_LOADED;
     if (report != NULL)
         part->generation = is_job_running ? report->asked : scheduler_reported_generation(copy, report);
     if (report != NULL && report->hash[0] != '\0' &&

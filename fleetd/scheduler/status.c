@@ -177,12 +177,13 @@ static void status_unwanted(struct scheduler_status *status, const struct schedu
 
 /* ---- finished jobs ---- */
 
-static const struct host *find_runner(const struct scheduler *scheduler, const char *unit)
+static const struct host *find_runner(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct host_list *holders = host_index_holders(&scheduler->index, unit);
+    const struct host_list *holders = host_index_holders(&scheduler->index, unit->name);
 
     HOST_FOREACH (host, holders)
-        if (host->state == MACHINE_READY && copy_may_run(host_report(host, unit)))
+        if (host->state == MACHINE_READY && copy_may_run(host_report(host, unit->name)) &&
+            !scheduler_finishes_run(scheduler, host, unit))
             return host;
     return NULL;
 }
@@ -202,7 +203,7 @@ static void status_finished(struct scheduler_status *status, const struct schedu
 {
     const struct registry_run *run = find_last_run(unit);
 
-    if (find_runner(scheduler, unit->name) != NULL || run == NULL) {
+    if (find_runner(scheduler, unit) != NULL || run == NULL) {
         status_unwanted(status, scheduler, unit->name, OUTCOME_INACTIVE);
         return;
     }

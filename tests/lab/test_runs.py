@@ -294,6 +294,18 @@ def test_a_timers_job_that_is_started_by_hand_stays_with_its_timer(cluster: Clus
     cluster.ctl(one, "destroy", "hand.timer", "hand.service")
 
 
+def test_a_timer_that_elapses_during_a_start_by_hand_keeps_its_run(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    one.write("/root/jobs/busy.timer", "[Timer]\nOnCalendar=*:*:*\nAccuracySec=1ms\n")
+    cluster.ctl(one, "load", write_job(one, "busy.service", "sleep 1.5"))
+    cluster.ctl(one, "start", "/root/jobs/busy.timer")
+    assert "Unit busy.service finished" in cluster.ctl(one, "start", "busy").stdout
+    results = wait_until(lambda: [run["result"] for run in runs(cluster, one, "busy")], 30, "further runs",
+                         accept=lambda found: found.count("succeeded") >= 3)
+    assert "interrupted" not in results, results
+    cluster.ctl(one, "destroy", "busy.timer", "busy.service")
+
+
 def test_a_late_wait_gets_the_result_of_a_timers_job(cluster: Cluster) -> None:
     """The job has finished, and is loaded again, before the request to wait arrives."""
     one = cluster.hosts[0]

@@ -6,6 +6,7 @@
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/timers.h"
+#include "fleetd/scheduler/placement/plan.h"
 #include "raftstore/registry/reboots/reboots.h"
 
 /* A run that begins so soon after the one before was overdue. */
@@ -91,6 +92,27 @@ static bool is_told_to_end(const struct registry_unit *unit, const struct schedu
            (copy_is_behind(report, told) && !copy_was_started_for(report, told));
 }
 
+/* Whether the job has finished on the host, and is about to be loaded again for its timer there
+ * (timer_jobs.h). The timer may begin the next run meanwhile. */
+static bool returns_to_timer(const struct scheduler *scheduler, const struct host *host,
+                             const struct registry_unit *job)
+{
+    const struct registry_run *last = registry_last_run(job);
+    const struct registry_unit *timer;
+
+    if (!scheduler_is_job(job) || job->target[0] != '\0' || last == NULL ||
+        !streq(last->machine_id, host->id) || job->runs.stop >= job->runs.launch ||
+        registry_level(scheduler->registry) < FEATURE_LEVEL_KEEP_RUNS)
+        return false;
+    REGISTRY_FOREACH (timer, scheduler->registry, INDEX_NAMING, job->name)
+        if (streq(timer->requirements->timer_starts ?: "", job->name) &&
+            timer->desired == UNIT_STATE_LAUNCHED && streq(timer->target, host->id))
+            return job->desired == UNIT_STATE_LOADED
+                       ? plan_find_change(scheduler_plan(scheduler), job->name) != NULL
+                       : job->runs.finished != RUN_NONE;
+    return false;
+}
+
 bool scheduler_finishes_run(const struct scheduler *scheduler, const struct host *host,
                             const struct registry_unit *unit)
 {
@@ -102,8 +124,11 @@ bool scheduler_finishes_run(const struct scheduler *scheduler, const struct host
     report = host_report(host, unit->name);
     target = host_find(scheduler->hosts, unit->target);
     if (report == NULL || host->state == MACHINE_LOST || host_is_letting_go(host, unit->name) ||
-        is_past_deadline(scheduler, host) || is_told_to_end(unit, report) ||
-        (target != NULL && host_may_have(target, unit->name)))
+        is_past_deadline(scheduler, host) || (target != NULL && host_may_have(target, unit->name)))
+        return false;
+    if (returns_to_timer(scheduler, host, unit))
+        return true;
+    if (is_told_to_end(unit, report))
         return false;
     if (copy_is_down(report) || !copy_has_run(report))
         return has_leaving_timer(scheduler, host, unit->name);

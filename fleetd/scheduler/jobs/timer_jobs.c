@@ -100,7 +100,7 @@ static bool add_change(const struct scheduler *scheduler, const struct registry_
         change->reason = xstrdup("no timer starts it any more");
         return true;
     }
-    change->keep_run = !scheduler_is_job(job);
+    change->keep_run = loads && registry_level(scheduler->registry) >= FEATURE_LEVEL_KEEP_RUNS;
     change->desired = loads ? FLEET__DESIRED_STATE__DESIRED_LOADED : FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
     change->reason = xstrdup(loads ? "its timer starts it" : "its machine went down during the run");
     return true;

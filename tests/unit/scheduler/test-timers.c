@@ -405,6 +405,20 @@ static void a_boot_repeats_no_start_by_hand(void **state)
     }
 }
 
+static void a_job_stays_with_its_timer_after_a_start_by_hand(void **state)
+{
+    struct world w;
+
+    running(&w, JOB);
+    user_starts(&w, "job.service");
+    succeeds(&w, "a", 3);
+    assert_int_equal(registry_unit(w.registry, "job.service")->desired, UNIT_STATE_LOADED);
+    assert_true(is_assigned(&w, "a", "job.service"));
+    assert_true(registry_unit(w.registry, "job.service")->runs.stop <
+                registry_unit(w.registry, "job.service")->runs.launch);
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -424,6 +438,7 @@ int main(void)
         cmocka_unit_test(a_run_ends_before_its_service_follows_new_data),
         cmocka_unit_test(a_timer_waits_for_its_queued_job),
         cmocka_unit_test(a_boot_repeats_no_start_by_hand),
+        cmocka_unit_test(a_job_stays_with_its_timer_after_a_start_by_hand),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
