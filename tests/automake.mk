@@ -16,7 +16,7 @@ FUZZ_TARGETS = \
 	tests/fuzz/fuzz-pattern tests/fuzz/fuzz-pem tests/fuzz/fuzz-podman-output tests/fuzz/fuzz-raft-message tests/fuzz/fuzz-reading \
 	tests/fuzz/fuzz-registry tests/fuzz/fuzz-requirements tests/fuzz/fuzz-session-down tests/fuzz/fuzz-session-up \
 	tests/fuzz/fuzz-progress-file tests/fuzz/fuzz-snapshot tests/fuzz/fuzz-tls-stream tests/fuzz/fuzz-unit-file \
-	tests/fuzz/fuzz-chunks tests/fuzz/fuzz-compose tests/fuzz/fuzz-credential tests/fuzz/fuzz-dashboard \
+	tests/fuzz/fuzz-checkout tests/fuzz/fuzz-chunks tests/fuzz/fuzz-compose tests/fuzz/fuzz-credential tests/fuzz/fuzz-dashboard \
 	tests/fuzz/fuzz-manifest tests/fuzz/fuzz-move tests/fuzz/fuzz-named-paths tests/fuzz/fuzz-quadlet \
 	tests/fuzz/fuzz-stream tests/fuzz/fuzz-upgrade tests/fuzz/fuzz-written-unit \
 	tests/fuzz/fuzz-unit-name tests/fuzz/fuzz-url
@@ -33,6 +33,7 @@ tests_fuzz_libfuzz_a_SOURCES = \
 	tests/fuzz/replay.c tests/fuzz/fuzz.h \
 	tests/fuzz/snapshot.c tests/fuzz/snapshot.h
 tests_fuzz_fuzz_api_SOURCES = tests/fuzz/fuzz-api.c tests/unit/support/fake-scheduler.c tests/unit/support/fake-scheduler.h
+tests_fuzz_fuzz_checkout_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_compose_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_dashboard_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
 tests_fuzz_fuzz_upgrade_LDADD = tests/fuzz/libfuzz.a $(FLEETCTL_LIBS)
