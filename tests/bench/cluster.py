@@ -155,7 +155,7 @@ class Bench:
             return False
         return True
 
-    def kill(self, silently: bool = False) -> None:
+    def replace_leader(self, silently: bool) -> None:
         name = "freeze" if silently else "kill"
         cluster, before, connections = self.cluster, self.hosts.command(), accepted_connections()
         print(f"the leader's memory: at most {cluster.find_leader().memory_mb('VmHWM'):.0f} MB")
@@ -187,10 +187,13 @@ class Bench:
         print(f"    processor time: simulated hosts {hosts_s:.2f} s, "
               f"new leader {used_s.pop(leader.process.pid):.2f} s, other voter {sum(used_s.values()):.2f} s")
 
+    def kill(self) -> None:
+        self.replace_leader(silently=False)
+
     def freeze(self) -> None:
         self.cluster.revive(self.deadline_s)
         self.hosts.wait_spares(self.deadline_s)
-        self.kill(silently=True)
+        self.replace_leader(silently=True)
 
     def lose(self) -> None:
         if self.options.lose == 0:
