@@ -433,6 +433,10 @@ int main(int argc, char **argv)
         arguments.first = strtoull(argv[optind], NULL, 10);
         arguments.last = strtoull(argv[argc - 1], NULL, 10);
     }
+    if (arguments.last < arguments.first) {
+        fprintf(stderr, "%s: the last seed is below the first\n", argv[0]);
+        return 2;
+    }
     r = optind < argc ? run_range(&arguments) : run_as_test();
     sim_menu_done();
     sim_swarm_done();
