@@ -6,6 +6,7 @@ from __future__ import annotations
 import json
 import re
 import statistics
+from collections.abc import Callable
 
 from containers import Image, give_podman, inside, write_quadlet
 from fleet import Cluster
@@ -61,7 +62,8 @@ def test_start_of_a_container(cluster: Cluster) -> None:
 def test_a_digest_is_pulled_once_and_outlives_its_tag(cluster: Cluster) -> None:
     [host] = cluster.hosts
     registry = give_podman(cluster)
-    for name, push in (("single", registry.push), ("list", registry.push_index)):
+    for name in ("single", "list"):
+        push: Callable[[str, Image], object] = registry.push if name == "single" else registry.push_index
         for unit, page in (("a", "old"), ("b", "old"), ("c", "new")):
             push(f"{name}:1", Image(name + page))
             cluster.ctl(host, "start", write_quadlet(host, f"{name}-{unit}.container", f"Image={registry.address}/{name}:1"))

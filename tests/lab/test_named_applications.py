@@ -140,9 +140,10 @@ def test_a_pod_with_a_volume_and_a_url(cluster: Cluster) -> None:
                accept=lambda text: "degraded" in text and "https://blog.example (no proxy" in text)
 
     text = cluster.ctl(host, "destroy", "blog/").stdout
-    [command] = re.findall(r"Kept the volume rows .* to delete it: fleetctl (.*)", text)
+    # The command is Podman's until the machine has reported the volume.
+    [command] = re.findall(r"Kept the volume rows .* to delete it(?: there)?: (.*)", text)
     assert "rows" in podman(host, "volume", "ls")
-    cluster.ctl(host, *command.split())
+    host.run(command.split())
     assert "rows" not in podman(host, "volume", "ls")
 
 
