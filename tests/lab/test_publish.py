@@ -447,6 +447,21 @@ def test_entry_host_without_a_leader(cluster: Cluster) -> None:
     site.wait_trusted("http://a.test")
 
 
+@lab_test(hosts=2, spare=1, long=True, deadline_s=300)
+def test_entry_host_without_service_addresses(cluster: Cluster) -> None:
+    site = Site(cluster)
+    site.publish("web", "http://a.test")
+    site.ctl("apply", PUBLISH)
+    site.host.systemctl("stop", "fleet-forward.path", "fleet-forward.service")
+    site.host.run(["sed", "-i", "s/a.test/b.test/", "/root/web/web@.service"])
+    assert "Not all proxies serve" in site.ctl("apply", "/root/web", status=1)
+    assert "does not serve service addresses" in site.ctl("journal", "publish-config")
+    site.host.systemctl("start", "fleet-forward.path")
+    site.ctl("resume", "publish-config")
+    assert "Published http://b.test" in site.ctl("apply", "/root/web")
+    assert site.code("http://b.test") == "200"
+
+
 def restore(site: Site) -> None:
     site.host.systemctl("stop", "fleetd")
     site.host.run(["sh", "-c", "rm -rf /var/lib/fleet/*"])
