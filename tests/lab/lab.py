@@ -267,6 +267,9 @@ def exit_on_signals() -> None:
 
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, on_signal)
+    # A script's background job ignores these two, and the commands on the hosts would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    signal.signal(signal.SIGQUIT, signal.SIG_DFL)
 
 
 # --- Removing what has no owner --------------------------------------------------------------------------------------
