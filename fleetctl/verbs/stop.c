@@ -95,8 +95,7 @@ static void plan_change(struct removal *m, const json_t *unit)
     const bool global = cluster_units_is_global(unit);
 
     add_targets(m, name, unit);
-    json_object_set_new(m->replicas, name,
-                        json_integer((json_int_t)json_array_size(json_object_get(unit, "replicaUnits"))));
+    json_object_set(m->replicas, name, json_object_get(unit, "replicas"));
     if ((global && action->desired != NULL) || m->ctl->options.no_block)
         strlist_take(&m->triggers,
                      xasprintf("Triggered %sunit %s %s", global ? "global " : "", name, action->verb));

@@ -120,10 +120,11 @@ static bool reserve_replicas(const struct registry_unit *template, unsigned *lef
     return true;
 }
 
-/* A later command would not know that replicas are excused, so those are never left to it. */
-static void add_missing_or_defer(struct registry *registry, struct registry_unit *template)
+/* A later command would not know that replicas are excused, so those are never left to it. A template that
+ * 'was_growing' still waits for the replicas with which its rollout has begun. */
+static void add_missing_or_defer(struct registry *registry, struct registry_unit *template, bool was_growing)
 {
-    const bool are_excused = has_earlier_rollout(registry, template);
+    const bool are_excused = !was_growing && has_earlier_rollout(registry, template);
 
     if (are_excused || registry->replicas_left == NULL || reserve_replicas(template, registry->replicas_left))
         add_missing(registry, template, are_excused);
@@ -199,6 +200,8 @@ static void change_template(struct registry *registry, const Fleet__UnitChange *
 {
     struct registry_unit *template = find_unit(registry, change->name);
     const bool was_started = template != NULL && template->replicas.desired != UNIT_STATE_INACTIVE;
+    const bool was_growing =
+        was_started && registry->level >= FEATURE_LEVEL_LARGE && registry_replicas_missing(template) > 0;
     Fleet__UnitChange own = *change;
 
     if (change->destroy) {
@@ -214,7 +217,7 @@ static void change_template(struct registry *registry, const Fleet__UnitChange *
     forget_missing(registry, template);
     remove_surplus(registry, template, registry_replicas_wanted(template));
     change_replicas(registry, template, change);
-    add_missing_or_defer(registry, template);
+    add_missing_or_defer(registry, template, was_growing);
     /* Other templates keep their generation: versions without replicas must reach the same registry. */
     if (change->scale || was_started || template->replicas.desired != UNIT_STATE_INACTIVE)
         registry_unit_touch(registry, template);

@@ -134,41 +134,61 @@ json_t *batch_describe_dry_run(const struct batch *batch)
     return units_json(batch, registry_version(batch->registry), false);
 }
 
-static int answer_units(struct api_request *request, const struct batch *batch, uint64_t version,
-                        bool repeated)
+static json_t *response_json(const struct batch *batch, uint64_t version, bool repeated)
 {
     json_t *json = json_object();
 
     http_json_set_count(json, "version", version);
     http_json_set_array(json, "units", units_json(batch, version, repeated));
-    return api_answer_json(request, json);
+    return json;
 }
 
-/* The response waits until the templates of the request have all their replicas. */
-static uint64_t answer_due_ms(const struct api_request *request)
+/* A template of the request that lacks replicas, or NULL. A stop needs none. */
+static const struct registry_unit *find_incomplete(const struct batch *batch)
 {
-    const struct batch *batch = request->work;
-
-    for (size_t i = 0; i < batch->count && registry_is_growing(batch->registry); i++) {
+    for (size_t i = 0; i < batch->count; i++) {
         const struct registry_unit *unit = registry_unit(batch->registry, batch->items[i].name);
 
-        if (unit != NULL && registry_replicas_missing(unit) > 0)
-            return UINT64_MAX;
+        if (unit != NULL && registry_replicas_missing(unit) > 0 && !batch->items[i].stop)
+            return unit;
     }
-    return 0;
+    return NULL;
 }
 
-static int await_replicas(struct api_request *request, api_step *answer)
+static uint64_t response_due_ms(const struct api_request *request)
 {
+    return registry_is_growing(api_registry(request)) && find_incomplete(request->work) != NULL ? UINT64_MAX
+                                                                                                : 0;
+}
+
+static int send_response(struct api_request *request, struct err *err)
+{
+    struct batch *batch = request->work;
+    const struct registry_unit *incomplete = find_incomplete(batch);
+
+    if (incomplete == NULL)
+        return api_answer_json(request, TAKE_PTR(batch->response));
     request->proposed = true; /* No response may say that nothing was changed. */
-    return api_request_sleep(request, &request->api->growth_waits, answer_due_ms, answer);
+    if (response_due_ms(request) > 0)
+        return api_request_sleep(request, &request->api->growth_waits, response_due_ms, send_response);
+    return api_answer_error(request, 507,
+                            "the change is stored, but %s lacks %u replicas, because the cluster has reached "
+                            "its limit of units: destroy some",
+                            incomplete->name, registry_replicas_missing(incomplete));
+}
+
+/* The response is built now, because other requests may change the units while it waits for replicas. */
+static int respond(struct api_request *request, bool repeated)
+{
+    struct batch *batch = request->work;
+
+    batch->response = response_json(batch, request->version, repeated);
+    return send_response(request, NULL);
 }
 
 static int batch_applied(struct api_request *request, struct err *err)
 {
-    if (answer_due_ms(request) > 0)
-        return await_replicas(request, batch_applied);
-    return answer_units(request, request->work, request->version, false);
+    return respond(request, false);
 }
 
 /* ---- proposing ---- */
@@ -308,9 +328,7 @@ static int batch_propose(struct batch *batch, struct api_request *request)
 
 static int answer_repeated(struct api_request *request, struct err *err)
 {
-    if (answer_due_ms(request) > 0)
-        return await_replicas(request, answer_repeated);
-    return answer_units(request, request->work, request->version, true);
+    return respond(request, true);
 }
 
 static int answer_down(struct api_request *request, const struct batch *batch, const struct err *err)
@@ -386,7 +404,7 @@ static int decide(struct api_request *request, const Fleet__ApiRequest *message,
     if (r < 0)
         return r;
     if (batch->dry_run)
-        return answer_units(request, batch, registry_version(batch->registry), false);
+        return api_answer_json(request, response_json(batch, registry_version(batch->registry), false));
     return batch_propose(batch, request);
 }
 

@@ -46,6 +46,7 @@ struct batch {
     const struct scheduler *scheduler; /* It may no longer lead once the change is proposed. */
     uint64_t wall_ms;
     json_t *body;
+    json_t *response; /* While it waits for replicas. */
     struct item *items;
     size_t count;
     struct item *by_name;
@@ -119,6 +120,8 @@ int batch_check_scale(struct batch *batch, struct err *err);
 const struct requirements *batch_requirements(const struct item *item);
 /* How many replicas a template has after the request. */
 size_t batch_replica_count(const struct item *item);
+/* The same, but 0 unless the unit is a loaded or launched template then. */
+size_t batch_replicas_wanted(const struct item *item);
 
 /* Whether a rollout brings the change to the instances. New content of a job applies at once. */
 bool batch_rolls(const struct batch *batch, const struct item *item);

@@ -44,6 +44,7 @@ void batch_free(void *data)
     strlist_done(&batch->down);
     survey_free(batch->survey);
     json_decref(batch->body);
+    json_decref(batch->response);
     free(batch);
 }
 
@@ -308,16 +309,13 @@ static bool has_replicas(const struct item *item)
             (item->before->replicas.scaled || item->before->replicas.desired != UNIT_STATE_INACTIVE));
 }
 
-/* How many units the request adds as replicas of this template. */
+/* How many units the request adds as replicas of this template. Those that it lacks have their room already.
+ */
 static size_t added_replicas(const struct item *item)
 {
-    const struct registry_replicas *now = item->before != NULL ? &item->before->replicas : NULL;
-    size_t count, have = now != NULL ? now->number_count : 0;
+    const size_t have = item->before != NULL ? registry_replicas_wanted(item->before) : 0,
+                 count = batch_replicas_wanted(item);
 
-    if (!unit_name_is_template(item->name) ||
-        (item->desired <= FLEET__DESIRED_STATE__DESIRED_INACTIVE && have == 0))
-        return 0;
-    count = batch_replica_count(item);
     return count > have ? count - have : 0;
 }
 

@@ -24,6 +24,16 @@ size_t batch_replica_count(const struct item *item)
     return batch_requirements(item) != NULL ? apply_replicas(item->before, batch_requirements(item)) : 0;
 }
 
+size_t batch_replicas_wanted(const struct item *item)
+{
+    const bool is_started =
+        item->desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED
+            ? item->before != NULL && item->before->replicas.desired != UNIT_STATE_INACTIVE
+            : item->desired != FLEET__DESIRED_STATE__DESIRED_INACTIVE;
+
+    return is_started && !item->destroy && unit_name_is_template(item->name) ? batch_replica_count(item) : 0;
+}
+
 /* The numbers are chosen as in the registry: the lowest ones that no unit has. */
 void batch_add_replicas(const struct batch *batch, const struct item *item, struct strlist *ret)
 {

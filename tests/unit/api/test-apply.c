@@ -9,6 +9,7 @@
 #include <jansson.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "raftstore/registry/replicas.h"
 #include "tests/unit/support/api-world.h"
 
@@ -59,6 +60,18 @@ static void a_scaled_number_stays_until_the_line_changes(void **state)
 
 #define LARGE(name) "{\"name\":\"" name "\",\"replicas\":600,\"desiredState\":\"launched\"," PLAIN "}"
 
+static void add_replicas(struct world *world)
+{
+    Fleet__ChangeUnits more = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    more.adds_replicas = true;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &more;
+    world_apply(world, &command);
+    api_tick(world->api, world->now_ms);
+}
+
 static void the_response_waits_for_all_replicas(void **state)
 {
     const struct ask request = {.method = "POST",
@@ -67,8 +80,6 @@ static void the_response_waits_for_all_replicas(void **state)
                                 .content_type_count = 1,
                                 .request_id = "0123456789abcdef",
                                 .body = "{\"units\":[" LARGE("a@.service") "," LARGE("b@.service") "]}"};
-    Fleet__ChangeUnits more = FLEET__CHANGE_UNITS__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
     struct world *world = *state;
 
     for (unsigned leaders = 0; leaders < 2; leaders++) {
@@ -79,13 +90,69 @@ static void the_response_waits_for_all_replicas(void **state)
     }
     assert_int_not_equal(ask_raw(world, &request), 0);
     assert_int_equal(registry_unit_count(world->registry), 602);
-    more.adds_replicas = true;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
-    command.change_units = &more;
-    world_apply(world, &command);
-    api_tick(world->api, world->now_ms);
+    add_replicas(world);
     assert_int_equal(world->status, 200);
     assert_int_equal(registry_unit_count(world->registry), 1202);
+}
+
+#define APPLY_LARGE(name, program)                                                              \
+    "{\"name\":\"" name "\",\"apply\":true,\"desiredState\":\"launched\",\"options\":[" OPTION( \
+        "Service", "ExecStart", program) "," OPTION("X-Fleet", "Replicas", "1000") "]}"
+
+static void post_and_wait(struct world *world, const char *body)
+{
+    assert_int_not_equal(ask_raw(world, &(struct ask){.method = "POST",
+                                                      .path = V1 "/units",
+                                                      .content_type = "application/json",
+                                                      .content_type_count = 1,
+                                                      .body = body}),
+                         0);
+}
+
+static void a_waiting_response_names_its_own_revision(void **state)
+{
+    struct world *world = *state;
+
+    post_and_wait(world, "{\"units\":[" APPLY_LARGE("a@.service", "/bin/1") "," APPLY_LARGE("b@.service",
+                                                                                            "/bin/1") "]}");
+    applies(world, "{\"units\":[" APPLY_LARGE("a@.service", "/bin/2") "]}");
+    assert_has(world, "\"revision\":2");
+    add_replicas(world);
+    assert_has(world, "b@.service");
+    assert_lacks(world, "\"revision\":2");
+}
+
+static void a_second_request_creates_no_more_replicas_at_once(void **state)
+{
+    struct world *world = *state;
+
+    post_and_wait(world, "{\"units\":[" APPLY_LARGE("a@.service", "/bin/1") "," APPLY_LARGE(
+                             "b@.service", "/bin/1") "," APPLY_LARGE("c@.service", "/bin/1") "]}");
+    applies(world,
+            "{\"units\":[{\"name\":\"b@.service\",\"stop\":true},{\"name\":\"c@.service\",\"stop\":true}]}");
+    assert_int_equal(registry_unit_count(world->registry), 2003);
+    add_replicas(world);
+    assert_int_equal(registry_unit(world->registry, "c@1.service")->desired, UNIT_STATE_LOADED);
+}
+
+/* Sends the same 'members' for each of 'count' templates. */
+static void change_templates(struct world *world, unsigned count, const char *members)
+{
+    _cleanup_(strbuf_done) struct strbuf body = {0};
+
+    for (unsigned i = 0; i < count; i++)
+        strbuf_addf(&body, "%s{\"name\":\"t%u@.service\",%s}", i == 0 ? "{\"units\":[" : ",", i, members);
+    strbuf_addf(&body, "]}");
+    ask(world, "POST", V1 "/units", body.text);
+}
+
+static void scaling_up_from_zero_needs_room(void **state)
+{
+    struct world *world = *state;
+
+    change_templates(world, 200, "\"replicas\":0,\"desiredState\":\"launched\"," PLAIN);
+    change_templates(world, 200, "\"replicas\":1000");
+    assert_error(world, 507, "the cluster has 200 units");
 }
 
 #define SCALE(number, more) "{\"units\":[{\"name\":\"" WEB "\",\"replicas\":" number "}]" more "}"
@@ -666,6 +733,11 @@ int main(void)
         ROLLOUT_TEST(a_pause_says_who_and_why),
         ROLLOUT_TEST(failed_instances_are_named),
         ROLLOUT_TEST(a_replica_names_its_template),
+        cmocka_unit_test_setup_teardown(a_waiting_response_names_its_own_revision, world_setup_newest,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(a_second_request_creates_no_more_replicas_at_once, world_setup_newest,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(scaling_up_from_zero_needs_room, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(the_response_waits_for_all_replicas, world_setup_newest,
                                         world_teardown),
     };
