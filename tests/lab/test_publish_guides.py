@@ -21,7 +21,7 @@ def test_guide_first_site(lab: Lab) -> None:
     ca.point("shop.example.com", servers[1].ip)
     servers[0].write("/root/pebble.env", ca.settings)
     for name in ("publish", "shop", "backup"):
-        copy_example(servers[0], name, "/usr/share/doc/fleetd/examples")
+        copy_example(servers[0], name, "/usr/local/share/doc/fleet/examples")
     for host in servers:
         set_up(host)
         host.run(["nft", "-f", "-"], input=network_examples("nftables")[0])
