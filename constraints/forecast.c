@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 
 void forecast_add(struct forecast *forecast, const char *name, const struct unit_file *file,
                   enum unit_state desired)
@@ -17,6 +18,14 @@ void forecast_add(struct forecast *forecast, const char *name, const struct unit
         .requirements = file != NULL ? requirements_new(file, name) : NULL,
         .desired = file != NULL ? desired : UNIT_STATE_INACTIVE,
     };
+}
+
+void forecast_add_alike(struct forecast *forecast, const char *name, enum unit_state desired)
+{
+    struct requirements *shared = requirements_ref(forecast->units[forecast->count - 1].requirements);
+
+    GROW(forecast->units, forecast->capacity, forecast->count + 1);
+    forecast->units[forecast->count++] = (struct forecast_unit){xstrdup(name), shared, desired};
 }
 
 struct plan_unit forecast_facts(const struct forecast_unit *change, const struct plan_unit *now,
@@ -68,6 +77,26 @@ void forecast_run(struct forecast *forecast, const struct plan_facts *now, bool 
     forecast->plan = plan_new(&forecast->facts);
 }
 
+void forecast_try(struct forecast *forecast, struct kept_plan *kept, bool rechecks)
+{
+    forecast->facts.units = forecast->all_units = xcalloc(forecast->count, sizeof *forecast->all_units);
+    for (size_t i = 0; i < forecast->count; i++) {
+        const struct forecast_unit *change = &forecast->units[i];
+        const struct plan_unit *now = kept_plan_unit(kept, change->name);
+
+        if (now != NULL || change->requirements != NULL)
+            forecast->all_units[forecast->facts.unit_count++] = forecast_facts(change, now, rechecks);
+    }
+    forecast->kept = kept;
+    forecast->plan = kept_plan_begin_trial(kept, &forecast->facts);
+}
+
+void forecast_end(struct forecast *forecast)
+{
+    if (forecast->kept != NULL)
+        kept_plan_end_trial(TAKE_PTR(forecast->kept), forecast->plan);
+}
+
 char *forecast_why_unplaced(const struct forecast *forecast, const struct forecast_unit *unit)
 {
     const struct plan_pending *pending = plan_find_pending(forecast->plan, unit->name);
@@ -80,6 +109,7 @@ char *forecast_why_unplaced(const struct forecast *forecast, const struct foreca
 
 void forecast_done(struct forecast *forecast)
 {
+    forecast_end(forecast);
     plan_free(forecast->plan);
     free(forecast->all_units);
     for (size_t i = 0; i < forecast->count; i++) {

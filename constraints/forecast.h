@@ -2,7 +2,7 @@
 /* Plans the cluster as it would be with other units, for a dry run or a warning. Pure. */
 #pragma once
 
-#include "constraints/plan.h"
+#include "constraints/kept/kept_plan.h"
 
 struct forecast_unit {
     char *name;                        /* The facts need not have it. */
@@ -16,11 +16,15 @@ struct forecast { /* {0} is an empty one. */
     struct plan_unit *all_units; /* Those of 'facts'. */
     struct plan_facts facts;
     struct plan *plan;
+    struct kept_plan *kept; /* While 'plan' is a trial of it. */
 };
 
 /* The unit will have this file and state; without a file, it will not exist. Each name is added once. */
 void forecast_add(struct forecast *forecast, const char *name, const struct unit_file *file,
                   enum unit_state desired);
+
+/* Adds an instance with the requirements of the previous one (instances_are_alike()). */
+void forecast_add_alike(struct forecast *forecast, const char *name, enum unit_state desired);
 
 /* The unit's facts after the change. 'now' NULL: the unit is new. 'rechecks' is that of forecast_run(). */
 struct plan_unit forecast_facts(const struct forecast_unit *change, const struct plan_unit *now,
@@ -29,6 +33,12 @@ struct plan_unit forecast_facts(const struct forecast_unit *change, const struct
 /* Makes the plan, once, after all units are added. What 'now' points to is borrowed until forecast_done().
  * With 'rechecks', a unit with stricter rules must fit its machine again, as in a rollout. */
 void forecast_run(struct forecast *forecast, const struct plan_facts *now, bool rechecks);
+
+/* The same as a trial, which costs only as much as changes. 'kept' must be complete, and must not be used
+ * until forecast_end() or forecast_done(). */
+void forecast_try(struct forecast *forecast, struct kept_plan *kept, bool rechecks);
+/* From now on, only the changes of the plan may be read. */
+void forecast_end(struct forecast *forecast);
 
 /* Why the unit would find no machine. NULL: it would, or would wait for its turn, or is global. The caller
  * owns the text.

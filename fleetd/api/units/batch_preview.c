@@ -14,8 +14,10 @@
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/status.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/shared_ports.h"
+#include "units/instances.h"
 #include "units/name.h"
 
 static bool changes(const struct item *item)
@@ -58,18 +60,37 @@ static void add_item(struct forecast *forecast, const struct batch *batch, const
         else
             strlist_add(&names, item->name);
     }
-    for (size_t i = 0; i < names.count; i++)
-        forecast_add(forecast, names.items[i], file,
-                     state_after(item, registry_unit(batch->registry, names.items[i])));
+    for (size_t i = 0; i < names.count; i++) {
+        const enum unit_state state = state_after(item, registry_unit(batch->registry, names.items[i]));
+
+        if (i > 0 && instances_are_alike(file, names.items[i]))
+            forecast_add_alike(forecast, names.items[i], state);
+        else
+            forecast_add(forecast, names.items[i], file, state);
+    }
     if (item->before != NULL && (file != NULL || item->destroy))
         add_removed(forecast, batch, item->before, names.count);
+}
+
+/* Comparing files is slow. '*known' is an earlier instance whose file alone demands a restart, or NULL. */
+static bool revision_restarts(const struct batch *batch, const struct item *item,
+                              const struct registry_unit *unit, const struct registry_unit **known)
+{
+    if (*known != NULL && (*known)->content == unit->content && (*known)->requirements == unit->requirements)
+        return true;
+    if (!scheduler_revision_restarts(batch->scheduler, batch->registry, unit, item->text.text,
+                                     item->text.size))
+        return false;
+    if (*known == NULL && registry_needs_restart(batch->registry, unit, item->text.text, item->text.size))
+        *known = unit;
+    return true;
 }
 
 enum impact { IMPACT_NONE, IMPACT_RESTART, IMPACT_RUN };
 
 /* What the item does to an instance that exists already. */
 static enum impact impact_on(const struct batch *batch, const struct plan *plan, const struct item *item,
-                             const struct forecast_unit *after)
+                             const struct forecast_unit *after, const struct registry_unit **known)
 {
     const struct registry_unit *now = registry_unit(batch->registry, after->name);
     const struct plan_change *move = plan_find_change(plan, after->name);
@@ -77,11 +98,10 @@ static enum impact impact_on(const struct batch *batch, const struct plan *plan,
 
     if (now == NULL || after->desired == UNIT_STATE_INACTIVE || item->action != APPLY_CHANGE)
         return IMPACT_NONE;
-    if ((move == NULL || move->from == NULL) &&
-        !scheduler_revision_restarts(batch->scheduler, batch->registry, now, item->text.text,
-                                     item->text.size))
+    if ((move == NULL || move->from == NULL) && !revision_restarts(batch, item, now, known))
         return IMPACT_NONE;
-    status = scheduler_status_brief(batch->scheduler, now->name);
+    if (after->requirements->job.ends || now->desired != UNIT_STATE_LAUNCHED)
+        status = scheduler_status_brief(batch->scheduler, now->name);
     if (after->requirements->job.ends && status->outcome != OUTCOME_ACTIVE)
         return after->desired == UNIT_STATE_LAUNCHED ? IMPACT_RUN : IMPACT_NONE;
     if (now->desired == UNIT_STATE_LAUNCHED)
@@ -94,11 +114,12 @@ static enum impact impact_on(const struct batch *batch, const struct plan *plan,
 static size_t count_outdated(const struct batch *batch, const struct forecast *forecast,
                              const struct item *item, size_t first, size_t end)
 {
-    size_t count = 0;
+    size_t count = 0, machine_count;
+    const struct registry_machine *const *machines = registry_machines(batch->registry, &machine_count);
 
-    for (size_t i = 0; item->requirements->global && i < forecast->facts.machine_count; i++)
-        count += !forecast->facts.machines[i].lost &&
-                 plan_global_fits(forecast->plan, item->name, forecast->facts.machines[i].id);
+    for (size_t i = 0; item->requirements->global && i < machine_count; i++)
+        count += scheduler_machine_state(batch->scheduler, machines[i]->id) != MACHINE_LOST &&
+                 plan_global_fits(forecast->plan, item->name, machines[i]->id);
     for (size_t i = first; i < end && !item->requirements->global; i++) {
         const struct registry_unit *now = registry_unit(batch->registry, forecast->units[i].name);
 
@@ -128,31 +149,42 @@ static bool stays_paused(const struct item *item)
     return rollout != NULL && rollout->state == ROLLOUT_PAUSED && rollout->paused_for_needs == 0;
 }
 
-/* The item's instances are the units of the forecast from 'first' to 'end'. Adds those that restart to
- * 'restarted'. */
-static void describe(const struct batch *batch, const struct forecast *forecast, const struct item *item,
-                     size_t first, size_t end, json_t *json, struct strlist *restarted)
+/* The item's instances are the units of the forecast from 'first' to 'end'. */
+static void describe_places(const struct batch *batch, const struct forecast *forecast,
+                            const struct item *item, size_t first, size_t end, json_t *json)
 {
     _cleanup_(freep) char *unplaced = NULL;
+
+    for (size_t i = first; i < end && unplaced == NULL; i++) {
+        _cleanup_(freep) char *why = forecast_why_unplaced(forecast, &forecast->units[i]);
+
+        if (why != NULL)
+            unplaced = xasprintf("%s would have no machine: %s", forecast->units[i].name, why);
+    }
+    http_json_set_text(json, "unplaced", unplaced);
+    http_json_set_if_true(json, "pauses", pauses_after_canary(batch, forecast, item, first, end));
+}
+
+/* Adds the instances that restart to 'restarted'. It reads their status, so the forecast must have ended. */
+static void describe_impact(const struct batch *batch, const struct forecast *forecast,
+                            const struct item *item, size_t first, size_t end, json_t *json,
+                            struct strlist *restarted)
+{
+    const struct registry_unit *known = NULL;
     size_t restarts = 0;
     bool runs = false;
 
     for (size_t i = first; i < end; i++) {
         const struct forecast_unit *unit = &forecast->units[i];
-        const enum impact impact = impact_on(batch, forecast->plan, item, unit);
-        _cleanup_(freep) char *why = unplaced == NULL ? forecast_why_unplaced(forecast, unit) : NULL;
+        const enum impact impact = impact_on(batch, forecast->plan, item, unit, &known);
 
         restarts += impact == IMPACT_RESTART;
         if (impact == IMPACT_RESTART)
             strlist_add(restarted, unit->name);
         runs = runs || impact == IMPACT_RUN;
-        if (why != NULL)
-            unplaced = xasprintf("%s would have no machine: %s", unit->name, why);
     }
     http_json_set_count(json, "restarts", restarts);
     json_object_set_new(json, "runsAgain", json_boolean(runs));
-    http_json_set_text(json, "unplaced", unplaced);
-    http_json_set_if_true(json, "pauses", pauses_after_canary(batch, forecast, item, first, end));
 }
 
 /* Returns where the instances of each item begin in the forecast, and where the last ones end. The caller
@@ -184,7 +216,7 @@ static size_t *run_forecast(const struct batch *batch, struct forecast *forecast
     for (size_t i = 0; i < batch->count; i++)
         any = any || changes(&batch->items[i]);
     if (any)
-        forecast_run(forecast, scheduler_facts(batch->scheduler), !batch->at_once);
+        scheduler_forecast(batch->scheduler, forecast, !batch->at_once);
     return bounds;
 }
 
@@ -245,7 +277,8 @@ static bool may_overfill(const struct batch *batch, const struct item *item)
 
 void batch_find_overfills(struct batch *batch)
 {
-    _cleanup_(forecast_done) struct forecast forecast = {0}, present = {0};
+    _cleanup_(forecast_done) struct forecast forecast = {0};
+    struct name_map present = {0};
 
     for (size_t i = 0; i < batch->count; i++) {
         struct item *item = &batch->items[i];
@@ -253,21 +286,19 @@ void batch_find_overfills(struct batch *batch)
 
         if (!may_overfill(batch, item))
             continue;
-        if (present.plan == NULL) {
-            const struct plan_facts *facts = scheduler_facts(batch->scheduler);
-
-            batch_add_to_forecast(batch, &forecast);
-            forecast_run(&forecast, facts, !batch->at_once);
-            forecast_run(&present, facts, false);
+        if (forecast.plan == NULL) {
+            overfill_read_present(batch->registry, batch->scheduler, &present);
+            free(run_forecast(batch, &forecast));
         }
         for (size_t j = 0; (unit = registry_rollout_instance(batch->registry, item->before, j)) != NULL;
              j++) {
             const struct registry_machine *machine = registry_machine(batch->registry, unit->target);
 
             if (machine != NULL)
-                overfill_compare(present.plan, forecast.plan, machine, "the new revision", &item->warnings);
+                overfill_compare(&present, forecast.plan, machine, "the new revision", &item->warnings);
         }
     }
+    name_map_done(&present, NULL);
 }
 
 void batch_preview(const struct batch *batch, json_t *units)
@@ -278,8 +309,13 @@ void batch_preview(const struct batch *batch, json_t *units)
 
     for (size_t i = 0; i < batch->count; i++)
         if (changes(&batch->items[i]))
-            describe(batch, &forecast, &batch->items[i], bounds[i], bounds[i + 1], json_array_get(units, i),
-                     &restarted);
+            describe_places(batch, &forecast, &batch->items[i], bounds[i], bounds[i + 1],
+                            json_array_get(units, i));
+    forecast_end(&forecast);
+    for (size_t i = 0; i < batch->count; i++)
+        if (changes(&batch->items[i]))
+            describe_impact(batch, &forecast, &batch->items[i], bounds[i], bounds[i + 1],
+                            json_array_get(units, i), &restarted);
         else
             http_json_set_if_true(json_array_get(units, i), "pauses", stays_paused(&batch->items[i]));
     batch_count_dependents(batch, &restarted, units);

@@ -8,9 +8,14 @@ struct decision;
 struct host;
 struct registry_machine;
 struct registry_unit;
+struct forecast;
 struct scheduler;
 
-/* All facts, for a forecast (constraints/forecast.h). Each call reads them again, because freed
+/* Makes the forecast's plan. The scheduler's own plan must not be used until forecast_end() or
+ * forecast_done(). */
+void scheduler_forecast(const struct scheduler *scheduler, struct forecast *forecast, bool rechecks);
+
+/* All facts, for a plan from scratch. Each call reads them again, because freed
  * memory outdates no plan while no unit waits. Borrowed until the next call or change. */
 const struct plan_facts *scheduler_facts(const struct scheduler *scheduler);
 

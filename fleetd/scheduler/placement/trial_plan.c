@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include "base/alloc.h"
+#include "constraints/forecast.h"
 #include "constraints/recheck.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/plan.h"
@@ -120,6 +121,16 @@ char *scheduler_try_changes(const struct scheduler *scheduler, const struct sche
     }
     scheduler_free_decision(decision);
     return why;
+}
+
+void scheduler_forecast(const struct scheduler *scheduler, struct forecast *forecast, bool rechecks)
+{
+    if (scheduler->leads)
+        scheduler_refresh_plan(scheduler);
+    if (scheduler->leads && !scheduler_plan(scheduler)->incomplete)
+        forecast_try(forecast, scheduler->planning.kept, rechecks);
+    else
+        forecast_run(forecast, scheduler_facts(scheduler), rechecks);
 }
 
 /* NULL: the unit fits on another machine than its own. */

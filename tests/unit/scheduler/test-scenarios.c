@@ -309,6 +309,28 @@ static void test_files_are_planned_together_with_a_loss(void **state)
     world_done(&w);
 }
 
+static void test_a_forecast_reads_only_its_own_units(void **state)
+{
+    struct forecast units = {0};
+    _cleanup_(freep) char *why = NULL;
+    struct world w;
+
+    begin(&w);
+    runs(&w, "old.service", NEEDS("700M"), "a");
+    runs(&w, "x.service", NEEDS("700M"), "b");
+    add_file(&units, "new@1.service", NEEDS("700M"));
+    forecast_add_alike(&units, "new@2.service", UNIT_STATE_LAUNCHED);
+    scheduler_forecast(w.scheduler, &units, true);
+    assert_int_equal(units.facts.unit_count, 2);
+    why = forecast_why_unplaced(&units, &units.units[1]);
+    assert_non_null(why);
+    forecast_end(&units);
+    assert_string_equal(plan_find_change(units.plan, "new@1.service")->to, machine_of(&w, "c")->id);
+    forecast_done(&units);
+    runs(&w, "y.service", NEEDS("700M"), "c");
+    world_done(&w);
+}
+
 /* ---- spare room ---- */
 
 /* The reason of the problem after this time; "": there is none. */
@@ -395,6 +417,7 @@ int main(void)
         cmocka_unit_test(test_a_drain_stops_no_replica_while_another_has_failed),
         cmocka_unit_test(test_memory_that_a_stopping_unit_frees_counts),
         cmocka_unit_test(test_dry_runs_see_memory_that_has_just_become_free),
+        cmocka_unit_test(test_a_forecast_reads_only_its_own_units),
         cmocka_unit_test(test_files_are_planned_together_with_a_loss),
         cmocka_unit_test(test_the_leader_warns_after_changes_once_a_minute),
         cmocka_unit_test(test_units_that_cannot_move_anyway_raise_no_warning),

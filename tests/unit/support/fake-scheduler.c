@@ -292,6 +292,11 @@ const struct plan_facts *scheduler_facts(const struct scheduler *scheduler)
     return &facts;
 }
 
+void scheduler_forecast(const struct scheduler *scheduler, struct forecast *forecast, bool rechecks)
+{
+    forecast_run(forecast, scheduler_facts(scheduler), rechecks);
+}
+
 /* The units of a lost or drained machine move to the last other one, which has 1G of memory, unless they
  * reserve some. */
 static void add_prospect(const struct scheduler *scheduler, const struct scenario *scenario,
