@@ -23,6 +23,10 @@
  */
 #define API_REASON_SETTLING "settling"
 
+/* With status 413, from POST /units with "divisible". "detail" has a number for each unit, separated by
+ * spaces: how many replicas it would change in one step. */
+#define API_REASON_TOO_MANY_REPLICAS "too-many-replicas"
+
 /* With status 410. The reader of /events has missed some; "detail" is the cursor with which it can go on. */
 #define API_REASON_EVENTS_MISSED "events-missed"
 

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/alloc.h"
+#include "units/instances.h"
 #include "units/name.h"
 #include "units/options.h"
 #include "units/quadlet/check.h"
@@ -40,6 +41,8 @@ static int check_replicas(const char *name, const struct unit_file *file, unsign
         _cleanup_(freep) char *replica = xasprintf("%.*s%u%s", (int)(dot - name), name, number, dot);
 
         r = unit_check_instance(replica, file, err);
+        if (instances_are_alike(file, replica))
+            break;
     }
     return r;
 }

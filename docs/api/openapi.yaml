@@ -73,7 +73,7 @@ components:
             reason:
               type: string
               enum: [no-leader, no-cluster, not-found, unit-destroyed, unit-expired, replicas-down, events-missed, not-reserved, wrong-hash,
-                     downtime, settling]
+                     downtime, settling, too-many-replicas]
               description: >-
                 For programs. Status 503 has no-leader, or no-cluster if the host has not created or joined one. Status 404 has
                 not-found; as in the first fleet, an unknown path and /units/{name} have no reason. The operations explain the other

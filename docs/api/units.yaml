@@ -283,6 +283,12 @@ components:
             The version of an earlier response. Refuses the request (409) if the unit file of one of the units, or of a unit that
             prune would destroy, has changed since.
         dryRun: {type: boolean, description: "Checks everything, and changes nothing."}
+        noPreview: {type: boolean, description: "With dryRun: saves the time for restarts, runsAgain, unplaced and pauses."}
+        divisible:
+          type: boolean
+          description: >-
+            The client can send the units in several requests. If they would change more than 2000 replicas in one step, the response
+            may be 413 with the reason too-many-replicas. Its detail has each unit's number, separated by spaces.
 
     UnitChange:
       type: object

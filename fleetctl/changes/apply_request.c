@@ -284,7 +284,7 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
         r = files_upload(ctl, units, files->count, dry_run, err);
     if (r < 0)
         return r;
-    request->change.dry_run = dry_run;
+    request->change.dry_run = request->change.previews = dry_run;
     r = change_send(ctl->api, &request->change, err);
     apply_request_print_warnings(request, request->change.replies);
     warn_of_single_files(request);

@@ -4,79 +4,138 @@
 #include "fleetctl/changes/change.h"
 
 #include <errno.h>
+#include <stdlib.h>
+
+#include "base/str.h"
+#include "protocol/api_reasons.h"
+#include "units/name.h"
 
 #define CONFLICT_PAUSE_MS 100 /* Each pause is this much longer than the one before. */
 #define CONFLICT_RETRIES  3
 
-/* Returns how many units from 'start' on fit into one request. */
-static size_t chunk_size(const json_t *units, const json_t *replicas, size_t start)
+#define TEMPLATES_FEW 2u /* Their replicas cannot keep the leader busy for long. */
+
+struct sending {
+    struct ctl_api *api;
+    struct change_request *request;
+    size_t changed; /* The units before this index are stored. */
+};
+
+enum post_mode { POST_DRY, POST_WHOLE, POST_DIVISIBLE };
+
+/* Returns the units from 'start' on that fit into one request. 'weights' is a parallel array, or NULL. */
+static json_t *chunk_at(const json_t *units, const json_t *weights, size_t start)
 {
-    size_t bytes = 0, weight = 0, i;
+    json_t *chunk = json_array();
+    size_t bytes = 0, weight = 0;
 
-    for (i = start; i < json_array_size(units); i++) {
-        const json_t *count = json_object_get(replicas, ctl_api_text(json_array_get(units, i), "name"));
-
-        weight += (size_t)json_integer_value(count) ?: 1;
+    for (size_t i = start; i < json_array_size(units); i++) {
+        weight += (size_t)json_integer_value(json_array_get(weights, i)) ?: 1;
         bytes += json_dumpb(json_array_get(units, i), NULL, 0, JSON_COMPACT) + 1;
         if ((bytes > CHANGE_BYTES_MAX || weight > CHANGE_UNITS_MAX) && i > start)
             break;
+        json_array_append(chunk, json_array_get(units, i));
     }
-    return i - start;
+    return chunk;
 }
 
-static int post_chunk(struct ctl_api *api, struct change_request *c, size_t start, size_t count, bool dry,
-                      struct err *err)
+static json_t *split(const json_t *units, const json_t *weights)
 {
-    _cleanup_(json_decrefp) json_t *chunk = json_array(), *body = json_object(), *reply = NULL;
+    json_t *chunks = json_array();
+
+    for (size_t start = 0; start < json_array_size(units);) {
+        json_t *chunk = chunk_at(units, weights, start);
+
+        start += json_array_size(chunk);
+        json_array_append_new(chunks, chunk);
+    }
+    return chunks;
+}
+
+static bool may_be_large(const json_t *chunk)
+{
+    size_t templates = 0;
+
+    JSON_FOREACH (unit, chunk)
+        templates += unit_name_is_template(ctl_api_text(unit, "name"));
+    return templates > TEMPLATES_FEW;
+}
+
+static int post(struct sending *s, json_t *chunk, enum post_mode mode, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *body = json_object(), *reply = NULL;
+    struct change_request *c = s->request;
     int r;
 
-    for (size_t i = start; i < start + count; i++)
-        json_array_append(chunk, json_array_get(c->units, i));
     json_object_set(body, "units", chunk);
     if (c->more != NULL)
         json_object_update(body, c->more);
-    if (dry)
-        json_object_set_new(body, "dryRun", json_true());
-    r = ctl_api_call(api, "POST", "units", body, 0, &reply, err);
-    if (r < 0 || dry != c->dry_run)
+    if (mode != POST_WHOLE)
+        json_object_set_new(body, mode == POST_DRY ? "dryRun" : "divisible", json_true());
+    if (mode == POST_DRY && !c->previews && may_be_large(chunk))
+        json_object_set_new(body, "noPreview", json_true());
+    r = ctl_api_call(s->api, "POST", "units", body, 0, &reply, err);
+    if (r < 0 || (mode == POST_DRY) != c->dry_run)
         return r;
     json_array_extend(c->replies, json_object_get(reply, "units"));
     c->version = ctl_api_number(reply, "version");
+    s->changed += c->dry_run ? 0 : json_array_size(chunk);
     return 0;
 }
 
-static int post_all(struct ctl_api *api, struct change_request *c, bool dry, struct err *err)
+static int post_each(struct sending *s, const json_t *chunks, enum post_mode mode, struct err *err)
 {
-    const size_t total = json_array_size(c->units);
+    int r = 0;
 
-    for (size_t start = 0, count; start < total; start += count) {
-        int r;
+    for (size_t i = 0; i < json_array_size(chunks) && r >= 0; i++)
+        r = post(s, json_array_get(chunks, i), mode, err);
+    return r;
+}
 
-        count = chunk_size(c->units, c->replicas, start);
-        r = post_chunk(api, c, start, count, dry, err);
-        if (r < 0 && start > 0 && !dry)
-            return err_prefix(err, r, "the first %zu of %zu units were changed, the others %s", start, total,
-                              ctl_api_is_unanswered(r) ? "may have been" : "were not");
-        if (r < 0)
-            return r;
-    }
-    return 0;
+/* The server has asked for parts. If a part is not valid alone, the chunk stays whole. */
+static int post_divided(struct sending *s, json_t *chunk, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *weights = json_array(), *parts = NULL;
+    char *next = (char *)ctl_api_detail(s->api);
+
+    for (size_t i = 0; i < json_array_size(chunk); i++)
+        json_array_append_new(weights, json_integer(strtol(next, &next, 10)));
+    parts = split(chunk, weights);
+    if (post_each(s, parts, POST_DRY, &(struct err){0}) < 0)
+        return post(s, chunk, POST_WHOLE, err);
+    return post_each(s, parts, POST_WHOLE, err);
+}
+
+static int commit_chunk(struct sending *s, json_t *chunk, struct err *err)
+{
+    const int r = post(s, chunk, may_be_large(chunk) ? POST_DIVISIBLE : POST_WHOLE, err);
+
+    if (r >= 0 || !streq(ctl_api_reason(s->api), API_REASON_TOO_MANY_REPLICAS))
+        return r;
+    if (err != NULL)
+        *err = (struct err){0};
+    return post_divided(s, chunk, err);
 }
 
 bool change_fits(const json_t *units)
 {
-    return chunk_size(units, NULL, 0) == json_array_size(units);
+    _cleanup_(json_decrefp) json_t *first = chunk_at(units, NULL, 0);
+
+    return json_array_size(first) == json_array_size(units);
 }
 
 int change_send(struct ctl_api *api, struct change_request *c, struct err *err)
 {
-    if (!c->dry_run && chunk_size(c->units, c->replicas, 0) < json_array_size(c->units)) {
-        int r = post_all(api, c, true, err);
+    _cleanup_(json_decrefp) json_t *chunks = split(c->units, NULL);
+    struct sending s = {.api = api, .request = c};
+    int r = c->dry_run || json_array_size(chunks) > 1 ? post_each(&s, chunks, POST_DRY, err) : 0;
 
-        if (r < 0)
-            return r;
-    }
-    return post_all(api, c, c->dry_run, err);
+    for (size_t i = 0; i < json_array_size(chunks) && r >= 0 && !c->dry_run; i++)
+        r = commit_chunk(&s, json_array_get(chunks, i), err);
+    if (r < 0 && s.changed > 0)
+        return err_prefix(err, r, "the first %zu of %zu units were changed, the others %s", s.changed,
+                          json_array_size(c->units), ctl_api_is_unanswered(r) ? "may have been" : "were not");
+    return r;
 }
 
 void change_collect(const json_t *replies, const char *key, json_t *ret)

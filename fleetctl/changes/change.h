@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sends the changes of a command: POST /units, which applies all of them or none. If they exceed one
  * request, all parts are first tried with dryRun, so that the server refuses a wrong change before
- * anything is changed. */
+ * anything is changed. Changes are also split if the server finds too many replicas in them. */
 #pragma once
 
 #include <jansson.h>
@@ -17,9 +17,8 @@
 struct change_request {
     const json_t *units; /* The array of changes for the API; it may be empty. */
     json_t *more;        /* More members for the body; NULL: none. */
-    /* Name -> the number of its replicas, which count for CHANGE_UNITS_MAX. NULL: each change counts once. */
-    const json_t *replicas;
     bool dry_run;
+    bool previews;      /* The dry run is to say which units would restart, or find no machine. */
     json_t *replies;    /* An array that gets the answer's items; may be NULL. */
     json_int_t version; /* Of the registry, after the change. */
 };

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/name_set.h"
 #include "base/parse.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
@@ -168,11 +169,16 @@ static void follow(struct scaling *s, enum wait_for what, const struct strlist *
                    const struct strlist *others)
 {
     _cleanup_(strlist_done) struct strlist left = {0};
+    _cleanup_(name_set_done) struct name_set skipped = {0}, loaded = {0};
     int code;
 
+    for (size_t i = 0; i < others->count; i++)
+        name_set_add(&skipped, others->items[i]);
+    for (size_t i = 0; i < s->loaded.count; i++)
+        name_set_add(&loaded, s->loaded.items[i]);
     for (size_t i = 0; i < names->count; i++)
-        if (!strlist_has(others, names->items[i]) &&
-            (what == WAIT_DESTROY || strlist_has(&s->loaded, names->items[i]) == (what == WAIT_LOAD)))
+        if (!name_set_has(&skipped, names->items[i]) &&
+            (what == WAIT_DESTROY || name_set_has(&loaded, names->items[i]) == (what == WAIT_LOAD)))
             strlist_add(&left, names->items[i]);
     code = left.count > 0 ? wait_for_units(s->ctl, what, &left, NULL, NULL) : CTL_EXIT_DONE;
     s->code = rollout_worse_status(s->code, code);

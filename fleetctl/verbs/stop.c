@@ -37,7 +37,6 @@ struct removal {
     struct strlist targets;  /* Those to wait for. */
     struct strlist triggers; /* Lines of §1.6 for units that are not waited for. */
     json_t *changes;
-    json_t *replicas; /* As in struct change_request. */
     /* Name -> the earlier generation of a unit that was loaded already. */
     json_t *before;
     /* Not the first try: this command may have destroyed a missing unit. */
@@ -55,7 +54,6 @@ static void removal_done(struct removal *m)
     strlist_done(&m->triggers);
     json_decref(m->changes);
     json_decref(m->before);
-    json_decref(m->replicas);
 }
 
 /* Refuses a unit, and prints the reason once, even after several tries. */
@@ -95,7 +93,6 @@ static void plan_change(struct removal *m, const json_t *unit)
     const bool global = cluster_units_is_global(unit);
 
     add_targets(m, name, unit);
-    json_object_set(m->replicas, name, json_object_get(unit, "replicas"));
     if ((global && action->desired != NULL) || m->ctl->options.no_block)
         strlist_take(&m->triggers,
                      xasprintf("Triggered %sunit %s %s", global ? "global " : "", name, action->verb));
@@ -199,10 +196,8 @@ static int plan(struct removal *m, const struct strlist *args, struct err *err)
 
 static int commit(struct removal *m, const struct strlist *args, json_t *generations, struct err *err)
 {
-    _cleanup_(json_decrefp) json_t *replies = json_array();
     int r;
 
-    m->replicas = json_object();
     for (struct retry retry = {0};;) {
         *err = (struct err){0};
         m->again = retry.waits > 0;
@@ -211,10 +206,7 @@ static int commit(struct removal *m, const struct strlist *args, json_t *generat
             return r;
         if (!m->again)
             say_unknown(m);
-        r = change_send(
-            m->ctl->api,
-            &(struct change_request){.units = m->changes, .replicas = m->replicas, .replies = replies}, err);
-        change_collect(replies, "generation", generations);
+        r = change_post(m->ctl->api, m->changes, generations, err);
         if (!change_try_again(&retry, r))
             return r;
     }

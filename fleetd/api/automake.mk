@@ -92,6 +92,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/batch_data.c \
 	fleetd/api/units/batch_dependents.c \
 	fleetd/api/units/batch_folders.c \
+	fleetd/api/units/batch_load.c \
 	fleetd/api/units/batch_names.c \
 	fleetd/api/units/batch_places.c \
 	fleetd/api/units/batch_preview.c \

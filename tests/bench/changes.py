@@ -7,6 +7,7 @@ Each phase checks with the counters of the simulated hosts that the change is co
 from __future__ import annotations
 
 import argparse
+import shutil
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -16,6 +17,7 @@ from meter import Meter
 from voters import Cluster, Failure, Voter, cpu_s, wait_for
 
 REPLICAS_MAX = 1000
+PRUNED_MAX = 10000  # Replicas. A prune is not divided.
 JOB = "[Service]\nType=oneshot\nExecStart=/bin/true\n[X-Fleet]\nRunOnce=yes\n"
 
 
@@ -72,16 +74,44 @@ class Changes:
         with self.step(name, f"rollout of {what}", started=instances):
             self.ctl(self.cluster.leader, "apply", *self.new_revision(names, option))
 
+    def change_templates(self, names: list[str], what: str) -> None:
+        """The commands that need no rollout. The last one removes the templates."""
+        each = self.options.replicas
+        kept, surplus = each - each // 2, len(names) * (each // 2)
+
+        def run(name: str, *arguments: str, **increases: int) -> None:
+            with self.step(f"templates-{name}", f"{name} of {what}", **increases):
+                self.ctl(self.cluster.leader, *arguments)
+
+        directory = self.cluster.directory / "many"
+        directory.mkdir()
+        for name in names:
+            shutil.copy(self.cluster.directory / name, directory)
+        run("reapply", "apply", str(directory), started=0)
+        files = self.new_revision(names, f"Replicas={each}")
+        run("dry-run", "apply", "--dry-run", *files, started=0)
+        run("dry-run-one", "apply", "--dry-run", files[0], started=0)
+        for file in files:
+            shutil.copy(file, directory)
+        run("all-at-once", "apply", "--all-at-once", str(directory), started=len(names) * each)
+        run("restart", "restart", "--all-at-once", *names)
+        run("stop", "stop", *names)
+        run("start-again", "start", *names)
+        run("scale-down", "scale", f"many*={kept}", units=-surplus, removed=surplus)
+        pruned = min(PRUNED_MAX // kept, len(names) // 2)
+        for name in names[:pruned]:
+            (directory / name).unlink()
+        run("prune", "apply", "--prune", str(directory), units=-pruned * kept, removed=pruned * kept)
+        rest = names[pruned:]
+        run("destroy", "destroy", *rest, units=-len(rest) * kept, removed=len(rest) * kept)
+
     def rollouts(self) -> None:
         hosts, count, each = self.hosts.command()["sessions"], self.options.templates, self.options.replicas
         self.roll("replicas", f"{REPLICAS_MAX} replicas", ["large@.service"], f"Replicas={REPLICAS_MAX}", REPLICAS_MAX)
         if count > 0:
             names, what = [f"many{number}@.service" for number in range(count)], f"{count} templates of {each} replicas"
             self.roll("templates", what, names, f"Replicas={each}", count * each)
-            with self.step("templates-again", f"unchanged apply of {what}", started=0):
-                self.ctl(self.cluster.leader, "apply", *(str(self.cluster.directory / name) for name in names))
-            with self.step("templates-destroy", f"destruction of {what}", units=-count * each, removed=count * each):
-                self.ctl(self.cluster.leader, "destroy", *names)
+            self.change_templates(names, what)
         self.roll("global", f"a global unit on {hosts} hosts", ["everywhere.service"],
                   "Global=yes\nMachineMetadata=simulated=yes", hosts)
 

@@ -319,6 +319,19 @@ def test_many_units_go_in_chunks(b: Bench) -> None:
     assert code == 0 and out.count(" launched on ") == 1500
 
 
+def test_too_many_replicas_are_split(b: Bench) -> None:
+    """Unless a part is not valid alone."""
+    names = ["a@.service", "b@.service", "c@.service"]
+    refusal = {"error": {"code": 413, "message": "too many", "reason": "too-many-replicas", "detail": "1000 500 500"}}
+    for refusals, expected in ((1, [(1, "dryRun"), (2, "dryRun"), (1,), (2,)]), (2, [(1, "dryRun"), (3,)])):
+        for name in names:
+            b.fake.add(name, OTHER, "inactive")
+        b.fake.on("POST", "/units", status=413, json=refusal, times=refusals)
+        assert b.run("destroy", *names)[0] == 0
+        sent = [(len(body["units"]), *body.keys() & {"dryRun", "divisible"}) for body in b.posted()]
+        assert sent[-len(expected) - 1:] == [(3, "divisible"), *expected], sent
+
+
 def test_a_later_request_without_an_answer(b: Bench) -> None:
     """The outcome for its units is unknown: they may have been changed."""
     names = [f"u{i:04}.service" for i in range(1001)]

@@ -73,6 +73,13 @@ static bool has_srv_client(const struct batch *batch, const struct item *item)
     return false;
 }
 
+static void set_diagnosis(json_t *json, const struct item *item)
+{
+    http_json_set_text(json, "failure", item->failure);
+    http_json_set_text(json, "waiting", item->waiting);
+    http_json_set_if_true(json, "waitsForNeeds", item->waits_for_needs);
+}
+
 static json_t *item_json(const struct batch *batch, const struct item *item, uint64_t version, bool repeated)
 {
     const struct registry_unit *unit = registry_unit(batch->registry, item->name);
@@ -95,10 +102,8 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
         json_object_set_new(json, "created", json_boolean(item->created));
     if (item->apply && !repeated)
         http_json_set_text(json, "action", apply_action_word(item->action));
-    http_json_set_text(json, "failure", item->failure);
+    set_diagnosis(json, item);
     http_json_set_text(json, "restartedBy", item->restarted_by);
-    http_json_set_text(json, "waiting", item->waiting);
-    http_json_set_if_true(json, "waitsForNeeds", item->waits_for_needs);
     http_json_set_if_true(json, "taken", item->is_taken);
     if (item->action == APPLY_CHANGE && item->set == 0 && unit != NULL)
         http_json_set_text(json, "directory", application_directory(unit->directory));
@@ -124,7 +129,7 @@ static json_t *units_json(const struct batch *batch, uint64_t version, bool repe
         json_array_append_new(units, item_json(batch, &batch->items[i], version, repeated));
     for (size_t i = 0; i < batch->pruned.count; i++)
         json_array_append_new(units, json_pack("{s:s, s:b}", "name", batch->pruned.items[i], "destroyed", 1));
-    if (batch->dry_run && !repeated)
+    if (batch->dry_run && !repeated && !batch->skips_preview)
         batch_preview(batch, units);
     return units;
 }
@@ -134,19 +139,10 @@ json_t *batch_describe_dry_run(const struct batch *batch)
     return units_json(batch, registry_version(batch->registry), false);
 }
 
-static json_t *response_json(const struct batch *batch, uint64_t version, bool repeated)
-{
-    json_t *json = json_object();
-
-    http_json_set_count(json, "version", version);
-    http_json_set_array(json, "units", units_json(batch, version, repeated));
-    return json;
-}
-
 /* A template of the request that lacks replicas, or NULL. A stop needs none. */
 static const struct registry_unit *find_incomplete(const struct batch *batch)
 {
-    for (size_t i = 0; i < batch->count; i++) {
+    for (size_t i = 0; i < batch->count && !batch->dry_run; i++) {
         const struct registry_unit *unit = registry_unit(batch->registry, batch->items[i].name);
 
         if (unit != NULL && registry_replicas_missing(unit) > 0 && !batch->items[i].stop)
@@ -157,8 +153,26 @@ static const struct registry_unit *find_incomplete(const struct batch *batch)
 
 static uint64_t response_due_ms(const struct api_request *request)
 {
-    return registry_is_growing(api_registry(request)) && find_incomplete(request->work) != NULL ? UINT64_MAX
-                                                                                                : 0;
+    const struct batch *batch = request->work;
+
+    return registry_is_growing(batch->registry) && find_incomplete(batch) != NULL ? UINT64_MAX
+                                                                                  : batch->resume_ms;
+}
+
+/* Adds the next slice of diagnoses to the response. Returns whether it has all. */
+static bool add_diagnoses(struct batch *batch)
+{
+    for (size_t i = 0; i < batch->count; i++) {
+        struct item *item = &batch->items[i];
+
+        if (!item->is_undiagnosed)
+            continue;
+        batch_diagnose(batch, item, registry_unit(batch->registry, item->name));
+        if (item->is_undiagnosed)
+            return false;
+        set_diagnosis(json_array_get(json_object_get(batch->response, "units"), i), item);
+    }
+    return true;
 }
 
 static int send_response(struct api_request *request, struct err *err)
@@ -166,11 +180,14 @@ static int send_response(struct api_request *request, struct err *err)
     struct batch *batch = request->work;
     const struct registry_unit *incomplete = find_incomplete(batch);
 
+    if (response_due_ms(request) == UINT64_MAX || !add_diagnoses(batch)) {
+        request->proposed = !batch->dry_run; /* Then no response may say that nothing was changed. */
+        batch->diagnoses_left = BATCH_DIAGNOSES_MAX;
+        batch->resume_ms = api_now_ms(request->api) + 1;
+        return api_request_sleep(request, &request->api->growth_waits, response_due_ms, send_response);
+    }
     if (incomplete == NULL)
         return api_answer_json(request, TAKE_PTR(batch->response));
-    request->proposed = true; /* No response may say that nothing was changed. */
-    if (response_due_ms(request) > 0)
-        return api_request_sleep(request, &request->api->growth_waits, response_due_ms, send_response);
     return api_answer_error(request, 507,
                             "the change is stored, but %s lacks %u replicas, because the cluster has reached "
                             "its limit of units: destroy some",
@@ -178,17 +195,19 @@ static int send_response(struct api_request *request, struct err *err)
 }
 
 /* The response is built now, because other requests may change the units while it waits for replicas. */
-static int respond(struct api_request *request, bool repeated)
+static int respond(struct api_request *request, uint64_t version, bool repeated)
 {
     struct batch *batch = request->work;
 
-    batch->response = response_json(batch, request->version, repeated);
+    batch->response = json_object();
+    http_json_set_count(batch->response, "version", version);
+    http_json_set_array(batch->response, "units", units_json(batch, version, repeated));
     return send_response(request, NULL);
 }
 
 static int batch_applied(struct api_request *request, struct err *err)
 {
-    return respond(request, false);
+    return respond(request, request->version, false);
 }
 
 /* ---- proposing ---- */
@@ -313,10 +332,8 @@ static int batch_propose(struct batch *batch, struct api_request *request)
         changes[count].name = batch->pruned.items[i];
         changes[count++].destroy = true;
     }
-    if (count == 0) {
-        request->version = registry_version(batch->registry);
-        return batch_applied(request, NULL);
-    }
+    if (count == 0)
+        return respond(request, registry_version(batch->registry), false);
     for (size_t i = 0; i < count; i++)
         list[i] = &changes[i];
     body.n_changes = count;
@@ -328,7 +345,7 @@ static int batch_propose(struct batch *batch, struct api_request *request)
 
 static int answer_repeated(struct api_request *request, struct err *err)
 {
-    return respond(request, true);
+    return respond(request, request->version, true);
 }
 
 static int answer_down(struct api_request *request, const struct batch *batch, const struct err *err)
@@ -336,6 +353,16 @@ static int answer_down(struct api_request *request, const struct batch *batch, c
     _cleanup_(freep) char *names = strlist_join(&batch->down, " ");
 
     return api_answer_reason(request, 409, API_REASON_REPLICAS_DOWN, names, err->text);
+}
+
+static int ask_for_parts(struct api_request *request, const struct batch *batch)
+{
+    _cleanup_(strbuf_done) struct strbuf loads = {0};
+
+    for (size_t i = 0; i < batch->count; i++)
+        strbuf_addf(&loads, "%s%zu", i > 0 ? " " : "", batch_load_of(batch, &batch->items[i]));
+    return api_answer_reason(request, 413, API_REASON_TOO_MANY_REPLICAS, loads.text,
+                             "the request changes too many replicas in one step: send it in parts");
 }
 
 static bool take_turn(const struct batch *batch, struct api_request *request,
@@ -385,6 +412,7 @@ static int decide(struct api_request *request, const Fleet__ApiRequest *message,
     int r;
 
     batch->survey = survey;
+    batch->diagnoses_left = BATCH_DIAGNOSES_MAX;
     batch->registry = api_registry(request);
     batch->scheduler = api_scheduler(request);
     batch->wall_ms = api_wall_ms(request->api);
@@ -404,8 +432,8 @@ static int decide(struct api_request *request, const Fleet__ApiRequest *message,
     if (r < 0)
         return r;
     if (batch->dry_run)
-        return api_answer_json(request, response_json(batch, registry_version(batch->registry), false));
-    return batch_propose(batch, request);
+        return respond(request, registry_version(batch->registry), false);
+    return batch_must_be_divided(batch) ? ask_for_parts(request, batch) : batch_propose(batch, request);
 }
 
 /* The registry may have changed meanwhile, so the request is decided again, in a new turn. */

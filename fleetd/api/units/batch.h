@@ -14,6 +14,9 @@
 #include "fleetd/api/units/rules.h"
 #include "units/requirements.h"
 
+/* The replicas that a request may diagnose in one turn of the loop. */
+#define BATCH_DIAGNOSES_MAX 10000u
+
 struct item {
     const char *name, *state, *if_hash; /* Borrowed from the body. */
     const json_t *options;
@@ -32,6 +35,7 @@ struct item {
     char *failure;        /* Why an unchanged unit does not run, or a restart does nothing; or NULL. */
     char *waiting;        /* With 'apply': what an unchanged unit waits for; NULL: nothing. */
     bool waits_for_needs; /* With 'apply': an unchanged unit has not started yet because of its Needs=. */
+    bool is_undiagnosed;  /* The three fields above are set in a later turn. */
     char *restarted_by;   /* With 'apply': systemd restarts it with this unit; NULL: with none. */
     char *scaling;        /* With 'replicas': the numbers, for the history; NULL: none. */
     struct strlist warnings, credential_warnings;
@@ -46,14 +50,17 @@ struct batch {
     const struct scheduler *scheduler; /* It may no longer lead once the change is proposed. */
     uint64_t wall_ms;
     json_t *body;
-    json_t *response; /* While it waits for replicas. */
+    json_t *response; /* While it waits for replicas or diagnoses. */
     struct item *items;
     size_t count;
     struct item *by_name;
     const json_t *folders;      /* Their names. Borrowed from the body. */
     const json_t *origins;      /* Their computers and paths; may be NULL. Borrowed from the body. */
     const json_t *repositories; /* Their marks; may be NULL. Borrowed from the body. */
-    bool dry_run, at_once, prune, force;
+    bool dry_run, skips_preview, at_once, prune, force;
+    bool is_divisible;            /* The client can send the items in several requests. */
+    size_t diagnoses_left;        /* How many more replicas batch_diagnose() visits in this turn. */
+    uint64_t resume_ms;           /* When the next such turn is due. */
     struct strlist down;          /* Replicas that must be active before others are removed. */
     struct strlist pruned;        /* Units that are destroyed because their folder has them no more. */
     struct strlist missing_needs; /* The services and jobs that no unit will provide. */
@@ -68,6 +75,14 @@ void batch_free(void *batch);
 int batch_read(struct batch *batch, const Fleet__ApiRequest *message, struct err *err);
 /* Checks each item, in the order of the request, against the registry as the whole request will leave it. */
 int batch_check(struct batch *batch, struct err *err);
+
+/* Finds out why an unchanged unit does not run, or sets 'is_undiagnosed'. 'unit' may be NULL. */
+void batch_diagnose(struct batch *batch, struct item *item, const struct registry_unit *unit);
+
+/* How many replicas the command itself changes for the item, without rollouts and later slices. */
+size_t batch_load_of(const struct batch *batch, const struct item *item);
+/* Whether the client is to send a checked request in parts. */
+bool batch_must_be_divided(const struct batch *batch);
 
 /* Says which set the units of each folder belong to, and with 'prune' which units are destroyed. */
 int batch_assign_folders(struct batch *batch, struct err *err);

@@ -99,6 +99,8 @@ int batch_read(struct batch *batch, const Fleet__ApiRequest *message, struct err
 {
     const json_t *units;
     const struct http_json_member members[] = {
+        {"divisible", .flag = &batch->is_divisible},
+        {"noPreview", .flag = &batch->skips_preview},
         {"dryRun", .flag = &batch->dry_run},
         {"allAtOnce", .flag = &batch->at_once},
         {"prune", .flag = &batch->prune},
@@ -309,8 +311,7 @@ static bool has_replicas(const struct item *item)
             (item->before->replicas.scaled || item->before->replicas.desired != UNIT_STATE_INACTIVE));
 }
 
-/* How many units the request adds as replicas of this template. Those that it lacks have their room already.
- */
+/* How many units the request adds as replicas of this template. Missing ones are counted already. */
 static size_t added_replicas(const struct item *item)
 {
     const size_t have = item->before != NULL ? registry_replicas_wanted(item->before) : 0,
@@ -319,7 +320,22 @@ static size_t added_replicas(const struct item *item)
     return count > have ? count - have : 0;
 }
 
-static int check_apply(const struct batch *batch, struct item *item, struct err *err)
+void batch_diagnose(struct batch *batch, struct item *item, const struct registry_unit *unit)
+{
+    item->is_undiagnosed = unit != NULL && unit->replicas.number_count > batch->diagnoses_left;
+    if (item->is_undiagnosed)
+        return;
+    if (unit == NULL || !streq(registry_wanted_content(unit)->hash, item->text.hash)) {
+        item->failure = xasprintf("%s was changed by another request in the meantime", item->name);
+        return;
+    }
+    batch->diagnoses_left -= unit->replicas.number_count;
+    item->failure = apply_failure(batch->registry, batch->scheduler, unit, &item->waiting);
+    item->waits_for_needs =
+        item->failure == NULL && api_waits_for_needs(batch->registry, batch->scheduler, unit);
+}
+
+static int check_apply(struct batch *batch, struct item *item, struct err *err)
 {
     int r;
 
@@ -335,9 +351,7 @@ static int check_apply(const struct batch *batch, struct item *item, struct err 
     item->action = apply_compare(item->before, item->text.text, item->text.size, item->text.hash,
                                  item->requirements->job.run_once, &item->desired);
     if (item->action == APPLY_NOTHING) {
-        item->failure = apply_failure(batch->registry, batch->scheduler, item->before, &item->waiting);
-        item->waits_for_needs =
-            item->failure == NULL && api_waits_for_needs(batch->registry, batch->scheduler, item->before);
+        batch_diagnose(batch, item, item->before);
         return 0;
     }
     r = apply_check_version(item->before, batch->if_version, err);

@@ -8,6 +8,7 @@
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
 #include "units/check.h"
+#include "units/instances.h"
 #include "units/name.h"
 
 const struct requirements *batch_requirements(const struct item *item)
@@ -73,7 +74,10 @@ int batch_check_instances(const struct batch *batch, const struct item *item, st
     else
         file = registry_content_parse(item->before->content);
     for (size_t i = 0; i < names.count && r == 0; i++)
-        if (has_text || registry_unit(batch->registry, names.items[i]) == NULL)
+        if (has_text || registry_unit(batch->registry, names.items[i]) == NULL) {
             r = unit_check_instance(names.items[i], file, err);
+            if (instances_are_alike(file, names.items[i]))
+                break;
+        }
     return r;
 }

@@ -69,7 +69,7 @@ static void add_replicas(struct world *world)
     command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
     command.change_units = &more;
     world_apply(world, &command);
-    api_tick(world->api, world->now_ms);
+    api_tick(world->api, ++world->now_ms);
 }
 
 static void the_response_waits_for_all_replicas(void **state)
@@ -95,18 +95,20 @@ static void the_response_waits_for_all_replicas(void **state)
     assert_int_equal(registry_unit_count(world->registry), 1202);
 }
 
-#define APPLY_LARGE(name, program)                                                              \
-    "{\"name\":\"" name "\",\"apply\":true,\"desiredState\":\"launched\",\"options\":[" OPTION( \
-        "Service", "ExecStart", program) "," OPTION("X-Fleet", "Replicas", "1000") "]}"
+#define THOUSAND(program)                                                \
+    "\"apply\":true,\"desiredState\":\"launched\",\"options\":[" OPTION( \
+        "Service", "ExecStart", program) "," OPTION("X-Fleet", "Replicas", "1000") "]"
+#define APPLY_LARGE(name, program) "{\"name\":\"" name "\"," THOUSAND(program) "}"
 
 static void post_and_wait(struct world *world, const char *body)
 {
-    assert_int_not_equal(ask_raw(world, &(struct ask){.method = "POST",
-                                                      .path = V1 "/units",
-                                                      .content_type = "application/json",
-                                                      .content_type_count = 1,
-                                                      .body = body}),
-                         0);
+    const struct ask request = {.method = "POST",
+                                .path = V1 "/units",
+                                .content_type = "application/json",
+                                .content_type_count = 1,
+                                .body = body};
+
+    assert_int_not_equal(ask_raw(world, &request), 0);
 }
 
 static void a_waiting_response_names_its_own_revision(void **state)
@@ -142,8 +144,53 @@ static void change_templates(struct world *world, unsigned count, const char *me
 
     for (unsigned i = 0; i < count; i++)
         strbuf_addf(&body, "%s{\"name\":\"t%u@.service\",%s}", i == 0 ? "{\"units\":[" : ",", i, members);
-    strbuf_addf(&body, "]}");
-    ask(world, "POST", V1 "/units", body.text);
+    strbuf_addf(&body, "],\"divisible\":true}");
+    world->status = 0;
+    ask_raw(world, &(struct ask){.method = "POST",
+                                 .path = V1 "/units",
+                                 .content_type = "application/json",
+                                 .content_type_count = 1,
+                                 .body = body.text});
+    for (unsigned i = 0; i < count && world->status == 0; i++)
+        add_replicas(world);
+}
+
+static void a_client_is_asked_to_divide_many_replicas(void **state)
+{
+    static const char *const refused[] = {"\"restart\":true",
+                                          "\"stop\":true",
+                                          "\"destroy\":true",
+                                          "\"replicas\":0",
+                                          "\"desiredState\":\"inactive\"",
+                                          PLAIN};
+    struct world *world = *state;
+
+    change_templates(world, 11, THOUSAND("/bin/1"));
+    for (size_t i = 0; i < ARRAY_SIZE(refused); i++) {
+        change_templates(world, 11, refused[i]);
+        assert_int_equal(world->status, 413);
+        assert_has(world, "\"detail\":\"1000 1000 ");
+    }
+    change_templates(world, 11, THOUSAND("/bin/1"));
+    assert_has(world, "t10@1.service has "); /* From the second slice of diagnoses. */
+    change_templates(world, 11, THOUSAND("/bin/2"));
+    assert_int_equal(world->status, 200);
+    applies(world,
+            "{\"units\":[{\"name\":\"t0@.service\",\"stop\":true},{\"name\":\"t1@.service\",\"stop\":true},"
+            "{\"name\":\"t2@.service\",\"stop\":true}]}");
+    change_templates(world, 3, "\"options\":[" OPTION("X-Fleet", "MachineOf", "t9@%i.service") "]");
+    assert_int_equal(world->status, 200);
+}
+
+static void a_dry_run_may_skip_the_preview(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, "{\"dryRun\":true,\"units\":[" APPLY_LARGE("a@.service", "/bin/1") "]}");
+    assert_has(world, "runsAgain");
+    applies(world,
+            "{\"dryRun\":true,\"noPreview\":true,\"units\":[" APPLY_LARGE("a@.service", "/bin/1") "]}");
+    assert_lacks(world, "runsAgain");
 }
 
 static void scaling_up_from_zero_needs_room(void **state)
@@ -732,7 +779,10 @@ int main(void)
         ROLLOUT_TEST(rollouts_have_the_same_members_in_every_state),
         ROLLOUT_TEST(a_pause_says_who_and_why),
         ROLLOUT_TEST(failed_instances_are_named),
+        ROLLOUT_TEST(a_dry_run_may_skip_the_preview),
         ROLLOUT_TEST(a_replica_names_its_template),
+        cmocka_unit_test_setup_teardown(a_client_is_asked_to_divide_many_replicas, world_setup_newest,
+                                        world_teardown),
         cmocka_unit_test_setup_teardown(a_waiting_response_names_its_own_revision, world_setup_newest,
                                         world_teardown),
         cmocka_unit_test_setup_teardown(a_second_request_creates_no_more_replicas_at_once, world_setup_newest,

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The leader handles all replicas that a command changes in one turn of its loop. A request is one
+ * transaction, so only its client may divide it. This file decides when the client is asked to. */
+#include <config.h>
+
+#include "fleetd/api/units/batch.h"
+
+#include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/replicas.h"
+
+#define LOAD_MAX 2000u /* About 50 ms. */
+
+static bool changes_kept_replicas(const struct batch *batch, const struct item *item)
+{
+    if (item->desired != FLEET__DESIRED_STATE__DESIRED_UNCHANGED)
+        return true;
+    return item->text.text != NULL && (!batch_rolls(batch, item) || batch->at_once ||
+                                       item->before->replicas.desired != UNIT_STATE_LAUNCHED);
+}
+
+/* As add_missing_or_defer() of the registry decides. */
+static bool adds_in_slices(const struct batch *batch, const struct item *item)
+{
+    return registry_level(batch->registry) >= FEATURE_LEVEL_LARGE &&
+           (item->before == NULL || registry_rollout(item->before) == NULL || item->action == APPLY_CHANGE ||
+            registry_replicas_missing(item->before) > 0);
+}
+
+size_t batch_load_of(const struct batch *batch, const struct item *item)
+{
+    const size_t have = item->before != NULL ? item->before->replicas.number_count : 0;
+    const size_t wanted = batch_replicas_wanted(item), kept = have < wanted ? have : wanted;
+
+    if (item->apply && item->action == APPLY_NOTHING)
+        return 0;
+    return (have - kept) + (kept > 0 && changes_kept_replicas(batch, item) ? kept : 0) +
+           (adds_in_slices(batch, item) ? 0 : wanted - kept);
+}
+
+/* Whether the item could have another effect without the others: they identify its application, its rollout
+ * goes back with theirs, or it starts after one of them. */
+static bool needs_whole_request(const struct batch *batch, const struct item *item)
+{
+    const struct requirements *r = batch_requirements(item);
+
+    if (item->set != 0 && (item->before == NULL || item->before->set != item->set))
+        return true;
+    if (item->destroy || r == NULL || (item->apply && item->action == APPLY_NOTHING))
+        return false;
+    if (batch_rolls(batch, item) && !batch->at_once)
+        return true;
+    if (item->text.text == NULL && !item->restart && item->desired != FLEET__DESIRED_STATE__DESIRED_LAUNCHED)
+        return false;
+    return r->service.known.count + r->service.jobs.count + r->machine_of.count > 0 ||
+           r->timer_starts != NULL;
+}
+
+bool batch_must_be_divided(const struct batch *batch)
+{
+    size_t load = 0;
+
+    if (!batch->is_divisible || batch->prune)
+        return false;
+    for (const struct item *item = batch->items; item < batch->items + batch->count; item++) {
+        if (needs_whole_request(batch, item))
+            return false;
+        load += batch_load_of(batch, item);
+    }
+    return load > LOAD_MAX;
+}
