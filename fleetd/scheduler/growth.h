@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Proposes the commands that create the remaining replicas of a large request
- * (raftstore/registry/replicas.h). Until the last one, no unit is placed and no rollout takes a step, so
- * neither acts on a part of a request. */
+ * (raftstore/registry/replicas.h). Until the last one, only the units of lost machines are placed, and no
+ * rollout takes a step, so neither acts on a part of a request. */
 #pragma once
 
 #include "fleetd/scheduler/state.h"

@@ -164,20 +164,21 @@ static bool add_planned_moves(struct scheduler *scheduler, struct schedule *sche
 static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
 {
     const struct plan *plan = scheduler_plan(scheduler);
+    const bool is_growing = registry_is_growing(scheduler->registry);
     _cleanup_(name_set_done) struct name_set early = {0};
 
     scheduler_find_early_users(scheduler, plan, &early);
     for (size_t i = 0; i < plan->change_count; i++) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, plan->changes[i].unit);
 
-        if (name_set_has(&early, unit->name))
+        if (name_set_has(&early, unit->name) || (is_growing && plan->changes[i].from == NULL))
             continue;
         if (!add_move(scheduler, schedule, unit, plan->changes[i].to, plan->changes[i].reason,
                       continues_handover(scheduler, unit)))
             return false;
     }
     scheduler->budget.spent = false;
-    if (plan->incomplete || name_set_count(&early) > 0)
+    if (is_growing || plan->incomplete || name_set_count(&early) > 0)
         return false;
     if (plan->change_count > 0)
         return true;
@@ -487,10 +488,27 @@ static bool may_move(const struct scheduler *scheduler, const char *unit)
     return scheduler->placing.external != NULL || plan_find_change(scheduler_plan(scheduler), unit) != NULL;
 }
 
+/* Whether the plan takes units from lost machines, and from no others. */
+static bool only_rescues(const struct scheduler *scheduler)
+{
+    const struct plan *plan = scheduler->index.silent.count > 0 ? scheduler_plan(scheduler) : NULL;
+    bool any = false;
+
+    for (size_t i = 0; plan != NULL && i < plan->change_count; i++) {
+        if (plan->changes[i].from == NULL)
+            continue;
+        if (scheduler_machine_state(scheduler, plan->changes[i].from) != MACHINE_LOST)
+            return false;
+        any = true;
+    }
+    return any;
+}
+
 static bool may_decide(const struct scheduler *scheduler)
 {
     return scheduler->placing.wanted && !scheduler->placing.off &&
-           !registry_is_growing(scheduler->registry) && !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight &&
+           !scheduler->proposals[PROPOSAL_SCHEDULE].in_flight &&
+           (!registry_is_growing(scheduler->registry) || only_rescues(scheduler)) &&
            !scheduler_move_awaits_run(scheduler, may_move);
 }
 

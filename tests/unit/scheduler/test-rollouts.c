@@ -662,6 +662,21 @@ static void a_later_replica_without_a_machine_fails_the_rollout(void **state)
     world_done(&w);
 }
 
+static void a_lost_machine_does_not_wait_for_a_large_request(void **state)
+{
+    struct world w;
+
+    running_on_a(&w);
+    raise_level(&w);
+    w.refuse_replicas = true;
+    user_applies_both(&w, "large@.service", PLAIN "[X-Fleet]\nReplicas=1000\n", WEB, FIRST);
+    loses_power(&w, "a");
+    advance(&w, TTL_MS + BEAT_MS);
+    assert_string_equal(placed_on(&w, "x.service"), "b");
+    assert_string_equal(placed_on(&w, "large@1.service"), "");
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -692,6 +707,7 @@ int main(void)
         cmocka_unit_test(a_flapping_instance_delays_no_end),
         cmocka_unit_test(a_restart_goes_back_to_nothing),
         cmocka_unit_test(a_new_leader_completes_a_large_request),
+        cmocka_unit_test(a_lost_machine_does_not_wait_for_a_large_request),
         cmocka_unit_test(a_later_replica_without_a_machine_fails_the_rollout),
     };
 
