@@ -8,6 +8,9 @@
 #include "base/log.h"
 #include "raftstore/store_state.h"
 
+#define UNSPARED_MACHINES_MAX 100u
+#define WARM_UP_MS            60000u
+
 static bool was_tried(const struct handover *handover, raft_id id)
 {
     for (unsigned i = 0; i < handover->tries; i++)
@@ -24,22 +27,33 @@ static bool is_heir(const struct handover *handover, raft_id id)
     return handover->heir_count == 0;
 }
 
-/* The voter with the latest message; 0: none. libraft itself would also choose a dead server if its log is
- * complete. */
+/* In a large cluster, a voter that has just started lacks spare connections (docs/design/liveness.md). */
+static uint64_t warmth_ms(const struct store *store, raft_id id)
+{
+    const uint64_t connected_ms = transport_connected_ms(store->net, id);
+    size_t machines;
+
+    registry_machines(store->registry, &machines);
+    return machines > UNSPARED_MACHINES_MAX && connected_ms < WARM_UP_MS ? connected_ms : WARM_UP_MS;
+}
+
+/* Of the warmest voters, the one with the latest message; 0: none. libraft itself would also choose a dead
+ * server if its log is complete. */
 static raft_id choose_heir(const struct store *store)
 {
-    uint64_t now = uv_now(store->loop), latest = 0;
+    uint64_t now = uv_now(store->loop), best = 0;
     raft_id heir = 0;
 
     for (unsigned i = 0; i < store->raft.configuration.n; i++) {
         const struct raft_server *server = &store->raft.configuration.servers[i];
-        uint64_t heard = transport_last_heard_ms(store->net, server->id);
+        uint64_t heard = transport_last_heard_ms(store->net, server->id),
+                 score = heard + warmth_ms(store, server->id);
 
         if (server->id == store->server_id || server->role != RAFT_VOTER ||
             !is_heir(&store->handover, server->id) || was_tried(&store->handover, server->id) ||
-            heard + store->election_ms < now || heard <= latest)
+            heard + store->election_ms < now || heard == 0 || score <= best)
             continue;
-        latest = heard;
+        best = score;
         heir = server->id;
     }
     return heir;

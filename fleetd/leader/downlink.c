@@ -26,6 +26,7 @@
 #include "units/files/manifest.h"
 
 #define OPENING_MS 10000u
+#define INVITED_MS 60000u /* The same after an invitation: a handshake would be slower still. */
 
 /* API replies never end a session. If too many large ones wait, status 429 replaces the reply to a read. */
 #define SMALL_REPLY_MAX          1024u
@@ -67,6 +68,7 @@ struct link {
     uint64_t session_id; /* 0 until SessionOpen has arrived. */
     uint64_t since_ms;
     bool closing, answers; /* 'answers': the host understands questions. */
+    bool is_invited;
     struct relayed *relayed;
     struct outbox outbox;
     struct inbox watches; /* WatchServices messages that wait for 'watch_budget'. */
@@ -589,9 +591,11 @@ const struct conn_callbacks *downlink_accept(struct downlink *downlink, struct c
 void downlink_invite(struct downlink *downlink, struct conn *conn, const char *machine_id,
                      Fleet__Invitation *invitation)
 {
-    void *link;
-    const struct conn_callbacks *callbacks = downlink_accept(downlink, conn, machine_id, &link);
+    void *data;
+    const struct conn_callbacks *callbacks = downlink_accept(downlink, conn, machine_id, &data);
+    struct link *link = data;
 
+    link->is_invited = true;
     conn_set_callbacks(conn, callbacks, link);
     send_down(link, SESSION_DOWN(INVITATION, .invitation = invitation));
 }
@@ -692,7 +696,7 @@ void downlink_tick(struct downlink *downlink)
     struct link *link, *next;
 
     HASH_ITER (hh, downlink->unopened, link, next)
-        if (now_ms() - link->since_ms > OPENING_MS)
+        if (now_ms() - link->since_ms > (link->is_invited ? INVITED_MS : OPENING_MS))
             link_close(link, "it did not open its session in time");
     host_queries_tick(downlink->host_queries, now_ms());
 }

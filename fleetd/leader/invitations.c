@@ -6,12 +6,18 @@
 #include <assert.h>
 #include <errno.h>
 
+#include "base/log.h"
 #include "base/times.h"
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/state.h"
+#include "raftstore/registry/feature_level.h"
 
 /* In THROTTLE_SLICE_MS, less the sessions that still wait to open. */
 #define INVITATIONS_AT_ONCE 64u
+#define CLOSED_AT_ONCE      1000u /* In one check. A new certificate outdates all connections. */
+
+#define UNINVITED_MAX     500u   /* So many hosts get their handshakes well within a lease. */
+#define HANDOVER_PAUSE_MS 60000u /* If no voter has connections, each tries one handover. */
 
 struct held_spare {
     struct invitations *invitations;
@@ -78,17 +84,49 @@ int invitations_accept(struct leader *leader, struct conn *conn, const Fleet__He
 
 void invitations_check(struct leader *leader)
 {
+    unsigned closed = 0;
+
     NAME_MAP_FOREACH (struct held_spare, spare, &leader->invitations.spares)
-        check_spare(leader, spare);
+        if (!check_spare(leader, spare) && ++closed == CLOSED_AT_ONCE)
+            break;
 }
 
-void invitations_begin(struct leader *leader)
+/* This host has just started, has a new certificate, or was the previous leader. Another voter can probably
+ * renew the leases in time. */
+static void hand_over(struct leader *leader)
+{
+    struct store_server servers[RAFT_SERVERS_MAX];
+    const size_t count = store_servers(leader->store, servers, RAFT_SERVERS_MAX);
+    uint64_t ids[RAFT_SERVERS_MAX];
+
+    if (count < 2 || now_ms() < leader->invitations.next_handover_ms)
+        return;
+    leader->invitations.next_handover_ms = now_ms() + HANDOVER_PAUSE_MS;
+    log_notice("Handing leadership over: most hosts have no spare connection to this host");
+    for (size_t i = 0; i < count; i++)
+        ids[i] = servers[i].id;
+    store_hand_over(leader->store, ids, count);
+}
+
+static bool endangers_leases(const struct leader *leader, size_t machine_count)
+{
+    const struct registry *registry = store_registry(leader->store);
+    const size_t spare_count = name_map_count(&leader->invitations.spares);
+
+    return machine_count > spare_count + UNINVITED_MAX && machine_count > 2 * spare_count &&
+           registry_index_count(registry, INDEX_LEASED_ACTIVE, "") > 0 &&
+           registry_level(registry) >= FEATURE_LEVEL_LARGE && !leader->config->insecure;
+}
+
+void invitations_begin(struct leader *leader, size_t machine_count)
 {
     const struct registry_unit *unit;
 
     REGISTRY_FOREACH (unit, store_registry(leader->store), INDEX_LEASED_ACTIVE, "")
         if (name_map_get(&leader->invitations.spares, unit->target) != NULL)
             name_set_add(&leader->invitations.urgent, unit->target);
+    if (endangers_leases(leader, machine_count))
+        hand_over(leader);
 }
 
 static struct held_spare *next_spare(struct invitations *invitations)

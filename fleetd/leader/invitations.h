@@ -14,9 +14,10 @@ struct leader;
 
 /* {0} has no connections. The port closes them before invitations_done(). */
 struct invitations {
-    struct name_map spares; /* By machine id. */
-    struct name_set urgent; /* The machines that are invited first. */
-    uint64_t next_ms;       /* The earliest time for further invitations. */
+    struct name_map spares;    /* By machine id. */
+    struct name_set urgent;    /* The machines that are invited first. */
+    uint64_t next_ms;          /* The earliest time for further invitations. */
+    uint64_t next_handover_ms; /* The earliest time to give leadership away for lack of connections. */
 };
 
 /* A host connects with CONN_RANK_SPARE. Like leader_accept_session(). */
@@ -24,7 +25,8 @@ int invitations_accept(struct leader *leader, struct conn *conn, const Fleet__He
                        const struct conn_callbacks **ret, void **ret_data, struct err *err);
 void invitations_check(struct leader *leader); /* Once a second. */
 
-void invitations_begin(struct leader *leader);                 /* This host leads now. */
+/* This host leads now, and expects that many machines. It may hand leadership over. */
+void invitations_begin(struct leader *leader, size_t machine_count);
 void invitations_step(struct leader *leader);                  /* In each turn of the loop. */
 uint64_t invitations_deadline_ms(const struct leader *leader); /* UINT64_MAX: no machine is to be invited. */
 

@@ -121,9 +121,20 @@ static uint64_t reconnect_spread_ms(const struct leader *leader)
     return reconnects_spread_ms(count, leader->config->agent_ttl_ms);
 }
 
+static size_t count_living(const struct leader *leader)
+{
+    size_t count, living = 0;
+    const struct registry_machine *const *machines = registry_machines(store_registry(leader->store), &count);
+
+    for (size_t i = 0; i < count; i++)
+        living += machines[i]->registered && !machines[i]->lost;
+    return living;
+}
+
 static void pace_reconnects(struct leader *leader)
 {
-    const bool is_busy = port_is_busy(leader->port) || invitations_deadline_ms(leader) != UINT64_MAX;
+    const bool is_busy = port_is_busy(leader->port) || invitations_deadline_ms(leader) != UINT64_MAX ||
+                         throttle_waiting_openings(&leader->throttle) > 0;
     const uint64_t excused_ms = reconnects_excused_ms(&leader->reconnects, is_busy,
                                                       downlink_session_count(leader->downlink), now_ms());
 
@@ -242,7 +253,7 @@ void leader_start(struct leader *leader, uint64_t term)
     leader->engine.leader_since_ms = wall_ms();
     voting_begin(leader->voting);
     host_clocks_clear(&leader->host_clocks);
-    reconnects_begin(&leader->reconnects, reconnect_spread_ms(leader), now_ms());
+    reconnects_begin(&leader->reconnects, count_living(leader), reconnect_spread_ms(leader), now_ms());
     strlist_done(&leader->announced);
     if (!leader_cluster_exists(leader))
         leader_found_cluster(leader);
@@ -252,7 +263,7 @@ void leader_start(struct leader *leader, uint64_t term)
     leader_carry_out(leader, &effects);
     note_leadership(leader, term);
     removals_begin(leader->removals);
-    invitations_begin(leader);
+    invitations_begin(leader, leader->reconnects.expected);
     do_chores(leader);
 }
 

@@ -10,6 +10,8 @@
 
 struct reconnects {
     uint64_t spread_end_ms; /* Hosts of the previous leader make their first call before this time. */
+    size_t expected;        /* The machines that were not lost at the election. */
+    uint64_t storm_end_ms;  /* The latest end of their reconnections; 0: nearly all have had sessions. */
     uint64_t checked_ms;
     size_t most_sessions; /* In this term, or since many sessions have ended. */
     uint64_t grown_ms;    /* When that number last grew. */
@@ -19,10 +21,13 @@ struct reconnects {
 uint64_t reconnects_spread_ms(size_t machine_count, uint64_t ttl_ms);
 
 /* This host has become the leader. */
-void reconnects_begin(struct reconnects *reconnects, uint64_t spread_ms, uint64_t now_ms);
+void reconnects_begin(struct reconnects *reconnects, size_t expected, uint64_t spread_ms, uint64_t now_ms);
 
 /* Returns how much of the time since the previous call is excused for machines without a session. 'port_busy'
  * is port_is_busy(). That excuses time only while the number of sessions reaches new highs. So neither
- * strangers who keep the port busy nor a machine that comes and goes can hide a dead machine. */
+ * strangers who keep the port busy nor a machine that comes and goes can hide a dead machine.
+ *
+ * After an election, while many machines have yet to connect, one of the two conditions is enough. A leader
+ * that lacks processor time may gain no session for long, or turn no caller away. */
 uint64_t reconnects_excused_ms(struct reconnects *reconnects, bool port_busy, size_t session_count,
                                uint64_t now_ms);

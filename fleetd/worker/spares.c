@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/feature_level.h"
 
 /* The pause doubles after each handshake that the member has made in vain. */
 #define DOUBLINGS_MAX 5u
@@ -52,6 +53,10 @@ static void on_open(struct conn *conn, const Fleet__Welcome *welcome, void *data
 
     if (!may_lead(conn)) {
         conn_close(conn, "it does not prove that it has the cluster's data");
+        return;
+    }
+    if (welcome->level < FEATURE_LEVEL_LARGE) { /* An older leader takes the call for a session. */
+        conn_close(conn, "its version sends no invitations");
         return;
     }
     spare->is_open = true;
@@ -145,6 +150,11 @@ size_t spares_count(const struct spares *spares)
     NAME_MAP_FOREACH (struct spare, spare, &spares->members)
         count += spare->is_open;
     return count;
+}
+
+bool spares_reach_all(const struct spares *spares)
+{
+    return spares_count(spares) == name_map_count(&spares->members);
 }
 
 void spares_done(struct spares *spares)

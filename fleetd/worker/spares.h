@@ -33,5 +33,6 @@ void spares_set_members(struct spares *spares, char *const *addresses, size_t co
  * 'spread_ms'. 0 closes all connections. */
 void spares_tick(struct spares *spares, uint64_t spread_ms, uint32_t random);
 bool spares_reach(const struct spares *spares, const char *address);
+bool spares_reach_all(const struct spares *spares);
 size_t spares_count(const struct spares *spares); /* Of open connections. */
 void spares_done(struct spares *spares);

@@ -91,6 +91,7 @@ struct uplink {
     size_t next_member;
     struct spares spares;
     uint64_t invitation_due_ms; /* Until then, members with a spare connection are not called. */
+    bool was_turned_away;       /* The latest call has reached a running fleetd. */
     bool invited;               /* 'conn' was a spare connection. */
     size_t sought;              /* Calls with CONN_RANK_SEEKING since a leader was known last. */
     enum conn_rank rank;        /* Of 'conn'. */
@@ -546,6 +547,7 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
         set_trouble_with(uplink, uplink->dialled, reason);
     if (cause == REDIAL_CLOSED) /* A new leader waits for the spread and agent_ttl, which is longer. */
         uplink->invitation_due_ms = uv_now(uplink->loop) + 2 * uplink->redial.spread_ms;
+    uplink->was_turned_away = refusal != NULL || conn_busy_ms(conn) > 0;
     choose_address(uplink, cause, conn_busy_ms(conn), refusal);
     set_timer(uplink, choose_pause_ms(uplink, cause, conn_busy_ms(conn)));
     uplink->state = UPLINK_SEARCHING;
@@ -612,6 +614,18 @@ static enum conn_rank rank_of(const struct uplink *uplink)
     return CONN_RANK_ORDINARY;
 }
 
+/* Skips a member that invites this host if it leads. The search slows down only if no other member seems to
+ * be able to lead, so spare connections do not delay the calls to a leader that has none. */
+static void skip_member(struct uplink *uplink)
+{
+    const bool expects_invitation =
+        uplink->leader[0] != '\0' || (spares_reach_all(&uplink->spares) && !uplink->was_turned_away);
+    const uint64_t round_ms = expects_invitation ? uplink->redial.spread_ms / 2 : REDIAL_MS_MIN;
+
+    uplink->leader[0] = '\0';
+    set_timer(uplink, round_ms / spares_count(&uplink->spares));
+}
+
 static void search(struct uplink *uplink)
 {
     const char *address = uplink->leader;
@@ -628,7 +642,7 @@ static void search(struct uplink *uplink)
     snprintf(uplink->dialled, sizeof uplink->dialled, "%s", address);
     if (!uplink->named && uv_now(uplink->loop) < uplink->invitation_due_ms &&
         spares_reach(&uplink->spares, address)) {
-        set_timer(uplink, uplink->redial.spread_ms / 2 / spares_count(&uplink->spares));
+        skip_member(uplink);
         return;
     }
     uplink->state = UPLINK_GREETING;

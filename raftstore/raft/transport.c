@@ -106,6 +106,13 @@ uint64_t transport_last_heard_ms(const struct transport *net, uint64_t server_id
     return peer != NULL ? peer->last_heard_ms : 0;
 }
 
+uint64_t transport_connected_ms(const struct transport *net, uint64_t server_id)
+{
+    const struct transport_peer *peer = transport_peer_find(net, server_id);
+
+    return peer != NULL && peer->out != NULL && peer->out->open ? net_now(net) - peer->out->opened_ms : 0;
+}
+
 void transport_connect(struct transport *net, uint64_t server_id)
 {
     char address[ADDRESS_MAX + 1] = "";

@@ -68,6 +68,8 @@ const struct conn_callbacks *transport_accept(struct transport *net, uint64_t se
 
 /* When the latest message of this server arrived (uv_now()); 0: never. */
 uint64_t transport_last_heard_ms(const struct transport *net, uint64_t server_id);
+/* How long the connection to this server has been open; 0: it is not. */
+uint64_t transport_connected_ms(const struct transport *net, uint64_t server_id);
 
 /* Dials the server, unless there is a connection or the pause after the last one is not over. */
 void transport_connect(struct transport *net, uint64_t server_id);

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import signal
 import statistics
 import sys
 import tempfile
@@ -18,7 +19,7 @@ from changes import REPLICAS_MAX, Changes
 from meter import Meter
 from voters import Api, Cluster, Failure, Voter, accepted_connections, cpu_s, end_children, enter_namespaces, print_logs, wait_for
 
-PHASES = ("start", "idle", "list", "kill", "freeze", "lose", "rollout", "boot", "jobs", "drain", "failover")
+PHASES = ("start", "idle", "list", "kill", "freeze", "quorum", "lose", "rollout", "boot", "jobs", "drain", "failover")
 OPTIONS = [{"section": "Service", "name": "ExecStart", "value": "/bin/sleep infinity"}]
 BATCH = 1000  # Units in one request, as fleetctl sends them.
 EMPTY_HOSTS = 3
@@ -195,6 +196,26 @@ class Bench:
         self.hosts.wait_spares(self.deadline_s)
         self.replace_leader(silently=True)
 
+    def quorum(self) -> None:
+        """The followers stand still until the leader has stepped down. Any voter may win then, also the same one."""
+        self.cluster.revive(self.deadline_s)
+        self.hosts.wait_spares(self.deadline_s)
+        leader, before, elections = self.cluster.find_leader(), self.hosts.command("survey"), self.cluster.elections()
+        followers, own = [voter.process for voter in self.cluster.voters if voter is not leader], leader.elections()
+        for process in followers:
+            process.send_signal(signal.SIGSTOP)
+        self.hosts.wait("sessions", 0, self.deadline_s)
+        begin = time.monotonic()
+        for process in followers:
+            process.send_signal(signal.SIGCONT)
+        self.hosts.wait("sessions", self.options.hosts, self.deadline_s)
+        print(f"quorum lost and back: all sessions after {time.monotonic() - begin:.1f} s")
+        time.sleep(max(begin + self.options.ttl - time.monotonic(), 0))
+        after = self.hosts.command("survey")
+        print(f"    {self.cluster.elections() - elections} elections ({leader.elections() - own} of the same voter), "
+              f"{after['removed'] - before['removed']} units moved, "
+              f"{after['expired'] - before['expired']} of {before['leases']} leases have expired")
+
     def lose(self) -> None:
         if self.options.lose == 0:
             return
@@ -212,7 +233,7 @@ class Bench:
         self.fill()
         self.print_sizes()
         changes = Changes(self.cluster, self.meter, self.options)
-        for name, measure in zip(PHASES, (self.start, self.idle, self.list_units, self.kill, self.freeze, self.lose,
+        for name, measure in zip(PHASES, (self.start, self.idle, self.list_units, self.kill, self.freeze, self.quorum, self.lose,
                                           changes.rollouts, changes.boot, changes.jobs, changes.drains, changes.failover)):
             if name == "kill" and self.options.globals > 0:
                 self.start_globals()
@@ -221,7 +242,6 @@ class Bench:
             if name in self.options.phases:
                 measure()
         print(f"the present leader's memory: at most {self.cluster.leader.memory_mb('VmHWM'):.0f} MB")
-        self.meter.print_stalls()
 
 
 def at_least(least: int) -> Callable[[str], int]:
@@ -294,7 +314,11 @@ def main() -> int:
         try:
             cluster = Cluster(options.build.resolve(), (options.hosts_build or options.build).resolve(), directory,
                               {"agent_ttl": f"{options.ttl}s"})
-            Bench(cluster, options).run()
+            bench = Bench(cluster, options)
+            try:
+                bench.run()
+            finally:
+                bench.meter.print_stalls()
         except Failure as failure:
             print(f"tools/bench: {failure}", file=sys.stderr)
             print_logs(directory, 8)

@@ -21,6 +21,8 @@
 #include "fleetd/leader/state.h"
 #include "fleetd/machine/state.h"
 #include "fleetd/security/authority.h"
+#include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/state.h"
 #include "tests/unit/support/cluster-world.h"
 #include "tests/unit/support/fake-scheduler.h"
 
@@ -807,6 +809,13 @@ void downlink_invite(struct downlink *downlink, struct conn *conn, const char *m
     ((struct pretence *)conn)->invited = true;
 }
 
+static unsigned handovers;
+
+void store_hand_over(struct store *store, const uint64_t *heirs, size_t count)
+{
+    handovers++;
+}
+
 uint64_t store_term(const struct store *store)
 {
     return 2;
@@ -861,6 +870,32 @@ static void test_a_spare_connection_outlives_no_rotation_or_removal(void **state
     assert_false(is_invited(&removed));
 }
 
+static void test_a_leader_without_spare_connections_hands_over_once(void **state)
+{
+    static struct config config;
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT, *list = &change;
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    w.leader.config = &config;
+    w.registry->level = FEATURE_LEVEL_LARGE;
+    invitations_begin(&w.leader, 5000);
+    change.name = "leased.service";
+    change.has_text = true;
+    change.text = registry_bytes("[Service]\nExecStart=/bin/true\n[X-Fleet]\nOnDisconnect=stop\n");
+    change.desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
+    body.changes = &list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    registry_take(w.registry, &command, 0);
+    invitations_begin(&w.leader, 500);
+    assert_int_equal(handovers, 0);
+    invitations_begin(&w.leader, 5000);
+    invitations_begin(&w.leader, 5000);
+    assert_int_equal(handovers, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -887,6 +922,7 @@ int main(void)
         TEST(test_a_certificate_leaves_an_odd_name_out),
         TEST(test_what_is_refused_is_not_said_without_end),
         TEST(test_another_machine_as_a_server),
+        TEST(test_a_leader_without_spare_connections_hands_over_once),
         TEST(test_a_member_has_one_silent_spare_connection),
         TEST(test_a_spare_connection_outlives_no_rotation_or_removal),
     };

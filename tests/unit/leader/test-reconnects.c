@@ -20,7 +20,7 @@ static uint64_t excused_ms(size_t machines, unsigned busy_s, size_t (*sessions)(
     struct reconnects reconnects;
     uint64_t sum_ms = 0;
 
-    reconnects_begin(&reconnects, reconnects_spread_ms(machines, 10000), BEGIN_MS);
+    reconnects_begin(&reconnects, machines, reconnects_spread_ms(machines, 10000), BEGIN_MS);
     for (unsigned second = 1; second <= 60; second++)
         sum_ms += reconnects_excused_ms(&reconnects, second <= busy_s, sessions(second),
                                         BEGIN_MS + second * 1000ull);
@@ -40,13 +40,20 @@ static size_t flapping(unsigned second)
 static void test_an_idle_leader_excuses_only_the_spread(void **state)
 {
     assert_int_equal(excused_ms(3, 0, flapping), 3);
-    assert_int_equal(excused_ms(2000, 0, growing), 2000);
-    assert_int_equal(excused_ms(10000, 0, growing), 5000);
+    assert_int_equal(excused_ms(100, 0, growing), 100);
+    assert_int_equal(excused_ms(10000, 0, flapping), 5000);
 }
 
 static void test_machines_are_excused_while_others_get_in(void **state)
 {
-    assert_int_equal(excused_ms(5000, 40, growing), 40000);
+    assert_int_equal(excused_ms(4000, 40, growing), 40000);
+    assert_int_equal(excused_ms(4000, 0, growing), 39000);
+}
+
+static void test_a_starved_leader_waits_for_a_limited_time(void **state)
+{
+    assert_int_equal(excused_ms(5000, 50, flapping), 50000);
+    assert_int_equal(excused_ms(200, 60, flapping), 19000);
 }
 
 static void test_a_flood_hides_no_dead_machine(void **state)
@@ -60,7 +67,7 @@ static uint64_t excused_for_returns_ms(size_t leaving)
     struct reconnects reconnects;
     uint64_t now_ms = BEGIN_MS, sum_ms = 0;
 
-    reconnects_begin(&reconnects, 0, now_ms);
+    reconnects_begin(&reconnects, 100, 0, now_ms);
     reconnects_excused_ms(&reconnects, false, 100, now_ms += 1000);
     for (unsigned i = 0; i < 8; i++) {
         sum_ms += reconnects_excused_ms(&reconnects, false, 100 - leaving, now_ms += 1000);
@@ -85,6 +92,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_idle_leader_excuses_only_the_spread),
         cmocka_unit_test(test_machines_are_excused_while_others_get_in),
+        cmocka_unit_test(test_a_starved_leader_waits_for_a_limited_time),
         cmocka_unit_test(test_a_flood_hides_no_dead_machine),
         cmocka_unit_test(test_a_machine_that_comes_and_goes_excuses_no_time),
         cmocka_unit_test(test_machines_are_excused_after_a_partition),
