@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
+#include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/replicas.h"
 #include "units/name.h"
 
@@ -163,23 +164,6 @@ static const struct registry_unit *find_sticky(const struct registry *registry,
     return instance;
 }
 
-/* Data that the revision writes, and that has not come to the instance's later home; NULL: there is none. */
-static const char *find_absent_data(const struct registry *registry, const struct registry_unit *instance,
-                                    const struct registry_revision *revision)
-{
-    const struct registry_home *home = registry_home_of(registry, instance);
-    const struct strlist *written;
-
-    if (home == NULL || home->since <= revision->since || registry_level(registry) < FEATURE_LEVEL_DATA)
-        return NULL;
-    written = &registry_requirements(instance, revision->content)->state.written;
-    for (size_t i = 0; i < written->count; i++)
-        if (!state_is_within_any(written->items[i], &home->data) &&
-            !state_is_within_any(written->items[i], &instance->requirements->state.written))
-            return written->items[i];
-    return NULL;
-}
-
 /* Whether fleet has moved the unit since that version, and not back. It forgets old moves. */
 static bool has_moved_away(const struct registry *registry, const struct registry_home *home, uint64_t since)
 {
@@ -202,7 +186,7 @@ static int check_earlier_data(const struct registry *registry, const struct regi
 
     for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
         const struct registry_home *home = registry_home_of(registry, instance);
-        const char *data = find_absent_data(registry, instance, to);
+        const char *data = registry_absent_data(registry, instance, to);
         _cleanup_(freep) char *what = data != NULL ? state_describe_data(data) : NULL;
 
         if (data != NULL && has_moved_away(registry, home, to->since))

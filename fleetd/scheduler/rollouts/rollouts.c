@@ -27,6 +27,7 @@
 #include "fleetd/scheduler/rollouts/tied_updates.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/contents.h"
+#include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/replicas.h"
 
 /* The estimated size that one ChangeRollouts command may have before the steps of another rollout are left to
@@ -348,10 +349,47 @@ static void take_pod_back(const struct review *r, const char *reason, struct ste
     }
 }
 
+/* Names data of the unit's earlier revision that a move may have left behind; NULL: there is none. */
+static char *absent_data_text(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct registry_revision *before = registry_revision_before(unit);
+    const struct registry_unit *instance;
+
+    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
+        const char *data = registry_absent_data(registry, instance, before);
+        _cleanup_(freep) char *what = data != NULL ? state_describe_data(data) : NULL;
+
+        if (data != NULL && registry_is_sticky(registry, registry_requirements(instance, before->content)))
+            return xasprintf("not rolling back: %s may lack %s; copy it there, and apply the earlier file "
+                             "(fleetctl cat --revision=%u %s)",
+                             registry_home_name(registry, registry_home_of(registry, instance)), what,
+                             before->number, unit->name);
+    }
+    return NULL;
+}
+
+/* Why a failed rollout pauses instead of going back; NULL: it goes back. The caller owns the text. */
+static char *rollback_obstacle(const struct review *r)
+{
+    const struct registry *registry = r->scheduler->registry;
+    _cleanup_(strlist_done) struct strlist names = {0};
+    char *text = NULL;
+
+    if (registry_revision_before(r->unit) == NULL)
+        return xstrdup("cannot roll back: no earlier revision was healthy");
+    if (restarts_healthy(r))
+        return xstrdup("not rolling back: this is a restart of a revision that was healthy");
+    strlist_add(&names, r->unit->name);
+    find_pod_units(registry, r->unit, &names);
+    for (size_t i = 0; i < names.count && text == NULL; i++)
+        text = absent_data_text(registry, registry_unit(registry, names.items[i]));
+    return text;
+}
+
 static void carry_out(const struct review *r, const struct rollout_step *step, struct steps *steps)
 {
     const struct registry_revision *before = registry_revision_before(r->unit);
-    _cleanup_(freep) char *missed = NULL;
+    _cleanup_(freep) char *missed = NULL, *obstacle = NULL;
     Fleet__RolloutChange *end;
 
     switch (step->verdict) {
@@ -376,11 +414,9 @@ static void carry_out(const struct review *r, const struct rollout_step *step, s
             pause_rollout(r, steps, step->reason);
         break;
     case ROLLOUT_GOES_BACK:
-        if (before == NULL || restarts_healthy(r)) {
-            _cleanup_(freep) char *reason = xasprintf(
-                "%s; %s", step->reason,
-                before == NULL ? "cannot roll back: no earlier revision was healthy"
-                               : "not rolling back: this is a restart of a revision that was healthy");
+        obstacle = rollback_obstacle(r);
+        if (obstacle != NULL) {
+            _cleanup_(freep) char *reason = xasprintf("%s; %s", step->reason, obstacle);
 
             pause_rollout(r, steps, reason);
             break;

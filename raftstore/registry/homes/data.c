@@ -231,3 +231,19 @@ const char *registry_binding_cause(const struct registry *registry, const struct
 {
     return registry_data_of(registry, unit).binds ? "same data" : "MachineOf=";
 }
+
+const char *registry_absent_data(const struct registry *registry, const struct registry_unit *instance,
+                                 const struct registry_revision *revision)
+{
+    const struct registry_home *home = registry_home_of(registry, instance);
+    const struct strlist *written;
+
+    if (home == NULL || home->since <= revision->since || registry_level(registry) < FEATURE_LEVEL_DATA)
+        return NULL;
+    written = &registry_requirements(instance, revision->content)->state.written;
+    for (size_t i = 0; i < written->count; i++)
+        if (!state_is_within_any(written->items[i], &home->data) &&
+            !state_is_within_any(written->items[i], &instance->requirements->state.written))
+            return written->items[i];
+    return NULL;
+}

@@ -8,6 +8,8 @@
 
 #define HOME_DATA_MAX 64u /* Names in one home. */
 
+struct registry_revision;
+
 struct data_user {
     const char *unit;
     const struct requirements *requirements;
@@ -29,6 +31,10 @@ struct data_place registry_find_data(const struct registry *registry, const stru
 struct data_place registry_data_of(const struct registry *registry, const struct registry_unit *unit);
 /* Why the home of another unit binds this one, for people. */
 const char *registry_binding_cause(const struct registry *registry, const struct registry_unit *unit);
+
+/* Data that the revision writes, and that has not come to the instance's later home; NULL: there is none. */
+const char *registry_absent_data(const struct registry *registry, const struct registry_unit *instance,
+                                 const struct registry_revision *revision);
 
 /* ---- for the registry itself ---- */
 

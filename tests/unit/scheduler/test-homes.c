@@ -845,6 +845,32 @@ static void test_a_late_machine_disputes_a_home_once(void **state)
     }
 }
 
+static void test_no_automatic_rollback_to_data_that_stayed_behind(void **state)
+{
+    struct world w;
+
+    for (unsigned has_moved = 0; has_moved < 2; has_moved++) {
+        const struct registry_revision *last;
+
+        three_machines(&w);
+        raise_level(&w);
+        user_applies(&w, DB, STICKY "UpdateWatchSec=1\n");
+        all_report(&w, "active");
+        advance(&w, TTL_MS);
+        user_applies(&w, DB, PLAIN "StateDirectory=new\n[X-Fleet]\nSticky=yes\nUpdateOnFailure=rollback\n");
+        if (has_moved) {
+            user_moves(&w, DB, "c");
+            lets_go(&w, "a", DB);
+        }
+        start_fails(&w, has_moved ? "c" : "a", DB);
+        advance(&w, 2000);
+        last = registry_newest_revision(registry_unit(w.registry, DB));
+        assert_int_equal(last->back, !has_moved);
+        assert_int_equal(strstr(last->reason, "host-c may lack /var/lib/db") != NULL, has_moved);
+        world_done(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -883,6 +909,7 @@ int main(void)
         cmocka_unit_test(test_a_drain_says_why_a_skipped_unit_stays),
         cmocka_unit_test(test_a_rename_among_many_owners),
         cmocka_unit_test(test_a_late_machine_disputes_a_home_once),
+        cmocka_unit_test(test_no_automatic_rollback_to_data_that_stayed_behind),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
