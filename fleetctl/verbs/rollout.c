@@ -9,6 +9,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/wait/delivery.h"
 #include "fleetctl/wait/rollout.h"
 
 enum step { PAUSE, RESUME, ROLLBACK };
@@ -170,7 +171,8 @@ static int change_and_follow(struct ctl *ctl, const struct strlist *args, enum s
     code = read_revisions(ctl, &names, goals);
     if (code != CTL_EXIT_DONE)
         return code;
-    return rollout_wait(ctl, step == ROLLBACK ? ROLLOUT_KIND_ROLLBACK : ROLLOUT_KIND_UPDATE, goals);
+    code = rollout_wait(ctl, step == ROLLBACK ? ROLLOUT_KIND_ROLLBACK : ROLLOUT_KIND_UPDATE, goals);
+    return code == CTL_EXIT_DONE ? delivery_wait_for_routes(ctl, &names) : code;
 }
 
 int verb_pause(struct ctl *ctl, const struct strlist *args)

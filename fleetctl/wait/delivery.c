@@ -56,6 +56,8 @@ static int read_settled(struct ctl *ctl, const char *resource, const char *name,
     } while ((r < 0 ? ctl_api_is_transient(r) : is_pending(*ret)) && now_ms() < deadline_ms &&
              (r = pause_ms(POLL_MS)) == 0);
     interrupt_end(&interrupt, ctl->api);
+    if (r == -ENOENT && streq(resource, "urls")) /* The leader is too old for URLs, or the unit is gone. */
+        return CTL_EXIT_DONE;
     if (r != -EINTR)
         return r < 0 ? ctl_fail(&err, r, "Error waiting for %s", name) : CTL_EXIT_DONE;
     print_error("Stopped waiting for %s; the change continues", name);
@@ -99,22 +101,33 @@ static int print_url(const struct ctl *ctl, const char *unit, const json_t *item
     return CTL_EXIT_DONE;
 }
 
-int delivery_wait_for_urls(struct ctl *ctl, const struct apply_files *files)
+int delivery_wait_for_routes(struct ctl *ctl, const struct strlist *units)
 {
     const uint64_t deadline_ms = deadline_of(ctl);
     int code = CTL_EXIT_DONE;
 
-    for (size_t i = 0; i < files->count; i++) {
-        const struct apply_file *file = &files->items[i];
-        _cleanup_(requirements_freep) struct requirements *r = requirements_new(file->local->file, NULL);
+    for (size_t i = 0; i < units->count; i++) {
         _cleanup_(json_decrefp) json_t *answer = NULL;
-        const int failure = r->publish.count > 0 ? read_settled(ctl, "urls", file->name, deadline_ms, &answer)
-                                                 : CTL_EXIT_DONE;
+        const int failure = read_settled(ctl, "urls", units->items[i], deadline_ms, &answer);
 
         if (failure != CTL_EXIT_DONE)
             return failure;
         JSON_FOREACH (url, json_object_get(answer, "urls"))
-            code = rollout_worse_status(code, print_url(ctl, file->name, url));
+            code = rollout_worse_status(code, print_url(ctl, units->items[i], url));
     }
     return code;
+}
+
+int delivery_wait_for_urls(struct ctl *ctl, const struct apply_files *files)
+{
+    _cleanup_(strlist_done) struct strlist units = {0};
+
+    for (size_t i = 0; i < files->count; i++) {
+        const struct apply_file *file = &files->items[i];
+        _cleanup_(requirements_freep) struct requirements *r = requirements_new(file->local->file, NULL);
+
+        if (r->publish.count > 0)
+            strlist_add(&units, file->name);
+    }
+    return delivery_wait_for_routes(ctl, &units);
 }

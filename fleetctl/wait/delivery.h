@@ -8,5 +8,7 @@
 /* For a caller without a role, which cannot follow rollouts. */
 int delivery_wait(struct ctl *ctl, const char *credential);
 
-/* Waits until the proxies have the routes of these files, unless --no-block is given, and prints the URLs. */
+/* Waits until the proxies have the routes of these units, unless --no-block is given, and prints the URLs. */
+int delivery_wait_for_routes(struct ctl *ctl, const struct strlist *units);
+/* The same for the files that have Publish=. */
 int delivery_wait_for_urls(struct ctl *ctl, const struct apply_files *files);

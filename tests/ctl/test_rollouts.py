@@ -270,6 +270,9 @@ def test_rollback_names_the_restored_revision(b: Bench) -> None:
     b.fake.on("GET", f"/rollouts/{WEB}", times=2, json=rollout(WEB, 4, "running", instances=4, healthyInstances=3))
     b.fake.on("GET", f"/rollouts/{WEB}", json=history[3])
     b.expect(["rollback", WEB], 0, f"Rolled back {WEB} to revision 2 (now 4)\n", f"{WEB}: 3 of 4 rolled back\n")
+    b.fake.on("GET", f"/urls/{WEB}", times=1, json={"urls": [{"url": "http://a.test", "state": "pending"}]})
+    b.fake.on("GET", f"/urls/{WEB}", json={"urls": [{"url": "http://a.test", "state": "failed", "reason": "no port"}]})
+    b.expect(["rollback", WEB], 1, f"Rolled back {WEB} to revision 2 (now 4)\n", "Not all proxies serve http://a.test: no port\n")
 
 
 def test_a_first_revision_that_fails_names_the_machine(b: Bench) -> None:

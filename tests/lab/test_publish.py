@@ -397,8 +397,8 @@ def check_moved_name(site: Site) -> None:
     site.ctl("apply", "/root/web", "/root/api")
     assert owners() == ["api", "web"]
     assert "taken" in site.ctl("rollback", "web@", status=1)
-    site.ctl("rollback", "web@", "api@")
-    wait_until(lambda: owners() == ["web", "api"], DEADLINE_S, "the previous routes")
+    assert "Published http://b.test" in site.ctl("rollback", "web@", "api@")
+    assert owners() == ["web", "api"]
     site.publish("api", "http://b.test")
 
 
@@ -456,10 +456,20 @@ def test_entry_host_without_service_addresses(cluster: Cluster) -> None:
     site.host.run(["sed", "-i", "s/a.test/b.test/", "/root/web/web@.service"])
     assert "Not all proxies serve" in site.ctl("apply", "/root/web", status=1)
     assert "does not serve service addresses" in site.ctl("journal", "publish-config")
+    proxy = lives([site.host], "publish-proxy.service")
+    site.host.systemctl("kill", "--signal=KILL", "publish-proxy")
+    wait_until(lambda: lives([site.host], "publish-proxy.service") != proxy
+               and site.code("http://a.test/.well-known/fleet-health") == "200", 30, "the proxy with its last configuration")
     site.host.systemctl("start", "fleet-forward.path")
     site.ctl("resume", "publish-config")
     assert "Published http://b.test" in site.ctl("apply", "/root/web")
     assert site.code("http://b.test") == "200"
+
+    site.host.systemctl("stop", "fleet-forward.path", "fleet-forward.service")
+    assert "Not all proxies serve" in site.ctl("rollback", "web@", status=1)
+    wait_until(lambda: site.host.systemctl("show", "-PSubState", "publish-config").stdout != "start\n", 60, "a failure")
+    site.ctl("destroy", "publish/")
+    assert not has_keys(site.host)
 
 
 def restore(site: Site) -> None:
