@@ -1,6 +1,6 @@
 #cloud-config
 # Installs fleet on a new host, and joins a cluster. Replace MEMBER, TOKEN and PACKAGE_URL.
-# The URL names the tarball or the Debian package.
+# The URL names the tarball or the Debian package. It runs as root, so also replace PACKAGE_SHA256 by its checksum.
 #
 # User data stays readable on the host and at the provider. So make a token for each host, shortly before it boots:
 #     fleetctl join-token --uses=1 --ttl=15min
@@ -22,6 +22,11 @@ runcmd:
   - set -e
   - cd "$(mktemp -d)"
   - curl --fail --silent --show-error --location --retry 5 --output download "PACKAGE_URL"
+  - |
+    case "PACKAGE_SHA256" in
+    PACKAGE_*) echo "The download is not verified, because the user data has no checksum." >&2 ;;
+    *) echo "PACKAGE_SHA256  download" | sha256sum --check ;;
+    esac
   # At the first boot, automatic upgrades may hold the lock of dpkg.
   - |
     if gzip --test <download 2>/dev/null; then

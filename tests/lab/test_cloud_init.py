@@ -102,6 +102,19 @@ def test_user_data_installs_the_tarball(cluster: Cluster) -> None:
     serve(member, portable_package(cluster.build, ".tar.gz"), "latest")
     like_a_server(new)
     text = USER_DATA.replace("MEMBER", member.name).replace("PACKAGE_URL", f"http://{member.ip}:8000/latest")
+    text = text.replace("PACKAGE_SHA256", member.run(["sha256sum", "/srv/packages/latest"]).stdout.split()[0])
     result = carry_out(new, text.replace("TOKEN", cluster.ctl(member, "join-token").stdout.strip()))
     assert result.returncode == 0, result
     assert [machine.state for machine in cluster.machines(new)] == ["ready", "ready"]
+
+
+@lab_test(hosts=2, spare=1, long=True)
+def test_only_the_expected_download_runs(cluster: Cluster) -> None:
+    member, new = cluster.lab.hosts
+    serve(member, TOP / "LICENSE", "other")
+    member.write("/root/fleet-0/install.sh", "exit 42\n")
+    member.run(["tar", "-C/root", "-czf/srv/packages/latest", "fleet-0"])
+    text = USER_DATA.replace("PACKAGE_URL", f"http://{member.ip}:8000/latest")
+    for name, status in (("other", 1), ("latest", 42)):
+        checksum = member.run(["sha256sum", f"/srv/packages/{name}"]).stdout.split()[0]
+        assert carry_out(new, text.replace("PACKAGE_SHA256", checksum)).returncode == status
