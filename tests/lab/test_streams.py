@@ -129,6 +129,18 @@ def test_a_command_has_the_services_sandbox(cluster: Cluster) -> None:
 
 
 @lab_test(long=True)
+def test_a_command_waits_briefly_for_another_tracer(cluster: Cluster) -> None:
+    """Each exec traces the main process for a moment, to read its filters."""
+    _, home = box(cluster)
+    trace = ("python3 -uc 'import ctypes, sys, time; PTRACE_SEIZE = 0x4206; "
+             "print(ctypes.CDLL(None).ptrace(PTRACE_SEIZE, int(sys.argv[1]), 0, 0)); time.sleep(int(sys.argv[2]))' "
+             "$(systemctl show -P MainPID box@1)")
+    for seconds, code, why in ((1, 0, ""), (100, 125, "is a debugger attached")):
+        done = shell(home, f"exec 3< <(exec {trace} {seconds}); trap 'kill $!' EXIT; head -n 1 <&3; fleetctl exec box true")
+        assert (done.stdout, done.returncode) == ("0\n", code) and why in done.stderr, done
+
+
+@lab_test(long=True)
 def test_commands_in_a_service(cluster: Cluster) -> None:
     client, home = box(cluster)
     check_commands(client, home, "box@")

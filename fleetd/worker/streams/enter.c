@@ -25,8 +25,10 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 
-#define PROC_FILE_MAX ((size_t)1024 * 1024)
-#define CGROUP_ROOT   "/sys/fs/cgroup/"
+#define PROC_FILE_MAX  ((size_t)1024 * 1024)
+#define CGROUP_ROOT    "/sys/fs/cgroup/"
+#define SEIZE_TRIES    300
+#define SEIZE_PAUSE_US 10000
 
 /* The text behind "NAME:" in a file such as /proc/PID/status; "": there is no such line. */
 static const char *field(const char *status, const char *name)
@@ -65,15 +67,27 @@ static int join_namespace(const struct exec_unit *unit, const char *path)
 
 /* ---- in the parent ---- */
 
+/* A thread has one tracer at a time, and that may be another exec. */
+static int seize(pid_t pid)
+{
+    for (unsigned tries = 1; ptrace(PTRACE_SEIZE, pid, NULL, NULL) < 0; tries++) {
+        if (errno != EPERM || tries == SEIZE_TRIES)
+            return -errno;
+        usleep(SEIZE_PAUSE_US);
+    }
+    return 0;
+}
+
 /* Only a tracer can read the filters, and only while the thread is stopped. That takes microseconds. */
 static int read_filters(struct exec_unit *unit)
 {
     struct sock_filter code[BPF_MAXINSNS];
-    int status = 0, r;
+    int status = 0, r = seize(unit->pid);
     long size;
 
-    if (ptrace(PTRACE_SEIZE, unit->pid, NULL, NULL) < 0 ||
-        ptrace(PTRACE_INTERRUPT, unit->pid, NULL, NULL) < 0 || waitpid(unit->pid, &status, __WALL) < 0)
+    if (r < 0)
+        return r;
+    if (ptrace(PTRACE_INTERRUPT, unit->pid, NULL, NULL) < 0 || waitpid(unit->pid, &status, __WALL) < 0)
         return -errno;
     while ((size = ptrace(PTRACE_SECCOMP_GET_FILTER, unit->pid, unit->filter_count, code)) > 0) {
         GROW(unit->filters, unit->filter_capacity, unit->filter_count + 1);
