@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Law 26: when the faults have ended and the cluster has settled, a unit that is not as wanted has a problem,
+/* Law 39: when the faults have ended and the cluster has settled, a unit that is not as wanted has a problem,
  * and nothing else has one. What is as wanted is read from the hosts' systemd, not from their reports. */
 #include <config.h>
 
@@ -10,7 +10,7 @@
 
 static char verdict[512];
 
-#define UNLIKE(...) (snprintf(verdict, sizeof verdict, "law 26: " __VA_ARGS__), verdict)
+#define UNLIKE(...) (snprintf(verdict, sizeof verdict, "law 39: " __VA_ARGS__), verdict)
 
 enum condition {
     AS_WANTED,
