@@ -82,10 +82,10 @@ static void test_a_digest_does_not_outlast_an_edit_of_the_tag(void **state)
 {
     struct world *world = *state;
 
-    applies(world, APPLY("1", PULLED("a") AND("X-Fleet-Quadlet", "VolumeName", "a.volume a")), "created",
-            DIGEST("a"));
+    /* Another option follows the digest. */
+    applies(world, APPLY("1", PULLED("a") AND("X-Fleet-Quadlet", "VolumeName", "")), "created", DIGEST("a"));
     assert_has(world, "\"DigestOf\"");
-    applies(world, APPLY("1", PULLED("a") AND("X-Fleet-Quadlet", "VolumeName", "a.volume a")), "unchanged",
+    applies(world, APPLY("1", PULLED("a") AND("X-Fleet-Quadlet", "VolumeName", "")), "unchanged",
             DIGEST("a"));
     applies(world, APPLY("2", AND("X-Fleet-Quadlet", "DigestOf", "example.org/web:1") PULLED("a")), "changed",
             "");

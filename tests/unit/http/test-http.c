@@ -422,7 +422,7 @@ static void test_all_bodies_together_are_bounded(void **state)
     _cleanup_(freep) char *whole = xasprintf("body=%d:bbb", SIZE);
     unsigned refused = 0;
 
-    http_server_set_timeout(w->server, DEADLINE_MS / 1000);
+    http_server_set_timeout(w->server, COUNT * DEADLINE_MS / 1000); /* The first client waits for all. */
     for (unsigned i = 0; i < COUNT; i++) {
         client_open(&clients[i], w->path);
         client_send(w, &clients[i], head);
