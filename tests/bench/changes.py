@@ -87,6 +87,7 @@ class Changes:
         directory.mkdir()
         for name in names:
             shutil.copy(self.cluster.directory / name, directory)
+        run("adoption", "apply", str(directory), started=0)
         run("reapply", "apply", str(directory), started=0)
         files = self.new_revision(names, f"Replicas={each}")
         run("dry-run", "apply", "--dry-run", *files, started=0)

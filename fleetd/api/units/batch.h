@@ -15,7 +15,7 @@
 #include "units/requirements.h"
 
 /* The replicas that a request may diagnose in one turn of the loop. */
-#define BATCH_DIAGNOSES_MAX 10000u
+#define BATCH_DIAGNOSES_MAX 3000u
 
 struct item {
     const char *name, *state, *if_hash; /* Borrowed from the body. */
@@ -81,7 +81,7 @@ void batch_diagnose(struct batch *batch, struct item *item, const struct registr
 
 /* How many replicas the command itself changes for the item, without rollouts and later slices. */
 size_t batch_load_of(const struct batch *batch, const struct item *item);
-/* Whether the client is to send a checked request in parts. */
+/* Whether the client is to send the request in parts. */
 bool batch_must_be_divided(const struct batch *batch);
 
 /* Says which set the units of each folder belong to, and with 'prune' which units are destroyed. */

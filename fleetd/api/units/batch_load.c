@@ -59,7 +59,7 @@ bool batch_must_be_divided(const struct batch *batch)
 {
     size_t load = 0;
 
-    if (!batch->is_divisible || batch->prune)
+    if (!batch->is_divisible || batch->dry_run || batch->prune)
         return false;
     for (const struct item *item = batch->items; item < batch->items + batch->count; item++) {
         if (needs_whole_request(batch, item))

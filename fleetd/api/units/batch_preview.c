@@ -72,25 +72,29 @@ static void add_item(struct forecast *forecast, const struct batch *batch, const
         add_removed(forecast, batch, item->before, names.count);
 }
 
-/* Comparing files is slow. '*known' is an earlier instance whose file alone demands a restart, or NULL. */
+/* Comparing files is slow, and most instances have the same one. */
+struct comparison {
+    const struct registry_content *content;
+    bool restarts_all;
+};
+
 static bool revision_restarts(const struct batch *batch, const struct item *item,
-                              const struct registry_unit *unit, const struct registry_unit **known)
+                              const struct registry_unit *unit, struct comparison *last)
 {
-    if (*known != NULL && (*known)->content == unit->content && (*known)->requirements == unit->requirements)
-        return true;
-    if (!scheduler_revision_restarts(batch->scheduler, batch->registry, unit, item->text.text,
-                                     item->text.size))
-        return false;
-    if (*known == NULL && registry_needs_restart(batch->registry, unit, item->text.text, item->text.size))
-        *known = unit;
-    return true;
+    if (last->content != unit->content) {
+        last->content = unit->content;
+        last->restarts_all = unit_name_restarts(unit->name) &&
+                             !registry_content_runs_alike(unit->content, item->text.text, item->text.size);
+    }
+    return last->restarts_all || scheduler_revision_restarts(batch->scheduler, batch->registry, unit,
+                                                             item->text.text, item->text.size);
 }
 
 enum impact { IMPACT_NONE, IMPACT_RESTART, IMPACT_RUN };
 
 /* What the item does to an instance that exists already. */
 static enum impact impact_on(const struct batch *batch, const struct plan *plan, const struct item *item,
-                             const struct forecast_unit *after, const struct registry_unit **known)
+                             const struct forecast_unit *after, struct comparison *last)
 {
     const struct registry_unit *now = registry_unit(batch->registry, after->name);
     const struct plan_change *move = plan_find_change(plan, after->name);
@@ -98,7 +102,7 @@ static enum impact impact_on(const struct batch *batch, const struct plan *plan,
 
     if (now == NULL || after->desired == UNIT_STATE_INACTIVE || item->action != APPLY_CHANGE)
         return IMPACT_NONE;
-    if ((move == NULL || move->from == NULL) && !revision_restarts(batch, item, now, known))
+    if ((move == NULL || move->from == NULL) && !revision_restarts(batch, item, now, last))
         return IMPACT_NONE;
     if (after->requirements->job.ends || now->desired != UNIT_STATE_LAUNCHED)
         status = scheduler_status_brief(batch->scheduler, now->name);
@@ -170,13 +174,13 @@ static void describe_impact(const struct batch *batch, const struct forecast *fo
                             const struct item *item, size_t first, size_t end, json_t *json,
                             struct strlist *restarted)
 {
-    const struct registry_unit *known = NULL;
+    struct comparison last = {0};
     size_t restarts = 0;
     bool runs = false;
 
     for (size_t i = first; i < end; i++) {
         const struct forecast_unit *unit = &forecast->units[i];
-        const enum impact impact = impact_on(batch, forecast->plan, item, unit, &known);
+        const enum impact impact = impact_on(batch, forecast->plan, item, unit, &last);
 
         restarts += impact == IMPACT_RESTART;
         if (impact == IMPACT_RESTART)

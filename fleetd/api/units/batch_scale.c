@@ -90,6 +90,8 @@ int batch_check_scale(struct batch *batch, struct err *err)
 {
     const char *first = NULL;
 
+    if (batch_must_be_divided(batch)) /* Its parts are checked instead. */
+        return 0;
     for (size_t i = 0; i < batch->count && !batch->force && !batch->at_once; i++) {
         const struct item *item = &batch->items[i];
         const size_t surplus = count_surplus(item);

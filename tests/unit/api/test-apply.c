@@ -172,7 +172,7 @@ static void a_client_is_asked_to_divide_many_replicas(void **state)
         assert_has(world, "\"detail\":\"1000 1000 ");
     }
     change_templates(world, 11, THOUSAND("/bin/1"));
-    assert_has(world, "t10@1.service has "); /* From the second slice of diagnoses. */
+    assert_has(world, "t10@1.service has "); /* From the last slice of diagnoses. */
     change_templates(world, 11, THOUSAND("/bin/2"));
     assert_int_equal(world->status, 200);
     applies(world,
