@@ -73,6 +73,10 @@ void store_barrier(struct store *store, store_done *done, void *data)
     store_propose(store, NULL, done, data);
 }
 
+void store_hand_over(struct store *store, const uint64_t *heirs, size_t count)
+{
+}
+
 bool store_leads(const struct store *store)
 {
     return true;

@@ -326,8 +326,8 @@ def test_journal_status_and_top_show_the_container(cluster: Cluster) -> None:
     status = ctl(cluster, "status", "talk.service").stdout
     assert "sleep 4242" in status and "said-42" in status, status
     assert "its image keeps data in /var/lib/db" in status, status
-    [unit] = [row for row in json.loads(ctl(cluster, "top", "--once", "-o",
-                                            "json").stdout)["units"] if row["unit"] == "talk.service"]
+    [unit] = wait_until(lambda: [row for row in json.loads(ctl(cluster, "top", "--once", "-o", "json").stdout)["units"]
+                                 if row["unit"] == "talk.service"], 10, "a measurement that is newer than the container")
     assert unit["tasks"] >= 2, unit
     ctl(cluster, "destroy", "talk.service")
 
