@@ -232,6 +232,10 @@ def test_only_clones_are_one_application(cluster: Cluster) -> None:
     shell("git -C shop remote add origin git@git.example:Acme/shop.git; fleetctl apply shop/deploy")
     shell("git -C ci remote set-url origin https://ci:token@git.example/acme/shop")
     shell("git -C wiki-ci remote set-url origin https://git.example/acme/wiki")
+    shell("git clone -q shop blog; git -C blog remote set-url origin git@git.example:acme/blog.git; rm blog/deploy/c.service")
+    sibling = shell("fleetctl apply --dry-run --prune blog/deploy")
+    assert "another repository" in sibling and "would be destroyed" not in sibling, sibling
+    assert "fleetctl destroy c.service" in shell("git -C blog remote remove origin; fleetctl apply --prune blog/deploy", 1)
     shell("fleetctl backup backup; systemctl stop fleetd; rm -rf /var/lib/fleet/*")
     restore(cluster, host, "/root/backup")
     check()

@@ -56,18 +56,32 @@ static enum repository_match compare_kind(const char *a, const char *b, enum rep
                                                                         : REPOSITORY_UNKNOWN;
 }
 
+/* Whether 'a' has a remote that 'b' lacks. */
+static bool has_own_remote(const char *a, const char *b)
+{
+    _cleanup_(strlist_done) struct strlist marks = {0};
+
+    strlist_add_split(&marks, a, ' ');
+    for (size_t i = 0; i < marks.count; i++)
+        if (marks.items[i][0] == MARK_REMOTE && !text_has_word(b, marks.items[i]))
+            return true;
+    return false;
+}
+
+/* Projects from one template share their first commit, and may keep the template as a second remote. */
 enum repository_match repository_compare(const char *a, const char *b)
 {
     const enum repository_match commit = compare_kind(a, b, MARK_COMMIT),
                                 remote = compare_kind(a, b, MARK_REMOTE),
                                 path = compare_kind(a, b, MARK_PATH);
 
+    if (has_own_remote(a, b) && has_own_remote(b, a))
+        return REPOSITORY_OTHER;
     if (remote == REPOSITORY_SAME || path == REPOSITORY_SAME)
         return REPOSITORY_SAME;
-    /* With another remote, the repository was renamed, or is another project from the same template. */
     if (commit == REPOSITORY_SAME)
-        return remote == REPOSITORY_OTHER ? REPOSITORY_UNKNOWN : REPOSITORY_SAME;
-    return commit == REPOSITORY_OTHER || remote == REPOSITORY_OTHER ? REPOSITORY_OTHER : path;
+        return streq(a, b) ? REPOSITORY_SAME : REPOSITORY_UNKNOWN;
+    return commit == REPOSITORY_OTHER ? REPOSITORY_OTHER : path;
 }
 
 char *repository_merge(const char *stored, const char *marks)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The units that came from one folder are a set. The upper half of a set's number is a hash of the folder's
  * name, and the lower half a hash of its origin: the computer and path from which it was applied first. A
- * copy of the folder elsewhere is recognised by its name together with a unit of the set, unless it is in
+ * copy of the folder elsewhere is recognised by its name together with a unit of the set, unless it may be in
  * another git repository. */
 #include <config.h>
 
@@ -154,6 +154,7 @@ struct overlap {
     size_t shared;  /* Units of the set that the folder has. */
     size_t missing; /* Units of the set that the folder lacks. */
     size_t created; /* New units of the folder. */
+    size_t changed; /* Stored units to which the folder gives another file. */
 };
 
 static struct overlap overlap_of(const struct batch *batch, const struct folder *folder, uint64_t set)
@@ -165,22 +166,54 @@ static struct overlap overlap_of(const struct batch *batch, const struct folder 
         if (item->folder == folder->index) {
             overlap.shared += item->before != NULL && item->before->set == set;
             overlap.created += item->created;
+            overlap.changed += item->action == APPLY_CHANGE;
         }
     registry_set_key(set, id);
     overlap.missing = registry_index_count(batch->registry, INDEX_SET, id) - overlap.shared;
     return overlap;
 }
 
-/* If the marks do not decide, a folder is hardly a copy if it brings new units, and lacks half of the set. */
+/* Whether a folder away from the set's origin may be another one with that name. */
 static bool is_namesake(const struct batch *batch, const struct folder *folder, uint64_t set)
 {
     const struct overlap overlap = overlap_of(batch, folder, set);
+    _cleanup_(freep) char *stored = marks_of(batch, set);
 
-    return overlap.created > 0 && overlap.shared <= overlap.missing &&
-           match_repository(batch, folder, set) == REPOSITORY_UNKNOWN;
+    if (repository_compare(stored, folder->marks) != REPOSITORY_UNKNOWN)
+        return false;
+    /* Without marks, the doubt would never end. Such a folder must also lack half of the set. */
+    if (folder->marks[0] == '\0' || registry_level(batch->registry) < FEATURE_LEVEL_APPLICATION_NAMES)
+        return overlap.created > 0 && overlap.shared <= overlap.missing;
+    /* An earlier version has stored no marks. Then equal files show that the folder is a copy. */
+    return stored[0] != '\0' || overlap.changed > 0 || (overlap.created > 0 && overlap.missing > 0);
 }
 
-static void note_taken(const struct batch *batch, const struct folder *folder, struct item *item)
+/* A unit that the folder lacks is either another repository's, or would run beside its renamed self. */
+static int check_doubtful_prune(const struct batch *batch, const struct folder *folder, uint64_t set,
+                                struct err *err)
+{
+    _cleanup_(strbuf_done) struct strbuf names = {0};
+    char key[REGISTRY_SET_KEY_SIZE];
+    const struct registry_unit *unit;
+
+    registry_set_key(set, key);
+    REGISTRY_FOREACH (unit, batch->registry, INDEX_SET, key) {
+        const struct item *item;
+
+        HASH_FIND_STR(batch->by_name, unit->name, item);
+        if (item == NULL)
+            strbuf_addf(&names, " %s", unit->name);
+    }
+    if (names.size == 0)
+        return 0;
+    return err_set(err, -EINVAL,
+                   "pruning would destroy units that may be from %s of another repository. If they are, use "
+                   "--as=NAME. Otherwise run this first: fleetctl destroy%s",
+                   folder->name, names.text);
+}
+
+static void note_taken(const struct batch *batch, const struct folder *folder, struct item *item,
+                       bool is_doubtful)
 {
     const char *former = application_directory(item->before->directory),
                *name = application_name(folder->name);
@@ -190,7 +223,8 @@ static void note_taken(const struct batch *batch, const struct folder *folder, s
                      !streq(application_name(former), name) ||
                      overlap_of(batch, folder, item->before->set).missing > 0;
     strlist_take(&item->warnings,
-                 xasprintf("it belongs to %s%s (%s%s), and application %.160s (%.160s) takes it over",
+                 xasprintf("it %s to %s%s (%s%s), and application %.160s (%.160s) takes it over",
+                           is_doubtful ? "may belong" : "belongs",
                            former != NULL ? "application " : "another application",
                            former != NULL ? application_name(former) : "",
                            former ?: "applied by an earlier version",
@@ -211,7 +245,7 @@ static void assign_units(struct batch *batch, const struct folder *folder, uint6
             item->directory = application_store_directory(folder->name, marks);
         if (item->before != NULL && item->before->set != 0 &&
             (item->before->set != set || (is_doubtful && item->action == APPLY_CHANGE)))
-            note_taken(batch, folder, item);
+            note_taken(batch, folder, item, is_doubtful);
     }
 }
 
@@ -222,8 +256,11 @@ static int assign_folder(struct batch *batch, const struct folder *folder, struc
     const bool is_doubtful = set != own && is_namesake(batch, folder, set);
 
     /* Many repositories have a "./deploy". Outside git the whole path is the same, so a warning suffices. */
-    if (is_doubtful && folder->marks[0] != '\0')
+    if (is_doubtful && folder->marks[0] != '\0') {
+        if (batch->prune && check_doubtful_prune(batch, folder, set, err) < 0)
+            return -EINVAL;
         set = own;
+    }
     assign_units(batch, folder, set, is_doubtful);
     return batch->prune ? prune(batch, folder->name, set, set == own, err) : 0;
 }

@@ -447,13 +447,14 @@ static void only_a_clone_prunes(void **state)
         const char *first, *second, *origin, *units, *left;
     } cases[] = {
         {"C1 R1", "R1", "ci", "db www", "db www"},    /* A shallow clone. */
-        {"C1 P1", "C1 R1", "ci", "db www", "db www"}, /* The first one was pushed later. */
+        {"C1 R1", "C1 R1 R2", "ci", "db", "db"},      /* A second remote. */
+        {"C1 P1", "C1 R1", "pc", "db www", "db www"}, /* It was pushed later. */
         {"C1 P1", "C2 P1", "pc", "db", "db"},         /* An amended first commit. */
-        {"C1 R1", "C1 R2", "ci", "db", "db"},         /* A renamed remote. */
         {"C1 R1", "", "ci", "db", "db"},              /* An older client. */
         {"", "R1", "ci", "db", "db"},
-        {"", "R2", "ci", "db wiki", "db web wiki"},
-        {"C1 R1", "C1 R2", "ci", "db wiki", "db web wiki"}, /* One template. */
+        {"", "R1", "pc", "db www", "db www"},
+        {"C1 R1", "C1 R2", "ci", "db", "db web"}, /* One template. */
+        {"C1 R1 R3", "C1 R2 R3", "pc", "db", "db web"},
         {"C1 P1", "C2 R2", "ci", "db", "db web"},
         {"R1", "R2", "pc", "wiki", "db web wiki"}, /* One workspace. */
     };
@@ -477,6 +478,28 @@ static void only_a_clone_prunes(void **state)
         ask(world, "DELETE", V1 "/units/web.service", NULL);
         ask(world, "DELETE", V1 "/units/wiki.service", NULL);
         ask(world, "DELETE", V1 "/units/www.service", NULL);
+    }
+}
+
+#define FROM(origin, marks) ",\"origins\":[\"" origin "\"],\"repositories\":[\"" marks "\"]"
+
+static void a_doubtful_repository_prunes_nothing(void **state)
+{
+    static const char *const firsts[] = {FROM("pc", ""), FROM("pc", "C1 P1")};
+    struct world *world = *state;
+
+    for (size_t i = 0; i < ARRAY_SIZE(firsts); i++) {
+        apply_folder(world, "./deploy", "db web", "/bin/a", firsts[i]);
+        apply_folder(world, "./deploy", "db", "/bin/b", PRUNE FROM("ci", "C1 P2"));
+        assert_error(world, 400, "pruning would destroy units that may be from ./deploy of another");
+        apply_folder(world, "./deploy", "db", "/bin/b", FROM("ci", "C1 P2"));
+        assert_has(world, "\"taken\":true");
+        apply_folder(world, "./deploy", "db", "/bin/c", PRUNE FROM("other", "C1 P2"));
+        assert_int_equal(world->status, 200);
+        assert_lacks(world, "takes it over");
+        assert_units(world, "db web");
+        ask(world, "DELETE", V1 "/units/db.service", NULL);
+        ask(world, "DELETE", V1 "/units/web.service", NULL);
     }
 }
 
@@ -769,6 +792,7 @@ int main(void)
         ROLLOUT_TEST(a_folder_prunes_nothing_of_another_one),
         ROLLOUT_TEST(taken_units_are_named),
         ROLLOUT_TEST(only_a_clone_prunes),
+        ROLLOUT_TEST(a_doubtful_repository_prunes_nothing),
         cmocka_unit_test_setup_teardown(units_get_their_application_name_after_an_upgrade, world_setup,
                                         world_teardown),
         ROLLOUT_TEST(most_units_of_a_folder_are_never_pruned),
