@@ -166,6 +166,9 @@ def test_a_late_machine_with_newer_data(cluster: Cluster) -> None:
     db = f"{SLEEPS}StateDirectory=db\n[X-Fleet]\nUpdateWatchSec=100ms\n"
     expect(apply(cluster, {"d/db.service": db}), 0)
     assert new.is_active("db.service")
+    rows = {"r/rows.service": db.replace("=db", "=rows") + f"MachineID={new.name}\n"}
+    expect(apply(cluster, rows), 0)
+    new.write("/var/lib/rows/1", "")
     for host in cluster.hosts:
         host.run(["sh", "-c", "systemctl stop fleetd; rm -rf /var/lib/fleet/*"], timeout=60)
         cluster.configure(host, {"bootstrap": None, "join": None})
@@ -179,6 +182,11 @@ def test_a_late_machine_with_newer_data(cluster: Cluster) -> None:
     cluster.ctl(new, "join", old.ip, "--token-file", "/root/token")
     wait_said(cluster, old, f"{new.name} has had the data before the restore", "status")
     assert old.is_active("db.service")
+    dump = {"j/dump.service": "[Service]\nType=oneshot\nStateDirectory=rows\nExecStart=cat %S/rows/1\n[X-Fleet]\nRunOnce=yes\n"}
+    expect(apply(cluster, dump), 1, f"/var/lib/rows was on {new.name}")
+    expect(apply(cluster, rows), 0)
+    expect(apply(cluster, dump), 0)
+    wait_said(cluster, old, "succeeded", "list-runs", "dump")
     cluster.ctl(old, "move", "db", new.name, "--copied")
     expect(apply(cluster, {"d/pg.service": db}, "--prune"), 0)
     expect(said(cluster, old, "move", "db", old.name, "--copied"), 1, "pg.service has its data now")

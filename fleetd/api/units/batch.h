@@ -124,6 +124,8 @@ void batch_find_renamed_state(struct batch *batch);
 void batch_find_container_clashes(struct batch *batch);
 /* The item names data that another unit has written. */
 void batch_find_foreign_data(const struct batch *batch, struct item *item);
+/* Refuses a new reader or job whose data may be that of a unit which a restore has lost. -EINVAL. */
+int batch_check_lost_data(const struct batch *batch, const struct item *item, struct err *err);
 
 /* Adds to the items' 'warnings' that a revision without a rollout overfills a machine. */
 void batch_find_overfills(struct batch *batch);

@@ -474,6 +474,8 @@ int batch_check(struct batch *batch, struct err *err)
     }
     for (size_t i = 0; i < batch->count; i++) {
         r = check_peers(batch, &batch->items[i], err);
+        if (r >= 0)
+            r = batch_check_lost_data(batch, &batch->items[i], err);
         if (r < 0)
             return err_prefix(err, r, "unit %s", batch->items[i].name);
     }

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Warns about new unit files that name the data of another unit (raftstore/registry/homes/data.h). */
+/* Checks new unit files that name the data of another unit (raftstore/registry/homes/data.h). */
 #include <config.h>
 
 #include "fleetd/api/units/batch.h"
+
+#include <errno.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -96,4 +98,64 @@ void batch_find_foreign_data(const struct batch *batch, struct item *item)
     user.requirements = r = requirements_new(file, name);
     for (size_t i = 0; i < r->state.used.count; i++)
         check_data(batch, item, &user, r->state.used.items[i]);
+}
+
+/* ---- after a restore ---- */
+
+/* The machine that has had data which no home has, or is yet to join and tell; NULL: there is none. A path
+ * of the host is mostly no unit's data, so nothing waits for it. */
+static const struct registry_machine *find_former_home(const struct batch *batch, const char *name)
+{
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(batch->registry, &count);
+    const char *owner = scheduler_lost_owner(batch->scheduler, name);
+
+    if (owner != NULL)
+        return registry_machine(batch->registry, owner);
+    if (name[0] == '/' || registry_data_owners(batch->registry, name)->count > 0)
+        return NULL;
+    for (size_t i = 0; i < count; i++)
+        if (machines[i]->registered && machines[i]->awaited && !machines[i]->lost)
+            return machines[i];
+    return NULL;
+}
+
+/* Whether the item newly names the data, and no unit of the request provides it. */
+static bool lacks_writer(const struct batch *batch, const struct item *item, char *name)
+{
+    const struct strlist data = {.items = &name, .count = 1};
+
+    if (item->before != NULL && strlist_has(&item->before->requirements->state.used, name))
+        return false;
+    for (size_t i = 0; i < batch->count; i++) {
+        const struct requirements *r = batch_requirements(&batch->items[i]);
+
+        if (r != NULL && (!r->job.ends || registry_is_sticky(batch->registry, r)) &&
+            state_overlaps(&data, &r->state.written))
+            return false;
+    }
+    return true;
+}
+
+int batch_check_lost_data(const struct batch *batch, const struct item *item, struct err *err)
+{
+    const struct requirements *r = item->requirements;
+
+    if (registry_lost_since(batch->registry) == 0 || r == NULL || r->global || r->has_machine_id ||
+        r->state.sticky == STICKY_NO)
+        return 0;
+    for (size_t i = 0; i < r->state.used.count; i++) {
+        char *name = r->state.used.items[i];
+        const struct registry_machine *former = find_former_home(batch, name);
+        _cleanup_(freep) char *what = state_describe_data(name);
+
+        if (former != NULL && lacks_writer(batch, item, name))
+            return err_set(err, -EINVAL,
+                           "%s %s on %s before the restore or recovery, and would be empty elsewhere: %s, or "
+                           "set MachineID=",
+                           what, former->awaited ? "may have been" : "was", former->hostname,
+                           former->awaited ? "join that machine or confirm it lost"
+                                           : "start the unit that writes it first");
+    }
+    return 0;
 }

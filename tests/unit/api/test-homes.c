@@ -332,6 +332,32 @@ static void test_a_rollback_names_data_that_has_not_moved(void **state)
     json_decref(warnings);
 }
 
+#define JOB_WITH(directory, more) \
+    WITH_STATE(directory, "," OPTION("Service", "Type", "oneshot") AND("RunOnce", "yes") more)
+
+static void test_a_job_is_refused_if_the_backup_lacks_its_data(void **state)
+{
+    struct world *world = begin(state);
+
+    registry_renew(world->registry,
+                   &(struct registry_renewal){.machine_id = ID_A,
+                                              .server_id = 1,
+                                              .cluster_id = (const uint8_t *)"restored cluster"});
+    ask(world, "POST", V1 "/units", BATCH("dump.service", JOB_WITH("rows", "")));
+    assert_error(world, 400, "unit dump.service: /var/lib/rows may have been on beta");
+    ask(world, "POST", V1 "/units", BATCH("known.service", JOB_WITH("db", "")));
+    assert_int_equal(world->status, 200);
+
+    add_machine(world, ID_B, "beta", "10.0.0.2", 2);
+    world->scheduler.lost_owner = ID_B;
+    ask(world, "POST", V1 "/units", BATCH("dump.service", JOB_WITH("rows", "")));
+    assert_error(world, 400, "unit dump.service: /var/lib/rows was on beta");
+    ask(world, "POST", V1 "/units", BATCH("pinned.service", JOB_WITH("rows", AND("MachineID", ID_B))));
+    assert_int_equal(world->status, 200);
+    ask(world, "POST", V1 "/units", BATCH("rows.service", WITH_STATE("rows", "")));
+    assert_int_equal(world->status, 200);
+}
+
 static void test_a_renamed_unit_goes_back(void **state)
 {
     struct world *world = begin(state);
@@ -478,6 +504,8 @@ int main(void)
                                         world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_rollback_names_data_that_has_not_moved, world_setup_newest,
                                         world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_job_is_refused_if_the_backup_lacks_its_data,
+                                        world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_renamed_unit_goes_back, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_an_uninstalled_copy_is_not_accepted, world_setup_newest,
                                         world_teardown),

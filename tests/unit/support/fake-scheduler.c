@@ -499,7 +499,7 @@ struct move_progress mover_progress(const struct scheduler *scheduler, const str
 
 const char *scheduler_lost_owner(const struct scheduler *scheduler, const char *data)
 {
-    return NULL;
+    return scheduler->lost_owner;
 }
 
 const char *scheduler_rival(const struct scheduler *scheduler, const struct registry_home *home)

@@ -34,6 +34,7 @@ struct scheduler {
     const char *going;                     /* A machine that is being shut down. */
     const char *leaving;                   /* A machine that was removed, and still has units to stop. */
     const char *lost_had;                  /* A unit that the lost machine had. */
+    const char *lost_owner;                /* It has had all data without a home before a restore. */
     struct machine_capacity capacity;      /* Of every machine. */
     unsigned questions;                    /* How often a status was read. */
     struct scheduler_move moves[4];        /* For rebalancing. */
