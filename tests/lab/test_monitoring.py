@@ -250,7 +250,8 @@ def test_units_that_cannot_be_prepared_have_a_problem(cluster: Cluster) -> None:
     cluster.ctl(one, "set-credential", "password", input="secret")
     cluster.ctl(one, "apply", "/root/units/files.service")
     cluster.ctl(one, "is-system-running", "--wait")
-    assert len(problem_events(one)) <= 6, problem_events(one)  # No retry has ended a problem.
+    events = [(event["kind"], event["problem"], event["unit"]) for event in problem_events(one)]
+    assert events and len(events) == len(set(events)), events  # No retry has ended a problem, and begun it again.
 
 
 @lab_test(long=True)

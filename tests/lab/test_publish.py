@@ -259,7 +259,8 @@ def check_shared_connections(site: Site) -> None:
     for shared in (ports(), ports("-XPOST")):
         assert 1 < max(map(shared.count, shared)) < 15, shared
     # If the connection to the instance was used before, HAProxy closes the visitor's too, without a status.
-    crashed = site.visitor.run(site.curl(site.host, "--http1.1", "-o/dev/null", "-w%{http_code}", "https://a.test/crash"), check=False)
+    crashed = site.visitor.run(site.curl(site.host, "--http1.1", "-o/dev/null", "-w%{http_code}", "https://a.test/crash"),
+                               check=False)
     assert crashed.stdout in ("502", "000") and site.host.read("/run/crashes") == "x", crashed
     site.visitor.run(["truncate", "-s20000000", "/run/upload"])
     assert site.code("https://a.test/upload", "-T/run/upload") == "200"
