@@ -153,9 +153,11 @@ static bool add_restart(struct draft *d, bool has_check)
     const struct node *simple = node_get(p, d->node, "restart"),
                       *node = node_get(p, d->node, "deploy.restart_policy.condition") ?: simple;
     const struct position at = (node ?: d->node)->at;
-    char *attempts = project_keep(p, xstrdup(node != NULL ? node_text(p, node)
-                                             : has_check  ? "on-failure"
-                                                          : "no"));
+    /* After the loss of a host, a server may start while its database is away. It must try again. */
+    const bool serves =
+        !d->is_job && (node_child(d->node, "ports") != NULL || node_child(d->node, "expose") != NULL);
+    const char *by_default = has_check || serves ? "on-failure" : "no";
+    char *attempts = project_keep(p, xstrdup(node != NULL ? node_text(p, node) : by_default));
     const int policy = STR_INDEX(policies, strsep(&attempts, ":")),
               on_failure = STR_INDEX(policies, "on-failure");
 

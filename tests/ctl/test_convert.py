@@ -42,6 +42,13 @@ def test_convert_does_what_the_guide_shows(b: Bench) -> None:
     b.expect(["verify", "--fatal-warnings", "wiki"], 0, None, "")
 
 
+def test_convert_restarts_servers_by_default(b: Bench) -> None:
+    for keys, restarts in (("ports: ['80:80']", True), ("expose: [80]", True), ("expose: [80], restart: 'no'", False),
+                           ("command: seed", False)):
+        files, _ = convert(b, f"services: {{web: {{image: web, {keys}}}}}")
+        assert ("Restart=on-failure" in files["shop-web.container"]) == restarts, keys
+
+
 def test_convert_interpolates_also_in_files_from_windows(b: Bench) -> None:
     text = "x-a: &a {A: 1, B: base}\n" + WEB + """    env_file: web.env
     ports: ["${UNSET:-81}:80", {target: 53, published: 53, protocol: udp, host_ip: "::1"}]
