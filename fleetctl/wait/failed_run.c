@@ -10,23 +10,33 @@
 #include "fleetctl/output/journal_line.h"
 
 #define SEARCHED_LINES 200
+#define RESPONSES_MAX  16
 #define ANSWER_MS      15000
 #define LATE_USEC                                                                             \
     500000 /* journald may read a process's last lines after systemd's message about its end. \
             */
 
-/* 'condition' is a member of POST /journals. */
+/* 'condition' is a member of POST /journals. The newest entries are in the last response. */
 static json_t *search(struct ctl *ctl, const char *unit, const char *machine_id, const char *condition,
                       json_int_t value)
 {
     _cleanup_(freep) char *id = ctl_api_escape(machine_id),
                           *path = xasprintf("journals?past=yes%s%s", id[0] != '\0' ? "&machineID=" : "", id);
-    _cleanup_(json_decrefp) json_t *reply = NULL,
+    _cleanup_(json_decrefp) json_t *entries = json_array(),
                                    *body = json_pack("{s:[s], s:s, s:i, s:I}", "units", unit, "fields", "all",
                                                      "lines", SEARCHED_LINES, condition, value);
 
-    ctl_api_call(ctl->api, "POST", path, body, ANSWER_MS, &reply, NULL);
-    return json_incref(json_object_get(reply, "entries"));
+    for (unsigned i = 0; i < RESPONSES_MAX; i++) {
+        _cleanup_(json_decrefp) json_t *reply = NULL;
+
+        if (ctl_api_call(ctl->api, "POST", path, body, ANSWER_MS, &reply, NULL) < 0)
+            break;
+        json_array_extend(entries, json_object_get(reply, "entries"));
+        if (!ctl_api_flag(reply, "more"))
+            return TAKE_PTR(entries);
+        json_object_set(body, "cursor", json_object_get(reply, "cursor"));
+    }
+    return NULL;
 }
 
 /* systemd names the run in its messages, and journald in those of the unit's processes. "": unknown. */

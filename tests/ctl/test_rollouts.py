@@ -55,6 +55,18 @@ def test_a_rollback_says_what_is_back(b: Bench) -> None:
     assert "rolled out" not in said[1], said
 
 
+def test_the_failed_run_is_found_in_a_long_journal(b: Bench) -> None:
+    applies(b, WEB, 5)
+    has_journal(b, "web@1.service", "the next run")
+    b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 5, "paused", reason="timeout", failed=failed("web@1.service")))
+    line = {"__REALTIME_TIMESTAMP": str(2**52), "INVOCATION_ID": "b", "MESSAGE": "the cause"}
+    end = line | {"MESSAGE": "Failed", "UNIT_RESULT": "timeout"}
+    for entries, more in (([end], False), ([line | {"INVOCATION_ID": "a"}], True), ([line, end], False)):
+        b.fake.on("POST", "/journals", times=1, json={"entries": entries, "more": more, "cursor": "c"})
+    b.expect(["apply", WEB], 1, ["the cause\n"], None)
+    assert [request[3].get("cursor") for request in b.fake.requests("POST", "/journals")] == [None, None, "c"]
+
+
 def test_a_restart_continues_a_rollout(b: Bench) -> None:
     applies(b, WEB, 5)
     b.fake.on("GET", f"/history/{WEB}", json={"name": WEB, "revisions": [rollout(WEB, 5, "replaced")]})
