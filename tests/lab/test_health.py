@@ -140,7 +140,8 @@ def test_a_slow_stop_is_no_failure(cluster: Cluster) -> None:
 @lab_test(long=True)
 def test_a_failed_start_says_why(cluster: Cluster) -> None:
     host = cluster.hosts[0]
-    never = cluster.ctl(host, "start", write_unit(host, "never", "Restart=no", "TimeoutStartSec=5s"), check=False)
+    path = write_unit(host, "never", "Restart=no", "TimeoutStartSec=5s", "SyslogIdentifier=as-in-a-container")
+    never = cluster.ctl(host, "start", path, check=False)
     assert never.returncode == 1 and "500 Internal Server Error" in never.stderr, never
     path = write_unit(host, "crash", "Restart=no", "Environment=PORT=x", "TimeoutStartSec=1h", check="ExecHealthCheck=false")
     crash = cluster.ctl(host, "start", path, check=False)

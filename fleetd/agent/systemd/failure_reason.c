@@ -18,6 +18,7 @@
 #include "base/str.h"
 #include "fleetd/agent/containers/last_words.h"
 #include "fleetd/agent/containers/notes.h"
+#include "fleetd/agent/health/status.h"
 #include "fleetd/agent/systemd/journal_fields.h"
 
 /* journald has read systemd's messages after this time at the latest. */
@@ -109,7 +110,8 @@ static void read_entries(sd_journal *journal, struct question *q, enum rank *bes
     }
 }
 
-/* The messages of systemd about the unit, and those of the unit's health checker. */
+/* The messages of systemd about the unit, and those of the unit's health checker. With SyslogIdentifier=,
+ * which each container has, only the name of its process identifies the checker. */
 static bool match_unit(sd_journal *journal, const char *unit)
 {
     _cleanup_(freep) char *about = xasprintf("UNIT=%s", unit), *by = xasprintf("_SYSTEMD_UNIT=%s", unit);
@@ -117,7 +119,9 @@ static bool match_unit(sd_journal *journal, const char *unit)
     sd_journal_flush_matches(journal);
     return sd_journal_add_match(journal, about, 0) >= 0 && sd_journal_add_match(journal, "_UID=0", 0) >= 0 &&
            sd_journal_add_disjunction(journal) >= 0 && sd_journal_add_match(journal, by, 0) >= 0 &&
-           sd_journal_add_match(journal, "SYSLOG_IDENTIFIER=fleet-health", 0) >= 0;
+           sd_journal_add_match(journal, "SYSLOG_IDENTIFIER=" HEALTH_PROCESS, 0) >= 0 &&
+           sd_journal_add_disjunction(journal) >= 0 && sd_journal_add_match(journal, by, 0) >= 0 &&
+           sd_journal_add_match(journal, "_COMM=" HEALTH_PROCESS, 0) >= 0;
 }
 
 static void answer(sd_journal *journal, struct question *q, uint64_t deadline_us)
