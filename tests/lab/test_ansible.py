@@ -13,6 +13,7 @@ from pathlib import Path
 from fleet import TOP, Cluster, write_service
 from lab import Host, Lab, wait_until
 from packages import hold_dpkg_lock, like_a_server, package_of, portable_package
+from pages import example
 from test_remote import FOLDER, serve_ssh, start_sshd
 from testing import NotHere, lab_test
 from witness import fleetd_pid, lives
@@ -63,7 +64,7 @@ def ansible(control: Host, *argv: str, check: bool = True) -> subprocess.Complet
 
 
 def play(control: Host, *arguments: str, check: bool = True) -> subprocess.CompletedProcess[str]:
-    return ansible(control, "ansible-playbook", "-vvv", "-i", "hosts.ini", "site.yml", *arguments, check=check)
+    return ansible(control, *example("automation.md", "ansible-playbook").split(), "-vvv", *arguments, check=check)
 
 
 def changes(result: subprocess.CompletedProcess[str]) -> dict[str, int]:
@@ -96,6 +97,8 @@ def check_inventory(cluster: Cluster, control: Host) -> None:
     three.systemctl("restart", "fleetd")
     cluster.wait_ready(3)
     control.install(cluster.build / "fleetctl/fleetctl", "/usr/bin/fleetctl")
+    pinged = ansible(control, "sh", "-ec", example("automation.md", "inventory.py", {"admin@": "root@"})).stdout
+    assert pinged.count('"pong"') == 2, pinged
     remote = (f"FLEETCTL_TUNNEL={one.name}", "ANSIBLE_INVENTORY_UNPARSED_FAILED=1", "ansible", "-i", "inventory.py", "--one-line")
     reached = ansible(control, *remote, "fleet_zone_a", "-a", "hostname").stdout
     assert sorted(re.findall(r"^(\S+) .*\(stdout\) (\S+)", reached, re.MULTILINE)) == [(one.name,) * 2, (two.name,) * 2], reached

@@ -13,6 +13,7 @@ from pathlib import Path
 from fleet import TOP, Cluster
 from lab import Host, wait_until
 from packages import hold_dpkg_lock, like_a_server, package_of, portable_package
+from pages import example, run_script
 from testing import NotHere, lab_test
 
 USER_DATA = (TOP / "examples/cloud-init/user-data.yaml").read_text()
@@ -101,10 +102,11 @@ def test_user_data_installs_the_tarball(cluster: Cluster) -> None:
     member, new = cluster.lab.hosts
     serve(member, portable_package(cluster.build, ".tar.gz"), "latest")
     like_a_server(new)
-    text = USER_DATA.replace("MEMBER", member.name).replace("PACKAGE_URL", f"http://{member.ip}:8000/latest")
-    text = text.replace("PACKAGE_SHA256", member.run(["sha256sum", "/srv/packages/latest"]).stdout.split()[0])
-    result = carry_out(new, text.replace("TOKEN", cluster.ctl(member, "join-token").stdout.strip()))
-    assert result.returncode == 0, result
+    member.write("/root/user-data.yaml", USER_DATA)
+    run_script(member, example("automation.md", "user-data.yaml", {
+        "https://files.example.org/fleetd.deb": f"http://{member.ip}:8000/latest", "<fleetd.deb": "</srv/packages/latest"}))
+    result = carry_out(new, member.read("/root/node4.yaml"))
+    assert result.returncode == 0 and "download: OK" in result.stdout, result
     assert [machine.state for machine in cluster.machines(new)] == ["ready", "ready"]
 
 

@@ -7,9 +7,10 @@ import re
 import subprocess
 from pathlib import Path
 
-from containers import Image, inside, page
+from containers import Image, inside, page, podman
 from fleet import Cluster
 from lab import wait_until
+from pages import example, run_script
 from test_container_cluster import ctl, with_addresses
 from testing import NotHere, lab_test
 
@@ -171,3 +172,21 @@ def test_data_outlasts_namesakes_renames_and_destroy(cluster: Cluster) -> None:
     assert "MachineID=" in ctl(cluster, "convert", "/root/shop/compose.yaml", "/root/bound").stderr
     failed = cluster.ctl(one, "apply", "/root/bound", check=False, timeout=120)
     assert failed.returncode == 1 and "/srv/absent" in failed.stdout + failed.stderr, failed
+
+
+@lab_test(hosts=1, long=True, deadline_s=300)
+def test_the_wiki_of_the_guide(cluster: Cluster) -> None:
+    """The lab reaches no public registry, so web servers on the same ports stand in for the images."""
+    [host] = cluster.hosts
+    registry = with_addresses(cluster)
+    images = {name: registry.push(name.rpartition("/")[2], Image(name, config={"Cmd": ["httpd", "-fp", port, "-h", "/www"]}))
+              for name, port in (("ghcr.io/requarks/wiki:2", "3000"), ("postgres:17", "5432"))}
+    host.write("/root/compose.yaml", example("compose.md", "# compose.yaml", images))
+    commands = run_script(host, "fleetctl convert compose.yaml wiki 2>&1").partition("run:\n")[2]
+    web = "/root/wiki/wiki-web.container"
+    host.write(web, host.read(web).replace("PublishPort=80:3000", "") + example("compose.md", "Publish="))
+    run_script(host, commands, input="sesame")
+    wait_until(lambda: "wiki:2" in page(host, "wiki-web.fleet.internal:3000"), 30, "the wiki")
+    assert inside(host, "wiki-web.service", "echo $DB_PASS; wget -qO- $DB_HOST:$DB_PORT") == "sesame\npostgres:17"
+    assert "https://wiki.example.com" in ctl(cluster, "list-services", "--fields=urls").stdout
+    assert "systemd-wiki-data" in podman(host, "inspect", "systemd-wiki-db")  # As examples/backup/backup.env says.

@@ -11,6 +11,7 @@ from collections import Counter
 from containers import Image, Registry, give_podman, has_image, inside, page, podman, write_quadlet
 from fleet import Cluster, install_names
 from lab import Host, wait_until
+from pages import example
 from testing import lab_test
 
 HEALTHY = ("HealthCmd=until wget -qO- localhost:8080; do usleep 50000; done", "Notify=healthy")
@@ -340,3 +341,14 @@ def test_a_host_without_podman_fits_no_container(cluster: Cluster) -> None:
     assert [cluster.where_truly(unit) for unit in REPLICAS[:2]] == [[two], [two]]
     explained = ctl(cluster, "explain", "web@1.service").stdout
     assert any(one.name in line and "Podman" in line for line in explained.splitlines()), explained
+
+
+@lab_test(hosts=1, long=True, deadline_s=300)
+def test_the_pod_of_the_guide(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    image = with_addresses(cluster).push("app:1", Image("app"))
+    host.write("/root/shop/shop@.pod", example("containers.md", "[Pod]"))
+    host.write("/root/shop/app@.container", example("containers.md", "Pod=", {"example.org/app:1": image}))
+    ctl(cluster, "apply", "/root/shop")
+    assert host.is_active("app@1.service") and host.is_active("app@2.service")
+    wait_until(lambda: page(host, "shop-pod.fleet.internal:8080") == "app", 30, "the pod's page")

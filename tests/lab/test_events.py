@@ -10,6 +10,7 @@ from typing import Any
 from fleet import Cluster, write_service
 from host import Host
 from kernel import wait_until
+from pages import EXAMPLES, example, run_script
 from testing import Needs, lab_test
 
 SHARED = True
@@ -93,9 +94,9 @@ def test_the_example_sends_webhooks_and_repeats_one_that_failed(cluster: Cluster
     host = cluster.hosts[0]
     host.write("/root/receiver.py", RECEIVER)
     host.run(["systemd-run", "--unit=receiver", "python3", "/root/receiver.py"])
-    host.write("/etc/systemd/system/fleet-webhook.service", EXAMPLE.read_text().replace("RestartSec=10", "RestartSec=0.5"))
-    host.write("/etc/fleet/webhook.env", "URL=http://127.0.0.1:8099/\nFILTER=--kind=setting\n")
-    host.systemctl("start", "fleet-webhook")
+    host.write(f"{EXAMPLES}/{EXAMPLE.name}", EXAMPLE.read_text().replace("RestartSec=10", "RestartSec=0.5"))
+    settings = "'http://127.0.0.1:8099/\nFILTER=--kind=setting'"
+    run_script(host, example("events.md", "webhook.env", {"https://hooks.example.org/fleet": settings}))
     wait_until(lambda: host.run(["test", "-s", "/var/lib/fleet-webhook/cursor"], check=False).returncode == 0, 20, "a cursor")
     cluster.ctl(host, "set", "voters_grace=11min")
     wait_until(lambda: lines_of(host, "/root/received"), 20, "the first webhook")
@@ -106,6 +107,7 @@ def test_the_example_sends_webhooks_and_repeats_one_that_failed(cluster: Cluster
     host.run(["rm", "/root/down"])
     received = wait_until(lambda: lines_of(host, "/root/received"), 20, "all webhooks", accept=lambda got: len(got) >= 3)
     assert [event["reason"] for event in received] == [f"voters_grace={minutes}min" for minutes in (11, 12, 13)], received
+    host.systemctl("disable", "fleet-webhook")
     host.systemctl("stop", "fleet-webhook", "receiver")
 
 

@@ -7,12 +7,13 @@ import json
 import shutil
 from typing import Any
 
-from fleet import TOP, Cluster
+from fleet import Cluster
 from lab import Host, wait_until
+from pages import EXAMPLES, example, run_script
+from publishing import copy_example
 from testing import NotHere, lab_test
 from witness import lives
 
-EXAMPLE = TOP / "examples" / "git"
 REPOSITORY = "/srv/deploy"
 SERVICE = "fleet-git@shop.service"
 STATE = "/var/lib/fleet-git/shop"
@@ -50,14 +51,13 @@ def revisions(cluster: Cluster) -> list[Any]:
     return list(json.loads(cluster.hosts[0].run(["curl", "-sf", "--unix-socket", "/run/fleet.sock", path]).stdout)["revisions"])
 
 
-def install(host: Host, repository: str = f"file://{REPOSITORY}") -> None:
+def install(host: Host, repository: str = f"file://{REPOSITORY}", with_timer: bool = False) -> None:
     if shutil.which("jq") is None:
         raise NotHere("jq is missing: tools/setup automation")
-    host.install(EXAMPLE / "fleet-git-apply", "/usr/local/bin/fleet-git-apply")
-    for name in ("fleet-git@.service", "fleet-git@.timer"):
-        host.install(EXAMPLE / name, f"/etc/systemd/system/{name}", 0o644)
-    host.write("/etc/fleet-git/shop.conf", f"REPOSITORY={repository}\nDIRECTORY=shop\nPOLL_SECONDS=2\n")
+    copy_example(host, "git", EXAMPLES)
     host.write(f"/etc/systemd/system/{SERVICE}.d/test.conf", "[Unit]\nStartLimitIntervalSec=0\n")
+    script = example("automation.md", "fleet-git-apply", {"git@git.example.org:deploy.git": f"{repository}\\nPOLL_SECONDS=2"})
+    run_script(host, script if with_timer else script.partition("systemctl enable")[0])
 
 
 @lab_test(hosts=3, deadline_s=600, long=True)
@@ -67,8 +67,7 @@ def test_a_timer_applies_a_repository(cluster: Cluster) -> None:
     host.run(["git", "init", "--quiet", "--initial-branch=main", REPOSITORY])
     commit(host, "first $(reboot) 'ü'",
            {"shop/web@.service": web("/bin/sleep 1d"), "shop/db.service": PLAIN, "shop/old.service": PLAIN})
-    install(host)
-    host.systemctl("enable", "--now", "fleet-git@shop.timer")
+    install(host, with_timer=True)
     wait_until(lambda: host.run(["grep", " 0$", f"{STATE}/applied"]), 120, "the timer to apply the first commit")
     wait_until(lambda: host.show("fleet-git@shop.timer", "SubState"), 10, "the timer to wait again",
                accept=lambda state: state == "waiting")

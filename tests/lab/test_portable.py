@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 import subprocess
 import tempfile
 from collections.abc import Iterator, Sequence
@@ -13,7 +14,7 @@ from pathlib import Path
 from fleet import TOP, Cluster, write_service
 from lab import BASE_DIR, Host, Lab, wait_until
 from packages import PORTABLE_ENV, like_a_server, package_of, portable_package, unpack_tarball
-from pages import apply_readme_example
+from pages import apply_readme_example, example, run_script
 from test_packages import DAEMONS, apt_install, bring_packages, cited_documents, files_of_fleet, run
 from testing import lab_test
 from witness import lives
@@ -363,8 +364,19 @@ def test_arm64_programs_run_under_qemu(lab: Lab) -> None:
 def test_two_builds_have_the_same_bytes(lab: Lab) -> None:
     """The second one compiles the libraries, too, in another directory and with another umask."""
     first = [package(lab, suffix) for suffix in (".tar.gz", ".rpm", ".raw")]
+    command = shlex.split(example("install.md", "tools/package"), comments=True)
     with tempfile.TemporaryDirectory(dir=BASE_DIR) as directory:
-        subprocess.run([TOP / "tools/package", "--format=tar,rpm,sysext", directory], check=True, stdout=subprocess.DEVNULL,
+        subprocess.run([*command, directory], cwd=TOP, check=True, stdout=subprocess.DEVNULL,
                        umask=0o077, env={**PORTABLE_ENV, "XDG_CACHE_HOME": directory, "TZ": "Asia/Tokyo"})
         for path in first:
             assert path.read_bytes() == Path(directory, path.name).read_bytes(), path.name
+
+
+@lab_test(hosts=1, deadline_s=3000, long=True)
+def test_the_installation_of_the_first_site(lab: Lab) -> None:
+    """A lab host reaches no mirror, so apt only resolves the packages."""
+    [host] = lab.hosts
+    like_a_server(host)
+    tarball = package(lab, ".tar.gz")
+    host.install(tarball, f"/root/{tarball.name}", 0o644)
+    assert VERDICT in run_script(host, example("first-site.md", "install.sh", {"apt update && apt": "apt --simulate"}))

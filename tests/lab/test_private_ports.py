@@ -15,6 +15,7 @@ from pathlib import Path
 from containers import Image, container_of, give_podman, inside, podman, write_quadlet
 from fleet import TOP, Cluster, install_names, write_service
 from lab import Host, Lab, wait_until
+from pages import example
 from test_identity import join_with_new_key
 from test_recovery import copy_file, restore
 from test_versions import LEVEL_10, previous_build, switch
@@ -416,7 +417,12 @@ def check_firewall(cluster: Cluster, language: str, command: Sequence[str]) -> N
 
 @lab_test(hosts=4, spare=1, long=True, deadline_s=300)
 def test_the_nftables_rules_of_the_guide(cluster: Cluster) -> None:
-    check_firewall(cluster, "nft", ["nft", "-f"])
+    drop_in = example("network.md", "own-table.conf")
+    for host in cluster.hosts:
+        host.write(drop_in.split()[1], drop_in)
+        host.systemctl("unmask", "nftables")
+    load = "cp $0 /etc/nftables.conf; systemctl reload-or-restart nftables; systemctl restart nftables"
+    check_firewall(cluster, "nft", ["sh", "-ec", load])
 
 
 @lab_test(hosts=4, spare=1, long=True, deadline_s=300)

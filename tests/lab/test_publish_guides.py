@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/guide/first-site.md and docs/guide/own-proxy.md."""
+"""docs/guide/first-site.md, publishing.md and own-proxy.md."""
 
 from __future__ import annotations
 
 import test_remote
-from fleet import TOP, Cluster
+from fleet import TOP, Cluster, install_names
 from lab import Lab, wait_until
-from pages import File, Reader, install, steps_of
-from publishing import ROOT, Pebble, copy_example, prepare, self_signed
+from pages import File, Reader, example, install, run_script, steps_of
+from publishing import PUBLISH, ROOT, Pebble, copy_example, prepare, self_signed
 from test_shop import set_up
 from testing import NotHere, lab_test
 from vm_fleet import network_examples
@@ -62,3 +62,19 @@ def test_guide_own_proxy(cluster: Cluster) -> None:
     apply("nonsense", 1, "one")
     apply("return 200 two", 0, "two")
     assert lives([host], "edge.service") == proxy
+
+
+@lab_test(hosts=1, long=True, deadline_s=180)
+def test_guide_publishing(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    prepare(host)
+    install_names(host, cluster.build)
+    copy_example(host, "publish")
+    host.write("/srv/index.html", "shop")
+    host.write("/root/web.service",
+               "[Service]\nExecStart=python3 -m http.server -d /srv 8080\n" + example("publishing.md", "Publish="))
+    cluster.ctl(host, "set", "service_network=10.96.0.0/16")
+    cluster.ctl(host, "set-credential", "publish.own.shop", input=self_signed(host, "DNS:shop.example.com"))
+    cluster.ctl(host, "apply", PUBLISH, "/root/web.service", timeout=120)
+    visit = f"curl -sk --resolve shop.example.com:443:{host.ip} https://shop.example.com/"
+    wait_until(lambda: run_script(host, visit) == "shop", 30, "the site")

@@ -9,6 +9,7 @@ from typing import Any
 
 from fleet import DATA, TOP, Cluster, write_service
 from lab import Host, LabError, wait_until
+from pages import EXAMPLES, example, run_script
 from testing import lab_test
 
 DEADLINE_S = 90
@@ -240,10 +241,10 @@ def test_the_example_timer(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     for name in ("fleet-reboot.service", "fleet-reboot.timer"):
         text = (TOP / "docs/examples" / name).read_text()
-        first.write(f"/root/{name}", text.replace("OnCalendar=*-*-* 03:00", "OnCalendar=*:*:0/20"))
+        first.write(f"{EXAMPLES}/{name}", text.replace("OnCalendar=*-*-* 03:00", "OnCalendar=*:*:0/20"))
     for host in cluster.hosts:
         host.write("/run/reboot-required", "")
-    cluster.ctl(first, "apply", "/root/fleet-reboot.service", "/root/fleet-reboot.timer")
+    run_script(first, example("reboots.md", "fleet-reboot.timer"))
     wait_until(lambda: entries(cluster), DEADLINE_S, "the timer to elapse")
     assert all(7100_000 < entry["until"] - entry["queuedAt"] < 7400_000 for entry in entries(cluster).values())
     assert set(wait_end(cluster).values()) == {"done"}

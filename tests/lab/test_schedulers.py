@@ -14,6 +14,7 @@ from pathlib import Path
 from caller import ask
 from fleet import TOP, Cluster, write_service
 from lab import Host, wait_until
+from pages import example, start_script
 from testing import Needs
 from witness import homes, lives, wait_once_each
 
@@ -115,18 +116,16 @@ def test_a_scheduler_with_a_certificate(cluster: Cluster) -> None:
 def test_the_role_scheduler(cluster: Cluster) -> None:
     """The example works with this role, which allows nothing else."""
     one, two, _ = cluster.hosts
-    cluster.ctl(one, "client-cert", "narrow", "--role=scheduler", "--file=/root/narrow.pem")
     one.install(EXAMPLE, "/root/packing-scheduler.py")
-    start(cluster, "narrow.service", Scheduler="narrow")
+    start(cluster, "narrow.service", Scheduler="packer")
     url = f"https://{two.ip}:49153"
-    process = one.popen(["python3", "/root/packing-scheduler.py", "narrow", url, "/root/narrow.pem"], stdout=subprocess.DEVNULL)
+    start_script(one, example("external-schedulers.md", "client-cert", {"node1": two.name}))
     try:
         wait_once_each(cluster.hosts, ["narrow.service"], DEADLINE_S)
     finally:
-        os.killpg(process.pid, signal.SIGKILL)
-        process.wait()
+        one.systemctl("stop", "example")
     for verb in ("journal", "cat", "destroy"):
-        refused = cluster.ctl(one, f"--endpoint={url}", "--cert-file=/root/narrow.pem", verb, "narrow.service", check=False)
+        refused = cluster.ctl(one, f"--endpoint={url}", "--cert-file=/root/packer.pem", verb, "narrow.service", check=False)
         assert refused.returncode == 1 and "this needs the role" in refused.stderr, refused
     cluster.ctl(one, "destroy", "narrow.service")
 

@@ -8,6 +8,8 @@ These parts of a page count, in their order:
                                  of another. A command must succeed, unless "echo $?" follows it
     <!-- lab: ACTION ... -->     something that the text asks the reader to do; see Reader.act()
 
+A test takes any other block of the guide with example().
+
 With UPDATE_PAGES=1 in the environment, the real output is written into the page instead. The diff is the review.
 """
 
@@ -19,17 +21,20 @@ import re
 import shlex
 import subprocess
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from itertools import takewhile
 from pathlib import Path
+from textwrap import dedent
 
 from fleet import TOP, Cluster, install_names
 from lab import Host, Lab, LabError, wait_until
 
 DIRECTORY = "/root"
+EXAMPLES = "/usr/share/doc/fleet/examples"
 DEADLINE_S = 60
+BLOCK = re.compile(r"^```(\w*)\n(.*?)^```$|(?<=\n\n)((?: {4}[^\n]*\n)+)", re.DOTALL | re.MULTILINE)
 PART = re.compile(r"^```ini\n(?P<text># (?P<file>\S+)\n.*?)^```$|^```console\n(?P<console>.*?)^```$"
                   r"|^<!-- lab: (?P<action>[^\n]*) -->$", re.DOTALL | re.MULTILINE)
 COMMAND = re.compile(r"^(?P<host>node\d)?\$ (?P<command>.*)\n(?P<output>(?:(?!(?:node\d)?\$ ).*\n)*)", re.MULTILINE)
@@ -97,6 +102,25 @@ def steps_of(page: str) -> list[Command | File | Action]:
                               page.startswith(f"$ {ASKS_STATUS}\n", found.end()))
                       for found in COMMAND.finditer(page, *part.span("console"))]
     return steps
+
+
+def example(page: str, words: str, replace: Mapping[str, str] = {}) -> str:
+    """The one fenced or indented block of a guide's page that has these words. 'replace' fills in its placeholders."""
+    blocks = BLOCK.findall((TOP / "docs/guide" / page).read_text())
+    [text] = [dedent(fenced + indented) for kind, fenced, indented in blocks if kind != "console" and words in fenced + indented]
+    for old, new in replace.items():
+        assert old in text, f"{page}: no {old!r} in:\n{text}"
+        text = text.replace(old, new)
+    return text
+
+
+def run_script(host: Host, script: str, input: str | None = None) -> str:
+    return host.run(["env", "-C", DIRECTORY, "bash", "-ec", script], timeout=2 * DEADLINE_S, input=input).stdout
+
+
+def start_script(host: Host, script: str) -> None:
+    """For commands that do not end. They run as example.service."""
+    host.run(["systemd-run", "--unit=example", f"--working-directory={DIRECTORY}", "bash", "-ec", script])
 
 
 def shortened(output: str) -> str:
@@ -174,6 +198,8 @@ class Reader:
         """
         copy FILE HOST...    copies a file from the first host
         run COMMAND          runs a command on the first host, without showing it
+        example WORDS        runs the page's block with these words there
+        background WORDS     starts such a block, and leaves it running
         until COMMAND        waits until this command succeeds there
         power-cut PATTERN    cuts the power of another host that runs such a unit
         power-off HOST...    cuts the power of these hosts
@@ -187,6 +213,10 @@ class Reader:
                 self.hosts[host].write(f"{DIRECTORY}/{name}", self.first.read(f"{DIRECTORY}/{name}"), 0o600)
         elif verb == "run":
             self.first.run(shell, timeout=DEADLINE_S)
+        elif verb == "example":
+            run_script(self.first, example(self.path.name, rest))
+        elif verb == "background":
+            start_script(self.first, example(self.path.name, rest))
         elif verb == "until":
             wait_until(lambda: self.first.run(shell), DEADLINE_S, f"success of: {rest}")
         elif verb == "power-cut":
