@@ -179,7 +179,8 @@ def test_the_wiki_of_the_guide(cluster: Cluster) -> None:
     """The lab reaches no public registry, so web servers on the same ports stand in for the images."""
     [host] = cluster.hosts
     registry = with_addresses(cluster)
-    images = {name: registry.push(name.rpartition("/")[2], Image(name, config={"Cmd": ["httpd", "-fp", port, "-h", "/www"]}))
+    files = {"bin/psql": "#!/bin/sh\necho \"$@\"\n"}
+    images = {name: registry.push(name.rpartition("/")[2], Image(name, files, {"Cmd": ["httpd", "-fp", port, "-h", "/www"]}))
               for name, port in (("ghcr.io/requarks/wiki:2", "3000"), ("postgres:17", "5432"))}
     host.write("/root/compose.yaml", example("compose.md", "# compose.yaml", images))
     commands = run_script(host, "fleetctl convert compose.yaml wiki 2>&1").partition("run:\n")[2]
@@ -190,3 +191,7 @@ def test_the_wiki_of_the_guide(cluster: Cluster) -> None:
     assert inside(host, "wiki-web.service", "echo $DB_PASS; wget -qO- $DB_HOST:$DB_PORT") == "sesame\npostgres:17"
     assert "https://wiki.example.com" in ctl(cluster, "list-services", "--fields=urls").stdout
     assert "systemd-wiki-data" in podman(host, "inspect", "systemd-wiki-db")  # As examples/backup/backup.env says.
+    in_database, in_cluster = example("compose.md", "psql").splitlines()
+    assert r"-U wiki -c \password" in run_script(host, in_database)
+    run_script(host, in_cluster, input="changed")
+    assert inside(host, "wiki-web.service", "echo $DB_PASS") == "changed"
