@@ -223,11 +223,12 @@ static void write_dropin(struct agent *agent, struct local_unit *unit)
     }
     if (agent_dropin_notes(&wanted) && !agent_dropin_notes(&unit->dropin))
         systemd_runs_add_recorder(unit);
-    unit->dropin = wanted;
     /* systemd may still have the older drop-in loaded. If the unit is yet to be linked, systemd_link_units()
-     * finds that out, and does not make systemd load a new unit for it. */
+     * finds that out, and does not make systemd load a new unit for it. NeedDaemonReload= can overlook a new
+     * directory of drop-ins. */
     if (unit->link.exists)
-        unit->link.stale = AGENT_STALE_UNKNOWN;
+        unit->link.stale = agent_dropin_exists(&unit->dropin) ? AGENT_STALE_UNKNOWN : AGENT_STALE_YES;
+    unit->dropin = wanted;
 }
 
 static void write_one(struct agent *agent, struct local_unit *unit)
