@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/route_claims.h"
 #include "raftstore/registry/state.h"
@@ -249,4 +250,11 @@ const struct registry_unit *const *registry_units(const struct registry *borrowe
             registry->sorted_units[i++] = unit;
     }
     return registry->sorted_units;
+}
+
+bool registry_is_growing(const struct registry *registry)
+{
+    return registry_index_count(registry, INDEX_GROWING, "") > 0 &&
+           registry_level(registry) >= FEATURE_LEVEL_LARGE &&
+           registry_unit_count(registry) < level_units_max(registry_level(registry));
 }

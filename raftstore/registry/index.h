@@ -63,3 +63,6 @@ struct registry_listings {
 void registry_index_update(struct registry *registry, struct registry_unit *unit);
 void registry_index_changes(struct registry *registry); /* The units that have changed since the last call. */
 void registry_index_remove(struct registry *registry, struct registry_unit *unit);
+
+/* Whether the leader has yet to add missing replicas (replicas.h). */
+bool registry_is_growing(const struct registry *registry);

@@ -34,13 +34,6 @@ unsigned registry_replicas_missing(const struct registry_unit *template)
     return wanted > template->replicas.number_count ? wanted - (unsigned)template->replicas.number_count : 0;
 }
 
-bool registry_is_growing(const struct registry *registry)
-{
-    return registry_index_count(registry, INDEX_GROWING, "") > 0 &&
-           registry_level(registry) >= FEATURE_LEVEL_LARGE &&
-           registry_unit_count(registry) < level_units_max(registry_level(registry));
-}
-
 char *registry_replica_name(const char *template, uint32_t number)
 {
     struct unit_name_parts parts;

@@ -15,8 +15,6 @@ unsigned registry_replicas_wanted(const struct registry_unit *template);
  * templates without their new ones, which the leader adds with further commands. */
 #define REPLICAS_PER_COMMAND REPLICAS_MAX
 unsigned registry_replicas_missing(const struct registry_unit *template);
-/* Whether such commands are due. */
-bool registry_is_growing(const struct registry *registry);
 
 /* NAME@NUMBER.service. The caller owns it. */
 char *registry_replica_name(const char *template, uint32_t number);

@@ -149,19 +149,6 @@ static int check_destroy(const struct batch *batch, const struct item *item, str
     return 0;
 }
 
-bool batch_rolls(const struct batch *batch, const struct item *item)
-{
-    return (item->apply && !item->requirements->job.run_once) || batch_restarts_in_steps(batch, item);
-}
-
-bool batch_restarts_in_steps(const struct batch *batch, const struct item *item)
-{
-    const struct requirements *requirements = item->restart ? batch_requirements(item) : NULL;
-
-    return requirements != NULL && requirements->update.is_set && !requirements->job.run_once &&
-           !batch->at_once && registry_level(batch->registry) >= FEATURE_LEVEL_ROLLOUTS;
-}
-
 /* A restart in steps brings the newest content to all instances, and a paused rollout must not do that. */
 static int check_paused(const struct batch *batch, const struct item *item, struct err *err)
 {

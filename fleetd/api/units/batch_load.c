@@ -10,6 +10,19 @@
 
 #define LOAD_MAX 2000u /* About 50 ms. */
 
+bool batch_rolls(const struct batch *batch, const struct item *item)
+{
+    return (item->apply && !item->requirements->job.run_once) || batch_restarts_in_steps(batch, item);
+}
+
+bool batch_restarts_in_steps(const struct batch *batch, const struct item *item)
+{
+    const struct requirements *requirements = item->restart ? batch_requirements(item) : NULL;
+
+    return requirements != NULL && requirements->update.is_set && !requirements->job.run_once &&
+           !batch->at_once && registry_level(batch->registry) >= FEATURE_LEVEL_ROLLOUTS;
+}
+
 static bool changes_kept_replicas(const struct batch *batch, const struct item *item)
 {
     if (item->desired != FLEET__DESIRED_STATE__DESIRED_UNCHANGED)

@@ -4,7 +4,6 @@
 #include "fleetd/scheduler/rollouts/agenda.h"
 
 #include "fleetd/scheduler/moves/handover.h"
-#include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
 /* Instances that are reviewed: about a tenth of a processor. */
@@ -50,8 +49,8 @@ static void read_mark_of_global(struct scheduler *scheduler, const struct mark *
 {
     view->all_stale = view->all_stale || mark->everywhere;
     HOST_FOREACH (host, &mark->hosts) {
-        struct instance_watch *watch =
-            (struct instance_watch *)instance_watch_find(scheduler, mark->unit, host->id);
+        _cleanup_(freep) char *key = copy_key(mark->unit, host->id);
+        struct instance_watch *watch = name_map_get(&scheduler->rollouts->watches, key);
 
         if (watch != NULL)
             watch->stale = true;
