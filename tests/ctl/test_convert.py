@@ -215,7 +215,7 @@ def test_convert_gives_a_stranger_nothing_silently(b: Bench) -> None:
 
 def test_convert_hides_no_data_from_a_backup(b: Bench) -> None:
     text = WEB + "    volumes: [%s]\n  db: {image: db, volumes: [%s]}\n"
-    for names in ([], ["data/db/.keep"]):
+    for names in (list[str](), ["data/db/.keep"]):
         others = dict.fromkeys(names, "")
         assert "web does not find its files in ./data" in convert(b, text % ("./data:/a:ro", "./data/db:/db"), others, 1)[1]
     convert(b, text % ("./data:/a, ./data/db:/a/db", "./data/db:/db"))

@@ -118,8 +118,9 @@ def test_a_copy_of_the_only_voter_is_told_so(cluster: Cluster) -> None:
     assert f"Voters:         {original.ip}:{PORT}" in copy.run(["fleetd", "--recover-quorum", "--show"]).stdout
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=180, long=True)
+@lab_test(hosts=3, conf={"agent_ttl": "10s"}, deadline_s=180, long=True)
 def test_voters_move_one_after_the_other(cluster: Cluster) -> None:
+    """A host is unreachable until its fleetd has restarted, which can take more than 4 s."""
     jobs = start_jobs(cluster, NAMES)
     for host in cluster.hosts:
         renumber(host)

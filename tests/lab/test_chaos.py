@@ -302,7 +302,7 @@ def test_the_store_does_not_grow(cluster: Cluster) -> None:
         one.run(["sh", "-c", ROUND], timeout=120)
         sizes.append(max(disk_bytes(host) for host in cluster.hosts))
     print(f"       /var/lib/fleet after every 600 units that came and went: {[size >> 20 for size in sizes]} MiB")
-    assert max(sizes[15:]) <= max(sizes[:15]), sizes
+    assert max(sizes[15:]) <= max(sizes[:15]) + 1024, sizes  # Numbers in text files gain digits.
     assert_nothing_bounced(cluster, before)
 
 

@@ -62,8 +62,8 @@ def test_start_of_a_container(cluster: Cluster) -> None:
 def test_a_digest_is_pulled_once_and_outlives_its_tag(cluster: Cluster) -> None:
     [host] = cluster.hosts
     registry = give_podman(cluster)
-    for name in ("single", "list"):
-        push: Callable[[str, Image], object] = registry.push if name == "single" else registry.push_index
+    pushes: dict[str, Callable[[str, Image], object]] = {"single": registry.push, "list": registry.push_index}
+    for name, push in pushes.items():
         for unit, page in (("a", "old"), ("b", "old"), ("c", "new")):
             push(f"{name}:1", Image(name + page))
             cluster.ctl(host, "start", write_quadlet(host, f"{name}-{unit}.container", f"Image={registry.address}/{name}:1"))
