@@ -4,6 +4,7 @@
 #include "fleetd/scheduler/rollouts/agenda.h"
 
 #include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
 /* Instances that are reviewed: about a tenth of a processor. */

@@ -333,7 +333,7 @@ static void test_a_rollback_names_data_that_has_not_moved(void **state)
 }
 
 #define JOB_WITH(directory, more) \
-    WITH_STATE(directory, "," OPTION("Service", "Type", "oneshot") AND("RunOnce", "yes") more)
+    WITH_STATE(directory, "," OPTION("Service", "Type", "oneshot") more AND("RunOnce", "yes"))
 
 static void test_a_job_is_refused_if_the_backup_lacks_its_data(void **state)
 {
