@@ -22,6 +22,7 @@ struct server {
     struct resolver *resolver;
     struct fleetd_link *link;
     uv_timer_t watchdog;
+    uv_signal_t terminate;
 };
 
 static void on_names(const Fleet__WatchServices *message, void *data)
@@ -60,6 +61,12 @@ static void start_watchdog(struct server *server)
         uv_timer_start(&server->watchdog, on_watchdog, us / 3000, us / 3000);
 }
 
+/* The default action could end the process between reading a query and sending its answer. */
+static void on_terminate(uv_signal_t *handle, int number)
+{
+    _Exit(EXIT_SUCCESS);
+}
+
 int main(int argc, char **argv)
 {
     static const struct fleetd_link_callbacks callbacks = {on_connected, on_records};
@@ -79,6 +86,8 @@ int main(int argc, char **argv)
     server.link = fleetd_link_new(&server.loop, argc > 1 ? argv[2] : FLEETD_LINK_SOCKET, &callbacks, &server);
     dns_listeners_new(&server.loop, argc > 1 ? argv[1] : NAMES_CONF, server.resolver);
     start_watchdog(&server);
+    uv_signal_init(&server.loop, &server.terminate);
+    uv_signal_start(&server.terminate, on_terminate, SIGTERM);
     sd_notify(false, "READY=1");
     return uv_run(&server.loop, UV_RUN_DEFAULT);
 }
