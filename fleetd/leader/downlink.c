@@ -26,7 +26,7 @@
 #include "units/files/manifest.h"
 
 #define OPENING_MS 10000u
-#define INVITED_MS 60000u /* The same after an invitation: a handshake would be slower still. */
+#define INVITED_MS 60000u /* The timeout for an invited host to open its session. */
 
 /* API replies never end a session. If too many large ones wait, status 429 replaces the reply to a read. */
 #define SMALL_REPLY_MAX          1024u

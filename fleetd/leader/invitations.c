@@ -16,7 +16,7 @@
 #define INVITATIONS_AT_ONCE 64u
 #define CLOSED_AT_ONCE      1000u /* In one check. A new certificate outdates all connections. */
 
-#define UNINVITED_MAX     500u   /* So many hosts get their handshakes well within a lease. */
+#define UNINVITED_MAX     500u   /* The leader completes this many TLS handshakes before a lease expires. */
 #define HANDOVER_PAUSE_MS 60000u /* If no voter has connections, each tries one handover. */
 
 struct held_spare {

@@ -10,7 +10,7 @@
  * do they count again. */
 #define MASS_SESSIONS 32u
 
-#define STORM_MS_PER_MACHINE 100u  /* A hundredth of a processor is enough. */
+#define STORM_MS_PER_MACHINE 100u  /* The time for one TLS handshake with 1 % of a processor. */
 #define STORM_GROWTH_MS      4000u /* The longest pause of a host that was turned away. */
 
 uint64_t reconnects_spread_ms(size_t machine_count, uint64_t ttl_ms)
