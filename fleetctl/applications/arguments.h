@@ -6,7 +6,7 @@
 #include "fleetctl/ctl.h"
 
 #define APPLICATIONS_TOO_OLD \
-    "the leader's fleetd is too old for names of applications; upgrade all hosts to 2.12.0 or newer"
+    "the leader's fleetd is too old for names of applications; upgrade all hosts to 3.0.0 or newer"
 
 bool application_is_argument(const char *arg);
 

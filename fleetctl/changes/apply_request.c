@@ -174,7 +174,7 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
         return refuse_prune(err);
     if (ctl->options.as != NULL && level < LEVEL_AS)
         return err_set(err, -EPROTO,
-                       "--as requires fleet 2.12.0 or newer on all machines (fleetctl list-machines shows "
+                       "--as requires fleet 3.0.0 or newer on all machines (fleetctl list-machines shows "
                        "the older ones)");
     if (level >= LEVEL_ROLLOUTS)
         return 0;

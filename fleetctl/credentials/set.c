@@ -199,7 +199,7 @@ static int check_level(struct ctl *ctl, struct err *err)
     if (r < 0 || level >= LEVEL_NEW)
         return r;
     return err_set(err, -EPROTO,
-                   "--new requires fleet 2.12.0 or newer on all machines: upgrade them, or omit it");
+                   "--new requires fleet 3.0.0 or newer on all machines: upgrade them, or omit it");
 }
 
 int verb_set_credential(struct ctl *ctl, const struct strlist *args)

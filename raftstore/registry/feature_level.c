@@ -33,9 +33,8 @@ static const struct feature_level levels[] = {
     [10] = {"2.10.0", "containers (Quadlet files) and rolling reboots"},
     [11] = {"2.11.0", "private ports; credentials and image digests that are bound to the keys of machines; "
                       "data by volume; instances of timers"},
-    [12] = {"2.12.0",
-            "names of applications; aliases in Needs=; exec and port-forward; moves that copy data; "
-            "Publish= and MaySetCredential="},
+    [12] = {"3.0.0", "names of applications; aliases in Needs=; exec and port-forward; moves that copy data; "
+                     "Publish= and MaySetCredential="},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");

@@ -101,7 +101,7 @@ def test_prefix_refuses_what_reaches_the_original(b: Bench) -> None:
 
 def test_prefix_checks_its_arguments_and_the_cluster(b: Bench) -> None:
     make(b, DB, level=11)
-    b.expect(APPLY, 1, "", ["2.12.0"])
+    b.expect(APPLY, 1, "", ["3.0.0"])
     for name in ("", "../x", "A", "a-", "a" * 33):
         b.expect(["verify", f"--as={name}", "d"], 1, "", ["cannot begin a DNS name"])
     b.expect(["verify", "--as=qa", "d/db.service"], 1, "", ["one readable directory"])

@@ -283,7 +283,7 @@ def test_a_socket_activated_service_moves_after_an_upgrade(cluster: Cluster) -> 
     assert visit(source) == [source.name]
     wait_until(lambda: get(cluster, "homes"), 30, "the home")
     for host in cluster.hosts:
-        ctl(cluster, "move", DB, status=1, says="when all hosts run fleet 2.12")
+        ctl(cluster, "move", DB, status=1, says="when all hosts run fleet 3.0")
         cluster.configure(host, {"feature_level": None})
         host.systemctl("restart", "fleetd")
         cluster.wait_ready()

@@ -363,7 +363,7 @@ def test_only_pipes_work_before_the_level_of_streams(cluster: Cluster) -> None:
     cluster.ctl(host, "start", write_service(host, "old.service", {"Announce": "80"}))
     for words in ("exec old true", "port-forward old 80"):
         done = shell(host, f"fleetctl {words}")
-        assert done.returncode != 0 and "need fleet 2.12.0" in done.stderr, done
+        assert done.returncode != 0 and "need fleet 3.0.0" in done.stderr, done
     running = begin(host, "--pipe", "sh", "-c", "echo begun; cat")
     cluster.configure(host, {"feature_level": None})
     host.systemctl("reload", "fleetd")

@@ -119,7 +119,7 @@ class Cluster:
             host.install(build / "fleetd/fleet-health", f"{helpers_directory(build)}/fleet-health")
         if (build / "fleetd/fleet-clean").exists():  # Versions before 2.11 have none.
             host.install(build / "fleetd/fleet-clean", f"{helpers_directory(build)}/fleet-clean")
-        if (build / "fleetd/fleet-move").exists():  # Versions before 2.12 have none.
+        if (build / "fleetd/fleet-move").exists():  # Versions before 3.0 have none.
             host.install(build / "fleetd/fleet-move", f"{helpers_directory(build)}/fleet-move")
         if (build / "forward/fleet-ports").exists():  # Versions before 2.11 have none.
             host.install(build / "forward/fleet-ports", "/usr/libexec/fleet-ports")
@@ -128,7 +128,7 @@ class Cluster:
             host.install(build / "fleetd/fleet-pipe", "/usr/libexec/fleet-pipe")
             for name in ("fleet-pipe@.service", "fleet-pipe-once@.service", "fleet-state@.service"):
                 host.install(TOP / "data" / name, f"/etc/systemd/system/{name}", 0o644)
-        if (build / "fleetd/fleet-stream").exists():  # Versions before 2.12 have none.
+        if (build / "fleetd/fleet-stream").exists():  # Versions before 3.0 have none.
             host.install(build / "fleetd/fleet-stream", "/usr/libexec/fleet-stream")
             for name in ("fleet-stream.socket", "fleet-stream@.service"):
                 host.install(DATA / name, f"/etc/systemd/system/{name}", 0o644)

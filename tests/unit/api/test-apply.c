@@ -534,7 +534,7 @@ static void units_get_their_application_name_after_an_upgrade(void **state)
     apply_folder(world, "./shop", "db", "/bin/true", "");
     generation = registry_unit(world->registry, "db.service")->generation;
     ask(world, "GET", V1 "/applications", NULL);
-    assert_non_null(strstr(world->body, "2.12.0 or newer"));
+    assert_non_null(strstr(world->body, "3.0.0 or newer"));
     set_level(world, FEATURE_LEVEL_APPLICATION_NAMES);
     ask(world, "GET", V1 "/applications", NULL);
     assert_null(strstr(world->body, "shop"));

@@ -11,7 +11,7 @@ static void test_older_machines_are_named(void **state)
     ask(*state, "POST", V1 "/streams", "{\"unit\":\"a.service\"}");
     assert_error(
         *state, 409,
-        "streams need fleet 2.12.0 or newer on all machines (fleetctl list-machines shows the older ones)");
+        "streams need fleet 3.0.0 or newer on all machines (fleetctl list-machines shows the older ones)");
 }
 
 static void test_bad_requests_reach_no_machine(void **state)
