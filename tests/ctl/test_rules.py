@@ -88,7 +88,7 @@ RULES: list[tuple[str, list[str], int, Wanted, Wanted]] = [
     ("1.2 --version", ["--version"], 0, ["fleetctl version "], ""),
     ("1.2 -v", ["-v"], 0, ["fleetctl version "], ""),
     ("1.2 no arguments", [], 0, ["USAGE:\n"], ""),
-    ("1.2 help", ["help"], 0, ["NAME:\n\t", "USAGE:\n\t", "VERSION:\n\t2", "COMMANDS:\n\t", "OPTIONS:\n\t"], ""),
+    ("1.2 help", ["help"], 0, ["NAME:\n\t", "USAGE:\n\t", "VERSION:\n\t3.", "COMMANDS:\n\t", "OPTIONS:\n\t"], ""),
     ("1.2 help of a command", ["help", "stop"], 0,
      ["NAME:\n\t", "USAGE:\n\t", "DESCRIPTION:\n\t", "OPTIONS:\n\t", "GLOBAL OPTIONS:\n\t"], ""),
     ("1.2 -h", ["stop", "-h"], 0, ["DESCRIPTION:\n\t"], ""),
