@@ -28,7 +28,7 @@ PACKAGES = """linux-image-amd64 initramfs-tools udev kmod e2fsprogs systemd-sysv
     libnss-resolve apparmor nftables iproute2 procps ufw openssh-server podman crun netavark aardvark-dns catatonit
     busybox-static wireguard-tools curl postgresql python3-psycopg2 haproxy socat openssl
     libraft0 libuv1t64 libinih1 libprotobuf-c1 libmicrohttpd12t64 libcurl3t64-gnutls libjansson4 libgnutls30t64 libmnl0
-    libnettle8t64""".split()
+    libnettle8t64 libyaml-0-2""".split()
 MODULES = ("virtio_blk", "virtio_net", "virtio_rng", "crc32c_generic", "ext4")
 ENABLED = ("systemd-networkd.service", "systemd-resolved.service", "systemd-timesyncd.service", "ufw.service",
            "lab-shell.service")
