@@ -18,6 +18,7 @@ net_libnet_a_SOURCES = \
 	net/identify.c net/identify.h \
 	net/loop_wakeup.c net/loop_wakeup.h \
 	net/proof.c net/proof.h \
+	net/pulse.c net/pulse.h \
 	net/pump.c net/pump.h \
 	net/tls_alert.c net/tls_alert.h \
 	net/tls_credentials.c net/tls_credentials.h \

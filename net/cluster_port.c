@@ -280,4 +280,5 @@ void port_close(struct port *port, void (*done)(void *data), void *data)
     uv_close((uv_handle_t *)&port->flush, on_handle_closed);
     uv_close((uv_handle_t *)&port->awake, on_handle_closed);
     uv_close((uv_handle_t *)&port->resume, on_handle_closed);
+    pulser_close(TAKE_PTR(port->pulser));
 }

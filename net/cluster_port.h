@@ -174,6 +174,13 @@ void port_close(struct port *port, void (*done)(void *data), void *data);
  * not open; -EMSGSIZE: the frame is larger than FRAME_MAX. */
 int conn_send(struct conn *conn, const void *bytes, size_t size);
 
+/* After conn_send(): sets a small frame that is repeated during long turns of the loop in the next 'valid_ms'
+ * (pulse.h). It may overtake queued frames. */
+void conn_set_pulse(struct conn *conn, const void *bytes, size_t size, uint64_t valid_ms);
+
+/* Whether the kernel has received bytes that the loop has not read yet. */
+bool conn_has_unread_bytes(const struct conn *conn);
+
 /* For PURPOSE_STREAM, right after port_dial(): sets the id for the Hello. Borrowed until on_close. */
 void conn_set_stream_id(struct conn *conn, const char *id);
 /* For PURPOSE_STREAM, in on_open or on_accepted: from now on the connection carries the bytes of the stream

@@ -62,6 +62,7 @@ void conn_read_secure(struct conn *conn, const uint8_t *bytes, size_t size)
     struct err err = {0};
     int r;
 
+    pulse_lend(conn->pulse, false);
     tls_stream_feed(conn->tls, bytes, size);
     do {
         size_t room;
@@ -72,8 +73,11 @@ void conn_read_secure(struct conn *conn, const uint8_t *bytes, size_t size)
             room = sizeof(port->plain);
         }
         r = tls_stream_read(conn->tls, place, room, &err);
-        if (r > 0)
+        if (r > 0) {
+            conn_resume_pulse(conn); /* A message may cause long work. */
             conn_receive_bytes(conn, place, r);
+            pulse_lend(conn->pulse, false);
+        }
     } while (r > 0 && (conn->state == CONN_GREETING || conn->state == CONN_OPEN));
 
     tls_stream_feed(conn->tls, NULL, 0);
@@ -88,6 +92,7 @@ void conn_read_secure(struct conn *conn, const uint8_t *bytes, size_t size)
     } else if (tls_stream_pending(conn->tls) > 0) {
         conn_send_pending(conn);
     }
+    conn_resume_pulse(conn);
 }
 
 /* Whether a peer starts TLS on a port that uses plain text. */

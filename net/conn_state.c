@@ -121,6 +121,7 @@ void conn_move(struct conn *conn, enum conn_state to)
 {
     assert(moves[conn->state][to]);
     conn->state = to;
+    pulse_free(TAKE_PTR(conn->pulse)); /* Only an open connection has one. */
 }
 
 void conn_free(struct conn *conn)
@@ -209,7 +210,7 @@ void conn_shut(struct conn *conn, const char *reason)
     conn->addresses = conn->address = NULL;
 }
 
-static bool has_unread_bytes(const struct conn *conn)
+bool conn_has_unread_bytes(const struct conn *conn)
 {
     int fd, count;
 
@@ -222,7 +223,7 @@ static void on_timeout(uv_timer_t *timer)
     struct conn *conn = timer->data;
 
     /* libuv runs timers before it reads. If this process stood still, the caller is not the slow one. */
-    if (!conn->dialled && conn->state != CONN_LINGERING && has_unread_bytes(conn)) {
+    if (!conn->dialled && conn->state != CONN_LINGERING && conn_has_unread_bytes(conn)) {
         conn_start_timer(conn, conn->answer_ms);
         return;
     }

@@ -21,6 +21,7 @@
 #include "net/address.h"
 #include "net/cluster_port.h"
 #include "net/frame.h"
+#include "net/pulse.h"
 #include "net/tls_handshake.h"
 #include "protocol/limits.h"
 
@@ -122,6 +123,7 @@ struct conn {
     uint8_t *writing_records;         /* The same, encrypted, if there is TLS. */
     size_t queued;                    /* Bytes in 'queue'. */
     uv_write_t write;
+    struct pulse *pulse; /* See conn_set_pulse(). Take it back before any use of 'tls' or write to 'tcp'. */
 
     const char *stream_id; /* See conn_set_stream_id(). */
     bool is_spliced;       /* The connection owns 'spliced_fd'. */
@@ -147,6 +149,7 @@ struct port {
     struct tls_credentials *credentials; /* For new connections. NULL: plain text. */
     /* The second one is for CONN_RANK_CONSENSUS. NULL: TLS was not needed so far. */
     struct tls_handshaker *handshaker, *consensus_handshaker;
+    struct pulser *pulser; /* NULL: no connection has had a pulse. */
 
     struct port_listener *listeners;
     char listening[PORT_PEER_MAX];
@@ -202,6 +205,8 @@ void conn_queue_frame(struct conn *conn, const void *bytes, size_t size);
 /* Queues bytes without a frame header. */
 void conn_queue_bytes(struct conn *conn, const void *bytes, size_t size);
 void conn_send_pending(struct conn *conn);
+/* Lends the connection to its pulse, unless the kernel has only a part of a frame. */
+void conn_resume_pulse(struct conn *conn);
 
 /* ---- conn_admit.c ---- */
 

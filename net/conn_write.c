@@ -164,7 +164,7 @@ static void start_pump(struct conn *conn)
         conn_shut(conn, strerror(-r));
 }
 
-static void conn_flush(struct conn *conn)
+static void write_output(struct conn *conn)
 {
     uv_buf_t bufs[BLOCKS_PER_WRITE];
     struct err err = {0};
@@ -199,6 +199,19 @@ static void conn_flush(struct conn *conn)
         conn_written(conn);
         conn_shut(conn, uv_strerror(r));
     }
+}
+
+void conn_resume_pulse(struct conn *conn)
+{
+    pulse_lend(conn->pulse,
+               conn_queued(conn) == conn->queued && (conn->queue == NULL || conn->queue->sent == 0));
+}
+
+static void conn_flush(struct conn *conn)
+{
+    pulse_lend(conn->pulse, false);
+    write_output(conn);
+    conn_resume_pulse(conn);
 }
 
 static void on_awake(uv_idle_t *handle)
@@ -305,6 +318,20 @@ int conn_send(struct conn *conn, const void *bytes, size_t size)
     }
     conn_queue_frame(conn, bytes, size);
     return 0;
+}
+
+void conn_set_pulse(struct conn *conn, const void *bytes, size_t size, uint64_t valid_ms)
+{
+    struct port *port = conn->port;
+    int fd;
+
+    if (conn->state != CONN_OPEN || uv_fileno((uv_handle_t *)&conn->tcp, &fd) < 0)
+        return;
+    port->pulser = port->pulser ?: pulser_new(port->loop);
+    if (port->pulser == NULL)
+        return;
+    conn->pulse = conn->pulse ?: pulse_new(port->pulser, fd, conn->tls);
+    pulse_set(conn->pulse, bytes, size, valid_ms);
 }
 
 void conn_set_stream_id(struct conn *conn, const char *id)

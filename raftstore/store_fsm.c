@@ -16,8 +16,14 @@
 #define LOG_BYTES_DEFAULT  (UINT64_C(16) * 1024 * 1024)
 #define RETRY_AFTER_FAILED 1024u
 
+/* The longest turn of the loop in which a server keeps its role. A change of all units takes about half
+ * of that. The limit lets the others replace a leader that computes without end. */
+#define BUSY_MS           3000u
+#define BUSY_UNITS_PER_MS 10u
+
 static void changed(struct store *store)
 {
+    transport_allow_busy(store->net, BUSY_MS + registry_unit_count(store->registry) / BUSY_UNITS_PER_MS);
     /* raft_start() restores the snapshot, and also applies the log if this is the only voter. */
     if (store->started)
         store->callbacks.on_change(store->data);
@@ -164,6 +170,7 @@ void store_fsm_init(struct store *store)
 
 void store_fsm_start(struct store *store)
 {
+    transport_allow_busy(store->net, BUSY_MS);
     raft_set_snapshot_threshold(&store->raft, THRESHOLD);
     raft_set_snapshot_trailing(&store->raft, TRAILING);
 }

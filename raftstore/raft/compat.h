@@ -212,6 +212,13 @@ static inline void raft_compat_expire_election_timer(struct raft *raft, raft_tim
     raft->election_timer_start = now - raft->follower_state.randomized_election_timeout;
 }
 
+/* On a leader, the same timer says when it checks that it hears a majority. */
+static inline void raft_compat_extend_election_timer(struct raft *raft, raft_time ms, raft_time now)
+{
+    raft->election_timer_start =
+        raft->election_timer_start + ms < now ? raft->election_timer_start + ms : now;
+}
+
 /* On a follower: forgets the leader of this term. */
 static inline void raft_compat_forget_leader(struct raft *raft)
 {

@@ -67,12 +67,26 @@ static void begin_term(struct guard *guard, raft_time now)
         raft_compat_set_own_term(guard->raft, term);
 }
 
+/* After a long turn, libuv runs timers before it reads. libraft would take the unread messages for silence,
+ * and campaign or step down. So a late tick counts as one interval. */
+static void excuse_late_tick(struct guard *guard, raft_time now)
+{
+    const raft_time interval = guard->raft->heartbeat_timeout, passed = now - guard->tick_ms;
+
+    if (guard->tick_ms != 0 && passed > 2 * interval && raft_compat_has_leader(guard->raft)) {
+        guard_fire(guard, GUARD_RULE_TICK_LATE);
+        raft_compat_extend_election_timer(guard->raft, passed - interval, now);
+    }
+    guard->tick_ms = now;
+}
+
 static void on_tick(struct raft_io *inner)
 {
     struct guard *guard = guard_of(inner);
 
     if (guard->dead || guard->closing)
         return;
+    excuse_late_tick(guard, inner->time(inner));
     forget_silent_leader(guard, inner->time(inner));
     /* 0.15 campaigns with entries that are not on its disk, or while it installs a snapshot (canonical/raft
      * 634cb11, f65b6e7, 4fbd3c0). */

@@ -67,6 +67,7 @@ enum guard_rule {
     GUARD_RULE_SNAPSHOT_UNCOMMITTED,
     GUARD_RULE_SEND_FAILED,  /* A message could not be sent, and was reported as lost. */
     GUARD_RULE_SILENT_CLOSE, /* A write that failed while closing was completed as successful. */
+    GUARD_RULE_TICK_LATE,    /* A long turn of this server's loop did not count as silence of the others. */
     GUARD_RULE_COUNT,
 };
 
@@ -118,6 +119,7 @@ struct guard {
     raft_io_tick_cb tick;
     raft_io_recv_cb recv;
     raft_io_close_cb closed;
+    raft_time tick_ms; /* Of the latest tick; 0: there was none. */
 
     int role; /* As last reported by on_role. */
     raft_term term;

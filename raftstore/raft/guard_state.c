@@ -47,6 +47,7 @@ static const char *const rule_names[GUARD_RULE_COUNT] = {
     [GUARD_RULE_SNAPSHOT_UNCOMMITTED] = "snapshot-uncommitted",
     [GUARD_RULE_SEND_FAILED] = "send-failed",
     [GUARD_RULE_SILENT_CLOSE] = "silent-close",
+    [GUARD_RULE_TICK_LATE] = "tick-late",
 };
 
 const char *guard_rule_name(enum guard_rule rule)

@@ -113,6 +113,12 @@ uint64_t transport_connected_ms(const struct transport *net, uint64_t server_id)
     return peer != NULL && peer->out != NULL && peer->out->open ? net_now(net) - peer->out->opened_ms : 0;
 }
 
+void transport_allow_busy(struct transport *net, uint64_t ms)
+{
+    if (ms > net->pulse_ms)
+        net->pulse_ms = ms;
+}
+
 void transport_connect(struct transport *net, uint64_t server_id)
 {
     char address[ADDRESS_MAX + 1] = "";

@@ -18,11 +18,11 @@
 #define SILENCE_MS 1500u
 
 /* Whether the peer has left a request unanswered for too long. A peer that receives a snapshot answers only
- * at the end. */
+ * at the end. After a long turn of this loop, the answer may not have been read yet. */
 static bool peer_is_silent(const struct transport *net, const struct transport_peer *peer)
 {
     return peer->unanswered_since_ms != 0 && peer->transfer.req == NULL &&
-           net_now(net) - peer->unanswered_since_ms >= SILENCE_MS;
+           net_now(net) - peer->unanswered_since_ms >= SILENCE_MS && !conn_has_unread_bytes(peer->out->conn);
 }
 
 /* Returns the open connection to the peer, or NULL. Dials if there is none and the pause is over. */
@@ -46,6 +46,21 @@ static int send_frame(struct conn *conn, const struct raft_message *message)
     return r < 0 ? r : conn_send(conn, bytes, size);
 }
 
+/* Raft tolerates repeated messages. So the pulse is the latest heartbeat or acknowledgement, which servers of
+ * all versions understand. */
+static void set_pulse(const struct transport *net, struct conn *conn, struct raft_message message)
+{
+    _cleanup_(freep) uint8_t *bytes = NULL;
+    size_t size;
+
+    if (message.type == RAFT_IO_APPEND_ENTRIES)
+        message.append_entries.n_entries = 0;
+    else if (message.type != RAFT_IO_APPEND_ENTRIES_RESULT || message.append_entries_result.rejected != 0)
+        return;
+    if (codec_encode(&message, 0, &bytes, &size) >= 0)
+        conn_set_pulse(conn, bytes, size, net->pulse_ms);
+}
+
 void transport_send_result(struct transport *net, struct raft_io_send *req,
                            const struct raft_message *message, raft_io_send_cb cb)
 {
@@ -59,6 +74,8 @@ void transport_send_result(struct transport *net, struct raft_io_send *req,
     }
     if (found != NULL && conn_queued(found->conn) < QUEUE_LIMIT)
         r = send_frame(found->conn, message);
+    if (r >= 0)
+        set_pulse(net, found->conn, *message);
     transport_complete(net, req, cb, r < 0 ? RAFT_NOCONNECTION : 0);
 }
 
@@ -122,6 +139,7 @@ int transport_send_request(struct transport *net, struct raft_io_send *req,
     }
     r = message->type == RAFT_IO_APPEND_ENTRIES ? send_append_entries(conn, message)
                                                 : send_frame(conn, message);
+    set_pulse(net, conn, *message);
     transport_complete(net, req, cb, r < 0 ? RAFT_NOCONNECTION : 0);
     return 0;
 }

@@ -123,6 +123,7 @@ struct transport {
     struct completion *completions, **completions_end;
     uv_idle_t idle; /* Active while there are completions. */
     uint64_t bad_log_ms;
+    uint64_t pulse_ms; /* See transport_allow_busy(). */
 
     bool closing, io_closed, idle_closed;
     raft_io_close_cb close_cb;

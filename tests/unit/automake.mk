@@ -49,6 +49,7 @@ tests_unit_libworlds_a_SOURCES = \
 	tests/unit/support/scheduler-world-events.c \
 	tests/unit/support/scheduler-world-machines.c tests/unit/support/scheduler-world-parts.h \
 	tests/unit/support/remove-directory.h \
+	tests/unit/support/compute.h \
 	tests/unit/support/deadline.h tests/unit/support/effort.h tests/unit/support/under-valgrind.h \
 	tests/unit/support/machine-fields.c tests/unit/support/machine-fields.h \
 	tests/unit/support/odd-client.c tests/unit/support/odd-client.h \

@@ -22,6 +22,7 @@
 #include "net/frame.h"
 #include "net/greeting.h"
 #include "protocol/limits.h"
+#include "tests/unit/support/compute.h"
 #include "tests/unit/support/port-world.h"
 #include "tests/unit/support/under-valgrind.h"
 
@@ -650,6 +651,36 @@ static void test_ipv6_and_both(void **state)
     WAIT(f, v4.closed && v6.closed);
 }
 
+/* The empty frames are pulses. They must leave the stream intact. */
+static void test_only_a_busy_loop_has_a_pulse(void **state)
+{
+    struct fixture *f = *state;
+    struct end end = {0}, *peer = &f->accepted[0];
+
+    if (RUNNING_ON_VALGRIND)
+        skip(); /* It runs one thread at a time. */
+    dial(f, &end);
+    WAIT(f, end.opened && f->accepted_count == 1);
+    conn_send(end.conn, "a", 1);
+    conn_set_pulse(end.conn, "", 0, 0);
+    WAIT(f, peer->bytes == 1);
+    compute_for(300);
+    uv_sleep(200); /* The thread has seen the end of that work. */
+    conn_set_pulse(end.conn, "", 0, 2 * DEADLINE_MS);
+    uv_sleep(300);
+    conn_send(end.conn, "b", 1);
+    WAIT(f, peer->bytes == 2);
+    assert_int_equal(peer->messages, 2);
+
+    conn_send(end.conn, "c", 1);
+    for (unsigned ms = 0; ms < DEADLINE_MS && !conn_has_unread_bytes(peer->conn); ms += 10)
+        compute_for(10);
+    WAIT(f, peer->bytes == 3);
+    assert_true(peer->messages > 3);
+    conn_close(end.conn, "done");
+    WAIT(f, end.closed && peer->closed);
+}
+
 static int end_world(void **state)
 {
     port_world_done();
@@ -689,6 +720,7 @@ int main(void)
         T(test_port_close_at_any_time),
         T(test_dial_fails_later),
         T(test_name),
+        T(test_only_a_busy_loop_has_a_pulse),
         T(test_ipv6_and_both),
         SECURE(test_greeting_and_messages),
         SECURE(test_big_frames),
@@ -700,6 +732,7 @@ int main(void)
         SECURE(test_port_close_at_any_time),
         SECURE(test_dial_fails_later),
         SECURE(test_name),
+        SECURE(test_only_a_busy_loop_has_a_pulse),
     };
 
     return cmocka_run_group_tests(tests, NULL, end_world);

@@ -28,6 +28,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "raftstore/disk_watch.h"
+#include "tests/unit/support/compute.h"
 #include "tests/unit/support/deadline.h"
 #include "tests/unit/support/store-node.h"
 #include "tests/unit/support/under-valgrind.h"
@@ -48,6 +49,7 @@ enum word {
     SAY_CHANGE,    /* Uses 'id', 'text' (the address) and 'role'. */
     SAY_LOOK,      /* 'number': whether to compute the hash. */
     SAY_HAND_OVER, /* To 'id'. */
+    SAY_COMPUTE,   /* For 'number' milliseconds, in one turn of the loop. */
     SAY_CLOSE,
     TELL_ADDRESS,
     TELL_LEADS, /* 'number': whether it leads. */
@@ -178,6 +180,7 @@ static void obey(const struct message *message)
         break;
     case SAY_LOOK: look(node, message->number); break;
     case SAY_HAND_OVER: store_hand_over(node->store, &message->id, 1); break;
+    case SAY_COMPUTE: compute_for(message->number); break;
     case SAY_CLOSE: node_close(node, on_closed, NULL); break;
     default: abort();
     }
@@ -606,6 +609,31 @@ static void test_all_are_killed_while_they_write(void **state)
     assert_equal_everywhere(c, next);
 }
 
+/* ---- long turns ---- */
+
+static void test_busy_servers_keep_their_roles(void **state)
+{
+    const struct message compute = {.word = SAY_COMPUTE, .number = 4 * NODE_ELECTION_MS};
+    struct cluster *c = *state;
+    struct server *first = &c->servers[0];
+
+    if (RUNNING_ON_VALGRIND)
+        skip(); /* It runs one thread at a time. */
+    found_three(c);
+    insist(c, 1, NODE_TEXT_SMALL);
+    say(first, &compute);
+    insist(c, 2, NODE_TEXT_SMALL);
+    assert_equal_everywhere(c, 2);
+    say(&c->servers[1], &compute);
+    say(&c->servers[2], &compute);
+    insist(c, 3, NODE_TEXT_SMALL);
+    assert_equal_everywhere(c, 3);
+    assert_int_equal(first->times_led + c->servers[1].times_led + c->servers[2].times_led, 1);
+
+    say(first, &(struct message){.word = SAY_COMPUTE, .number = 2 * DEADLINE_MS});
+    WAIT(c, c->servers[1].leads || c->servers[2].leads);
+}
+
 /* ---- full disks ---- */
 
 static void run(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -787,6 +815,7 @@ int main(void)
     static const struct CMUnitTest tests[] = {
         TEST(test_leader_is_killed_while_it_writes),
         TEST(test_all_are_killed_while_they_write),
+        TEST(test_busy_servers_keep_their_roles),
         TEST(test_low_disk_of_one),
         TEST(test_full_disk_of_three),
     };
