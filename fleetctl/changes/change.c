@@ -70,8 +70,10 @@ static int post(struct sending *s, json_t *chunk, enum post_mode mode, struct er
     json_object_set(body, "units", chunk);
     if (c->more != NULL)
         json_object_update(body, c->more);
-    if (mode != POST_WHOLE)
-        json_object_set_new(body, mode == POST_DRY ? "dryRun" : "divisible", json_true());
+    if (mode == POST_DRY)
+        json_object_set_new(body, "dryRun", json_true());
+    if (mode != POST_WHOLE && may_be_large(chunk))
+        json_object_set_new(body, "divisible", json_true());
     if (mode == POST_DRY && !c->previews && may_be_large(chunk))
         json_object_set_new(body, "noPreview", json_true());
     r = ctl_api_call(s->api, "POST", "units", body, 0, &reply, err);
@@ -108,7 +110,7 @@ static int post_divided(struct sending *s, json_t *chunk, struct err *err)
 
 static int commit_chunk(struct sending *s, json_t *chunk, struct err *err)
 {
-    const int r = post(s, chunk, may_be_large(chunk) ? POST_DIVISIBLE : POST_WHOLE, err);
+    const int r = post(s, chunk, POST_DIVISIBLE, err);
 
     if (r >= 0 || !streq(ctl_api_reason(s->api), API_REASON_TOO_MANY_REPLICAS))
         return r;

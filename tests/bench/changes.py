@@ -17,7 +17,7 @@ from meter import Meter
 from voters import Cluster, Failure, Voter, cpu_s, wait_for
 
 REPLICAS_MAX = 1000
-PRUNED_MAX = 10000  # Replicas. A prune is not divided.
+AT_ONCE_PER_TTL_S = 5000  # The replicas that one transaction may change while leases exist.
 JOB = "[Service]\nType=oneshot\nExecStart=/bin/true\n[X-Fleet]\nRunOnce=yes\n"
 
 
@@ -59,12 +59,13 @@ class Changes:
     @contextmanager
     def step(self, name: str, what: str, **increases: int) -> Iterator[None]:
         """Afterwards, the counters of the hosts must have risen by these numbers, and no other leader may have been elected."""
-        before, elections = self.hosts.command(), self.cluster.elections()
+        before, elections = self.hosts.command("survey"), self.cluster.elections()
         with self.meter.phase(name):
             begin = time.monotonic()
             yield
             print(f"{what}: {time.monotonic() - begin:.1f} s")
-        self.expect(before, **({"units": 0, "removed": 0, "opened": 0} | increases))
+        self.hosts.command("survey")
+        self.expect(before, **({"units": 0, "removed": 0, "opened": 0, "expired": 0} | increases))
         if self.cluster.elections() != elections:
             raise Failure(f"{what}: another leader was elected")
 
@@ -95,11 +96,15 @@ class Changes:
         for file in files:
             shutil.copy(file, directory)
         run("all-at-once", "apply", "--all-at-once", str(directory), started=len(names) * each)
+        whole = names[:AT_ONCE_PER_TTL_S * self.options.ttl // each] if self.options.leased > 0 else names
+        print(f"one transaction changes {len(whole) * each} replicas:")
+        run("rollback", "rollback", *whole, started=len(whole) * each)
+        run("one-transaction", "apply", "--all-at-once", "--prune", str(directory), started=len(whole) * each)
         run("restart", "restart", "--all-at-once", *names)
         run("stop", "stop", *names)
         run("start-again", "start", *names)
         run("scale-down", "scale", f"many*={kept}", units=-surplus, removed=surplus)
-        pruned = min(PRUNED_MAX // kept, len(names) // 2)
+        pruned = min(len(whole), len(names) // 2)
         for name in names[:pruned]:
             (directory / name).unlink()
         run("prune", "apply", "--prune", str(directory), units=-pruned * kept, removed=pruned * kept)

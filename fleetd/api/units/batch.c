@@ -429,11 +429,13 @@ static int decide(struct api_request *request, const Fleet__ApiRequest *message,
         return 0;
     if (batch->down.count > 0)
         return answer_down(request, batch, err);
+    if (r >= 0)
+        r = batch_check_load(batch, err);
     if (r < 0)
         return r;
     if (batch->dry_run)
         return respond(request, registry_version(batch->registry), false);
-    return batch_must_be_divided(batch) ? ask_for_parts(request, batch) : batch_propose(batch, request);
+    return r > 0 ? ask_for_parts(request, batch) : batch_propose(batch, request);
 }
 
 /* The registry may have changed meanwhile, so the request is decided again, in a new turn. */

@@ -81,8 +81,8 @@ void batch_diagnose(struct batch *batch, struct item *item, const struct registr
 
 /* How many replicas the command itself changes for the item, without rollouts and later slices. */
 size_t batch_load_of(const struct batch *batch, const struct item *item);
-/* Whether the client is to send the request in parts. */
-bool batch_must_be_divided(const struct batch *batch);
+/* Returns 1 if the client is to send the request in parts. Fails as api_check_load() does. */
+int batch_check_load(const struct batch *batch, struct err *err);
 
 /* Says which set the units of each folder belong to, and with 'prune' which units are destroyed. */
 int batch_assign_folders(struct batch *batch, struct err *err);

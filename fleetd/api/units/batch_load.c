@@ -68,16 +68,16 @@ static bool needs_whole_request(const struct batch *batch, const struct item *it
            r->timer_starts != NULL;
 }
 
-bool batch_must_be_divided(const struct batch *batch)
+int batch_check_load(const struct batch *batch, struct err *err)
 {
+    bool is_divisible = batch->is_divisible && !batch->prune;
     size_t load = 0;
 
-    if (!batch->is_divisible || batch->dry_run || batch->prune)
-        return false;
     for (const struct item *item = batch->items; item < batch->items + batch->count; item++) {
-        if (needs_whole_request(batch, item))
-            return false;
+        is_divisible = is_divisible && !needs_whole_request(batch, item);
         load += batch_load_of(batch, item);
     }
-    return load > LOAD_MAX;
+    for (size_t i = 0; i < batch->pruned.count; i++)
+        load += registry_unit(batch->registry, batch->pruned.items[i])->replicas.number_count;
+    return is_divisible ? load > LOAD_MAX : api_check_load(batch->registry, batch->scheduler, load, err);
 }

@@ -90,7 +90,7 @@ int batch_check_scale(struct batch *batch, struct err *err)
 {
     const char *first = NULL;
 
-    if (batch_must_be_divided(batch)) /* Its parts are checked instead. */
+    if (!batch->dry_run && batch_check_load(batch, NULL) > 0) /* Its parts are checked instead. */
         return 0;
     for (size_t i = 0; i < batch->count && !batch->force && !batch->at_once; i++) {
         const struct item *item = &batch->items[i];

@@ -20,6 +20,7 @@
 #include "fleetd/api/units/needs.h"
 #include "fleetd/api/units/overfill.h"
 #include "fleetd/api/units/rollout_group.h"
+#include "fleetd/api/units/rules.h"
 #include "fleetd/api/units/urls.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/jobs/expiry.h"
@@ -512,6 +513,22 @@ static int on_resumed(struct api_request *request, struct err *err)
     return api_answer_json(request, json_pack("{s:O}", "resumed", request->work));
 }
 
+/* A revision that came without steps goes back without them, and so does that of a stopped template. */
+static int check_rollbacks(struct api_request *request, const Fleet__ChangeRollouts *body, struct err *err)
+{
+    size_t replicas = 0;
+
+    for (size_t i = 0; i < body->n_changes; i++) {
+        const struct registry_unit *unit = registry_unit(api_registry(request), body->changes[i]->unit);
+
+        if (registry_newest_revision(unit)->at_once || registry_wanted_state(unit) != UNIT_STATE_LAUNCHED)
+            replicas += unit->replicas.number_count;
+    }
+    if (api_urls_check_rollbacks(request, body, err) < 0)
+        return -EINVAL;
+    return api_check_load(api_registry(request), api_scheduler(request), replicas, err);
+}
+
 static int propose(struct api_request *request, const struct wish *wish, const json_t *units, struct err *err)
 {
     const size_t count = json_array_size(units);
@@ -519,10 +536,9 @@ static int propose(struct api_request *request, const struct wish *wish, const j
     _cleanup_(freep) Fleet__RolloutChange **list = xcalloc(count, sizeof *list);
     Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
     _cleanup_(http_json_decrefp) json_t *warnings = json_array();
+    int r;
 
     for (size_t i = 0; i < count; i++) {
-        int r;
-
         fleet__rollout_change__init(&changes[i]);
         list[i] = &changes[i];
         r = fill_change(request, wish, json_array_get(units, i), &changes[i], err);
@@ -534,9 +550,9 @@ static int propose(struct api_request *request, const struct wish *wish, const j
     body.changes = list;
     body.n_changes = count;
     body.message = (char *)wish->message;
-    if (wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK &&
-        api_urls_check_rollbacks(request, &body, err) < 0)
-        return -EINVAL;
+    r = wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK ? check_rollbacks(request, &body, err) : 0;
+    if (r < 0)
+        return r;
     if (wish->warns && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK) {
         request->work = overfill_find(api_registry(request), api_scheduler(request), &body);
         request->work_free = free_list;

@@ -13,6 +13,9 @@
 #include "units/check.h"
 #include "units/name.h"
 
+/* Such a transaction takes about a quarter of agent_ttl. A lease outlasts more than twice that. */
+#define REPLICAS_PER_TTL_MS 5u
+
 static int read_option(const json_t *option, struct unit_file *file, struct err *err)
 {
     const char *section, *name, *value;
@@ -167,4 +170,18 @@ bool api_change_becomes_global(const struct registry_unit *before, const struct 
 {
     return before != NULL && before->desired != UNIT_STATE_INACTIVE && !before->requirements->global &&
            after != NULL && after->global;
+}
+
+int api_check_load(const struct registry *registry, const struct scheduler *scheduler, size_t replicas,
+                   struct err *err)
+{
+    const size_t max = REPLICAS_PER_TTL_MS * scheduler_ttl_ms(scheduler);
+
+    if (replicas <= max || registry_index_count(registry, INDEX_LEASED, "") == 0)
+        return 0;
+    return err_set(
+        err, -E2BIG,
+        "the request changes %zu replicas in one transaction; with more than %zu, units with "
+        "OnDisconnect=stop could lose their leases: change fewer templates at a time, or raise agent_ttl",
+        replicas, max);
 }

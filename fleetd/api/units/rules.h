@@ -9,6 +9,7 @@
 #include <jansson.h>
 
 #include "base/err.h"
+#include "fleetd/scheduler/scheduler.h"
 #include "raftstore/registry/registry.h"
 #include "units/file.h"
 #include "units/requirements.h"
@@ -84,3 +85,7 @@ int api_unit_after_compare(const void *a, const void *b); /* By name. */
 /* Refuses units whose Needs= lead back to themselves. 'changed' is sorted. */
 int api_needs_check_cycles(const struct registry *registry, const struct api_unit_after *changed,
                            size_t count, struct err *err);
+
+/* Refuses a transaction that changes so many replicas that leases could expire during its turn. -E2BIG. */
+int api_check_load(const struct registry *registry, const struct scheduler *scheduler, size_t replicas,
+                   struct err *err);

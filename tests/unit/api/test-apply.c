@@ -182,6 +182,28 @@ static void a_client_is_asked_to_divide_many_replicas(void **state)
     assert_int_equal(world->status, 200);
 }
 
+static void a_transaction_must_not_outlast_the_leases(void **state)
+{
+    static const char stop[] =
+        "{\"units\":[{\"name\":\"t0@.service\",\"stop\":true},{\"name\":\"t1@.service\",\"stop\":true}]}";
+    struct world *world = *state;
+
+    world->scheduler.ttl_ms = 300;
+    change_templates(world, 2, THOUSAND("/bin/1"));
+    change_templates(world, 2, THOUSAND("/bin/2"));
+    applies(world, stop);
+    applies(world, "{\"units\":[{\"name\":\"db.service\",\"desiredState\":\"launched\",\"options\":[" OPTION(
+                       "X-Fleet", "OnDisconnect", "stop") "]}]}");
+    ask(world, "POST", V1 "/units", stop);
+    assert_int_equal(world->status, 413);
+    assert_has(world, "changes 2000 replicas in one transaction; with more than 1500, ");
+    ask(world, "POST", V1 "/rollouts",
+        "{\"action\":\"rollback\",\"units\":[\"t0@.service\",\"t1@.service\"]}");
+    assert_int_equal(world->status, 413);
+    change_templates(world, 2, "\"stop\":true");
+    assert_int_equal(world->status, 200);
+}
+
 static void a_dry_run_may_skip_the_preview(void **state)
 {
     struct world *world = *state;
@@ -803,6 +825,7 @@ int main(void)
         ROLLOUT_TEST(rollouts_have_the_same_members_in_every_state),
         ROLLOUT_TEST(a_pause_says_who_and_why),
         ROLLOUT_TEST(failed_instances_are_named),
+        ROLLOUT_TEST(a_transaction_must_not_outlast_the_leases),
         ROLLOUT_TEST(a_dry_run_may_skip_the_preview),
         ROLLOUT_TEST(a_replica_names_its_template),
         cmocka_unit_test_setup_teardown(a_client_is_asked_to_divide_many_replicas, world_setup_newest,

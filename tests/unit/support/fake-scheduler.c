@@ -69,6 +69,11 @@ const char *machine_state_to_string(enum machine_state state)
     return words[state];
 }
 
+uint64_t scheduler_ttl_ms(const struct scheduler *scheduler)
+{
+    return scheduler->ttl_ms ?: 10000;
+}
+
 bool scheduler_leads(const struct scheduler *scheduler)
 {
     return scheduler->leads;

@@ -23,7 +23,8 @@ struct fake_status {
 
 struct scheduler {
     bool leads;
-    bool rolls; /* Every unit has a rollout. */
+    bool rolls;      /* Every unit has a rollout. */
+    uint64_t ttl_ms; /* 0: the default. */
     const struct registry *registry;
     struct fake_report reports[FAKE_ITEMS_MAX]; /* Sorted by unit, then by machine. */
     size_t report_count;
