@@ -27,13 +27,16 @@ SHOW = "import os, sys; print([os.fsencode(word) for word in sys.argv[1:]])"
 DIGEST = "import hashlib, sys; print(hashlib.sha1(sys.stdin.buffer.read()).hexdigest())"
 
 # Runs in a host: by turns a command with systemd-run and with fleetctl; prints how long each took, in seconds.
+# A move into a cgroup waits 10 ms or more for an RCU grace period, unless another move has just preceded it. Without the pause,
+# that depends on the end of the previous command, and halves the time of systemd-run in some series.
 PAIRS = r"""
 import json, subprocess, time
 def run(*command):
+    time.sleep(0.1)
     begin = time.perf_counter()
     subprocess.run(command, check=True, stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     return time.perf_counter() - begin
-print(json.dumps([[run("systemd-run", "--wait", "true"), run("fleetctl", "run", "--wait", "--", "true")] for _ in range(25)]))
+print(json.dumps([[run("systemd-run", "--wait", "true"), run("fleetctl", "run", "--wait", "--", "true")] for _ in range(15)]))
 """
 RATIO = 3
 MANY_ENDS = 'for n in $(seq 30); do fleetctl run --wait -q sh -c "seq 300; printf end" </dev/null | tail -n 2 | tr -d "\\n"; echo; done'
