@@ -112,8 +112,9 @@ fleetd_fleet_lease_LDADD = fleetd/agent/libagent.a base/libbase.a $(SYSTEMD_LIBS
 
 # Notes that a job has succeeded, without fleetd. It runs once for each job, so it links few libraries.
 libexec_PROGRAMS += fleetd/fleet-job-done
-fleetd_fleet_job_done_SOURCES = fleetd/agent/jobs/job_done.c
-fleetd_fleet_job_done_LDADD = fleetd/agent/libagent.a base/libbase.a $(SYSTEMD_LIBS)
+fleetd_fleet_job_done_SOURCES = fleetd/agent/jobs/job_done.c \
+	fleetd/agent/jobs/shared_recorder.c fleetd/agent/jobs/shared_recorder.h
+fleetd_fleet_job_done_LDADD = fleetd/agent/libagent.a units/libunits.a base/libbase.a $(SYSTEMD_LIBS) $(NETTLE_LIBS)
 
 # Checks the health of a service from within its sandbox. Static, because the sandbox may have no libraries.
 libexec_PROGRAMS += fleetd/fleet-health

@@ -18,6 +18,7 @@ from testing import Needs, lab_test
 SHARED = True
 NEEDS = Needs(hosts=1)
 LINKS = "/run/systemd/system"
+SHARED_RECORDER = "fleet-job-done-shared.service"
 POLITE = "ExecStart=/bin/sh -c 'trap \"exit 0\" TERM; echo x >>/root/%p.runs; sleep 1000 & wait'"
 
 
@@ -77,7 +78,7 @@ def test_fleet_adds_no_command(cluster: Cluster) -> None:
     wait_success(cluster, "plain.service")
     assert commands == [WAITS], commands
     wait_until(lambda: host.run(["ls", LINKS]).stdout, 10, "no file to be left",
-               accept=lambda files: "plain" not in files and "fleet-job-done" not in files)
+               accept=lambda files: "plain" not in files and "fleet-job-done" not in files.replace(SHARED_RECORDER, ""))
 
 
 def test_a_job_in_its_own_root_is_recorded_without_fleetd(cluster: Cluster) -> None:
@@ -202,9 +203,11 @@ def test_a_run_has_its_cpu_time_and_memory_peak(cluster: Cluster) -> None:
 def test_a_slow_recorder_is_awaited(cluster: Cluster) -> None:
     """fleetd starts when the job is inactive, and its success is not on the disk yet."""
     host = cluster.hosts[0]
+    wait_recorders(host)
     slow = f"{LINKS}/fleet-job-done-.service.d/slow.conf"
     host.write(slow, "[Service]\nExecStartPre=/bin/sh -c 'until test -e /root/record; do sleep 0.05; done'\n")
     try:
+        host.systemctl("daemon-reload")  # Another job may keep the shared recorder loaded.
         start_job(cluster, "slow.service", WAITS)
         wait_runs(host, "slow")
         host.systemctl("stop", "fleetd")
@@ -236,7 +239,7 @@ def start_as_version_2_6(cluster: Cluster, name: str) -> None:
     command = host.read(f"{LINKS}/{recorder}").splitlines()[-1].removeprefix("ExecStart=-")
     host.systemctl("cancel", host.show(recorder, "Job"))
     host.run(["rm", f"{LINKS}/{recorder}"])
-    host.write(dropin, f"{header.replace('form=4', 'form=2')}\n\n[Service]\nExecStartPost=-+{command}\n")
+    host.write(dropin, f"{header.replace('form=5', 'form=2')}\n\n[Service]\nExecStartPost=-+{command}\n")
     host.systemctl("daemon-reload")
 
 
@@ -435,3 +438,55 @@ def test_a_new_job_costs_systemd_no_needless_work(cluster: Cluster) -> None:
     assert start and "cheap.service: Collecting" not in before
     calls = [line for line in after.splitlines() if line.startswith("Got message") and "cheap_2eservice" in line]
     assert calls and not [line for line in calls if "member=GetAll" in line]
+
+
+@contextmanager
+def marked_recorders(host: Host) -> Iterator[None]:
+    """Each recorder that gets a process adds its name to /root/recorders."""
+    folder = f"{LINKS}/fleet-job-done-.service.d"
+    wait_recorders(host)
+    host.write("/root/recorders", "")
+    host.write(f"{folder}/mark.conf", "[Service]\nExecStartPre=+/bin/sh -c 'echo %n >>/root/recorders'\n")
+    try:
+        host.systemctl("daemon-reload")
+        yield
+    finally:
+        host.run(["rm", "-r", folder])
+
+
+@lab_test(long=True)
+def test_reloads_lose_no_record(cluster: Cluster) -> None:
+    """The shared recorder keeps its connection at a reload, and loses it when systemd executes itself again."""
+    host = cluster.hosts[0]
+    for verb in ("reload", "reexec"):
+        start_job(cluster, f"{verb}.service", WAITS)
+        wait_runs(host, verb)
+        with frozen(host, "fleetd"):
+            host.run(["sh", "-c",
+                      f"systemctl start --no-block {SHARED_RECORDER}; touch /root/{verb}.go; systemctl daemon-{verb}"])
+            wait_until(partial(noted, host, f"{verb}.service"), 10, "a record of the success")
+        check_no_second_run(cluster, host, verb)
+
+
+@lab_test(long=True)
+def test_short_jobs_share_a_recorder_without_fleetd(cluster: Cluster) -> None:
+    """If the shared recorder dies, the job's own one runs. The test starts the jobs as a timer would."""
+    host = cluster.hosts[0]
+    commands = {**{f"short{number}.service": "/bin/true" for number in range(10)},
+                "orphan.service": f"/bin/systemctl kill --signal=STOP {SHARED_RECORDER}"}
+    *short, orphan = commands
+    for unit, command in commands.items():
+        host.write(f"/root/units/{unit}", f"[Service]\nType=oneshot\nExecStart={command}\n[X-Fleet]\nRunOnce=yes\n")
+    cluster.ctl(host, "load", *[f"/root/units/{unit}" for unit in commands])
+    with marked_recorders(host), frozen(host, "fleetd"):
+        host.systemctl("start", *short)
+        wait_recorders(host)
+        assert all(noted(host, unit) for unit in short)
+        assert set(host.read("/root/recorders").split()) == {SHARED_RECORDER}
+        host.run(["sh", "-c", f"systemctl start --no-block {SHARED_RECORDER}; systemctl start {orphan}"])
+        assert not noted(host, orphan)
+        host.systemctl("kill", "--signal=KILL", SHARED_RECORDER)
+        wait_until(lambda: noted(host, orphan), 10, "a record of the success")
+        assert len(set(host.read("/root/recorders").split())) == 2
+    cluster.wait_ready()
+    cluster.ctl(host, "destroy", *commands)

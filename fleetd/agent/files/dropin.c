@@ -27,10 +27,10 @@
 #define EARLIER   " earlier=%s/%" PRIu64 "/%s"
 
 /* The version of the text below. fleetd 2.0 wrote none. Form 2 added a command to jobs. The recorder of form
- * 3 had all of root's privileges. */
+ * 3 had all of root's privileges. That of form 4 did not wait for the shared recorder. */
 static int form_of(const struct agent_dropin *dropin)
 {
-    return dropin->job > 0 ? 4 : 2;
+    return dropin->job > 0 ? 5 : 2;
 }
 
 static char *folder_of(const char *directory, const char *unit)
@@ -96,25 +96,45 @@ static void add_argument(struct strbuf *text, const char *path)
     strbuf_add(text, "\"");
 }
 
-/* The unit file of the job's recorder (jobs/recorder.h). Without default dependencies it also runs during a
- * shutdown, and it never delays the job. A stop lets it finish: SIGCONT does not end it. */
-static void add_recorder(struct strbuf *text, const char *unit, const struct agent_dropin *dropin)
+/* What the unit files of all recorders have in common, up to the command's first argument. Without default
+ * dependencies a recorder also runs during a shutdown, and it never delays the job. A stop lets it finish:
+ * SIGCONT does not end it. */
+static void add_recorder_settings(struct strbuf *text, const char *notes)
 {
-    const char *slash = strrchr(dropin->notes, '/'); /* The recorder may have to create the directory. */
-    _cleanup_(freep) char *parent = xstrndup(dropin->notes,
-                                             slash != NULL ? (size_t)(slash - dropin->notes) + 1 : 0),
+    const char *slash = strrchr(notes, '/'); /* The recorder may have to create the directory. */
+    _cleanup_(freep) char *parent = xstrndup(notes, slash != NULL ? (size_t)(slash - notes) + 1 : 0),
                           *writable = exec_line_quote(parent, false);
 
-    strbuf_addf(text,
-                "# Made by fleetd.\n[Unit]\nDescription=Record the success of %s\n"
-                "Requires=%s\nAfter=%s local-fs.target\nDefaultDependencies=no\nIgnoreOnIsolate=yes\n"
-                "RefuseManualStop=yes\nStartLimitIntervalSec=0\nCollectMode=inactive-or-failed\n"
-                "\n[Service]\nType=oneshot\nKillSignal=SIGCONT\nTimeoutSec=90s\n"
-                "SyslogLevel=err\nLogLevelMax=err\n",
-                unit, unit, unit);
+    strbuf_add(text, "After=local-fs.target\nDefaultDependencies=no\nIgnoreOnIsolate=yes\n"
+                     "RefuseManualStop=yes\nStartLimitIntervalSec=0\nCollectMode=inactive-or-failed\n"
+                     "\n[Service]\nType=oneshot\nKillSignal=SIGCONT\nTimeoutSec=90s\n"
+                     "SyslogLevel=err\nLogLevelMax=err\n");
     sandbox_add_limits(text, PROCESS_RECORDER, writable);
     strbuf_addf(text, "ExecStart=-%s/fleet-job-done", libexec_directory());
-    add_argument(text, dropin->notes);
+    add_argument(text, notes);
+}
+
+static int write_shared_recorder(int fd, const char *notes, struct err *err)
+{
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+    struct agent_file_id id = {0};
+
+    strbuf_add(&text, "# Made by fleetd.\n[Unit]\nDescription=Record the successes of short jobs\n");
+    add_recorder_settings(&text, notes);
+    strbuf_add(&text, " --shared\n");
+    if (agent_files_compare(fd, RECORDER_SHARED, text.text, text.size, &id) == AGENT_CONTENT_SAME)
+        return 0;
+    return agent_files_write(fd, RECORDER_SHARED, text.text, text.size, false, err);
+}
+
+/* The unit file of the job's recorder (jobs/recorder.h). */
+static void add_recorder(struct strbuf *text, const char *unit, const struct agent_dropin *dropin)
+{
+    strbuf_addf(text,
+                "# Made by fleetd.\n[Unit]\nDescription=Record the success of %s\n"
+                "Requires=%s\nAfter=%s " RECORDER_SHARED "\nWants=" RECORDER_SHARED "\n",
+                unit, unit, unit);
+    add_recorder_settings(text, dropin->notes);
     add_argument(text, unit);
     strbuf_addf(text, " %" PRIu64 " %s", dropin->job, dropin->hash);
     if (dropin->earlier.invocation[0] != '\0')
@@ -144,11 +164,15 @@ static int write_recorder(const char *directory, const char *unit, const struct 
 {
     _cleanup_(closep) int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     _cleanup_(strbuf_done) struct strbuf text = {0};
+    int r;
 
     if (fd < 0)
         return err_set(err, -errno, "cannot open %s: %s", directory, strerror(errno));
     if (!agent_dropin_notes(dropin))
         return agent_files_remove(fd, recorder_name(unit).text, err);
+    r = write_shared_recorder(fd, dropin->notes, err);
+    if (r < 0)
+        return r;
     add_recorder(&text, unit, dropin);
     return agent_files_write(fd, recorder_name(unit).text, text.text, text.size, false, err);
 }

@@ -7,7 +7,7 @@
  * environment.
  *
  * With RunOnce=yes (docs/design/jobs.md) it pulls in the job's recorder (jobs/recorder.h), whose unit file is
- * written and removed with the drop-in. */
+ * written and removed with the drop-in. The file of the shared recorder stays until the host reboots. */
 #pragma once
 
 #include <stdbool.h>

@@ -3,7 +3,8 @@
  *
  * It is the command of the job's recorder (recorder.h), so it has none of the job's settings. systemd starts
  * it only after a start of the job that has neither failed nor been canceled by a stop. A start that a
- * condition has skipped leads here, too: so the program asks systemd how the run has ended.
+ * condition has skipped leads here, too: so the program asks systemd how the run has ended. With --shared
+ * it does that for many jobs (shared_recorder.h).
  *
  * Whatever fails here, the job has succeeded. fleetd then notes the success itself, if it runs. */
 #include <config.h>
@@ -23,6 +24,7 @@
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetd/agent/jobs/run_note.h"
+#include "fleetd/agent/jobs/shared_recorder.h"
 
 #define SYSTEMD   "org.freedesktop.systemd1"
 #define UNIT      SYSTEMD ".Unit"
@@ -34,6 +36,7 @@ struct job {
     char active_state[WORD_SIZE], result[WORD_SIZE];
     int conditions_met;
     uint32_t control_pid;
+    uint32_t queued_id;                        /* Of its next start or stop; 0: none is queued. */
     uint64_t begin_us, cpu_ns, memory_peak;    /* UINT64_MAX: unknown. */
     char invocation[RUN_INVOCATION_SIZE];      /* "": it has not run. */
     char last_invocation[RUN_INVOCATION_SIZE]; /* Another one: the properties are of different runs. */
@@ -96,6 +99,8 @@ static int on_property(sd_bus_message *m, void *data, sd_bus_error *ret_error)
         property->error = read_invocation(m, property->value);
     else if (streq(property->type, "s"))
         property->error = read_word(m, property->value);
+    else if (streq(property->type, "(uo)"))
+        property->error = sd_bus_message_read(m, "v", "(uo)", property->value, NULL);
     else
         property->error = sd_bus_message_read(m, "v", property->type, property->value);
     return 0;
@@ -115,8 +120,8 @@ static int await_property(sd_bus *bus, const struct property *property)
 
 /* GetAll would take systemd several times as long, because some properties make it search the unit
  * directories. systemd answers in this order, and may do other work in between. So the state comes before
- * the result, and the run's id is read first and last. */
-static int read_job(const char *unit, struct job *job)
+ * the result, and the run's id is read first and last. After an error the bus must not be used again. */
+static int read_job(sd_bus *bus, const char *unit, struct job *job)
 {
     struct property properties[] = {
         {.interface = UNIT, .name = "InvocationID", .type = "ay", .value = job->invocation},
@@ -135,14 +140,12 @@ static int read_job(const char *unit, struct job *job)
          .type = "t",
          .value = &job->memory_peak,
          .is_optional = true},
+        {.interface = UNIT, .name = "Job", .type = "(uo)", .value = &job->queued_id},
         {.interface = UNIT, .name = "InvocationID", .type = "ay", .value = job->last_invocation},
     };
-    _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
     _cleanup_(freep) char *path = NULL;
-    int r = connect_to_systemd(&bus);
+    int r = sd_bus_path_encode("/org/freedesktop/systemd1/unit", unit, &path);
 
-    if (r >= 0)
-        r = sd_bus_path_encode("/org/freedesktop/systemd1/unit", unit, &path);
     for (size_t i = 0; i < ARRAY_SIZE(properties) && r >= 0; i++)
         r = sd_bus_call_method_async(bus, NULL, SYSTEMD, path, "org.freedesktop.DBus.Properties", "Get",
                                      on_property, &properties[i], "ss", properties[i].interface,
@@ -211,26 +214,45 @@ static int note_success(const char *directory, const char *unit, const struct jo
     return r == 0 && symlink(run.invocation, link) < 0 && errno != EEXIST ? -errno : r;
 }
 
-int main(int argc, char **argv)
+/* A shared_recorder_work. The arguments are UNIT GENERATION HASH [EARLIER_RUN GENERATION HASH]. */
+static int record(sd_bus *bus, const char *directory, char *const *arguments, size_t count)
 {
     struct job job = {0};
     int r;
 
-    if (argc != 5 && argc != 8) {
-        fprintf(stderr, "usage: %s DIRECTORY UNIT GENERATION HASH [EARLIER_RUN GENERATION HASH]\n", argv[0]);
+    if (count != 3 && count != 6)
+        return -EINVAL;
+    r = read_job(bus, arguments[0], &job);
+    /* systemd may have loaded a new revision, with new arguments, since the run began. */
+    if (r >= 0 && has_succeeded(&job))
+        r = note_success(directory, arguments[0], &job,
+                         count == 6 && streq(arguments[3], job.invocation) ? &arguments[4] : &arguments[1]);
+    return r < 0 ? r : job.queued_id != 0 || !streq(job.invocation, job.last_invocation);
+}
+
+int main(int argc, char **argv)
+{
+    _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+    const bool is_shared = argc == 3 && streq(argv[2], "--shared");
+    int r;
+
+    if (!is_shared && argc != 5 && argc != 8) {
+        fprintf(stderr,
+                "usage: %s DIRECTORY {--shared | UNIT GENERATION HASH [EARLIER_RUN GENERATION HASH]}\n",
+                argv[0]);
         return 2;
     }
-    r = read_job(argv[2], &job);
+    r = connect_to_systemd(&bus);
     if (r < 0) {
-        fprintf(stderr, "cannot ask systemd for the result of %s: %s\n", argv[2], strerror(-r));
+        fprintf(stderr, "cannot connect to systemd: %s\n", strerror(-r));
         return 1;
     }
-    if (!has_succeeded(&job))
+    if (is_shared) { /* After an error, the job's own recorder tries again, and says why it fails. */
+        shared_recorder_run(bus, argv[1], record);
         return 0;
-    /* systemd may have loaded a new revision, with new arguments, since the run began. */
-    r = note_success(argv[1], argv[2], &job,
-                     argc == 8 && streq(argv[5], job.invocation) ? &argv[6] : &argv[3]);
+    }
+    r = record(bus, argv[1], &argv[2], (size_t)argc - 2);
     if (r < 0)
-        fprintf(stderr, "cannot record the success of %s in %s: %s\n", argv[2], argv[1], strerror(-r));
+        fprintf(stderr, "cannot record the result of %s in %s: %s\n", argv[2], argv[1], strerror(-r));
     return r < 0;
 }

@@ -9,6 +9,7 @@
 #include "units/file.h"
 
 #define RECORDER_PREFIX "fleet-job-done-"
+#define RECORDER_SHARED RECORDER_PREFIX "shared.service" /* See shared_recorder.h. */
 
 struct recorder_name {
     char text[sizeof RECORDER_PREFIX + UNIT_HASH_SIZE + sizeof ".service"];

@@ -192,6 +192,11 @@ static void test_the_dropin_of_a_job(void **state)
     assert_true(read.job == 17 && read.stop_ms == 1000 && read.token == 4);
     assert_memory_equal(&read.earlier, &dropin.earlier, sizeof read.earlier);
     assert_int_equal(agent_dropin_remove(directory, "a.service", &err), 0);
+    {
+        _cleanup_(freep) char *shared = xasprintf("%s/" RECORDER_SHARED, directory);
+
+        assert_int_equal(unlink(shared), 0);
+    }
     assert_int_equal(rmdir(directory), 0);
 }
 
