@@ -165,7 +165,7 @@ static bool check_name(const char *verb, const char *name)
 static bool may_ask_as_unit(const struct ctl *ctl, int r)
 {
     const bool is_locked_out =
-        r == -ENOTCONN && access(OPTIONS_ENDPOINT_DEFAULT + strlen("unix://"), W_OK) < 0;
+        r == -ENOTCONN && access(&OPTIONS_ENDPOINT_DEFAULT[strlen("unix://")], W_OK) < 0;
 
     return (is_locked_out || ctl_api_status(ctl->api) == 403) &&
            streq(ctl->options.endpoint, OPTIONS_ENDPOINT_DEFAULT) && ctl->options.tunnel == NULL &&
