@@ -4,7 +4,6 @@
 #include "fleetd/scheduler/rollouts/agenda.h"
 
 #include "fleetd/scheduler/moves/handover.h"
-#include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
 /* Instances that are reviewed: about a tenth of a processor. */
@@ -50,8 +49,7 @@ static void read_mark_of_global(struct scheduler *scheduler, const struct mark *
 {
     view->all_stale = view->all_stale || mark->everywhere;
     HOST_FOREACH (host, &mark->hosts) {
-        _cleanup_(freep) char *key = copy_key(mark->unit, host->id);
-        struct instance_watch *watch = name_map_get(&scheduler->rollouts->watches, key);
+        struct instance_watch *watch = instance_watch_find(scheduler, mark->unit, host->id);
 
         if (watch != NULL)
             watch->stale = true;

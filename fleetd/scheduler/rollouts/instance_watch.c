@@ -19,18 +19,10 @@
  * generation's. Later it may be the reason why the machine cannot carry out the update. */
 #define EARLIER_ERROR_MS 5000u
 
-const struct instance_watch *instance_watch_find(const struct scheduler *scheduler, const char *unit,
-                                                 const char *machine_id)
-{
-    _cleanup_(freep) char *key = machine_id[0] != '\0' ? copy_key(unit, machine_id) : NULL;
-
-    return scheduler_watch_of(scheduler, key != NULL ? key : unit);
-}
-
 struct instance_watch *instance_watch_get(struct scheduler *scheduler, const char *unit,
                                           const char *machine_id)
 {
-    struct instance_watch *watch = (struct instance_watch *)instance_watch_find(scheduler, unit, machine_id);
+    struct instance_watch *watch = instance_watch_find(scheduler, unit, machine_id);
     _cleanup_(freep) char *key = watch == NULL ? copy_key(unit, machine_id) : NULL;
 
     if (watch != NULL)

@@ -22,8 +22,6 @@ struct instance {
 /* 'machine_id': of a global unit; otherwise "". A new watch is stale. */
 struct instance_watch *instance_watch_get(struct scheduler *scheduler, const char *unit,
                                           const char *machine_id);
-const struct instance_watch *instance_watch_find(const struct scheduler *scheduler, const char *unit,
-                                                 const char *machine_id);
 void instance_watch_set_unproven(struct scheduler *scheduler, struct instance_watch *watch, bool unproven);
 void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *watch);
 

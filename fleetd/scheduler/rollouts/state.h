@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The scheduler's state of rollouts. rollouts.c and instance_watch.c keep it up to date. Placement and the
- * status of units read it, so it lies below both and calls nothing. */
+ * status of units read it, so it lies below both and calls neither. */
 #pragma once
 
 #include "base/budget.h"
+#include "base/cleanup.h"
 #include "base/name_set.h"
 #include "base/ordered.h"
+#include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/rollouts/step.h"
 #include "fleetd/scheduler/state.h"
 
@@ -52,6 +54,15 @@ struct rollouts {
 static inline struct instance_watch *scheduler_watch_of(const struct scheduler *scheduler, const char *unit)
 {
     return name_map_get(&scheduler->rollouts->watches, unit);
+}
+
+/* 'machine_id': of a global unit; otherwise "". NULL: no rollout has the instance. */
+static inline struct instance_watch *instance_watch_find(const struct scheduler *scheduler, const char *unit,
+                                                         const char *machine_id)
+{
+    _cleanup_(freep) char *key = machine_id[0] != '\0' ? copy_key(unit, machine_id) : NULL;
+
+    return scheduler_watch_of(scheduler, key != NULL ? key : unit);
 }
 
 static inline bool scheduler_is_unproven(const struct scheduler *scheduler, const char *unit)
