@@ -40,26 +40,29 @@ static uint64_t deadline_of(const struct ctl *ctl)
     return ctl->options.no_block ? 0 : now_ms() + (ctl->options.deadline_ms ?: WAIT_DEFAULT_MS);
 }
 
-/* Reads RESOURCE/NAME until nothing in it is pending, or until the deadline. Returns an enum ctl_exit. */
+/* Reads RESOURCE/NAME until nothing in it is pending, or until the deadline. -EINTR: interrupted. */
 static int read_settled(struct ctl *ctl, const char *resource, const char *name, uint64_t deadline_ms,
-                        json_t **ret)
+                        json_t **ret, struct err *err)
 {
     struct interrupt interrupt;
-    struct err err = {0};
     int r;
 
     fflush(stdout);
     interrupt_begin(&interrupt, ctl->api);
     do {
         json_decref(TAKE_PTR(*ret));
-        r = ctl_api_get(ctl->api, resource, name, ret, &err);
+        r = ctl_api_get(ctl->api, resource, name, ret, err);
     } while ((r < 0 ? ctl_api_is_transient(r) : is_pending(*ret)) && now_ms() < deadline_ms &&
              (r = pause_ms(POLL_MS)) == 0);
     interrupt_end(&interrupt, ctl->api);
-    if (r == -ENOENT && streq(resource, "urls")) /* The leader is too old for URLs, or the unit is gone. */
-        return CTL_EXIT_DONE;
+    return r;
+}
+
+/* Prints an error of read_settled(). Returns an enum ctl_exit. */
+static int fail_wait(const struct err *err, int r, const char *name)
+{
     if (r != -EINTR)
-        return r < 0 ? ctl_fail(&err, r, "Error waiting for %s", name) : CTL_EXIT_DONE;
+        return ctl_fail(err, r, "Error waiting for %s", name);
     print_error("Stopped waiting for %s; the change continues", name);
     return CTL_EXIT_INTERRUPTED;
 }
@@ -67,10 +70,11 @@ static int read_settled(struct ctl *ctl, const char *resource, const char *name,
 int delivery_wait(struct ctl *ctl, const char *credential)
 {
     _cleanup_(json_decrefp) json_t *answer = NULL;
-    const int code = read_settled(ctl, "deliveries", credential, deadline_of(ctl), &answer);
+    struct err err = {0};
+    const int r = read_settled(ctl, "deliveries", credential, deadline_of(ctl), &answer, &err);
 
-    if (code != CTL_EXIT_DONE)
-        return code;
+    if (r < 0)
+        return fail_wait(&err, r, credential);
     if (exit_of(answer) != CTL_EXIT_DONE)
         print_error("Credential %s has not reached all its units: %s", credential,
                     ctl_api_text(answer, "reason"));
@@ -109,10 +113,13 @@ int delivery_wait_for_routes(struct ctl *ctl, const struct strlist *units)
 
     for (size_t i = 0; i < units->count; i++) {
         _cleanup_(json_decrefp) json_t *answer = NULL;
-        const int failure = read_settled(ctl, "urls", units->items[i], deadline_ms, &answer);
+        struct err err = {0};
+        const int r = read_settled(ctl, "urls", units->items[i], deadline_ms, &answer, &err);
 
-        if (failure != CTL_EXIT_DONE)
-            return failure;
+        if (r == -ENOENT) /* The leader is too old for URLs, or the unit is gone. */
+            continue;
+        if (r < 0)
+            return fail_wait(&err, r, units->items[i]);
         JSON_FOREACH (url, json_object_get(answer, "urls"))
             code = rollout_worse_status(code, print_url(ctl, units->items[i], url));
     }
