@@ -129,7 +129,8 @@ def check_that_routine_is_no_problem(w: Watched) -> None:
     w.ctl("is-system-running", "--wait")
     w.expect()
     assert problem_events(w.one) == [] and not w.prometheus.query("max_over_time(fleet_problems[10m]) > 0")
-    assert_stays(lambda: ask(w.one, "GET", "status")[1]["applied"], 3, "the log of an idle cluster that is scraped")
+    leader = w.cluster.wait_leader()  # The restarted voter can have its session before it has applied the log.
+    assert_stays(lambda: ask(leader, "GET", "status")[1]["applied"], 3, "the log of an idle cluster that is scraped")
 
 
 def check_metrics(w: Watched) -> None:
