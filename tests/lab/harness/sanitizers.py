@@ -13,8 +13,9 @@ REPORTS = "/var/log/sanitizers"
 # They come after a library that LD_PRELOAD names (faults.py); a leak is looked for by a process that traces this one.
 OPTIONS = f"log_path={REPORTS}/report:verify_asan_link_order=0:abort_on_error=0"
 ENVIRONMENT = {"ASAN_OPTIONS": OPTIONS, "UBSAN_OPTIONS": f"print_stacktrace=1:log_path={REPORTS}/report"}
-DROP_IN = "".join(["[Service]\n", *(f"Environment={name}={value}\n" for name, value in ENVIRONMENT.items()),
-                   f"ReadWritePaths={REPORTS}\n", "SystemCallFilter=@debug\n", "MemoryMax=infinity\n", "CapabilityBoundingSet=CAP_SYS_PTRACE\n"])
+DROP_IN = "[Service]\n" + "".join(f"Environment={name}={value}\n" for name, value in ENVIRONMENT.items())
+# Only for a service with a sandbox: for any other, these two lists would be all that it may do.
+OPEN_SANDBOX = f"SystemCallFilter=@debug\nCapabilityBoundingSet=CAP_SYS_PTRACE\nReadWritePaths={REPORTS}\nMemoryMax=infinity\n"
 
 
 @cache
@@ -28,8 +29,9 @@ def install(host: Host) -> None:
     host.run(["install", "-d", "-m", "1777", REPORTS])  # fleetctl is run by others than root, too.
     host.environment |= ENVIRONMENT
     for service in ("fleetd.service", "fleet-dns.service", "fleet-forward.service", "fleet-lease.service", "fleet-pipe@.service",
-                    "fleet-ports.service", "fleet-stand-in.service", "fleet-stream@.service"):
-        host.write(f"/etc/systemd/system/{service}.d/sanitizers.conf", DROP_IN)
+                    "fleet-ports.service", "fleet-stand-in.service"):
+        host.write(f"/etc/systemd/system/{service}.d/sanitizers.conf", DROP_IN + OPEN_SANDBOX)
+    host.write("/etc/systemd/system/fleet-stream@.service.d/sanitizers.conf", DROP_IN)
 
 
 def reports(host: Host) -> str:
