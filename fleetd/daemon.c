@@ -15,6 +15,8 @@
 #include "base/times.h"
 #include "fleetd/agent/trees/tree_disk.h"
 #include "fleetd/debug_dump.h"
+#include "fleetd/leader/invitations.h"
+#include "fleetd/leader/succession.h"
 #include "fleetd/machine/interfaces.h"
 #include "fleetd/machine/last_ip.h"
 #include "fleetd/membership/moved_address.h"
@@ -50,7 +52,8 @@ struct daemon {
     struct config config;
     struct reload *reload;
     struct debug_dump *dump;
-    int interfaces; /* From interfaces_watch(). */
+    int interfaces;             /* From interfaces_watch(). */
+    uint64_t stop_postponed_ms; /* Since when a leader waits to stop; 0: it does not. */
     bool stopping;
     enum close_step close_step; /* The next one. */
 
@@ -139,6 +142,8 @@ static void refresh_identity(struct daemon *daemon)
     cluster_refresh_identity(daemon->parts.cluster, &fresh);
 }
 
+static void try_stop(struct daemon *daemon);
+
 static void on_chores(uv_timer_t *timer)
 {
     struct daemon *daemon = timer->data;
@@ -166,6 +171,8 @@ static void on_chores(uv_timer_t *timer)
         sd_notify(0, "WATCHDOG=1");
         daemon->watchdog_sent_ms = now_ms();
     }
+    if (daemon->stop_postponed_ms != 0 && !daemon->stopping)
+        try_stop(daemon);
 }
 
 /* ---- what the parts tell each other ---- */
@@ -253,6 +260,13 @@ static void on_reports(Fleet__UnitReport *const *reports, size_t count, void *da
     leader_report_local(daemon->parts.leader, reports, count);
 }
 
+static size_t count_spares(void *data)
+{
+    const struct daemon *daemon = data;
+
+    return invitations_spare_count(daemon->parts.leader);
+}
+
 /* ---- the end ---- */
 
 static void close_handles(struct daemon *daemon)
@@ -303,6 +317,14 @@ static void stop(struct daemon *daemon)
     close_next(daemon);
 }
 
+static void try_stop(struct daemon *daemon)
+{
+    if (succession_postpones(daemon->parts.leader, "the stop of fleetd", &daemon->stop_postponed_ms))
+        status_postpone_stop(daemon->parts.status);
+    else
+        stop(daemon);
+}
+
 /* ---- signals ---- */
 
 static void on_signal(uv_signal_t *handle, int number)
@@ -314,7 +336,7 @@ static void on_signal(uv_signal_t *handle, int number)
     switch (number) {
     case SIGHUP: reload_begin(daemon->reload); break;
     case SIGUSR1: debug_dump_begin(daemon->dump); break;
-    default: stop(daemon);
+    default: try_stop(daemon);
     }
 }
 
@@ -369,6 +391,7 @@ static int make_parts(struct daemon *daemon, struct err *err)
         .on_message = on_message,
         .on_reports = on_reports,
         .on_status = on_status,
+        .count_spares = count_spares,
     };
     static const struct membership_callbacks membership_callbacks = {.on_member = on_member,
                                                                      .on_status = on_status};

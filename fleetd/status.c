@@ -16,6 +16,7 @@
 #include "base/times.h"
 #include "base/utf8.h"
 #include "fleetd/http/json.h"
+#include "fleetd/leader/succession.h"
 #include "fleetd/membership/moved_address.h"
 #include "fleetd/membership/removal.h"
 #include "fleetd/parts.h"
@@ -117,6 +118,14 @@ void status_stop(struct status *status)
 {
     status->stopping = true;
     sd_notify(0, "STOPPING=1\nSTATUS=stopping");
+}
+
+void status_postpone_stop(struct status *status)
+{
+    status->stopping = true;
+    sd_notifyf(0,
+               "EXTEND_TIMEOUT_USEC=%llu\nSTATUS=stopping when the hosts have connected to the other voters",
+               SUCCESSION_WAIT_MS_MAX * 1000ull);
 }
 
 bool status_is_ready(const struct status *status)

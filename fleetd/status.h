@@ -18,6 +18,8 @@ void status_free(struct status *status);
 void status_update(struct status *status);
 /* Tells systemd that fleetd stops. status_update() does nothing then. */
 void status_stop(struct status *status);
+/* The same for a leader that first waits for its successors. Extends the timeout of the stop. */
+void status_postpone_stop(struct status *status);
 bool status_is_ready(const struct status *status);
 const char *status_line(const struct status *status); /* As systemd was told last. */
 

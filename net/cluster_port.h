@@ -202,9 +202,16 @@ enum conn_rank conn_rank(const struct conn *conn);
 /* Hands the connection to another owner, which gets all further events. NULL: the caller closes it now, and
  * wants no on_close. */
 void conn_set_callbacks(struct conn *conn, const struct conn_callbacks *callbacks, void *data);
-/* Whether a new TLS handshake would have the same result: this host's certificate and authorities are still
- * the same, and the peer's certificate has not expired. False without TLS. */
-bool conn_is_current(const struct conn *conn);
+
+/* How the certificates of the handshake compare with this host's present one. From best to worst. */
+enum conn_age {
+    CONN_AGE_CURRENT,
+    CONN_AGE_RENEWED,   /* This host has a newer certificate from the same CA. */
+    CONN_AGE_OTHER_CA,  /* One of them is from another CA, so the end of a rotation may make it untrusted. */
+    CONN_AGE_UNTRUSTED, /* The peer's has expired, its CA was dropped, or there is no TLS. */
+};
+enum conn_age conn_age(const struct conn *conn);
+
 /* Right after port_dial(): replaces PORT_GREETING_MS for the steps after the peer's kernel has accepted. */
 void conn_set_patience(struct conn *conn, uint64_t ms);
 bool conn_is_connected(const struct conn *conn);  /* Whether the peer's kernel has accepted the connection. */

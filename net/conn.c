@@ -6,6 +6,7 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 
 #include <utlist.h>
@@ -275,10 +276,19 @@ void conn_set_callbacks(struct conn *conn, const struct conn_callbacks *callback
     conn->data = data;
 }
 
-bool conn_is_current(const struct conn *conn)
+enum conn_age conn_age(const struct conn *conn)
 {
-    return conn_peer_info(conn) != NULL && conn->credentials == conn->port->credentials &&
-           wall_ms() < conn->peer_info.not_after_ms;
+    const struct pki_info *shown, *own;
+
+    if (conn_peer_info(conn) == NULL || !conn_peer_trusted(conn) || wall_ms() >= conn->peer_info.not_after_ms)
+        return CONN_AGE_UNTRUSTED;
+    shown = tls_credentials_own(conn->credentials);
+    own = tls_credentials_own(conn->port->credentials);
+    if (memcmp(shown->issuer, own->issuer, PKI_KEY_ID_SIZE) != 0 ||
+        memcmp(conn->peer_info.issuer, own->issuer, PKI_KEY_ID_SIZE) != 0)
+        return CONN_AGE_OTHER_CA;
+    return memcmp(shown->fingerprint, own->fingerprint, PKI_FINGERPRINT_SIZE) == 0 ? CONN_AGE_CURRENT
+                                                                                   : CONN_AGE_RENEWED;
 }
 
 void conn_set_patience(struct conn *conn, uint64_t ms)

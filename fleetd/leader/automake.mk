@@ -33,5 +33,6 @@ fleetd_leader_libleader_a_SOURCES = \
 	fleetd/leader/resolve_image.c fleetd/leader/resolve_image.h \
 	fleetd/leader/sessions.c fleetd/leader/sessions.h \
 	fleetd/leader/state.h \
+	fleetd/leader/succession.c fleetd/leader/succession.h \
 	fleetd/leader/throttle.c fleetd/leader/throttle.h \
 	fleetd/leader/voting.c fleetd/leader/voting.h

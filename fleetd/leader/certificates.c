@@ -17,6 +17,7 @@
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/leader/succession.h"
 #include "fleetd/security/authority.h"
 #include "raftstore/registry/rotation.h"
 
@@ -43,7 +44,8 @@ struct certifier {
     uint64_t next_warning_ms; /* The earliest time for the next warning about its expiry. */
     uint64_t sent_since_ms;   /* The step of a rotation that the hosts know. */
     enum registry_rotation sent_rotation;
-    bool stepping; /* A command for the next step of a rotation is under way. */
+    uint64_t postponed_ms; /* For succession_postpones(). */
+    bool stepping;         /* A command for the next step of a rotation is under way. */
 };
 
 static const struct registry *registry_of(const struct certifier *certifier)
@@ -256,7 +258,11 @@ void certifier_update(struct certifier *certifier)
             send_credentials(certifier, holder, true);
     }
     next = rotation_next(registry_of(certifier), certifier->issuing_key);
-    if (next != ROTATION_STEP_NONE && !certifier->stepping)
+    if (next == ROTATION_STEP_NONE || certifier->stepping)
+        return;
+    /* The last step ends all spare connections that hosts have not replaced yet. */
+    if (next != ROTATION_STEP_FINISH ||
+        !succession_postpones(certifier->leader, "the end of the CA rotation", &certifier->postponed_ms))
         step(certifier, next);
 }
 
@@ -283,6 +289,8 @@ void certifier_tick(struct certifier *certifier)
     if (!read_issuing_key(certifier))
         return;
     warn_of_expiry(certifier, now);
+    if (now < certifier->leader->reconnects.spread_end_ms) /* A new leader renews the leases first. */
+        return;
     NAME_MAP_FOREACH (struct holder, holder, &certifier->holders)
         if (is_due(certifier, holder) &&
             (holder->renew_sent_ms == 0 || now - holder->renew_sent_ms >= AGAIN_MS))

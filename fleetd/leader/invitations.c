@@ -10,13 +10,12 @@
 #include "base/times.h"
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/state.h"
-#include "raftstore/registry/feature_level.h"
+#include "fleetd/leader/succession.h"
 
 /* In THROTTLE_SLICE_MS, less the sessions that still wait to open. */
 #define INVITATIONS_AT_ONCE 64u
-#define CLOSED_AT_ONCE      1000u /* In one check. A new certificate outdates all connections. */
+#define CLOSED_AT_ONCE      1000u /* In one check. A forced CA rotation ends all connections. */
 
-#define UNINVITED_MAX     500u   /* The leader completes this many TLS handshakes before a lease expires. */
 #define HANDOVER_PAUSE_MS 60000u /* If no voter has connections, each tries one handover. */
 
 struct held_spare {
@@ -49,7 +48,7 @@ static bool is_admitted(const struct leader *leader, const struct conn *conn, co
     const struct registry *registry = store_registry(leader->store);
     const struct registry_machine *machine = registry_machine(registry, machine_id);
 
-    return conn_is_current(conn) && machine != NULL && machine->registered &&
+    return conn_age(conn) != CONN_AGE_UNTRUSTED && machine != NULL && machine->registered &&
            machine->server_id == conn_peer_server_id(conn) &&
            registry_removed(registry, machine_id) == NULL &&
            admission_check_present_key(leader, conn, machine_id, NULL) >= 0;
@@ -91,8 +90,17 @@ void invitations_check(struct leader *leader)
             break;
 }
 
-/* This host has just started, has a new certificate, or was the previous leader. Another voter can probably
- * renew the leases in time. */
+size_t invitations_spare_count(const struct leader *leader)
+{
+    size_t count = 0;
+
+    NAME_MAP_FOREACH (struct held_spare, spare, &leader->invitations.spares)
+        count += conn_age(spare->conn) < CONN_AGE_OTHER_CA;
+    return count;
+}
+
+/* This host has just started, or was the previous leader. Another voter can probably renew the leases in
+ * time. */
 static void hand_over(struct leader *leader)
 {
     struct store_server servers[RAFT_SERVERS_MAX];
@@ -108,24 +116,15 @@ static void hand_over(struct leader *leader)
     store_hand_over(leader->store, ids, count);
 }
 
-static bool endangers_leases(const struct leader *leader, size_t machine_count)
-{
-    const struct registry *registry = store_registry(leader->store);
-    const size_t spare_count = name_map_count(&leader->invitations.spares);
-
-    return machine_count > spare_count + UNINVITED_MAX && machine_count > 2 * spare_count &&
-           registry_index_count(registry, INDEX_LEASED_ACTIVE, "") > 0 &&
-           registry_level(registry) >= FEATURE_LEVEL_LARGE && !leader->config->insecure;
-}
-
 void invitations_begin(struct leader *leader, size_t machine_count)
 {
+    const size_t spare_count = name_map_count(&leader->invitations.spares);
     const struct registry_unit *unit;
 
     REGISTRY_FOREACH (unit, store_registry(leader->store), INDEX_LEASED_ACTIVE, "")
         if (name_map_get(&leader->invitations.spares, unit->target) != NULL)
             name_set_add(&leader->invitations.urgent, unit->target);
-    if (endangers_leases(leader, machine_count))
+    if (machine_count > 2 * spare_count && succession_endangers_leases(leader, machine_count, spare_count))
         hand_over(leader);
 }
 

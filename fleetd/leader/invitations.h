@@ -24,6 +24,8 @@ struct invitations {
 int invitations_accept(struct leader *leader, struct conn *conn, const Fleet__Hello *hello,
                        const struct conn_callbacks **ret, void **ret_data, struct err *err);
 void invitations_check(struct leader *leader); /* Once a second. */
+/* Counts the connections that depend only on the CA of this host's certificate. */
+size_t invitations_spare_count(const struct leader *leader);
 
 /* This host leads now, and expects that many machines. It may hand leadership over. */
 void invitations_begin(struct leader *leader, size_t machine_count);

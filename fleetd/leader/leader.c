@@ -24,6 +24,7 @@
 #include "fleetd/leader/reboots.h"
 #include "fleetd/leader/sessions.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/leader/succession.h"
 #include "fleetd/scheduler/discovery/pings.h"
 #include "fleetd/scheduler/events/notes.h"
 #include "fleetd/scheduler/problems/missing_files.h"
@@ -119,16 +120,6 @@ static uint64_t reconnect_spread_ms(const struct leader *leader)
 
     registry_machines(store_registry(leader->store), &count);
     return reconnects_spread_ms(count, leader->config->agent_ttl_ms);
-}
-
-static size_t count_living(const struct leader *leader)
-{
-    size_t count, living = 0;
-    const struct registry_machine *const *machines = registry_machines(store_registry(leader->store), &count);
-
-    for (size_t i = 0; i < count; i++)
-        living += machines[i]->registered && !machines[i]->lost;
-    return living;
 }
 
 static void pace_reconnects(struct leader *leader)
@@ -253,7 +244,8 @@ void leader_start(struct leader *leader, uint64_t term)
     leader->engine.leader_since_ms = wall_ms();
     voting_begin(leader->voting);
     host_clocks_clear(&leader->host_clocks);
-    reconnects_begin(&leader->reconnects, count_living(leader), reconnect_spread_ms(leader), now_ms());
+    reconnects_begin(&leader->reconnects, succession_machine_count(leader), reconnect_spread_ms(leader),
+                     now_ms());
     strlist_done(&leader->announced);
     if (!leader_cluster_exists(leader))
         leader_found_cluster(leader);
@@ -431,6 +423,7 @@ void leader_free(struct leader *leader)
         downlink_free(leader->downlink);
     throttle_drop_deferred(&leader->throttle);
     invitations_done(&leader->invitations);
+    name_map_done(&leader->spare_counts, NULL);
     lease_grants_free(leader->lease_grants);
     host_clocks_clear(&leader->host_clocks);
     machine_list_free(leader->machine_list);

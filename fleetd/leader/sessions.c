@@ -16,6 +16,7 @@
 #include "fleetd/leader/effects.h"
 #include "fleetd/leader/left_homes.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/leader/succession.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/machine_budget.h"
 #include "fleetd/scheduler/own_files.h"
@@ -195,6 +196,7 @@ static void on_heartbeat(struct leader *leader, const char *machine_id, const Fl
         host_clocks_compare(&leader->host_clocks, machine, (int64_t)(heartbeat->wall_ms - wall_ms())))
         on_charge(machine_id, MACHINE_COST_RARE, leader);
     scheduler_set_health(leader->scheduler, machine_id, health);
+    succession_note(leader, machine_id, health != NULL ? health->spare_connections : 0);
     if (health != NULL && health->machines_digest != 0)
         machine_list_ask(leader->machine_list, registry, machine_id, health->machines_digest);
 }
@@ -241,6 +243,7 @@ static void on_message(const char *machine_id, uint64_t session_id, const Fleet_
         break;
     case FLEET__SESSION_UP__MESSAGE_GOODBYE: on_goodbye(leader, machine_id, session_id); break;
     case FLEET__SESSION_UP__MESSAGE_MACHINE:
+        succession_note(leader, machine_id, 0);              /* It may have a certificate from another CA. */
         if (streq(message->machine->machine_id, machine_id)) /* A host may only describe itself. */
             registrations_update(leader, message->machine);
         break;
@@ -287,6 +290,7 @@ static void on_closed(const char *machine_id, uint64_t session_id, void *data)
     struct leader *leader = data;
     struct closed_session session = {.leader = leader, .id = session_id};
 
+    succession_note(leader, machine_id, 0);
     /* Otherwise the machine has a newer session. */
     if (downlink_peer_info(leader->downlink, machine_id) == NULL)
         certifier_closed(leader->certifier, machine_id);

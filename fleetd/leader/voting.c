@@ -14,6 +14,7 @@
 #include "fleetd/leader/members.h"
 #include "fleetd/leader/relocation.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/leader/succession.h"
 #include "fleetd/scheduler/events/notes.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/peers.h"
@@ -45,6 +46,7 @@ struct voting {
     struct relocation *relocation;
     struct registry_event *event; /* For when that change is committed; NULL: it changes no vote. */
     uint64_t offered_ms;          /* When leadership was last offered to another server; 0: never. */
+    uint64_t postponed_ms;        /* For succession_postpones(). */
     uint64_t stepped_ms;          /* When voting_step() was called last. */
     struct voting_wait waits[RAFT_SERVERS_MAX];
     size_t wait_count;
@@ -386,6 +388,10 @@ int voting_hand_over(struct voting *voting, const uint64_t *server_ids, size_t c
         return err_set(err, -EBUSY, "a change of the voters is under way: try again in a moment");
     if (voting->offered_ms != 0 && now - voting->offered_ms < GIVE_AWAY_MS)
         return err_set(err, -EBUSY, "a leadership transfer has just failed: try again in a moment");
+    if (succession_postpones(voting->leader, "the leadership transfer", &voting->postponed_ms))
+        return err_set(err, -EBUSY,
+                       "hosts are still connecting to a voter, so a leadership transfer could let leases "
+                       "expire: try again in a moment");
     voting->offered_ms = now;
     store_hand_over(voting->leader->store, server_ids, count);
     return 0;
@@ -418,7 +424,7 @@ void voting_free(struct voting *voting)
 
 void voting_begin(struct voting *voting)
 {
-    voting->offered_ms = 0;
+    voting->offered_ms = voting->postponed_ms = 0;
     voting->stepped_ms = 0;
     voting->wait_count = 0;
 }

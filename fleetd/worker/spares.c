@@ -13,37 +13,44 @@
 
 /* The pause doubles after each handshake that the member has made in vain. */
 #define DOUBLINGS_MAX 5u
+/* A member that has just started, or awaits its certificate, causes up to so many. */
+#define HURRIED_DOUBLINGS_MAX 2u
 
 struct spare {
     struct spares *spares;
     struct spare_peer peer;
-    struct conn *conn; /* NULL: there is none. */
-    bool is_open;
+    struct conn *conn; /* The open connection; NULL: there is none. */
+    struct conn *call; /* The one that replaces it when it opens; NULL: there is none. */
     unsigned doublings;
     uint64_t due_ms; /* Of the next call; 0: the next tick chooses it. */
 };
 
-static void forget_connection(struct spare *spare)
+static void hang_up(struct conn *conn, const char *why)
 {
-    spare->conn = NULL;
-    spare->is_open = false;
-    spare->due_ms = 0;
+    if (conn == NULL)
+        return;
+    conn_set_callbacks(conn, NULL, NULL);
+    conn_close(conn, why);
 }
 
 static void disconnect(void *value)
 {
     struct spare *spare = value;
 
-    if (spare->conn == NULL)
-        return;
-    conn_set_callbacks(spare->conn, NULL, NULL);
-    conn_close(spare->conn, "the spare connection is not needed");
-    forget_connection(spare);
+    hang_up(TAKE_PTR(spare->conn), "the spare connection is not needed");
+    hang_up(TAKE_PTR(spare->call), "the spare connection is not needed");
+}
+
+static void end_call(struct spare *spare)
+{
+    if (conn_peer_name(spare->call) != NULL && spare->doublings < DOUBLINGS_MAX)
+        spare->doublings++; /* Until a tick finds the connection current. */
+    spare->call = NULL;
 }
 
 static bool may_lead(const struct conn *conn)
 {
-    return conn_is_current(conn) && conn_peer_proved(conn) &&
+    return conn_age(conn) != CONN_AGE_UNTRUSTED && conn_peer_proved(conn) &&
            conn_check_key(conn, conn_peer_server_id(conn), NULL) >= 0;
 }
 
@@ -59,7 +66,9 @@ static void on_open(struct conn *conn, const Fleet__Welcome *welcome, void *data
         conn_close(conn, "its version sends no invitations");
         return;
     }
-    spare->is_open = true;
+    end_call(spare);
+    hang_up(spare->conn, "there is a newer spare connection");
+    spare->conn = conn;
     spare->peer.level = welcome->level;
     snprintf(spare->peer.machine_id, sizeof spare->peer.machine_id, "%s", welcome->machine_id);
 }
@@ -69,13 +78,11 @@ static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, voi
     struct spare *spare = data;
     Fleet__SessionDown *message = decode(&fleet__session_down__descriptor, bytes, size);
 
-    forget_connection(spare); /* An owner that takes it may call spares_done(). */
+    spare->conn = NULL; /* An owner that takes it may call spares_done(). */
     if (message == NULL || message->message_case != FLEET__SESSION_DOWN__MESSAGE_INVITATION ||
         !may_lead(conn) ||
-        !spare->spares->on_invitation(conn, &spare->peer, message->invitation, spare->spares->data)) {
-        spare->conn = conn;
-        conn_close(conn, "its invitation is not followed");
-    }
+        !spare->spares->on_invitation(conn, &spare->peer, message->invitation, spare->spares->data))
+        hang_up(conn, "its invitation is not followed");
     decode_free(message);
 }
 
@@ -83,9 +90,10 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
 {
     struct spare *spare = data;
 
-    if (!spare->is_open && conn_peer_name(conn) != NULL && spare->doublings < DOUBLINGS_MAX)
-        spare->doublings++;
-    forget_connection(spare);
+    if (conn == spare->call)
+        end_call(spare);
+    else
+        spare->conn = NULL;
 }
 
 static void dial(struct spare *spare)
@@ -93,9 +101,10 @@ static void dial(struct spare *spare)
     static const struct conn_callbacks callbacks = {
         .on_open = on_open, .on_message = on_message, .on_close = on_close};
 
-    spare->conn = port_dial(spare->spares->port, spare->peer.address, FLEET__PURPOSE__PURPOSE_SESSION, 0,
+    spare->due_ms = 0;
+    spare->call = port_dial(spare->spares->port, spare->peer.address, FLEET__PURPOSE__PURPOSE_SESSION, 0,
                             &callbacks, spare);
-    conn_set_rank(spare->conn, CONN_RANK_SPARE);
+    conn_set_rank(spare->call, CONN_RANK_SPARE);
 }
 
 void spares_set_members(struct spares *spares, char *const *addresses, size_t count, const char *leader)
@@ -118,20 +127,22 @@ void spares_set_members(struct spares *spares, char *const *addresses, size_t co
     }
 }
 
-void spares_tick(struct spares *spares, uint64_t spread_ms, uint32_t random)
+void spares_tick(struct spares *spares, uint64_t spread_ms, bool needs_lease, uint32_t random)
 {
     const uint64_t now = uv_now(spares->loop);
 
     NAME_MAP_FOREACH (struct spare, spare, &spares->members) {
-        if (spread_ms == 0 || (spare->is_open && !may_lead(spare->conn)))
+        if (spread_ms == 0 || (spare->conn != NULL && !may_lead(spare->conn)))
             disconnect(spare);
-        if (spare->is_open)
-            spare->doublings = 0;
-        if (spread_ms == 0 || spare->conn != NULL)
+        if (spread_ms == 0 || spare->call != NULL)
             continue;
+        if (spare->conn != NULL && conn_age(spare->conn) == CONN_AGE_CURRENT) {
+            spare->doublings = 0;
+            continue;
+        }
         if (spare->due_ms == 0)
             spare->due_ms = now + ((spread_ms + random % spread_ms) << spare->doublings);
-        else if (now >= spare->due_ms)
+        if (now >= spare->due_ms || (needs_lease && spare->doublings <= HURRIED_DOUBLINGS_MAX))
             dial(spare);
     }
 }
@@ -140,7 +151,7 @@ bool spares_reach(const struct spares *spares, const char *address)
 {
     const struct spare *spare = name_map_get(&spares->members, address);
 
-    return spare != NULL && spare->is_open;
+    return spare != NULL && spare->conn != NULL;
 }
 
 size_t spares_count(const struct spares *spares)
@@ -148,7 +159,7 @@ size_t spares_count(const struct spares *spares)
     size_t count = 0;
 
     NAME_MAP_FOREACH (struct spare, spare, &spares->members)
-        count += spare->is_open;
+        count += spare->conn != NULL;
     return count;
 }
 

@@ -3,7 +3,8 @@
  * new leader invites the host there (fleetd/leader/invitations.h), so the next session needs no handshake and
  * no search (docs/design/liveness.md).
  *
- * A spare connection counts only while a new one would pass the same checks. */
+ * A spare connection counts only while this host trusts the peer's certificate and proof. After a new
+ * certificate, it stays until its replacement is open. */
 #pragma once
 
 #include "base/name_map.h"
@@ -30,8 +31,8 @@ struct spares {
 /* Names the voters and standbys, and closes the connections to all other hosts, and to 'leader'. */
 void spares_set_members(struct spares *spares, char *const *addresses, size_t count, const char *leader);
 /* With each heartbeat: replaces missing and outdated connections, after a random pause of at least
- * 'spread_ms'. 0 closes all connections. */
-void spares_tick(struct spares *spares, uint64_t spread_ms, uint32_t random);
+ * 'spread_ms'. 0 closes all connections. A host that needs a lease pauses only after useless handshakes. */
+void spares_tick(struct spares *spares, uint64_t spread_ms, bool needs_lease, uint32_t random);
 bool spares_reach(const struct spares *spares, const char *address);
 bool spares_reach_all(const struct spares *spares);
 size_t spares_count(const struct spares *spares); /* Of open connections. */

@@ -93,6 +93,7 @@ struct uplink {
     uint64_t invitation_due_ms; /* Until then, members with a spare connection are not called. */
     bool was_turned_away;       /* The latest call has reached a running fleetd. */
     bool invited;               /* 'conn' was a spare connection. */
+    bool is_staggered;          /* The session has had its random interval between two heartbeats. */
     size_t sought;              /* Calls with CONN_RANK_SEEKING since a leader was known last. */
     enum conn_rank rank;        /* Of 'conn'. */
     uint64_t heartbeat_ms;
@@ -232,13 +233,20 @@ static void open_session(struct uplink *uplink)
     fleet__session_open__free_unpacked(open, NULL);
 }
 
-static void keep_spares(struct uplink *uplink)
+/* Returns the time until the next heartbeat. Sessions open together, so one random interval spreads the calls
+ * of the hosts, which a voter would otherwise turn away. */
+static uint64_t keep_spares(struct uplink *uplink)
 {
-    if (uplink->redial.spread_ms > UNSPARED_SPREAD_MS_MAX && !uplink->named &&
-        uplink->leader_level >= FEATURE_LEVEL_LARGE && conn_peer_info(uplink->conn) != NULL)
-        spares_tick(&uplink->spares, uplink->redial.spread_ms, random_number());
-    else
-        spares_tick(&uplink->spares, 0, 0);
+    if (uplink->redial.spread_ms <= UNSPARED_SPREAD_MS_MAX || uplink->named ||
+        uplink->leader_level < FEATURE_LEVEL_LARGE || conn_peer_info(uplink->conn) == NULL) {
+        spares_tick(&uplink->spares, 0, false, 0);
+    } else if (uplink->is_staggered) {
+        spares_tick(&uplink->spares, uplink->redial.spread_ms, uplink->leased, random_number());
+    } else {
+        uplink->is_staggered = true;
+        return 1 + random_number() % uplink->heartbeat_ms;
+    }
+    return uplink->heartbeat_ms;
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -261,9 +269,8 @@ static void on_timer(uv_timer_t *timer)
             give_up(uplink, "the leader is silent");
             break;
         }
-        keep_spares(uplink);
+        set_timer(uplink, keep_spares(uplink));
         send_heartbeat(uplink, false);
-        set_timer(uplink, uplink->heartbeat_ms);
         break;
     case UPLINK_CLOSED: break;
     }
@@ -520,7 +527,7 @@ static uint64_t choose_pause_ms(struct uplink *uplink, enum redial_cause cause, 
 
 static void forget_call(struct uplink *uplink)
 {
-    uplink->invited = uplink->greeted = false;
+    uplink->invited = uplink->greeted = uplink->is_staggered = false;
     uplink->refused = uplink->undecoded = uplink->gave_up = uplink->timed_out = false;
 }
 

@@ -29,7 +29,8 @@ struct worker_callbacks {
     void (*on_message)(const Fleet__SessionDown *message, void *data);
     /* Units here have changed. Called with or without a session. */
     void (*on_reports)(Fleet__UnitReport *const *reports, size_t count, void *data);
-    void (*on_status)(void *data); /* The status line may have changed. */
+    void (*on_status)(void *data);      /* The status line may have changed. */
+    size_t (*count_spares)(void *data); /* For HostHealth.spare_connections. */
 };
 
 /* 'config', 'machine' and 'file_store' must outlive it. */

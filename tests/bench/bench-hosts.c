@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include <uthash.h>
+#include <utlist.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -55,8 +56,10 @@ struct host {
     char hostname[24], ip[16], address[24], boot_id[33];
     struct pki_key *key;
     struct pki_blob request;
-    struct pki_info certificate, root;
-    ProtobufCBinaryData root_fingerprint;
+    struct pki_info certificate, roots[PKI_ROOTS_MAX];
+    ProtobufCBinaryData root_fingerprints[PKI_ROOTS_MAX];
+    struct pki_blob chain[PKI_CHAIN_MAX];
+    size_t chain_count;
     struct join_client *join_client;
     struct uplink *uplink;
     struct unit *units;
@@ -68,8 +71,16 @@ struct host {
     uint64_t lease_until_ms; /* 0: it has no lease. */
 };
 
+struct renewal {
+    struct host *host;
+    Fleet__SessionDown *message; /* Credentials or Certificate. */
+    struct renewal *prev, *next;
+};
+
 static struct {
     uv_loop_t loop;
+    uv_idle_t renewing;
+    struct renewal *renewals;
     struct tls_handshaker *handshaker;
     struct strlist addresses;
     struct join_token token;
@@ -234,6 +245,77 @@ static int on_share(const Fleet__Share *share, void *data)
     return 0;
 }
 
+/* ---- certificates ---- */
+
+static void set_chain(struct host *host, const ProtobufCBinaryData *chain, size_t count)
+{
+    pki_blobs_done(host->chain, host->chain_count);
+    for (size_t i = 0; i < count; i++)
+        host->chain[i] = (struct pki_blob){xmemdup(chain[i].data, chain[i].len), chain[i].len};
+    host->chain_count = count;
+}
+
+static void use_roots(struct host *host, const ProtobufCBinaryData *roots, size_t count)
+{
+    _cleanup_(tls_credentials_unrefp) struct tls_credentials *credentials = NULL;
+    struct pki_blob blobs[PKI_ROOTS_MAX] = {0};
+    struct err err = {0};
+
+    for (size_t i = 0; i < count; i++) {
+        blobs[i] = (struct pki_blob){roots[i].data, roots[i].len};
+        check(pki_read(roots[i].data, roots[i].len, &host->roots[i], &err), &err);
+        host->root_fingerprints[i] = (ProtobufCBinaryData){PKI_FINGERPRINT_SIZE, host->roots[i].fingerprint};
+    }
+    check(tls_credentials_new(host->key, host->chain, host->chain_count, blobs, count, &credentials, &err),
+          &err);
+    host->certificate = *tls_credentials_own(credentials);
+    host->machine.roots = host->root_fingerprints;
+    host->machine.n_roots = count;
+    host->machine.certified_by = (ProtobufCBinaryData){PKI_KEY_ID_SIZE, host->certificate.issuer};
+    port_set_credentials(host->port, credentials);
+    if (host->uplink != NULL)
+        uplink_send(host->uplink, SESSION_UP(MACHINE, .machine = &host->machine));
+}
+
+static void renew(struct host *host, const Fleet__SessionDown *message)
+{
+    Fleet__CertificateRequest request = FLEET__CERTIFICATE_REQUEST__INIT;
+
+    if (message->message_case == FLEET__SESSION_DOWN__MESSAGE_CERTIFICATE) {
+        set_chain(host, message->certificate->chain, message->certificate->n_chain);
+        use_roots(host, message->certificate->roots, message->certificate->n_roots);
+        return;
+    }
+    if (message->credentials->n_roots !=
+        host->machine.n_roots) /* A rotation adds a CA, and then drops one. */
+        use_roots(host, message->credentials->roots, message->credentials->n_roots);
+    request.request = (ProtobufCBinaryData){host->request.size, host->request.data};
+    if (message->credentials->renew)
+        uplink_send(host->uplink, SESSION_UP(CERTIFICATE_REQUEST, .certificate_request = &request));
+}
+
+/* One in each turn of the loop. Thousands of real hosts do this work in parallel, and delay no heartbeat. */
+static void on_renewal_turn(uv_idle_t *idle)
+{
+    _cleanup_(freep) struct renewal *renewal = crowd.renewals;
+
+    DL_DELETE(crowd.renewals, renewal);
+    if (renewal->host->uplink != NULL)
+        renew(renewal->host, renewal->message);
+    decode_free(renewal->message);
+    if (crowd.renewals == NULL)
+        uv_idle_stop(idle);
+}
+
+static void queue_renewal(struct host *host, const Fleet__SessionDown *message)
+{
+    struct renewal *renewal = NEW0(struct renewal);
+
+    *renewal = (struct renewal){.host = host, .message = decode_copy(message)};
+    DL_APPEND(crowd.renewals, renewal);
+    uv_idle_start(&crowd.renewing, on_renewal_turn);
+}
+
 /* ---- the session ---- */
 
 static bool is_informed(void *data)
@@ -297,6 +379,9 @@ static void on_message(const Fleet__SessionDown *message, void *data)
 {
     if (message->message_case == FLEET__SESSION_DOWN__MESSAGE_MEMBERS)
         set_members(data, message->members->addresses, message->members->n_addresses);
+    else if (message->message_case == FLEET__SESSION_DOWN__MESSAGE_CREDENTIALS ||
+             message->message_case == FLEET__SESSION_DOWN__MESSAGE_CERTIFICATE)
+        queue_renewal(data, message);
 }
 
 static bool on_heartbeat(uint64_t sequence, void *data)
@@ -364,30 +449,12 @@ static const struct pki_blob *get_request(void *data)
     return &((struct host *)data)->request;
 }
 
-static void use_certificate(struct host *host, const Fleet__JoinReply *reply)
-{
-    const struct pki_blob own = {reply->chain[0].data, reply->chain[0].len};
-    const struct pki_blob root = {reply->roots[0].data, reply->roots[0].len};
-    _cleanup_(tls_credentials_unrefp) struct tls_credentials *credentials = NULL;
-    struct err err = {0};
-
-    check(tls_credentials_new(host->key, &own, 1, &root, 1, &credentials, &err), &err);
-    check(pki_read(root.data, root.size, &host->root, &err), &err);
-    host->certificate = *tls_credentials_own(credentials);
-    host->root_fingerprint = (ProtobufCBinaryData){PKI_FINGERPRINT_SIZE, host->root.fingerprint};
-    host->machine.roots = &host->root_fingerprint;
-    host->machine.n_roots = 1;
-    host->machine.certified_by = (ProtobufCBinaryData){PKI_KEY_ID_SIZE, host->certificate.issuer};
-    port_set_credentials(host->port, credentials);
-}
-
 static int on_admitted(const Fleet__JoinReply *reply, struct err *err, void *data)
 {
     struct host *host = data;
 
-    if (reply->n_chain != 1 || reply->n_roots != 1)
-        check(err_set(err, -1, "the cluster must have exactly one CA"), err);
-    use_certificate(host, reply);
+    set_chain(host, reply->chain, reply->n_chain);
+    use_roots(host, reply->roots, reply->n_roots);
     host->identity.has_cluster = true;
     memcpy(host->identity.cluster_id, reply->cluster_id.data, sizeof host->identity.cluster_id);
     port_set_identity(host->port, &host->identity);
@@ -573,6 +640,7 @@ int main(int argc, char **argv)
     strlist_add(&crowd.addresses, argv[1]);
     crowd.first_number = strtoul(argv[3], NULL, 10);
     uv_loop_init(&crowd.loop);
+    uv_idle_init(&crowd.loop, &crowd.renewing);
     crowd.handshaker = tls_handshaker_new(&crowd.loop, 0);
     check(uv_poll_init(&crowd.loop, &input, STDIN_FILENO), &err);
     uv_poll_start(&input, UV_READABLE, on_command);

@@ -3,6 +3,7 @@
 """Overloads that have brought down other cluster managers, with three real voters and simulated hosts.
 
 After each incident, all hosts must have sessions, a write must succeed, and no simulated host may have been lost.
+In the incidents "rolling", "kills" and "rotation", each host has a lease, and none may expire.
 """
 
 from __future__ import annotations
@@ -21,6 +22,9 @@ from pathlib import Path
 from voters import Cluster, Failure, Voter, cpu_s, end_children, enter_namespaces, print_logs, wait_for
 
 OPTIONS = [{"section": "Service", "name": "ExecStart", "value": "/bin/sleep infinity"}]
+LEASED = [*OPTIONS, {"section": "X-Fleet", "name": "OnDisconnect", "value": "stop"}]
+WITH_LEASES = ("rolling", "kills", "rotation")
+BATCH = 1000
 TTL_S = 10
 DEADLINE_S = 90
 CLIENTS = 32
@@ -40,21 +44,26 @@ def succeeds(work: Callable[[], object]) -> bool:
 
 
 class Incidents:
-    def __init__(self, cluster: Cluster, host_count: int) -> None:
+    def __init__(self, cluster: Cluster, host_count: int, leased: bool) -> None:
         self.cluster = cluster
         self.hosts = cluster.hosts
         self.host_count = host_count
         self.unit_count = 0
         self.hosts.command(f"join {host_count}")
         self.hosts.wait("sessions", host_count, DEADLINE_S)
-        self.launch(cluster.leader, "app", 3 * host_count)
+        if leased:
+            for first in range(0, host_count, BATCH):
+                self.launch(cluster.leader, f"leased{first}-", min(BATCH, host_count - first), LEASED)
+            self.hosts.wait("leases", host_count, DEADLINE_S)
+        else:
+            self.launch(cluster.leader, "app", 3 * host_count)
         self.hosts.wait("units", self.unit_count, DEADLINE_S)
         self.leader = cluster.find_leader()
         self.followers = [voter for voter in cluster.voters if voter is not self.leader]
         self.elections, self.opened = cluster.elections(), self.hosts.command()["opened"]
 
-    def launch(self, voter: Voter, prefix: str, count: int) -> None:
-        units = [{"name": f"{prefix}{number}.service", "options": OPTIONS, "desiredState": "launched"} for number in range(count)]
+    def launch(self, voter: Voter, prefix: str, count: int, options: list[dict[str, str]] = OPTIONS) -> None:
+        units = [{"name": f"{prefix}{number}.service", "options": options, "desiredState": "launched"} for number in range(count)]
         wait_for(lambda: succeeds(lambda: voter.api().call("POST", "/units", {"units": units})), DEADLINE_S, "a write")
         self.unit_count += count
 
@@ -161,6 +170,61 @@ class Incidents:
         resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
         waiting.close()
 
+    def find_leader(self) -> Voter:
+        wait_for(lambda: succeeds(self.cluster.find_leader), DEADLINE_S, "a leader")
+        return self.cluster.leader
+
+    def wait_spares(self) -> None:
+        """A few hosts may back off, because they have called a voter that was still starting."""
+        wait_for(lambda: self.hosts.command("survey")["spares"] >= 1.98 * self.host_count, DEADLINE_S, "spare connections", 0.2)
+
+    def expect_leases(self, after: str) -> None:
+        counters = self.hosts.command("survey")
+        print(f"{time.strftime('%T')} {after}: {counters['spares']} spare connections", flush=True)
+        expect(counters["expired"] == 0, f"{counters['expired']} leases have expired after {after}")
+
+    def restart_voter(self, voter: Voter, number: signal.Signals) -> None:
+        """Returns as soon as the voter responds again."""
+        voter.process.send_signal(number)
+        wait_for(lambda: voter.process.poll() is not None, DEADLINE_S, f"the end of {voter.name}")
+        voter.start()
+        wait_for(lambda: succeeds(lambda: voter.api().call("GET", "/units/leased0-0.service")), DEADLINE_S, voter.name)
+
+    def replace_leader(self, number: signal.Signals) -> None:
+        """Returns as soon as all hosts have sessions again."""
+        self.opened = self.hosts.command()["opened"]
+        self.restart_voter(self.find_leader(), number)
+        self.wait_new_sessions()
+        self.expect_leases(f"{number.name} to the leader")
+
+    def rolling(self) -> None:
+        """The voters restart without a pause: the followers, the leader, and then its successor."""
+        leader = self.find_leader()
+        for voter in self.cluster.voters:
+            if voter is not leader:
+                self.restart_voter(voter, signal.SIGTERM)
+        self.expect_leases("the restart of the followers")
+        self.replace_leader(signal.SIGTERM)
+        self.replace_leader(signal.SIGTERM)
+
+    def kills(self) -> None:
+        """Two leaders in a row are killed, and the third when the restarted voters have their spare connections."""
+        self.wait_spares()
+        self.replace_leader(signal.SIGKILL)
+        self.replace_leader(signal.SIGKILL)
+        self.wait_spares()
+        self.replace_leader(signal.SIGKILL)
+
+    def rotation(self) -> None:
+        """The leader is killed while a new CA issues certificates, and its successor when the old CA is dropped."""
+        self.wait_spares()
+        self.find_leader().api().call("POST", "/authority", {"action": "rotate"})
+        for stage in ("reissuing", "steady"):
+            api = self.find_leader().api()
+            wait_for(lambda: api.call("GET", "/authority")["stage"] == stage, 2 * DEADLINE_S, f"the stage {stage}", 0.5)
+            self.expect_leases(f"the step to {stage}")
+            self.replace_leader(signal.SIGKILL)
+
     def check(self) -> None:
         """The last unit is placed, and agent_ttl passes, so that a verdict on a machine would have come."""
         asked = self.followers[1]
@@ -168,6 +232,7 @@ class Incidents:
         self.launch(asked, "after", 1)
         self.hosts.wait("units", self.unit_count, DEADLINE_S)
         time.sleep(TTL_S)
+        self.expect_leases("the incident")
         expect(self.hosts.command()["removed"] == 0, "units have moved")
         events = asked.ctl("events", "--kind=machine.lost")
         expect(events.returncode == 0 and " host" not in events.stdout, f"hosts were lost: {events.stdout}{events.stderr}")
@@ -180,17 +245,20 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build", type=Path, required=True, help="the build directory")
     parser.add_argument("--hosts", type=int, default=60, help="simulated hosts")
-    parser.add_argument("incident", choices=("standstill", "restart", "slow", "filling", "clients", "behind", "descriptors"))
+    parser.add_argument("incident", nargs="+", help="only those with leases can follow each other",
+                        choices=("standstill", "restart", "slow", "filling", "clients", "behind", "descriptors", *WITH_LEASES))
     options = parser.parse_args()
     enter_namespaces()
     with tempfile.TemporaryDirectory(prefix="fleet-bench.", dir="/var/tmp") as scratch:
         try:
             build = options.build.resolve()
-            incidents = Incidents(Cluster(build, build, Path(scratch), {"agent_ttl": f"{TTL_S}s"}), options.hosts)
-            getattr(incidents, options.incident)()
+            incidents = Incidents(Cluster(build, build, Path(scratch), {"agent_ttl": f"{TTL_S}s"}), options.hosts,
+                                  leased=options.incident[0] in WITH_LEASES)
+            for incident in options.incident:
+                getattr(incidents, incident)()
             incidents.check()
         except Failure as failure:
-            print(f"{options.incident}: {failure}", file=sys.stderr)
+            print(f"{' '.join(options.incident)}: {failure}", file=sys.stderr)
             print_logs(Path(scratch), 12)
             return 1
         finally:

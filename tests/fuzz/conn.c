@@ -215,9 +215,9 @@ void conn_set_callbacks(struct conn *conn, const struct conn_callbacks *callback
     conn->data = data;
 }
 
-bool conn_is_current(const struct conn *conn)
+enum conn_age conn_age(const struct conn *conn)
 {
-    return false;
+    return CONN_AGE_UNTRUSTED;
 }
 
 bool conn_is_connected(const struct conn *conn)
@@ -261,4 +261,13 @@ void conn_set_stream_id(struct conn *conn, const char *id)
 void conn_splice(struct conn *conn, int fd)
 {
     abort();
+}
+
+void conn_set_pulse(struct conn *conn, const void *bytes, size_t size, uint64_t valid_ms)
+{
+}
+
+bool conn_has_unread_bytes(const struct conn *conn)
+{
+    return false;
 }

@@ -241,6 +241,11 @@ static void on_message(const Fleet__SessionDown *message, void *data)
     }
 }
 
+static size_t count_spares(void *data)
+{
+    return 0;
+}
+
 static void begin(void)
 {
     static const struct worker_callbacks callbacks = {
@@ -250,6 +255,7 @@ static void begin(void)
         .on_message = on_message,
         .on_reports = on_reports,
         .on_status = on_event,
+        .count_spares = count_spares,
     };
     struct err err = {0};
     int r;

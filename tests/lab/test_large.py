@@ -20,13 +20,13 @@ UNIT = "leased.service"
 
 
 @contextmanager
-def simulated_hosts(cluster: Cluster, host: Host) -> Iterator[None]:
+def simulated_hosts(cluster: Cluster, host: Host, count: int = SIMULATED) -> Iterator[None]:
     host.install(cluster.build / "tests/bench/bench-hosts", "/usr/bin/bench-hosts")
     token = cluster.ctl(host, "join-token").stdout.strip()
-    with host.popen(["bench-hosts", f"{cluster.wait_leader().ip}:{PORT}", token, "0"], stdin=subprocess.PIPE,
-                    stdout=subprocess.DEVNULL) as process:
-        print(f"join {SIMULATED}", file=process.stdin, flush=True)
-        wait_until(lambda: len(cluster.machines(host)) == len(cluster.hosts) + SIMULATED, 90, "the simulated hosts")
+    with host.popen(["prlimit", "--nofile=4096", "bench-hosts", f"{cluster.wait_leader().ip}:{PORT}", token, "0"],
+                    stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as process:
+        print(f"join {count}", file=process.stdin, flush=True)
+        wait_until(lambda: len(cluster.machines(host)) == len(cluster.hosts) + count, 90, "the simulated hosts")
         yield
 
 
@@ -75,3 +75,32 @@ def test_a_lease_outlasts_the_leader_on_a_spare_connection(cluster: Cluster) -> 
         assert len(cluster.units(successor)) == 1201
         cluster.ctl(successor, "destroy", "a@*", "b@*")
         assert len(cluster.units(successor)) == 1
+
+
+@lab_test(hosts=3, conf={"agent_ttl": f"{AGENT_TTL_S}s"}, deadline_s=300, long=True)
+def test_a_leader_stops_when_the_voters_have_spare_connections(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    leader = cluster.wait_leader()
+    restarted, other = cluster.others_of(leader)
+
+    def show(name: str) -> str:
+        return str(leader.run(["systemctl", "show", "-P", name, "fleetd.service"]).stdout)
+
+    leader.run(["sh", "-ec", "cd /run/systemd/system; mkdir -p fleetd.service.d; "
+                "printf '[Service]\\nTimeoutStopSec=2\\n' >fleetd.service.d/short.conf; systemctl daemon-reload"])
+    prepare(cluster.hosts)
+    cluster.ctl(leader, "start", write_service(leader, UNIT, {"OnDisconnect": "stop", "MachineID": leader.machine_id},
+                                               execstart="/usr/bin/python3 /root/copy.py %n obeys"))
+    with simulated_hosts(cluster, other, 550):
+        before, invocation = lives([leader], UNIT), show("InvocationID")
+        restarted.run(["systemctl", "stop", "fleetd.service"])
+        leader.run(["systemctl", "--no-block", "restart", "fleetd.service"])
+        wait_until(lambda: "stopping when" in show("StatusText"), 10, "the postponed stop")
+        assert_stays(lambda: show("MainPID"), 3, "the leader")
+        refused = cluster.ctl(other, "transfer-leadership", check=False)
+        assert refused.returncode != 0 and "still connecting" in refused.stderr, refused
+        restarted.run(["systemctl", "start", "fleetd.service"])
+        wait_until(lambda: show("InvocationID") != invocation, 45, "the restart")
+        assert_stays(lambda: lives([leader], UNIT), AGENT_TTL_S, "the unit")
+        assert before and lives([leader], UNIT) == before
+        assert "Gracefully shutting down" in leader.journal("fleetd.service").partition("Postponing the stop")[2]

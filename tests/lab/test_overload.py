@@ -48,8 +48,8 @@ def test_a_thousand_hosts_lose_their_leader(cluster: Cluster) -> None:
     assert " 0 of 1000 leases have expired" in done.stdout, done.stdout
 
 
-def survive(cluster: Cluster, incident: str) -> None:
-    done = subprocess.run([sys.executable, "-B", TOP / "tests/bench/incidents.py", "--build", cluster.build, incident],
+def survive(cluster: Cluster, *arguments: str) -> None:
+    done = subprocess.run([sys.executable, "-B", TOP / "tests/bench/incidents.py", "--build", cluster.build, *arguments],
                           capture_output=True, text=True, timeout=280)
     assert done.returncode == 0, done.stdout + done.stderr
 
@@ -62,6 +62,11 @@ def test_a_leader_stands_still_and_returns(cluster: Cluster) -> None:
 @lab_test(deadline_s=300, long=True)
 def test_all_voters_restart_together(cluster: Cluster) -> None:
     survive(cluster, "restart")
+
+
+@lab_test(deadline_s=300, long=True)
+def test_leases_outlast_restarts_kills_and_a_rotation(cluster: Cluster) -> None:
+    survive(cluster, "--hosts=1000", "rolling", "kills", "rotation")
 
 
 @lab_test(deadline_s=300, long=True)

@@ -601,9 +601,9 @@ void conn_set_callbacks(struct conn *conn, const struct conn_callbacks *callback
     conn->data = data;
 }
 
-bool conn_is_current(const struct conn *conn)
+enum conn_age conn_age(const struct conn *conn)
 {
-    return false;
+    return CONN_AGE_UNTRUSTED;
 }
 
 bool conn_is_connected(const struct conn *conn)

@@ -19,6 +19,7 @@
 #include "fleetd/leader/join_requests.h"
 #include "fleetd/leader/leader_proof.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/leader/succession.h"
 #include "fleetd/machine/state.h"
 #include "fleetd/security/authority.h"
 #include "raftstore/registry/feature_level.h"
@@ -41,6 +42,7 @@ struct pretence {
     uint64_t server_id;
     Fleet__Purpose purpose;
     bool plain, trusted, proof_ended, dialled;
+    enum conn_age age;
     bool closed, invited;
 };
 
@@ -789,9 +791,9 @@ static void test_another_machine_as_a_server(void **state)
 
 /* ---- spare connections ---- */
 
-bool conn_is_current(const struct conn *conn)
+enum conn_age conn_age(const struct conn *conn)
 {
-    return of(conn)->trusted;
+    return of(conn)->trusted ? of(conn)->age : CONN_AGE_UNTRUSTED;
 }
 
 void conn_set_callbacks(struct conn *conn, const struct conn_callbacks *callbacks, void *data)
@@ -870,16 +872,32 @@ static void test_a_spare_connection_outlives_no_rotation_or_removal(void **state
     assert_false(is_invited(&removed));
 }
 
-static void test_a_leader_without_spare_connections_hands_over_once(void **state)
+static void test_a_spare_connection_of_the_old_ca_is_used_but_not_reported(void **state)
 {
-    static struct config config;
+    struct pretence it = session();
+
+    assert_int_equal(offer_spare(&it, false), 0);
+    it.age = CONN_AGE_RENEWED;
+    assert_int_equal(invitations_spare_count(&w.leader), 1);
+    it.age = CONN_AGE_OTHER_CA;
+    assert_int_equal(invitations_spare_count(&w.leader), 0);
+    assert_true(is_invited(&it));
+}
+
+static void allow_spares(void)
+{
+    static const struct config config = {.agent_ttl_ms = 10000};
+
+    w.leader.config = &config;
+    w.registry->level = FEATURE_LEVEL_LARGE;
+}
+
+static void launch_leased(void)
+{
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT, *list = &change;
     Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
 
-    w.leader.config = &config;
-    w.registry->level = FEATURE_LEVEL_LARGE;
-    invitations_begin(&w.leader, 5000);
     change.name = "leased.service";
     change.has_text = true;
     change.text = registry_bytes("[Service]\nExecStart=/bin/true\n[X-Fleet]\nOnDisconnect=stop\n");
@@ -889,6 +907,46 @@ static void test_a_leader_without_spare_connections_hands_over_once(void **state
     command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
     command.change_units = &body;
     registry_take(w.registry, &command, 0);
+}
+
+static void test_a_leader_waits_for_the_spare_connections_of_voters(void **state)
+{
+    uint64_t since_ms = 0;
+    char id[MACHINE_ID_SIZE];
+
+    for (unsigned i = 1000; i < 1598; i++) {
+        snprintf(id, sizeof id, "%032x", i);
+        joins(id, i, (const uint8_t *)id);
+    }
+    allow_spares();
+    assert_false(succession_postpones(&w.leader, "it", &since_ms));
+    launch_leased();
+    succession_note(&w.leader, id, 600); /* It is no voter. */
+    succession_note(&w.leader, A, 99);
+    assert_true(succession_postpones(&w.leader, "it", &since_ms));
+    since_ms -= SUCCESSION_WAIT_MS_MAX;
+    assert_false(succession_postpones(&w.leader, "it", &since_ms));
+    assert_non_null(strstr(w.said, "leases may expire"));
+    since_ms -= SUCCESSION_WAIT_MS_MAX + 1;
+    assert_true(succession_postpones(&w.leader, "it", &since_ms));
+
+    succession_note(&w.leader, id, 0);
+    succession_note(&w.leader, A, 100);
+    assert_false(succession_postpones(&w.leader, "it", &since_ms));
+    succession_note(&w.leader, A, 0);
+    assert_true(succession_postpones(&w.leader, "it", &since_ms));
+    w.servers[1].silent_ms = 10001;
+    assert_false(succession_postpones(&w.leader, "it", &since_ms));
+    w.servers[1].silent_ms = 0;
+    w.follows = true;
+    assert_false(succession_postpones(&w.leader, "it", &since_ms));
+}
+
+static void test_a_leader_without_spare_connections_hands_over_once(void **state)
+{
+    allow_spares();
+    invitations_begin(&w.leader, 5000);
+    launch_leased();
     invitations_begin(&w.leader, 500);
     assert_int_equal(handovers, 0);
     invitations_begin(&w.leader, 5000);
@@ -923,6 +981,8 @@ int main(void)
         TEST(test_what_is_refused_is_not_said_without_end),
         TEST(test_another_machine_as_a_server),
         TEST(test_a_leader_without_spare_connections_hands_over_once),
+        TEST(test_a_leader_waits_for_the_spare_connections_of_voters),
+        TEST(test_a_spare_connection_of_the_old_ca_is_used_but_not_reported),
         TEST(test_a_member_has_one_silent_spare_connection),
         TEST(test_a_spare_connection_outlives_no_rotation_or_removal),
     };

@@ -14,6 +14,7 @@
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/admission.h"
 #include "fleetd/leader/state.h"
+#include "fleetd/leader/succession.h"
 #include "fleetd/security/authority.h"
 #include "tests/unit/support/cluster-world.h"
 
@@ -66,6 +67,11 @@ uint64_t store_term(const struct store *store)
 void store_propose(struct store *store, const Fleet__Command *command, store_done *done, void *data)
 {
     abort(); /* A has yet to say that it trusts the next authority. */
+}
+
+bool succession_postpones(const struct leader *leader, const char *what, uint64_t *since_ms)
+{
+    abort(); /* No rotation gets to its last step. */
 }
 
 void admission_log(struct leader *leader, const char *const *fields, const char *format, ...)

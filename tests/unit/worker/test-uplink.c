@@ -421,6 +421,23 @@ static void test_a_spare_connection_ends_with_the_credentials(void **state)
     assert_unused(&host, spare);
 }
 
+static void test_a_spare_connection_stays_until_it_is_replaced(void **state)
+{
+    struct fixture *f = *state;
+    struct host host;
+    struct end *spare = connect_spare(&host, f, true);
+
+    f->server_omits_proofs = 1;
+    secure_port(f->client, CLUSTER_OURS, 2);
+    WAIT(f, spare[1].closed);
+    assert_false(spare->closed);
+    WAIT(f, spare->closed);
+    assert_int_equal(uplink_spare_count(host.uplink), 1);
+    invite(spare + 2, 6);
+    assert_ptr_equal(take_in(&host, 6, 0), spare + 2);
+    host_done(&host);
+}
+
 static void test_a_spare_connection_ends_with_the_membership(void **state)
 {
     Fleet__Members none = FLEET__MEMBERS__INIT;
@@ -445,6 +462,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_later_leader_takes_over_on_a_spare_connection, setup_secure,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_an_invitation_needs_a_later_term, setup_secure, teardown),
+        cmocka_unit_test_setup_teardown(test_a_spare_connection_stays_until_it_is_replaced, setup_secure,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_spare_connection_needs_a_proof, setup_secure, teardown),
         cmocka_unit_test_setup_teardown(test_a_spare_connection_ends_with_the_credentials, setup_secure,
                                         teardown),

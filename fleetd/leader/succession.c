@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/leader/succession.h"
+
+#include "base/log.h"
+#include "base/times.h"
+#include "fleetd/leader/state.h"
+#include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/peers.h"
+
+/* Before a lease expires, even a busy leader completes one TLS handshake for so much of agent_ttl. */
+#define TTL_MS_PER_HANDSHAKE  20u
+#define UNSPARED_MACHINES_MAX 100u /* Such a cluster has no spare connections. */
+
+size_t succession_machine_count(const struct leader *leader)
+{
+    size_t count, living = 0;
+    const struct registry_machine *const *machines = registry_machines(store_registry(leader->store), &count);
+
+    for (size_t i = 0; i < count; i++)
+        living += machines[i]->registered && !machines[i]->lost;
+    return living;
+}
+
+bool succession_endangers_leases(const struct leader *leader, size_t machine_count, size_t spare_count)
+{
+    const struct registry *registry = store_registry(leader->store);
+
+    return machine_count > spare_count + UNSPARED_MACHINES_MAX &&
+           machine_count > spare_count + leader->config->agent_ttl_ms / TTL_MS_PER_HANDSHAKE &&
+           registry_index_count(registry, INDEX_LEASED_ACTIVE, "") > 0 &&
+           registry_level(registry) >= FEATURE_LEVEL_LARGE && !leader->config->insecure;
+}
+
+void succession_note(struct leader *leader, const char *machine_id, size_t spare_count)
+{
+    if (spare_count > 0)
+        *NAME_MAP_ENSURE(&leader->spare_counts, machine_id, size_t) = spare_count;
+    else
+        name_map_remove(&leader->spare_counts, name_map_get(&leader->spare_counts, machine_id));
+}
+
+/* Any voter may win the election, except one that has long been silent. NULL: all are prepared. */
+static const struct registry_machine *find_unprepared(const struct leader *leader)
+{
+    struct store_server servers[RAFT_SERVERS_MAX];
+    const size_t count = store_servers(leader->store, servers, RAFT_SERVERS_MAX);
+    const size_t machine_count = succession_machine_count(leader);
+
+    for (size_t i = 0; i < count; i++) {
+        const struct registry_machine *voter =
+            peers_machine_of_server(store_registry(leader->store), servers[i].id);
+        const size_t *spare_count;
+
+        if (voter == NULL || servers[i].role != SERVER_VOTER ||
+            servers[i].id == store_leader_id(leader->store) ||
+            servers[i].silent_ms > leader->config->agent_ttl_ms)
+            continue;
+        spare_count = name_map_get(&leader->spare_counts, voter->id);
+        if (succession_endangers_leases(leader, machine_count, spare_count != NULL ? *spare_count : 0))
+            return voter;
+    }
+    return NULL;
+}
+
+bool succession_postpones(const struct leader *leader, const char *what, uint64_t *since_ms)
+{
+    const struct registry_machine *voter =
+        leader->store != NULL && store_leads(leader->store) ? find_unprepared(leader) : NULL;
+
+    /* The caller has abandoned a wait that is that old. */
+    if (voter == NULL || now_ms() - *since_ms > 2ull * SUCCESSION_WAIT_MS_MAX)
+        *since_ms = 0;
+    if (voter == NULL)
+        return false;
+    if (*since_ms == 0) {
+        *since_ms = now_ms();
+        log_notice("Postponing %s for up to %u s, so that no lease expires: hosts are still connecting to "
+                   "the voter %s",
+                   what, SUCCESSION_WAIT_MS_MAX / 1000, voter->hostname);
+    }
+    if (now_ms() - *since_ms < SUCCESSION_WAIT_MS_MAX)
+        return true;
+    log_warn("No longer postponing %s, and leases may expire: many hosts have no connection to the voter %s. "
+             "Check its load and its firewall",
+             what, voter->hostname);
+    return false;
+}
