@@ -49,7 +49,7 @@ struct registry_copy {
 /* The copies of a unit: the current and held back ones by machine, then the previous ones, oldest first. */
 struct registry_copies {
     struct registry_copy *items;
-    size_t count, capacity;
+    uint32_t count, capacity;
     size_t first_previous;
     struct parsed_content *parsed; /* The cache of registry_requirements(). */
 };

@@ -57,7 +57,7 @@ void registry_index_add_keys(const struct registry *registry, enum registry_inde
 /* The lists that a unit is in. */
 struct registry_listings {
     struct registry_list **items;
-    size_t count, capacity;
+    uint32_t count, capacity;
 };
 
 void registry_index_update(struct registry *registry, struct registry_unit *unit);

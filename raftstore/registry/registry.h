@@ -31,6 +31,7 @@
 #include "raftstore/registry/runs.h"
 #include "raftstore/registry/servers.h"
 #include "raftstore/registry/settings.h"
+#include "raftstore/registry/snapshots/unit_records.h"
 #include "units/file.h"
 #include "units/requirements.h"
 #include "units/state.h"
@@ -68,7 +69,7 @@ struct registry_replicas {
     bool scaled;             /* A command has set 'count', which counts instead of 'file'. */
     unsigned count;
     uint32_t *numbers; /* The replicas are NAME@NUMBER. Ascending. */
-    size_t number_count, number_capacity;
+    uint32_t number_count, number_capacity;
 };
 
 struct registry_unit {
@@ -78,21 +79,25 @@ struct registry_unit {
     struct strlist instances; /* The instances that systemd makes for this unit (units/instances.h). */
     enum unit_state desired;
     char target[MACHINE_ID_SIZE]; /* The machine on which the unit is placed; "": none. */
-    /* Where the unit is to run, and where it may still run. No previous copy is on the target. The leader
-     * knows which previous copies have stopped; a new leader waits for the sessions of their machines. */
-    struct registry_copies copies;
     /* The unit was a global unit before, so every machine may have a previous copy. */
     bool was_global;
     /* The unit has no machine, and its revision is not the reason: it had none before its update either, or
      * it lost its machine later. That is no failure of its rollout. */
     bool excused;
-    /* The longest time that any copy which may still run needs to stop when its lease ends. The content may
-     * have changed since that copy was started. 0: no copy has OnDisconnect=stop. */
-    uint64_t stop_ms;
+    /* A machine has started the unit since it became launched, so it no longer waits for its Needs= without a
+     * limit. Recorded only for units that wait for others. */
+    bool has_run;
+    bool shares_ports; /* Of a template: its instances may have one port on one machine (shared_ports.h). */
     /* Every copy that may still run is under a lease, because every content that a machine received had
      * OnDisconnect=stop. False if that is unknown, as after a snapshot by a version that did not record
      * it. */
     bool leased;
+    /* Where the unit is to run, and where it may still run. No previous copy is on the target. The leader
+     * knows which previous copies have stopped; a new leader waits for the sessions of their machines. */
+    struct registry_copies copies;
+    /* The longest time that any copy which may still run needs to stop when its lease ends. The content may
+     * have changed since that copy was started. 0: no copy has OnDisconnect=stop. */
+    uint64_t stop_ms;
     /* A machine that has carried out this generation or a later one runs the unit under a lease. 0: the
      * content has OnDisconnect=keep, or the generation is unknown. */
     uint64_t leased_since;
@@ -104,10 +109,6 @@ struct registry_unit {
     uint64_t placed_wall_ms;
     struct registry_replicas replicas; /* Of a template. */
     struct registry_runs runs;
-    /* A machine has started the unit since it became launched, so it no longer waits for its Needs= without a
-     * limit. Recorded only for units that wait for others. */
-    bool has_run;
-    bool shares_ports; /* Of a template: its instances may have one port on one machine (shared_ports.h). */
     /* Of an instance that the cluster keeps for a timer (timer_instances.h): that timer, and the [X-Fleet]
      * section that places the instance. NULL for other units. */
     char *timer, *timer_rules;
@@ -115,7 +116,7 @@ struct registry_unit {
     char *directory; /* The name of that application's directory; NULL: unknown. */
     /* The newest one last. Replicas have none, but their template has. */
     struct registry_revision *revisions;
-    size_t revision_count, revision_capacity;
+    uint32_t revision_count, revision_capacity;
     struct registry_unit *rollout_prev, *rollout_next; /* The next unit with a rollout. */
     struct registry_listings listings;
     /* Of its snapshot record (snapshots/unit_records.h). A command that has looked the unit up renews that.
@@ -312,8 +313,8 @@ struct registry_piece {
 struct registry_snapshot {
     struct registry_piece *pieces;
     size_t count, capacity;
-    /* The pieces before and after the contents, made for this snapshot. */
-    uint8_t *head, *units, *tail;
+    uint8_t *head, *tail; /* The first and the last piece, made for this snapshot. */
+    struct unit_records_view units;
     struct sealing *sealing;            /* NULL: the pieces are complete. */
     struct registry_content **contents; /* The snapshot pins these, and the files. */
     size_t content_count;

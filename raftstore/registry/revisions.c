@@ -193,12 +193,28 @@ void registry_update_copies(struct registry *registry, struct registry_unit *uni
     registry_copies_update(registry, unit, presumed_content(unit));
 }
 
+/* Nearly every unit has a revision, and its texts are short or empty. So they share one allocation. */
+static void copy_texts(struct registry_revision *to, const char *user, const char *message,
+                       const char *reason)
+{
+    to->user = xmalloc(strlen(user) + strlen(message) + strlen(reason) + 3);
+    to->message = stpcpy(to->user, user) + 1;
+    to->reason = stpcpy(to->message, message) + 1;
+    memcpy(to->reason, reason, strlen(reason) + 1);
+}
+
+void registry_revision_set_reason(struct registry_revision *revision, const char *reason)
+{
+    char *old_texts = revision->user;
+
+    copy_texts(revision, revision->user, revision->message, reason);
+    free(old_texts);
+}
+
 static void revision_done(struct registry *registry, struct registry_revision *revision)
 {
     registry_content_put(registry, revision->content);
     free(revision->user);
-    free(revision->message);
-    free(revision->reason);
     strlist_done(&revision->failed);
 }
 
@@ -297,9 +313,7 @@ struct registry_revision *registry_revision_add(struct registry *registry, struc
     GROW(unit->revisions, unit->revision_capacity, unit->revision_count + 1);
     revision = &unit->revisions[unit->revision_count++];
     *revision = *what;
-    revision->user = xstrdup(what->user);
-    revision->message = xstrdup(what->message);
-    revision->reason = xstrdup(what->reason);
+    copy_texts(revision, what->user, what->message, what->reason);
     revision->failed = (struct strlist){0};
     strlist_copy(&revision->failed, &what->failed);
     registry_content_ref(revision->content);
@@ -339,7 +353,7 @@ void registry_rollout_set_state(struct registry *registry, struct registry_unit 
         newest->changed_wall_ms = registry->wall_ms;
         note_revision(registry, event_of_state(state), unit, reason);
     }
-    registry_set_string(&newest->reason, reason);
+    registry_revision_set_reason(newest, reason);
     strlist_done(&newest->failed);
     if (was_open && registry_rollout(unit) == NULL)
         DL_DELETE2(registry->rollouts, unit, rollout_prev, rollout_next);

@@ -40,22 +40,23 @@ enum rollout_state {
 };
 
 struct registry_revision {
-    unsigned number; /* From 1. */
+    unsigned number;        /* From 1. */
+    unsigned file_replicas; /* As in struct registry_replicas. */
     const struct registry_content *content;
     enum rollout_state state;
-    bool healthy;           /* All instances were healthy with this content: a rollback may bring it back. */
-    bool back;              /* It brings an earlier content back. */
-    bool at_once;           /* All instances got the content at once, and the rollout only watches them. */
-    bool unfinished;        /* It is DONE, but for instances on machines that do not answer. */
-    bool canary;            /* The rollout pauses after the first instances, unless it was resumed. */
-    bool resumed;           /* A user has resumed the rollout. */
-    uint64_t since;         /* The registry's version when the rollout began, or was resumed. */
-    uint64_t restart;       /* A rollout of a restart: the registry's version when it began; 0: it is none. */
-    unsigned file_replicas; /* As in struct registry_replicas. */
+    bool healthy;     /* All instances were healthy with this content: a rollback may bring it back. */
+    bool back;        /* It brings an earlier content back. */
+    bool at_once;     /* All instances got the content at once, and the rollout only watches them. */
+    bool unfinished;  /* It is DONE, but for instances on machines that do not answer. */
+    bool canary;      /* The rollout pauses after the first instances, unless it was resumed. */
+    bool resumed;     /* A user has resumed the rollout. */
+    uint64_t since;   /* The registry's version when the rollout began, or was resumed. */
+    uint64_t restart; /* A rollout of a restart: the registry's version when it began; 0: it is none. */
     uint64_t wall_ms, changed_wall_ms; /* When it was stored, and when its state has changed. */
-    char *user, *message;              /* Who stored it, and why; "": unknown. */
-    char *reason;                      /* Of its state, for people. */
-    struct strlist failed;             /* The instances behind the reason; of a global unit: the machines. */
+    /* The three texts share one allocation, which 'user' owns. */
+    char *user, *message;  /* Who stored it, and why; "": unknown. */
+    char *reason;          /* Of its state, for people. */
+    struct strlist failed; /* The instances behind the reason; of a global unit: the machines. */
     /* What the leader has noted last, for the next one (fleetd/scheduler/rollouts/deadline.h): how long the
      * rollout had got no further, and how many updated instances had been healthy together. */
     uint64_t stalled_ms;

@@ -55,7 +55,7 @@ struct registry_timer {
 
 struct registry_runs {
     struct registry_run *items; /* The newest one last. */
-    size_t count, capacity;
+    uint32_t count, capacity;
     uint32_t all; /* The number of the newest one. */
     /* How the unit has ended for good; RUN_NONE: it has not, or it is no job. */
     enum run_result finished;

@@ -428,6 +428,7 @@ struct registry_revision *registry_revision_add(struct registry *registry, struc
  * 'was_healthy': all instances were healthy with the content before. */
 void registry_revision_begin(struct registry *registry, struct registry_unit *unit,
                              const struct registry_revision *what, bool was_healthy);
+void registry_revision_set_reason(struct registry_revision *revision, const char *reason);
 /* Of the newest revision. */
 void registry_rollout_set_state(struct registry *registry, struct registry_unit *unit,
                                 enum rollout_state state, const char *reason);

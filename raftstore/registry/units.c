@@ -488,6 +488,7 @@ static void fall_back(struct registry *registry, struct registry_unit *unit, con
     const struct registry_unit *owner = registry_history_owner(registry, unit);
     struct registry_revision *rollout = (struct registry_revision *)registry_rollout(owner);
     const ProtobufCBinaryData text = registry_text_of(registry_kept_copy(unit)->content);
+    _cleanup_(freep) char *named_reason = NULL;
 
     /* A restart at once applies to the old copy, too. That of a rollout has ended with the new copy. */
     if (has_rolling_restart(registry, owner, registry_kept_copy(unit)->generation))
@@ -495,8 +496,8 @@ static void fall_back(struct registry *registry, struct registry_unit *unit, con
     unit_set_text(registry, unit, &text);
     if (rollout == NULL || rollout->state != ROLLOUT_PAUSED)
         return;
-    free(rollout->reason);
-    rollout->reason = xasprintf("%s: %s", unit->name, reason);
+    named_reason = xasprintf("%s: %s", unit->name, reason);
+    registry_revision_set_reason(rollout, named_reason);
     strlist_add(&registry->changes.units, owner->name);
 }
 

@@ -4,7 +4,6 @@
 #include "raftstore/registry/snapshots/sealing.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include <nettle/sha2.h>
 
@@ -12,9 +11,8 @@
 #include "base/cleanup.h"
 
 struct sealing {
-    struct unit_records_view view;
-    struct sealing_places left; /* Without what is done. */
-    size_t next;                /* In the view. */
+    struct sealing_places left; /* Without the part of the tail that is done. */
+    size_t next;                /* Of the units. */
     struct sha256_ctx hash;
 };
 
@@ -38,12 +36,10 @@ void sealing_checksum(const Fleet__SnapshotHeader *header, const void *records, 
     sha256_digest(&hash, SHA256_DIGEST_SIZE, ret);
 }
 
-struct sealing *sealing_new(const Fleet__SnapshotHeader *header, const struct unit_records_view *view,
-                            const struct sealing_places *places)
+struct sealing *sealing_new(const Fleet__SnapshotHeader *header, const struct sealing_places *places)
 {
     struct sealing *sealing = NEW0(struct sealing);
 
-    sealing->view = *view;
     sealing->left = *places;
     hash_header(&sealing->hash, header);
     return sealing;
@@ -51,9 +47,6 @@ struct sealing *sealing_new(const Fleet__SnapshotHeader *header, const struct un
 
 void sealing_free(struct sealing *sealing)
 {
-    if (sealing == NULL)
-        return;
-    unit_records_view_done(&sealing->view);
     free(sealing);
 }
 
@@ -62,15 +55,12 @@ static size_t seal_units(struct sealing *sealing, size_t max_size)
 {
     size_t size = 0;
 
-    while (sealing->next < sealing->view.count && size < max_size) {
-        const struct unit_record *record = &sealing->view.items[sealing->next++];
+    while (sealing->next < sealing->left.units->count && size < max_size) {
+        const struct unit_record *record = sealing->left.units->items[sealing->next++];
 
-        if (record->size > 0)
-            memcpy(sealing->left.units + size, record->bytes, record->size);
+        sha256_update(&sealing->hash, record->size, record->bytes);
         size += record->size;
     }
-    sha256_update(&sealing->hash, size, sealing->left.units);
-    sealing->left.units += size;
     return size;
 }
 
@@ -89,7 +79,7 @@ bool sealing_continue(struct sealing *sealing, size_t max_size)
 
     if (size < max_size)
         seal_tail(sealing, max_size - size);
-    if (sealing->next < sealing->view.count || sealing->left.tail_size > 0)
+    if (sealing->next < sealing->left.units->count || sealing->left.tail_size > 0)
         return false;
     sha256_digest(&sealing->hash, SHA256_DIGEST_SIZE, sealing->left.checksum);
     return true;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The part of a snapshot's work that grows with the number of units, in slices: it copies their records,
- * hashes them and the records behind them, and writes the checksum into the header. */
+/* The part of a snapshot's work that grows with the number of units, in slices: it hashes their records
+ * and the records behind them, and writes the checksum into the header. */
 #pragma once
 
 #include <stdbool.h>
@@ -12,15 +12,13 @@ struct sealing;
 
 /* What is written and read. It is borrowed until sealing_free(). */
 struct sealing_places {
-    uint8_t *units; /* Room for the records of the view. */
+    const struct unit_records_view *units;
     const uint8_t *tail;
     size_t tail_size;
     uint8_t *checksum; /* In the encoded header. */
 };
 
-/* Takes over the view. */
-struct sealing *sealing_new(const Fleet__SnapshotHeader *header, const struct unit_records_view *view,
-                            const struct sealing_places *places);
+struct sealing *sealing_new(const Fleet__SnapshotHeader *header, const struct sealing_places *places);
 void sealing_free(struct sealing *sealing); /* NULL does nothing. */
 
 /* Handles about 'max_size' bytes. Returns true when it has written the checksum. */

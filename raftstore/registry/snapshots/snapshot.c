@@ -135,15 +135,17 @@ static uint8_t *add_header(struct registry_snapshot *snapshot, const Fleet__Snap
     return snapshot->head + at;
 }
 
-/* 'message' has the counts of the sections. Completes it, and begins the sealing of 'view' and the tail. */
+/* 'message' has the counts of the sections. Completes it, and begins the sealing of the units and the tail.
+ */
 static void make_header(struct registry_snapshot *snapshot, const struct registry *registry, bool for_backup,
-                        Fleet__SnapshotHeader message, const struct unit_records_view *view, size_t tail_size)
+                        Fleet__SnapshotHeader message, size_t tail_size)
 {
     const struct registry_authorities *known = &registry->authorities;
     Fleet__SnapshotAuthorities authorities = FLEET__SNAPSHOT_AUTHORITIES__INIT;
     Fleet__Authority issuing = authority_message(&known->issuing), next = authority_message(&known->next),
                      old = authority_message(&known->old);
-    struct sealing_places places = {.units = snapshot->units, .tail = snapshot->tail, .tail_size = tail_size};
+    struct sealing_places places = {
+        .units = &snapshot->units, .tail = snapshot->tail, .tail_size = tail_size};
 
     message.format = registry->level > 0 ? SNAPSHOT_FORMAT : 1;
     COPY_FIELDS(HEADER_FIELDS, &message, registry);
@@ -167,7 +169,7 @@ static void make_header(struct registry_snapshot *snapshot, const struct registr
     authorities.since_wall_ms = known->since_wall_ms;
     message.authorities = registry_is_secure(registry) && !for_backup ? &authorities : NULL;
     places.checksum = add_header(snapshot, &message);
-    snapshot->sealing = sealing_new(&message, view, &places);
+    snapshot->sealing = sealing_new(&message, &places);
     free(message.settings);
     free(message.uploads);
     free(message.event_queues);
@@ -191,7 +193,6 @@ static struct registry_snapshot *snapshot_begin(struct registry *registry, bool 
     struct registry_snapshot *snapshot = NEW0(struct registry_snapshot);
     Fleet__SnapshotHeader header = FLEET__SNAPSHOT_HEADER__INIT;
     struct snapshot_writer tail = {.with_values = with_values};
-    struct unit_records_view view;
 
     for (size_t i = 0; i < ARRAY_SIZE(sections); i++) {
         tail.kind = sections[i].kind;
@@ -201,10 +202,9 @@ static struct registry_snapshot *snapshot_begin(struct registry *registry, bool 
         *count_of(&header, &sections[i]) = tail.count;
     }
     snapshot->tail = tail.bytes ?: xmalloc(0); /* The sealing computes with this pointer. */
-    unit_records_view_init(&view, registry->unit_records);
-    snapshot->units = xmalloc(view.size);
+    unit_records_view_init(&snapshot->units, registry->unit_records);
 
-    make_header(snapshot, registry, for_backup, header, &view, tail.size);
+    make_header(snapshot, registry, for_backup, header, tail.size);
     add_files(snapshot, registry, for_backup);
     snapshot->contents = xcalloc(HASH_COUNT(registry->contents), sizeof *snapshot->contents);
     for (struct registry_content *content = registry->contents; content != NULL; content = content->hh.next) {
@@ -212,7 +212,8 @@ static struct registry_snapshot *snapshot_begin(struct registry *registry, bool 
         snapshot->contents[snapshot->content_count++] = content;
         add_piece(snapshot, content->record, content->record_size);
     }
-    add_piece(snapshot, snapshot->units, view.size);
+    for (size_t i = 0; i < snapshot->units.count; i++)
+        add_piece(snapshot, snapshot->units.items[i]->bytes, snapshot->units.items[i]->size);
     add_piece(snapshot, snapshot->tail, tail.size);
     return snapshot;
 }
@@ -274,7 +275,7 @@ void registry_snapshot_free(struct registry *registry, struct registry_snapshot 
     free(snapshot->pieces);
     sealing_free(snapshot->sealing);
     free(snapshot->head);
-    free(snapshot->units);
+    unit_records_view_done(&snapshot->units);
     free(snapshot->tail);
     free(snapshot);
 }

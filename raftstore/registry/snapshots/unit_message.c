@@ -145,7 +145,7 @@ void registry_close_units(struct registry *registry)
     while (registry->opened != NULL) {
         struct registry_unit *unit = registry->opened;
         size_t size;
-        uint8_t *record = pack_unit(registry, unit, &size);
+        _cleanup_(freep) uint8_t *record = pack_unit(registry, unit, &size);
 
         DL_DELETE2(registry->opened, unit, opened_prev, opened_next);
         unit->opened_prev = NULL;
@@ -163,7 +163,7 @@ const char *registry_find_outdated(struct registry *registry)
         const struct unit_record *kept = unit_records_get(registry->unit_records, unit->record_slot);
 
         registry_index_update(registry, unit);
-        if (lists == NULL || unit->listings.count != count ||
+        if (kept == NULL || lists == NULL || unit->listings.count != count ||
             memcmp(lists, unit->listings.items, bytes) != 0 || size != kept->size ||
             memcmp(record, kept->bytes, size) != 0)
             return unit->name;

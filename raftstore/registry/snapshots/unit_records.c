@@ -4,21 +4,20 @@
 #include "raftstore/registry/snapshots/unit_records.h"
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/alloc.h"
 
+struct slot {
+    struct unit_record *record; /* NULL: the slot is empty. */
+    size_t *number; /* Where its unit keeps the number of this slot; NULL: the unit was removed. */
+};
+
 struct unit_records {
-    struct unit_record *items;
+    struct slot *items;
     size_t count, capacity;
     size_t removed_count; /* Of the items. */
-    size_t size;          /* Of all records. */
-
-    unsigned view_count;
-    uint8_t **retired; /* Replaced records that a view may still have. */
-    size_t retired_count, retired_capacity;
-    bool is_orphan; /* Only views use it any more. */
 };
 
 struct unit_records *unit_records_new(void)
@@ -26,52 +25,40 @@ struct unit_records *unit_records_new(void)
     return NEW0(struct unit_records);
 }
 
-/* Frees what neither the owner nor a view needs. */
-static void release(struct unit_records *records)
+static void record_unref(struct unit_record *record)
 {
-    if (records->view_count > 0)
-        return;
-    while (records->retired_count > 0)
-        free(records->retired[--records->retired_count]);
-    if (!records->is_orphan)
-        return;
-    free(records->retired);
-    free(records->items);
-    free(records);
+    if (record != NULL && --record->references == 0)
+        free(record);
 }
 
 void unit_records_free(struct unit_records *records)
 {
     assert(records->count == 0);
-    records->is_orphan = true;
-    release(records);
+    free(records->items);
+    free(records);
 }
 
 void unit_records_add(struct unit_records *records, size_t *slot)
 {
     GROW(records->items, records->capacity, records->count + 1);
     *slot = records->count++;
-    records->items[*slot] = (struct unit_record){.slot = slot};
+    records->items[*slot] = (struct slot){.number = slot};
 }
 
-void unit_records_set(struct unit_records *records, size_t slot, uint8_t *bytes, size_t size)
+void unit_records_set(struct unit_records *records, size_t slot, const uint8_t *bytes, size_t size)
 {
-    struct unit_record *record = &records->items[slot];
+    struct unit_record *record = xmalloc(sizeof *record + size);
 
-    if (records->view_count > 0 && record->bytes != NULL) {
-        GROW(records->retired, records->retired_capacity, records->retired_count + 1);
-        records->retired[records->retired_count++] = record->bytes;
-    } else {
-        free(record->bytes);
-    }
-    records->size = records->size - record->size + size;
-    record->bytes = bytes;
-    record->size = size;
+    record->references = 1;
+    record->size = (uint32_t)size;
+    memcpy(record->bytes, bytes, size);
+    record_unref(records->items[slot].record);
+    records->items[slot].record = record;
 }
 
 const struct unit_record *unit_records_get(const struct unit_records *records, size_t slot)
 {
-    return &records->items[slot];
+    return records->items[slot].record;
 }
 
 static void close_gaps(struct unit_records *records)
@@ -79,8 +66,8 @@ static void close_gaps(struct unit_records *records)
     size_t kept = 0;
 
     for (size_t i = 0; i < records->count; i++)
-        if (records->items[i].slot != NULL) {
-            *records->items[i].slot = kept;
+        if (records->items[i].number != NULL) {
+            *records->items[i].number = kept;
             records->items[kept++] = records->items[i];
         }
     records->count = kept;
@@ -89,27 +76,29 @@ static void close_gaps(struct unit_records *records)
 
 void unit_records_remove(struct unit_records *records, size_t slot)
 {
-    unit_records_set(records, slot, NULL, 0);
-    records->items[slot].slot = NULL;
+    record_unref(records->items[slot].record);
+    records->items[slot] = (struct slot){0};
     if (++records->removed_count > records->count / 2)
         close_gaps(records);
 }
 
 void unit_records_view_init(struct unit_records_view *view, struct unit_records *records)
 {
-    records->view_count++;
-    *view = (struct unit_records_view){
-        .records = records,
-        .items = xmemdup(records->items, records->count * sizeof *records->items),
-        .count = records->count,
-        .size = records->size,
-    };
+    *view = (struct unit_records_view){.items = xcalloc(records->count, sizeof *view->items)};
+    for (size_t i = 0; i < records->count; i++) {
+        struct unit_record *record = records->items[i].record;
+
+        if (record != NULL) {
+            record->references++;
+            view->items[view->count++] = record;
+        }
+    }
 }
 
 void unit_records_view_done(struct unit_records_view *view)
 {
+    for (size_t i = 0; i < view->count; i++)
+        record_unref(view->items[i]);
     free(view->items);
-    view->records->view_count--;
-    release(view->records);
     *view = (struct unit_records_view){0};
 }

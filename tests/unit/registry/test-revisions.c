@@ -336,7 +336,7 @@ static void restarts_displace_no_revision(void **state)
     size_t size;
 
     while (unit->revision_count < REVISIONS_MAX) {
-        _cleanup_(freep) char *text = xasprintf(TEXT(1) "#%zu\n", unit->revision_count);
+        _cleanup_(freep) char *text = xasprintf(TEXT(1) "#%u\n", unit->revision_count);
 
         assert_int_equal(store(registry, WEB, text, true), 0);
     }
