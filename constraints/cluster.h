@@ -17,7 +17,7 @@
 
 struct id_list { /* Numbers of units or machines. */
     uint32_t *items;
-    size_t count, capacity;
+    uint32_t count, capacity;
 };
 
 void id_list_add(struct id_list *list, uint32_t id);
@@ -39,7 +39,7 @@ struct pattern {
 
 struct pattern_list {
     struct pattern **items;
-    size_t count, capacity;
+    uint32_t count, capacity;
 };
 
 struct pattern_prefix { /* The patterns that have the same text before their first wildcard. */
@@ -68,6 +68,8 @@ struct cluster_unit {
     struct strlist peer_names;         /* The units of its MachineOf, except jobs that have ended. */
     struct id_list peers;              /* The same, in the same order; NONE if a unit does not exist. */
     struct id_list followers; /* If it is active: active units that have it in their MachineOf, by name. */
+    /* Replaces counts only from a unit with a greater number to one with a smaller (index/cycles.h). */
+    uint32_t circle;
     /* Of a timer: the unit that it starts, if they are to share a machine where both fit. NONE: none. */
     uint32_t service;
     struct id_list timers; /* The timers that have it as their 'service', by name. */
@@ -75,8 +77,6 @@ struct cluster_unit {
     struct pattern_list conflicts, conflicted_by;
     struct pattern_list replaces, replaced_by; /* The same; empty for global units. */
     struct pattern_list old_conflicts;         /* Those of its copies. */
-    /* Replaces counts only from a unit with a greater number to one with a smaller (index/cycles.h). */
-    uint32_t circle;
 };
 
 struct cluster {

@@ -65,29 +65,29 @@ struct plan_copy {
 struct plan_unit {
     const char *name;
     const struct requirements *requirements; /* Read with the unit's name. */
-    enum unit_state desired;
     const char *const *avoided; /* Ids of machines that are only taken if no other fits; may be NULL. */
     size_t avoided_count;
     const char *last_resort; /* The id of a machine that comes even after those; NULL: none. */
-    bool avoids_reboots;     /* It prefers machines that await no reboot, so that it need not move again. */
     /* The copies with revisions of their own: those that run until the unit is active elsewhere, the kept one
      * first, or the held back ones of a global unit. None is on the unit's target. */
     const struct plan_copy *copies;
     size_t copy_count;
-    bool keeps_copy; /* The first copy is the kept one. It may run for long, so its conflicts count. */
     const char
         *home; /* The id of a machine that runs the unit already: its place, if it fits there; NULL: none. */
     /* The id of the machine that it had last. It returns there if no other fits, even if that is cordoned.
      * NULL: none. */
     const char *lost_machine;
     const char *target; /* The id of its machine, which need not be in the facts; NULL: not placed. */
-    bool pinned;        /* It stays on its machine even if that is lost. */
     /* The id of the only machine that it may be on, which need not be in the facts: a sticky unit's home.
      * NULL: none. */
     const char *bound_to;
     uint64_t launch;    /* Of a job: jobs wait in this order, and then by name. */
     const char *awaits; /* Of a job: why it cannot start yet, and so takes no machine; NULL: it can. */
     struct plan_recheck recheck; /* It has new content, which its machine must fit. */
+    enum unit_state desired;
+    bool avoids_reboots; /* It prefers machines that await no reboot, so that it need not move again. */
+    bool keeps_copy;     /* The first copy is the kept one. It may run for long, so its conflicts count. */
+    bool pinned;         /* It stays on its machine even if that is lost. */
     bool has_ended;    /* A job that has ended once: it does not bind the units that name it in MachineOf. */
     bool outdated;     /* A rollout is yet to update it. */
     bool shares_ports; /* Other instances of its template may have its ports on its machine. */

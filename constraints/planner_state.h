@@ -35,8 +35,8 @@ struct place {
     /* Notes for walks over the units. */
     uint64_t opened_round, done_round; /* The order of placing. */
     uint64_t seen_tick;
-    uint32_t parent;
     uint64_t opened_version, done_version; /* The search for circles of MachineOf. */
+    uint32_t parent;
     bool near_circle; /* The unit's MachineOf leads into a circle, directly or through other units. */
 };
 

@@ -10,9 +10,9 @@
 #include "base/name_hash.h"
 
 struct numbered_name {
-    char *name;
-    uint32_t number;
     UT_hash_handle hh;
+    uint32_t number;
+    char name[];
 };
 
 static struct numbered_name *find(const struct names *names, const char *name)
@@ -35,7 +35,10 @@ void names_set(struct names *names, const char *name, uint32_t number)
     struct numbered_name *entry = find(names, name);
 
     if (entry == NULL) {
-        entry = NEW_NAMED(struct numbered_name, name, name);
+        const size_t size = strlen(name) + 1;
+
+        entry = xcalloc(1, sizeof *entry + size);
+        memcpy(entry->name, name, size);
         NAME_HASH_ADD(names->table, name, entry);
     }
     entry->number = number;
