@@ -52,7 +52,7 @@ bool copy_has_run(const struct scheduler_report *report)
 {
     static const uint8_t none[INVOCATION_SIZE];
 
-    return report != NULL && memcmp(report->present_run.invocation, none, sizeof none) != 0;
+    return report != NULL && memcmp(report->details->present_run.invocation, none, sizeof none) != 0;
 }
 
 bool copy_awaits_restart(const struct scheduler_report *report)
@@ -74,14 +74,15 @@ bool copy_is_failing(const struct scheduler_report *report)
 /* Podman exits with 125 if it cannot create the container. */
 static bool podman_has_failed(const struct scheduler_report *report, const struct registry_unit *unit)
 {
-    return unit->requirements->quadlet != NULL && str_has_prefix(report->last_exit, "exit status 125");
+    return unit->requirements->quadlet != NULL &&
+           str_has_prefix(report->details->last_exit, "exit status 125");
 }
 
 bool copy_had_process(const struct scheduler_report *report, const struct registry_unit *unit)
 {
     if (report == NULL || copy_serves(report))
         return report != NULL;
-    if (report->last_exit[0] != '\0')
+    if (report->details->last_exit[0] != '\0')
         return !podman_has_failed(report, unit);
     return unit->requirements->quadlet == NULL && (report->run != 0 || copy_is_up(report));
 }
@@ -108,8 +109,8 @@ bool copy_awaits_probe(const struct scheduler_report *report)
 const char *copy_serving_fault(const struct scheduler_report *report)
 {
     return copy_serves(report) && report->serving >= FLEET__SERVING__SERVING_NOT_YET &&
-                   report->serving_fault[0] != '\0'
-               ? report->serving_fault
+                   report->details->serving_fault[0] != '\0'
+               ? report->details->serving_fault
                : NULL;
 }
 
@@ -142,7 +143,7 @@ bool copy_was_started_for(const struct scheduler_report *report, uint64_t genera
 
 bool copy_defers(const struct scheduler_report *report, uint64_t generation)
 {
-    return report != NULL && report->deferred >= generation;
+    return report != NULL && report->details->deferred >= generation;
 }
 
 bool copy_lacks_restart(const struct scheduler_report *report, const struct registry_unit *unit)

@@ -106,19 +106,20 @@ bool report_has_lost_value(const struct registry *registry, const struct registr
     const struct credential_uses *uses = &unit->requirements->credentials;
     _cleanup_(credential_list_done) struct credential_list known = {0};
 
-    if (!copy_is_up(report) || report->credentials_since == 0 || !streq(report->hash, unit->content->hash))
+    if (!copy_is_up(report) || report->details->credentials_since == 0 ||
+        !streq(report->hash, unit->content->hash))
         return false;
     registry_credentials_for(registry, uses, &known);
-    if (has_value_since(&known, uses, report->credentials_since))
+    if (has_value_since(&known, uses, report->details->credentials_since))
         return false;
     registry_list_credentials(registry, &known); /* A pattern may have matched one that is removed now. */
-    return !has_value_since(&known, uses, report->credentials_since);
+    return !has_value_since(&known, uses, report->details->credentials_since);
 }
 
 bool report_lacks_value(const struct scheduler_report *report, const struct registry_credential *credential)
 {
     return registry_credential_is_set(credential) && report != NULL &&
-           report->credentials_since < credential->since;
+           report->details->credentials_since < credential->since;
 }
 
 static bool lacks_value_on(const struct scheduler *scheduler, const struct registry *registry,

@@ -222,8 +222,7 @@ static void assignment_remove(struct host *host, struct assignment *assignment)
     HASH_DEL(host->assignments, assignment);
     index_unit(host, assignment->unit);
     set_leaves(host, assignment, false);
-    strlist_done(&assignment->conflicts);
-    free(assignment->ports);
+    requirements_free(assignment->requirements);
     free(assignment);
 }
 
@@ -337,8 +336,7 @@ void host_assign(struct host *host, const char *unit, const struct requirements 
                  uint64_t generation)
 {
     struct assignment *assignment = assignment_get(host, unit);
-    const struct strlist *conflicts = &requirements->conflicts;
-    const struct service_rules *service = &requirements->service;
+    struct requirements *before = assignment->requirements;
 
     assert(generation != 0);
     host_adopt_stray(host, unit);
@@ -346,18 +344,8 @@ void host_assign(struct host *host, const char *unit, const struct requirements 
     assignment->share = host->share_count + 1;
     assignment->withdrawn_ms = 0;
     set_leaves(host, assignment, false);
-    strlist_done(&assignment->conflicts);
-    for (size_t i = 0; i < conflicts->count; i++)
-        strlist_add(&assignment->conflicts, conflicts->items[i]);
-    free(assignment->ports);
-    assignment->port_count = service_taken_count(service);
-    assignment->ports = service_taken_count(service) > 0
-                            ? xcalloc(service_taken_count(service), sizeof *assignment->ports)
-                            : NULL;
-    for (size_t i = 0; i < service_taken_count(service); i++)
-        assignment->ports[i] = (struct announced_port){.port = service_taken(service, i)->port,
-                                                       .udp = service_taken(service, i)->udp};
-    assignment->reservation = requirements->reservation;
+    assignment->requirements = requirements_ref(requirements);
+    requirements_free(before);
 }
 
 void host_unassign(struct host *host, const char *unit)
@@ -400,9 +388,18 @@ const char *host_leaving_conflict(const struct host *host, const char *name, con
          assignment = assignment->hh.next)
         if (assignment->leaves && !streq(assignment->unit, name) &&
             (requirements_glob_any(conflicts, assignment->unit) ||
-             requirements_glob_any(&assignment->conflicts, name)))
+             (assignment->requirements != NULL &&
+              requirements_glob_any(&assignment->requirements->conflicts, name))))
             return assignment->unit;
     return NULL;
+}
+
+static bool takes_port_of(const struct requirements *requirements, const struct service_rules *other)
+{
+    for (size_t i = 0; requirements != NULL && i < service_taken_count(&requirements->service); i++)
+        if (service_announces(other, service_taken(&requirements->service, i)))
+            return true;
+    return false;
 }
 
 const char *host_leaving_port(const struct host *host, const char *name, const struct service_rules *service)
@@ -411,9 +408,9 @@ const char *host_leaving_port(const struct host *host, const char *name, const s
         return NULL;
     for (const struct assignment *assignment = host->assignments; assignment != NULL;
          assignment = assignment->hh.next)
-        for (size_t i = 0; assignment->generation == 0 && i < assignment->port_count; i++)
-            if (service_announces(service, &assignment->ports[i]) && !streq(assignment->unit, name))
-                return assignment->unit;
+        if (assignment->generation == 0 && takes_port_of(assignment->requirements, service) &&
+            !streq(assignment->unit, name))
+            return assignment->unit;
     return NULL;
 }
 

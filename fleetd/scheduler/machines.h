@@ -35,11 +35,8 @@ struct host_report {
  * nothing of the unit, and the unit is assigned to it again only after that report. */
 struct assignment {
     char *unit;
-    /* The unit's Conflicts=, ports and reservation at that time; the unit may have been destroyed since. */
-    struct strlist conflicts;
-    struct announced_port *ports; /* Without names. */
-    size_t port_count;
-    struct reservation reservation;
+    /* The unit's requirements at that time; the unit may have been destroyed since. NULL: unknown. */
+    struct requirements *requirements;
     uint64_t generation; /* The unit's generation at that time; 0: the machine was told to let go of the unit,
                             and has not reported yet that it has. */
     uint64_t share;      /* The number of the last share that assigned the unit. */

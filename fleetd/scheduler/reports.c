@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/cleanup.h"
 
 /* A field that has the same name and type in the message and in the stored report. */
 struct field {
@@ -17,24 +16,40 @@ struct field {
 };
 
 #define OFFSETS(name) offsetof(Fleet__UnitReport, name), offsetof(struct scheduler_report, name)
+#define DETAIL(name)  offsetof(Fleet__UnitReport, name), offsetof(struct report_details, name)
 
+/* Each table ends with a field of size 0. The first text of a table owns the memory of all. */
 static const struct field texts[] = {
-    {OFFSETS(load_state), REPORT_WORD_MAX}, /* The first one owns the memory of all. */
-    {OFFSETS(active_state), REPORT_WORD_MAX},   {OFFSETS(sub_state), REPORT_WORD_MAX},
-    {OFFSETS(result), REPORT_WORD_MAX},         {OFFSETS(hash), REPORT_WORD_MAX},
-    {OFFSETS(error), REPORT_ERROR_MAX},         {OFFSETS(skipped), REPORT_ERROR_MAX},
-    {OFFSETS(preparing), REPORT_ERROR_MAX},     {OFFSETS(absent_credentials), REPORT_ERROR_MAX},
-    {OFFSETS(warning), REPORT_ERROR_MAX},       {OFFSETS(last_exit), REPORT_EXIT_MAX},
-    {OFFSETS(serving_fault), REPORT_ERROR_MAX},
+    {OFFSETS(load_state), REPORT_WORD_MAX}, {OFFSETS(active_state), REPORT_WORD_MAX},
+    {OFFSETS(sub_state), REPORT_WORD_MAX},  {OFFSETS(result), REPORT_WORD_MAX},
+    {OFFSETS(hash), REPORT_WORD_MAX},       {OFFSETS(error), REPORT_ERROR_MAX},
+    {OFFSETS(skipped), REPORT_ERROR_MAX},   {0},
 };
 
 static const struct field numbers[] = {
-    {OFFSETS(generation), sizeof(uint64_t)},        {OFFSETS(asked), sizeof(uint64_t)},
-    {OFFSETS(deferred), sizeof(uint64_t)},          {OFFSETS(run), sizeof(uint64_t)},
-    {OFFSETS(restarted_wall_ms), sizeof(uint64_t)}, {OFFSETS(credentials_since), sizeof(uint64_t)},
-    {OFFSETS(restarts), sizeof(uint32_t)},          {OFFSETS(launched), sizeof(protobuf_c_boolean)},
+    {OFFSETS(generation), sizeof(uint64_t)},
+    {OFFSETS(asked), sizeof(uint64_t)},
+    {OFFSETS(run), sizeof(uint64_t)},
+    {OFFSETS(restarts), sizeof(uint32_t)},
+    {OFFSETS(launched), sizeof(protobuf_c_boolean)},
     {OFFSETS(serving), sizeof(Fleet__Serving)},
+    {0},
 };
+
+static const struct field detail_texts[] = {
+    {DETAIL(preparing), REPORT_ERROR_MAX},     {DETAIL(absent_credentials), REPORT_ERROR_MAX},
+    {DETAIL(warning), REPORT_ERROR_MAX},       {DETAIL(last_exit), REPORT_EXIT_MAX},
+    {DETAIL(serving_fault), REPORT_ERROR_MAX}, {0},
+};
+
+static const struct field detail_numbers[] = {
+    {DETAIL(deferred), sizeof(uint64_t)},
+    {DETAIL(restarted_wall_ms), sizeof(uint64_t)},
+    {DETAIL(credentials_since), sizeof(uint64_t)},
+    {0},
+};
+
+static const struct report_details no_details = REPORT_NO_DETAILS;
 
 static const char *text_at(const void *record, size_t offset)
 {
@@ -43,10 +58,16 @@ static const char *text_at(const void *record, size_t offset)
 
 void report_done(struct scheduler_report *report)
 {
+    const struct report_details *details = report->details;
+
     free(report->load_state);
-    free(report->ports.items);
-    free(report->surge_hash);
-    free(report->surge_ports.items);
+    if (details == NULL || details == &no_details)
+        return;
+    free(details->preparing);
+    free(details->ports.items);
+    free(details->surge_hash);
+    free(details->surge_ports.items);
+    free((void *)details);
 }
 
 static bool text_equals(const char *kept, const char *reported, size_t max)
@@ -54,16 +75,16 @@ static bool text_equals(const char *kept, const char *reported, size_t max)
     return strncmp(kept, reported, max) == 0; /* Longer texts were cut when they were stored. */
 }
 
-static bool timer_equals(const struct scheduler_report *report, const Fleet__TimerReport *message)
+static bool timer_equals(const struct report_details *details, const Fleet__TimerReport *message)
 {
     static const Fleet__TimerReport none = FLEET__TIMER_REPORT__INIT;
 
     if (message == NULL)
         message = &none;
-    return report->timer.planned_wall_ms == message->planned_wall_ms &&
-           report->timer.triggered_wall_ms == message->triggered_wall_ms &&
-           report->timer_next_wall_ms == message->next_wall_ms &&
-           report->timer_held_wall_ms == message->held_until_wall_ms;
+    return details->timer.planned_wall_ms == message->planned_wall_ms &&
+           details->timer.triggered_wall_ms == message->triggered_wall_ms &&
+           details->timer_next_wall_ms == message->next_wall_ms &&
+           details->timer_held_wall_ms == message->held_until_wall_ms;
 }
 
 static struct scheduler_run run_of(const Fleet__UnitReport *message)
@@ -110,46 +131,80 @@ static bool ports_equal(const struct reported_ports *ports, Fleet__DynamicPort *
     return count == ports->count;
 }
 
-static bool surge_equals(const struct scheduler_report *report, const Fleet__SurgeReport *message)
+static bool surge_equals(const struct report_details *details, const Fleet__SurgeReport *message)
 {
-    if (report->surge_hash == NULL || message == NULL)
-        return report->surge_hash == NULL && message == NULL;
-    return text_equals(report->surge_hash, message->hash, REPORT_WORD_MAX) &&
-           ports_equal(&report->surge_ports, message->ports, message->n_ports);
+    if (details->surge_hash == NULL || message == NULL)
+        return details->surge_hash == NULL && message == NULL;
+    return text_equals(details->surge_hash, message->hash, REPORT_WORD_MAX) &&
+           ports_equal(&details->surge_ports, message->ports, message->n_ports);
+}
+
+static bool fields_equal(const void *kept, const struct field *number_fields, const struct field *text_fields,
+                         const Fleet__UnitReport *message)
+{
+    for (const struct field *f = number_fields; f->size > 0; f++)
+        if (memcmp((const char *)kept + f->kept, (const char *)message + f->reported, f->size) != 0)
+            return false;
+    for (const struct field *f = text_fields; f->size > 0; f++)
+        if (!text_equals(text_at(kept, f->kept), text_at(message, f->reported), f->size))
+            return false;
+    return true;
+}
+
+static bool details_equal(const struct report_details *details, const Fleet__UnitReport *message)
+{
+    const struct scheduler_run run = run_of(message);
+
+    return fields_equal(details, detail_numbers, detail_texts, message) &&
+           ports_equal(&details->ports, message->ports, message->n_ports) &&
+           surge_equals(details, message->surge) && run_equals(&details->present_run, &run) &&
+           timer_equals(details, message->timer);
 }
 
 bool report_equals(const struct scheduler_report *report, const Fleet__UnitReport *message)
 {
-    const struct scheduler_run run = run_of(message);
-
-    for (const struct field *f = numbers; f < numbers + ARRAY_SIZE(numbers); f++)
-        if (memcmp((const char *)report + f->kept, (const char *)message + f->reported, f->size) != 0)
-            return false;
-    for (const struct field *f = texts; f < texts + ARRAY_SIZE(texts); f++)
-        if (!text_equals(text_at(report, f->kept), text_at(message, f->reported), f->size))
-            return false;
-    return ports_equal(&report->ports, message->ports, message->n_ports) &&
-           surge_equals(report, message->surge) && run_equals(&report->present_run, &run) &&
-           timer_equals(report, message->timer);
+    return fields_equal(report, numbers, texts, message) && details_equal(report->details, message);
 }
 
-/* A leader keeps a report for each unit, and most texts are empty. So they share one allocation. */
-static void keep_texts(struct scheduler_report *report, const Fleet__UnitReport *message)
+/* A leader keeps a report for each unit, and most texts are short. So they share one allocation. */
+static void keep_fields(void *kept, const struct field *number_fields, const struct field *text_fields,
+                        const Fleet__UnitReport *message)
 {
-    size_t sizes[ARRAY_SIZE(texts)], total = 0;
+    size_t total = 0;
     char *at;
 
-    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
-        sizes[i] = strnlen(text_at(message, texts[i].reported), texts[i].size);
-        total += sizes[i] + 1;
-    }
+    for (const struct field *f = number_fields; f->size > 0; f++)
+        memcpy((char *)kept + f->kept, (const char *)message + f->reported, f->size);
+    for (const struct field *f = text_fields; f->size > 0; f++)
+        total += strnlen(text_at(message, f->reported), f->size) + 1;
     at = xmalloc(total);
-    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
-        *(char **)((char *)report + texts[i].kept) =
-            memcpy(at, text_at(message, texts[i].reported), sizes[i]);
-        at += sizes[i];
+    for (const struct field *f = text_fields; f->size > 0; f++) {
+        const char *text = text_at(message, f->reported);
+
+        *(char **)((char *)kept + f->kept) = at;
+        at = mempcpy(at, text, strnlen(text, f->size));
         *at++ = '\0';
     }
+}
+
+static struct report_details *details_new(const Fleet__UnitReport *message)
+{
+    struct report_details *details = NEW0(struct report_details);
+
+    keep_fields(details, detail_numbers, detail_texts, message);
+    details->present_run = run_of(message);
+    details->ports = ports_keep(message->ports, message->n_ports);
+    if (message->surge != NULL) {
+        details->surge_hash = xstrndup(message->surge->hash, REPORT_WORD_MAX);
+        details->surge_ports = ports_keep(message->surge->ports, message->surge->n_ports);
+    }
+    if (message->timer != NULL) {
+        details->timer =
+            (struct registry_timer){message->timer->planned_wall_ms, message->timer->triggered_wall_ms};
+        details->timer_next_wall_ms = message->timer->next_wall_ms;
+        details->timer_held_wall_ms = message->timer->held_until_wall_ms;
+    }
+    return details;
 }
 
 void report_set(struct scheduler_report *report, const Fleet__UnitReport *message)
@@ -159,20 +214,7 @@ void report_set(struct scheduler_report *report, const Fleet__UnitReport *messag
         .parsed_active = active_state_from_string(message->active_state),
         .parsed_sub = sub_state_from_string(message->sub_state),
         .parsed_result = job_result_from_string(message->result),
-        .present_run = run_of(message),
-        .ports = ports_keep(message->ports, message->n_ports),
+        .details = details_equal(&no_details, message) ? &no_details : details_new(message),
     };
-    for (const struct field *f = numbers; f < numbers + ARRAY_SIZE(numbers); f++)
-        memcpy((char *)report + f->kept, (const char *)message + f->reported, f->size);
-    keep_texts(report, message);
-    if (message->surge != NULL) {
-        report->surge_hash = xstrndup(message->surge->hash, REPORT_WORD_MAX);
-        report->surge_ports = ports_keep(message->surge->ports, message->surge->n_ports);
-    }
-    if (message->timer == NULL)
-        return;
-    report->timer =
-        (struct registry_timer){message->timer->planned_wall_ms, message->timer->triggered_wall_ms};
-    report->timer_next_wall_ms = message->timer->next_wall_ms;
-    report->timer_held_wall_ms = message->timer->held_until_wall_ms;
+    keep_fields(report, numbers, texts, message);
 }

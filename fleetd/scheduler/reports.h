@@ -32,8 +32,33 @@ struct reported_ports {
 /* The machine's port for an announced one; 0: it is not known. */
 unsigned reported_port(const struct reported_ports *ports, unsigned announced);
 
-/* A text or number with the name of a field of UnitReport has a row in reports.c. All texts but 'surge_hash'
- * share one allocation, which 'load_state' owns. */
+/* The fields that are empty in most reports. Those reports share one instance. All texts but 'surge_hash'
+ * share one allocation, which 'preparing' owns. */
+struct report_details {
+    uint64_t deferred;          /* This generation waits only for the end of the present run; 0: none does. */
+    char *preparing;            /* The progress of the preparation of a newer generation, or "". */
+    uint64_t restarted_wall_ms; /* The latest restart, by the machine's clock; 0: unknown. */
+    char *last_exit;            /* How its main process has last ended: "exit status 1"; "": unknown. */
+    uint64_t credentials_since; /* The newest "since" among the credentials that the unit has; 0: none. */
+    char *absent_credentials;   /* Names that neither the cluster nor the host had at its start, or "". */
+    char *warning;              /* About its container, for people; or "". */
+    char *serving_fault;        /* Why the active copy does not serve, or "". */
+    struct reported_ports ports;
+    char *surge_hash; /* The revision of the surge copy, which serves the unit's clients; NULL: none does. */
+    struct reported_ports surge_ports;
+    struct scheduler_run present_run;
+    struct registry_timer timer; /* Of a timer: its last run there, */
+    uint64_t timer_next_wall_ms; /* when it elapses next, */
+    uint64_t timer_held_wall_ms; /* and before which time it is not started, because the clock is behind. */
+};
+
+#define REPORT_NO_DETAILS                                                                              \
+    {                                                                                                  \
+        .preparing = "", .last_exit = "", .absent_credentials = "", .warning = "", .serving_fault = "" \
+    }
+
+/* A text or number with the name of a field of UnitReport has a row in reports.c, also in the details. The
+ * texts share one allocation, which 'load_state' owns. */
 struct scheduler_report {
     char *load_state, *active_state, *sub_state, *hash, *result, *error; /* Never NULL. */
     uint64_t generation;
@@ -47,23 +72,9 @@ struct scheduler_report {
     uint64_t run;  /* Another one for each start of the unit; 0: unknown. */
     char *skipped; /* The condition that kept systemd from starting the unit ("ConditionPathExists=/x"), or
                       "". */
-    uint64_t deferred;          /* This generation waits only for the end of the present run; 0: none does. */
-    char *preparing;            /* The progress of the preparation of a newer generation, or "". */
-    uint32_t restarts;          /* By Restart=. */
-    uint64_t restarted_wall_ms; /* The latest of them, by the machine's clock; 0: unknown. */
-    char *last_exit;            /* How its main process has last ended: "exit status 1"; "": unknown. */
-    uint64_t credentials_since; /* The newest "since" among the credentials that the unit has; 0: none. */
-    char *absent_credentials;   /* Names that neither the cluster nor the host had at its start, or "". */
-    char *warning;              /* About its container, for people; or "". */
+    uint32_t restarts; /* By Restart=. */
     Fleet__Serving serving;
-    char *serving_fault; /* Why the active copy does not serve, or "". */
-    struct reported_ports ports;
-    char *surge_hash; /* The revision of the surge copy, which serves the unit's clients; NULL: none does. */
-    struct reported_ports surge_ports;
-    struct scheduler_run present_run;
-    struct registry_timer timer; /* Of a timer: its last run there, */
-    uint64_t timer_next_wall_ms; /* when it elapses next, */
-    uint64_t timer_held_wall_ms; /* and before which time it is not started, because the clock is behind. */
+    const struct report_details *details; /* Never NULL. */
 };
 
 /* Copies the message into 'report', which is zero or holds an older report. */

@@ -291,13 +291,13 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
         return wait_text(scheduler, host, &wait);
     if (report == NULL)
         return xasprintf("assigned to %s; waiting for its first report", name);
-    if (report->preparing[0] != '\0')
-        return xasprintf("preparing: %s", report->preparing);
+    if (report->details->preparing[0] != '\0')
+        return xasprintf("preparing: %s", report->details->preparing);
     if (copy_lacks_restart(report, unit))
         return xasprintf(
             "fleetd on %s is too old to restart units: the unit restarts after fleetd is upgraded there",
             name);
-    if (report->timer_held_wall_ms != 0)
+    if (report->details->timer_held_wall_ms != 0)
         return scheduler_timer_text(name, report);
     if (report->error[0] != '\0') {
         *ret_includes_error = true;
@@ -813,7 +813,7 @@ static void note_missing_credential(struct scheduler_status *status, const struc
         const struct scheduler_report *report = host_report(host, unit->name);
 
         if (registry_credential_is_set(credential) ||
-            (!unit->requirements->global && (report == NULL || report->preparing[0] == '\0')))
+            (!unit->requirements->global && (report == NULL || report->details->preparing[0] == '\0')))
             continue;
         status->blocked = true;
         status->advice = xasprintf("fleetctl set-credential %s", credential->name);
@@ -831,7 +831,7 @@ static void note_lapsed_credential(struct scheduler_status *status, const struct
     const struct registry_credential *denied;
     const char *hostname;
 
-    if (report == NULL || report->preparing[0] == '\0' || status->outcome != OUTCOME_WAITING ||
+    if (report == NULL || report->details->preparing[0] == '\0' || status->outcome != OUTCOME_WAITING ||
         status->advice != NULL)
         return;
     denied =

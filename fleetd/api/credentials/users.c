@@ -103,11 +103,11 @@ json_t *credential_warnings(const struct api_request *request, const char *unit,
 
     if (stored == NULL || report == NULL)
         return warnings;
-    if (report->absent_credentials[0] != '\0')
+    if (report->details->absent_credentials[0] != '\0')
         add_warning(warnings,
                     xasprintf("it does not have credential %s: neither the cluster nor the host had "
                               "it (to add it: fleetctl set-credential)",
-                              report->absent_credentials));
+                              report->details->absent_credentials));
     if (report_has_lost_value(api_registry(request), stored, report))
         add_warning(warnings, xstrdup(LOST_VALUE_TEXT));
     registry_credentials_for(api_registry(request), &stored->requirements->credentials, &needed);

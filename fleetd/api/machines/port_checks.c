@@ -62,7 +62,8 @@ static void add_announced(struct port_checks *checks, const struct registry_mach
         if (!copy_serves(report))
             continue;
         for (const struct announced_port *p = service->ports; p < service->ports + service->port_count; p++) {
-            const unsigned port = service->dynamic ? reported_port(&report->ports, p->port) : p->port;
+            const unsigned port =
+                service->dynamic ? reported_port(&report->details->ports, p->port) : p->port;
 
             if (!p->udp && port != 0)
                 add_port(checks, "announced", units[i]->name, machine->public_ip, port);

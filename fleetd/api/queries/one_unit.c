@@ -32,7 +32,7 @@ static json_t *report_json(const struct scheduler_report *report)
     http_json_set_text(json, "error", report->error);
     http_json_set_text(json, "skipped", report->skipped);
     if (report->restarts > 0 || copy_awaits_restart(report))
-        http_json_set_text(json, "lastExit", report->last_exit);
+        http_json_set_text(json, "lastExit", report->details->last_exit);
     http_json_set_text(json, "hash", report->hash);
     http_json_set_count(json, "generation", report->generation);
     json_object_set_new(json, "launched", json_boolean(copy_is_launched(report)));
@@ -83,8 +83,8 @@ static json_t *warnings_json(const struct api_request *request, const char *unit
 {
     json_t *warnings = credential_warnings(request, unit, machine_id);
 
-    if (report != NULL && report->warning[0] != '\0')
-        json_array_append_new(warnings, http_json_text(report->warning));
+    if (report != NULL && report->details->warning[0] != '\0')
+        json_array_append_new(warnings, http_json_text(report->details->warning));
     if (copy_serving_fault(report) != NULL)
         json_array_append_new(warnings, http_json_text(copy_serving_fault(report)));
     return warnings;

@@ -72,7 +72,7 @@ bool api_run_goes_on(const struct api_request *request, const struct registry_un
                      const char *machine_id, struct registry_run *ret)
 {
     const struct scheduler_report *report = scheduler_report(api_scheduler(request), machine_id, unit->name);
-    const struct scheduler_run *run = report != NULL ? &report->present_run : NULL;
+    const struct scheduler_run *run = report != NULL ? &report->details->present_run : NULL;
 
     if (run == NULL || scheduler_machine_state(api_scheduler(request), machine_id) == MACHINE_LOST ||
         (!copy_has_run(report) && !(unit->requirements->job.run_once && copy_is_up(report))))

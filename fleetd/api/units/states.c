@@ -49,9 +49,9 @@ static void write_labels(struct state_writer *writer, const struct registry_unit
 
 static void write_restarts(struct state_writer *writer, const struct scheduler_report *report)
 {
-    const int64_t ago_ms = (int64_t)wall_ms() - (int64_t)(report->restarted_wall_ms & INT64_MAX);
+    const int64_t ago_ms = (int64_t)wall_ms() - (int64_t)(report->details->restarted_wall_ms & INT64_MAX);
 
-    if (report->restarted_wall_ms != 0)
+    if (report->details->restarted_wall_ms != 0)
         write_count(writer, "restartedSecondsAgo", ago_ms > 0 ? (uint64_t)ago_ms / 1000 : 0);
     write_count(writer, "restarts", report->restarts);
 }
@@ -59,10 +59,11 @@ static void write_restarts(struct state_writer *writer, const struct scheduler_r
 static void write_warning(struct state_writer *writer, const struct scheduler_report *report)
 {
     const char *fault = copy_serving_fault(report);
-    _cleanup_(freep) char *both =
-        fault != NULL && report->warning[0] != '\0' ? xasprintf("%s; %s", fault, report->warning) : NULL;
+    _cleanup_(freep) char *both = fault != NULL && report->details->warning[0] != '\0'
+                                      ? xasprintf("%s; %s", fault, report->details->warning)
+                                      : NULL;
 
-    write_text(writer, "warning", both != NULL ? both : fault != NULL ? fault : report->warning);
+    write_text(writer, "warning", both != NULL ? both : fault != NULL ? fault : report->details->warning);
 }
 
 /* Appends the state as a JSON object. */
@@ -122,7 +123,7 @@ static bool list_report(const char *unit, const char *machine_id, const struct s
 
     if (listing->unit[0] != '\0' && strncmp(unit, listing->unit, listing->prefix_size ?: PAGE_KEY_MAX) > 0)
         return false;
-    if (listing->only_warnings && report->warning[0] == '\0' && copy_serving_fault(report) == NULL &&
+    if (listing->only_warnings && report->details->warning[0] == '\0' && copy_serving_fault(report) == NULL &&
         !copy_awaits_probe(report))
         return true;
     if ((listing->machine_id[0] != '\0' && !streq(listing->machine_id, machine_id)) ||
@@ -164,14 +165,15 @@ struct known_listing {
 static bool list_if_unreported(struct known_listing *known, const struct registry_unit *unit)
 {
     const struct scheduler *scheduler = known->scheduler;
+    static const struct report_details no_details = REPORT_NO_DETAILS;
     struct scheduler_report unknown = {.load_state = (char *)"unknown",
                                        .active_state = (char *)"unknown",
                                        .sub_state = (char *)"unknown",
                                        .hash = (char *)"",
                                        .result = (char *)"",
                                        .error = (char *)"",
-                                       .warning = (char *)"",
-                                       .skipped = (char *)""};
+                                       .skipped = (char *)"",
+                                       .details = &no_details};
     enum machine_state state;
 
     if (!is_member(known->listing->registry, unit->target) ||

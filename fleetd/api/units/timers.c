@@ -36,7 +36,7 @@ static char *reason_of(const struct api_request *request, const struct registry_
     const struct scheduler *scheduler = api_scheduler(request);
     _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
 
-    if ((report != NULL && report->timer_next_wall_ms > 0) || !scheduler_leads(scheduler))
+    if ((report != NULL && report->details->timer_next_wall_ms > 0) || !scheduler_leads(scheduler))
         return xstrdup("");
     status = scheduler_status_brief(scheduler, unit->name);
     return xstrdup(status->outcome != OUTCOME_ACTIVE ? status->reason : "");
@@ -55,14 +55,15 @@ static void add_timer(struct listing *listing, const struct registry_unit *unit,
     snprintf(key, sizeof key, "%s %s", unit->name, machine_id);
     if (!api_page_wants(&listing->page, key))
         return;
-    if (report != NULL && (last == NULL || report->timer.triggered_wall_ms > last->triggered_wall_ms))
-        last = &report->timer;
+    if (report != NULL &&
+        (last == NULL || report->details->timer.triggered_wall_ms > last->triggered_wall_ms))
+        last = &report->details->timer;
     reason = reason_of(listing->request, unit, report);
     json = json_object();
     json_object_set_new(json, "name", http_json_text(unit->name));
     json_object_set_new(json, "activates", http_json_text(unit->requirements->timer_starts));
     json_object_set_new(json, "machineID", http_json_text(machine_id));
-    http_json_set_nonzero_or_null(json, "next", report != NULL ? report->timer_next_wall_ms : 0);
+    http_json_set_nonzero_or_null(json, "next", report != NULL ? report->details->timer_next_wall_ms : 0);
     http_json_set_nonzero_or_null(json, "last", last != NULL ? last->triggered_wall_ms : 0);
     http_json_set_nonzero_or_null(json, "planned", last != NULL ? last->planned_wall_ms : 0);
     json_object_set_new(

@@ -371,7 +371,7 @@ static const struct registry_unit *find_instance(const struct scheduler *schedul
         const struct scheduler_report *report =
             unit != NULL ? scheduler_report(scheduler, unit->target, unit->name) : NULL;
 
-        if (report != NULL && report->ports.count > 0 && unit->desired == UNIT_STATE_LAUNCHED &&
+        if (report != NULL && report->details->ports.count > 0 && unit->desired == UNIT_STATE_LAUNCHED &&
             (found == NULL || strcmp(unit->name, found->name) < 0))
             found = unit;
     }
@@ -419,7 +419,7 @@ static void add_service(const struct scheduler *scheduler, const char *name, con
     strbuf_addf(text, "%s.%s\n", host != NULL ? host : name, domain);
     if (host != NULL)
         add_ports(name, alias, instance,
-                  &scheduler_report(scheduler, instance->target, instance->name)->ports, text);
+                  &scheduler_report(scheduler, instance->target, instance->name)->details->ports, text);
     else if (announcer != NULL && !is_direct)
         add_ports(name, alias, announcer, NULL, text);
 }

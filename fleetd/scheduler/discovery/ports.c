@@ -24,7 +24,8 @@ static bool must_record(const struct scheduler *scheduler, const struct registry
     if (!copy_serves(report) || registry_level(scheduler->registry) < FEATURE_LEVEL_COPY_PORTS)
         return false;
     for (size_t i = 0; i < rules->port_count; i++)
-        if (reported_port(&report->ports, rules->ports[i].port) != stored_port(unit, rules->ports[i].port))
+        if (reported_port(&report->details->ports, rules->ports[i].port) !=
+            stored_port(unit, rules->ports[i].port))
             return true;
     return false;
 }
@@ -32,7 +33,8 @@ static bool must_record(const struct scheduler *scheduler, const struct registry
 static bool add_ports(const struct scheduler *scheduler, const struct registry_unit *unit, void *body)
 {
     const struct service_rules *rules = &unit->requirements->service;
-    const struct reported_ports *ports = &scheduler_report(scheduler, unit->target, unit->name)->ports;
+    const struct reported_ports *ports =
+        &scheduler_report(scheduler, unit->target, unit->name)->details->ports;
     Fleet__CopyPorts *copy = PROPOSAL_ADD((Fleet__RecordRuns *)body, ports, fleet__copy_ports__init);
 
     copy->unit = xstrdup(unit->name);

@@ -54,8 +54,8 @@ static const struct service_rules *surge_rules(const struct scheduler *scheduler
                                                const struct scheduler_report *report)
 {
     const struct registry_content *content =
-        report != NULL && report->surge_hash != NULL
-            ? registry_find_content(scheduler->registry, unit, report->surge_hash)
+        report != NULL && report->details->surge_hash != NULL
+            ? registry_find_content(scheduler->registry, unit, report->details->surge_hash)
             : NULL;
     const struct service_rules *rules =
         content != NULL ? &registry_requirements(unit, content)->service : NULL;
@@ -176,7 +176,7 @@ static void add_place(const struct scheduler *scheduler, const struct service *s
     report = host_report(host, unit->name);
     place.rules = surge_rules(scheduler, unit, report);
     if (report != NULL)
-        place.ports = place.rules != NULL ? &report->surge_ports : &report->ports;
+        place.ports = place.rules != NULL ? &report->details->surge_ports : &report->details->ports;
     else if (registry_machine(scheduler->registry, host->id)->awaited)
         place.ports = &no_ports; /* The ports in a backup may belong to other services by now. */
     if (place.rules == NULL)

@@ -36,7 +36,8 @@ static bool is_past_deadline(const struct scheduler *scheduler, const struct hos
 /* Whether a timer starts the unit again as soon as a run has ended, so that there is no pause to wait for. */
 static bool runs_back_to_back(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct scheduler_run *present = &scheduler_report(scheduler, unit->target, unit->name)->present_run;
+    const struct scheduler_run *present =
+        &scheduler_report(scheduler, unit->target, unit->name)->details->present_run;
     const struct registry_run *last = registry_last_run(unit);
 
     return present->planned_wall_ms != 0 && last != NULL && last->end_wall_ms != 0 &&
@@ -132,7 +133,8 @@ bool scheduler_finishes_run(const struct scheduler *scheduler, const struct host
         return false;
     if (copy_is_down(report) || !copy_has_run(report))
         return has_leaving_timer(scheduler, host, unit->name);
-    return scheduler_is_job(unit) || !copy_is_launched(report) || report->present_run.planned_wall_ms != 0;
+    return scheduler_is_job(unit) || !copy_is_launched(report) ||
+           report->details->present_run.planned_wall_ms != 0;
 }
 
 /* ---- drains ---- */

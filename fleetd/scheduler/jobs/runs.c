@@ -239,7 +239,8 @@ struct running_job *scheduler_running_jobs(const struct scheduler *scheduler, co
             !copy_has_run(&entry->report))
             continue;
         GROW(jobs, capacity, count + 1);
-        jobs[count++] = (struct running_job){unit, entry->report.present_run, entry->report.generation};
+        jobs[count++] =
+            (struct running_job){unit, entry->report.details->present_run, entry->report.generation};
     }
     *ret_count = count;
     return jobs;
@@ -250,7 +251,7 @@ void scheduler_find_vanished(struct scheduler *scheduler, struct host *host, con
 {
     for (size_t i = 0; i < count; i++) {
         const struct scheduler_report *report = host_report(host, before[i].unit->name);
-        const uint8_t *present = copy_may_run(report) ? report->present_run.invocation : NULL;
+        const uint8_t *present = copy_may_run(report) ? report->details->present_run.invocation : NULL;
         struct registry_run run = {
             .result = RUN_INTERRUPTED,
             .hash = (char *)before[i].unit->content->hash,

@@ -63,7 +63,7 @@ void scheduler_end_timers(struct scheduler *scheduler)
 
 char *scheduler_timer_text(const char *hostname, const struct scheduler_report *report)
 {
-    _cleanup_(freep) char *time = wall_format(report->timer_held_wall_ms);
+    _cleanup_(freep) char *time = wall_format(report->details->timer_held_wall_ms);
 
     return xasprintf("the timer last ran at %s; it waits until the clock of %s reaches that time", time,
                      hostname);

@@ -55,6 +55,7 @@ static bool take_leaving(const struct scheduler *scheduler, const struct host *h
                          struct plan_capacity *capacity)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+    static const struct reservation nothing;
     const struct reservation *reservation;
     const struct assignment *old;
     uint64_t memory;
@@ -65,9 +66,9 @@ static bool take_leaving(const struct scheduler *scheduler, const struct host *h
         return false;
     if (host->state != MACHINE_READY)
         return true;
-    reservation = old->reservation.memory_option == NULL && unit != NULL
-                      ? &scheduler_requirements_on(scheduler, host, unit)->reservation
-                      : &old->reservation;
+    reservation = old->requirements != NULL ? &old->requirements->reservation : &nothing;
+    if (reservation->memory_option == NULL && unit != NULL)
+        reservation = &scheduler_requirements_on(scheduler, host, unit)->reservation;
     memory = reservation_memory(reservation, capacity->installed);
     capacity->memory -= memory < capacity->memory ? memory : capacity->memory;
     capacity->cpu -= reservation->cpu < capacity->cpu ? reservation->cpu : capacity->cpu;

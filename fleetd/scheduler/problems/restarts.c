@@ -28,9 +28,10 @@ static void continue_flapping(struct scheduler *scheduler, struct subject *unit,
                               const struct scheduler_report *report)
 {
     const uint64_t wall_ms = scheduler_wall_ms(scheduler);
-    const uint64_t age_ms = report->restarted_wall_ms != 0 && report->restarted_wall_ms < wall_ms
-                                ? wall_ms - report->restarted_wall_ms
-                                : 0;
+    const uint64_t age_ms =
+        report->details->restarted_wall_ms != 0 && report->details->restarted_wall_ms < wall_ms
+            ? wall_ms - report->details->restarted_wall_ms
+            : 0;
 
     if (age_ms < FLAPPING_MS)
         add(unit, host, report->restarts < FLAPPING_RESTARTS ? report->restarts : FLAPPING_RESTARTS,
@@ -40,7 +41,7 @@ static void continue_flapping(struct scheduler *scheduler, struct subject *unit,
 /* A fleetd that has no record of a unit reports 0 first, and later a total of which it has seen nothing. */
 static uint64_t count_new(const struct scheduler_report *report, uint64_t before)
 {
-    if (before == 0 && report->restarted_wall_ms == 0)
+    if (before == 0 && report->details->restarted_wall_ms == 0)
         return 1;
     return report->restarts > before ? report->restarts - before : report->restarts;
 }

@@ -171,7 +171,8 @@ static bool find_flapping(const struct scheduler *scheduler, const struct regist
     findings_add(out, PROBLEM_UNIT_FLAPPING, host->id,
                  xasprintf("systemd has restarted it %s%u times in the last 10 minutes%s%s",
                            is_new_leader && count < report->restarts ? "at least " : "", count,
-                           report->last_exit[0] != '\0' ? "; it last ended with " : "", report->last_exit));
+                           report->details->last_exit[0] != '\0' ? "; it last ended with " : "",
+                           report->details->last_exit));
     return true;
 }
 
@@ -216,8 +217,9 @@ static char *ended_text(const struct registry_unit *unit, const struct copy_stat
 
     if (!systemd_restarts(unit, copy))
         return xasprintf("%s; if it is meant to exit, set Type=oneshot", what);
-    return report->last_exit[0] != '\0' ? xasprintf("%s; it last ended with %s", what, report->last_exit)
-                                        : xstrdup(what);
+    return report->details->last_exit[0] != '\0'
+               ? xasprintf("%s; it last ended with %s", what, report->details->last_exit)
+               : xstrdup(what);
 }
 
 /* A global unit may choose its machines by a condition. */
@@ -259,8 +261,8 @@ static bool waits_for_its_turn(const struct scheduler *scheduler, const struct r
  * The error of a job is that of its last attempt. */
 static bool is_retrying(const struct registry_unit *unit, const struct scheduler_report *report)
 {
-    if (report->preparing[0] != '\0')
-        return streq(report->error, report->preparing);
+    if (report->details->preparing[0] != '\0')
+        return streq(report->error, report->details->preparing);
     return report->error[0] != '\0' && !copy_is_up(report) && !scheduler_is_job(unit);
 }
 
@@ -328,7 +330,7 @@ static bool is_recovering(const struct scheduler *scheduler, const struct regist
 
 static char *recovering_text(const struct scheduler_report *report)
 {
-    const char *cause = report->last_exit[0] != '\0' ? report->last_exit : "it has exited";
+    const char *cause = report->details->last_exit[0] != '\0' ? report->details->last_exit : "it has exited";
 
     if (copy_phase(report) == PHASE_STOPPING)
         return xasprintf("it is no longer active, and systemd is still stopping it (%s)", report->sub_state);

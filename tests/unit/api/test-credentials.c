@@ -257,7 +257,7 @@ static void test_no_restart(void **state)
     apply(world, "web.service", USES("db"));
     place(world, "web.service", ID_A);
     fake_scheduler_report(&world->scheduler, "web.service", ID_A, "active", true);
-    world->scheduler.reports[0].report.credentials_since = registry_credential(world->registry, "db")->since;
+    world->scheduler.reports[0].details.credentials_since = registry_credential(world->registry, "db")->since;
     call(world, "GET", V1 "/credentials", NULL, NULL);
     assert_has(world, "\"outdatedCount\":0");
     call(world, "POST", V1 "/units", NULL, dry_run);

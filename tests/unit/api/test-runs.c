@@ -41,7 +41,7 @@ static void test_a_run_that_goes_on(void **state)
     place(world, "a.service", ID_A);
     record_run(world, "a.service", FIRST, FLEET__RUN_RESULT__RUN_RESULT_FAILED, 3);
     fake_scheduler_report(&world->scheduler, "a.service", ID_A, "activating", true);
-    run = &world->scheduler.reports[0].report.present_run;
+    run = &world->scheduler.reports[0].details.present_run;
     memcpy(run->invocation, "ABCDEFGHIJKLMNOP", INVOCATION_SIZE);
     run->begin_wall_ms = 7000;
     ask(world, "GET", RUNS, NULL);
@@ -89,7 +89,7 @@ static void test_a_global_unit(void **state)
 static void test_a_timer(void **state)
 {
     struct world *world = *state;
-    struct scheduler_report *report;
+    struct report_details *details;
 
     put(world, "a.service", JOB("inactive"), 201);
     put(world, "a.timer",
@@ -102,9 +102,9 @@ static void test_a_timer(void **state)
     place(world, "a.timer", ID_A);
     record_run(world, "a.service", FIRST, FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED, 0);
     fake_scheduler_report(&world->scheduler, "a.timer", ID_A, "active", true);
-    report = &world->scheduler.reports[0].report;
-    report->timer = (struct registry_timer){.planned_wall_ms = 5000, .triggered_wall_ms = 5001};
-    report->timer_next_wall_ms = 9000;
+    details = &world->scheduler.reports[0].details;
+    details->timer = (struct registry_timer){.planned_wall_ms = 5000, .triggered_wall_ms = 5001};
+    details->timer_next_wall_ms = 9000;
     fake_scheduler_status(&world->scheduler, "b.timer", OUTCOME_UNPLACED, "", "no machine");
     assert_get(
         world, V1 "/timers", NULL,

@@ -193,7 +193,7 @@ static void test_a_url_is_active_only_if_it_is_served(void **state)
     place(world, "config.service", ID_A);
     fake_scheduler_status(&world->scheduler, "config.service", OUTCOME_ACTIVE, ID_A, "");
     fake_scheduler_report(&world->scheduler, "config.service", ID_A, "active", true);
-    world->scheduler.reports[0].report.credentials_since = UINT64_MAX;
+    world->scheduler.reports[0].details.credentials_since = UINT64_MAX;
     assert_url(world, "proxy.service does not serve on host-a");
 
     apply(world, 200, UNIT("proxy.service", FLEET("Global", "yes")));

@@ -115,7 +115,7 @@ static void test_generations(void **state)
                                       .parsed_result = JOB_RESULT_DONE,
                                       .generation = 5,
                                       .asked = 4,
-                                      .deferred = 6};
+                                      .details = &(struct report_details){.deferred = 6}};
     struct registry_unit unit = service(UNIT_STATE_LAUNCHED);
 
     for (uint64_t generation = 3; generation <= 7; generation++) {

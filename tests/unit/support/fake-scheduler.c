@@ -25,9 +25,12 @@
 void fake_scheduler_report(struct scheduler *scheduler, const char *unit, const char *machine_id,
                            const char *active, bool launched)
 {
-    scheduler->reports[scheduler->report_count++] = (struct fake_report){
+    struct fake_report *fake = &scheduler->reports[scheduler->report_count++];
+
+    *fake = (struct fake_report){
         .unit = unit,
         .machine_id = machine_id,
+        .details = REPORT_NO_DETAILS,
         .report = {.load_state = (char *)"loaded",
                    .active_state = (char *)active,
                    .parsed_active = active_state_from_string(active),
@@ -37,8 +40,7 @@ void fake_scheduler_report(struct scheduler *scheduler, const char *unit, const 
                    .result = (char *)"done",
                    .error = (char *)"",
                    .skipped = (char *)"",
-                   .absent_credentials = (char *)"",
-                   .warning = (char *)"",
+                   .details = &fake->details,
                    .generation = 7,
                    .launched = launched},
     };

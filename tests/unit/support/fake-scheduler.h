@@ -10,6 +10,7 @@
 struct fake_report {
     const char *unit, *machine_id;
     struct scheduler_report report;
+    struct report_details details;
 };
 
 struct fake_status {
