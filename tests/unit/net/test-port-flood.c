@@ -23,6 +23,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/times.h"
 #include "protocol/limits.h"
 #include "tests/unit/support/odd-client.h"
 #include "tests/unit/support/port-world.h"
@@ -32,6 +33,7 @@
 #define AT_A_TIME  200u
 #define PINGS      2000u
 #define MEMORY_MAX (8u * 1024 * 1024)
+#define LOG_MS     10000u /* The port logs at most one stranger in this time. */
 
 /* ---- the strangers ---- */
 
@@ -192,6 +194,7 @@ static void test_crowd(void **state)
     struct latency quiet = {0}, loud = {0};
     struct crowd *crowd = NEW0(struct crowd);
     static struct end end, late; /* After a failure, teardown() closes them. */
+    const uint64_t begin_ms = now_ms();
     size_t memory;
 
     port_set_greeting_ms(f->server, patient_ms(PORT_GREETING_MS));
@@ -229,7 +232,7 @@ static void test_crowd(void **state)
          * the machine may have other work. */
         assert_true(loud.busiest_ns < 500000000);
     }
-    assert_true(strangers_logged <= 2);
+    assert_true(strangers_logged <= 2 + (now_ms() - begin_ms) / LOG_MS);
     assert_int_equal(f->accepted_count, 2);
     assert_true(mallinfo2().uordblks < memory + MEMORY_MAX);
     conn_close(end.conn, "done");
