@@ -12,7 +12,7 @@ from functools import partial
 
 from fleet import Cluster
 from lab import Host, wait_until
-from test_jobs import WAITS, check_no_second_run, noted, runs, start_job, wait_runs
+from test_jobs import NOTES, WAITS, check_no_second_run, noted, runs, start_job, wait_runs
 from testing import Needs, lab_test
 
 SHARED = True
@@ -490,3 +490,25 @@ def test_short_jobs_share_a_recorder_without_fleetd(cluster: Cluster) -> None:
         assert len(set(host.read("/root/recorders").split())) == 2
     cluster.wait_ready()
     cluster.ctl(host, "destroy", *commands)
+
+
+@lab_test(long=True)
+def test_a_run_that_begins_during_a_record_gets_its_own(cluster: Cluster) -> None:
+    """A FIFO in the place of the first record holds the shared recorder, as a busy disk would."""
+    host, unit = cluster.hosts[0], "next.service"
+    start_job(cluster, unit, WAITS)
+    wait_runs(host, "next")
+    first = f"{NOTES}/{host.show(unit, 'InvocationID')}"
+    with frozen(host, "fleetd"):
+        host.run(["sh", "-c", f"mkdir -p {NOTES}; mkfifo {first}.new; "
+                  f"systemctl restart --no-block {SHARED_RECORDER}; touch /root/next.go"])
+        wait_until(lambda: host.run(["cat", f"/proc/{host.show(SHARED_RECORDER, 'MainPID')}/wchan"], check=False).stdout, 10,
+                   "the recorder to block", accept=lambda function: function in ("wait_for_partner", "fifo_open"))
+        host.run(["sh", "-c", f"rm /root/next.go; systemctl start --no-block {unit}"])
+        wait_until(lambda: runs(host, "next") == 2, 10, "the second run")
+        host.run(["cat", f"{first}.new"])
+        wait_state(host, SHARED_RECORDER, "inactive")
+        host.run(["sh", "-c", f"rm {first}; touch /root/next.go"])
+        wait_until(lambda: noted(host, unit), 10, "a record of the second run")
+    cluster.wait_ready()
+    cluster.ctl(host, "destroy", unit)

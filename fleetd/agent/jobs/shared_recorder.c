@@ -55,19 +55,44 @@ static int read_command(sd_bus *bus, const char *unit_path, struct strlist *word
     return r;
 }
 
-static int replace(struct shared_recorder *shared, const struct queued *recorder)
+static int list_queued(sd_bus *bus, sd_bus_message **ret)
+{
+    const int r = sd_bus_call_method(bus, SYSTEMD, MANAGER_PATH, MANAGER, "ListJobs", NULL, ret, "");
+
+    return r < 0 ? r : sd_bus_message_enter_container(*ret, 'a', NULL);
+}
+
+/* A run that began while the record of the last one was written has lost its recorder with the cancelled
+ * start. With this mode, the recorder's Requires= cannot start the job. */
+static int queue_again(sd_bus *bus, struct strlist *cancelled)
+{
+    _cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL;
+    struct queued row;
+    int r = list_queued(bus, &m);
+
+    strlist_sort(cancelled);
+    while (r >= 0 && (r = read_queued(m, &row)) > 0)
+        if (streq(row.type, "start") && strlist_sorted_has(cancelled, recorder_name(row.unit).text))
+            r = sd_bus_call_method(bus, SYSTEMD, MANAGER_PATH, MANAGER, "StartUnit", NULL, NULL, "ss",
+                                   recorder_name(row.unit).text, "ignore-requirements");
+    return r;
+}
+
+static int replace(struct shared_recorder *shared, const struct queued *recorder, struct strlist *cancelled)
 {
     _cleanup_(strlist_done) struct strlist words = {0}; /* PROGRAM DIRECTORY UNIT ... */
     int r = read_command(shared->bus, recorder->unit_path, &words);
 
     if (r < 0)
         return r;
-    if (words.count < 3 || !streq(recorder_name(words.items[2]).text, recorder->unit))
+    if (words.count < 3 || !streq(words.items[1], shared->directory) ||
+        !streq(recorder_name(words.items[2]).text, recorder->unit))
         return -EINVAL;
     r = shared->work(shared->bus, shared->directory, words.items + 2, words.count - 2);
     if (r != 0)
         return r;
     shared->worked_ms = now_ms();
+    strlist_add(cancelled, recorder->unit);
     return sd_bus_call_method(shared->bus, SYSTEMD, MANAGER_PATH, MANAGER, "CancelJob", NULL, NULL, "u",
                               recorder->id);
 }
@@ -76,12 +101,10 @@ static int replace(struct shared_recorder *shared, const struct queued *recorder
 static int replace_due(struct shared_recorder *shared)
 {
     _cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL;
-    _cleanup_(strlist_done) struct strlist not_due = {0};
+    _cleanup_(strlist_done) struct strlist not_due = {0}, cancelled = {0};
     struct queued row;
-    int r = sd_bus_call_method(shared->bus, SYSTEMD, MANAGER_PATH, MANAGER, "ListJobs", NULL, &m, "");
+    int r = list_queued(shared->bus, &m);
 
-    if (r >= 0)
-        r = sd_bus_message_enter_container(m, 'a', NULL);
     while (r >= 0 && (r = read_queued(m, &row)) > 0)
         strlist_add(&not_due, recorder_name(row.unit).text);
     strlist_sort(&not_due);
@@ -90,8 +113,8 @@ static int replace_due(struct shared_recorder *shared)
     while (r >= 0 && (r = read_queued(m, &row)) > 0)
         if (str_has_prefix(row.unit, RECORDER_PREFIX) && streq(row.type, "start") &&
             streq(row.state, "waiting") && !strlist_sorted_has(&not_due, row.unit))
-            r = replace(shared, &row);
-    return r;
+            r = replace(shared, &row, &cancelled);
+    return r >= 0 && cancelled.count > 0 ? queue_again(shared->bus, &cancelled) : r;
 }
 
 /* systemd sends its signals to each direct connection, without a subscription. */
