@@ -64,6 +64,12 @@ static const struct registry_machine *find_unprepared(const struct leader *leade
     return NULL;
 }
 
+void succession_review(const struct leader *leader, uint64_t *since_ms)
+{
+    if (*since_ms != 0 && find_unprepared(leader) == NULL)
+        *since_ms = 0;
+}
+
 bool succession_postpones(const struct leader *leader, const char *what, uint64_t *since_ms)
 {
     const struct registry_machine *voter =

@@ -23,3 +23,5 @@ void succession_note(struct leader *leader, const char *machine_id, size_t spare
 /* Whether the action 'what' must wait. Logs the beginning of a wait, and its timeout. The caller asks again
  * with the same 'since_ms', which is 0 at first. */
 bool succession_postpones(const struct leader *leader, const char *what, uint64_t *since_ms);
+/* On the leader, for a caller that may not ask again: ends a wait whose reason is gone. */
+void succession_review(const struct leader *leader, uint64_t *since_ms);

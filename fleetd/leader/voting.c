@@ -363,6 +363,7 @@ void voting_step(struct voting *voting)
     voting->stepped_ms = now;
     if (voting->busy || leader->store == NULL || !store_leads(leader->store))
         return;
+    succession_review(leader, &voting->postponed_ms);
     facts = voting_facts(voting);
     if (trust_keepers(voting))
         return;
