@@ -2,10 +2,12 @@
 #include <config.h>
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/alloc.h"
 #include "base/log.h"
 #include "raftstore/registry/credentials.h"
+#include "raftstore/registry/index.h"
 #include "raftstore/store_state.h"
 
 /* A snapshot is taken after THRESHOLD entries, or earlier if they are large (docs/design/consensus.md §4).
@@ -21,9 +23,21 @@
 #define BUSY_MS           3000u
 #define BUSY_UNITS_PER_MS 10u
 
+/* Removed units still count, because their removal is a long turn, too. A busy leader renews no lease, so two
+ * thirds of a lease are left for its successor. */
+static void allow_busy(struct store *store)
+{
+    const uint64_t lease_ms = registry_lease_ms(store->registry);
+    const bool has_leases =
+        lease_ms > 0 && registry_index_count(store->registry, INDEX_LEASED_ACTIVE, "") > 0;
+
+    store->busy_ms = MAX(store->busy_ms, BUSY_MS + registry_unit_count(store->registry) / BUSY_UNITS_PER_MS);
+    transport_allow_busy(store->net, has_leases ? MIN(store->busy_ms, lease_ms / 3) : store->busy_ms);
+}
+
 static void changed(struct store *store)
 {
-    transport_allow_busy(store->net, BUSY_MS + registry_unit_count(store->registry) / BUSY_UNITS_PER_MS);
+    allow_busy(store);
     /* raft_start() restores the snapshot, and also applies the log if this is the only voter. */
     if (store->started)
         store->callbacks.on_change(store->data);
@@ -170,7 +184,7 @@ void store_fsm_init(struct store *store)
 
 void store_fsm_start(struct store *store)
 {
-    transport_allow_busy(store->net, BUSY_MS);
+    allow_busy(store);
     raft_set_snapshot_threshold(&store->raft, THRESHOLD);
     raft_set_snapshot_trailing(&store->raft, TRAILING);
 }

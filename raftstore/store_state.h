@@ -155,6 +155,7 @@ struct store {
     uint64_t snapshot_log_bytes;        /* A snapshot is due when log_bytes exceeds this. */
     uint64_t log_bytes;                 /* The size of the log since the last snapshot. */
     unsigned log_entries;               /* The number of commands since the last snapshot. */
+    uint64_t busy_ms;                   /* The longest turn that the registry's size has allowed so far. */
     struct held_put put;
     /* The function of raft_uv. */
     int (*read_snapshot)(struct raft_io *io, struct raft_io_snapshot_get *request,

@@ -115,8 +115,7 @@ uint64_t transport_connected_ms(const struct transport *net, uint64_t server_id)
 
 void transport_allow_busy(struct transport *net, uint64_t ms)
 {
-    if (ms > net->pulse_ms)
-        net->pulse_ms = ms;
+    net->pulse_ms = ms;
 }
 
 void transport_connect(struct transport *net, uint64_t server_id)

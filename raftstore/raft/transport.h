@@ -71,7 +71,7 @@ uint64_t transport_last_heard_ms(const struct transport *net, uint64_t server_id
 /* How long the connection to this server has been open; 0: it is not. */
 uint64_t transport_connected_ms(const struct transport *net, uint64_t server_id);
 
-/* Raises the time for which the other servers still hear this one while its loop computes in one turn. */
+/* Sets the time for which the other servers still hear this one while its loop computes in one turn. */
 void transport_allow_busy(struct transport *net, uint64_t ms);
 
 /* Dials the server, unless there is a connection or the pause after the last one is not over. */

@@ -50,6 +50,7 @@ enum word {
     SAY_LOOK,      /* 'number': whether to compute the hash. */
     SAY_HAND_OVER, /* To 'id'. */
     SAY_COMPUTE,   /* For 'number' milliseconds, in one turn of the loop. */
+    SAY_LEASE,     /* Starts a unit with a lease of 'number' milliseconds. */
     SAY_CLOSE,
     TELL_ADDRESS,
     TELL_LEADS, /* 'number': whether it leads. */
@@ -155,6 +156,34 @@ static void look(const struct node *node, bool hashes)
     tell(&message);
 }
 
+static void ignore_outcome(enum store_outcome outcome, const struct registry_result *result,
+                           const char *reason, void *data)
+{
+}
+
+static void start_leased(struct store *store, unsigned lease_ms)
+{
+    char text[] = "[Service]\nExecStart=/bin/true\n[X-Fleet]\nOnDisconnect=stop\n";
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT, *changes[] = {&change};
+    Fleet__ChangeUnits units = FLEET__CHANGE_UNITS__INIT;
+    Fleet__SetLease lease = FLEET__SET_LEASE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.name = (char *)"leased.service";
+    change.text = (ProtobufCBinaryData){.len = strlen(text), .data = (uint8_t *)text};
+    change.has_text = true;
+    change.desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
+    units.changes = changes;
+    units.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &units;
+    store_propose(store, &command, ignore_outcome, NULL);
+    lease.lease_ms = lease_ms;
+    command.body_case = FLEET__COMMAND__BODY_SET_LEASE;
+    command.set_lease = &lease;
+    store_propose(store, &command, ignore_outcome, NULL);
+}
+
 static void obey(const struct message *message)
 {
     struct node *node = &the_child.node;
@@ -181,6 +210,7 @@ static void obey(const struct message *message)
     case SAY_LOOK: look(node, message->number); break;
     case SAY_HAND_OVER: store_hand_over(node->store, &message->id, 1); break;
     case SAY_COMPUTE: compute_for(message->number); break;
+    case SAY_LEASE: start_leased(node->store, message->number); break;
     case SAY_CLOSE: node_close(node, on_closed, NULL); break;
     default: abort();
     }
@@ -634,6 +664,19 @@ static void test_busy_servers_keep_their_roles(void **state)
     WAIT(c, c->servers[1].leads || c->servers[2].leads);
 }
 
+/* etcd#15247. Without the lease, the leader would keep its role through this turn. */
+static void test_a_busy_leader_is_replaced_before_leases_expire(void **state)
+{
+    struct cluster *c = *state;
+
+    found_three(c);
+    say(&c->servers[0], &(struct message){.word = SAY_LEASE, .number = 3 * NODE_ELECTION_MS});
+    insist(c, 1, NODE_TEXT_SMALL);
+    insist(c, 2, NODE_TEXT_SMALL);
+    say(&c->servers[0], &(struct message){.word = SAY_COMPUTE, .number = 2800});
+    WAIT(c, c->servers[1].times_led + c->servers[2].times_led > 0);
+}
+
 /* ---- full disks ---- */
 
 static void run(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -816,6 +859,7 @@ int main(void)
         TEST(test_leader_is_killed_while_it_writes),
         TEST(test_all_are_killed_while_they_write),
         TEST(test_busy_servers_keep_their_roles),
+        TEST(test_a_busy_leader_is_replaced_before_leases_expire),
         TEST(test_low_disk_of_one),
         TEST(test_full_disk_of_three),
     };
