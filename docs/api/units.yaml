@@ -289,7 +289,7 @@ components:
           description: >-
             The client can send the units in several requests. If they would change more than 2000 replicas in one step, the response
             may be 413 with the reason too-many-replicas. Its detail has each unit's number, separated by spaces.
-            While a unit has OnDisconnect=stop, an undivided request that changes more than 5000 replicas for each second of
+            While a unit has OnDisconnect=stop, an undivided request that changes more than 2500 replicas for each second of
             agent_ttl gets 413 without that reason.
 
     UnitChange:

@@ -13,6 +13,8 @@
 #include "protocol/decode.h"
 #include "protocol/limits.h"
 
+#define LARGE_REPLICAS 100u /* They take as long as a commit, so the wait costs little. */
+
 /* A request's place in the queue of one unit. */
 struct place {
     struct api_turn *turn;
@@ -71,6 +73,18 @@ static void keep_message(struct api_turn *turn, const Fleet__ApiRequest *message
     turn->api->turn_bytes += turn->message_size;
 }
 
+static bool is_large(const struct registry *registry, const struct strlist *units)
+{
+    size_t replicas = 0;
+
+    for (size_t i = 0; i < units->count; i++) {
+        const struct registry_unit *unit = registry_unit(registry, units->items[i]);
+
+        replicas += unit != NULL ? unit->replicas.number_count : 0;
+    }
+    return replicas > LARGE_REPLICAS;
+}
+
 int api_turn_take(struct api_request *request, const Fleet__ApiRequest *message, const struct strlist *units)
 {
     struct api *api = request->api;
@@ -82,9 +96,11 @@ int api_turn_take(struct api_request *request, const Fleet__ApiRequest *message,
     turn->api = api;
     turn->request = request;
     turn->count = units->count;
-    turn->places = xcalloc(turn->count, sizeof *turn->places);
+    turn->places = xcalloc(turn->count + 1, sizeof *turn->places);
     for (size_t i = 0; i < turn->count; i++)
         place_join(&turn->places[i], turn, units->items[i]);
+    if (is_large(api->backend.registry(api->data), units) && !strlist_has(units, API_LARGE_TURN))
+        place_join(&turn->places[turn->count++], turn, API_LARGE_TURN);
     if (turn->ahead == 0)
         return 1;
     if (api->turn_bytes > API_TURN_BYTES_MAX)

@@ -17,7 +17,7 @@ from meter import Meter
 from voters import Cluster, Failure, Voter, cpu_s, wait_for
 
 REPLICAS_MAX = 1000
-AT_ONCE_PER_TTL_S = 5000  # The replicas that one transaction may change while leases exist.
+AT_ONCE_PER_TTL_S = 2500  # The replicas that one transaction may change while leases exist.
 JOB = "[Service]\nType=oneshot\nExecStart=/bin/true\n[X-Fleet]\nRunOnce=yes\n"
 
 

@@ -379,6 +379,8 @@ static bool take_turn(const struct batch *batch, struct api_request *request,
     }
     if (may_cycle && !strlist_has(&units, API_CYCLE_TURN)) /* The names are not checked yet. */
         strlist_add(&units, API_CYCLE_TURN);
+    if (batch->prune && !strlist_has(&units, API_LARGE_TURN))
+        strlist_add(&units, API_LARGE_TURN);
     return api_request_take_turn(request, message, &units);
 }
 

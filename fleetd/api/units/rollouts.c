@@ -17,6 +17,7 @@
 #include "fleetd/api/images/digests.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/api/unit_turns.h"
 #include "fleetd/api/units/needs.h"
 #include "fleetd/api/units/overfill.h"
 #include "fleetd/api/units/rollout_group.h"
@@ -564,6 +565,7 @@ static int propose(struct api_request *request, const struct wish *wish, const j
 int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(wish_done) struct wish wish = {0};
+    char *turn = (char *)API_LARGE_TURN;
     const json_t *units;
     int r = read_wish(message, &wish, &units, err);
 
@@ -571,6 +573,9 @@ int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *mess
         return r;
     if (api_earlier(request) != NULL)
         return api_answer_earlier(request, api_answer_done);
+    if (wish.step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK &&
+        !api_request_take_turn(request, message, &(struct strlist){.items = &turn, .count = 1}))
+        return 0;
     wish.reason = make_reason(request, &wish);
     if (wish.resumes_group) {
         units = request->work = rollout_group_to_resume(api_registry(request), units);

@@ -13,8 +13,8 @@
 #include "units/check.h"
 #include "units/name.h"
 
-/* Such a transaction takes about a quarter of agent_ttl. A lease outlasts more than twice that. */
-#define REPLICAS_PER_TTL_MS 5u
+/* Such a transaction takes about half of the time for which a busy leader keeps its role (store_fsm.c). */
+#define REPLICAS_PER_TTL_S 2500u
 
 static int read_option(const json_t *option, struct unit_file *file, struct err *err)
 {
@@ -175,7 +175,7 @@ bool api_change_becomes_global(const struct registry_unit *before, const struct 
 int api_check_load(const struct registry *registry, const struct scheduler *scheduler, size_t replicas,
                    struct err *err)
 {
-    const size_t max = REPLICAS_PER_TTL_MS * scheduler_ttl_ms(scheduler);
+    const size_t max = REPLICAS_PER_TTL_S * scheduler_ttl_ms(scheduler) / 1000;
 
     if (replicas <= max || registry_index_count(registry, INDEX_LEASED, "") == 0)
         return 0;

@@ -188,7 +188,7 @@ static void a_transaction_must_not_outlast_the_leases(void **state)
         "{\"units\":[{\"name\":\"t0@.service\",\"stop\":true},{\"name\":\"t1@.service\",\"stop\":true}]}";
     struct world *world = *state;
 
-    world->scheduler.ttl_ms = 300;
+    world->scheduler.ttl_ms = 600;
     change_templates(world, 2, THOUSAND("/bin/1"));
     change_templates(world, 2, THOUSAND("/bin/2"));
     applies(world, stop);
@@ -202,6 +202,33 @@ static void a_transaction_must_not_outlast_the_leases(void **state)
     assert_int_equal(world->status, 413);
     change_templates(world, 2, "\"stop\":true");
     assert_int_equal(world->status, 200);
+}
+
+static void large_requests_are_proposed_one_by_one(void **state)
+{
+    static const char *const requests[][2] = {
+        {V1 "/units", "{\"units\":[{\"name\":\"t0@.service\",\"stop\":true}]}"},
+        {V1 "/units", "{\"units\":[{\"name\":\"t1@.service\",\"stop\":true}]}"},
+        {V1 "/rollouts", "{\"action\":\"rollback\",\"toRevision\":1,\"units\":[\"t2@.service\"]}"},
+    };
+    struct world *world = *state;
+
+    change_templates(world, 3, THOUSAND("/bin/1"));
+    change_templates(world, 3, THOUSAND("/bin/2"));
+    world->mood = MOOD_WAIT;
+    for (size_t i = 0; i < ARRAY_SIZE(requests); i++)
+        ask_raw(world, &(struct ask){.method = "POST",
+                                     .path = requests[i][0],
+                                     .content_type = "application/json",
+                                     .content_type_count = 1,
+                                     .body = requests[i][1]});
+    for (size_t i = 0; i < ARRAY_SIZE(requests); i++) {
+        assert_int_equal(world->kept_count, 1);
+        world_resume(world);
+        assert_in_range(world->status, 200, 204);
+        api_tick(world->api, world->now_ms);
+    }
+    assert_true(registry_newest_revision(registry_unit(world->registry, "t2@.service"))->back);
 }
 
 static void a_dry_run_may_skip_the_preview(void **state)
@@ -826,6 +853,7 @@ int main(void)
         ROLLOUT_TEST(a_pause_says_who_and_why),
         ROLLOUT_TEST(failed_instances_are_named),
         ROLLOUT_TEST(a_transaction_must_not_outlast_the_leases),
+        ROLLOUT_TEST(large_requests_are_proposed_one_by_one),
         ROLLOUT_TEST(a_dry_run_may_skip_the_preview),
         ROLLOUT_TEST(a_replica_names_its_template),
         cmocka_unit_test_setup_teardown(a_client_is_asked_to_divide_many_replicas, world_setup_newest,
