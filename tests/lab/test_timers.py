@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 from datetime import datetime, timezone
 
@@ -162,7 +163,7 @@ def test_a_timer_runs_once_for_each_time_in_trouble(lab: Lab) -> None:
     cluster.wait_ready(3)
     next_run()
     [home] = cluster.wait_active(f"{NAME}.timer")
-    wait_until(lambda: clock.wall_s(home) % step, step + 5, "the timer to elapse", accept=lambda second: second > step - 0.2)
+    time.sleep((-0.1 - clock.wall_s(home)) % step)  # Until just before the timer elapses. A poll could miss that moment.
     home.systemctl("kill", "-s", "KILL", "fleetd")
     cluster.wait_ready(3)
     next_run()
