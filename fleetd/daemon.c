@@ -189,6 +189,7 @@ static int on_member(struct err *err, void *data)
     struct daemon *daemon = data;
 
     last_ip_save(&daemon->config, local_machine_identity(daemon->parts.machine));
+    local_machine_refresh_lost_ip(daemon->parts.machine);
     return cluster_enter(daemon->parts.cluster, err);
 }
 

@@ -51,6 +51,8 @@ void local_machine_describe(struct local_machine *machine);
 bool local_machine_refresh(struct local_machine *machine, struct identity *fresh);
 /* Looks for Podman's Quadlet generator. Returns whether the registration has changed. */
 bool local_machine_refresh_podman(struct local_machine *machine);
+/* On a member: saves the configured addresses that the host has, and finds one that it has lost. */
+void local_machine_refresh_lost_ip(struct local_machine *machine);
 /* "": there is no generator. The pointer stays valid, and shows later changes. */
 const char *local_machine_podman_version(const struct local_machine *machine);
 

@@ -134,7 +134,7 @@ static bool refresh_address(struct local_machine *machine)
     return true;
 }
 
-static void refresh_lost_ip(struct local_machine *machine)
+void local_machine_refresh_lost_ip(struct local_machine *machine)
 {
     const struct lost_ip before = machine->lost_ip, *lost = &machine->lost_ip;
 
@@ -161,7 +161,7 @@ bool local_machine_refresh(struct local_machine *machine, struct identity *fresh
     }
     identity_done(fresh);
     if (machine->active)
-        refresh_lost_ip(machine);
+        local_machine_refresh_lost_ip(machine);
     changed = refresh_address(machine) || changed;
     if (changed)
         local_machine_describe(machine);
