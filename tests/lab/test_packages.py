@@ -114,7 +114,8 @@ def test_packages_from_the_first_to_the_last(lab: Lab) -> None:
     three.write("/etc/fleet/fleet.conf.d/site.conf", "metadata = region=eu\n")
     run(three, "apt-get -y purge fleetd fleetctl")
     assert three.main_pid(unit) == pid
-    assert files_of_fleet(three) == before, files_of_fleet(three) ^ before
+    assert run(three, f"curl -sf http://{three.ip}:8080/").stdout == "Hello\n"  # It has kept its shipped files.
+    assert files_of_fleet(three) == before | {"/var/lib/fleet-files"}, files_of_fleet(three) ^ before
     assert "fleet" not in three.read("/etc/nsswitch.conf")
     assert run(three, "find /var/lib/fleet /etc/fleet -mindepth 1", check=False).stdout == ""
     for listing in ("systemctl list-units --state=active,failed --no-legend 'fleet*'", DAEMONS, "nft list tables | grep fleet",
