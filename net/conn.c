@@ -16,7 +16,10 @@
 #include "base/times.h"
 
 #define USER_TIMEOUT_MS 10000 /* If the peer does not acknowledge sent bytes for this long, it is gone. */
-#define KEEPALIVE_S     10
+/* That timeout also replaces the number of keepalive probes. Three fit into it, so that one lost packet ends
+ * no idle connection. */
+#define KEEPALIVE_S          7
+#define KEEPALIVE_INTERVAL_S 1
 /* For all addresses of a name together. A firewall may drop the packets for one of them, and some callers
  * give up after a second. The second round gives each address the full time. */
 #define FIRST_ROUND_MS 500u
@@ -77,7 +80,7 @@ static int conn_init_tcp(struct conn *conn)
 static void conn_set_options(struct conn *conn)
 {
     unsigned user_timeout_ms = USER_TIMEOUT_MS;
-    int fd, interval_s = 3;
+    int fd, interval_s = KEEPALIVE_INTERVAL_S;
 
     uv_tcp_nodelay(&conn->tcp, 1);
     uv_tcp_keepalive(&conn->tcp, 1, KEEPALIVE_S);

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -19,6 +20,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "net/address.h"
+#include "net/conn_state.h"
 #include "net/frame.h"
 #include "net/greeting.h"
 #include "protocol/limits.h"
@@ -681,6 +683,29 @@ static void test_only_a_busy_loop_has_a_pulse(void **state)
     WAIT(f, end.closed && peer->closed);
 }
 
+static int tcp_option(struct conn *conn, int name)
+{
+    int fd = -1, value = 0;
+
+    assert_int_equal(uv_fileno((uv_handle_t *)&conn->tcp, &fd), 0);
+    assert_int_equal(getsockopt(fd, IPPROTO_TCP, name, &value, &(socklen_t){sizeof value}), 0);
+    return value;
+}
+
+/* The kernel ends an idle connection at TCP_USER_TIMEOUT, however few probes it has sent. */
+static void test_three_keepalives_fit_into_the_timeout(void **state)
+{
+    struct fixture *f = *state;
+    struct end end = {0};
+
+    dial(f, &end);
+    WAIT(f, end.opened);
+    assert_in_range(tcp_option(end.conn, TCP_KEEPIDLE) + 3 * tcp_option(end.conn, TCP_KEEPINTVL), 4,
+                    tcp_option(end.conn, TCP_USER_TIMEOUT) / 1000);
+    conn_close(end.conn, "done");
+    WAIT(f, end.closed);
+}
+
 static int end_world(void **state)
 {
     port_world_done();
@@ -721,6 +746,7 @@ int main(void)
         T(test_dial_fails_later),
         T(test_name),
         T(test_only_a_busy_loop_has_a_pulse),
+        T(test_three_keepalives_fit_into_the_timeout),
         T(test_ipv6_and_both),
         SECURE(test_greeting_and_messages),
         SECURE(test_big_frames),
