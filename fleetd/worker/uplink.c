@@ -552,7 +552,8 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
         set_trouble(uplink, reason);
     else
         set_trouble_with(uplink, uplink->dialled, reason);
-    if (cause == REDIAL_CLOSED) /* A new leader waits for the spread and agent_ttl, which is longer. */
+    /* A new leader waits for the spread and agent_ttl. A broken spare connection ends by its keepalives. */
+    if (was_open)
         uplink->invitation_due_ms = uv_now(uplink->loop) + 2 * uplink->redial.spread_ms;
     uplink->was_turned_away = refusal != NULL || conn_busy_ms(conn) > 0;
     choose_address(uplink, cause, conn_busy_ms(conn), refusal);

@@ -395,6 +395,28 @@ static void test_a_later_leader_takes_over_on_a_spare_connection(void **state)
     host_done(&host);
 }
 
+static void test_a_host_awaits_its_invitation_after_a_silent_leader(void **state)
+{
+    struct fixture *f = *state;
+    _cleanup_(freep) char *voter = xasprintf("127.0.0.2:%u", server_port(f));
+    Fleet__Heartbeat heartbeat = FLEET__HEARTBEAT__INIT;
+    struct host host;
+    struct end *spare = connect_spare(&host, f, true);
+    uint64_t left_ms;
+
+    uplink_set_members(host.uplink, &(struct strlist){.items = &voter, .count = 1});
+    spare[-1].echo = false;
+    heartbeat.reconnect_ms = 5000;
+    send_down(spare - 1, SESSION_DOWN(HEARTBEAT, .heartbeat = &heartbeat));
+    WAIT(f, spare[-1].closed);
+    left_ms = uv_now(&f->loop);
+    WAIT(f, uv_now(&f->loop) > left_ms + 500);
+    assert_ptr_equal(&f->accepted[f->accepted_count - 1], spare);
+    invite(spare, 6);
+    assert_ptr_equal(take_in(&host, 6, 0), spare);
+    host_done(&host);
+}
+
 static void test_an_invitation_needs_a_later_term(void **state)
 {
     struct host host;
@@ -460,6 +482,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_the_pause_grows_while_messages_do_not_decode, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_answers_prolong_the_request_to_discard, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_later_leader_takes_over_on_a_spare_connection, setup_secure,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_host_awaits_its_invitation_after_a_silent_leader, setup_secure,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_an_invitation_needs_a_later_term, setup_secure, teardown),
         cmocka_unit_test_setup_teardown(test_a_spare_connection_stays_until_it_is_replaced, setup_secure,
