@@ -59,7 +59,7 @@ static void add_announced(struct port_checks *checks, const struct registry_mach
                 ? scheduler_report(api_scheduler(checks->request), machine->id, units[i]->name)
                 : NULL;
 
-        if (!copy_serves(report))
+        if (report == NULL || !copy_serves(report))
             continue;
         for (const struct announced_port *p = service->ports; p < service->ports + service->port_count; p++) {
             const unsigned port =

@@ -21,7 +21,8 @@ static bool must_record(const struct scheduler *scheduler, const struct registry
     const struct scheduler_report *report =
         rules->dynamic ? scheduler_report(scheduler, unit->target, unit->name) : NULL;
 
-    if (!copy_serves(report) || registry_level(scheduler->registry) < FEATURE_LEVEL_COPY_PORTS)
+    if (report == NULL || !copy_serves(report) ||
+        registry_level(scheduler->registry) < FEATURE_LEVEL_COPY_PORTS)
         return false;
     for (size_t i = 0; i < rules->port_count; i++)
         if (reported_port(&report->details->ports, rules->ports[i].port) !=
