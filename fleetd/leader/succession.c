@@ -9,7 +9,7 @@
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/peers.h"
 
-/* Before a lease expires, even a busy leader completes one TLS handshake for so much of agent_ttl. */
+/* Even a busy leader completes agent_ttl / TTL_MS_PER_HANDSHAKE TLS handshakes before a lease expires. */
 #define TTL_MS_PER_HANDSHAKE  20u
 #define UNSPARED_MACHINES_MAX 100u /* Such a cluster has no spare connections. */
 

@@ -13,7 +13,8 @@
 
 /* The pause doubles after each handshake that the member has made in vain. */
 #define DOUBLINGS_MAX 5u
-/* A member that has just started, or awaits its certificate, causes up to so many. */
+/* A host that needs a lease retries without backoff after this many failed calls. Calls fail while a member
+ * starts or awaits its certificate. */
 #define HURRIED_DOUBLINGS_MAX 2u
 
 struct spare {

@@ -62,8 +62,8 @@ static int list_queued(sd_bus *bus, sd_bus_message **ret)
     return r < 0 ? r : sd_bus_message_enter_container(*ret, 'a', NULL);
 }
 
-/* A run that began while the record of the last one was written has lost its recorder with the cancelled
- * start. With this mode, the recorder's Requires= cannot start the job. */
+/* Queues a cancelled recorder again if its job has begun a new run meanwhile. With "ignore-requirements", the
+ * recorder's Requires= cannot start the job. */
 static int queue_again(sd_bus *bus, struct strlist *cancelled)
 {
     _cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL;
