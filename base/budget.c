@@ -24,14 +24,20 @@ uint64_t budget_ready_ms(const struct budget *budget, struct budget_rate rate, u
     return budget->full_us > spare_us ? (budget->full_us - spare_us + 999) / 1000 : 0;
 }
 
+void budget_charge_in_full(struct budget *budget, struct budget_rate rate, uint32_t cost, uint64_t now_ms)
+{
+    uint64_t now_us = now_ms * 1000;
+
+    budget->full_us = (budget->full_us > now_us ? budget->full_us : now_us) + refill_us(rate, cost);
+}
+
 void budget_charge(struct budget *budget, struct budget_rate rate, uint32_t cost, uint64_t now_ms)
 {
-    uint64_t now_us = now_ms * 1000, most = 2 * (uint64_t)rate.burst;
-    uint64_t from_us = budget->full_us > now_us ? budget->full_us : now_us;
-    uint64_t full_us = from_us + refill_us(rate, cost < most ? cost : most);
-    uint64_t latest_us = now_us + refill_us(rate, most);
+    uint64_t most = 2 * (uint64_t)rate.burst, latest_us = now_ms * 1000 + refill_us(rate, most);
 
-    budget->full_us = full_us < latest_us ? full_us : latest_us;
+    budget_charge_in_full(budget, rate, cost < most ? cost : (uint32_t)most, now_ms);
+    if (budget->full_us > latest_us)
+        budget->full_us = latest_us;
 }
 
 bool budget_take(struct budget *budget, struct budget_rate rate, uint32_t cost, uint64_t now_ms)

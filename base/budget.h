@@ -23,6 +23,9 @@ bool budget_take(struct budget *budget, struct budget_rate rate, uint32_t cost, 
 /* Takes 'cost' tokens for work that is done already. The budget may go into debt, by at most one burst. */
 void budget_charge(struct budget *budget, struct budget_rate rate, uint32_t cost, uint64_t now_ms);
 
+/* The same with any debt, for one piece of work that may exceed the burst many times. */
+void budget_charge_in_full(struct budget *budget, struct budget_rate rate, uint32_t cost, uint64_t now_ms);
+
 /* The earliest time at which budget_take() succeeds with 'cost'. It may be in the past. UINT64_MAX: never,
  * because 'cost' exceeds the burst. */
 uint64_t budget_ready_ms(const struct budget *budget, struct budget_rate rate, uint32_t cost);

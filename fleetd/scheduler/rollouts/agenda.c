@@ -133,7 +133,8 @@ void agenda_take_due(struct scheduler *scheduler, struct name_set *ret)
 
         timetable_list_due(&rollouts->agenda, now_ms, 1, &first);
         view = agenda_find_view(scheduler, first.items[0]);
-        budget_charge(&rollouts->budget, rate, (unsigned)view->count + 1, now_ms);
+        /* If a review took longer than the pause after it, each report would get a review of its own. */
+        budget_charge_in_full(&rollouts->budget, rate, (unsigned)view->count + 1, now_ms);
         timetable_remove(&rollouts->agenda, view->unit);
         name_set_add(ret, view->unit);
     }

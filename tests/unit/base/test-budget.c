@@ -59,12 +59,21 @@ static void test_debt_is_at_most_one_burst(void **state)
     assert_int_equal(budget_ready_ms(&budget, rate, 1), 6100);
 }
 
+static void test_a_full_charge_has_no_such_limit(void **state)
+{
+    struct budget budget = {0};
+
+    budget_charge_in_full(&budget, rate, 50, 5000);
+    assert_int_equal(budget_ready_ms(&budget, rate, 1), 9100);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_gives_a_burst_and_then_the_rate),
         cmocka_unit_test(test_a_refusal_costs_nothing),
         cmocka_unit_test(test_debt_is_at_most_one_burst),
+        cmocka_unit_test(test_a_full_charge_has_no_such_limit),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
