@@ -71,9 +71,9 @@ int ctl_read(struct ctl *ctl, const char *path, json_t **ret, struct err *err)
     return r < 0 ? err_set(err, r, "%s", err_text(&first, r)) : 0;
 }
 
-/* Returns 1 if 'take' has switched to this host's registry. */
-static int read_pages(struct ctl *ctl, const char *resource, const char *key, ctl_page_fn *take, void *data,
-                      struct err *err)
+/* Returns 1 if 'take' has switched to this host's registry, or if the list goes on after 'max' items. */
+static int read_pages(struct ctl *ctl, const char *resource, const char *key, size_t max, ctl_page_fn *take,
+                      void *data, struct err *err)
 {
     const bool was_stale = ctl->stale;
     _cleanup_(freep) char *token = xstrdup("");
@@ -105,7 +105,7 @@ static int read_pages(struct ctl *ctl, const char *resource, const char *key, ct
         if (count > LIST_ITEMS_MAX)
             return err_set(err, -EBADMSG, "fleetd's list /fleet/v1/%s is too long", resource);
         take(items, token[0] == '\0', data);
-        if (next[0] != '\0' && ctl->stale != was_stale)
+        if (next[0] != '\0' && (ctl->stale != was_stale || count >= max))
             return 1;
         free(token);
         token = xstrdup(next);
@@ -117,11 +117,11 @@ int ctl_read_pages(struct ctl *ctl, const char *resource, const char *key, bool 
                    ctl_page_fn *take, void *data, struct err *err)
 {
     struct err first = {0};
-    int r = read_pages(ctl, resource, key, take, data, &first);
+    int r = read_pages(ctl, resource, key, SIZE_MAX, take, data, &first);
 
     /* Pages of the leader and of this host do not fit together. */
     if (r > 0 || (may_be_stale && turn_stale(ctl, r, &first)))
-        r = read_pages(ctl, resource, key, take, data, &first);
+        r = read_pages(ctl, resource, key, SIZE_MAX, take, data, &first);
     return r < 0 ? err_set(err, r, "%s", err_text(&first, r)) : 0;
 }
 
@@ -143,6 +143,16 @@ int ctl_read_all(struct ctl *ctl, const char *resource, const char *key, bool ma
         return r;
     *ret = TAKE_PTR(items);
     return 0;
+}
+
+int ctl_read_short(struct ctl *ctl, const char *resource, const char *key, size_t max, json_t **ret,
+                   struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *items = json_array();
+    const int r = read_pages(ctl, resource, key, max, keep_page, items, err);
+
+    *ret = r == 0 ? TAKE_PTR(items) : NULL;
+    return r < 0 ? r : 0;
 }
 
 /* ---- machines ---- */

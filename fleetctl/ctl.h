@@ -53,6 +53,10 @@ typedef void ctl_page_fn(const json_t *items, bool is_first, void *data);
 int ctl_read_pages(struct ctl *ctl, const char *resource, const char *key, bool may_be_stale,
                    ctl_page_fn *take, void *data, struct err *err);
 
+/* Like ctl_read_all() from the leader, but returns NULL if further pages follow 'max' items. */
+int ctl_read_short(struct ctl *ctl, const char *resource, const char *key, size_t max, json_t **ret,
+                   struct err *err);
+
 /* Returns a machine's legend (tests/COMPATIBILITY.md §1.6.1): "1234abcd.../10.0.0.1"; with --full the whole
  * id; without the address if 'ip' is "". The caller owns it. */
 char *ctl_id_legend(const struct ctl *ctl, const char *machine_id, const char *ip);

@@ -17,14 +17,17 @@
 #include "units/name.h"
 #include "units/requirements.h"
 
-static int read_list(struct cluster_units *s, struct err *err)
+#define LISTED_PER_NAME 100u /* So many listed units cost more than one request. */
+
+/* Abandons a list with far more than 'max' units. They are read by name then. */
+static int read_list(struct cluster_units *s, size_t max, struct err *err)
 {
     _cleanup_(freep) char *path = labels_path(s->ctl, "units");
     _cleanup_(json_decrefp) json_t *list = NULL;
     int r;
 
-    r = ctl_read_all(s->ctl, path, "units", false, &list, err);
-    if (r < 0)
+    r = ctl_read_short(s->ctl, path, "units", max, &list, err);
+    if (list == NULL)
         return r;
     json_decref(s->units);
     s->units = ctl_api_index(list, "name");
@@ -35,7 +38,7 @@ static int read_list(struct cluster_units *s, struct err *err)
 int cluster_units_init(struct cluster_units *s, struct ctl *ctl, size_t expected, struct err *err)
 {
     *s = (struct cluster_units){.ctl = ctl, .units = json_object()};
-    return expected > STORED_SINGLE_MAX ? read_list(s, err) : 0;
+    return expected > STORED_SINGLE_MAX ? read_list(s, expected * LISTED_PER_NAME, err) : 0;
 }
 
 void cluster_units_done(struct cluster_units *s)
@@ -128,7 +131,7 @@ char *cluster_units_find_aliased(struct ctl *ctl, const char *alias)
     const char *name;
     json_t *unit;
 
-    if (read_list(&stored, &err) < 0)
+    if (read_list(&stored, SIZE_MAX, &err) < 0)
         return NULL;
     json_object_foreach (stored.units, name, unit)
         if (cluster_units_has_alias(unit, alias))
@@ -162,7 +165,7 @@ int cluster_units_resolve(struct cluster_units *s, const char *arg, struct strli
     if (!cluster_units_is_choice(s->ctl, arg)) {
         strlist_add(&found, wanted);
     } else {
-        r = s->listed ? 0 : read_list(s, err);
+        r = s->listed ? 0 : read_list(s, SIZE_MAX, err);
         if (r < 0)
             return r;
         json_object_foreach (s->units, name, unit)

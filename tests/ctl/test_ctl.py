@@ -307,6 +307,14 @@ def test_a_unit_that_others_took_away_meanwhile(b: Bench) -> None:
         b.expect([verb, "a"], code, "", why)
 
 
+def test_a_few_names_do_not_list_a_large_cluster(b: Bench) -> None:
+    names = [f"u{i:04}.service" for i in range(5000)]
+    for name in names:
+        b.fake.add(name, SERVICE, "launched")
+    b.expect(["restart", *names[-9:]], 0, [f"Unit u4999.service launched on {LEGEND}\n"], None)
+    assert b.fake.requests("GET", "/units/u4999.service") != []
+
+
 def test_many_units_go_in_chunks(b: Bench) -> None:
     names = [f"u{i:04}.service" for i in range(1500)]
     for name in names:
