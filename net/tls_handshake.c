@@ -135,6 +135,7 @@ static void drop(struct tls_handshake *handshake)
 
     uncount(handshake);
     atomic_store(&handshake->stop, true);
+    atomic_store(&handshaker->has_dropped, true);
     uv_mutex_lock(&handshaker->lock);
     taken = handshake->taken;
     if (!taken)
@@ -174,7 +175,7 @@ int tls_handshake_start(struct tls_handshaker *handshaker, int fd, const struct 
     assert(!handshaker->closing);
     if (copy < 0)
         return -errno;
-    if (handshaker->count >= TLS_HANDSHAKES_MAX)
+    if (!options->client && handshaker->count >= TLS_HANDSHAKES_MAX)
         drop_oldest(handshaker);
     handshake = NEW0(struct tls_handshake);
     handshake->handshaker = handshaker;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs TLS handshakes in a separate thread, because they are expensive and the peer is still unknown. There
- * are at most TLS_HANDSHAKES_MAX handshakes. If there are more, the oldest incoming one is dropped, because a
+/* Runs TLS handshakes in a separate thread, because they are expensive and the peer is still unknown. Beyond
+ * TLS_HANDSHAKES_MAX handshakes, a new incoming one displaces the oldest incoming one, because a
  * real host needs only milliseconds.
  *
  * The thread uses a duplicate of the socket's descriptor. Meanwhile the owner may close the socket, but not
@@ -54,13 +54,17 @@ struct tls_options {
 };
 
 /* 'r' is 0 or one of these errors:
- *   -EPROTONOSUPPORT   the peer does not use TLS. A server gets its first byte, and nothing was read from the
- * socket. -EKEYEXPIRED       the peer's certificate or its authority has expired -EKEYREJECTED      the
- * peer's certificate is damaged, or belongs to another cluster -EACCES            this kind of certificate is
- * not accepted here -ENOKEY            the peer must have a certificate, and shows none -ECONNABORTED the
- * peer refused the connection, and 'text' says why -ETIMEDOUT, -ENOBUFS (dropped, TLS_HANDSHAKES_MAX),
- * -ECONNRESET and other errors of sockets -EPROTO            anything else 'text' is for people and begins
- * with "the other side". */
+ *   -EPROTONOSUPPORT   the peer does not use TLS. A server gets its first byte, which stays in the socket
+ *   -EKEYEXPIRED       the peer's certificate or its authority has expired
+ *   -EKEYREJECTED      the peer's certificate is damaged, or belongs to another cluster
+ *   -EACCES            this kind of certificate is not accepted here
+ *   -ENOKEY            the peer must have a certificate, and shows none
+ *   -ECONNABORTED      the peer refused the connection, and 'text' says why
+ *   -ENOBUFS           the handshake was displaced (TLS_HANDSHAKES_MAX)
+ *   -ETIMEDOUT, -ECONNRESET and other errors of sockets
+ *   -EPROTO            anything else
+ *
+ * 'text' is for people and begins with "the other side". */
 struct tls_result {
     int r;
     const char *text;

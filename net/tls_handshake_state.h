@@ -29,6 +29,7 @@ struct tls_handshaker {
     uv_mutex_t lock;
     struct tls_handshake *submitted, *finished;
     bool stop, ended;
+    atomic_bool has_dropped; /* The thread must look for handshakes with 'stop'. */
 
     int nice;
     uv_thread_t thread;

@@ -289,9 +289,10 @@ void tls_thread_on_wake(void *data)
 
     if (handshake != NULL)
         handshake_begin(handshake);
-    for (handshake = handshaker->active; handshake != NULL; handshake = handshake->active_next)
-        if (stop || atomic_load(&handshake->stop))
-            handshake_stop(handshake);
+    if (atomic_exchange(&handshaker->has_dropped, false) || stop)
+        for (handshake = handshaker->active; handshake != NULL; handshake = handshake->active_next)
+            if (stop || atomic_load(&handshake->stop))
+                handshake_stop(handshake);
     if (more)
         loop_wakeup_ring(&handshaker->wake);
     else if (stop)
