@@ -66,6 +66,9 @@ def enter_namespaces() -> None:
     for number in ENDING_SIGNALS:
         signal.signal(number, exit_once)
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    # All hosts share one address, and connect() gets 30 times slower when half of the ports are in use.
+    with suppress(OSError):  # /proc/sys may be read-only.
+        Path("/proc/sys/net/ipv4/ip_local_port_range").write_text("10000 65535")
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
 
