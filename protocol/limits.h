@@ -19,6 +19,7 @@
 #define ADDRESS_MAX                  261u /* Bytes of "host:port": a DNS name of 255, a colon, five digits. */
 #define CHANGES_PER_COMMAND_MAX      2000u
 #define MACHINES_MAX                 10000u
+#define UNSPARED_MACHINES_MAX        100u    /* A larger cluster has spare connections. */
 #define UNITS_MAX                    200000u /* See level_units_max(). */
 #define UNITS_PER_MESSAGE_MAX        50000u
 #define LABELS_PER_MACHINE_MAX       128u

@@ -6,10 +6,10 @@
 #include <assert.h>
 
 #include "base/log.h"
+#include "protocol/limits.h"
 #include "raftstore/store_state.h"
 
-#define UNSPARED_MACHINES_MAX 100u
-#define WARM_UP_MS            60000u
+#define WARM_UP_MS 60000u
 
 static bool was_tried(const struct handover *handover, raft_id id)
 {

@@ -26,7 +26,7 @@
 #include "units/files/manifest.h"
 
 #define OPENING_MS 10000u
-#define INVITED_MS 60000u /* The timeout for an invited host to open its session. */
+#define INVITED_MS 300000u /* The timeout for an invited host to open its session. */
 
 /* API replies never end a session. If too many large ones wait, status 429 replaces the reply to a read. */
 #define SMALL_REPLY_MAX          1024u
@@ -376,7 +376,8 @@ static void on_heartbeat(struct link *link, const Fleet__SessionUp *message)
     send_down(link, SESSION_DOWN(HEARTBEAT, .heartbeat = &answer));
     flush(link); /* A busy connection may never drain. */
     send_wanted_files(link);
-    pass_to_owner(link, message);
+    if (link->session_id != 0)
+        pass_to_owner(link, message);
     if (heartbeat->lease && !link->closing)
         link->downlink->callbacks.on_lease(link->machine_id, link->session_id, heartbeat->sequence,
                                            heartbeat->urgent, link->downlink->data);
@@ -432,7 +433,10 @@ static void dispatch(const Fleet__SessionUp *message, void *data)
         return;
     }
     if (link->session_id == 0) {
-        link_close(link, "it must open its session first");
+        if (link->is_invited && message->message_case == FLEET__SESSION_UP__MESSAGE_HEARTBEAT)
+            on_heartbeat(link, message);
+        else
+            link_close(link, "it must open its session first");
         return;
     }
     /* Every message counts as a heartbeat. */
@@ -598,6 +602,15 @@ void downlink_invite(struct downlink *downlink, struct conn *conn, const char *m
     link->is_invited = true;
     conn_set_callbacks(conn, callbacks, link);
     send_down(link, SESSION_DOWN(INVITATION, .invitation = invitation));
+}
+
+bool downlink_send_invited(struct downlink *downlink, const char *machine_id, uint64_t by_ms,
+                           const Fleet__SessionDown *message)
+{
+    struct link *link;
+
+    HASH_FIND_STR(downlink->unopened, machine_id, link);
+    return link != NULL && link->is_invited && link->since_ms <= by_ms && send_down(link, message);
 }
 
 bool downlink_send(struct downlink *downlink, const char *machine_id, const Fleet__SessionDown *message)

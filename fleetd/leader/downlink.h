@@ -27,7 +27,7 @@ struct downlink_callbacks {
     /* Any message of an open session that has no callback of its own. A heartbeat comes after its reply. */
     void (*on_message)(const char *machine_id, uint64_t session_id, const Fleet__SessionUp *message,
                        void *data);
-    /* The heartbeat asks for a lease. Called after on_heard(). */
+    /* The heartbeat asks for a lease. 'session_id' is 0 for an invited host without a session. */
     void (*on_lease)(const char *machine_id, uint64_t session_id, uint64_t sequence, bool urgent, void *data);
     void (*on_closed)(const char *machine_id, uint64_t session_id, void *data);
     /* Sends the reply for this manifest. False: not yet, so the call is repeated later. */
@@ -52,6 +52,10 @@ const struct conn_callbacks *downlink_accept(struct downlink *downlink, struct c
 /* Takes over a spare connection of that machine, and sends the invitation. */
 void downlink_invite(struct downlink *downlink, struct conn *conn, const char *machine_id,
                      Fleet__Invitation *invitation);
+/* Sends a message to a host that was invited until 'by_ms', and has not opened its session. False: there is
+ * no such host. */
+bool downlink_send_invited(struct downlink *downlink, const char *machine_id, uint64_t by_ms,
+                           const Fleet__SessionDown *message);
 
 /* Does the same for a machine that is no member any more. The machine is told so, and the connection ends. */
 const struct conn_callbacks *downlink_accept_removed(void);

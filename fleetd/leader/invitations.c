@@ -12,8 +12,8 @@
 #include "fleetd/leader/state.h"
 #include "fleetd/leader/succession.h"
 
-/* In THROTTLE_SLICE_MS, less the sessions that still wait to open. */
-#define INVITATIONS_AT_ONCE 64u
+#define INVITATIONS_AT_ONCE 512u  /* In THROTTLE_SLICE_MS. */
+#define OPENINGS_AT_ONCE    64u   /* The same, less the sessions that still wait to open. */
 #define CLOSED_AT_ONCE      1000u /* In one check. A forced CA rotation ends all connections. */
 
 #define HANDOVER_PAUSE_MS 60000u /* If no voter has connections, each tries one handover. */
@@ -121,23 +121,13 @@ void invitations_begin(struct leader *leader, size_t machine_count)
     const size_t spare_count = name_map_count(&leader->invitations.spares);
     const struct registry_unit *unit;
 
+    /* These go first: no unit with a lease starts anywhere before they have reported. */
+    name_set_done(&leader->invitations.waiting);
     REGISTRY_FOREACH (unit, store_registry(leader->store), INDEX_LEASED_ACTIVE, "")
         if (name_map_get(&leader->invitations.spares, unit->target) != NULL)
-            name_set_add(&leader->invitations.urgent, unit->target);
+            name_set_add(&leader->invitations.waiting, unit->target);
     if (machine_count > 2 * spare_count && succession_endangers_leases(leader, machine_count, spare_count))
         hand_over(leader);
-}
-
-static struct held_spare *next_spare(struct invitations *invitations)
-{
-    while (invitations->urgent.first != NULL) {
-        struct held_spare *spare = name_map_get(&invitations->spares, invitations->urgent.first->name);
-
-        name_set_remove(&invitations->urgent, invitations->urgent.first->name);
-        if (spare != NULL)
-            return spare;
-    }
-    return name_map_first(&invitations->spares);
 }
 
 static void invite(struct leader *leader, struct held_spare *spare)
@@ -147,13 +137,27 @@ static void invite(struct leader *leader, struct held_spare *spare)
     invitation.term = store_term(leader->store);
     invitation.recoveries = local_machine_member(leader->machine)->history.recoveries;
     downlink_invite(leader->downlink, spare->conn, name_map_name(spare), &invitation);
+    name_set_add(&leader->invitations.waiting, name_map_name(spare));
     name_map_remove(&leader->invitations.spares, spare);
+}
+
+static void request_openings(struct leader *leader)
+{
+    struct name_set *waiting = &leader->invitations.waiting;
+    unsigned count = throttle_waiting_openings(&leader->throttle);
+    Fleet__Proceed proceed = FLEET__PROCEED__INIT;
+
+    while (count < OPENINGS_AT_ONCE && waiting->first != NULL) {
+        count += downlink_send_invited(leader->downlink, waiting->first->name, UINT64_MAX,
+                                       SESSION_DOWN(PROCEED, .proceed = &proceed));
+        name_set_remove(waiting, waiting->first->name);
+    }
 }
 
 uint64_t invitations_deadline_ms(const struct leader *leader)
 {
-    if (name_map_count(&leader->invitations.spares) == 0 || leader->stopping ||
-        !scheduler_leads(leader->scheduler))
+    if ((name_map_count(&leader->invitations.spares) == 0 && leader->invitations.waiting.first == NULL) ||
+        leader->stopping || !scheduler_leads(leader->scheduler))
         return UINT64_MAX;
     return leader->invitations.next_ms;
 }
@@ -165,16 +169,17 @@ void invitations_step(struct leader *leader)
     if (invitations_deadline_ms(leader) > now_ms())
         return;
     leader->invitations.next_ms = now_ms() + THROTTLE_SLICE_MS;
-    if (leader->throttle.paused)
-        return;
-    for (unsigned count = throttle_waiting_openings(&leader->throttle);
-         count < INVITATIONS_AT_ONCE && (spare = next_spare(&leader->invitations)) != NULL; count++)
+    for (unsigned count = 0;
+         count < INVITATIONS_AT_ONCE && (spare = name_map_first(&leader->invitations.spares)) != NULL;
+         count++)
         if (check_spare(leader, spare))
             invite(leader, spare);
+    if (name_map_count(&leader->invitations.spares) == 0 && !leader->throttle.paused)
+        request_openings(leader);
 }
 
 void invitations_done(struct invitations *invitations)
 {
     assert(name_map_count(&invitations->spares) == 0);
-    name_set_done(&invitations->urgent);
+    name_set_done(&invitations->waiting);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A voter or standby holds one spare connection of each machine (fleetd/worker/spares.h). When it leads, it
- * invites the machines to open their sessions there: as fast as it serves them, and those with leases first.
+ * invites all machines there, which is cheap and extends their leases. Then it tells them to open their
+ * sessions, as fast as it serves them.
  *
  * Before its invitation, a connection grants nothing, and any message ends it. The machine is checked when it
  * connects, once a second, and again at the invitation. */
@@ -15,7 +16,7 @@ struct leader;
 /* {0} has no connections. The port closes them before invitations_done(). */
 struct invitations {
     struct name_map spares;    /* By machine id. */
-    struct name_set urgent;    /* The machines that are invited first. */
+    struct name_set waiting;   /* The machines that are yet to get Proceed, in that order. */
     uint64_t next_ms;          /* The earliest time for further invitations. */
     uint64_t next_handover_ms; /* The earliest time to give leadership away for lack of connections. */
 };
@@ -30,6 +31,6 @@ size_t invitations_spare_count(const struct leader *leader);
 /* This host leads now, and expects that many machines. It may hand leadership over. */
 void invitations_begin(struct leader *leader, size_t machine_count);
 void invitations_step(struct leader *leader);                  /* In each turn of the loop. */
-uint64_t invitations_deadline_ms(const struct leader *leader); /* UINT64_MAX: no machine is to be invited. */
+uint64_t invitations_deadline_ms(const struct leader *leader); /* UINT64_MAX: no machine waits. */
 
 void invitations_done(struct invitations *invitations);

@@ -50,13 +50,17 @@ void lease_grants_free(struct lease_grants *lease_grants)
 static void grant(struct leader *leader, const struct lease_request *request)
 {
     Fleet__Heartbeat answer = FLEET__HEARTBEAT__INIT;
+    const Fleet__SessionDown *message = SESSION_DOWN(HEARTBEAT, .heartbeat = &answer);
 
     answer.sequence = request->sequence;
     answer.lease_ms =
         scheduler_lease_grant(leader->scheduler, request->machine_id, request->session_id, request->heard_ms);
     if (answer.lease_ms == 0)
         return;
-    downlink_send(leader->downlink, request->machine_id, SESSION_DOWN(HEARTBEAT, .heartbeat = &answer));
+    if (request->session_id != 0)
+        downlink_send(leader->downlink, request->machine_id, message);
+    else
+        downlink_send_invited(leader->downlink, request->machine_id, request->heard_ms, message);
 }
 
 static void on_barrier(enum store_outcome outcome, const struct registry_result *result, const char *reason,

@@ -6,12 +6,12 @@
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/leader/state.h"
+#include "protocol/limits.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/peers.h"
 
 /* Even a busy leader completes agent_ttl / TTL_MS_PER_HANDSHAKE TLS handshakes before a lease expires. */
-#define TTL_MS_PER_HANDSHAKE  20u
-#define UNSPARED_MACHINES_MAX 100u /* Such a cluster has no spare connections. */
+#define TTL_MS_PER_HANDSHAKE 20u
 
 size_t succession_machine_count(const struct leader *leader)
 {

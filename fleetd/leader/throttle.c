@@ -17,7 +17,7 @@ struct throttled {
     throttle_deliver *deliver;
     void *data;
     struct inbox inbox;
-    bool begun; /* Its first message, which opens the session, was passed on. */
+    bool begun; /* The message that opens the session was passed on. */
     bool floods, is_held;
     struct throttled *prev, *next;
 };
@@ -45,16 +45,18 @@ static void pass_on(const Fleet__SessionUp *message, void *data)
     struct throttled *link = data;
     const uint64_t begin_ms = now_ms();
 
-    link->begun = true;
+    link->begun = link->begun || inbox_cost(message) > 0;
     link->deliver(message, link->data);
     link->throttle->spent_ms += now_ms() - begin_ms;
     if (inbox_cost(message) > 0 && message->message_case != FLEET__SESSION_UP__MESSAGE_OPEN)
         link->throttle->callbacks->charge(link->machine_id, inbox_cost(message), link->throttle->data);
 }
 
-/* Free messages overtake those that wait, except the one that opens the session. */
+/* Free messages overtake those that wait, but only heartbeats overtake the one that opens the session. */
 static bool must_wait(const struct throttled *link, const Fleet__SessionUp *message)
 {
+    if (message->message_case == FLEET__SESSION_UP__MESSAGE_HEARTBEAT)
+        return false;
     if (inbox_cost(message) == 0)
         return !link->begun && !inbox_is_empty(&link->inbox);
     return !inbox_is_empty(&link->inbox) || is_slice_used(link->throttle) || ready_ms(link) > now_ms();

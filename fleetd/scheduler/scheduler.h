@@ -155,7 +155,8 @@ uint64_t scheduler_lease_over_ms(const struct scheduler *scheduler, const char *
 
 /* Grants this session's machine a lease for a heartbeat that arrived at 'heard_ms'. Returns the lease's
  * length, which the machine counts from when it sent the heartbeat; 0: no lease. To be called only after a
- * barrier of the store that began after 'heard_ms' has shown that this host led then. */
+ * barrier of the store that began after 'heard_ms' has shown that this host led then. 'session_id' is 0
+ * for an invited machine that awaits its first session. */
 uint64_t scheduler_lease_grant(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
                                uint64_t heard_ms);
 

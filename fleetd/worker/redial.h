@@ -17,7 +17,7 @@ struct redial {
     uint64_t backoff_ms; /* The upper limit of the latest pause after a failure; 0: there was none. */
     unsigned timeouts;   /* Calls that were connected, and got no response in time. */
     bool must_spread;    /* The leader has closed the session, and no call has failed since. */
-    bool urgent;         /* The host needs a lease, has a waiting request, or keeps the data. */
+    bool urgent;         /* The host holds a lease, has a waiting request, or keeps the data. */
 };
 
 /* How a call or a session has ended. */

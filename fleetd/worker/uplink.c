@@ -28,10 +28,10 @@
 #define REDIRECTS_MAX      3u /* In a row. A host with two addresses could otherwise keep a caller forever. */
 /* The timeout for one address. It is short, because a dead host does not answer, and others may. */
 #define DIALLING_MS           1000u
-#define HURRY_MS              250u   /* The longest pause when a request begins to wait. */
-#define INFORMED_MS           1000u  /* How long to wait for systemd to tell which units run here. */
-#define OPENING_MS            3000u  /* How long to wait for the answer to SessionOpen. */
-#define INVITED_MS            12000u /* The same after an invitation. A new call would only add a handshake. */
+#define HURRY_MS              250u  /* The longest pause when a request begins to wait. */
+#define INFORMED_MS           1000u /* How long to wait for systemd to tell which units run here. */
+#define OPENING_MS            3000u /* How long to wait for the answer to SessionOpen. */
+#define INVITED_MS            12000u /* The least silence that ends an invitation. A new call adds a handshake. */
 #define HEARTBEAT_MS_MIN      100u
 #define HEARTBEATS_MISSED_MAX 3u
 #define UNPROVED_LOG_MS       60000u
@@ -44,14 +44,14 @@
 #define HEARTBEAT_POLL 3u
 #define SILENT_POLL    6u
 /* The spread grows by 1 ms with each machine. More machines would burden the leader with heartbeats. */
-#define POLLED_SPREAD_MS_MAX 500u
-/* With no more machines, a new leader soon has a handshake with each. */
-#define UNSPARED_SPREAD_MS_MAX 100u
+#define POLLED_SPREAD_MS_MAX   500u
+#define UNSPARED_SPREAD_MS_MAX UNSPARED_MACHINES_MAX
 
 static const struct budget_rate undecoded_log_rate = {.burst = 2, .refill_ms = 120000};
 
 enum uplink_state {
     UPLINK_SEARCHING,
+    UPLINK_WAITING,
     UPLINK_GREETING,
     UPLINK_OPENING,
     UPLINK_OPEN,
@@ -93,10 +93,12 @@ struct uplink {
     uint64_t invitation_due_ms; /* Until then, members with a spare connection are not called. */
     bool was_turned_away;       /* The latest call has reached a running fleetd. */
     bool invited;               /* 'conn' was a spare connection. */
+    uint64_t invited_term;      /* Of that invitation. */
+    bool is_hurried;            /* A request waits for the session. */
     bool is_staggered;          /* The session has had its random interval between two heartbeats. */
     size_t sought;              /* Calls with CONN_RANK_SEEKING since a leader was known last. */
     enum conn_rank rank;        /* Of 'conn'. */
-    uint64_t heartbeat_ms;
+    uint64_t heartbeat_ms, ttl_ms;
     uint64_t heard_ms; /* When the leader was heard last, on the loop's clock. */
     uint64_t sequence, share_version;
     uint64_t version; /* The latest version of the registry that the leader has sent. */
@@ -227,7 +229,8 @@ static void open_session(struct uplink *uplink)
 
     uplink->share_version = 0;
     uplink->state = UPLINK_OPENING;
-    set_timer(uplink, uplink->invited ? INVITED_MS : redial_patience_ms(&uplink->redial, OPENING_MS));
+    set_timer(uplink,
+              uplink->invited ? uplink->heartbeat_ms : redial_patience_ms(&uplink->redial, OPENING_MS));
     if (!send_open(uplink, *open))
         give_up(uplink, "this machine has too many units to report them all");
     fleet__session_open__free_unpacked(open, NULL);
@@ -249,12 +252,39 @@ static uint64_t keep_spares(struct uplink *uplink)
     return uplink->heartbeat_ms;
 }
 
+/* The session opens when systemd has told which units run here. */
+static void begin_opening(struct uplink *uplink)
+{
+    uplink->state = UPLINK_GREETING;
+    uplink->greeted = true;
+    set_timer(uplink, INFORMED_MS);
+    uplink_continue(uplink);
+}
+
+static void beat(struct uplink *uplink)
+{
+    const uint64_t silent_ms = uv_now(uplink->loop) - uplink->heard_ms;
+
+    if (silent_ms > HEARTBEATS_MISSED_MAX * uplink->heartbeat_ms &&
+        (uplink->state == UPLINK_OPEN || silent_ms > INVITED_MS)) {
+        give_up(uplink, "the leader is silent");
+        return;
+    }
+    set_timer(uplink, uplink->state == UPLINK_OPEN ? keep_spares(uplink) : uplink->heartbeat_ms);
+    send_heartbeat(uplink, false);
+}
+
 static void on_timer(uv_timer_t *timer)
 {
     struct uplink *uplink = timer->data;
 
     switch (uplink->state) {
     case UPLINK_SEARCHING: search(uplink); break;
+    case UPLINK_WAITING:
+        beat(uplink);
+        if (!uplink->gave_up && (uplink->is_hurried || uplink->keeps_data))
+            begin_opening(uplink);
+        break;
     case UPLINK_GREETING:
         if (!uplink->greeted) {
             await_greeting(uplink);
@@ -263,15 +293,13 @@ static void on_timer(uv_timer_t *timer)
         uplink->uninformed = true;
         open_session(uplink);
         break;
-    case UPLINK_OPENING: time_out(uplink); break;
-    case UPLINK_OPEN:
-        if (uv_now(uplink->loop) - uplink->heard_ms > HEARTBEATS_MISSED_MAX * uplink->heartbeat_ms) {
-            give_up(uplink, "the leader is silent");
-            break;
-        }
-        set_timer(uplink, keep_spares(uplink));
-        send_heartbeat(uplink, false);
+    case UPLINK_OPENING:
+        if (uplink->invited)
+            beat(uplink);
+        else
+            time_out(uplink);
         break;
+    case UPLINK_OPEN: beat(uplink); break;
     case UPLINK_CLOSED: break;
     }
 }
@@ -298,10 +326,8 @@ static bool is_leader(struct uplink *uplink, const struct conn *conn)
 
 static void meet_leader(struct uplink *uplink, const char *machine_id, unsigned level)
 {
-    uplink->greeted = true;
     uplink->leader_level = level;
     snprintf(uplink->leader_id, sizeof uplink->leader_id, "%s", machine_id);
-    set_timer(uplink, INFORMED_MS);
 }
 
 static void on_open(struct conn *conn, const Fleet__Welcome *welcome, void *data)
@@ -313,7 +339,7 @@ static void on_open(struct conn *conn, const Fleet__Welcome *welcome, void *data
         return;
     }
     meet_leader(uplink, welcome->machine_id, welcome->level);
-    uplink_continue(uplink);
+    begin_opening(uplink);
 }
 
 /* Whether the peer was deposed, and does not know it yet. It would make this host run units again that its
@@ -338,9 +364,12 @@ static void on_accepted(struct uplink *uplink, const Fleet__SessionAccepted *acc
                          accepted->part == FLEET__CONSENSUS_PART__CONSENSUS_PART_STANDBY;
     redial_succeeded(&uplink->redial);
     uplink->sought = 0;
+    uplink->ttl_ms = accepted->ttl_ms;
     uplink->heartbeat_ms =
         accepted->heartbeat_ms > HEARTBEAT_MS_MIN ? accepted->heartbeat_ms : HEARTBEAT_MS_MIN;
     uplink->invitation_due_ms = 0;
+    uplink->is_hurried = false;
+    uplink->silent_polls = 0;
     spares_set_members(&uplink->spares, accepted->members, accepted->n_members, uplink->dialled);
     set_trouble(uplink, "");
     set_timer(uplink, uplink->heartbeat_ms);
@@ -397,7 +426,7 @@ static void on_heartbeat_answer(struct uplink *uplink, const Fleet__Heartbeat *a
     if (answer->reconnect_ms > 0)
         redial_set_spread(&uplink->redial, answer->reconnect_ms);
     if (answer->lease_ms > 0) {
-        if (uplink->state == UPLINK_OPEN)
+        if (uplink->state == UPLINK_OPEN || uplink->invited)
             uplink->callbacks.on_lease(answer->sequence, answer->lease_ms, uplink->data);
     } else if (!answer->discard_log) {
         uplink->discard_since_ms = 0;
@@ -427,11 +456,16 @@ static void on_message(struct conn *conn, const uint8_t *bytes, size_t size, voi
         return;
     }
     uplink->heard_ms = uv_now(uplink->loop);
-    uplink->silent_polls = 0;
+    if (uplink->state == UPLINK_OPEN)
+        uplink->silent_polls = 0;
     switch (message->message_case) {
     case FLEET__SESSION_DOWN__MESSAGE_ACCEPTED: on_accepted(uplink, message->accepted); break;
     case FLEET__SESSION_DOWN__MESSAGE_SHARE: on_share(uplink, message->share); break;
     case FLEET__SESSION_DOWN__MESSAGE_HEARTBEAT: on_heartbeat_answer(uplink, message->heartbeat); break;
+    case FLEET__SESSION_DOWN__MESSAGE_PROCEED:
+        if (uplink->state == UPLINK_WAITING)
+            begin_opening(uplink);
+        break;
     case FLEET__SESSION_DOWN__MESSAGE_PING:
         if (uplink->state == UPLINK_OPEN)
             send_up(uplink, SESSION_UP(PONG, .pong = message->ping));
@@ -514,9 +548,12 @@ static void choose_address(struct uplink *uplink, enum redial_cause cause, uint6
 
 static uint64_t choose_pause_ms(struct uplink *uplink, enum redial_cause cause, uint64_t busy_ms)
 {
+    /* After that, haste saves no unit, and thousands of hasty hosts would keep each other out. */
+    const uint64_t lease_end_ms = uplink->heard_ms + uplink->ttl_ms;
     uint64_t pause_ms;
 
-    uplink->redial.urgent = uplink->redial.urgent || uplink->leased || uplink->keeps_data;
+    uplink->redial.urgent =
+        uplink->is_hurried || (uplink->leased && uv_now(uplink->loop) < lease_end_ms) || uplink->keeps_data;
     pause_ms = redial_pause_ms(&uplink->redial, cause, busy_ms, random_number());
     if (uplink->undecoded)
         return uplink->undecoded_pause_ms;
@@ -553,7 +590,7 @@ static void on_close(struct conn *conn, const char *reason, const Fleet__Welcome
     else
         set_trouble_with(uplink, uplink->dialled, reason);
     /* A new leader waits for the spread and agent_ttl. A broken spare connection ends by its keepalives. */
-    if (was_open)
+    if (was_open || uplink->invited)
         uplink->invitation_due_ms = uv_now(uplink->loop) + 2 * uplink->redial.spread_ms;
     uplink->was_turned_away = refusal != NULL || conn_busy_ms(conn) > 0;
     choose_address(uplink, cause, conn_busy_ms(conn), refusal);
@@ -577,7 +614,8 @@ static bool on_invitation(struct conn *conn, const struct spare_peer *peer,
     const bool was_open = uplink->state == UPLINK_OPEN;
 
     if (uplink->named || invitation->recoveries != uplink->followed.recoveries ||
-        invitation->term < uplink->followed.term + was_open)
+        invitation->term < uplink->followed.term + was_open ||
+        (uplink->invited && invitation->term < uplink->invited_term))
         return false;
     if (uplink->conn != NULL) { /* It may linger for a second, which this host does not wait for. */
         conn_set_callbacks(uplink->conn, NULL, NULL);
@@ -587,14 +625,16 @@ static bool on_invitation(struct conn *conn, const struct spare_peer *peer,
     set_trouble(uplink, why);
     forget_leader(uplink);
     snprintf(uplink->dialled, sizeof uplink->dialled, "%s", peer->address);
-    uplink->state = UPLINK_GREETING;
+    uplink->state = UPLINK_WAITING;
     uplink->conn = conn;
+    uplink->heard_ms = uv_now(uplink->loop);
     uplink->invited = true;
+    uplink->invited_term = invitation->term;
     conn_set_callbacks(conn, &conn_callbacks, uplink);
     meet_leader(uplink, peer->machine_id, peer->level);
+    set_timer(uplink, uplink->leased || uplink->is_hurried || uplink->keeps_data ? 0 : uplink->heartbeat_ms);
     if (was_open)
         uplink->callbacks.on_lost(why, uplink->data);
-    uplink_continue(uplink);
     return true;
 }
 
@@ -747,12 +787,22 @@ void uplink_hurry(struct uplink *uplink)
 {
     const uint64_t now = uv_now(uplink->loop);
 
-    if (uplink->state == UPLINK_OPEN || uplink->state == UPLINK_CLOSED || uplink->redial.urgent)
+    if (uplink->state == UPLINK_OPEN || uplink->state == UPLINK_CLOSED)
+        return;
+    uplink->is_hurried = true;
+    if (uplink->state == UPLINK_WAITING)
+        set_timer(uplink, 0);
+    if (uplink->redial.urgent)
         return;
     uplink->redial.urgent = true;
     uplink->invitation_due_ms = 0;
     if (uplink->state == UPLINK_SEARCHING && uplink->timer_ms > now + HURRY_MS)
         set_timer(uplink, random_number() % HURRY_MS);
+}
+
+bool uplink_is_invited(const struct uplink *uplink)
+{
+    return uplink->invited && uplink->state != UPLINK_OPEN;
 }
 
 bool uplink_is_opening(const struct uplink *uplink)

@@ -6,6 +6,8 @@
  *      SEARCHING --dials--> GREETING --systemd has answered, SessionOpen--> OPENING --accepted--> OPEN
  *          ^-------------------- lost, refused, no answer: after a pause ---------'
  *
+ * An invitation (spares.h) leads to WAITING, where heartbeats extend the lease, and Proceed to GREETING.
+ *
  * This host does not follow a leader of an older term than one that it has followed since it was booted: that
  * leader was deposed, and does not know it yet. A session ends after three heartbeats without an answer,
  * before such a leader would take this host for lost. */
@@ -93,6 +95,8 @@ size_t uplink_spare_count(const struct uplink *uplink); /* Of open spare connect
 const char *uplink_leader(const struct uplink *uplink);
 /* While the session is open: the highest feature level that the leader's version supports. */
 unsigned uplink_leader_level(const struct uplink *uplink);
+/* A new leader has invited this host, and the session is yet to open. */
+bool uplink_is_invited(const struct uplink *uplink);
 /* SessionOpen was sent, and the answer is yet to come. */
 bool uplink_is_opening(const struct uplink *uplink);
 /* Why the session is not open, as a text for people. */

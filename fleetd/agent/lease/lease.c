@@ -251,7 +251,7 @@ void agent_lease_sent(struct agent *agent, uint64_t sequence)
 
     agent->lease.sent[i].sequence = sequence;
     agent->lease.sent[i].sent_ms = now_ms();
-    agent->lease.sent[i].batch = agent->batch;
+    agent->lease.sent[i].batch = agent->lease.awaits_session ? 0 : agent->batch;
 }
 
 void agent_lease_granted(struct agent *agent, uint64_t sequence, uint64_t lease_ms)
@@ -260,7 +260,7 @@ void agent_lease_granted(struct agent *agent, uint64_t sequence, uint64_t lease_
     size_t i = sequence % AGENT_HEARTBEATS;
 
     if (lease->page == NULL || lease->sent[i].sequence != sequence ||
-        lease->sent[i].sent_ms + lease_ms <= now_ms())
+        lease->sent[i].sent_ms + lease_ms <= now_ms() || (lease->awaits_session && !holds(lease)))
         return;
     /* The lease had ended. Start the units that the keeper has stopped, even if it has not noticed the end
      * yet. */
@@ -276,11 +276,13 @@ void agent_lease_granted(struct agent *agent, uint64_t sequence, uint64_t lease_
 
 void agent_lease_session_opened(struct agent *agent, uint64_t over_ms)
 {
+    agent->lease.awaits_session = false;
     agent->lease.over_ms = over_ms;
 }
 
 void agent_lease_session_lost(struct agent *agent)
 {
+    agent->lease.awaits_session = true;
     agent->lease.granted_batch = 0;
     agent->lease.session_batch = agent->batch;
     for (size_t i = 0; i < AGENT_HEARTBEATS; i++)

@@ -39,7 +39,8 @@ struct agent_lease {
     uint64_t granted_batch;
     /* The latest batch when the last session ended. Only later batches count for a new lease. */
     uint64_t session_batch;
-    uint64_t over_ms; /* From agent_lease_session_opened(), until the first assignments of that session. */
+    bool awaits_session; /* Then a grant only extends a lease that still holds, and starts nothing. */
+    uint64_t over_ms;    /* From agent_lease_session_opened(), until the first assignments of that session. */
     enum agent_keeper keeper;
     bool keeper_timed_out; /* The keeper's last start has exceeded its TimeoutStartSec=. */
 };

@@ -10,6 +10,16 @@ static uint64_t wanted_ms(const struct scheduler *scheduler)
     return scheduler->ttl_ms - scheduler->ttl_ms / 10;
 }
 
+/* A machine without a session keeps a lease only while no decision can have relied on its end. */
+static bool may_have_lease(const struct scheduler *scheduler, const struct host *host, uint64_t session_id)
+{
+    if (host == NULL || host->session_id != session_id || host->removed)
+        return false;
+    if (session_id != 0)
+        return host->state != MACHINE_LOST;
+    return host->state == MACHINE_EXPECTED && host->lease_until_ms > scheduler->now_ms;
+}
+
 uint64_t scheduler_lease_grant(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
                                uint64_t heard_ms)
 {
@@ -17,8 +27,7 @@ uint64_t scheduler_lease_grant(struct scheduler *scheduler, const char *machine_
     uint64_t known_ms = registry_lease_ms(scheduler->registry);
     uint64_t lease_ms = wanted_ms(scheduler) < known_ms ? wanted_ms(scheduler) : known_ms;
 
-    if (host == NULL || host->session_id != session_id || session_id == 0 || host->state == MACHINE_LOST ||
-        host->removed)
+    if (!may_have_lease(scheduler, host, session_id))
         return 0;
     if (lease_ms > 0 && heard_ms + scheduler_other_clock_ms(lease_ms) > host->lease_until_ms)
         host->lease_until_ms = heard_ms + scheduler_other_clock_ms(lease_ms);

@@ -88,6 +88,10 @@ static void check(struct shutdown_delay *down)
 
     if (down->state != STATE_WAITING)
         return;
+    if (down->worker->uplink != NULL && uplink_is_invited(down->worker->uplink)) {
+        uplink_hurry(down->worker->uplink);
+        leaderless = now + LEADERLESS_MS;
+    }
     if (has_session(down) && !down->moves) {
         let_go(down, LOG_INFO, "The leader is too old to move units before a shutdown");
     } else if (!has_session(down) && now >= leaderless) {

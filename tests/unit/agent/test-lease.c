@@ -120,6 +120,7 @@ static void test_another_session_has_to_name_it_again(void **state)
     is_granted(w, beats(w));
     assert_true(may_start(w));
     agent_lease_session_lost(&w->agent);
+    agent_lease_session_opened(&w->agent, 0);
     assert_false(may_start(w));
     is_granted(w, beats(w)); /* The leader has not sent the unit yet. */
     assert_false(may_start(w));
@@ -167,6 +168,7 @@ static void test_the_end_of_a_preparation_does_not_name_it(void **state)
     begin_prepare_phase(w, &loop);
     prepare_accept(&w->agent, &wanted, 1, apply);
     agent_lease_session_lost(&w->agent);
+    agent_lease_session_opened(&w->agent, 0);
     assert_true(prepare_advance(&w->agent, apply));
     is_granted(w, beats(w)); /* The leader has not sent the unit in this session. */
     assert_false(may_start(w));
@@ -213,6 +215,7 @@ static void test_an_answer_of_an_older_session_grants_nothing(void **state)
     uint64_t old = beats(w);
 
     agent_lease_session_lost(&w->agent);
+    agent_lease_session_opened(&w->agent, 0);
     is_named(w);
     is_granted(w, old);
     assert_int_equal(lease_page_until_ms(w->agent.lease.page), 0);
@@ -430,6 +433,21 @@ static void test_who_needs_none(void **state)
     assert_true(agent_wants_lease(&w->agent));
 }
 
+static void test_between_sessions_a_lease_is_only_extended(void **state)
+{
+    struct world *w = *state;
+
+    is_granted(w, beats(w));
+    agent_lease_session_lost(&w->agent);
+    is_named(w);
+    agent_lease_granted(&w->agent, beats(w), 3ull * LEASE_MS);
+    assert_true(lease_page_until_ms(w->agent.lease.page) > now_ms() + LEASE_MS);
+    assert_false(may_start(w));
+    lease_ends(w);
+    is_granted(w, beats(w));
+    assert_int_equal(lease_page_until_ms(w->agent.lease.page), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -458,6 +476,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_stopped_by_the_end_of_the_lease_it_needs_none_any_more, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_who_needs_none, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_between_sessions_a_lease_is_only_extended, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -811,7 +811,14 @@ void downlink_invite(struct downlink *downlink, struct conn *conn, const char *m
     ((struct pretence *)conn)->invited = true;
 }
 
-static unsigned handovers;
+static unsigned handovers, proceeds;
+
+bool downlink_send_invited(struct downlink *downlink, const char *machine_id, uint64_t by_ms,
+                           const Fleet__SessionDown *message)
+{
+    proceeds++;
+    return true;
+}
 
 void store_hand_over(struct store *store, const uint64_t *heirs, size_t count)
 {
@@ -958,6 +965,21 @@ static void test_a_leader_without_spare_connections_hands_over_once(void **state
     assert_int_equal(handovers, 1);
 }
 
+static void test_a_loading_leader_invites_but_asks_for_no_session(void **state)
+{
+    struct pretence it = session();
+
+    proceeds = 0;
+    w.leader.throttle.paused = true;
+    assert_int_equal(offer_spare(&it, false), 0);
+    assert_true(is_invited(&it));
+    assert_int_equal(proceeds, 0);
+    w.leader.throttle.paused = false;
+    assert_true(is_invited(&it));
+    assert_int_equal(proceeds, 1);
+    assert_true(invitations_deadline_ms(&w.leader) == UINT64_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -989,6 +1011,7 @@ int main(void)
         TEST(test_a_spare_connection_of_the_old_ca_is_used_but_not_reported),
         TEST(test_a_member_has_one_silent_spare_connection),
         TEST(test_a_spare_connection_outlives_no_rotation_or_removal),
+        TEST(test_a_loading_leader_invites_but_asks_for_no_session),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -35,9 +35,12 @@ struct leader {
     bool in_debt;
     unsigned accepted, sessions, closed, requests, watched, openings, files;
     bool withholds_files;
-    size_t reply_size; /* Of the reply to each batch of reports, and to each watch; 0: there is none. */
-    uint64_t last;     /* Session that was opened, ... */
-    bool refuses;      /* ...and whether the next one is: -EEXIST. */
+    struct conn *spare; /* The connection that on_accept() has kept, if 'keeps_spare'. */
+    bool keeps_spare;
+    unsigned extensions; /* Requests for a lease without a session. */
+    size_t reply_size;   /* Of the reply to each batch of reports, and to each watch; 0: there is none. */
+    uint64_t last;       /* Session that was opened, ... */
+    bool refuses;        /* ...and whether the next one is: -EEXIST. */
 };
 
 static int on_opening(const Fleet__RegisterMachine *machine, struct err *err, void *data)
@@ -62,6 +65,11 @@ static void on_session(const char *machine_id, uint64_t session_id, const Fleet_
 static void on_heard(const char *machine_id, uint64_t session_id, void *data)
 {
     ((struct leader *)data)->heard++;
+}
+
+static void on_lease(const char *machine_id, uint64_t session_id, uint64_t sequence, bool urgent, void *data)
+{
+    ((struct leader *)data)->extensions += session_id == 0;
 }
 
 static void on_closed(const char *machine_id, uint64_t session_id, void *data)
@@ -126,10 +134,12 @@ static uint64_t version(void *data)
 static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct conn_callbacks **ret,
                      void **ret_data, char *leader_address, struct err *err, void *data)
 {
+    static const struct conn_callbacks idle = {0};
     struct leader *leader = data;
 
     leader->accepted++;
-    *ret = downlink_accept(leader->downlink, conn, hello->machine_id, ret_data);
+    leader->spare = conn;
+    *ret = leader->keeps_spare ? &idle : downlink_accept(leader->downlink, conn, hello->machine_id, ret_data);
     return 0;
 }
 
@@ -185,6 +195,7 @@ static void leader_init(struct leader *leader, struct fixture *f)
     static const struct downlink_callbacks callbacks = {.on_opening = on_opening,
                                                         .on_session = on_session,
                                                         .on_heard = on_heard,
+                                                        .on_lease = on_lease,
                                                         .on_closed = on_closed,
                                                         .on_api_request = on_api_request,
                                                         .on_api_cancel = on_api_cancel,
@@ -816,6 +827,49 @@ static void test_a_flood_of_heartbeats_gets_few_replies(void **state)
     leader_done(&leader, &end, 1);
 }
 
+static void ask_for_lease(struct end *end)
+{
+    Fleet__Heartbeat heartbeat = FLEET__HEARTBEAT__INIT;
+    Fleet__SessionUp message = FLEET__SESSION_UP__INIT;
+    uint8_t bytes[64];
+
+    heartbeat.lease = true;
+    message.message_case = FLEET__SESSION_UP__MESSAGE_HEARTBEAT;
+    message.heartbeat = &heartbeat;
+    assert_int_equal(conn_send(end->conn, bytes, fleet__session_up__pack(&message, bytes)), 0);
+}
+
+static void test_only_an_invited_host_asks_for_a_lease_without_a_session(void **state)
+{
+    const struct port_identity host = identity_of(2);
+    Fleet__Invitation invitation = FLEET__INVITATION__INIT;
+    Fleet__Heartbeat answer = FLEET__HEARTBEAT__INIT;
+    const Fleet__SessionDown *grant = SESSION_DOWN(HEARTBEAT, .heartbeat = &answer);
+    struct fixture *f = *state;
+    struct end ends[2] = {0};
+    struct leader leader;
+
+    leader_init(&leader, f);
+    call(&leader, f->client, &ends[0]);
+    assert_false(downlink_send_invited(leader.downlink, host.machine_id, UINT64_MAX, grant));
+    ask_for_lease(&ends[0]);
+    WAIT(f, ends[0].closed);
+    assert_int_equal(leader.extensions, 0);
+
+    leader.keeps_spare = leader.throttle.paused = true;
+    call(&leader, f->client, &ends[1]);
+    downlink_invite(leader.downlink, leader.spare, host.machine_id, &invitation);
+    ask_for_lease(&ends[1]);
+    open_session(&ends[1], 2, 7);
+    ask_for_lease(&ends[1]);
+    WAIT(f, leader.extensions == 2);
+    assert_int_equal(leader.heard + leader.sessions, 0);
+    assert_int_equal(throttle_waiting_openings(&leader.throttle), 1);
+    assert_false(downlink_send_invited(leader.downlink, host.machine_id, 1, grant));
+    assert_true(downlink_send_invited(leader.downlink, host.machine_id, UINT64_MAX, grant));
+    leader_done(&leader, ends, ARRAY_SIZE(ends));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -839,6 +893,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_machine_that_reads_gets_all_its_files, setup, teardown),
         cmocka_unit_test_setup_teardown(test_large_records_cost_the_budget_of_watches, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_flood_of_heartbeats_gets_few_replies, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_only_an_invited_host_asks_for_a_lease_without_a_session, setup,
+                                        teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

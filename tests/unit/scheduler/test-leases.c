@@ -406,6 +406,55 @@ static void test_who_gets_no_lease(void **state)
     world_done(&w);
 }
 
+static void elect_leader_without_a(struct world *w)
+{
+    a_leased_unit(w, STOP_3S);
+    leads(w);
+    opens_session(w, "b");
+    opens_session(w, "c");
+}
+
+static uint64_t extend_lease(struct world *w)
+{
+    return scheduler_lease_grant(w->scheduler, machine_of(w, "a")->id, 0, w->now_ms);
+}
+
+static void test_a_lease_that_was_extended_without_a_session_is_waited_for(void **state)
+{
+    struct world w;
+
+    elect_leader_without_a(&w);
+    advance(&w, TTL_MS / 2);
+    assert_int_equal(extend_lease(&w), LEASE_MS);
+    assert_moves_after(&w, ELSEWHERE(LEASE_MS + 3000) + SCHEDULER_LEASE_MARGIN_MS);
+    world_done(&w);
+}
+
+static void test_extensions_end_when_the_machine_is_lost(void **state)
+{
+    struct world w;
+
+    elect_leader_without_a(&w);
+    advance(&w, TTL_MS / 2);
+    assert_int_equal(extend_lease(&w), LEASE_MS);
+    advance(&w, TTL_MS / 2 + BEAT_MS);
+    assert_int_equal(extend_lease(&w), 0);
+    world_done(&w);
+}
+
+static void test_an_expired_lease_needs_a_session(void **state)
+{
+    struct world w;
+
+    elect_leader_without_a(&w);
+    advance(&w, TTL_MS / 2);
+    scheduler_excuse_waiting(w.scheduler, TTL_MS / 2);
+    advance(&w, TTL_MS / 2 + BEAT_MS);
+    assert_int_equal(scheduler_machine_state(w.scheduler, machine_of(&w, "a")->id), MACHINE_EXPECTED);
+    assert_int_equal(extend_lease(&w), 0);
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -429,6 +478,9 @@ int main(void)
         cmocka_unit_test(test_a_removed_machine_gets_no_lease),
         cmocka_unit_test(test_who_gets_no_lease),
         cmocka_unit_test(test_a_drained_unit_with_a_lease_stops_first),
+        cmocka_unit_test(test_a_lease_that_was_extended_without_a_session_is_waited_for),
+        cmocka_unit_test(test_extensions_end_when_the_machine_is_lost),
+        cmocka_unit_test(test_an_expired_lease_needs_a_session),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

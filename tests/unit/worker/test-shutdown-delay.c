@@ -30,7 +30,7 @@ static struct world {
     struct worker worker;
     struct shutdown_delay *down;
     struct logind *logind;
-    bool session, lock;
+    bool session, lock, invited, hurried;
     char told[16]; /* The leader: "+" for a shutdown that begins, "-" for one that does not. */
     char said[4096];
 } w;
@@ -64,6 +64,16 @@ void logind_close(struct logind *logind, void (*done)(void *data), void *data)
 bool uplink_is_open(const struct uplink *uplink)
 {
     return w.session;
+}
+
+bool uplink_is_invited(const struct uplink *uplink)
+{
+    return w.invited && !w.session;
+}
+
+void uplink_hurry(struct uplink *uplink)
+{
+    w.hurried = true;
 }
 
 bool uplink_send(struct uplink *uplink, const Fleet__SessionUp *message)
@@ -187,6 +197,15 @@ static void test_logind_does_not_wait(void **state)
     assert_string_equal(w.told, "(-)+-");
 }
 
+static void test_an_invited_host_asks_for_its_session(void **state)
+{
+    w.invited = true;
+    shutdown_begins(60000);
+    assert_true(w.lock && w.hurried);
+    opens(true);
+    assert_string_equal(w.told, "(+)");
+}
+
 static void test_no_leader_is_not_waited_for(void **state)
 {
     shutdown_begins(60000);
@@ -294,6 +313,7 @@ int main(void)
         TEST(test_until_nothing_is_left),
         TEST(test_until_the_time_is_over),
         TEST(test_logind_does_not_wait),
+        TEST(test_an_invited_host_asks_for_its_session),
         TEST(test_no_leader_is_not_waited_for),
         TEST(test_no_cluster_is_not_waited_for),
         TEST(test_an_old_leader_is_not_waited_for),

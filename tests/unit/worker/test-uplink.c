@@ -29,8 +29,8 @@ struct host {
     struct fixture *f;
     struct uplink *uplink;
     const char *directory; /* For the note of the latest leader; NULL: there is none. */
-    unsigned followed, shares, closed, units;
-    bool declines;
+    unsigned followed, shares, closed, units, openings, leases;
+    bool declines, wants_lease;
 };
 
 static bool is_informed(void *data)
@@ -40,9 +40,10 @@ static bool is_informed(void *data)
 
 static Fleet__SessionOpen *on_session_opening(void *data)
 {
-    const struct host *host = data;
+    struct host *host = data;
     Fleet__SessionOpen *open = xmalloc(sizeof *open);
 
+    host->openings++;
     fleet__session_open__init(open);
     open->session_id = 1;
     open->reports = xcalloc(host->units, sizeof(Fleet__UnitReport *));
@@ -76,7 +77,12 @@ static int on_share(const Fleet__Share *share, void *data)
 
 static bool on_heartbeat(uint64_t sequence, void *data)
 {
-    return false;
+    return ((struct host *)data)->wants_lease;
+}
+
+static void on_lease(uint64_t sequence, uint64_t lease_ms, void *data)
+{
+    ((struct host *)data)->leases++;
 }
 
 static void on_other_message(const Fleet__SessionDown *message, void *data)
@@ -99,6 +105,7 @@ static void host_init(struct host *host, struct fixture *f)
                                                       .on_accepted = on_accepted,
                                                       .on_share = on_share,
                                                       .on_heartbeat = on_heartbeat,
+                                                      .on_lease = on_lease,
                                                       .on_message = on_other_message,
                                                       .on_lost = on_lost};
     struct strlist members = {0};
@@ -365,12 +372,20 @@ static struct end *connect_spare(struct host *host, struct fixture *f, bool vote
     return spare;
 }
 
-static void invite(struct end *spare, uint64_t term)
+static void invite_to_wait(struct end *spare, uint64_t term)
 {
     Fleet__Invitation invitation = FLEET__INVITATION__INIT;
 
     invitation.term = term;
     send_down(spare, SESSION_DOWN(INVITATION, .invitation = &invitation));
+}
+
+static void invite(struct end *spare, uint64_t term)
+{
+    Fleet__Proceed proceed = FLEET__PROCEED__INIT;
+
+    invite_to_wait(spare, term);
+    send_down(spare, SESSION_DOWN(PROCEED, .proceed = &proceed));
 }
 
 static void assert_unused(struct host *host, struct end *spare)
@@ -470,6 +485,51 @@ static void test_a_spare_connection_ends_with_the_membership(void **state)
     assert_unused(&host, spare);
 }
 
+static void test_an_invited_host_asks_for_its_lease_until_its_session_opens(void **state)
+{
+    struct fixture *f = *state;
+    Fleet__Heartbeat grant = FLEET__HEARTBEAT__INIT;
+    struct host host;
+    struct end *spare = connect_spare(&host, f, true);
+    unsigned before;
+
+    host.wants_lease = true;
+    invite_to_wait(spare, 6);
+    WAIT(f, spare->messages >= 2);
+    grant.lease_ms = 9000;
+    send_down(spare, SESSION_DOWN(HEARTBEAT, .heartbeat = &grant));
+    WAIT(f, host.leases == 1);
+    assert_int_equal(host.openings, 1);
+    uplink_hurry(host.uplink);
+    WAIT(f, host.openings == 2);
+    before = spare->messages;
+    WAIT(f, spare->messages >= before + 4);
+    assert_true(uplink_is_opening(host.uplink));
+    host_done(&host);
+}
+
+static void test_a_host_is_urgent_only_until_its_lease_has_expired(void **state)
+{
+    struct fixture *f = *state;
+    Fleet__SessionAccepted accepted = FLEET__SESSION_ACCEPTED__INIT;
+    struct host host;
+
+    f->server_proves = true;
+    host_init(&host, f);
+    host.wants_lease = true;
+    WAIT(f, f->accepted[0].messages == 1);
+    accepted.heartbeat_ms = 400;
+    accepted.ttl_ms = 2900;
+    send_down(&f->accepted[0], SESSION_DOWN(ACCEPTED, .accepted = &accepted));
+    WAIT(f, f->accepted[0].messages >= 2);
+    conn_close(f->accepted[0].conn, "test");
+    WAIT(f, f->accepted_count == 2);
+    assert_int_equal(conn_rank(f->accepted[1].conn), CONN_RANK_URGENT);
+    WAIT(f, f->accepted_count == 3); /* The opening times out after the lease. */
+    assert_int_equal(conn_rank(f->accepted[2].conn), CONN_RANK_ORDINARY);
+    host_done(&host);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -492,6 +552,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_spare_connection_ends_with_the_credentials, setup_secure,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_spare_connection_ends_with_the_membership, setup_secure,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_an_invited_host_asks_for_its_lease_until_its_session_opens,
+                                        setup_secure, teardown),
+        cmocka_unit_test_setup_teardown(test_a_host_is_urgent_only_until_its_lease_has_expired, setup_secure,
                                         teardown),
     };
     const int failed = cmocka_run_group_tests(tests, NULL, NULL);
