@@ -38,7 +38,9 @@ static bool storm_goes_on(struct reconnects *reconnects, bool port_busy, size_t 
         return false;
     if (session_count > reconnects->most_sessions)
         reconnects->grown_ms = now_ms;
-    return port_busy || now_ms < reconnects->grown_ms + STORM_GROWTH_MS;
+    /* Rebooted hosts keep the port busy until they are admitted, which needs time that is not excused. */
+    return (port_busy && now_ms >= reconnects->refused_ms + GROWTH_MS) ||
+           now_ms < reconnects->grown_ms + STORM_GROWTH_MS;
 }
 
 uint64_t reconnects_excused_ms(struct reconnects *reconnects, bool port_busy, size_t session_count,

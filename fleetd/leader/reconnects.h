@@ -15,6 +15,7 @@ struct reconnects {
     uint64_t checked_ms;
     size_t most_sessions; /* In this term, or since many sessions have ended. */
     uint64_t grown_ms;    /* When that number last grew. */
+    uint64_t refused_ms; /* Set by the owner: when a host was last told to wait because of its new boot id. */
 };
 
 /* For Heartbeat.reconnect_ms. */

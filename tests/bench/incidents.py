@@ -56,7 +56,7 @@ class Incidents:
                 self.launch(cluster.leader, f"leased{first}-", min(BATCH, host_count - first), LEASED)
             self.hosts.wait("leases", host_count, DEADLINE_S)
         else:
-            self.launch(cluster.leader, "app", 3 * host_count)
+            self.launch(cluster.leader, "app", min(3 * host_count, BATCH))
         self.hosts.wait("units", self.unit_count, DEADLINE_S)
         self.leader = cluster.find_leader()
         self.followers = [voter for voter in cluster.voters if voter is not self.leader]
@@ -90,6 +90,14 @@ class Incidents:
         time.sleep(1.5 * TTL_S)
         for voter in self.cluster.voters:
             voter.start()
+        self.wait_new_sessions()
+
+    def reboots(self) -> None:
+        """Half of the hosts reboot while the leader crashes. Their calls keep the new leader's port busy."""
+        self.hosts.wait_spares(DEADLINE_S)
+        self.hosts.command(f"boot {self.host_count // 2}")
+        self.leader.kill()
+        self.leader.start()
         self.wait_new_sessions()
 
     def slow(self) -> None:
@@ -246,7 +254,8 @@ def main() -> int:
     parser.add_argument("--build", type=Path, required=True, help="the build directory")
     parser.add_argument("--hosts", type=int, default=60, help="simulated hosts")
     parser.add_argument("incident", nargs="+", help="only those with leases can follow each other",
-                        choices=("standstill", "restart", "slow", "filling", "clients", "behind", "descriptors", *WITH_LEASES))
+                        choices=("standstill", "restart", "reboots", "slow", "filling", "clients", "behind", "descriptors",
+                                 *WITH_LEASES))
     options = parser.parse_args()
     enter_namespaces()
     with tempfile.TemporaryDirectory(prefix="fleet-bench.", dir="/var/tmp") as scratch:

@@ -40,12 +40,14 @@ def test_voters_do_not_wait_for_a_killed_leader(cluster: Cluster) -> None:
 def test_a_thousand_hosts_lose_their_leader(cluster: Cluster) -> None:
     """With the benchmark's simulated hosts, beside the lab."""
     done = subprocess.run([sys.executable, "-B", TOP / "tests/bench/cluster.py", "--build", cluster.build, "--hosts=1000",
-                           "--units=2000", "--leased=1000", "--phases=kill"], capture_output=True, text=True, timeout=280)
+                           "--units=2000", "--leased=1000", "--phases=kill,freeze"],
+                          capture_output=True, text=True, timeout=280)
     assert done.returncode == 0, done.stdout + done.stderr
     counts = r"([\d.]+) connections for each host, (\d+) elections, (\d+) units moved"
-    [(calls, elections, moved)] = re.findall(counts, done.stdout)
-    assert float(calls) < 8 and (elections, moved) == ("1", "0"), done.stdout
-    assert " 0 of 1000 leases have expired" in done.stdout, done.stdout
+    killed, frozen = re.findall(counts, done.stdout)
+    for calls, elections, moved in (killed, frozen):
+        assert float(calls) < 8 and (elections, moved) == ("1", "0"), done.stdout
+    assert done.stdout.count(" 0 of 1000 leases have expired") == 2, done.stdout
 
 
 def survive(cluster: Cluster, *arguments: str) -> None:
@@ -67,6 +69,11 @@ def test_all_voters_restart_together(cluster: Cluster) -> None:
 @lab_test(deadline_s=300, long=True)
 def test_leases_outlast_restarts_kills_and_a_rotation(cluster: Cluster) -> None:
     survive(cluster, "--hosts=1000", "rolling", "kills", "rotation")
+
+
+@lab_test(deadline_s=300, long=True)
+def test_hosts_that_reboot_during_an_election_are_admitted(cluster: Cluster) -> None:
+    survive(cluster, "--hosts=2000", "reboots")
 
 
 @lab_test(deadline_s=300, long=True)

@@ -87,6 +87,19 @@ static void test_machines_are_excused_after_a_partition(void **state)
     assert_int_equal(excused_for_returns_ms(60), 8000);
 }
 
+static void test_rebooted_hosts_do_not_prolong_their_own_wait(void **state)
+{
+    struct reconnects reconnects;
+    uint64_t now_ms = BEGIN_MS, sum_ms = 0;
+
+    reconnects_begin(&reconnects, 5000, 5000, now_ms);
+    for (unsigned second = 0; second < 60; second++) {
+        reconnects.refused_ms = now_ms;
+        sum_ms += reconnects_excused_ms(&reconnects, true, 4500, now_ms += 1000);
+    }
+    assert_int_equal(sum_ms, 5000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -96,6 +109,7 @@ int main(void)
         cmocka_unit_test(test_a_flood_hides_no_dead_machine),
         cmocka_unit_test(test_a_machine_that_comes_and_goes_excuses_no_time),
         cmocka_unit_test(test_machines_are_excused_after_a_partition),
+        cmocka_unit_test(test_rebooted_hosts_do_not_prolong_their_own_wait),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
