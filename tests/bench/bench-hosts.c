@@ -569,6 +569,9 @@ static void boot(size_t count)
 
         strlist_add(&leader, uplink_leader(host->uplink));
         power_off(host);
+        check_lease(host);
+        crowd.leases -= host->lease_until_ms != 0; /* The lease ends with the boot, and stops nothing. */
+        host->lease_until_ms = 0;
         make_boot_id(host);
         port_set_identity(host->port, &host->identity);
         host->was_booted = true;
