@@ -62,6 +62,10 @@ static int check_not_awaited(const struct leader *leader, const Fleet__RegisterM
     /* The scheduler starts in this turn of the loop, and has no machines yet. */
     if (!scheduler_leads(leader->scheduler))
         return err_set(err, -EAGAIN, "this host has just become the leader");
+    /* A replaced host discards its data, and its vote may still be needed. */
+    if (removed != NULL && !admission_is_out(leader, machine->machine_id))
+        return err_set(err, -EAGAIN, "machine %s (%s) was removed, and is still a voter or standby",
+                       machine->machine_id, removed->hostname);
     if (removed == NULL || !scheduler_remembers_removed(leader->scheduler, machine->machine_id) ||
         admission_is_same_boot(removed, machine))
         return 0;

@@ -76,6 +76,7 @@ static const struct {
     {5982, 0, "a machine that stops a destroyed job is to finish its run, and starts the job of that name"},
     {6703, 0, "a unit that was not wanted for a moment is stopped, and is not started again"},
     {7443, 10, "a lease and the time to stop, by a slow clock, outlast what a fast one waits for"},
+    {7596, 0, "a removed voter discards its data too early, because a copy of it has joined"},
 };
 
 /* A way to draw and run a seed. */

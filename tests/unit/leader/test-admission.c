@@ -482,6 +482,9 @@ static void test_a_newcomer_waits_for_the_one_that_was_removed(void **state)
     leader_join_server_new(&w.leader);
     joins_in_boot(A, SERVER_A, key_a, BOOT);
     is_removed(A);
+    assert_int_equal(join_server(OTHER_BOOT, STRANGE, &err), -EAGAIN);
+    assert_non_null(strstr(err.text, "is still a voter"));
+    w.server_count = 0;
     w.scheduler.leaving = A;
     assert_int_equal(join_server(OTHER_BOOT, STRANGE, &err), -EEXIST); /* It tries again. */
     assert_non_null(strstr(err.text, "was removed, and may still be stopping units"));
