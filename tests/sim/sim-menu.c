@@ -12,7 +12,7 @@
 #include "tests/sim/sim-menu.h"
 
 #define WARM_UP_MS   12000u
-#define QUIET_MS     10000u
+#define QUIET_MS     16000u /* With the longest ttl, a wrong clock is recorded 15 s after a join. */
 #define LEASE_MS_MAX 25000u
 #define LOOK_MS      35000u /* Within this time, a leader that moves units by itself has looked for a move. */
 #define IDLE_MS      30000u
