@@ -61,7 +61,8 @@ static void add_announced(struct port_checks *checks, const struct registry_mach
 
         if (report == NULL || !copy_serves(report))
             continue;
-        for (const struct announced_port *p = service->ports; p < service->ports + service->port_count; p++) {
+        for (size_t j = 0; j < service->port_count; j++) {
+            const struct announced_port *p = &service->ports[j];
             const unsigned port =
                 service->dynamic ? reported_port(&report->details->ports, p->port) : p->port;
 

@@ -93,8 +93,8 @@ json_t *measurement_judge(const struct ask_group *measurement, const struct scen
     _cleanup_(http_json_decrefp) json_t *entries = json_object();
     json_int_t count = 0, unmeasured = 0;
 
-    for (const struct prospect *move = outcome->prospects;
-         move < outcome->prospects + outcome->prospect_count; move++) {
+    for (size_t i = 0; i < outcome->prospect_count; i++) {
+        const struct prospect *move = &outcome->prospects[i];
         const json_t *used = json_object_get(ask_group_result(measurement, move->from)->json, "units");
         const bool is_measured = used != NULL;
         json_t *needed;

@@ -71,10 +71,12 @@ static char *describe_shortage(const struct scenario_outcome *outcome, const cha
     const char *first = NULL;
     size_t count = 0;
 
-    for (const struct prospect *prospect = outcome->prospects;
-         prospect < outcome->prospects + outcome->prospect_count; prospect++)
+    for (size_t i = 0; i < outcome->prospect_count; i++) {
+        const struct prospect *prospect = &outcome->prospects[i];
+
         if (prospect->is_on_lost && prospect->obstacle == OBSTACLE_ROOM && count++ == 0)
             first = prospect->unit;
+    }
     if (count <= 1)
         return count == 0 ? NULL
                           : xasprintf("if %s is lost, no other machine has capacity for %s", hostname, first);
