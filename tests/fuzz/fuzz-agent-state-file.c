@@ -16,20 +16,26 @@
 
 struct seen {
     struct strbuf text;          /* All that was read, in words of our own. */
+    struct strbuf last;          /* The last record of it. */
     struct agent_records *again; /* Where it is noted; NULL: nowhere. */
 };
 
 static void on_record(const char *name, const struct agent_record *record, void *data)
 {
     struct seen *seen = data;
+    struct strbuf line = {0};
 
     assert(name[0] != '\0' && strlen(name) <= UNIT_NAME_MAX);
     if (record == NULL)
-        strbuf_addf(&seen->text, "%s\n", name);
+        strbuf_addf(&line, "%s\n", name);
     else
-        strbuf_addf(&seen->text, "%s '%s' %ju %ju %d %d '%s'\n", name, record->hash,
-                    (uintmax_t)record->generation, (uintmax_t)record->asked, record->launched,
-                    record->restart, record->result);
+        strbuf_addf(&line, "%s '%s' %ju %ju %d %d '%s'\n", name, record->hash, (uintmax_t)record->generation,
+                    (uintmax_t)record->asked, record->launched, record->restart, record->result);
+    /* Each line that completes a record passes it again. */
+    if (seen->last.size == 0 || !streq(seen->last.text, line.text))
+        strbuf_add(&seen->text, line.text);
+    strbuf_done(&seen->last);
+    seen->last = line;
     if (seen->again != NULL)
         agent_records_note(seen->again, name, record);
 }
@@ -53,6 +59,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     agent_records_open(&again, again_path, on_record, &second);
     assert(first.text.size == second.text.size &&
            memcmp(first.text.text, second.text.text, first.text.size) == 0);
+    strbuf_done(&first.last);
+    strbuf_done(&second.last);
     strbuf_done(&first.text);
     strbuf_done(&second.text);
     strbuf_done(&text);
