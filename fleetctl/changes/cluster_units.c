@@ -17,20 +17,21 @@
 #include "units/name.h"
 #include "units/requirements.h"
 
-#define LISTED_PER_NAME 100u /* So many listed units cost more than one request. */
+#define LISTED_PER_NAME  100u  /* So many listed units cost more than one request. */
+#define SINGLE_READS_MAX 2000u /* Templates can stand for far more units than were expected. */
 
 /* Abandons a list with far more than 'max' units. They are read by name then. */
 static int read_list(struct cluster_units *s, size_t max, struct err *err)
 {
     _cleanup_(freep) char *path = labels_path(s->ctl, "units");
-    _cleanup_(json_decrefp) json_t *list = NULL;
+    _cleanup_(json_decrefp) json_t *list = NULL, *index = NULL;
     int r;
 
     r = ctl_read_short(s->ctl, path, "units", max, &list, err);
     if (list == NULL)
         return r;
-    json_decref(s->units);
-    s->units = ctl_api_index(list, "name");
+    index = ctl_api_index(list, "name");
+    json_object_update_missing(s->units, index); /* Callers may have borrowed the others. */
     s->listed = true;
     return 0;
 }
@@ -52,6 +53,12 @@ int cluster_units_get(struct cluster_units *s, const char *name, const json_t **
     json_t *unit = json_object_get(s->units, name);
     int r;
 
+    if (unit == NULL && !s->listed && json_object_size(s->units) >= SINGLE_READS_MAX) {
+        r = read_list(s, SIZE_MAX, err);
+        if (r < 0)
+            return r;
+        unit = json_object_get(s->units, name);
+    }
     if (unit == NULL && (!s->listed || s->ctl->selector.count > 0)) {
         r = ctl_api_get(s->ctl->api, "units", name, &unit, err);
         if (r < 0 && r != -ENOENT)

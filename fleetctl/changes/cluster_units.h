@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The stored units that a command names. A few are read one by one; for many names, or a pattern, the
- * whole list is read once. */
+ * whole list is read once, unless it is far longer than the names. */
 #pragma once
 
 #include <jansson.h>

@@ -312,7 +312,9 @@ def test_a_few_names_do_not_list_a_large_cluster(b: Bench) -> None:
     for name in names:
         b.fake.add(name, SERVICE, "launched")
     b.expect(["restart", *names[-9:]], 0, [f"Unit u4999.service launched on {LEGEND}\n"], None)
-    assert b.fake.requests("GET", "/units/u4999.service") != []
+    pages = len(b.fake.requests("GET", "/units"))
+    assert b.run("list-unit-files")[0] == 0
+    assert pages < len(b.fake.requests("GET", "/units")) - pages
 
 
 def test_many_units_go_in_chunks(b: Bench) -> None:
