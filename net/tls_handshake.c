@@ -135,13 +135,13 @@ static void drop(struct tls_handshake *handshake)
 
     uncount(handshake);
     atomic_store(&handshake->stop, true);
-    atomic_store(&handshaker->has_dropped, true);
     uv_mutex_lock(&handshaker->lock);
     taken = handshake->taken;
     if (!taken)
         DL_DELETE2(handshaker->submitted, handshake, queue_prev, queue_next);
     handshake->taken = true;
     uv_mutex_unlock(&handshaker->lock);
+    atomic_store(&handshaker->has_dropped, true); /* Not earlier: the thread may not have had it yet. */
     /* When closing, the thread stops all handshakes anyway, and may have closed 'wake'. */
     if (taken && !handshaker->closing)
         loop_wakeup_ring(&handshaker->wake);
