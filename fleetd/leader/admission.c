@@ -154,7 +154,8 @@ int admission_check_alone(struct leader *leader, const struct registry_machine *
 
     if (silent_ms >= wanted_ms || (is_going_down && !connected))
         return 0;
-    leader->reconnects.refused_ms = now;
+    if (!connected)
+        leader->reconnects.refused_ms = now;
     r = err_set(
         err, -EEXIST,
         "machine id %s is in use by %s (%s), last seen %.1f s ago: was its disk or its /etc/machine-id "

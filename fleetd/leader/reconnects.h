@@ -29,6 +29,7 @@ void reconnects_begin(struct reconnects *reconnects, size_t expected, uint64_t s
  * strangers who keep the port busy nor a machine that comes and goes can hide a dead machine.
  *
  * After an election, while many machines have yet to connect, one of the two conditions is enough. A leader
- * that lacks processor time may gain no session for long, or turn no caller away. */
+ * that lacks processor time may gain no session for long, or turn no caller away. The busy port
+ * does not count alone while rebooted hosts are refused. */
 uint64_t reconnects_excused_ms(struct reconnects *reconnects, bool port_busy, size_t session_count,
                                uint64_t now_ms);

@@ -31,7 +31,7 @@
 #define HURRY_MS              250u  /* The longest pause when a request begins to wait. */
 #define INFORMED_MS           1000u /* How long to wait for systemd to tell which units run here. */
 #define OPENING_MS            3000u /* How long to wait for the answer to SessionOpen. */
-#define INVITED_MS            12000u /* The least silence that ends an invitation. A new call adds a handshake. */
+#define INVITED_MS            12000u /* The same after an invitation, counted from the leader's last message. */
 #define HEARTBEAT_MS_MIN      100u
 #define HEARTBEATS_MISSED_MAX 3u
 #define UNPROVED_LOG_MS       60000u
@@ -266,7 +266,7 @@ static void beat(struct uplink *uplink)
     const uint64_t silent_ms = uv_now(uplink->loop) - uplink->heard_ms;
 
     if (silent_ms > HEARTBEATS_MISSED_MAX * uplink->heartbeat_ms &&
-        (uplink->state == UPLINK_OPEN || silent_ms > INVITED_MS)) {
+        (uplink->state != UPLINK_OPENING || silent_ms > INVITED_MS)) {
         give_up(uplink, "the leader is silent");
         return;
     }

@@ -88,9 +88,10 @@ static void check(struct shutdown_delay *down)
 
     if (down->state != STATE_WAITING)
         return;
-    if (down->worker->uplink != NULL && uplink_is_invited(down->worker->uplink)) {
+    if (down->worker->uplink != NULL && !has_session(down)) {
         uplink_hurry(down->worker->uplink);
-        leaderless = now + LEADERLESS_MS;
+        if (uplink_is_invited(down->worker->uplink))
+            leaderless = now + LEADERLESS_MS;
     }
     if (has_session(down) && !down->moves) {
         let_go(down, LOG_INFO, "The leader is too old to move units before a shutdown");

@@ -7,6 +7,7 @@ UNIT_TESTS += \
 	tests/unit/leader/test-host-queries \
 	tests/unit/leader/test-join-server \
 	tests/unit/leader/test-leader-proof \
+	tests/unit/leader/test-lease-grants \
 	tests/unit/leader/test-machine-list \
 	tests/unit/leader/test-prober \
 	tests/unit/leader/test-reconnects \

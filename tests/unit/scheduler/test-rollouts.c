@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/rollouts/agenda.h"
 #include "fleetd/scheduler/rollouts/deadline.h"
 #include "tests/unit/support/rollout-world.h"
 #include "tests/unit/support/scheduler-world-parts.h"
@@ -677,6 +678,23 @@ static void a_lost_machine_does_not_wait_for_a_large_request(void **state)
     world_done(&w);
 }
 
+static void the_pause_after_a_review_grows_with_the_rollout(void **state)
+{
+    _cleanup_(name_set_done) struct name_set due = {0};
+    struct rollout_view *view;
+    struct world w;
+
+    three_replicas(&w, FIRST);
+    user_applies(&w, WEB, SECOND);
+    view = agenda_find_view(w.scheduler, WEB);
+    view->count = 10000;
+    agenda_add(w.scheduler, view, w.now_ms);
+    agenda_take_due(w.scheduler, &due);
+    agenda_add(w.scheduler, view, w.now_ms);
+    assert_in_range(agenda_deadline_ms(w.scheduler) - w.now_ms, 80, 100);
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -709,6 +727,7 @@ int main(void)
         cmocka_unit_test(a_new_leader_completes_a_large_request),
         cmocka_unit_test(a_lost_machine_does_not_wait_for_a_large_request),
         cmocka_unit_test(a_later_replica_without_a_machine_fails_the_rollout),
+        cmocka_unit_test(the_pause_after_a_review_grows_with_the_rollout),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
