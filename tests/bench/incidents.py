@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Overloads that have brought down other cluster managers, with three real voters and simulated hosts.
 
-After each incident, all hosts must have sessions, a write must succeed, and no simulated host may have been lost.
+After each incident, all hosts must have sessions, a write must succeed, and no living host may have been lost.
 In the incidents "rolling", "kills" and "rotation", each host has a lease, and none may expire.
 """
 
@@ -48,7 +48,7 @@ class Incidents:
         self.cluster = cluster
         self.hosts = cluster.hosts
         self.host_count = host_count
-        self.unit_count = 0
+        self.unit_count = self.dead_count = 0
         self.hosts.command(f"join {host_count}")
         self.hosts.wait("sessions", host_count, DEADLINE_S)
         if leased:
@@ -93,12 +93,16 @@ class Incidents:
         self.wait_new_sessions()
 
     def reboots(self) -> None:
-        """Half of the hosts reboot while the leader crashes. Their calls keep the new leader's port busy."""
+        """Some hosts die with the leader, and half of the others reboot. Their calls keep the new leader's port busy."""
         self.hosts.wait_spares(DEADLINE_S)
-        self.hosts.command(f"boot {self.host_count // 2}")
+        self.dead_count = 40  # So many that the new leader goes on waiting for them.
+        self.host_count -= self.dead_count
+        self.hosts.command(f"lose {self.dead_count}")
         self.leader.kill()
-        self.leader.start()
         self.wait_new_sessions()
+        self.hosts.command(f"boot {self.host_count // 2}")
+        self.hosts.wait("sessions", self.host_count, DEADLINE_S)
+        self.leader.start()
 
     def slow(self) -> None:
         """The leader gets a fifth of its time. Hosts that then close their sessions would slow it down further."""
@@ -243,7 +247,8 @@ class Incidents:
         self.expect_leases("the incident")
         expect(self.hosts.command()["removed"] == 0, "units have moved")
         events = asked.ctl("events", "--kind=machine.lost")
-        expect(events.returncode == 0 and " host" not in events.stdout, f"hosts were lost: {events.stdout}{events.stderr}")
+        lost = sum(" host" in line for line in events.stdout.splitlines())
+        expect(events.returncode == 0 and lost <= self.dead_count, f"hosts were lost: {events.stdout}{events.stderr}")
         for voter in self.cluster.voters:
             expect(voter.process.poll() is None, f"{voter.name} has ended")
             wait_for(lambda: succeeds(lambda: voter.api().call("GET", "/units/after0.service")), DEADLINE_S, voter.name)
