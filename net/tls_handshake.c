@@ -31,8 +31,10 @@ static void on_reports_closed(void *data)
 
 static void uncount(struct tls_handshake *handshake)
 {
-    if (!handshake->dropped)
-        handshake->handshaker->count--;
+    if (handshake->dropped)
+        return;
+    handshake->handshaker->count--;
+    handshake->handshaker->incoming -= !handshake->options.client;
     handshake->dropped = true;
 }
 
@@ -175,7 +177,7 @@ int tls_handshake_start(struct tls_handshaker *handshaker, int fd, const struct 
     assert(!handshaker->closing);
     if (copy < 0)
         return -errno;
-    if (!options->client && handshaker->count >= TLS_HANDSHAKES_MAX)
+    if (handshaker->count >= TLS_HANDSHAKES_MAX && handshaker->incoming > 0)
         drop_oldest(handshaker);
     handshake = NEW0(struct tls_handshake);
     handshake->handshaker = handshaker;
@@ -188,6 +190,7 @@ int tls_handshake_start(struct tls_handshaker *handshaker, int fd, const struct 
     handshake->fd = copy;
     handshake->alert = -1;
     handshaker->count++;
+    handshaker->incoming += !options->client;
     DL_APPEND(handshaker->all, handshake);
     uv_mutex_lock(&handshaker->lock);
     DL_APPEND2(handshaker->submitted, handshake, queue_prev, queue_next);

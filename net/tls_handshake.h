@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs TLS handshakes in a separate thread, because they are expensive and the peer is still unknown. Beyond
- * TLS_HANDSHAKES_MAX handshakes, a new incoming one displaces the oldest incoming one, because a
+ * TLS_HANDSHAKES_MAX handshakes, a new one displaces the oldest incoming one, because a
  * real host needs only milliseconds.
  *
  * The thread uses a duplicate of the socket's descriptor. Meanwhile the owner may close the socket, but not

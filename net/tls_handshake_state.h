@@ -22,6 +22,7 @@ struct tls_handshaker {
     struct loop_wakeup reports;
     struct tls_handshake *all; /* Handshakes without a result yet, oldest first. Only for the owner. */
     unsigned count;            /* The number of those that were not dropped. */
+    unsigned incoming;         /* The servers among them. */
     bool closing;
     void (*done)(void *data);
     void *done_data;
