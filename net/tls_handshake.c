@@ -143,7 +143,7 @@ static void drop(struct tls_handshake *handshake)
         DL_DELETE2(handshaker->submitted, handshake, queue_prev, queue_next);
     handshake->taken = true;
     uv_mutex_unlock(&handshaker->lock);
-    atomic_store(&handshaker->has_dropped, true); /* Not earlier: the thread may not have had it yet. */
+    atomic_store(&handshaker->has_dropped, true); /* Before the lock, the thread could clear it too soon. */
     /* When closing, the thread stops all handshakes anyway, and may have closed 'wake'. */
     if (taken && !handshaker->closing)
         loop_wakeup_ring(&handshaker->wake);

@@ -17,7 +17,7 @@
 #include "units/name.h"
 #include "units/requirements.h"
 
-#define LISTED_PER_NAME  100u  /* So many listed units cost more than one request. */
+#define LISTED_PER_NAME  100u  /* One GET by name is cheaper than listing this number of units. */
 #define SINGLE_READS_MAX 2000u /* Templates can stand for far more units than were expected. */
 
 /* Abandons a list with far more than 'max' units. They are read by name then. */

@@ -121,7 +121,7 @@ void invitations_begin(struct leader *leader, size_t machine_count)
     const size_t spare_count = name_map_count(&leader->invitations.spares);
     const struct registry_unit *unit;
 
-    /* These go first: no unit with a lease starts anywhere before they have reported. */
+    /* Hosts with leases go first: no unit with a lease starts anywhere before they have reported. */
     name_set_done(&leader->invitations.waiting);
     REGISTRY_FOREACH (unit, store_registry(leader->store), INDEX_LEASED_ACTIVE, "")
         if (name_map_get(&leader->invitations.spares, unit->target) != NULL)

@@ -548,7 +548,7 @@ static void choose_address(struct uplink *uplink, enum redial_cause cause, uint6
 
 static uint64_t choose_pause_ms(struct uplink *uplink, enum redial_cause cause, uint64_t busy_ms)
 {
-    /* After that, haste saves no unit, and thousands of hasty hosts would keep each other out. */
+    /* An expired lease gets the usual backoff: thousands of urgent retries would overload the leader. */
     const uint64_t lease_end_ms = uplink->heard_ms + uplink->ttl_ms;
     uint64_t pause_ms;
 

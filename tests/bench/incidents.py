@@ -95,7 +95,7 @@ class Incidents:
     def reboots(self) -> None:
         """Some hosts die with the leader, and half of the others reboot. Their calls keep the new leader's port busy."""
         self.hosts.wait_spares(DEADLINE_S)
-        self.dead_count = 40  # So many that the new leader goes on waiting for them.
+        self.dead_count = 40  # More than MASS_SESSIONS, so the new leader extends its grace period.
         self.host_count -= self.dead_count
         self.hosts.command(f"lose {self.dead_count}")
         self.leader.kill()
