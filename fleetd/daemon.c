@@ -53,7 +53,7 @@ struct daemon {
     struct reload *reload;
     struct debug_dump *dump;
     int interfaces;             /* From interfaces_watch(). */
-    uint64_t stop_postponed_ms; /* Since when a leader waits to stop; 0: it does not. */
+    uint64_t stop_postponed_ms; /* Since when a voter waits to stop; 0: it does not. */
     bool stopping;
     enum close_step close_step; /* The next one. */
 
@@ -320,7 +320,10 @@ static void stop(struct daemon *daemon)
 
 static void try_stop(struct daemon *daemon)
 {
-    if (succession_postpones(daemon->parts.leader, "the stop of fleetd", &daemon->stop_postponed_ms))
+    const struct uplink *uplink = worker_uplink(daemon->parts.worker);
+    const bool is_allowed = uplink == NULL || uplink_allows_stop(uplink, daemon->stop_postponed_ms);
+
+    if (succession_postpones_stop(daemon->parts.leader, is_allowed, &daemon->stop_postponed_ms))
         status_postpone_stop(daemon->parts.status);
     else
         stop(daemon);

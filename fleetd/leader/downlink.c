@@ -370,8 +370,8 @@ static void on_heartbeat(struct link *link, const Fleet__SessionUp *message)
     answer.version = link->downlink->callbacks.version(link->downlink->data);
     answer.wall_ms = 0;
     answer.health = NULL;
-    answer.discard_log = link->downlink->callbacks.must_discard_log != NULL &&
-                         link->downlink->callbacks.must_discard_log(link->machine_id, link->downlink->data);
+    if (link->downlink->callbacks.fill_answer != NULL)
+        link->downlink->callbacks.fill_answer(link->machine_id, &answer, link->downlink->data);
     answer.reconnect_ms = link->downlink->reconnect_ms;
     send_down(link, SESSION_DOWN(HEARTBEAT, .heartbeat = &answer));
     flush(link); /* A busy connection may never drain. */

@@ -37,7 +37,8 @@ struct downlink_callbacks {
                                void *done_data, void *data);
     void (*on_api_cancel)(uint64_t handle, void *data);
     uint64_t (*version)(void *data); /* The version of the registry, which is sent with each heartbeat. */
-    bool (*must_discard_log)(const char *machine_id, void *data); /* For each heartbeat. May be NULL. */
+    /* Sets discard_log and postpone_stop in the answer to a heartbeat. May be NULL. */
+    void (*fill_answer)(const char *machine_id, Fleet__Heartbeat *answer, void *data);
 };
 
 /* All messages of all sessions pass 'throttle', which must outlive the downlink. */

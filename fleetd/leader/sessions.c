@@ -355,18 +355,23 @@ static uint64_t on_version(void *data)
     return registry_version(store_registry(leader->store));
 }
 
-/* No compaction reaches the log of a former server, so it would keep old values of credentials. */
-static bool must_discard_log(const char *machine_id, void *data)
+static void fill_answer(const char *machine_id, Fleet__Heartbeat *answer, void *data)
 {
     const struct leader *leader = data;
     const struct registry *registry = store_registry(leader->store);
     const struct registry_machine *machine = registry_machine(registry, machine_id);
     struct store_server servers[RAFT_SERVERS_MAX];
+    Fleet__ConsensusPart part;
 
-    return machine != NULL && store_leads(leader->store) &&
-           registry_level(registry) >= FEATURE_LEVEL_DISCARD && registry_has_credentials(registry) &&
-           part_of(servers, store_servers(leader->store, servers, RAFT_SERVERS_MAX), machine->server_id) ==
-               FLEET__CONSENSUS_PART__CONSENSUS_PART_NONE;
+    if (machine == NULL || !store_leads(leader->store))
+        return;
+    part = part_of(servers, store_servers(leader->store, servers, RAFT_SERVERS_MAX), machine->server_id);
+    /* No compaction reaches the log of a former server, so it would keep old values of credentials. */
+    answer->discard_log = part == FLEET__CONSENSUS_PART__CONSENSUS_PART_NONE &&
+                          registry_level(registry) >= FEATURE_LEVEL_DISCARD &&
+                          registry_has_credentials(registry);
+    answer->postpone_stop =
+        part == FLEET__CONSENSUS_PART__CONSENSUS_PART_VOTER && succession_find_unprepared(leader) != NULL;
 }
 
 /* Whether the caller was removed, and another host has its machine id now. */
@@ -437,7 +442,7 @@ struct downlink *leader_downlink_new(struct leader *leader)
         .on_api_request = on_api_request,
         .on_api_cancel = on_api_cancel,
         .version = on_version,
-        .must_discard_log = must_discard_log,
+        .fill_answer = fill_answer,
     };
     static const struct throttle_callbacks budget = {
         .ready_ms = on_ready_ms, .charge = on_charge, .on_flood = on_flood};

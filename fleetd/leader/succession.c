@@ -41,8 +41,8 @@ void succession_note(struct leader *leader, const char *machine_id, size_t spare
         name_map_remove(&leader->spare_counts, name_map_get(&leader->spare_counts, machine_id));
 }
 
-/* Any voter may win the election, except one that has long been silent. NULL: all are prepared. */
-static const struct registry_machine *find_unprepared(const struct leader *leader)
+/* Any voter may win the election, except one that has long been silent. */
+const struct registry_machine *succession_find_unprepared(const struct leader *leader)
 {
     struct store_server servers[RAFT_SERVERS_MAX];
     const size_t count = store_servers(leader->store, servers, RAFT_SERVERS_MAX);
@@ -66,30 +66,51 @@ static const struct registry_machine *find_unprepared(const struct leader *leade
 
 void succession_review(const struct leader *leader, uint64_t *since_ms)
 {
-    if (*since_ms != 0 && find_unprepared(leader) == NULL)
+    if (*since_ms != 0 && succession_find_unprepared(leader) == NULL)
         *since_ms = 0;
+}
+
+static bool waits_for(const char *voter, const char *what, uint64_t *since_ms)
+{
+    if (*since_ms == 0) {
+        *since_ms = now_ms();
+        log_notice(
+            "Postponing %s for up to %u s, so that no lease expires: waiting for the hosts to connect to %s",
+            what, SUCCESSION_WAIT_MS_MAX / 1000, voter);
+    }
+    if (now_ms() - *since_ms < SUCCESSION_WAIT_MS_MAX)
+        return true;
+    log_warn("No longer postponing %s, and leases may expire: many hosts have no connection to %s. "
+             "Check the load and the firewall there",
+             what, voter);
+    return false;
 }
 
 bool succession_postpones(const struct leader *leader, const char *what, uint64_t *since_ms)
 {
     const struct registry_machine *voter =
-        leader->store != NULL && store_leads(leader->store) ? find_unprepared(leader) : NULL;
+        leader->store != NULL && store_leads(leader->store) ? succession_find_unprepared(leader) : NULL;
 
     /* The caller has abandoned a wait that is that old. */
     if (voter == NULL || now_ms() - *since_ms > 2ull * SUCCESSION_WAIT_MS_MAX)
         *since_ms = 0;
-    if (voter == NULL)
-        return false;
-    if (*since_ms == 0) {
-        *since_ms = now_ms();
-        log_notice("Postponing %s for up to %u s, so that no lease expires: hosts are still connecting to "
-                   "the voter %s",
-                   what, SUCCESSION_WAIT_MS_MAX / 1000, voter->hostname);
-    }
-    if (now_ms() - *since_ms < SUCCESSION_WAIT_MS_MAX)
-        return true;
-    log_warn("No longer postponing %s, and leases may expire: many hosts have no connection to the voter %s. "
-             "Check its load and its firewall",
-             what, voter->hostname);
-    return false;
+    return voter != NULL && waits_for(voter->hostname, what, since_ms);
+}
+
+/* Whether leases could depend on this follower's spare connections. */
+static bool has_needed_spares(const struct leader *leader)
+{
+    const size_t machine_count = succession_machine_count(leader);
+
+    return succession_endangers_leases(leader, machine_count, 0) &&
+           !succession_endangers_leases(leader, machine_count, name_map_count(&leader->invitations.spares));
+}
+
+bool succession_postpones_stop(const struct leader *leader, bool is_allowed, uint64_t *since_ms)
+{
+    static const char what[] = "the stop of fleetd";
+
+    if (leader->store == NULL || store_leads(leader->store))
+        return succession_postpones(leader, what, since_ms);
+    return !is_allowed && has_needed_spares(leader) && waits_for("the other voters", what, since_ms);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whether the next leader could renew all leases in time. Voters report their spare connections
- * (invitations.h) with their heartbeats. While a voter lacks many, the leader postpones its own stop, a
- * transfer of leadership, and the end of a CA rotation. Only the reports of voters count. */
+ * (invitations.h) with their heartbeats. While a voter lacks many, the others postpone their stop, and the
+ * leader also a transfer of leadership and the end of a CA rotation. Only the reports of voters count. */
 #pragma once
 
 #include <stdbool.h>
@@ -11,6 +11,7 @@
 #define SUCCESSION_WAIT_MS_MAX 60000u
 
 struct leader;
+struct registry_machine;
 
 /* The machines that a new leader expects: those that are not lost. */
 size_t succession_machine_count(const struct leader *leader);
@@ -19,9 +20,13 @@ bool succession_endangers_leases(const struct leader *leader, size_t machine_cou
 
 /* Notes the machine's number of spare connections. 0 also means that its last report is outdated. */
 void succession_note(struct leader *leader, const char *machine_id, size_t spare_count);
+/* On the leader: a voter that lacks many, or NULL. */
+const struct registry_machine *succession_find_unprepared(const struct leader *leader);
 
 /* Whether the action 'what' must wait. Logs the beginning of a wait, and its timeout. The caller asks again
  * with the same 'since_ms', which is 0 at first. */
 bool succession_postpones(const struct leader *leader, const char *what, uint64_t *since_ms);
+/* The same for the stop of fleetd, on any host. A follower passes uplink_allows_stop(). */
+bool succession_postpones_stop(const struct leader *leader, bool is_allowed, uint64_t *since_ms);
 /* On the leader, for a caller that may not ask again: ends a wait whose reason is gone. */
 void succession_review(const struct leader *leader, uint64_t *since_ms);

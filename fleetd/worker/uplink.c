@@ -104,6 +104,7 @@ struct uplink {
     uint64_t version; /* The latest version of the registry that the leader has sent. */
     /* Since when each answer to a heartbeat has had discard_log (0: the last had not), and the last one. */
     uint64_t discard_since_ms, discard_last_ms;
+    uint64_t stop_allowed_ms; /* When the last answer arrived; 0: it had postpone_stop. */
     struct followed_leader followed;
     char trouble[512];
     enum uplink_clock clock;
@@ -428,7 +429,10 @@ static void on_heartbeat_answer(struct uplink *uplink, const Fleet__Heartbeat *a
     if (answer->lease_ms > 0) {
         if (uplink->state == UPLINK_OPEN || uplink->invited)
             uplink->callbacks.on_lease(answer->sequence, answer->lease_ms, uplink->data);
-    } else if (!answer->discard_log) {
+        return;
+    }
+    uplink->stop_allowed_ms = answer->postpone_stop ? 0 : now_ms();
+    if (!answer->discard_log) {
         uplink->discard_since_ms = 0;
     } else {
         uplink->discard_last_ms = uplink->heard_ms;
@@ -825,6 +829,12 @@ uint64_t uplink_discard_asked_ms(const struct uplink *uplink)
     return uplink->state == UPLINK_OPEN && uplink->discard_since_ms != 0
                ? uplink->discard_last_ms - uplink->discard_since_ms
                : 0;
+}
+
+bool uplink_allows_stop(const struct uplink *uplink, uint64_t since_ms)
+{
+    return (since_ms != 0 && uplink->stop_allowed_ms > since_ms) ||
+           uv_now(uplink->loop) - uplink->heard_ms > uplink->ttl_ms;
 }
 
 uint64_t uplink_version(const struct uplink *uplink)

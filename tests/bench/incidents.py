@@ -3,7 +3,7 @@
 """Overloads that have brought down other cluster managers, with three real voters and simulated hosts.
 
 After each incident, all hosts must have sessions, a write must succeed, and no living host may have been lost.
-In the incidents "rolling", "kills" and "rotation", each host has a lease, and none may expire.
+In the incidents of WITH_LEASES, each host has a lease, and none may expire.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from voters import Cluster, Failure, Voter, cpu_s, end_children, enter_namespace
 
 OPTIONS = [{"section": "Service", "name": "ExecStart", "value": "/bin/sleep infinity"}]
 LEASED = [*OPTIONS, {"section": "X-Fleet", "name": "OnDisconnect", "value": "stop"}]
-WITH_LEASES = ("rolling", "kills", "rotation")
+WITH_LEASES = ("rolling", "interrupted", "kills", "rotation")
 BATCH = 1000
 TTL_S = 10
 DEADLINE_S = 90
@@ -209,13 +209,22 @@ class Incidents:
         self.wait_new_sessions()
         self.expect_leases(f"{number.name} to the leader")
 
-    def rolling(self) -> None:
-        """The voters restart without a pause: the followers, the leader, and then its successor."""
+    def restart_followers(self) -> None:
         leader = self.find_leader()
         for voter in self.cluster.voters:
             if voter is not leader:
                 self.restart_voter(voter, signal.SIGTERM)
         self.expect_leases("the restart of the followers")
+
+    def interrupted(self) -> None:
+        """The leader crashes when the followers have just restarted."""
+        self.wait_spares()
+        self.restart_followers()
+        self.replace_leader(signal.SIGKILL)
+
+    def rolling(self) -> None:
+        """The voters restart without a pause: the followers, the leader, and then its successor."""
+        self.restart_followers()
         self.replace_leader(signal.SIGTERM)
         self.replace_leader(signal.SIGTERM)
 

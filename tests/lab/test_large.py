@@ -78,13 +78,13 @@ def test_a_lease_outlasts_the_leader_on_a_spare_connection(cluster: Cluster) -> 
 
 
 @lab_test(hosts=3, conf={"agent_ttl": f"{AGENT_TTL_S}s"}, deadline_s=300, long=True)
-def test_a_leader_stops_when_the_voters_have_spare_connections(cluster: Cluster) -> None:
+def test_a_voter_stops_when_the_others_have_spare_connections(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()
     restarted, other = cluster.others_of(leader)
 
-    def show(name: str) -> str:
-        return str(leader.run(["systemctl", "show", "-P", name, "fleetd.service"]).stdout)
+    def show(name: str, host: Host = leader) -> str:
+        return str(host.run(["systemctl", "show", "-P", name, "fleetd.service"]).stdout)
 
     leader.run(["sh", "-ec", "cd /run/systemd/system; mkdir -p fleetd.service.d; "
                 "printf '[Service]\\nTimeoutStopSec=2\\n' >fleetd.service.d/short.conf; systemctl daemon-reload"])
@@ -93,6 +93,17 @@ def test_a_leader_stops_when_the_voters_have_spare_connections(cluster: Cluster)
                                                execstart="/usr/bin/python3 /root/copy.py %n obeys"))
     with simulated_hosts(cluster, other, 550):
         before, invocation = lives([leader], UNIT), show("InvocationID")
+        follower_invocation = show("InvocationID", other)
+        wait_until(lambda: len(connections(other, other)) > 500, 30, "spare connections")
+        restarted.run(["systemctl", "stop", "fleetd.service"])
+        other.run(["systemctl", "--no-block", "restart", "fleetd.service"])
+        assert_stays(lambda: show("MainPID", other), 4, "the follower")
+        assert "stopping when" in show("StatusText", other)
+        restarted.run(["systemctl", "start", "fleetd.service"])
+        wait_until(lambda: show("InvocationID", other) != follower_invocation, 45, "the follower's restart")
+        other.run(["systemctl", "start", "fleetd.service"])
+        assert cluster.wait_leader() is leader
+
         restarted.run(["systemctl", "stop", "fleetd.service"])
         leader.run(["systemctl", "--no-block", "restart", "fleetd.service"])
         wait_until(lambda: "stopping when" in show("StatusText"), 10, "the postponed stop")

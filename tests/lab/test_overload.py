@@ -68,7 +68,7 @@ def test_all_voters_restart_together(cluster: Cluster) -> None:
 
 @lab_test(deadline_s=300, long=True)
 def test_leases_outlast_restarts_kills_and_a_rotation(cluster: Cluster) -> None:
-    survive(cluster, "--hosts=1000", "rolling", "kills", "rotation")
+    survive(cluster, "--hosts=1000", "rolling", "interrupted", "kills", "rotation")
 
 
 @lab_test(deadline_s=300, long=True)

@@ -956,6 +956,31 @@ static void test_a_leader_waits_for_the_spare_connections_of_voters(void **state
     assert_false(succession_postpones(&w.leader, "it", &since_ms));
 }
 
+static void test_a_follower_with_needed_spare_connections_postpones_its_stop(void **state)
+{
+    struct pretence it = session();
+    uint64_t since_ms = 0;
+    char id[MACHINE_ID_SIZE];
+
+    for (unsigned i = 1000; i < 1499; i++) { /* One more than a leader connects in time. */
+        snprintf(id, sizeof id, "%032x", i);
+        joins(id, i, (const uint8_t *)id);
+    }
+    allow_spares();
+    w.follows = true;
+    assert_false(succession_postpones_stop(&w.leader, false, &since_ms));
+    launch_leased();
+    assert_false(succession_postpones_stop(&w.leader, false, &since_ms));
+    assert_int_equal(offer_spare(&it, false), 0);
+    assert_true(succession_postpones_stop(&w.leader, false, &since_ms));
+    assert_false(succession_postpones_stop(&w.leader, true, &since_ms));
+    since_ms -= SUCCESSION_WAIT_MS_MAX;
+    assert_false(succession_postpones_stop(&w.leader, false, &since_ms));
+    assert_non_null(strstr(w.said, "leases may expire"));
+    w.follows = false;
+    assert_true(is_invited(&it));
+}
+
 static void test_a_leader_without_spare_connections_hands_over_once(void **state)
 {
     allow_spares();
@@ -1009,6 +1034,7 @@ int main(void)
         TEST(test_a_certificate_leaves_an_odd_name_out),
         TEST(test_what_is_refused_is_not_said_without_end),
         TEST(test_another_machine_as_a_server),
+        TEST(test_a_follower_with_needed_spare_connections_postpones_its_stop),
         TEST(test_a_leader_without_spare_connections_hands_over_once),
         TEST(test_a_leader_waits_for_the_spare_connections_of_voters),
         TEST(test_a_spare_connection_of_the_old_ca_is_used_but_not_reported),
