@@ -320,13 +320,15 @@ static void stop(struct daemon *daemon)
 
 static void try_stop(struct daemon *daemon)
 {
-    const struct uplink *uplink = worker_uplink(daemon->parts.worker);
-    const bool is_allowed = uplink == NULL || uplink_allows_stop(uplink, daemon->stop_postponed_ms);
+    struct uplink *uplink = worker_uplink(daemon->parts.worker);
 
-    if (succession_postpones_stop(daemon->parts.leader, is_allowed, &daemon->stop_postponed_ms))
-        status_postpone_stop(daemon->parts.status);
-    else
+    if (uplink == NULL || !succession_postpones_stop(daemon->parts.leader, uplink_may_stop(uplink),
+                                                     &daemon->stop_postponed_ms)) {
         stop(daemon);
+        return;
+    }
+    uplink_ask_to_stop(uplink);
+    status_postpone_stop(daemon->parts.status);
 }
 
 /* ---- signals ---- */

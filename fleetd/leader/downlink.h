@@ -37,7 +37,7 @@ struct downlink_callbacks {
                                void *done_data, void *data);
     void (*on_api_cancel)(uint64_t handle, void *data);
     uint64_t (*version)(void *data); /* The version of the registry, which is sent with each heartbeat. */
-    /* Sets discard_log and postpone_stop in the answer to a heartbeat. May be NULL. */
+    /* Sets 'discard_log' and 'stop' in the answer, which is a copy of the heartbeat. May be NULL. */
     void (*fill_answer)(const char *machine_id, Fleet__Heartbeat *answer, void *data);
 };
 

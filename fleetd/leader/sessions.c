@@ -357,21 +357,23 @@ static uint64_t on_version(void *data)
 
 static void fill_answer(const char *machine_id, Fleet__Heartbeat *answer, void *data)
 {
-    const struct leader *leader = data;
+    struct leader *leader = data;
     const struct registry *registry = store_registry(leader->store);
     const struct registry_machine *machine = registry_machine(registry, machine_id);
     struct store_server servers[RAFT_SERVERS_MAX];
     Fleet__ConsensusPart part;
 
-    if (machine == NULL || !store_leads(leader->store))
+    if (machine == NULL || !store_leads(leader->store)) {
+        answer->discard_log = answer->stop = false;
         return;
+    }
     part = part_of(servers, store_servers(leader->store, servers, RAFT_SERVERS_MAX), machine->server_id);
     /* No compaction reaches the log of a former server, so it would keep old values of credentials. */
     answer->discard_log = part == FLEET__CONSENSUS_PART__CONSENSUS_PART_NONE &&
                           registry_level(registry) >= FEATURE_LEVEL_DISCARD &&
                           registry_has_credentials(registry);
-    answer->postpone_stop =
-        part == FLEET__CONSENSUS_PART__CONSENSUS_PART_VOTER && succession_find_unprepared(leader) != NULL;
+    if (answer->stop && part == FLEET__CONSENSUS_PART__CONSENSUS_PART_VOTER)
+        answer->stop = succession_grant_stop(leader, machine_id);
 }
 
 /* Whether the caller was removed, and another host has its machine id now. */

@@ -68,7 +68,7 @@ struct leader {
     uint64_t port_check_turn;  /* Chooses the machine that tries this host's cluster port next. */
     struct reconnects reconnects;
     struct invitations invitations;
-    struct name_map spare_counts; /* succession.c: a size_t by machine id. */
+    struct name_map spare_counts; /* Of succession.c, by machine id. */
     struct host_clocks host_clocks;
     struct registration *registrations;
     struct strlist announced; /* Members' addresses that all hosts with a session know from this leader. */

@@ -13,6 +13,11 @@
 /* Even a busy leader completes agent_ttl / TTL_MS_PER_HANDSHAKE TLS handshakes before a lease expires. */
 #define TTL_MS_PER_HANDSHAKE 20u
 
+struct spare_count {
+    size_t count;
+    bool is_stopping;
+};
+
 size_t succession_machine_count(const struct leader *leader)
 {
     size_t count, living = 0;
@@ -36,13 +41,13 @@ bool succession_endangers_leases(const struct leader *leader, size_t machine_cou
 void succession_note(struct leader *leader, const char *machine_id, size_t spare_count)
 {
     if (spare_count > 0)
-        *NAME_MAP_ENSURE(&leader->spare_counts, machine_id, size_t) = spare_count;
+        NAME_MAP_ENSURE(&leader->spare_counts, machine_id, struct spare_count)->count = spare_count;
     else
         name_map_remove(&leader->spare_counts, name_map_get(&leader->spare_counts, machine_id));
 }
 
-/* Any voter may win the election, except one that has long been silent. */
-const struct registry_machine *succession_find_unprepared(const struct leader *leader)
+/* Any voter may win the election, except one that has long been silent. NULL: all are prepared. */
+static const struct registry_machine *find_unprepared(const struct leader *leader)
 {
     struct store_server servers[RAFT_SERVERS_MAX];
     const size_t count = store_servers(leader->store, servers, RAFT_SERVERS_MAX);
@@ -51,22 +56,32 @@ const struct registry_machine *succession_find_unprepared(const struct leader *l
     for (size_t i = 0; i < count; i++) {
         const struct registry_machine *voter =
             peers_machine_of_server(store_registry(leader->store), servers[i].id);
-        const size_t *spare_count;
+        const struct spare_count *spares;
 
         if (voter == NULL || servers[i].role != SERVER_VOTER ||
             servers[i].id == store_leader_id(leader->store) ||
             servers[i].silent_ms > leader->config->agent_ttl_ms)
             continue;
-        spare_count = name_map_get(&leader->spare_counts, voter->id);
-        if (succession_endangers_leases(leader, machine_count, spare_count != NULL ? *spare_count : 0))
+        spares = name_map_get(&leader->spare_counts, voter->id);
+        if (succession_endangers_leases(leader, machine_count,
+                                        spares != NULL && !spares->is_stopping ? spares->count : 0))
             return voter;
     }
     return NULL;
 }
 
+bool succession_grant_stop(struct leader *leader, const char *machine_id)
+{
+    struct spare_count *spares = NAME_MAP_ENSURE(&leader->spare_counts, machine_id, struct spare_count);
+
+    if (!leader->stopping && find_unprepared(leader) == NULL)
+        spares->is_stopping = true;
+    return spares->is_stopping;
+}
+
 void succession_review(const struct leader *leader, uint64_t *since_ms)
 {
-    if (*since_ms != 0 && succession_find_unprepared(leader) == NULL)
+    if (*since_ms != 0 && find_unprepared(leader) == NULL)
         *since_ms = 0;
 }
 
@@ -75,7 +90,7 @@ static bool waits_for(const char *voter, const char *what, uint64_t *since_ms)
     if (*since_ms == 0) {
         *since_ms = now_ms();
         log_notice(
-            "Postponing %s for up to %u s, so that no lease expires: waiting for the hosts to connect to %s",
+            "Postponing %s for up to %u s, until the hosts are connected to %s, so that no lease expires",
             what, SUCCESSION_WAIT_MS_MAX / 1000, voter);
     }
     if (now_ms() - *since_ms < SUCCESSION_WAIT_MS_MAX)
@@ -89,7 +104,7 @@ static bool waits_for(const char *voter, const char *what, uint64_t *since_ms)
 bool succession_postpones(const struct leader *leader, const char *what, uint64_t *since_ms)
 {
     const struct registry_machine *voter =
-        leader->store != NULL && store_leads(leader->store) ? succession_find_unprepared(leader) : NULL;
+        leader->store != NULL && store_leads(leader->store) ? find_unprepared(leader) : NULL;
 
     /* The caller has abandoned a wait that is that old. */
     if (voter == NULL || now_ms() - *since_ms > 2ull * SUCCESSION_WAIT_MS_MAX)

@@ -11,7 +11,6 @@
 #define SUCCESSION_WAIT_MS_MAX 60000u
 
 struct leader;
-struct registry_machine;
 
 /* The machines that a new leader expects: those that are not lost. */
 size_t succession_machine_count(const struct leader *leader);
@@ -20,13 +19,13 @@ bool succession_endangers_leases(const struct leader *leader, size_t machine_cou
 
 /* Notes the machine's number of spare connections. 0 also means that its last report is outdated. */
 void succession_note(struct leader *leader, const char *machine_id, size_t spare_count);
-/* On the leader: a voter that lacks many, or NULL. */
-const struct registry_machine *succession_find_unprepared(const struct leader *leader);
+/* Whether this voter may stop. If so, its spare connections no longer count, so the next one waits. */
+bool succession_grant_stop(struct leader *leader, const char *machine_id);
 
 /* Whether the action 'what' must wait. Logs the beginning of a wait, and its timeout. The caller asks again
  * with the same 'since_ms', which is 0 at first. */
 bool succession_postpones(const struct leader *leader, const char *what, uint64_t *since_ms);
-/* The same for the stop of fleetd, on any host. A follower passes uplink_allows_stop(). */
+/* The same for the stop of fleetd, on any host. A follower passes uplink_may_stop(). */
 bool succession_postpones_stop(const struct leader *leader, bool is_allowed, uint64_t *since_ms);
 /* On the leader, for a caller that may not ask again: ends a wait whose reason is gone. */
 void succession_review(const struct leader *leader, uint64_t *since_ms);

@@ -104,7 +104,7 @@ struct uplink {
     uint64_t version; /* The latest version of the registry that the leader has sent. */
     /* Since when each answer to a heartbeat has had discard_log (0: the last had not), and the last one. */
     uint64_t discard_since_ms, discard_last_ms;
-    uint64_t stop_allowed_ms; /* When the last answer arrived; 0: it had postpone_stop. */
+    bool wants_stop, may_stop; /* Heartbeat.stop, up and down. */
     struct followed_leader followed;
     char trouble[512];
     enum uplink_clock clock;
@@ -191,6 +191,7 @@ static void send_heartbeat(struct uplink *uplink, bool urgent)
     Fleet__HostHealth health = FLEET__HOST_HEALTH__INIT;
 
     heartbeat.sequence = ++uplink->sequence;
+    heartbeat.stop = uplink->wants_stop;
     heartbeat.share_version = uplink->share_version;
     heartbeat.urgent = urgent;
     heartbeat.wall_ms = wall_ms();
@@ -361,6 +362,7 @@ static void on_accepted(struct uplink *uplink, const Fleet__SessionAccepted *acc
     uplink->state = UPLINK_OPEN;
     uplink->version = accepted->version;
     uplink->discard_since_ms = 0;
+    uplink->may_stop = false;
     uplink->keeps_data = accepted->part == FLEET__CONSENSUS_PART__CONSENSUS_PART_VOTER ||
                          accepted->part == FLEET__CONSENSUS_PART__CONSENSUS_PART_STANDBY;
     redial_succeeded(&uplink->redial);
@@ -431,7 +433,7 @@ static void on_heartbeat_answer(struct uplink *uplink, const Fleet__Heartbeat *a
             uplink->callbacks.on_lease(answer->sequence, answer->lease_ms, uplink->data);
         return;
     }
-    uplink->stop_allowed_ms = answer->postpone_stop ? 0 : now_ms();
+    uplink->may_stop = answer->stop;
     if (!answer->discard_log) {
         uplink->discard_since_ms = 0;
     } else {
@@ -831,10 +833,16 @@ uint64_t uplink_discard_asked_ms(const struct uplink *uplink)
                : 0;
 }
 
-bool uplink_allows_stop(const struct uplink *uplink, uint64_t since_ms)
+void uplink_ask_to_stop(struct uplink *uplink)
 {
-    return (since_ms != 0 && uplink->stop_allowed_ms > since_ms) ||
-           uv_now(uplink->loop) - uplink->heard_ms > uplink->ttl_ms;
+    uplink->wants_stop = true;
+    uplink_send_heartbeat(uplink);
+}
+
+bool uplink_may_stop(const struct uplink *uplink)
+{
+    return uplink->state == UPLINK_OPEN ? uplink->may_stop
+                                        : uv_now(uplink->loop) - uplink->heard_ms > uplink->ttl_ms;
 }
 
 uint64_t uplink_version(const struct uplink *uplink)

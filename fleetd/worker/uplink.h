@@ -70,9 +70,11 @@ uint64_t uplink_version(const struct uplink *uplink);
 
 /* For how long the leader of the open session has asked this host to discard its log; 0: it does not ask. */
 uint64_t uplink_discard_asked_ms(const struct uplink *uplink);
-/* Whether a leader has answered without postpone_stop after 'since_ms' (0: now). An older answer may predate
- * another voter's restart. Also true after agent_ttl without a leader, when the leases have expired. */
-bool uplink_allows_stop(const struct uplink *uplink, uint64_t since_ms);
+
+/* Asks the leader, now and with each further heartbeat, whether fleetd may stop. */
+void uplink_ask_to_stop(struct uplink *uplink);
+/* Whether the leader of the open session has agreed, or no leader was heard for as long as a lease lasts. */
+bool uplink_may_stop(const struct uplink *uplink);
 
 /* How many whole shares have arrived in this session. */
 uint64_t uplink_share_count(const struct uplink *uplink);

@@ -115,3 +115,17 @@ def test_a_voter_stops_when_the_others_have_spare_connections(cluster: Cluster) 
         assert_stays(lambda: lives([leader], UNIT), AGENT_TTL_S, "the unit")
         assert before and lives([leader], UNIT) == before
         assert "Gracefully shutting down" in leader.journal("fleetd.service").partition("Postponing the stop")[2]
+
+        wait_until(lambda: all(len(connections(other, host)) > 500 for host in cluster.hosts), 30, "spare connections")
+        successor = cluster.wait_leader()
+        followers = cluster.others_of(successor)
+
+        def running() -> int:
+            return sum(int(show("MainPID", host)) > 0 for host in followers)
+
+        for host in followers:
+            host.run(["systemctl", "--no-block", "stop", "fleetd.service"])
+        wait_until(lambda: running() == 1, 15, "one follower to stop")
+        assert_stays(running, 3, "the other follower")
+        successor.cut()
+        wait_until(lambda: running() == 0, 3 * AGENT_TTL_S, "the stop without a leader")

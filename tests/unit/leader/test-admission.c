@@ -947,6 +947,15 @@ static void test_a_leader_waits_for_the_spare_connections_of_voters(void **state
     succession_review(&w.leader, &since_ms);
     assert_int_equal(since_ms, 0);
     assert_false(succession_postpones(&w.leader, "it", &since_ms));
+    w.leader.stopping = true;
+    assert_false(succession_grant_stop(&w.leader, A));
+    w.leader.stopping = false;
+    assert_true(succession_grant_stop(&w.leader, A));
+    succession_note(&w.leader, A, 600);
+    assert_true(succession_grant_stop(&w.leader, A));
+    assert_false(succession_grant_stop(&w.leader, B)); /* One at a time. */
+    assert_true(succession_postpones(&w.leader, "it", &since_ms));
+    succession_note(&w.leader, B, 0);
     succession_note(&w.leader, A, 0);
     assert_true(succession_postpones(&w.leader, "it", &since_ms));
     w.servers[1].silent_ms = 10001;

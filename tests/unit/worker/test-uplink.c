@@ -16,7 +16,6 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
-#include "base/times.h"
 #include "fleetd/leader/downlink.h"
 #include "fleetd/worker/uplink.h"
 #include "protocol/report_pieces.h"
@@ -340,11 +339,10 @@ static void test_only_answers_prolong_the_request_to_discard(void **state)
     host_done(&host);
 }
 
-static void test_only_a_new_answer_allows_a_stop(void **state)
+static void test_the_latest_answer_allows_a_stop(void **state)
 {
     Fleet__Heartbeat heartbeat = FLEET__HEARTBEAT__INIT;
     Fleet__SessionDown answer = FLEET__SESSION_DOWN__INIT;
-    const uint64_t since_ms = now_ms() - 1;
     struct fixture *f = *state;
     struct host host;
     struct end *end;
@@ -354,12 +352,10 @@ static void test_only_a_new_answer_allows_a_stop(void **state)
     host_init(&host, f);
     end = take_in(&host, 1, 0);
     for (heartbeat.version = 1; heartbeat.version <= 3; heartbeat.version++) {
-        heartbeat.postpone_stop = heartbeat.version == 2;
+        heartbeat.stop = heartbeat.version != 2;
         send_down(end, &answer);
         WAIT(f, uplink_version(host.uplink) == heartbeat.version);
-        assert_int_equal(uplink_allows_stop(host.uplink, since_ms), !heartbeat.postpone_stop);
-        assert_false(uplink_allows_stop(host.uplink, now_ms()));
-        assert_false(uplink_allows_stop(host.uplink, 0));
+        assert_int_equal(uplink_may_stop(host.uplink), heartbeat.stop);
     }
     host_done(&host);
 }
@@ -566,7 +562,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_damaged_records_do_not_end_the_session, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_pause_grows_while_messages_do_not_decode, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_answers_prolong_the_request_to_discard, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_only_a_new_answer_allows_a_stop, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_latest_answer_allows_a_stop, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_later_leader_takes_over_on_a_spare_connection, setup_secure,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_host_awaits_its_invitation_after_a_silent_leader, setup_secure,
