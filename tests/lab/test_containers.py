@@ -237,6 +237,8 @@ def test_secrets_are_credentials(cluster: Cluster) -> None:
     ctl(cluster, "set-credential", "api", input="api-value-2")
     wait_until(lambda: inside(two, "vault.service", show), 30, "the new value",
                accept=lambda seen: seen == "db-value-1 api-value-2 of the host")
+    wait_until(lambda: len(podman(two, "secret", "ls", "--quiet").split()) == 3, 30, "the old value to go")
+    wait_idle(two)
     two.systemctl("stop", "fleetd")
     two.systemctl("restart", "vault.service")
     assert inside(two, "vault.service", show) == "db-value-1 api-value-2 of the host"
