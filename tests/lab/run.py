@@ -143,9 +143,13 @@ class Stage:
 
     def tell(self) -> str:
         """What the hosts have to say, for a person who looks for the reason of a failure."""
-        unit = "fleetd.service" if self.cluster else None
-        return "".join(f"--- {host!r} {host.ip} {host.machine_id}\n{host.journal(unit, JOURNAL_LINES)}"
-                       for host in self.lab.hosts)
+        text = ""
+        for host in self.lab.hosts:
+            text += f"--- {host!r} {host.ip} {host.machine_id}\n"
+            if self.cluster:
+                text += f"{host.journal('fleetd.service', JOURNAL_LINES)}--- all units of {host.name}\n"
+            text += host.journal(None, JOURNAL_LINES // 5 if self.cluster else JOURNAL_LINES)
+        return text
 
 
 class Runner:
