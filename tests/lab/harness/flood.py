@@ -301,6 +301,9 @@ def sink(seconds: float, ports: list[int]) -> int:
 
 def main() -> None:
     os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))  # Another machine would not take our processors either.
+    if os.path.exists("/proc/self/autogroup"):  # With autogroups, the policy counts only within the session.
+        with open("/proc/self/autogroup", "w") as group:
+            group.write("19")
     if sys.argv[1] == "--sink":
         begin = time.process_time()
         came = sink(float(sys.argv[2]), [int(port) for port in sys.argv[3:]])
