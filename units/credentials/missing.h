@@ -5,11 +5,11 @@
 
 /* The numbers are those of CredentialState in protocol/fleet.proto. */
 enum credential_state {
-    CREDENTIAL_SET,
-    CREDENTIAL_REMOVED,
-    CREDENTIAL_NOT_RESTORED,
-    CREDENTIAL_NOT_ALLOWED,
-    CREDENTIAL_WITHHELD,
+    CREDENTIAL_SET = 0,
+    CREDENTIAL_REMOVED = 1,
+    CREDENTIAL_NOT_RESTORED = 2,
+    CREDENTIAL_NOT_ALLOWED = 3,
+    CREDENTIAL_WITHHELD = 4,
     CREDENTIAL_LAPSED = 500,
 };
 

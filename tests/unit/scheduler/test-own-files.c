@@ -43,7 +43,7 @@ static const char *with_files(struct world *w, char letter, const char *text)
     return unit;
 }
 
-static bool gets(struct world *w, const char *machine, char letter)
+static bool receives(struct world *w, const char *machine, char letter)
 {
     const struct registry_file *file = registry_file(w->registry, hashes[(int)letter]);
 
@@ -65,16 +65,16 @@ static void test_a_foreign_manifest_is_refused(void **state)
     struct world w;
 
     begin(&w);
-    assert_true(gets(&w, "a", 'p'));
-    assert_false(gets(&w, "b", 'p'));
+    assert_true(receives(&w, "a", 'p'));
+    assert_false(receives(&w, "b", 'p'));
     user_submits(&w, "all.service", with_files(&w, 'g', GLOBAL), LAUNCHED);
     leads(&w);
     opens_session(&w, "a");
     opens_session(&w, "b");
-    assert_true(gets(&w, "a", 'p') && gets(&w, "a", 'g') && gets(&w, "b", 'g'));
-    assert_false(gets(&w, "b", 'p'));
+    assert_true(receives(&w, "a", 'p') && receives(&w, "a", 'g') && receives(&w, "b", 'g'));
+    assert_false(receives(&w, "b", 'p'));
     is_removed(&w, "a");
-    assert_false(gets(&w, "a", 'p') || gets(&w, "a", 'g'));
+    assert_false(receives(&w, "a", 'p') || receives(&w, "a", 'g'));
     world_done(&w);
 }
 
@@ -85,12 +85,12 @@ static void test_the_revision_to_prepare_is_granted_and_an_old_one_is_not(void *
     begin(&w);
     user_applies(&w, UNIT, with_files(&w, 'q', ON_A));
     assert_non_null(scheduler_prepared_hash(w.scheduler, machine_of(&w, "a")->id, UNIT));
-    assert_true(gets(&w, "a", 'p') && gets(&w, "a", 'q'));
-    assert_false(gets(&w, "b", 'q'));
+    assert_true(receives(&w, "a", 'p') && receives(&w, "a", 'q'));
+    assert_false(receives(&w, "b", 'q'));
     prepares(&w, "a", UNIT, FLEET__PREPARATION_STATE__PREPARATION_DONE, "");
     advance(&w, 1000);
-    assert_true(gets(&w, "a", 'q'));
-    assert_false(gets(&w, "a", 'p'));
+    assert_true(receives(&w, "a", 'q'));
+    assert_false(receives(&w, "a", 'p'));
     world_done(&w);
 }
 
@@ -100,10 +100,10 @@ static void test_the_files_of_a_template_come_with_the_unit(void **state)
 
     begin(&w);
     user_submits(&w, "alert@.service", with_files(&w, 't', PLAIN), INACTIVE);
-    assert_false(gets(&w, "b", 't'));
+    assert_false(receives(&w, "b", 't'));
     user_submits(&w, "job.service", ON_B "[Unit]\nOnFailure=alert@%n.service\n", LAUNCHED);
-    assert_true(gets(&w, "b", 't'));
-    assert_false(gets(&w, "a", 't'));
+    assert_true(receives(&w, "b", 't'));
+    assert_false(receives(&w, "a", 't'));
     world_done(&w);
 }
 
@@ -119,9 +119,9 @@ static void test_no_member_is_refused_below_the_level(void **state)
     command.set_level = &body;
     applies(&w, &command);
     user_submits(&w, UNIT, with_files(&w, 'p', ON_A), LAUNCHED);
-    assert_true(gets(&w, "b", 'p'));
+    assert_true(receives(&w, "b", 'p'));
     is_removed(&w, "a");
-    assert_false(gets(&w, "a", 'p'));
+    assert_false(receives(&w, "a", 'p'));
     world_done(&w);
 }
 
@@ -131,10 +131,10 @@ static void test_only_bytes_beyond_a_full_registry_cost_budget(void **state)
 
     begin(&w);
     for (unsigned i = 0; i < 2000; i++)
-        assert_true(gets(&w, "a", 'p'));
+        assert_true(receives(&w, "a", 'p'));
     assert_true(machine_budget_ready_ms(w.scheduler, machine_of(&w, "a")->id) <= w.now_ms);
     for (unsigned i = 0; i < 1000; i++)
-        assert_true(gets(&w, "a", 'p'));
+        assert_true(receives(&w, "a", 'p'));
     assert_true(machine_budget_ready_ms(w.scheduler, machine_of(&w, "a")->id) > w.now_ms);
     world_done(&w);
 }
