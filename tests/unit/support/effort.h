@@ -4,7 +4,6 @@
  * FLEET_TEST_PATIENCE), takes a part of them. What the test asserts of a case is the same everywhere. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdlib.h>
 
@@ -28,14 +27,6 @@ static inline size_t effort_stride(void)
     if (patience != NULL && strtoul(patience, NULL, 10) > 1)
         return 61;
     return EFFORT_SANITIZED ? 11 : 1;
-}
-
-/* For cases that have no numbers: whether the test takes the next one. */
-static inline bool effort_takes_next(void)
-{
-    static size_t number;
-
-    return number++ % effort_stride() == 0;
 }
 
 /* For what is asserted of a size and of a multiple of it: one that is large enough. */
