@@ -174,13 +174,14 @@ static void check_fields(const struct decode_type *type, const ProtobufCMessageD
         struct bytes unit = {0};
 
         add_least(&unit, field);
-        check(type, place, &unit, field->name, SIZE);
+        if (effort_takes_next())
+            check(type, place, &unit, field->name, SIZE);
         if (inner == NULL)
             continue;
         for (unsigned j = 0; j < inner->n_fields; j++) {
             struct bytes part = {0};
 
-            if (inner->fields[j].label != PROTOBUF_C_LABEL_REPEATED)
+            if (inner->fields[j].label != PROTOBUF_C_LABEL_REPEATED || !effort_takes_next())
                 continue;
             add_least(&part, &inner->fields[j]);
             unit.size = 0;

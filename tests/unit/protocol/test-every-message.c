@@ -22,6 +22,7 @@
 #include "protocol/fleet.pb-c.h"
 #include "protocol/limits.h"
 #include "tests/unit/support/decode-cost.h"
+#include "tests/unit/support/effort.h"
 
 #define DEPTH_MAX  8u
 #define COUNTS_ALL 64u
@@ -190,7 +191,8 @@ static void check_list(const struct place *place, bool large)
         left = assert_decodes(place, element, room + 1);
         assert_true(left >= before);
     }
-    assert_true(assert_decodes(place, element, limit) >= left);
+    if (effort_takes_next())
+        assert_true(assert_decodes(place, element, limit) >= left);
     free_owned();
 }
 

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How many of its cases a test takes. An ordinary build takes each one. A program that runs many times
- * slower, because it was built with sanitizers or because valgrind runs it (then tools/check sets
- * FLEET_TEST_PATIENCE), takes a part of them. What the test asserts of a case is the same everywhere. */
+ * slower, because it was built with sanitizers or because an emulator runs it (then tools/check sets
+ * FLEET_TEST_EMULATED), takes a part of them. What the test asserts of a case is the same everywhere. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdlib.h>
 
@@ -22,11 +23,17 @@
  * each place. */
 static inline size_t effort_stride(void)
 {
-    const char *patience = getenv("FLEET_TEST_PATIENCE");
-
-    if (patience != NULL && strtoul(patience, NULL, 10) > 1)
+    if (getenv("FLEET_TEST_EMULATED") != NULL)
         return 61;
     return EFFORT_SANITIZED ? 11 : 1;
+}
+
+/* For cases that have no numbers: whether the test takes the next one. */
+static inline bool effort_takes_next(void)
+{
+    static size_t number;
+
+    return number++ % effort_stride() == 0;
 }
 
 /* For what is asserted of a size and of a multiple of it: one that is large enough. */
