@@ -232,7 +232,8 @@ def test_tarball_and_debian_package_replace_each_other(lab: Lab) -> None:
 
     def change(commands: str) -> None:
         units = lives([host], "on-*")
-        assert VERDICT in run(host, commands).stdout
+        output = run(host, commands).stdout
+        assert VERDICT in output, output
         assert host.show("fleetd", "UnitFileState") == "enabled" and "own=yes" in host.read("/etc/fleet/fleet.conf")
         wait_for_names(host)
         run(host, "fleetctl run --wait true")

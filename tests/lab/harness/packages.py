@@ -22,13 +22,14 @@ os.system("timeout 900 sh -c 'until pgrep --older 3 --exact apt-get; do sleep 1;
 
 
 def package_of(build: Path, release: str = "") -> Path:
-    """Builds it without optimization, for this or the named release, and keeps it until the programs in 'build' change."""
+    """Builds it without optimization, for this or the named release, and keeps it until its programs or data change."""
     folder = build / (f"package-{release}" if release else "package")
     on_release = [f"{TOP}/tests/lab/release.py", release] if release else []
     folder.mkdir(exist_ok=True)
     with open(folder / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        built = max((build / program).stat().st_mtime for program in ("fleetd/fleetd", "fleetctl/fleetctl"))
+        inputs = [build / "fleetd/fleetd", build / "fleetctl/fleetctl", *TOP.glob("data/**/*"), *TOP.glob("debian/*")]
+        built = max(path.stat().st_mtime for path in inputs)
         if not any(package.stat().st_mtime >= built for package in folder.glob("fleetd_*.deb")):
             subprocess.run([*on_release, f"{TOP}/tools/package", str(folder)], check=True, stdout=subprocess.DEVNULL,
                            env={**os.environ, "DEB_BUILD_OPTIONS": "noopt noautodbgsym"})
