@@ -139,6 +139,14 @@ def test_orderly_reboot(lab: Lab) -> None:
     assert lab.node1.run(["ls", "/var/lib/fleet"]).stdout == "farewell\n"
 
 
+@lab_test(hosts=1, deadline_s=30)
+def test_a_command_ends_that_a_shutdown_has_stopped(lab: Lab) -> None:
+    command = lab.node1.popen(["sh", "-c", "echo $$ >/run/stopped; kill -STOP $$"])
+    wait_until(lambda: ") T " in Path(f"/proc/{command.pid}/stat").read_text(), 10, "nsenter to stop")
+    lab.node1.run(["sh", "-c", "kill -CONT $(cat /run/stopped)"])
+    assert command.wait() == 0
+
+
 @lab_test(hosts=2, deadline_s=30)
 def test_a_cut_and_a_block_outlast_a_power_cut(lab: Lab) -> None:
     one, two = lab.hosts

@@ -13,13 +13,15 @@ import socket
 import subprocess
 import sys
 import traceback
+from contextlib import suppress
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from host import HOST_ENVIRONMENT, Host  # noqa: E402
 from kernel import (CLONE_NEWCGROUP, CLONE_NEWIPC, CLONE_NEWNET, CLONE_NEWNS, CLONE_NEWPID, CLONE_NEWUTS, MS_NODEV,  # noqa: E402
-                    MS_NOEXEC, MS_NOSUID, MS_RDONLY, LabError, bind, mount, pivot_to, run_ip, setns, unshare)
+                    MS_NOEXEC, MS_NOSUID, MS_RDONLY, LabError, bind, cgroup_processes, mount, parent_of, pivot_to, run_ip,
+                    setns, unshare)
 from lab import Lab  # noqa: E402
 
 REBOOTS = 3  # The exit status of a boot that has ended in a reboot.
@@ -28,13 +30,16 @@ REBOOTS = 3  # The exit status of a boot that has ended in a reboot.
 def supervisor_main(directory: Path, name: str) -> int:
     """Makes a host; says "pid N" when its systemd is being executed, or else why not; stays until the host is off."""
     try:
-        (Lab.attach(directory).cgroup / "keeper" / "cgroup.procs").write_text("0")
+        cgroup = Lab.attach(directory).cgroup
+        (cgroup / "keeper" / "cgroup.procs").write_text("0")
     except (OSError, LabError) as error:
         print(error, flush=True)
         return 1
     child, answer = fork_boot(directory, name)
     print(answer, flush=True)
     os.dup2(2, 1)
+    signal.signal(signal.SIGALRM, lambda *_: wake_nsenter(cgroup / name / "lab.enter"))
+    signal.setitimer(signal.ITIMER_REAL, 1, 1)
     while (status := os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])) == REBOOTS:
         Lab.attach(directory).host(name).prepare_reboot()
         child, answer = fork_boot(directory, name)
@@ -43,6 +48,16 @@ def supervisor_main(directory: Path, name: str) -> int:
         else:
             print(answer, flush=True)
     return status
+
+
+def wake_nsenter(group: Path) -> None:
+    """A shutdown stops all processes of the host for a moment. nsenter stops with its child, but is outside and gets no SIGCONT.
+    Then nobody reaps the child, and the shutdown waits 90 s for it."""
+    with suppress(OSError):  # A process or the cgroup has gone.
+        pids = cgroup_processes(group)
+        for pid in pids.difference(map(parent_of, pids)):
+            if "(nsenter) T " in Path(f"/proc/{pid}/stat").read_text():
+                os.kill(pid, signal.SIGCONT)
 
 
 def fork_boot(directory: Path, name: str) -> tuple[int, str]:
