@@ -43,7 +43,8 @@ class Probe:
         self.connected = False
         self.losses = 0
         self.reports: dict[str, dict[str, str]] = {}
-        self.process = self.host.popen(["/tmp/agent-probe", "/run/fleet/units", "/run/fleet/agent.state"],
+        probe = "exec /tmp/agent-probe /run/fleet/units /run/fleet/agent.state >&3"  # Only its log goes to the journal.
+        self.process = self.host.popen(["sh", "-c", f"exec systemd-cat -t agent-probe sh -c '{probe}' 3>&1"],
                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         threading.Thread(target=self._read, daemon=True).start()
         wait_until(lambda: self.connected, 20, "the agent to reach systemd")

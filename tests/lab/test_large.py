@@ -83,35 +83,32 @@ def test_a_voter_stops_when_the_others_have_spare_connections(cluster: Cluster) 
     leader = cluster.wait_leader()
     restarted, other = cluster.others_of(leader)
 
-    def show(name: str, host: Host = leader) -> str:
-        return str(host.run(["systemctl", "show", "-P", name, "fleetd.service"]).stdout)
-
     leader.run(["sh", "-ec", "cd /run/systemd/system; mkdir -p fleetd.service.d; "
                 "printf '[Service]\\nTimeoutStopSec=2\\n' >fleetd.service.d/short.conf; systemctl daemon-reload"])
     prepare(cluster.hosts)
     cluster.ctl(leader, "start", write_service(leader, UNIT, {"OnDisconnect": "stop", "MachineID": leader.machine_id},
                                                execstart="/usr/bin/python3 /root/copy.py %n obeys"))
     with simulated_hosts(cluster, other, 550):
-        before, invocation = lives([leader], UNIT), show("InvocationID")
-        follower_invocation = show("InvocationID", other)
+        before, invocation = lives([leader], UNIT), leader.show("fleetd", "InvocationID")
+        follower_invocation = other.show("fleetd", "InvocationID")
         wait_until(lambda: len(connections(other, other)) > 500, 30, "spare connections")
         restarted.run(["systemctl", "stop", "fleetd.service"])
         other.run(["systemctl", "--no-block", "restart", "fleetd.service"])
-        assert_stays(lambda: show("MainPID", other), 4, "the follower")
-        assert "stopping when" in show("StatusText", other)
+        assert_stays(lambda: other.main_pid("fleetd"), 4, "the follower")
+        assert "stopping when" in cluster.status(other)
         restarted.run(["systemctl", "start", "fleetd.service"])
-        wait_until(lambda: show("InvocationID", other) != follower_invocation, 45, "the follower's restart")
+        wait_until(lambda: other.show("fleetd", "InvocationID") != follower_invocation, 45, "the follower's restart")
         other.run(["systemctl", "start", "fleetd.service"])
         assert cluster.wait_leader() is leader
 
         restarted.run(["systemctl", "stop", "fleetd.service"])
         leader.run(["systemctl", "--no-block", "restart", "fleetd.service"])
-        wait_until(lambda: "stopping when" in show("StatusText"), 10, "the postponed stop")
-        assert_stays(lambda: show("MainPID"), 3, "the leader")
+        wait_until(lambda: "stopping when" in cluster.status(leader), 10, "the postponed stop")
+        assert_stays(lambda: leader.main_pid("fleetd"), 3, "the leader")
         refused = cluster.ctl(other, "transfer-leadership", check=False)
         assert refused.returncode != 0 and "still connecting" in refused.stderr, refused
         restarted.run(["systemctl", "start", "fleetd.service"])
-        wait_until(lambda: show("InvocationID") != invocation, 45, "the restart")
+        wait_until(lambda: leader.show("fleetd", "InvocationID") != invocation, 45, "the restart")
         assert_stays(lambda: lives([leader], UNIT), AGENT_TTL_S, "the unit")
         assert before and lives([leader], UNIT) == before
         assert "Gracefully shutting down" in leader.journal("fleetd.service").partition("Postponing the stop")[2]
@@ -121,7 +118,7 @@ def test_a_voter_stops_when_the_others_have_spare_connections(cluster: Cluster) 
         followers = cluster.others_of(successor)
 
         def running() -> int:
-            return sum(int(show("MainPID", host)) > 0 for host in followers)
+            return sum(host.main_pid("fleetd") > 0 for host in followers)
 
         for host in followers:
             host.run(["systemctl", "--no-block", "stop", "fleetd.service"])
