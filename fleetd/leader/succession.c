@@ -81,8 +81,12 @@ bool succession_grant_stop(struct leader *leader, const char *machine_id)
 
 void succession_review(const struct leader *leader, uint64_t *since_ms)
 {
-    if (*since_ms != 0 && find_unprepared(leader) == NULL)
+    if (*since_ms == 0)
+        return;
+    if (find_unprepared(leader) == NULL)
         *since_ms = 0;
+    else if (now_ms() - *since_ms > SUCCESSION_WAIT_MS_MAX)
+        *since_ms = now_ms() - SUCCESSION_WAIT_MS_MAX; /* It has timed out, but never counts as abandoned. */
 }
 
 static bool waits_for(const char *voter, const char *what, uint64_t *since_ms)
