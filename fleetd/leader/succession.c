@@ -52,6 +52,8 @@ static const struct registry_machine *find_unprepared(const struct leader *leade
     struct store_server servers[RAFT_SERVERS_MAX];
     const size_t count = store_servers(leader->store, servers, RAFT_SERVERS_MAX);
     const size_t machine_count = succession_machine_count(leader);
+    /* These have no session, and so no lease to keep. After a restore, they cannot even connect. */
+    const size_t missing = scheduler_count_missing(leader->scheduler, NULL);
 
     for (size_t i = 0; i < count; i++) {
         const struct registry_machine *voter =
@@ -64,7 +66,8 @@ static const struct registry_machine *find_unprepared(const struct leader *leade
             continue;
         spares = name_map_get(&leader->spare_counts, voter->id);
         if (succession_endangers_leases(leader, machine_count,
-                                        spares != NULL && !spares->is_stopping ? spares->count : 0))
+                                        missing +
+                                            (spares != NULL && !spares->is_stopping ? spares->count : 0)))
             return voter;
     }
     return NULL;

@@ -126,3 +126,16 @@ def test_a_voter_stops_when_the_others_have_spare_connections(cluster: Cluster) 
         assert_stays(running, 3, "the other follower")
         successor.cut()
         wait_until(lambda: running() == 0, 3 * AGENT_TTL_S, "the stop without a leader")
+
+
+@lab_test(hosts=3, conf={"agent_ttl": f"{AGENT_TTL_S}s"}, deadline_s=300, long=True)
+def test_the_leader_does_not_wait_for_missing_machines(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    leader = cluster.wait_leader()
+    cluster.ctl(leader, "start", write_service(leader, UNIT, {"OnDisconnect": "stop"}))
+    with simulated_hosts(cluster, leader, 550):
+        pass
+    wait_until(lambda: sum(machine.state == "missing" for machine in cluster.machines(leader)), 90, "missing machines",
+               accept=lambda count: count == 550)
+    leader.systemctl("restart", "fleetd.service")
+    assert "Postponing" not in leader.journal("fleetd.service")

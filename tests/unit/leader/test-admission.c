@@ -964,6 +964,10 @@ static void test_a_leader_waits_for_the_spare_connections_of_voters(void **state
     w.servers[1].silent_ms = 10001;
     assert_false(succession_postpones(&w.leader, "it", &since_ms));
     w.servers[1].silent_ms = 0;
+    succession_note(&w.leader, A, 99);
+    w.scheduler.missing = id;
+    assert_false(succession_postpones(&w.leader, "it", &since_ms));
+    w.scheduler.missing = NULL;
     w.follows = true;
     assert_false(succession_postpones(&w.leader, "it", &since_ms));
 }

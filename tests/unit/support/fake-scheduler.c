@@ -3,6 +3,7 @@
 
 #include "tests/unit/support/fake-scheduler.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -628,4 +629,10 @@ void reboot_predict_stops(const struct scheduler *scheduler, const char *machine
 void reboot_stops_done(struct reboot_stops *stops)
 {
     free(stops->items);
+}
+
+size_t scheduler_count_missing(const struct scheduler *scheduler, size_t *ret_of)
+{
+    assert(ret_of == NULL);
+    return scheduler->missing != NULL;
 }
