@@ -435,7 +435,9 @@ static void on_leader_poll(uv_timer_t *timer)
     const bool was_silent = names->is_leader_silent;
     bool is_needed = false;
 
-    names->is_leader_silent = names->worker->uplink != NULL && uplink_poll_silence(names->worker->uplink);
+    if (names->worker->uplink == NULL)
+        return; /* fleetd stops, and its clients keep the last records. */
+    names->is_leader_silent = uplink_poll_silence(names->worker->uplink);
     for (struct name *name = names->all; name != NULL; name = name->hh.next) {
         if (name->without_leader.record.size == 0)
             continue;

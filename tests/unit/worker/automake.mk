@@ -12,4 +12,4 @@ UNIT_TESTS += \
 	tests/unit/worker/test-unit-journal \
 	tests/unit/worker/test-uplink
 
-tests_unit_worker_test_names_LDFLAGS = -Wl,--wrap=uplink_send
+tests_unit_worker_test_names_LDFLAGS = -Wl,--wrap=uplink_send,--wrap=uplink_poll_silence,--wrap=uplink_leader_id

@@ -19,6 +19,7 @@
 
 struct names_client {
     void *data;
+    size_t message_count;
 };
 
 static const struct names_socket_callbacks *callbacks;
@@ -41,6 +42,7 @@ void names_socket_close(struct names_socket *socket, void (*done)(void *data), v
 
 void names_client_send(struct names_client *client, const uint8_t *bytes, size_t size)
 {
+    client->message_count++;
 }
 
 void names_socket_send(struct names_socket *socket, const uint8_t *bytes, size_t size)
@@ -69,6 +71,19 @@ bool __wrap_uplink_send(struct uplink *uplink, const Fleet__SessionUp *message)
     for (size_t i = 0; i < watch->n_added; i++)
         strlist_add(&at_leader, watch->added[i]);
     return true;
+}
+
+typeof(uplink_poll_silence) __wrap_uplink_poll_silence;
+typeof(uplink_leader_id) __wrap_uplink_leader_id;
+
+bool __wrap_uplink_poll_silence(struct uplink *uplink)
+{
+    return true;
+}
+
+const char *__wrap_uplink_leader_id(const struct uplink *uplink)
+{
+    return "leader";
 }
 
 /* ---- tests ---- */
@@ -129,9 +144,52 @@ static void test_only_existing_names_outlive_their_clients(void **state)
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
+static void test_a_silent_leader_stays_out_of_the_records_when_fleetd_stops(void **state)
+{
+    const struct config config = {.systemd_user = true};
+    Fleet__ServiceInstance first = FLEET__SERVICE_INSTANCE__INIT, second = FLEET__SERVICE_INSTANCE__INIT;
+    Fleet__ServiceRecord record = FLEET__SERVICE_RECORD__INIT;
+    Fleet__ServiceRecords records = FLEET__SERVICE_RECORDS__INIT;
+    Fleet__WatchServices watch = FLEET__WATCH_SERVICES__INIT;
+    struct names_client client = {0};
+    uv_loop_t loop;
+    struct worker worker = {
+        .config = &config, .directory = "/nowhere", .loop = &loop, .uplink = (struct uplink *)&client};
+    struct names *names;
+
+    first.machine_id = "leader";
+    second.machine_id = "other";
+    record.name = "web";
+    record.exists = true;
+    record.instances = (Fleet__ServiceInstance *[]){&first, &second};
+    record.n_instances = 2;
+    records.records = (Fleet__ServiceRecord *[]){&record};
+    watch.added = &record.name;
+    records.n_records = watch.n_added = 1;
+    uv_loop_init(&loop);
+    names = names_new(&worker);
+    callbacks->on_message(&client, &watch, names);
+    names_received(names, &records);
+    client.message_count = 0;
+    uv_run(&loop, UV_RUN_ONCE);
+    assert_int_equal(client.message_count, 1);
+    worker.uplink = NULL;
+    uv_run(&loop, UV_RUN_ONCE);
+    assert_int_equal(client.message_count, 1);
+
+    callbacks->on_closed(&client, names);
+    strlist_done(&at_leader);
+    names_close(names, on_closed, NULL);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    assert_int_equal(uv_loop_close(&loop), 0);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_only_existing_names_outlive_their_clients)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_only_existing_names_outlive_their_clients),
+        cmocka_unit_test(test_a_silent_leader_stays_out_of_the_records_when_fleetd_stops),
+    };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
