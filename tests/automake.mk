@@ -139,6 +139,7 @@ check_PROGRAMS += tests/bench/bench-hosts
 tests_bench_bench_hosts_LDADD = $(FLEET_LIBS) $(SYSTEM_LIBS)
 EXTRA_DIST += $(srcdir)/tests/bench/*.py
 check_PROGRAMS += tests/lab/harness/agent-probe tests/lab/harness/forger
+tests_lab_harness_agent_probe_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=sd_bus_call_async
 
 EXTRA_DIST += tests/valgrind.supp tests/valgrind-store.supp
 EXTRA_DIST += tests/promises.md tests/sim/README.md tests/data

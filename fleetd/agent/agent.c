@@ -26,6 +26,7 @@
 #include "fleetd/agent/ports/private_ports.h"
 #include "fleetd/agent/prepare/phase.h"
 #include "fleetd/agent/reconcile.h"
+#include "fleetd/agent/systemd/call.h"
 #include "fleetd/agent/systemd/connection.h"
 #include "fleetd/agent/systemd/failure_reason.h"
 #include "fleetd/agent/systemd/unload.h"
@@ -551,6 +552,7 @@ void agent_close(struct agent *agent, void (*done)(void *data), void *data)
     agent->open_parts += prepare_close(agent) + serving_close(agent);
     systemd_start_halfway(agent);
     agent_records_flush(&agent->records);
+    systemd_calls_deliver(agent);
     agent_detach(agent);
     uv_close((uv_handle_t *)&agent->idle, agent_handle_closed);
     uv_close((uv_handle_t *)&agent->retry, agent_handle_closed);

@@ -21,6 +21,7 @@
 #define BOOT             "boot-id "            /* The second line. fleetd 2.0 skips it, and writes none. */
 #define EARLIER_RUN      " earlier-run\n"      /* Since 2.10.2. */
 #define STOPS_WITH_LEASE " stops-with-lease\n" /* Since 2.11. */
+#define START_SENT       " start-sent\n"       /* Since 3.0. */
 
 struct last_line {
     char name[UNIT_NAME_MAX + 1]; /* "": it has no record. */
@@ -119,7 +120,8 @@ static void read_lines(struct agent_records *records,
             continue;
         records->lines++;
         if (parse_restarts(line, &last) || parse_flag(line, &last, EARLIER_RUN, &last.record.earlier_run) ||
-            parse_flag(line, &last, STOPS_WITH_LEASE, &last.record.stops_with_lease))
+            parse_flag(line, &last, STOPS_WITH_LEASE, &last.record.stops_with_lease) ||
+            parse_flag(line, &last, START_SENT, &last.record.start_sent))
             each(last.name, &last.record, data);
         else
             parse_line(line, &last, each, data);
@@ -152,6 +154,8 @@ void agent_records_note(struct agent_records *records, const char *name, const s
         strbuf_addf(&records->pending, "%s" EARLIER_RUN, name);
     if (r->stops_with_lease)
         strbuf_addf(&records->pending, "%s" STOPS_WITH_LEASE, name);
+    if (r->halfway && r->start_sent)
+        strbuf_addf(&records->pending, "%s" START_SENT, name);
 }
 
 static void records_failed(struct agent_records *records, int error)

@@ -34,6 +34,8 @@ struct agent_record {
     bool restart;  /* A process of an older content may be running. */
     bool halfway;  /* The agent has stopped the unit for that reason, and is to start it again. */
     bool kept;     /* The unit was up under a lease, until the lease ended. */
+    /* Only with 'halfway': that start was requested, so any run but 'invocation' has the present files. */
+    bool start_sent;
     /* The unit was still stopping when the lease or its keeper had ended. */
     bool stops_with_lease;
     /* systemd may have begun a run by itself with an earlier file, whose tokens are still in use then. */

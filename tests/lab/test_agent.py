@@ -19,7 +19,7 @@ from typing import Any
 import patience
 from lab import Host, Lab, wait_until
 from testing import lab_test
-from witness import reloads
+from witness import assert_stays, reloads
 
 SLEEP = "[Service]\nExecStart=/bin/sleep 9999\n"
 OTHER = "[Service]\nExecStart=/bin/sleep 8888\n"
@@ -318,7 +318,7 @@ def test_new_content_comes_exactly_once_also_when_the_agent_is_killed(lab: Lab) 
         share(generation)
         time.sleep(chance.uniform(0, 0.15))  # When it is killed is left to chance: no condition to wait for.
         probe.kill()
-        last = probe.host.read("/run/fleet/agent.state").rstrip().splitlines()[-1].split(" ")
+        *_, last = (line.split() for line in probe.host.read("/run/fleet/agent.state").splitlines() if line.count(" ") > 5)
         was_halfway = last[0] == name and last[5] == "2"
         halfway += was_halfway
         probe.start()
@@ -339,7 +339,12 @@ def test_new_content_comes_exactly_once_also_when_the_agent_is_killed(lab: Lab) 
     before = probe.host.main_pid("slow.service")
     probe.share({"slow.service": (slow.format(9002), "launched", 2)})
     probe.wait("slow.service", active="deactivating")
-    probe.quit()
+    os.kill(probe.host.pid1, signal.SIGSTOP)  # A busy systemd would miss the call of an agent that has gone.
+    print("quit", file=probe.process.stdin, flush=True)
+    assert_stays(probe.process.poll, 1, "the agent's exit status")
+    assert probe.process.returncode is None
+    os.kill(probe.host.pid1, signal.SIGCONT)
+    assert probe.process.wait(10) == 0
     wait_until(lambda: probe.host.main_pid("slow.service"), 10, "systemd to start the unit", accept=lambda pid: pid not in (0, before))
     probe.start()
     probe.share({"slow.service": (slow.format(9002), "launched", 2)}, complete=True)
@@ -544,3 +549,31 @@ def test_300_units_start_as_fast_as_systemd_starts_them(lab: Lab) -> None:
     print(f"       300 units: {took_s:.2f} s, floor {floor_s:.2f} s")
     assert took_s < 2 * floor_s + 0.5  # The aim is 1.5; a test must not fail for another's load.
     probe.quit()
+
+
+@lab_test(hosts=1, deadline_s=60)
+def test_new_content_starts_once_if_the_agent_dies_in_a_call(lab: Lab) -> None:
+    probe, name = Probe(lab), "a.service"
+
+    def share(generation: int) -> None:
+        text = f"[Service]\nExecStartPre=/bin/sh -c 'echo {generation} >>/run/starts'\nExecStart=/bin/sleep infinity\n"
+        probe.share({name: (text, "launched", generation)}, complete=True)
+
+    def die_after(method: str, generation: int) -> None:
+        print(f"die-after {method}", file=probe.process.stdin)
+        share(generation)
+        probe.process.wait(20)
+        probe.start()
+
+    def finish(generation: int) -> None:
+        share(generation)
+        probe.wait(name, active="active", generation=generation, result="done")
+        starts = probe.host.read("/run/starts").split()
+        assert starts == [str(number) for number in range(1, generation + 1)], starts
+
+    for generation, method in enumerate(["StartUnit", "StopUnit", "GetUnit", "ResetFailedUnit", "StartUnit"], 1):
+        die_after(method, generation)
+        finish(generation)
+    die_after("StartUnit", 6)  # This start does not count for the next content.
+    wait_until(lambda: probe.host.is_active(name), 10, "the start")
+    finish(7)

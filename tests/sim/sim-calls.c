@@ -355,6 +355,12 @@ int sd_bus_call_async(sd_bus *bus, sd_bus_slot **slot, sd_bus_message *m, sd_bus
     return 0;
 }
 
+/* Only for systemd_calls_deliver(). Here, the calls of a closed connection arrive anyway. */
+int sd_bus_call(sd_bus *bus, sd_bus_message *m, uint64_t usec, sd_bus_error *error, sd_bus_message **reply)
+{
+    return 0;
+}
+
 /* ---- fleetd/agent/systemd/failure_reason.c: the journal has nothing to add ---- */
 
 void failure_reason_ask(struct agent *agent, struct local_unit *unit, uint64_t since_us)

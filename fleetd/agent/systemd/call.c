@@ -10,7 +10,10 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
+#include "base/log.h"
 #include "base/str.h"
+
+#define DELIVER_TIMEOUT_US (5 * 1000 * 1000u)
 
 #define OBJECT   "/org/freedesktop/systemd1"
 #define MANAGER  SYSTEMD ".Manager"
@@ -262,6 +265,21 @@ int systemd_read_invocation(sd_bus_message *m, void *ret)
     if (r >= 0 && size == AGENT_INVOCATION_SIZE / 2)
         id_to_hex(id, size, ret);
     return r >= 0 ? sd_bus_message_exit_container(m) : r;
+}
+
+void systemd_calls_deliver(struct agent *agent)
+{
+    /* systemd handles calls in their order. */
+    sd_bus_message *m = agent->calls != NULL ? systemd_new_get_own(agent, "Version") : NULL;
+    int r;
+
+    if (m == NULL)
+        return;
+    r = sd_bus_call(agent->sd, m, DELIVER_TIMEOUT_US, NULL, NULL);
+    sd_bus_message_unref(m);
+    if (r < 0)
+        log_warn("systemd has not confirmed the last requests: %s; the next start of fleetd repeats them",
+                 strerror(-r));
 }
 
 void systemd_calls_drop(struct agent *agent)

@@ -90,7 +90,6 @@ static void note_first_start(struct agent *agent, struct local_unit *unit, bool 
         return;
     unit->record.asked = unit->job.generation;
     agent_unit_save_record(agent, unit);
-    agent_records_flush(&agent->records);
 }
 
 /* Starts or restarts the unit. A person or a new placement is behind every start, so earlier failures,
@@ -104,6 +103,11 @@ static void send_start(struct agent *agent, struct local_unit *unit, bool restar
     unit->job.generation =
         unit->desired == AGENT_DESIRED_UNKNOWN ? unit->record.restarting : unit->generation;
     note_first_start(agent, unit, restart);
+    if (unit->record.halfway) {
+        unit->record.start_sent = true;
+        agent_unit_save_record(agent, unit);
+    }
+    agent_records_flush(&agent->records); /* fleetd may be killed before the answer. */
     unit->job.signalled = false;
     unit->job.asked_us = uv_hrtime() / 1000;
     agent_log(unit->name, LOG_INFO, "%s (generation %" PRIu64 ")", restart ? "restarting" : "starting",
@@ -132,7 +136,8 @@ static void on_invocation(struct systemd_call *call, sd_bus_message *m, const sd
     if (!agent_unit_restarts_now(unit))
         return; /* The desired state has changed. */
     systemd_read_invocation(m, invocation);
-    any_run = record->halfway && record->invocation[0] == '\0'; /* See note_reload() in link.c. */
+    /* See note_reload() in link.c. */
+    any_run = record->halfway && !record->start_sent && record->invocation[0] == '\0';
     if (record->restarting == unit->generation && !any_run && !streq(record->invocation, invocation)) {
         unit->job.generation = unit->generation;
         systemd_runs_continue(unit, unit->generation);
@@ -142,7 +147,6 @@ static void on_invocation(struct systemd_call *call, sd_bus_message *m, const sd
     record->restarting = unit->generation;
     memcpy(record->invocation, invocation, sizeof invocation);
     agent_unit_save_record(agent, unit);
-    agent_records_flush(&agent->records);
     send_start(agent, unit, true);
 }
 

@@ -266,11 +266,12 @@ static void on_reloaded(struct systemd_call *call, sd_bus_message *m, const sd_b
 }
 
 /* systemd has kept a unit that is halfway. If it runs, now or after the reload, somebody else may have
- * started it with its older content: any run must end. */
+ * started it with its older content: any run must end. After the agent's own start, NeedDaemonReload= proves
+ * nothing: systemd 257 sets it for all units when one is disabled. */
 static void note_reload(struct agent *agent, struct local_unit *unit)
 {
     unit->unload = UNLOAD_UNEXAMINED;
-    if (!unit->record.halfway)
+    if (!unit->record.halfway || unit->record.start_sent)
         return;
     unit->record.invocation[0] = '\0';
     agent_unit_save_record(agent, unit);

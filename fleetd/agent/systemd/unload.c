@@ -210,6 +210,7 @@ void systemd_unload_unit(struct agent *agent, struct local_unit *unit)
 {
     unit->unload = UNLOAD_UNEXAMINED;
     unit->record.halfway = true;
+    unit->record.start_sent = false;
     unit->record.restarting = unit->job.ending_generation;
     memcpy(unit->record.invocation, unit->job.ending_invocation, sizeof unit->record.invocation);
     agent_unit_save_record(agent, unit);

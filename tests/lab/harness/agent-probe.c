@@ -4,16 +4,19 @@
  * Commands on stdin, gathered until "go" or "complete", then handed over as one change of the share:
  *   want NAME FILE launched|loaded GENERATION [RESTART]      FILE: a path, or a hash: without text
  *   remove NAME
+ *   die-after METHOD      SIGKILL, as soon as this call is on its way to systemd
  *   go | complete | list | quit
  * Reports come on stdout, one line each. Ends at the end of stdin; units run on. */
 #include <config.h>
 
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include <systemd/sd-bus.h>
 #include <uv.h>
 
 #include "base/alloc.h"
@@ -35,7 +38,23 @@ static struct probe {
     struct wanted *owned;
     size_t count, capacity, owned_capacity;
     struct strlist removed;
+    char fatal_method[40];
 } probe;
+
+typeof(sd_bus_call_async) __real_sd_bus_call_async, __wrap_sd_bus_call_async;
+
+int __wrap_sd_bus_call_async(sd_bus *bus, sd_bus_slot **slot, sd_bus_message *m,
+                             sd_bus_message_handler_t reply, void *data, uint64_t timeout_us)
+{
+    const int r = __real_sd_bus_call_async(bus, slot, m, reply, data, timeout_us);
+
+    if (streq(sd_bus_message_get_member(m), probe.fatal_method)) {
+        sd_bus_flush(bus);
+        usleep(200000); /* systemd drops the calls of a closed connection. */
+        raise(SIGKILL);
+    }
+    return r;
+}
 
 static void print_report(const Fleet__UnitReport *r, void *data)
 {
@@ -141,7 +160,7 @@ static void command(char *line)
         agent_each(probe.agent, print_report, "list");
     else if (streq(line, "quit"))
         quit();
-    else
+    else if (sscanf(line, "die-after %39s", probe.fatal_method) != 1)
         printf("bad command %s\n", line);
 }
 

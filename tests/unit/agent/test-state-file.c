@@ -70,6 +70,7 @@ static void test_records(void **state)
                                         .invocation = RUN,
                                         .earlier_run = true,
                                         .stops_with_lease = true,
+                                        .start_sent = true,
                                         .displaced = true};
     struct agent_records records;
     struct seen seen = {0};
@@ -85,14 +86,14 @@ static void test_records(void **state)
     assert_int_equal(seen.count, 0);
 
     seen = read_file(path);
-    assert_int_equal(seen.count, 4); /* Each further line of a record repeats it. */
+    assert_int_equal(seen.count, 5); /* Each further line of a record repeats it. */
     assert_int_equal(seen.forgotten, 1);
     assert_string_equal(seen.name, "a.service");
     assert_string_equal(seen.record.hash, record.hash);
     assert_int_equal(seen.record.generation, record.generation);
     assert_int_equal(seen.record.asked, record.asked);
     assert_true(seen.record.launched);
-    assert_true(seen.record.restart && seen.record.halfway);
+    assert_true(seen.record.restart && seen.record.halfway && seen.record.start_sent);
     assert_string_equal(seen.record.result, record.result);
     assert_int_equal(seen.record.restarting, record.restarting);
     assert_string_equal(seen.record.invocation, record.invocation);
