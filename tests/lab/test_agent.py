@@ -346,6 +346,7 @@ def test_new_content_comes_exactly_once_also_when_the_agent_is_killed(lab: Lab) 
     os.kill(probe.host.pid1, signal.SIGCONT)
     assert probe.process.wait(10) == 0
     wait_until(lambda: probe.host.main_pid("slow.service"), 10, "systemd to start the unit", accept=lambda pid: pid not in (0, before))
+    probe.host.systemctl("daemon-reload")  # As in a package upgrade. It hides that the older content runs.
     probe.start()
     probe.share({"slow.service": (slow.format(9002), "launched", 2)}, complete=True)
     probe.wait("slow.service", active="active", generation=2, result="done")
@@ -575,5 +576,22 @@ def test_new_content_starts_once_if_the_agent_dies_in_a_call(lab: Lab) -> None:
         die_after(method, generation)
         finish(generation)
     die_after("StartUnit", 6)  # This start does not count for the next content.
-    wait_until(lambda: probe.host.is_active(name), 10, "the start")
+    probe.wait(name, active="active")
+    die_after("Get", 7)
+    probe.host.systemctl("daemon-reload")
     finish(7)
+
+
+@lab_test(hosts=1, deadline_s=60)
+def test_the_hosts_own_unit_returns_if_the_connection_breaks(lab: Lab) -> None:
+    probe, name = Probe(lab), "own.service"
+    probe.host.write(f"/usr/lib/systemd/system/{name}", "[Service]\nExecStart=/bin/sleep 9001\n")
+    probe.host.systemctl("start", name)
+    for generation, method in enumerate(["Reload", "StartUnit"], 1):
+        probe.share({name: ("[Service]\nExecStart=/bin/sleep 9002\n[X-Fleet]\nOverrideHostUnit=yes\n", "launched", generation)})
+        probe.wait(name, active="active", generation=generation, result="done")
+        print(f"cut-before {method}", file=probe.process.stdin)
+        probe.share({}, removed=(name,))
+        wait_until(lambda: "9001" in probe.host.read(f"/proc/{probe.host.main_pid(name)}/cmdline"), 10, "the host's unit")
+        probe.wait(name, gone=1)
+        assert probe.losses == generation

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/log.h"
+#include "fleetd/agent/local_unit.h"
 
 /* Whether the file's content is the one that the cluster stores. Before the leader has sent a desired
  * state, that is the content that systemd has loaded. */
@@ -80,6 +81,7 @@ int agent_edit_undo(struct agent *agent, struct local_unit *unit, struct err *er
     if (file > 0 || dropin > 0) {
         unit->edits.is_loaded = unit->edits.is_loaded || (unit->edits.must_check && matters);
         unit->link.stale = AGENT_STALE_YES;
+        agent_unit_distrust_runs(agent, unit);
     }
     if (file < 0 || dropin < 0)
         return err_prefix(err, file < 0 ? file : dropin, "its file was changed on this host");

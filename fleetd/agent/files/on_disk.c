@@ -128,10 +128,8 @@ static enum file_change change_of(const struct agent *agent, const struct local_
 /* Records whether a process of the older content keeps running when the new file is written. */
 static void note_restart(struct agent *agent, struct local_unit *unit)
 {
-    if (unit->record.halfway && unit->record.start_sent) {
-        unit->record.start_sent = false; /* It was for the older files. */
-        agent_unit_save_record(agent, unit);
-    }
+    if (unit->record.start_sent || agent_unit_is_up(unit))
+        agent_unit_distrust_runs(agent, unit);
     unit->file.change = change_of(agent, unit);
     if (unit->file.change != FILE_CHANGE_PROCESS || !agent_unit_is_up(unit) ||
         streq(unit->record.hash, unit->hash))

@@ -270,7 +270,8 @@ int systemd_read_invocation(sd_bus_message *m, void *ret)
 void systemd_calls_deliver(struct agent *agent)
 {
     /* systemd handles calls in their order. */
-    sd_bus_message *m = agent->calls != NULL ? systemd_new_get_own(agent, "Version") : NULL;
+    sd_bus_message *m =
+        agent->attached && agent->calls != NULL ? systemd_new_get_own(agent, "Version") : NULL;
     int r;
 
     if (m == NULL)

@@ -83,6 +83,9 @@ static void lost(struct agent *agent, const char *why)
         unit->job.type = AGENT_JOB_NONE;
         unit->job.id = 0;
         unit->job.is_queued = false;
+        /* The removal is repeated until the host's own unit was started. */
+        if (unit->record.displaced && unit->written == NULL && unit->desired == AGENT_DESIRED_ABSENT)
+            unit->file.is_missing = true;
         if (unit->link.stale == AGENT_STALE_NO && unit->written != NULL &&
             !revision_has_hash(unit->written, unit->record.hash))
             unit->link.stale = AGENT_STALE_UNKNOWN;

@@ -214,6 +214,7 @@ static void on_fragment_path(struct systemd_call *call, sd_bus_message *m, const
         agent_unit_set_idle(agent, unit);
         unit->link.stale = AGENT_STALE_YES;
         unit->state.known = false;
+        agent_unit_distrust_runs(agent, unit);
         if (!host_unit_is_same(path, revision_file(unit->written)))
             unit->record.restart = true;
         agent_unit_save_record(agent, unit);
@@ -271,11 +272,8 @@ static void on_reloaded(struct systemd_call *call, sd_bus_message *m, const sd_b
 static void note_reload(struct agent *agent, struct local_unit *unit)
 {
     unit->unload = UNLOAD_UNEXAMINED;
-    if (!unit->record.halfway || unit->record.start_sent)
-        return;
-    unit->record.invocation[0] = '\0';
-    agent_unit_save_record(agent, unit);
-    agent_records_flush(&agent->records);
+    if (!unit->record.start_sent)
+        agent_unit_distrust_runs(agent, unit);
 }
 
 void systemd_reload(struct agent *agent, struct local_unit **units, size_t count)
@@ -290,15 +288,25 @@ void systemd_reload(struct agent *agent, struct local_unit **units, size_t count
 
 static void send_remove(struct agent *agent, struct local_unit *const *units, size_t count);
 
+static void on_displaced_started(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)
+{
+    struct local_unit *unit = call->units[0];
+
+    if (error != NULL)
+        agent_log(unit->name, LOG_WARNING, "cannot start the host's own unit: %s", systemd_error_text(error));
+    agent_unit_set_idle(call->agent, unit);
+    unit->record.displaced = false;
+    agent_records_note(&call->agent->records, unit->name, NULL);
+}
+
 /* Starts the host's own unit of this name again, if it was running before the cluster's. */
 static void start_displaced_unit(struct agent *agent, struct local_unit *unit)
 {
     if (!unit->record.displaced || unit->written != NULL)
         return;
     agent_log(unit->name, LOG_NOTICE, "the host's own unit of this name is started again");
-    systemd_send(agent, systemd_new_job(agent, "StartUnit", unit->name), systemd_ignore_reply, NULL, 0);
-    unit->record.displaced = false;
-    agent_records_note(&agent->records, unit->name, NULL);
+    agent_unit_set_busy(agent, unit, false);
+    systemd_send(agent, systemd_new_job(agent, "StartUnit", unit->name), on_displaced_started, &unit, 1);
 }
 
 static void on_removal_loaded(struct systemd_call *call, sd_bus_message *m, const sd_bus_error *error)

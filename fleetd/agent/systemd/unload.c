@@ -220,19 +220,22 @@ void systemd_unload_unit(struct agent *agent, struct local_unit *unit)
     systemd_send(agent, systemd_new_job(agent, "StopUnit", unit->name), on_unloading, &unit, 1);
 }
 
-/* Returns the method that starts the unit.
- *
- * If systemd was reloaded for the unit, the record says that any run must end (note_reload() in
- * link.c). But the run that begins now has the new content, so the next fleetd must leave it alone:
- * from now on, only the run that was stopped counts as outdated. */
+/* Returns the method that starts the unit, and records whether the next fleetd may leave that run alone. */
 static const char *prepare_last_start(struct agent *agent, struct local_unit *unit)
 {
-    if (unit->record.invocation[0] != '\0' || agent_unit_is_up(unit))
-        return "StartUnit"; /* If it is up, somebody else has started it, perhaps before the reload. */
-    memcpy(unit->record.invocation, unit->job.ending_invocation, sizeof unit->record.invocation);
+    const bool is_loaded = unit->link.stale == AGENT_STALE_NO;
+    const bool awaits_reload = agent->reload_asked && unit->work.busy && unit->link.stale == AGENT_STALE_YES;
+
+    if (unit->record.start_sent || (is_loaded && agent_unit_is_up(unit)))
+        return "StartUnit";
+    if (!is_loaded && (agent_unit_is_up(unit) || !awaits_reload)) {
+        agent_unit_distrust_runs(agent, unit); /* systemd may still have the older content. */
+        return "StartUnit";
+    }
+    unit->record.start_sent = true;
     agent_unit_save_record(agent, unit);
     /* Until systemd has answered the reload, somebody may have started the older content unseen. */
-    return unit->link.stale == AGENT_STALE_NO ? "StartUnit" : "RestartUnit";
+    return is_loaded ? "StartUnit" : "RestartUnit";
 }
 
 void systemd_start_halfway(struct agent *agent)

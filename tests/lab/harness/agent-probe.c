@@ -5,6 +5,7 @@
  *   want NAME FILE launched|loaded GENERATION [RESTART]      FILE: a path, or a hash: without text
  *   remove NAME
  *   die-after METHOD      SIGKILL, as soon as this call is on its way to systemd
+ *   cut-before METHOD     breaks the connection to systemd instead of this call, once
  *   go | complete | list | quit
  * Reports come on stdout, one line each. Ends at the end of stdin; units run on. */
 #include <config.h>
@@ -14,6 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <systemd/sd-bus.h>
@@ -38,7 +40,7 @@ static struct probe {
     struct wanted *owned;
     size_t count, capacity, owned_capacity;
     struct strlist removed;
-    char fatal_method[40];
+    char fatal_method[40], cut_method[40];
 } probe;
 
 typeof(sd_bus_call_async) __real_sd_bus_call_async, __wrap_sd_bus_call_async;
@@ -46,8 +48,13 @@ typeof(sd_bus_call_async) __real_sd_bus_call_async, __wrap_sd_bus_call_async;
 int __wrap_sd_bus_call_async(sd_bus *bus, sd_bus_slot **slot, sd_bus_message *m,
                              sd_bus_message_handler_t reply, void *data, uint64_t timeout_us)
 {
-    const int r = __real_sd_bus_call_async(bus, slot, m, reply, data, timeout_us);
+    int r;
 
+    if (streq(sd_bus_message_get_member(m), probe.cut_method)) {
+        probe.cut_method[0] = '\0';
+        shutdown(sd_bus_get_fd(bus), SHUT_RDWR);
+    }
+    r = __real_sd_bus_call_async(bus, slot, m, reply, data, timeout_us);
     if (streq(sd_bus_message_get_member(m), probe.fatal_method)) {
         sd_bus_flush(bus);
         usleep(200000); /* systemd drops the calls of a closed connection. */
@@ -160,7 +167,8 @@ static void command(char *line)
         agent_each(probe.agent, print_report, "list");
     else if (streq(line, "quit"))
         quit();
-    else if (sscanf(line, "die-after %39s", probe.fatal_method) != 1)
+    else if (sscanf(line, "die-after %39s", probe.fatal_method) != 1 &&
+             sscanf(line, "cut-before %39s", probe.cut_method) != 1)
         printf("bad command %s\n", line);
 }
 
