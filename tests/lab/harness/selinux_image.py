@@ -49,4 +49,4 @@ def build(image: Path) -> None:
 
 def built() -> Path:
     vm_image.built()  # It says what this machine lacks.
-    return release.cached("selinux", Path(__file__).read_text() + Path(vm_image.__file__).read_text(), "vmlock", build)
+    return release.cached("selinux", Path(__file__).read_text() + Path(vm_image.__file__).read_text(), "selinuxlock", build)
