@@ -133,20 +133,27 @@ tests_sim_test_sim_LDADD = $(FLEET_LIBS) $(GNUTLS_LIBS) $(NETTLE_LIBS) $(JANSSON
 
 # To be run by hand; and programs that the lab needs.
 if HAVE_CMOCKA
-check_PROGRAMS += tests/bench/bench-metrics tests/bench/bench-planner tests/bench/bench-port
+check_PROGRAMS += $(BENCHMARKS)
 endif
+BENCHMARKS = tests/bench/bench-metrics tests/bench/bench-planner tests/bench/bench-port
 check_PROGRAMS += tests/bench/bench-hosts
 tests_bench_bench_hosts_LDADD = $(FLEET_LIBS) $(SYSTEM_LIBS)
 EXTRA_DIST += $(srcdir)/tests/bench/*.py
 check_PROGRAMS += tests/lab/harness/agent-probe tests/lab/harness/forger
 tests_lab_harness_agent_probe_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=sd_bus_call_async
 
+# tools/check runs most programs only with sanitizers. A program that then samples its cases or cannot measure memory also runs in the
+# plain build. One that counts steps runs only there.
+tests_with = $(basename $(shell cd $(srcdir) && grep -lE '$1' $(UNIT_TESTS:=.c)))
+PLAIN_TESTS = tests/sim/test-sim $(call tests_with,support/steps.h|effort_|mallinfo2|getrusage)
+SANITIZED_TESTS = tests/sim/test-sim $(filter-out $(call tests_with,support/steps.h),$(UNIT_TESTS)) $(FUZZ_TARGETS)
+
 EXTRA_DIST += tests/valgrind.supp tests/valgrind-store.supp
 EXTRA_DIST += tests/promises.md tests/sim/README.md tests/data
 
 # The lab: hosts with real systemd on one machine, and the scenarios that run there (tests/lab/README.md).
 EXTRA_DIST += tests/lab/README.md $(srcdir)/tests/lab/*.py $(srcdir)/tests/lab/harness/*.py tests/lab/harness/clock.c \
-	tests/lab/harness/faults.c tools
+	tests/lab/harness/faults.c tests/lab/slow-tests.txt tools
 
 # Loaded into fleetd by LD_PRELOAD. Without the sanitizers: they want to be loaded first. Python would take a faults.so for
 # the module faults, where the sources are built in their own folder.
