@@ -108,16 +108,6 @@ void agent_unit_leave_stopped(struct agent *agent, struct local_unit *unit)
     agent_unit_save_record(agent, unit);
 }
 
-void agent_unit_distrust_runs(struct agent *agent, struct local_unit *unit)
-{
-    if (!unit->record.halfway)
-        return;
-    unit->record.start_sent = false;
-    unit->record.invocation[0] = '\0';
-    agent_unit_save_record(agent, unit);
-    agent_records_flush(&agent->records);
-}
-
 /* ---- facts for the plan ---- */
 
 static enum agent_active active_of(enum active_state state)

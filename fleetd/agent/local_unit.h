@@ -25,8 +25,6 @@ void agent_unit_prepared(struct agent *agent, struct local_unit *unit);
 
 /* A unit that is halfway is not wanted as running any more: do not start it. */
 void agent_unit_leave_stopped(struct agent *agent, struct local_unit *unit);
-/* If the unit is halfway: a run that is found later may have another content, so any run must end. */
-void agent_unit_distrust_runs(struct agent *agent, struct local_unit *unit);
 
 bool agent_unit_has_load_error(const struct local_unit *unit);
 

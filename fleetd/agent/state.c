@@ -127,6 +127,16 @@ void agent_unit_save_record(struct agent *agent, struct local_unit *unit)
     agent_wake(agent);
 }
 
+void agent_unit_distrust_runs(struct agent *agent, struct local_unit *unit)
+{
+    if (!unit->record.halfway)
+        return;
+    unit->record.start_sent = false;
+    unit->record.invocation[0] = '\0';
+    agent_unit_save_record(agent, unit);
+    agent_records_flush(&agent->records);
+}
+
 void agent_log(const char *unit, int priority, const char *format, ...)
 {
     _cleanup_(freep) char *field = xasprintf("UNIT=%s", unit);

@@ -372,6 +372,8 @@ void agent_unit_clear_unreported(struct agent *agent, struct local_unit *unit);
 
 /* The unit's record has changed: write it to the state file. */
 void agent_unit_save_record(struct agent *agent, struct local_unit *unit);
+/* If the unit is halfway: a run that is found later may have another content, so any run must end. */
+void agent_unit_distrust_runs(struct agent *agent, struct local_unit *unit);
 
 /* A call for the unit begins, or has ended. 'preparing': see struct unit_work. */
 void agent_unit_set_busy(struct agent *agent, struct local_unit *unit, bool preparing);

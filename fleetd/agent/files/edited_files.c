@@ -6,7 +6,6 @@
 #include <errno.h>
 
 #include "base/log.h"
-#include "fleetd/agent/local_unit.h"
 
 /* Whether the file's content is the one that the cluster stores. Before the leader has sent a desired
  * state, that is the content that systemd has loaded. */
