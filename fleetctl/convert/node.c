@@ -96,7 +96,7 @@ static void read_children(struct loader *l, struct node *node, yaml_event_type_t
         if (count > CHILDREN_MAX)
             project_fail(p, at, "%s has more entries than the limit of %u", node->key, CHILDREN_MAX);
         if (node->kind == NODE_MAP) {
-            const char *key = child->text ?: node_text(p, child);
+            const char *key = child->text != NULL ? child->text : node_text(p, child);
 
             if (!streq(key, "<<") && !name_set_add(&keys, key))
                 project_fail(p, at, "the key %s appears twice: remove one", key);
