@@ -213,12 +213,19 @@ static void test_what_fleetd_starts_at_its_end_is_not_restarted(void **state)
 
     w->agent.attached = true;
     w->unit->record.halfway = true;
-    strcpy(w->unit->job.ending_invocation, "old");
     systemd_start_halfway(&w->agent);
-    assert_string_equal(w->unit->record.invocation, ""); /* It is up: somebody else has started it. */
+    assert_false(w->unit->record.start_sent); /* It is up: somebody else has started it. */
     agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
+
+    w->unit->link.stale = AGENT_STALE_UNKNOWN; /* Before the reload, the older content may start. */
+    strcpy(w->unit->record.invocation, "old");
     systemd_start_halfway(&w->agent);
-    assert_string_equal(w->unit->record.invocation, "old"); /* Only this run would be restarted. */
+    assert_false(w->unit->record.start_sent);
+    assert_string_equal(w->unit->record.invocation, "");
+
+    w->unit->link.stale = AGENT_STALE_NO;
+    systemd_start_halfway(&w->agent);
+    assert_true(w->unit->record.start_sent);
 }
 
 /* The session needs the states of all units: a unit with a retry pause of a minute must not delay it. */

@@ -968,6 +968,7 @@ static void test_a_leader_waits_for_the_spare_connections_of_voters(void **state
     w.scheduler.missing = id;
     assert_false(succession_postpones(&w.leader, "it", &since_ms));
     w.scheduler.missing = NULL;
+    succession_note(&w.leader, A, 0);
     w.follows = true;
     assert_false(succession_postpones(&w.leader, "it", &since_ms));
 }
