@@ -54,8 +54,8 @@ void systemd_retry_alone(struct systemd_call *call, const char *verb, const sd_b
 /* Whether the connection allows no more calls at present. */
 bool systemd_calls_full(const struct agent *agent);
 
-/* Blocks until systemd has handled all calls, or for some seconds. It may drop those of a closed connection.
- */
+/* Blocks until systemd has handled all pending calls, or until a timeout. systemd may drop the calls of a
+ * closed connection. */
 void systemd_calls_deliver(struct agent *agent);
 
 /* Forgets all calls: the connection is lost. */

@@ -213,8 +213,10 @@ static void test_what_fleetd_starts_at_its_end_is_not_restarted(void **state)
 
     w->agent.attached = true;
     w->unit->record.halfway = true;
+    strcpy(w->unit->job.ending_invocation, "old");
     systemd_start_halfway(&w->agent);
-    assert_false(w->unit->record.start_sent); /* It is up: somebody else has started it. */
+    assert_false(w->unit->record.start_sent); /* The unit is active, but the agent did not start it. */
+    assert_string_equal(w->unit->record.invocation, "");
     agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
 
     w->unit->link.stale = AGENT_STALE_UNKNOWN; /* Before the reload, the older content may start. */

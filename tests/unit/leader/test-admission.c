@@ -942,6 +942,7 @@ static void test_a_leader_waits_for_the_spare_connections_of_voters(void **state
 
     succession_note(&w.leader, id, 0);
     succession_review(&w.leader, &since_ms);
+    assert_int_not_equal(since_ms, 0);
     assert_true(succession_postpones(&w.leader, "it", &since_ms));
     since_ms -= 2 * SUCCESSION_WAIT_MS_MAX + 1;
     succession_review(&w.leader, &since_ms);
