@@ -92,11 +92,15 @@ static bool find_ordinary_place(struct conn *conn)
     if (lane->count == 0)
         return false;
     other = find_dispensable(lane);
-    if (!is_crowding(lane, other, conn))
-        other = lane->conns->entered_ms + stalled_ms <= uv_now(port->loop) ? lane->conns : NULL;
-    if (other != NULL)
-        drop(other);
-    return other != NULL;
+    if (!is_crowding(lane, other, conn)) {
+        /* A crowd must not displace a slow caller from elsewhere. */
+        if (!is_crowding(lane, other, lane->conns))
+            other = lane->conns;
+        if (other->entered_ms + stalled_ms > uv_now(port->loop))
+            return false;
+    }
+    drop(other);
+    return true;
 }
 
 /* ---- turning away ---- */

@@ -179,15 +179,6 @@ static void ping(struct fixture *f, struct end *end, struct latency *latency)
         latency->busiest_ns = busy_ns;
 }
 
-/* In a program that runs many times slower, a caller loses its place as a stalled one, and calls again. */
-static void call_again_if_slow(struct fixture *f, struct end *end)
-{
-    if (end->closed == 0 || patient_ms(1) == 1)
-        return;
-    *end = (struct end){0};
-    dial(f, end);
-}
-
 static void test_crowd(void **state)
 {
     struct fixture *f = *state;
@@ -213,10 +204,9 @@ static void test_crowd(void **state)
         atomic_fetch_add(&crowd->pings, 1);
         if (late.conn == NULL && late.closed == 0 && atomic_load(&crowd->came) > CROWD / 2)
             dial(f, &late); /* A real host gets through all this. */
-        call_again_if_slow(f, &late);
     }
     uv_thread_join(&crowd->thread);
-    WAIT(f, (call_again_if_slow(f, &late), late.opened || late.closed));
+    WAIT(f, late.opened || late.closed);
     assert_string_equal(late.reason, "");
     print_message("%zu pings among %u connections: half of them within %ju us (quiet %ju), 99 of 100 within "
                   "%ju us (%ju), "

@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -149,6 +150,22 @@ static void test_one_address_cannot_hold_the_lane(void **state)
     close_callers();
 }
 
+static void test_a_crowd_displaces_only_its_own_callers(void **state)
+{
+    struct fixture *f = *state;
+    const struct lane *lane = &f->server->lanes[LANE_ORDINARY];
+    _cleanup_(closep) int slow = -1;
+
+    port_set_greeting_ms(f->server, DEADLINE_MS);
+    slow = connect_from(f, "127.0.0.2");
+    assert_int_equal(send(slow, "\x16", 1, 0), 1);
+    WAIT(f, lane->count == 1);
+    fill_lane(f, "127.0.0.1", 0);
+    assert_true(session_gets_through(f, CONN_RANK_ORDINARY));
+    assert_non_null(strstr(lane->conns->peer, "127.0.0.2"));
+    close_callers();
+}
+
 /* Lets the client's port call a plain socket. */
 static size_t record_client_hello(struct fixture *f, uint8_t *bytes, size_t size)
 {
@@ -285,6 +302,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(test_stalled_callers_lose_their_places, setup_secure, teardown),
         cmocka_unit_test_setup_teardown(test_one_address_cannot_hold_the_lane, setup_secure, teardown),
+        cmocka_unit_test_setup_teardown(test_a_crowd_displaces_only_its_own_callers, setup_secure, teardown),
         cmocka_unit_test_setup_teardown(test_a_caller_that_has_left_gets_no_handshake, setup_secure,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_one_turn_writes_to_a_limited_number_of_peers, setup, teardown),
