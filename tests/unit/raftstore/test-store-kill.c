@@ -28,6 +28,7 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "raftstore/disk_watch.h"
+#include "raftstore/store_state.h"
 #include "tests/unit/support/compute.h"
 #include "tests/unit/support/deadline.h"
 #include "tests/unit/support/store-node.h"
@@ -169,6 +170,7 @@ static void start_leased(struct store *store, unsigned lease_ms)
     Fleet__SetLease lease = FLEET__SET_LEASE__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
 
+    store->busy_ms = 2 * DEADLINE_MS; /* As with a large registry. */
     change.name = (char *)"leased.service";
     change.text = (ProtobufCBinaryData){.len = strlen(text), .data = (uint8_t *)text};
     change.has_text = true;
@@ -673,7 +675,7 @@ static void test_a_busy_leader_is_replaced_before_leases_expire(void **state)
     say(&c->servers[0], &(struct message){.word = SAY_LEASE, .number = 3 * NODE_ELECTION_MS});
     insist(c, 1, NODE_TEXT_SMALL);
     insist(c, 2, NODE_TEXT_SMALL);
-    say(&c->servers[0], &(struct message){.word = SAY_COMPUTE, .number = 2800});
+    say(&c->servers[0], &(struct message){.word = SAY_COMPUTE, .number = 2 * DEADLINE_MS});
     WAIT(c, c->servers[1].times_led + c->servers[2].times_led > 0);
 }
 
