@@ -8,6 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import bus
 import lab as lab_module
 from kernel import inheriting_orphans, is_running
 from lab import Host, Lab, loop_devices_of, start_time, wait_until
@@ -53,6 +54,19 @@ def test_units_start_and_say_what_they_do(lab: Lab) -> None:
     assert lab.node1.main_pid("hello") > 1
     wait_until(lambda: lab.node1.journal("hello"), 20, "the service's word in the journal",
                accept=lambda text: "]: hello\n" in text)
+
+
+@lab_test(hosts=1, deadline_s=60)
+def test_the_bus_and_systemctl_agree(lab: Lab) -> None:
+    host, properties = lab.node1, list(bus.SIGNATURES)
+    host.run(["systemd-run", "--unit=a\\x2db@1", "-pType=notify", "-pNotifyAccess=all", "sh", "-c",
+              "systemd-notify --ready --status=bäck; exec sleep infinity"])
+    patterns = ["a*@1.service", "systemd-journald", "systemd-journald.socket", "missing.service", "none*"]
+    units = wait_until(lambda: bus.read_units(host.root, patterns, properties), 20, "the bus to respond")
+    assert units is not None and len(units) == 4 and units[0]["StatusText"] == "bäck"
+    host.systemctl("kill", "--signal=STOP", "dbus.service")
+    assert bus.read_units(host.root, patterns, properties) is None
+    assert {unit["Id"]: unit for unit in host.show_units(patterns, properties)} == {unit["Id"]: unit for unit in units}
 
 
 @lab_test(hosts=2, deadline_s=30)

@@ -13,6 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import bus
 import patience
 from kernel import (PYTHON, REMOVE_DEADLINE_S, LabError, ProcessRecord, cgroup_end, cgroup_event, cgroup_processes,
                     is_running, parent_of, process_record, run_ip, wait_until)
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from lab import Lab
 
 SUPERVISOR = Path(__file__).resolve().with_name("supervisor.py")
+ENTER_CGROUP = "lab.enter"
 BOOT_DEADLINE_S = 60.0
 HOLD_DEADLINE_S = 3600.0
 HOST_ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root",
@@ -96,7 +98,7 @@ class Host:
     def command(self, argv: Sequence[str | Path]) -> list[str]:
         """What to execute on this machine so that 'argv' is executed in the host, in the host's cgroup."""
         # Its cgroup, so that a freeze or a power cut reaches it too; one that systemd does not manage.
-        group = self.cgroup / "lab.enter"
+        group = self.cgroup / ENTER_CGROUP
         script = '[ -d "$0" ] || mkdir "$0" 2>/dev/null; echo $$ > "$0/cgroup.procs" && exec "$@"'
         return ["sh", "-c", script, str(group), "nsenter", "-t", str(self.pid1), "-m", "-p", "-C", "-u", "-i", "-n",
                 "--", *map(str, argv)]
@@ -132,7 +134,21 @@ class Host:
 
     def show(self, unit: str, property: str) -> str:
         """One property of a unit, as systemd says it."""
+        units = self._ask_bus([unit], [property])
+        if units is not None and len(units) == 1:
+            return units[0].get(property, "")
         return self.systemctl("show", "--value", "-p", property, "--", unit).stdout.rstrip("\n")
+
+    def show_units(self, patterns: Sequence[str], properties: Sequence[str]) -> list[dict[str, str]]:
+        """These properties of each unit that matches."""
+        units = self._ask_bus(patterns, properties)
+        if units is not None:
+            return units
+        answer = self.systemctl("show", "-p", ",".join(properties), "--", *patterns).stdout
+        return [dict(line.split("=", 1) for line in block.strip().splitlines()) for block in answer.split("\n\n") if block]
+
+    def _ask_bus(self, patterns: Sequence[str], properties: Sequence[str]) -> list[dict[str, str]] | None:
+        return bus.read_units(self.root, patterns, properties)
 
     def is_active(self, unit: str) -> bool:
         return self.show(unit, "ActiveState") == "active"
@@ -238,7 +254,7 @@ class Host:
         Otherwise the machine's init inherits the program, and the host's PID 1 cannot end before that init has reaped
         it. Some take seconds, which every measurement of a fail-over would include.
         """
-        entered = cgroup_processes(self.cgroup / "lab.enter")
+        entered = cgroup_processes(self.cgroup / ENTER_CGROUP)
         for pid in entered & {parent_of(pid) for pid in entered}:
             with suppress(FileNotFoundError, ProcessLookupError):  # Somebody has killed it meanwhile.
                 if not os.path.samefile(f"/proc/{pid}/ns/pid", f"/proc/{self.pid1}/ns/pid"):

@@ -18,7 +18,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from host import HOST_ENVIRONMENT, Host  # noqa: E402
+from host import ENTER_CGROUP, HOST_ENVIRONMENT, Host  # noqa: E402
 from kernel import (CLONE_NEWCGROUP, CLONE_NEWIPC, CLONE_NEWNET, CLONE_NEWNS, CLONE_NEWPID, CLONE_NEWUTS, MS_NODEV,  # noqa: E402
                     MS_NOEXEC, MS_NOSUID, MS_RDONLY, LabError, bind, cgroup_processes, mount, parent_of, pivot_to, run_ip,
                     setns, unshare)
@@ -38,7 +38,7 @@ def supervisor_main(directory: Path, name: str) -> int:
     child, answer = fork_boot(directory, name)
     print(answer, flush=True)
     os.dup2(2, 1)
-    signal.signal(signal.SIGALRM, lambda *_: wake_nsenter(cgroup / name / "lab.enter"))
+    signal.signal(signal.SIGALRM, lambda *_: wake_nsenter(cgroup / name / ENTER_CGROUP))
     signal.setitimer(signal.ITIMER_REAL, 1, 1)
     while (status := os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])) == REBOOTS:
         Lab.attach(directory).host(name).prepare_reboot()

@@ -103,6 +103,9 @@ class VM(Host):
             input: str | None = None) -> subprocess.CompletedProcess[str]:
         return super().run(argv, check, timeout * SLOWDOWN, input)
 
+    def _ask_bus(self, patterns: Sequence[str], properties: Sequence[str]) -> None:
+        """Its bus cannot be reached from outside."""
+
     def journal(self, unit: str | None = None, lines: int = 200) -> str:
         """Of a VM that does not respond, the end of its console instead."""
         try:

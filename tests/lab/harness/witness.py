@@ -37,9 +37,7 @@ def lives(hosts: Iterable[Host], *patterns: str) -> dict[str, list[Life]]:
     for host in hosts:
         if not host.is_up:
             continue
-        answer = host.systemctl("show", "-p", ",".join(PROPERTIES), "--", *patterns).stdout
-        for block in filter(None, answer.split("\n\n")):
-            value = dict(line.split("=", 1) for line in block.strip().splitlines())
+        for value in host.show_units(patterns, PROPERTIES):
             if value["ActiveState"] in RUNNING:
                 life = Life(value["Id"], host.name, int(value.get("MainPID", 0)), value["InvocationID"],
                             int(value.get("NRestarts", 0)))
