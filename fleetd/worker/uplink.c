@@ -615,7 +615,7 @@ static const struct conn_callbacks conn_callbacks = {
 static bool on_invitation(struct conn *conn, const struct spare_peer *peer,
                           const Fleet__Invitation *invitation, void *data)
 {
-    static const char why[] = "there is a new leader";
+    static const char why[] = "switching to a new leader";
     struct uplink *uplink = data;
     const bool was_open = uplink->state == UPLINK_OPEN;
 
@@ -746,7 +746,7 @@ void uplink_set_leader(struct uplink *uplink, const char *address, uint64_t term
     snprintf(uplink->leader, sizeof uplink->leader, "%s", address);
     uplink->redial.backoff_ms = 0;
     if (uplink->conn != NULL && !streq(uplink->dialled, address))
-        give_up(uplink, "there is a new leader");
+        give_up(uplink, "switching to a new leader");
     else if (uplink->conn == NULL)
         set_timer(uplink, 0);
 }
