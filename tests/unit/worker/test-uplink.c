@@ -9,6 +9,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -382,7 +383,7 @@ static struct end *connect_spare(struct host *host, struct fixture *f, bool vote
     spare = session + 1;
     f->server_proves = voter_proves;
     accepted.term = 5;
-    accepted.heartbeat_ms = patient_ms(400);
+    accepted.heartbeat_ms = MIN(patient_ms(400), 1500); /* An invitation must last for several heartbeats. */
     accepted.members = &voter;
     accepted.n_members = 1;
     send_down(session, SESSION_DOWN(ACCEPTED, .accepted = &accepted));
