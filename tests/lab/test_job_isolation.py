@@ -308,9 +308,9 @@ def logind(host: Host) -> Iterator[None]:
     try:
         yield
     finally:
-        host.systemctl("stop", "systemd-logind", "user@65534")
-        host.run(["ln", "-s", "/dev/null", mask])
+        host.run(["ln", "-s", "/dev/null", mask])  # First, or a session that ends would activate logind again.
         host.systemctl("daemon-reload")
+        host.systemctl("stop", "systemd-logind", "user@65534")
 
 
 def test_a_short_command_outside_the_unit_keeps_its_output(cluster: Cluster) -> None:
