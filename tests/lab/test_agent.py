@@ -355,6 +355,41 @@ def test_new_content_comes_exactly_once_also_when_the_agent_is_killed(lab: Lab) 
 
 
 @lab_test(hosts=1, deadline_s=60)
+def test_the_next_agent_keeps_only_a_run_that_an_agent_has_started(lab: Lab) -> None:
+    probe, name = Probe(lab), "a.service"
+    host = probe.host
+    text = "[Service]\nType=exec\nExecStart=/bin/sleep {}\nExecStop=/bin/sleep 1\n"
+
+    def update(content: str, generation: int) -> int:
+        probe.share({name: (content, "launched", generation)}, complete=True)
+        probe.wait(name, active="active", generation=generation, result="done")
+        return host.main_pid(name)
+
+    def seconds(pid: int) -> str:
+        return host.read(f"/proc/{pid}/cmdline").split("\0")[1]
+
+    update(text.format(9001), 1)
+    probe.share({name: (text.format(9002), "launched", 2)})
+    probe.wait(name, active="deactivating")
+    probe.kill()
+    host.systemctl("start", name)
+    assert seconds(host.main_pid(name)) == "9001"
+    host.systemctl("daemon-reload")  # It hides that the older content runs.
+    probe.start()
+    pid = update(text.format(9002), 2)
+    assert seconds(pid) == "9002"
+
+    # The agent is killed before the reply to its start, and only [X-Fleet] changes meanwhile.
+    probe.kill()
+    sent, mark, _ = host.read("/run/fleet/agent.state").rpartition(" start-sent\n")
+    assert mark
+    host.write("/run/fleet/agent.state", sent + mark)
+    probe.start()
+    assert update(text.format(9002) + "[X-Fleet]\nConflicts=b.service\n", 3) == pid
+    probe.quit()
+
+
+@lab_test(hosts=1, deadline_s=60)
 def test_what_lost_its_file_is_still_ours(lab: Lab) -> None:
     probe, names = Probe(lab), ["a.service", "wanted.service"]
     share = {"a.service": (SLEEP, "launched", 1), "wanted.service": (INSTALL, "launched", 1)}

@@ -125,12 +125,17 @@ static enum file_change change_of(const struct agent *agent, const struct local_
     return FILE_CHANGE_OUTSIDE;
 }
 
+static bool last_start_suffices(const struct local_unit *unit)
+{
+    return unit->file.change == FILE_CHANGE_X_FLEET && unit->restart <= unit->record.restarting;
+}
+
 /* Records whether a process of the older content keeps running when the new file is written. */
 static void note_restart(struct agent *agent, struct local_unit *unit)
 {
-    if (unit->record.start_sent || agent_unit_is_up(unit))
-        agent_unit_distrust_runs(agent, unit);
     unit->file.change = change_of(agent, unit);
+    if (unit->record.start_sent ? !last_start_suffices(unit) : agent_unit_is_up(unit))
+        agent_unit_distrust_runs(agent, unit);
     if (unit->file.change != FILE_CHANGE_PROCESS || !agent_unit_is_up(unit) ||
         streq(unit->record.hash, unit->hash))
         return;

@@ -3,6 +3,7 @@
 
 #include "fleetd/agent/systemd/call.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -267,17 +268,22 @@ int systemd_read_invocation(sd_bus_message *m, void *ret)
     return r >= 0 ? sd_bus_message_exit_container(m) : r;
 }
 
+int systemd_send_and_wait(struct agent *agent, sd_bus_message *m)
+{
+    const int r = m != NULL ? sd_bus_call(agent->sd, m, DELIVER_TIMEOUT_US, NULL, NULL) : -ENOTCONN;
+
+    sd_bus_message_unref(m);
+    return r;
+}
+
 void systemd_calls_deliver(struct agent *agent)
 {
-    /* systemd handles calls in their order. */
-    sd_bus_message *m =
-        agent->attached && agent->calls != NULL ? systemd_new_get_own(agent, "Version") : NULL;
     int r;
 
-    if (m == NULL)
+    if (!agent->attached || agent->calls == NULL)
         return;
-    r = sd_bus_call(agent->sd, m, DELIVER_TIMEOUT_US, NULL, NULL);
-    sd_bus_message_unref(m);
+    /* systemd handles calls in their order. */
+    r = systemd_send_and_wait(agent, systemd_new_get_own(agent, "Version"));
     if (r < 0)
         log_warn("systemd has not confirmed the last requests: %s; the next start of fleetd repeats them",
                  strerror(-r));

@@ -54,6 +54,10 @@ void systemd_retry_alone(struct systemd_call *call, const char *verb, const sd_b
 /* Whether the connection allows no more calls at present. */
 bool systemd_calls_full(const struct agent *agent);
 
+/* Only for the end of fleetd: blocks until the reply or a timeout. Takes 'm', which may be NULL. Returns a
+ * negative errno if the call has failed. */
+int systemd_send_and_wait(struct agent *agent, sd_bus_message *m);
+
 /* Blocks until systemd has handled all pending calls, or until a timeout. systemd may drop the calls of a
  * closed connection. */
 void systemd_calls_deliver(struct agent *agent);

@@ -136,8 +136,8 @@ static void on_invocation(struct systemd_call *call, sd_bus_message *m, const sd
     if (!agent_unit_restarts_now(unit))
         return; /* The desired state has changed. */
     systemd_read_invocation(m, invocation);
-    /* See agent_unit_distrust_runs(). */
-    any_run = record->halfway && !record->start_sent && record->invocation[0] == '\0';
+    /* A run that the agent did not start may have the older content. */
+    any_run = record->halfway && !record->start_sent;
     if (record->restarting == unit->generation && !any_run && !streq(record->invocation, invocation)) {
         unit->job.generation = unit->generation;
         systemd_runs_continue(unit, unit->generation);

@@ -220,32 +220,47 @@ void systemd_unload_unit(struct agent *agent, struct local_unit *unit)
     systemd_send(agent, systemd_new_job(agent, "StopUnit", unit->name), on_unloading, &unit, 1);
 }
 
+static bool awaits_reload(const struct agent *agent, const struct local_unit *unit)
+{
+    return agent->reload_asked && unit->work.busy && unit->link.stale == AGENT_STALE_YES;
+}
+
+/* systemd may refuse the pending reload, and its reply will not be read. So it is repeated. */
+static bool confirm_reload(struct agent *agent)
+{
+    for (const struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
+        if (unit->record.halfway && awaits_reload(agent, unit))
+            return systemd_send_and_wait(agent, systemd_new_call(agent, "Reload", "")) >= 0;
+    return false;
+}
+
 /* Returns the method that starts the unit, and records whether the next fleetd may leave that run alone. */
-static const char *prepare_last_start(struct agent *agent, struct local_unit *unit)
+static const char *prepare_last_start(struct agent *agent, struct local_unit *unit, bool has_reloaded)
 {
     const bool is_loaded = unit->link.stale == AGENT_STALE_NO;
-    const bool awaits_reload = agent->reload_asked && unit->work.busy && unit->link.stale == AGENT_STALE_YES;
 
     if (unit->record.start_sent || (is_loaded && agent_unit_is_up(unit)))
         return "StartUnit";
-    if (!is_loaded && (agent_unit_is_up(unit) || !awaits_reload)) {
+    if (!is_loaded && (agent_unit_is_up(unit) || !has_reloaded || !awaits_reload(agent, unit))) {
         agent_unit_distrust_runs(agent, unit); /* systemd may still have the older content. */
         return "StartUnit";
     }
     unit->record.start_sent = true;
     agent_unit_save_record(agent, unit);
-    /* Until systemd has answered the reload, somebody may have started the older content unseen. */
+    /* Before the reload, somebody may have started the older content unseen. */
     return is_loaded ? "StartUnit" : "RestartUnit";
 }
 
 void systemd_start_halfway(struct agent *agent)
 {
+    const bool has_reloaded = agent->attached && confirm_reload(agent);
+
     for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next) {
         const char *method;
 
         if (!agent->attached || !unit->record.halfway || unit->stop_ms > 0 || unit->dropin.stop_ms > 0)
             continue; /* Meanwhile the unit may need a lease: then the next fleetd starts it under that. */
-        method = prepare_last_start(agent, unit);
+        method = prepare_last_start(agent, unit, has_reloaded);
         unit->job.generation = unit->record.restarting;
         systemd_send(agent, systemd_new_job(agent, method, unit->name), systemd_ignore_reply, NULL, 0);
     }

@@ -225,6 +225,11 @@ static void test_what_fleetd_starts_at_its_end_is_not_restarted(void **state)
     assert_false(w->unit->record.start_sent);
     assert_string_equal(w->unit->record.invocation, "");
 
+    w->unit->link.stale = AGENT_STALE_YES; /* systemd does not confirm the reload. */
+    w->agent.reload_asked = w->unit->work.busy = true;
+    systemd_start_halfway(&w->agent);
+    assert_false(w->unit->record.start_sent);
+
     w->unit->link.stale = AGENT_STALE_NO;
     systemd_start_halfway(&w->agent);
     assert_true(w->unit->record.start_sent);
