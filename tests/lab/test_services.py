@@ -73,7 +73,7 @@ def test_a_port_has_a_name_of_its_own(cluster: Cluster) -> None:
     cluster.wait_active("shop.service")
     for name in ("redis", "cache", "admin"):
         wait_units(three, name, "cache.service")
-    environment = one.run(["cat", f"/proc/{one.show('shop.service', 'MainPID')}/environ"]).stdout.split("\0")
+    environment = one.run(["cat", f"/proc/{one.main_pid('shop.service')}/environ"]).stdout.split("\0")
     assert "REDIS_SERVICE_PORT=6379" in environment and "REDIS_SERVICE_PORT_ADMIN=80" not in environment, environment
     assert cluster.ctl(one, "list-services", "--no-legend", "redis").stdout.split() == [
         "redis", "redis:6379", "1", two.ip, "cache.service"]
@@ -110,14 +110,14 @@ def test_units_start_and_stop_in_order(cluster: Cluster) -> None:
 
     cluster.ctl(one, "start", *files)
     assert when(three, "store.service", "up") < when(two, "api.service", "up") < when(one, "shop.service", "up")
-    pid = two.show("api.service", "MainPID")
+    pid = two.main_pid("api.service")
     environment = two.run(["cat", f"/proc/{pid}/environ"]).stdout.split("\0")
     assert {"STORE_SERVICE_HOST=store.fleet.internal", "STORE_SERVICE_PORT=6379",
             "STORE_SERVICE_PORT_ADMIN=6380"} <= set(environment)
 
     # What is needed may go; what needs it stays.
     cluster.ctl(one, "stop", "store.service")
-    assert two.is_active("api.service") and two.show("api.service", "MainPID") == pid
+    assert two.is_active("api.service") and two.main_pid("api.service") == pid
     cluster.ctl(one, "start", "store.service")
 
     cluster.ctl(one, "stop", "store.service", "api.service", "shop.service")

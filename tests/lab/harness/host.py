@@ -154,8 +154,19 @@ class Host:
         return self.show(unit, "ActiveState") == "active"
 
     def main_pid(self, unit: str) -> int:
-        """The main process of a unit, as the host counts; 0 for none."""
-        return int(self.show(unit, "MainPID") or 0)
+        """The main process of a unit, as the host counts; 0 for none.
+
+        A service of Type=simple is active before its program runs. This waits, so that /proc describes the program."""
+        pid = int(self.show(unit, "MainPID") or 0)
+        wait_until(lambda: not self._is_before_exec(pid), 20, f"systemd to execute the program of {unit}")
+        return pid
+
+    def _is_before_exec(self, pid: int) -> bool:
+        try:
+            command, systemd = ((self.root / f"proc/{each}/cmdline").read_bytes() for each in (pid, 1))
+        except OSError:
+            return False
+        return command in (b"", systemd) or command.startswith((b"(", b"/usr/lib/systemd/systemd-executor"))
 
     def journal(self, unit: str | None = None, lines: int = 200) -> str:
         """The last lines of the journal, of all boots of this host; works while it is down, too."""

@@ -103,6 +103,9 @@ class VM(Host):
             input: str | None = None) -> subprocess.CompletedProcess[str]:
         return super().run(argv, check, timeout * SLOWDOWN, input)
 
+    def _is_before_exec(self, pid: int) -> bool:
+        return False  # Its /proc is not visible from here.
+
     def _ask_bus(self, patterns: Sequence[str], properties: Sequence[str]) -> None:
         """Its bus cannot be reached from outside."""
 
