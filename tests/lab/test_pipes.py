@@ -276,7 +276,7 @@ def test_a_drain_waits_for_the_command_until_its_deadline(cluster: Cluster) -> N
     ran_once_without_eof(cluster, home)
 
 
-@lab_test(long=True, deadline_s=150)
+@lab_test(long=True, deadline_s=400)
 def test_a_reboot_fails_the_command(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     client, home = followers(cluster)
@@ -287,6 +287,8 @@ def test_a_reboot_fails_the_command(cluster: Cluster) -> None:
         code, err = end(running)
         cluster.wait_ready()
         assert code == 125 and "The output is incomplete" in err, err
+        # The job's retry may be placed after the client's last request. Its relay then waits two minutes for a client.
+        nothing_is_left(cluster, 150)
         ran_once_without_eof(cluster, home)
 
 
