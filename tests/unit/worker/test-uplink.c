@@ -530,25 +530,35 @@ static void test_an_invited_host_asks_for_its_lease_until_its_session_opens(void
     host_done(&host);
 }
 
+/* The next call that opens a session. On a slow machine, the host may give up a call before that. */
+static struct end *await_opening(struct fixture *f)
+{
+    const size_t count = f->accepted_count;
+
+    WAIT(f, f->accepted_count > count && f->accepted[f->accepted_count - 1].messages > 0);
+    return &f->accepted[f->accepted_count - 1];
+}
+
 static void test_a_host_is_urgent_only_until_its_lease_has_expired(void **state)
 {
     struct fixture *f = *state;
     Fleet__SessionAccepted accepted = FLEET__SESSION_ACCEPTED__INIT;
     struct host host;
+    struct end *session;
 
     f->server_proves = true;
     host_init(&host, f);
     host.wants_lease = true;
-    WAIT(f, f->accepted[0].messages == 1);
+    session = await_opening(f);
     accepted.heartbeat_ms = 400;
     accepted.ttl_ms = 2900;
-    send_down(&f->accepted[0], SESSION_DOWN(ACCEPTED, .accepted = &accepted));
-    WAIT(f, f->accepted[0].messages >= 2);
-    conn_close(f->accepted[0].conn, "test");
-    WAIT(f, f->accepted_count == 2);
-    assert_int_equal(conn_rank(f->accepted[1].conn), CONN_RANK_URGENT);
-    WAIT(f, f->accepted_count == 3); /* The opening times out after the lease. */
-    assert_int_equal(conn_rank(f->accepted[2].conn), CONN_RANK_ORDINARY);
+    send_down(session, SESSION_DOWN(ACCEPTED, .accepted = &accepted));
+    WAIT(f, session->messages >= 2);
+    conn_close(session->conn, "test");
+    session = await_opening(f);
+    assert_int_equal(conn_rank(session->conn), CONN_RANK_URGENT);
+    session = await_opening(f); /* The last one times out after the lease. */
+    assert_int_equal(conn_rank(session->conn), CONN_RANK_ORDINARY);
     host_done(&host);
 }
 
