@@ -5,18 +5,15 @@ cluster meanwhile changes that."""
 from __future__ import annotations
 
 import hashlib
-import json
 import os
 import re
-import statistics
 import subprocess
 import time
 
 import patience
-import sanitizers
 from fleet import Cluster, write_service
 from lab import Host, wait_until
-from testing import Needs, NotHere, lab_test
+from testing import Needs, lab_test
 
 SHARED = True
 NEEDS = Needs(hosts=3)
@@ -25,20 +22,6 @@ WORDS = ["a b", "", "'q'", '"d"', "$HOME", "${HOME}", "$$", "%i", "%%", "%n %h",
          ";", "\\;", "é ü 日本", "\u2028", " lead", "trail ", "#c", "*", "~", "a\\", "\x01", "\r", "\udce4\udcff", "x" * 300]
 SHOW = "import os, sys; print([os.fsencode(word) for word in sys.argv[1:]])"
 DIGEST = "import hashlib, sys; print(hashlib.sha1(sys.stdin.buffer.read()).hexdigest())"
-
-# Runs in a host: by turns a command with systemd-run and with fleetctl; prints how long each took, in seconds.
-# A move into a cgroup waits 10 ms or more for an RCU grace period, unless another move has just preceded it. Without the pause,
-# that depends on the end of the previous command, and halves the time of systemd-run in some series.
-PAIRS = r"""
-import json, subprocess, time
-def run(*command):
-    time.sleep(0.1)
-    begin = time.perf_counter()
-    subprocess.run(command, check=True, stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    return time.perf_counter() - begin
-print(json.dumps([[run("systemd-run", "--wait", "true"), run("fleetctl", "run", "--wait", "--", "true")] for _ in range(15)]))
-"""
-RATIO = 3
 MANY_ENDS = 'for n in $(seq 30); do fleetctl run --wait -q sh -c "seq 300; printf end" </dev/null | tail -n 2 | tr -d "\\n"; echo; done'
 
 
@@ -201,17 +184,6 @@ def test_a_lost_leader_does_no_harm(cluster: Cluster) -> None:
     assert out.split() == [str(n) for n in (*range(2, 101), *range(1, 101))] and running.returncode == 0, (out, err)
     home.run(["rm", "/run/go"])
     cluster.wait_ready()
-
-
-def test_speed(cluster: Cluster) -> None:
-    if sanitizers.is_sanitized(cluster.build):
-        raise NotHere("programs with sanitizers are slower")
-    cluster.wait_voters(3)
-    pairs = json.loads(cluster.hosts[0].run(["python3", "-c", PAIRS], timeout=60).stdout)
-    ratio = statistics.median(fleet_s / floor_s for floor_s, fleet_s in pairs)
-    print(f"       a command: systemd-run {statistics.median(a for a, _ in pairs) * 1000:.0f} ms, "
-          f"fleetctl {statistics.median(b for _, b in pairs) * 1000:.0f} ms, {ratio:.1f} times as long")
-    assert ratio <= RATIO * patience.FACTOR
 
 
 def home_of(cluster: Cluster, unit: str) -> Host:

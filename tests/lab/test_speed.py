@@ -34,6 +34,19 @@ print(json.dumps([[start(f"/run/systemd/system/floor-{n}.service", ["systemctl",
                    start(f"/root/units/pair-{n}.service", ["fleetctl", "start", f"/root/units/pair-{n}.service"])]
                   for n in range(15)]))
 """
+# Runs in a host: by turns a command with systemd-run and with fleetctl; prints how long each took, in seconds.
+# A move into a cgroup waits 10 ms or more for an RCU grace period, unless another move has just preceded it. Without the pause,
+# that depends on the end of the previous command, and halves the time of systemd-run in some series.
+RUN_PAIRS = r"""
+import json, subprocess, time
+def run(*command):
+    time.sleep(0.1)
+    begin = time.perf_counter()
+    subprocess.run(command, check=True, stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    return time.perf_counter() - begin
+print(json.dumps([[run("systemd-run", "--wait", "true"), run("fleetctl", "run", "--wait", "--", "true")] for _ in range(15)]))
+"""
+RUN_RATIO = 3
 START_ONE_RATIO = 5
 START_MANY_RATIO = 3
 STATUS_MANY_RATIO = 2
@@ -58,6 +71,15 @@ def test_start_of_one_new_unit(cluster: Cluster) -> None:
     assert fleet_s < START_ONE_RATIO * floor_s * patience.FACTOR
     cluster.ctl(one, "destroy", "pair-*")
     one.run(["sh", "-c", "systemctl stop 'floor-*' && rm /run/systemd/system/floor-*"])
+
+
+def test_run_of_one_command(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    pairs = json.loads(cluster.hosts[0].run(["python3", "-c", RUN_PAIRS], timeout=60).stdout)
+    ratio = statistics.median(fleet_s / floor_s for floor_s, fleet_s in pairs)
+    print(f"       a command: systemd-run {statistics.median(a for a, _ in pairs) * 1000:.0f} ms, "
+          f"fleetctl {statistics.median(b for _, b in pairs) * 1000:.0f} ms, {ratio:.1f} times as long")
+    assert ratio <= RUN_RATIO * patience.FACTOR
 
 
 def start_with_systemd(hosts: list[Host], round: int) -> float:
