@@ -363,11 +363,13 @@ static void test_the_latest_answer_allows_a_stop(void **state)
 
 /* ---- spare connections ---- */
 
+#define VOTER_IP "127.0.7.1" /* Other programs occupy thousands of ports of 127.0.0.2. */
+
 /* The host gets a session in term 5 of a large cluster. The server also plays the other voter, under a second
  * address. Returns its end of the spare connection, which follows that of the session. */
 static struct end *connect_spare(struct host *host, struct fixture *f, bool voter_proves)
 {
-    _cleanup_(freep) char *voter = xasprintf("127.0.0.2:%u", server_port(f));
+    _cleanup_(freep) char *voter = xasprintf(VOTER_IP ":%u", server_port(f));
     struct port_identity identity = identity_of(1);
     Fleet__SessionAccepted accepted = FLEET__SESSION_ACCEPTED__INIT;
     Fleet__Heartbeat heartbeat = FLEET__HEARTBEAT__INIT;
@@ -435,7 +437,7 @@ static void test_a_later_leader_takes_over_on_a_spare_connection(void **state)
 static void test_a_host_awaits_its_invitation_after_a_silent_leader(void **state)
 {
     struct fixture *f = *state;
-    _cleanup_(freep) char *voter = xasprintf("127.0.0.2:%u", server_port(f));
+    _cleanup_(freep) char *voter = xasprintf(VOTER_IP ":%u", server_port(f));
     Fleet__Heartbeat heartbeat = FLEET__HEARTBEAT__INIT;
     struct host host;
     struct end *spare = connect_spare(&host, f, true);
