@@ -173,6 +173,7 @@ def test_an_array(cluster: Cluster) -> None:
 
 
 def test_a_lost_leader_does_no_harm(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
     leader = cluster.wait_leader()
     home = cluster.others_of(leader)[0]
     running = begin(cluster, "-q", f"--machine={home.name}", "sh", "-c", "seq 100; while ! test -e /run/go; do sleep 0.1; done; seq 100")

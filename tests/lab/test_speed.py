@@ -212,3 +212,14 @@ def test_a_rollout_to_300_replicas(cluster: Cluster) -> None:
         ratios.append(fleet_s / floor_s)
     assert statistics.median(ratios) < ROLLOUT_RATIO, ratios
     cluster.ctl(one, "destroy", "web@", timeout=120)
+
+
+@lab_test(long=True, deadline_s=120)
+def test_run_after_a_killed_leader(cluster: Cluster) -> None:
+    for _ in range(4):
+        cluster.wait_voters(3)
+        leader = cluster.wait_leader()
+        leader.systemctl("kill", "--signal=KILL", "fleetd")
+        cluster.wait_leader(other_than=leader)
+        cluster.wait_ready()
+        test_run_of_one_command(cluster)
