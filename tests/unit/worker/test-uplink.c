@@ -365,6 +365,15 @@ static void test_the_latest_answer_allows_a_stop(void **state)
 
 #define VOTER_IP "127.0.7.1" /* Other programs occupy thousands of ports of 127.0.0.2. */
 
+/* The next call that opens a session. On a slow machine, the host may give up a call before that. */
+static struct end *await_opening(struct fixture *f)
+{
+    const size_t count = f->accepted_count;
+
+    WAIT(f, f->accepted_count > count && f->accepted[f->accepted_count - 1].messages == 1);
+    return &f->accepted[f->accepted_count - 1];
+}
+
 /* The host gets a session in term 5 of a large cluster. The server also plays the other voter, under a second
  * address. Returns its end of the spare connection, which follows that of the session. */
 static struct end *connect_spare(struct host *host, struct fixture *f, bool voter_proves)
@@ -380,8 +389,7 @@ static struct end *connect_spare(struct host *host, struct fixture *f, bool vote
     assert_int_equal(port_listen(f->server, voter, NULL), 0);
     f->server_proves = true;
     host_init(host, f);
-    WAIT(f, f->accepted_count > 0 && f->accepted[f->accepted_count - 1].messages == 1);
-    session = &f->accepted[f->accepted_count - 1];
+    session = await_opening(f);
     spare = session + 1;
     f->server_proves = voter_proves;
     accepted.term = 5;
@@ -530,15 +538,6 @@ static void test_an_invited_host_asks_for_its_lease_until_its_session_opens(void
     WAIT(f, spare->messages >= before + 4);
     assert_true(uplink_is_opening(host.uplink));
     host_done(&host);
-}
-
-/* The next call that opens a session. On a slow machine, the host may give up a call before that. */
-static struct end *await_opening(struct fixture *f)
-{
-    const size_t count = f->accepted_count;
-
-    WAIT(f, f->accepted_count > count && f->accepted[f->accepted_count - 1].messages > 0);
-    return &f->accepted[f->accepted_count - 1];
 }
 
 static void test_a_host_is_urgent_only_until_its_lease_has_expired(void **state)
