@@ -225,7 +225,8 @@ static bool awaits_reload(const struct agent *agent, const struct local_unit *un
     return agent->reload_asked && unit->work.busy && unit->link.stale == AGENT_STALE_YES;
 }
 
-/* systemd may refuse the pending reload, and its reply will not be read. So it is repeated. */
+/* fleetd exits without the reply to its pending daemon-reload, which may fail. So fleetd calls Reload()
+ * again, and waits for the result. */
 static bool confirm_reload(struct agent *agent)
 {
     for (const struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
@@ -247,7 +248,7 @@ static const char *prepare_last_start(struct agent *agent, struct local_unit *un
     }
     unit->record.start_sent = true;
     agent_unit_save_record(agent, unit);
-    /* Before the reload, somebody may have started the older content unseen. */
+    /* An operator or another unit may have started the old revision before the daemon-reload. */
     return is_loaded ? "StartUnit" : "RestartUnit";
 }
 
