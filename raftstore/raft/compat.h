@@ -219,6 +219,18 @@ static inline void raft_compat_extend_election_timer(struct raft *raft, raft_tim
         raft->election_timer_start + ms < now ? raft->election_timer_start + ms : now;
 }
 
+/* When the election timer was started. */
+static inline raft_time raft_compat_election_timer(const struct raft *raft)
+{
+    return raft->election_timer_start;
+}
+
+static inline void raft_compat_rewind_election_timer(struct raft *raft, raft_time ms, raft_time earliest)
+{
+    raft->election_timer_start =
+        raft->election_timer_start > earliest + ms ? raft->election_timer_start - ms : earliest;
+}
+
 /* On a follower: forgets the leader of this term. */
 static inline void raft_compat_forget_leader(struct raft *raft)
 {

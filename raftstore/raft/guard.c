@@ -80,6 +80,19 @@ static void excuse_late_tick(struct guard *guard, raft_time now)
     guard->tick_ms = now;
 }
 
+/* A leader of 0.22 restarts its election timer at each tick, and stops pipelining to a server that has not
+ * answered by the next one. But the tick after a write sends no heartbeat, so every pause ends the pipeline,
+ * and the next write waits for a tick. So the timer stays half an election timeout behind. The leader still
+ * steps down one election timeout after it last heard a majority. */
+static void pass_tick(struct guard *guard)
+{
+    const raft_time before = raft_compat_election_timer(guard->raft);
+
+    guard->tick(&guard->io);
+    if (!RAFT_COMPAT_IS_015 && guard->role == RAFT_LEADER && raft_state(guard->raft) == RAFT_LEADER)
+        raft_compat_rewind_election_timer(guard->raft, guard->raft->election_timeout / 2, before);
+}
+
 static void on_tick(struct raft_io *inner)
 {
     struct guard *guard = guard_of(inner);
@@ -102,7 +115,7 @@ static void on_tick(struct raft_io *inner)
     if (guard->dead)
         return;
     raft_compat_copy_capacity(&guard->io, guard->inner);
-    guard->tick(&guard->io);
+    pass_tick(guard);
     guard_observe(guard);
 }
 

@@ -3,6 +3,7 @@ UNIT_TESTS += \
 	tests/unit/raftstore/test-disk-watch \
 	tests/unit/raftstore/test-guard \
 	tests/unit/raftstore/test-guard-chaos \
+	tests/unit/raftstore/test-guard-contact \
 	tests/unit/raftstore/test-guard-disk \
 	tests/unit/raftstore/test-guard-failover \
 	tests/unit/raftstore/test-guard-members \
