@@ -225,10 +225,13 @@ static inline raft_time raft_compat_election_timer(const struct raft *raft)
     return raft->election_timer_start;
 }
 
-static inline void raft_compat_rewind_election_timer(struct raft *raft, raft_time ms, raft_time earliest)
+/* Returns how far it was rewound. */
+static inline raft_time raft_compat_rewind_election_timer(struct raft *raft, raft_time ms, raft_time earliest)
 {
-    raft->election_timer_start =
-        raft->election_timer_start > earliest + ms ? raft->election_timer_start - ms : earliest;
+    const raft_time start = raft->election_timer_start;
+
+    raft->election_timer_start = start > earliest + ms ? start - ms : earliest;
+    return start - raft->election_timer_start;
 }
 
 /* On a follower: forgets the leader of this term. */

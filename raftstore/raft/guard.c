@@ -68,29 +68,32 @@ static void begin_term(struct guard *guard, raft_time now)
 }
 
 /* After a long turn, libuv runs timers before it reads. libraft would take the unread messages for silence,
- * and campaign or step down. So a late tick counts as one interval. */
+ * and campaign or step down. So a late tick counts as one interval. The responses that would have made up for
+ * the rewind in pass_tick() are too old now, so it is undone. */
 static void excuse_late_tick(struct guard *guard, raft_time now)
 {
     const raft_time interval = guard->raft->heartbeat_timeout, passed = now - guard->tick_ms;
 
     if (guard->tick_ms != 0 && passed > 2 * interval && raft_compat_has_leader(guard->raft)) {
         guard_fire(guard, GUARD_RULE_TICK_LATE);
-        raft_compat_extend_election_timer(guard->raft, passed - interval, now);
+        raft_compat_extend_election_timer(guard->raft, passed - interval + guard->rewound_ms, now);
     }
     guard->tick_ms = now;
 }
 
 /* A leader of 0.22 restarts its election timer at each tick, and stops pipelining to a server that has not
  * answered by the next one. But the tick after a write sends no heartbeat, so every pause ends the pipeline,
- * and the next write waits for a tick. So the timer stays half an election timeout behind. The leader still
- * steps down one election timeout after it last heard a majority. */
+ * and the next write waits for a tick. So the timer stays two ticks behind. The leader still steps down
+ * one election timeout after it last heard a majority. */
 static void pass_tick(struct guard *guard)
 {
+    const raft_time interval = guard->raft->heartbeat_timeout;
     const raft_time before = raft_compat_election_timer(guard->raft);
 
     guard->tick(&guard->io);
+    guard->rewound_ms = 0;
     if (!RAFT_COMPAT_IS_015 && guard->role == RAFT_LEADER && raft_state(guard->raft) == RAFT_LEADER)
-        raft_compat_rewind_election_timer(guard->raft, guard->raft->election_timeout / 2, before);
+        guard->rewound_ms = raft_compat_rewind_election_timer(guard->raft, 2 * interval, before);
 }
 
 static void on_tick(struct raft_io *inner)

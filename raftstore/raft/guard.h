@@ -119,7 +119,8 @@ struct guard {
     raft_io_tick_cb tick;
     raft_io_recv_cb recv;
     raft_io_close_cb closed;
-    raft_time tick_ms; /* Of the latest tick; 0: there was none. */
+    raft_time tick_ms;    /* Of the latest tick; 0: there was none. */
+    raft_time rewound_ms; /* How far that tick rewound the election timer. */
 
     int role; /* As last reported by on_role. */
     raft_term term;

@@ -15,6 +15,7 @@
 #define COMMIT_MS    40 /* Two messages and a write. */
 #define PAUSE_MAX_MS 2500
 #define PAUSE_ADD_MS 110
+#define STALL_MS     1500
 
 static struct cluster c;
 
@@ -67,6 +68,11 @@ static void bare_write_after_a_pause(void **state)
 }
 
 /* 0.15 looks only once in each election timeout. */
+static raft_time latest_step_down_ms(const struct raft *raft)
+{
+    return raft->election_timeout + (RAFT_COMPAT_IS_015 ? raft->election_timeout : raft->heartbeat_timeout);
+}
+
 static void test_an_isolated_leader_steps_down_after_an_election_timeout(void **state)
 {
     for (unsigned pause_ms = 0; pause_ms < PAUSE_MAX_MS; pause_ms += PAUSE_ADD_MS) {
@@ -74,7 +80,7 @@ static void test_an_isolated_leader_steps_down_after_an_election_timeout(void **
 
         begin(true);
         timeout_ms = cluster_raft(&c, 0)->election_timeout;
-        latest_ms = timeout_ms + (RAFT_COMPAT_IS_015 ? timeout_ms : cluster_raft(&c, 0)->heartbeat_timeout);
+        latest_ms = latest_step_down_ms(cluster_raft(&c, 0));
         cluster_run(&c, pause_ms);
         commit();
         heard_ms = raft_fixture_time(&c.fixture);
@@ -85,11 +91,34 @@ static void test_an_isolated_leader_steps_down_after_an_election_timeout(void **
     }
 }
 
+static void test_a_stall_of_the_leader_counts_as_one_tick(void **state)
+{
+    for (unsigned pause_ms = 0; pause_ms < PAUSE_MAX_MS; pause_ms += PAUSE_ADD_MS) {
+        const struct raft *leader;
+        raft_time resumed_ms;
+
+        begin(true);
+        leader = cluster_raft(&c, 0);
+        cluster_run(&c, pause_ms);
+        commit();
+        cluster_kill(&c, 0);
+        cluster_run(&c, STALL_MS);
+        cluster_revive(&c, 0);
+        resumed_ms = raft_fixture_time(&c.fixture);
+        assert_true(cluster_run_until_state(&c, 0, RAFT_FOLLOWER));
+        assert_int_equal(cluster_fired(&c, 0, GUARD_RULE_TICK_LATE), 1);
+        assert_in_range(raft_fixture_time(&c.fixture) - resumed_ms,
+                        leader->election_timeout - leader->heartbeat_timeout, latest_step_down_ms(leader));
+        raft_cluster_done(&c);
+    }
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
         TWINS(write_after_a_pause),
         cmocka_unit_test(test_an_isolated_leader_steps_down_after_an_election_timeout),
+        cmocka_unit_test(test_a_stall_of_the_leader_counts_as_one_tick),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
