@@ -22,6 +22,7 @@
 #include "protocol/fleet.pb-c.h"
 #include "protocol/limits.h"
 #include "raftstore/raft/codec.h"
+#include "raftstore/raft/guard.h"
 #include "raftstore/raft/snapshot_assembly.h"
 #include "raftstore/raft/transport.h"
 #include "tests/unit/support/deadline.h"
@@ -372,6 +373,7 @@ struct server {
     struct raft_uv_transport transport;
     struct raft_fsm fsm;
     struct raft raft;
+    struct guard guard;
     bool running, closed;
     char dir[64];
     uint64_t applied, sum, restored;
@@ -966,8 +968,19 @@ static void check(struct server *s, int rv)
         fail_msg("server %u: %s: %s", (unsigned)s->id, raft_strerror(rv), s->raft.errmsg);
 }
 
+static void on_fatal(void *data, const char *what, int status)
+{
+    fail_msg("%s: %s", what, raft_strerror(status));
+}
+
+static void on_role(void *data, int old_role, int new_role, raft_term term)
+{
+}
+
+/* With the guard, as in fleetd. Without it, 0.22 leaks a snapshot that arrives while it installs one. */
 static void server_start(struct server *s, bool bootstrap)
 {
+    const struct guard_callbacks guard_callbacks = {.on_fatal = on_fatal, .on_role = on_role};
     const struct transport_callbacks callbacks = {.on_resolve = on_resolve};
 
     s->closed = false;
@@ -979,7 +992,8 @@ static void server_start(struct server *s, bool bootstrap)
     transport_install(s->net, &s->io);
     s->fsm = (struct raft_fsm){
         .version = 1, .data = s, .apply = fsm_apply, .snapshot = fsm_snapshot, .restore = fsm_restore};
-    check(s, raft_init(&s->raft, &s->io, &s->fsm, s->id, s->address));
+    guard_init(&s->guard, &s->raft, &s->io, &guard_callbacks, s);
+    check(s, raft_init(&s->raft, guard_io(&s->guard), &s->fsm, s->id, s->address));
     s->raft.data = s;
     raft_set_election_timeout(&s->raft, 1000);
     raft_set_heartbeat_timeout(&s->raft, 100);
@@ -1014,6 +1028,7 @@ static void server_stop(struct server *s)
     raft_close(&s->raft, on_raft_closed);
     WAIT(s->world, s->closed);
     raft_uv_close(&s->io);
+    guard_done(&s->guard);
     s->running = false;
 }
 
