@@ -115,11 +115,18 @@ def test_a_name_is_answered_once_and_only_a_valid_one(cluster: Cluster) -> None:
 def test_one_client_cannot_take_all_watches(cluster: Cluster) -> None:
     host = prepared(cluster)
     # fleetd handles a request as a whole, so the first response shows that it has taken all the watches that it will.
+    # A query can time out while the leader still answers those. The last request shows that the client has kept them.
     found = asked(host, """
-import subprocess
+import subprocess, time
 connection = connect()
 ask(connection, [f"n{i}" for i in range(17000)], last="n0")
-print(json.dumps(subprocess.check_output(["dig", "@127.0.0.1", "-p7353", "new.fleet.internal"], text=True)))
+for _ in range(20):
+    found = subprocess.check_output(["dig", "@127.0.0.1", "-p7353", "new.fleet.internal"], text=True)
+    if "status: SERVFAIL" not in found:
+        break
+    time.sleep(0.2)
+ask(connection, ["n0"])
+print(json.dumps(found))
 """)
     assert "status: NXDOMAIN" in found, found
 
