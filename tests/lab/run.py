@@ -55,6 +55,7 @@ DISTURBED_S = 1.0  # Of a test's time: then its failure is not taken for the pro
 REPEATED_MAX = 2  # Files that may fail beside others. With more of them the product is at fault, unless the machine is busy.
 POSTPONED_MAX = 10  # Whether it has become busy shows only when no test runs. So many failed files wait for that.
 SLOWEST_SHOWN = 10
+REPEATED_AT_ONCE = "meanwhile: once more"
 NEVER_EXCUSED = re.compile(r"A sanitizer has found|Assertion .* failed")  # Such a fault may well show only once.
 
 
@@ -193,8 +194,8 @@ class Runner:
                 print(f"{'FAILED' if failure else 'ok':6} {module.__name__}:{name} ({time.monotonic() - begin:.1f} s)")
                 if failure:
                     print("".join(f"    {line}\n" for line in failure.splitlines()), end="")
-                    if may_repeat and disturbed_s > DISTURBED_S:
-                        print(f"    the machine itself was disturbed for {disturbed_s:.1f} s meanwhile: once more", flush=True)
+                    if may_repeat and disturbed_s > DISTURBED_S and not NEVER_EXCUSED.search(failure):
+                        print(f"    the machine itself was disturbed for {disturbed_s:.1f} s {REPEATED_AT_ONCE}", flush=True)
                         return index
                     self.failed += 1
                     if not self.keep_going:
@@ -323,6 +324,8 @@ class Jobs:
             else:
                 self.passed += passed
                 self.failed += failed
+                if not failed and REPEATED_AT_ONCE in said:
+                    self.retried.append(file.name)
             print(said, end="", flush=True)
 
 
@@ -352,7 +355,7 @@ def run_jobs(arguments: argparse.Namespace, files: list[File]) -> tuple[int, int
     slowest = sorted(jobs.took_s.items(), key=lambda item: -item[1])[:SLOWEST_SHOWN]
     print(f"Slowest files: {', '.join(f'{name} {seconds:.0f} s' for name, seconds in slowest)}")
     if jobs.retried:
-        print(f"Passed on a second attempt: {' '.join(jobs.retried)}")
+        print(f"Passed on a second attempt: {' '.join(dict.fromkeys(jobs.retried))}")
     return jobs.passed, jobs.failed
 
 
