@@ -3,6 +3,10 @@
 
 from __future__ import annotations
 
+import os
+import signal
+
+from copies import assert_alone
 from fleet import Cluster, write_service
 from lab import Host, wait_until
 from test_leases import start_all
@@ -37,6 +41,34 @@ def test_a_host_that_has_not_noticed_its_pause(cluster: Cluster) -> None:
     wait_until(lambda: lives([home], unit), 20, "the old copy to end", accept=lambda now: not now)
     assert not (home.root / "root/stopped-in-order").exists()
     assert "Was this host paused?" in home.journal("fleetd.service")
+
+
+@lab_test(conf={"agent_ttl": "4s"}, deadline_s=90)
+def test_systemd_hangs_when_the_lease_ends(cluster: Cluster) -> None:
+    """As on a host that is out of memory."""
+    before = start_all(cluster, service={"Restart": "always", "Slice": "cpu-bound.slice"})
+    home = cluster.others_of(cluster.wait_leader())[0]
+    job = {"OnDisconnect": "stop", "MachineID": home.machine_id, "RunOnce": "yes"}
+    service = {"Type": "oneshot", "TimeoutStopSec": "1"}
+    cluster.ctl(home, "start", "--no-block", write_service(home, "memory.service", job, service=service))
+    wait_until(lambda: home.show("memory.service", "SubState") == "start", 10, "the job to run")
+    assert home.show("memory.service", "ControlGroup").endswith("/_memory.service")
+    cluster.ctl(home, "start", write_service(home, "stays.service", {"MachineID": home.machine_id}))
+    staying = lives([home], "stays.service", "fleetd.service")
+    os.kill(home.pid1, signal.SIGSTOP)
+    try:
+        home.cut()
+        wait_once_each(cluster.others_of(home), before, 30)
+    finally:
+        os.kill(home.pid1, signal.SIGCONT)
+    wait_until(lambda: lives([home], "leased@*"), 10, "systemd to notice", accept=lambda now: not now)
+    assert_alone(cluster.hosts, before)
+    assert lives([home], "stays.service", "fleetd.service") == staying
+    home.mend()
+    assert "systemd has not stopped memory.service in time" in home.journal("fleet-lease.service")
+    wait_until(lambda: home.show("memory.service", "SubState") == "start", 20, "the job to run again")
+    wait_until(lambda: cluster.ctl(home, "list-runs", "memory.service").stdout, 10, "its first run",
+               accept=lambda text: "interrupted" in text)
 
 
 @lab_test(long=True, hosts=1, deadline_s=60)

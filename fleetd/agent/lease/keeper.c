@@ -13,16 +13,18 @@
  *
  * The keeper needs neither fleetd nor the leader, which may hang, be killed or be cut off. If the keeper
  * itself hangs or is killed, systemd ends it and so the units: its watchdog timeout follows the end of the
- * lease. */
+ * lease. If systemd hangs, a second thread kills the units (cgroup_kill.h). */
 #include <config.h>
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <systemd/sd-bus.h>
 #include <systemd/sd-daemon.h>
@@ -31,6 +33,7 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "base/times.h"
+#include "fleetd/agent/lease/cgroup_kill.h"
 #include "fleetd/agent/lease/page.h"
 #include "units/requirements.h"
 
@@ -43,6 +46,8 @@
 #define WATCHDOG_SLACK_MS 1000u /* After the end of the lease; less than the leader's margin. */
 #define KILL_AGAIN_MS     200u  /* A unit may start a process while it stops (ExecStopPost=). */
 #define CALL_TIMEOUT_MS   5000u
+#define RECONNECT_MS      1000u
+#define GIVE_UP_MS        (REQUIREMENTS_STOP_MAX_MS + 60000u) /* TimeoutStopSec= of the keeper. */
 
 /* ---- while the lease holds ---- */
 
@@ -98,12 +103,16 @@ static int open_systemd(sd_bus **ret)
     return r;
 }
 
+/* Closes the connection if systemd does not respond. */
 static bool is_up(sd_bus *bus, const char *unit)
 {
     _cleanup_(freep) char *path = path_of(unit), *state = NULL;
+    int r = sd_bus_get_property_string(bus, SYSTEMD, path, UNIT, "ActiveState", NULL, &state);
 
-    if (sd_bus_get_property_string(bus, SYSTEMD, path, UNIT, "ActiveState", NULL, &state) < 0)
-        return false; /* systemd has unloaded it. */
+    if (r == -ETIMEDOUT)
+        sd_bus_close(bus);
+    if (r < 0)
+        return false; /* systemd has unloaded it, or stop_units() fails. */
     return !streq(state, "inactive") && !streq(state, "failed");
 }
 
@@ -196,11 +205,27 @@ static int stop_units(uint64_t end_ms)
     for (size_t i = 0; units != NULL && units[i] != NULL; i++)
         free(units[i]);
     free(units);
-    return r;
+    return r >= 0 && sd_bus_is_open(bus) <= 0 ? -ENOTCONN : r;
+}
+
+/* Returns when systemd has confirmed that all units are down. Until then, the second thread is needed. */
+static void end_lease(uint64_t end_ms)
+{
+    int r;
+
+    log_warn("The lease has ended: the leader is unreachable. Units with OnDisconnect=stop are stopped");
+    sd_notify(0, "STOPPING=1\nSTATUS=The lease has ended");
+    while ((r = stop_units(end_ms)) < 0 && now_ms() < end_ms + GIVE_UP_MS) {
+        log_warn("cannot ask systemd whether all units have stopped: %s. Trying again", strerror(-r));
+        sleep_until(now_ms() + RECONNECT_MS);
+    }
+    if (r < 0)
+        log_error("cannot ensure that all units stop: %s", strerror(-r));
 }
 
 int main(int argc, char **argv)
 {
+    static struct cgroup_killer killer;
     struct lease_page *page;
     struct err err = {0};
     uint64_t end_ms;
@@ -218,12 +243,14 @@ int main(int argc, char **argv)
     }
     if (mlockall(MCL_CURRENT | MCL_FUTURE) < 0) /* A hanging disk must not delay the end of the lease. */
         log_warn("cannot lock memory: %s", strerror(errno));
-    end_ms = keep(page);
-    log_warn("The lease has ended: the leader is unreachable. Units with OnDisconnect=stop are stopped");
-    sd_notify(0, "STOPPING=1\nSTATUS=The lease has ended");
-    r = stop_units(end_ms);
+    if (!isatty(STDERR_FILENO)) /* Nor must a hanging journald. */
+        (void)fcntl(STDERR_FILENO, F_SETFL, fcntl(STDERR_FILENO, F_GETFL) | O_NONBLOCK);
+    r = cgroup_killer_start(&killer);
     if (r < 0)
-        log_error("cannot ensure that all units stop: %s", strerror(-r));
+        log_warn("cannot start a thread, so only systemd can stop the units: %s", strerror(-r));
+    end_ms = keep(page);
+    cgroup_killer_expire(&killer, end_ms);
+    end_lease(end_ms);
     lease_page_close(page);
     return EXIT_FAILURE; /* So that systemd shows the unit as failed. */
 }

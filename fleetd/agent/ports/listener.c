@@ -5,18 +5,17 @@
 
 #include <fcntl.h>
 #include <linux/inet_diag.h>
-#include <linux/magic.h>
 #include <linux/rtnetlink.h>
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
 #include <stdint.h>
 #include <sys/socket.h>
-#include <sys/vfs.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/str.h"
+#include "fleetd/agent/cgroup_root.h"
 
 #define TCP_LISTEN_STATE 0x0a
 #define ROOT_GROUP_ID    1 /* Old kernels name it for all sockets if the controller net_cls is in use. */
@@ -151,14 +150,6 @@ static bool search_below(int parent, const char *name, bool is_inside, unsigned 
     return false;
 }
 
-static const char *hierarchy(void)
-{
-    struct statfs st;
-
-    return statfs("/sys/fs/cgroup", &st) == 0 && st.f_type == CGROUP2_SUPER_MAGIC ? "/sys/fs/cgroup"
-                                                                                  : "/sys/fs/cgroup/unified";
-}
-
 /* Returns NULL if the sandbox hides it. */
 static char *own_service(void)
 {
@@ -182,7 +173,7 @@ static bool is_strangers(const struct listening *listening, const char *service)
     struct group_search search = {
         .service = service, .group = listening->group, .is_roots = listening->uid == 0};
 
-    if (search.group != 0 && service != NULL && search_below(AT_FDCWD, hierarchy(), false, 0, &search))
+    if (search.group != 0 && service != NULL && search_below(AT_FDCWD, cgroup_root(), false, 0, &search))
         return false;
     /* Without the group, the user decides. A service of root's may have become any user. */
     return search.has_service || (!search.is_roots && geteuid() != 0 && listening->uid != geteuid());

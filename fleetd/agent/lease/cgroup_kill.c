@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/agent/lease/cgroup_kill.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/log.h"
+#include "base/str.h"
+#include "base/times.h"
+#include "fleetd/agent/cgroup_root.h"
+#include "fleetd/agent/files/dropin.h"
+
+#define GRACE_MS    500u /* Lets systemd kill first; less than the leader's margin. */
+#define INTERVAL_MS 200u
+#define STACK_SIZE  ((size_t)256 * 1024) /* The keeper locks all of it in memory. */
+
+static int open_attribute(const char *group, const char *name, int flags)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s", group, name);
+
+    return open(path, flags | O_CLOEXEC);
+}
+
+static bool is_populated(const char *group)
+{
+    _cleanup_(closep) int fd = open_attribute(group, "cgroup.events", O_RDONLY);
+    char text[128] = "";
+
+    return fd >= 0 && read(fd, text, sizeof text - 1) > 0 && strstr(text, "populated 1") != NULL;
+}
+
+static void kill_group(const char *group, const char *unit)
+{
+    _cleanup_(closep) int fd = open_attribute(group, "cgroup.kill", O_WRONLY);
+
+    if (fd >= 0 && write(fd, "1", 1) == 1)
+        log_warn("systemd has not stopped %s in time: its control group is killed", unit);
+    else
+        log_error("cannot kill the control group of %s: %s", unit, strerror(errno));
+}
+
+static bool is_overdue(const char *unit, uint64_t expired_ms)
+{
+    const uint64_t stop_ms = agent_dropin_read(AGENT_DROPIN_DIRECTORY, unit).stop_ms;
+
+    return stop_ms > 0 && expired_ms >= stop_ms + GRACE_MS;
+}
+
+/* Descends only into slices: the groups below a service may belong to another systemd. */
+static void check_slice(const char *slice, uint64_t expired_ms)
+{
+    _cleanup_(closedirp) DIR *directory = opendir(slice);
+    const struct dirent *entry;
+
+    while (directory != NULL && (entry = readdir(directory)) != NULL) {
+        const char *unit = entry->d_name + (entry->d_name[0] == '_'); /* Escaped, as in _cpu.service. */
+        _cleanup_(freep) char *group = NULL;
+
+        if (entry->d_type != DT_DIR || entry->d_name[0] == '.')
+            continue;
+        group = xasprintf("%s/%s", slice, entry->d_name);
+        if (is_overdue(unit, expired_ms) && is_populated(group))
+            kill_group(group, unit);
+        else if (str_has_suffix(unit, ".slice"))
+            check_slice(group, expired_ms);
+    }
+}
+
+static void *run(void *data)
+{
+    struct cgroup_killer *killer = data;
+
+    check_slice(cgroup_root(), 0); /* Kills nothing, but grows the heap. */
+    while (sem_wait(&killer->expired) < 0)
+        ;
+    for (;;) {
+        usleep(INTERVAL_MS * 1000);
+        check_slice(cgroup_root(), now_ms() - killer->end_ms);
+    }
+    return NULL;
+}
+
+int cgroup_killer_start(struct cgroup_killer *killer)
+{
+    pthread_attr_t attributes;
+    pthread_t thread;
+    int r;
+
+    sem_init(&killer->expired, 0, 0);
+    pthread_attr_init(&attributes);
+    pthread_attr_setstacksize(&attributes, STACK_SIZE);
+    r = pthread_create(&thread, &attributes, run, killer);
+    pthread_attr_destroy(&attributes);
+    return -r;
+}
+
+void cgroup_killer_expire(struct cgroup_killer *killer, uint64_t end_ms)
+{
+    killer->end_ms = end_ms;
+    sem_post(&killer->expired);
+}
