@@ -68,8 +68,8 @@ static void begin_term(struct guard *guard, raft_time now)
 }
 
 /* After a long turn, libuv runs timers before it reads. libraft would take the unread messages for silence,
- * and campaign or step down. So a late tick counts as one interval. The responses that would have made up for
- * the rewind in pass_tick() are too old now, so it is undone. */
+ * and campaign or step down. So a late tick counts as one interval. The election timer also gets back the
+ * time that pass_tick() has rewound, because no response counts as recent after a stall. */
 static void excuse_late_tick(struct guard *guard, raft_time now)
 {
     const raft_time interval = guard->raft->heartbeat_timeout, passed = now - guard->tick_ms;

@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "base/times.h"
@@ -22,24 +23,18 @@
 #define INTERVAL_MS 200u
 #define STACK_SIZE  ((size_t)256 * 1024) /* The keeper locks all of it in memory. */
 
-static int open_attribute(const char *group, const char *name, int flags)
-{
-    _cleanup_(freep) char *path = xasprintf("%s/%s", group, name);
-
-    return open(path, flags | O_CLOEXEC);
-}
-
 static bool is_populated(const char *group)
 {
-    _cleanup_(closep) int fd = open_attribute(group, "cgroup.events", O_RDONLY);
-    char text[128] = "";
+    _cleanup_(freep) char *path = xasprintf("%s/cgroup.events", group);
+    char text[128];
 
-    return fd >= 0 && read(fd, text, sizeof text - 1) > 0 && strstr(text, "populated 1") != NULL;
+    return file_read_head(path, text, sizeof text) > 0 && strstr(text, "populated 1") != NULL;
 }
 
 static void kill_group(const char *group, const char *unit)
 {
-    _cleanup_(closep) int fd = open_attribute(group, "cgroup.kill", O_WRONLY);
+    _cleanup_(freep) char *path = xasprintf("%s/cgroup.kill", group);
+    _cleanup_(closep) int fd = open(path, O_WRONLY | O_CLOEXEC);
 
     if (fd >= 0 && write(fd, "1", 1) == 1)
         log_warn("systemd has not stopped %s in time: its control group is killed", unit);

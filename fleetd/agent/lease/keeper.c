@@ -243,7 +243,7 @@ int main(int argc, char **argv)
     }
     if (mlockall(MCL_CURRENT | MCL_FUTURE) < 0) /* A hanging disk must not delay the end of the lease. */
         log_warn("cannot lock memory: %s", strerror(errno));
-    if (!isatty(STDERR_FILENO)) /* Nor must a hanging journald. */
+    if (!isatty(STDERR_FILENO)) /* A hanging journald must not block the keeper. */
         (void)fcntl(STDERR_FILENO, F_SETFL, fcntl(STDERR_FILENO, F_GETFL) | O_NONBLOCK);
     r = cgroup_killer_start(&killer);
     if (r < 0)
