@@ -9,6 +9,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include <utlist.h>
 
@@ -21,10 +22,12 @@
  * The kernel lowers this to net.core.somaxconn. */
 #define LISTEN_BACKLOG 4096
 
-/* libuv accepts until the backlog is empty, but pauses while a connection is left to it. So the port leaves
- * one to the next turn of the loop, and open connections are served in between. The longer the turns are, the
- * more connections each accepts: Raft's wait in the same backlog. */
-#define ACCEPTS_PER_MS       8u
+/* libuv before 1.45 accepts until the backlog is empty, and later versions accept one connection per turn of
+ * the loop. Both pause while a connection is left to them, so the port accepts in batches of its own.
+ *
+ * A batch may take half as long as the rest of the turn: open connections are served in between, and Raft's
+ * new ones get through the backlog of a busy host. The limit is a time, because a count that grows with the
+ * turn would lengthen the next turn on a slow processor. */
 #define ACCEPTS_PER_TURN_MAX 512u
 
 static void on_handshaker_closed(void *data)
@@ -93,21 +96,43 @@ const char *port_listening(const struct port *port)
     return port->listening;
 }
 
+static void accept_batch(struct port_listener *listener)
+{
+    struct port *port = listener->port;
+    const uint64_t now_ns = uv_hrtime(), end_ns = now_ns + (now_ns - listener->waiting_since_ns) / 2;
+    /* Without TLS, callers stay in LANE_ARRIVED until the loop has read from them. */
+    const unsigned limit = port->credentials != NULL ? ACCEPTS_PER_TURN_MAX : ARRIVALS_MAX;
+    int listen_fd = -1;
+
+    listener->paused = false;
+    conn_start_accepted(conn_new(port, false), (uv_stream_t *)&listener->tcp);
+    uv_fileno((uv_handle_t *)&listener->tcp, &listen_fd);
+    for (unsigned n = 1; n < limit && uv_hrtime() < end_ns; n++) {
+        const int fd = accept4(listen_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+
+        if (fd < 0)
+            return; /* libuv reports a lasting error in the next turn. */
+        conn_start_accepted_fd(conn_new(port, false), fd);
+    }
+}
+
 static void on_resume(uv_idle_t *idle)
 {
     struct port *port = idle->data;
     struct port_listener *listener;
+    bool again = false;
 
-    uv_idle_stop(idle);
     LL_FOREACH (port->listeners, listener) {
-        const uint64_t count = (1 + uv_now(port->loop) - listener->paused_ms) * ACCEPTS_PER_MS;
-
-        if (!listener->paused)
+        if (!listener->paused) {
+            listener->waiting_since_ns = 0;
             continue;
-        listener->paused = false;
-        listener->accepts_left = count < ACCEPTS_PER_TURN_MAX ? (unsigned)count : ACCEPTS_PER_TURN_MAX;
-        conn_start_accepted(conn_new(port, false), (uv_stream_t *)&listener->tcp);
+        }
+        accept_batch(listener);
+        listener->waiting_since_ns = uv_hrtime();
+        again = true; /* The next turn shows whether more callers wait, and must not sleep. */
     }
+    if (!again)
+        uv_idle_stop(idle);
 }
 
 static void on_connection(uv_stream_t *stream, int status)
@@ -121,13 +146,9 @@ static void on_connection(uv_stream_t *stream, int status)
     }
     if (port->closing)
         return;
-    if (listener->accepts_left > 0) {
-        listener->accepts_left--;
-        conn_start_accepted(conn_new(port, false), stream);
-        return;
-    }
     listener->paused = true;
-    listener->paused_ms = uv_now(port->loop);
+    if (listener->waiting_since_ns == 0)
+        listener->waiting_since_ns = uv_hrtime();
     uv_idle_start(&port->resume, on_resume);
 }
 

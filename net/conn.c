@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <utlist.h>
 
@@ -111,12 +112,9 @@ static int conn_begin(struct conn *conn)
     return conn_start_greeting(conn);
 }
 
-void conn_start_accepted(struct conn *conn, uv_stream_t *listener)
+/* 'r' is the result of attaching the socket. */
+static void conn_arrive(struct conn *conn, int r)
 {
-    int r = conn_init_tcp(conn);
-
-    if (r == 0)
-        r = uv_accept(listener, (uv_stream_t *)&conn->tcp);
     if (r == 0) {
         conn_set_peer(conn);
         conn_set_options(conn);
@@ -124,6 +122,26 @@ void conn_start_accepted(struct conn *conn, uv_stream_t *listener)
     }
     if (r < 0)
         conn_shut(conn, uv_strerror(r));
+}
+
+void conn_start_accepted(struct conn *conn, uv_stream_t *listener)
+{
+    int r = conn_init_tcp(conn);
+
+    if (r == 0)
+        r = uv_accept(listener, (uv_stream_t *)&conn->tcp);
+    conn_arrive(conn, r);
+}
+
+void conn_start_accepted_fd(struct conn *conn, int fd)
+{
+    int r = conn_init_tcp(conn);
+
+    if (r == 0)
+        r = uv_tcp_open(&conn->tcp, fd);
+    if (r < 0)
+        close(fd);
+    conn_arrive(conn, r);
 }
 
 static void on_connected(uv_connect_t *request, int status)

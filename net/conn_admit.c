@@ -221,6 +221,9 @@ int conn_admit(struct conn *conn)
     conn_start_timer(conn, conn->port->greeting_ms);
     if (conn->credentials == NULL)
         return conn_start_greeting(conn);
+    sort_in(conn); /* Now, so that its cost counts against the listener's batch. */
+    if (conn->state != CONN_ARRIVED)
+        return 0;
     return uv_read_start((uv_stream_t *)&conn->tcp, on_alloc_nothing, on_readable);
 }
 

@@ -135,9 +135,8 @@ struct port_listener {
     struct port_listener *next;
     struct port *port;
     uv_tcp_t tcp;
-    unsigned accepts_left; /* Until the next pause. */
     bool paused;
-    uint64_t paused_ms;
+    uint64_t waiting_since_ns; /* The end of the last batch, or the first arrival. 0: nobody waits. */
 };
 
 struct port {
@@ -237,3 +236,4 @@ enum conn_rank conn_claimed_rank(const uint8_t *bytes, size_t size);
 struct conn *conn_new(struct port *port, bool dialled);
 void conn_start_dial(struct conn *conn, const char *address);
 void conn_start_accepted(struct conn *conn, uv_stream_t *listener);
+void conn_start_accepted_fd(struct conn *conn, int fd); /* Takes over the socket. */

@@ -125,6 +125,30 @@ static void test_a_busy_owner_gets_fewer_callers(void **state)
     assert_true(session_gets_through(f, CONN_RANK_ORDINARY));
 }
 
+static void on_other_work(uv_prepare_t *prepare)
+{
+    usleep(50000);
+}
+
+/* libuv 1.45 alone would need a turn for each caller. */
+static void test_long_turns_accept_many_callers(void **state)
+{
+    struct fixture *f = *state;
+    const struct lane *lane = &f->server->lanes[LANE_ARRIVED];
+    static uv_prepare_t work;
+
+    port_set_greeting_ms(f->server, DEADLINE_MS);
+    for (size_t i = 0; i < ARRAY_SIZE(callers); i++)
+        callers[i] = connect_from(f, "127.0.0.1");
+    uv_prepare_init(&f->loop, &work);
+    uv_prepare_start(&work, on_other_work);
+    for (size_t turn = 0; turn < ARRAY_SIZE(callers) / 4 && lane->count < ARRAY_SIZE(callers); turn++)
+        uv_run(&f->loop, UV_RUN_NOWAIT);
+    uv_close((uv_handle_t *)&work, NULL);
+    assert_int_equal(lane->count, ARRAY_SIZE(callers));
+    close_callers();
+}
+
 static void test_only_a_leader_shakes_hands_with_a_seeker(void **state)
 {
     struct fixture *f = *state;
@@ -197,6 +221,7 @@ static ssize_t call_with(struct fixture *f, const uint8_t *hello, size_t size, b
     _cleanup_(closep) int fd = connect_from(f, "127.0.0.1");
     char byte;
 
+    WAIT(f, f->server->lanes[LANE_ARRIVED].count == 1);
     assert_int_equal(send(fd, hello, size, 0), size);
     if (leaves)
         assert_int_equal(shutdown(fd, SHUT_WR), 0);
@@ -298,6 +323,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_consensus_and_urgent_sessions_pass_a_full_lane, setup_secure,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_busy_owner_gets_fewer_callers, setup_secure, teardown),
+        cmocka_unit_test_setup_teardown(test_long_turns_accept_many_callers, setup_secure, teardown),
         cmocka_unit_test_setup_teardown(test_only_a_leader_shakes_hands_with_a_seeker, setup_secure,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_stalled_callers_lose_their_places, setup_secure, teardown),
