@@ -108,7 +108,7 @@ fleetd_agent_libagent_a_SOURCES = \
 # Keeps the lease that units with OnDisconnect=stop are bound to, without fleetd.
 libexec_PROGRAMS += fleetd/fleet-lease
 fleetd_fleet_lease_SOURCES = fleetd/agent/lease/keeper.c fleetd/agent/cgroup_root.h \
-	fleetd/agent/lease/cgroup_kill.c fleetd/agent/lease/cgroup_kill.h
+	fleetd/agent/lease/cgroup_kill.c fleetd/agent/lease/cgroup_kill.h fleetd/agent/lease/term.h
 fleetd_fleet_lease_LDADD = fleetd/agent/libagent.a units/libunits.a base/libbase.a $(SYSTEMD_LIBS) $(NETTLE_LIBS) -lpthread
 
 # Notes that a job has succeeded, without fleetd. It runs once for each job, so it links few libraries.

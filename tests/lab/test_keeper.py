@@ -20,6 +20,14 @@ with open("/run/fleet/lease", "r+b") as file, mmap.mmap(file.fileno(), 8) as pag
     struct.pack_into("=Q", page, 0, int(time.clock_gettime(time.CLOCK_BOOTTIME) * 1000) + {seconds} * 1000)
 """
 
+# Fills the queue of a stopped systemd, so that sd_notify() blocks.
+FILL_NOTIFY_QUEUE = """
+import socket
+for _ in range(10000):
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as sender:
+        sender.sendto(b"STATUS=busy", "/run/systemd/notify")
+"""
+
 
 def set_lease(host: Host, seconds: int) -> None:
     host.run(["python3", "-c", PAUSED_CLOCK.format(seconds=seconds)])
@@ -57,6 +65,7 @@ def test_systemd_hangs_when_the_lease_ends(cluster: Cluster) -> None:
     staying = lives([home], "stays.service", "fleetd.service")
     os.kill(home.pid1, signal.SIGSTOP)
     try:
+        assert "BlockingIOError" in home.run(["python3", "-c", FILL_NOTIFY_QUEUE], check=False).stderr
         home.cut()
         wait_once_each(cluster.others_of(home), before, 30)
     finally:
@@ -69,6 +78,27 @@ def test_systemd_hangs_when_the_lease_ends(cluster: Cluster) -> None:
     wait_until(lambda: home.show("memory.service", "SubState") == "start", 20, "the job to run again")
     wait_until(lambda: cluster.ctl(home, "list-runs", "memory.service").stdout, 10, "its first run",
                accept=lambda text: "interrupted" in text)
+
+
+@lab_test(long=True, hosts=1, deadline_s=60)
+def test_a_unit_leaves_the_lease_while_another_one_stops(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    free = "[Service]\nExecStart=/bin/sleep 600\nTimeoutStopSec=1\n"
+    bound = "[Unit]\nBindsTo=fleet-lease.service\nAfter=fleet-lease.service\n" + free
+    host.write("/run/systemd/system/quick.service", bound)
+    keeps_loaded = "[Unit]\nWants=quick.service\n"
+    host.write("/run/systemd/system/slow.service", bound + "KillSignal=SIGCONT\nTimeoutStopSec=50\n" + keeps_loaded)
+    host.systemctl("stop", "fleetd")
+    set_lease(host, 5)
+    host.systemctl("start", "quick.service", "slow.service")
+    wait_until(lambda: host.show("quick.service", "ActiveState") == "inactive", 20, "the lease to end")
+    host.write("/run/systemd/system/quick.service", free)
+    host.systemctl("daemon-reload")
+    host.systemctl("start", "quick.service")
+    assert host.show("fleet-lease.service", "ActiveState") == "deactivating"
+    host.systemctl("kill", "--kill-whom=main", "--signal=KILL", "slow.service")
+    wait_until(lambda: host.show("fleet-lease.service", "MainPID") == "0", 20, "the keeper to end")
+    assert host.is_active("quick.service")
 
 
 @lab_test(long=True, hosts=1, deadline_s=60)

@@ -69,36 +69,32 @@ static void check_slice(const char *slice, uint64_t expired_ms)
     }
 }
 
-static void *run(void *data)
+/* Reads the lease itself: the main thread blocks in sd_notify() if systemd's queue is full. */
+static void *run(void *term)
 {
-    struct cgroup_killer *killer = data;
-
     check_slice(cgroup_root(), 0); /* Kills nothing, but grows the heap. */
-    while (sem_wait(&killer->expired) < 0)
-        ;
     for (;;) {
-        usleep(INTERVAL_MS * 1000);
-        check_slice(cgroup_root(), now_ms() - killer->end_ms);
+        const uint64_t now = now_ms(), end_ms = lease_term_end_ms(term, now);
+
+        if (now < end_ms) {
+            sleep_until(end_ms);
+        } else {
+            check_slice(cgroup_root(), now - end_ms);
+            usleep(INTERVAL_MS * 1000);
+        }
     }
     return NULL;
 }
 
-int cgroup_killer_start(struct cgroup_killer *killer)
+int cgroup_killer_start(struct lease_term *term)
 {
     pthread_attr_t attributes;
     pthread_t thread;
     int r;
 
-    sem_init(&killer->expired, 0, 0);
     pthread_attr_init(&attributes);
     pthread_attr_setstacksize(&attributes, STACK_SIZE);
-    r = pthread_create(&thread, &attributes, run, killer);
+    r = pthread_create(&thread, &attributes, run, term);
     pthread_attr_destroy(&attributes);
     return -r;
-}
-
-void cgroup_killer_expire(struct cgroup_killer *killer, uint64_t end_ms)
-{
-    killer->end_ms = end_ms;
-    sem_post(&killer->expired);
 }

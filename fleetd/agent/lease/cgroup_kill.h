@@ -3,17 +3,8 @@
  * memory. It uses only the drop-ins in /run and cgroup.kill (Linux 5.14). */
 #pragma once
 
-#include <semaphore.h>
-#include <stdint.h>
+#include "fleetd/agent/lease/term.h"
 
-/* Its thread never ends, so it must be static. */
-struct cgroup_killer {
-    sem_t expired;
-    uint64_t end_ms;
-};
-
-/* Starts the thread. Call it early, while there is memory. */
-int cgroup_killer_start(struct cgroup_killer *killer);
-
-/* The lease ended at 'end_ms'. From now on, kills every unit under it that is past its stop time. */
-void cgroup_killer_expire(struct cgroup_killer *killer, uint64_t end_ms);
+/* Starts a thread that waits for the end of the lease, and then kills every unit under it that is past its
+ * stop time. Call it early, while there is memory. The thread never ends, so 'term' must be static. */
+int cgroup_killer_start(struct lease_term *term);

@@ -23,7 +23,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <systemd/sd-bus.h>
@@ -34,7 +33,7 @@
 #include "base/str.h"
 #include "base/times.h"
 #include "fleetd/agent/lease/cgroup_kill.h"
-#include "fleetd/agent/lease/page.h"
+#include "fleetd/agent/lease/term.h"
 #include "units/requirements.h"
 
 #define SYSTEMD "org.freedesktop.systemd1"
@@ -51,18 +50,10 @@
 
 /* ---- while the lease holds ---- */
 
-static void sleep_until(uint64_t ms)
-{
-    const struct timespec at = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000};
-
-    while (clock_nanosleep(CLOCK_BOOTTIME, TIMER_ABSTIME, &at, NULL) == EINTR)
-        ;
-}
-
 /* Sleeps until the lease has ended. Returns its end. */
-static uint64_t keep(const struct lease_page *page)
+static uint64_t keep(struct lease_term *term)
 {
-    uint64_t until = lease_page_until_ms(page), now = now_ms();
+    uint64_t now = now_ms(), until = lease_term_end_ms(term, now);
     const char *ready = "READY=1\n";
 
     while (now < until) {
@@ -70,8 +61,8 @@ static uint64_t keep(const struct lease_page *page)
                    (until - now + WATCHDOG_SLACK_MS) * 1000);
         ready = "";
         sleep_until(until);
-        until = lease_page_until_ms(page);
         now = now_ms();
+        until = lease_term_end_ms(term, now);
     }
     return until;
 }
@@ -116,7 +107,8 @@ static bool is_up(sd_bus *bus, const char *unit)
     return !streq(state, "inactive") && !streq(state, "failed");
 }
 
-/* Reads how long the unit may take to stop. The agent has set it in the drop-in (dropin.c). */
+/* Reads how long the unit may take to stop. The agent has set it in the drop-in (dropin.c). Closes the
+ * connection if systemd does not respond. */
 static uint64_t stop_ms(sd_bus *bus, const char *unit)
 {
     static const struct {
@@ -129,12 +121,14 @@ static uint64_t stop_ms(sd_bus *bus, const char *unit)
     };
     _cleanup_(freep) char *path = path_of(unit);
     uint64_t usec = 0;
+    int r = 0;
 
     for (size_t i = 0; i < ARRAY_SIZE(map); i++)
-        if (str_has_suffix(unit, map[i].suffix) &&
-            sd_bus_get_property_trivial(bus, SYSTEMD, path, map[i].interface, map[i].property, NULL, 't',
-                                        &usec) < 0)
-            usec = 0;
+        if (str_has_suffix(unit, map[i].suffix))
+            r = sd_bus_get_property_trivial(bus, SYSTEMD, path, map[i].interface, map[i].property, NULL, 't',
+                                            &usec);
+    if (r == -ETIMEDOUT)
+        sd_bus_close(bus);
     return usec / 1000 < REQUIREMENTS_STOP_MAX_MS ? usec / 1000 : REQUIREMENTS_STOP_MAX_MS;
 }
 
@@ -150,36 +144,39 @@ static int on_signal(sd_bus_message *m, void *data, sd_bus_error *error)
     return 0;
 }
 
-/* Kills units that have not stopped in time. Returns whether a unit is still up. *ret_next_ms is the time
- * of the next check. */
-static bool kill_overdue(sd_bus *bus, char *const *units, uint64_t end_ms, uint64_t *ret_next_ms)
+/* Kills units that have not stopped in time. Returns 1 if a unit is still up. *ret_next_ms is the time of the
+ * next check. The list is read each time, because a unit may start again with OnDisconnect=keep. */
+static int kill_overdue(sd_bus *bus, uint64_t end_ms, uint64_t *ret_next_ms)
 {
-    uint64_t now = now_ms();
+    _cleanup_(freep) char *path = path_of(SELF);
+    char **units = NULL;
+    const int r = sd_bus_get_property_strv(bus, SYSTEMD, path, UNIT, "BoundBy", NULL, &units);
+    const uint64_t now = now_ms();
     bool up = false;
 
     *ret_next_ms = UINT64_MAX;
     for (size_t i = 0; units != NULL && units[i] != NULL; i++) { /* sd-bus has NULL for an empty list. */
+        _cleanup_(freep) char *unit = units[i];
         uint64_t kill_ms;
 
-        if (!is_up(bus, units[i]))
+        if (!is_up(bus, unit))
             continue;
         up = true;
-        kill_ms = end_ms + stop_ms(bus, units[i]);
-        if (kill_ms <= now) {
-            kill_unit(bus, units[i]);
+        kill_ms = end_ms + stop_ms(bus, unit);
+        if (kill_ms <= now && sd_bus_is_open(bus) > 0) {
+            kill_unit(bus, unit);
             kill_ms = now + KILL_AGAIN_MS;
         }
         if (kill_ms < *ret_next_ms)
             *ret_next_ms = kill_ms;
     }
-    return up;
+    free(units);
+    return r < 0 ? r : up;
 }
 
 static int stop_units(uint64_t end_ms)
 {
     _cleanup_(sd_bus_unrefp) sd_bus *bus = NULL;
-    _cleanup_(freep) char *path = path_of(SELF);
-    char **units = NULL;
     bool changed = false;
     uint64_t next_ms;
     int r = open_systemd(&bus);
@@ -189,9 +186,7 @@ static int stop_units(uint64_t end_ms)
                                 on_signal, &changed);
     if (r >= 0)
         r = sd_bus_call_method(bus, SYSTEMD, OBJECT, MANAGER, "Subscribe", NULL, NULL, "");
-    if (r >= 0)
-        r = sd_bus_get_property_strv(bus, SYSTEMD, path, UNIT, "BoundBy", NULL, &units);
-    while (r >= 0 && kill_overdue(bus, units, end_ms, &next_ms)) {
+    while (r >= 0 && (r = kill_overdue(bus, end_ms, &next_ms)) > 0) {
         uint64_t now = now_ms();
 
         /* Set by signals since the check. Signals that arrived during it were read, but not handled yet. */
@@ -202,9 +197,6 @@ static int stop_units(uint64_t end_ms)
         if (r >= 0 && !changed)
             r = sd_bus_wait(bus, next_ms > now ? (next_ms - now) * 1000 : 0);
     }
-    for (size_t i = 0; units != NULL && units[i] != NULL; i++)
-        free(units[i]);
-    free(units);
     return r >= 0 && sd_bus_is_open(bus) <= 0 ? -ENOTCONN : r;
 }
 
@@ -225,18 +217,16 @@ static void end_lease(uint64_t end_ms)
 
 int main(int argc, char **argv)
 {
-    static struct cgroup_killer killer;
-    struct lease_page *page;
+    static struct lease_term term = {.ended_ms = UINT64_MAX};
     struct err err = {0};
-    uint64_t end_ms;
     int r;
 
     if (argc > 2) {
         fprintf(stderr, "usage: %s [FILE]\n", argv[0]);
         return 2;
     }
-    r = lease_page_open(argc == 2 ? argv[1] : LEASE_PAGE_FILE, false, &page, &err);
-    if (r < 0 || now_ms() >= lease_page_until_ms(page)) {
+    r = lease_page_open(argc == 2 ? argv[1] : LEASE_PAGE_FILE, false, &term.page, &err);
+    if (r < 0 || now_ms() >= lease_page_until_ms(term.page)) {
         log_error("This host holds no lease: the leader is unreachable, or fleetd is not running%s%s",
                   r < 0 ? ": " : "", r < 0 ? err_text(&err, r) : "");
         return EXIT_FAILURE;
@@ -245,12 +235,9 @@ int main(int argc, char **argv)
         log_warn("cannot lock memory: %s", strerror(errno));
     if (!isatty(STDERR_FILENO)) /* A hanging journald must not block the keeper. */
         (void)fcntl(STDERR_FILENO, F_SETFL, fcntl(STDERR_FILENO, F_GETFL) | O_NONBLOCK);
-    r = cgroup_killer_start(&killer);
+    r = cgroup_killer_start(&term);
     if (r < 0)
         log_warn("cannot start a thread, so only systemd can stop the units: %s", strerror(-r));
-    end_ms = keep(page);
-    cgroup_killer_expire(&killer, end_ms);
-    end_lease(end_ms);
-    lease_page_close(page);
+    end_lease(keep(&term));
     return EXIT_FAILURE; /* So that systemd shows the unit as failed. */
 }
