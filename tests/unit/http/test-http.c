@@ -97,7 +97,7 @@ static void on_gone(struct http_request *request, void *data)
 
 static const struct http_callbacks callbacks = {.on_request = on_request, .on_gone = on_gone};
 
-static int setup(void **state)
+static int setup_with_timeout(void **state, unsigned timeout_s)
 {
     struct world *w = NEW0(struct world);
     int fd;
@@ -107,12 +107,23 @@ static int setup(void **state)
     snprintf(w->path, sizeof w->path, "%s/s", w->dir);
     assert_int_equal(uv_loop_init(&w->loop), 0);
     w->server = http_server_new(&w->loop, "fleetd/9.9", &callbacks, w);
-    http_server_set_timeout(w->server, 2);
+    http_server_set_timeout(w->server, timeout_s);
     fd = http_listen_unix(w->path, HTTP_NO_GROUP, false, NULL);
     assert_true(fd >= 0);
     assert_int_equal(http_server_add(w->server, fd, NULL), 0);
     *state = w;
     return 0;
+}
+
+/* The server's timeout ends no connection before the test's own deadline. */
+static int setup(void **state)
+{
+    return setup_with_timeout(state, 2 * DEADLINE_MS / 1000);
+}
+
+static int setup_short_timeout(void **state)
+{
+    return setup_with_timeout(state, 2);
 }
 
 static int teardown(void **state)
@@ -422,7 +433,6 @@ static void test_all_bodies_together_are_bounded(void **state)
     _cleanup_(freep) char *whole = xasprintf("body=%d:bbb", SIZE);
     unsigned refused = 0;
 
-    http_server_set_timeout(w->server, COUNT * DEADLINE_MS / 1000); /* The first client waits for all. */
     for (unsigned i = 0; i < COUNT; i++) {
         client_open(&clients[i], w->path);
         client_send(w, &clients[i], head);
@@ -570,7 +580,6 @@ static void test_body_of_the_largest_size(void **state)
     _cleanup_(freep) char *whole = xasprintf("body=%u:bbb", API_BODY_MAX);
     struct client c;
 
-    http_server_set_timeout(w->server, DEADLINE_MS / 1000);
     client_open(&c, w->path);
     client_send(w, &c, head);
     expect(w, &c, "HTTP/1.1 100", "");
@@ -985,7 +994,8 @@ static void test_server_recovers_from_a_lack_of_descriptors(void **state)
     client_close(&second);
 }
 
-#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define TEST(f)         cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define TIMEOUT_TEST(f) cmocka_unit_test_setup_teardown(f, setup_short_timeout, teardown)
 
 int main(void)
 {
@@ -996,7 +1006,7 @@ int main(void)
         TEST(test_raw_nul_in_target),
         TEST(test_body_over_the_limit),
         TEST(test_all_bodies_together_are_bounded),
-        TEST(test_slow_clients_are_cut_off),
+        TIMEOUT_TEST(test_slow_clients_are_cut_off),
         TEST(test_client_gone_while_it_sends),
         TEST(test_client_gone_while_waiting),
         TEST(test_gone_after_the_answer_is_not_told),
@@ -1004,7 +1014,7 @@ int main(void)
         TEST(test_body_of_the_largest_size),
         TEST(test_head_and_old_http),
         TEST(test_later_answers_in_any_order),
-        TEST(test_waiting_outlives_the_timeout),
+        TIMEOUT_TEST(test_waiting_outlives_the_timeout),
         TEST(test_half_closed_client_gets_its_answer),
         TEST(test_pipelined_requests_are_answered_in_order),
         TEST(test_connections_are_bounded),
@@ -1017,7 +1027,7 @@ int main(void)
         TEST(test_request_while_closing),
         TEST(test_close_inside_a_request),
         TEST(test_close_inside_a_request_that_waits),
-        TEST(test_idle_server_sleeps),
+        TIMEOUT_TEST(test_idle_server_sleeps),
         TEST(test_server_recovers_from_a_lack_of_descriptors),
     };
 
