@@ -120,7 +120,7 @@ static void test_end_while_connected(void **state)
 {
     struct fixture *f = *state;
     struct end first = {0}, second = {0};
-    uint64_t until_ms = wall_ms() / 1000 * 1000 + 2000;
+    uint64_t until_ms = wall_ms() / 1000 * 1000 + patient_ms(2000); /* After the first handshake. */
 
     give(f->client, port_world_credentials(CLUSTER_OURS, 2, until_ms));
     dial(f, &first);
