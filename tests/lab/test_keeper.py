@@ -11,7 +11,7 @@ from fleet import Cluster, write_service
 from lab import Host, wait_until
 from test_leases import start_all
 from testing import lab_test
-from witness import lives, of_host, wait_once_each
+from witness import assert_stays, lives, of_host, wait_once_each
 
 # Keeps the lease from ending, as a clock does that stands still while its virtual machine is paused.
 PAUSED_CLOCK = """
@@ -31,6 +31,17 @@ for _ in range(10000):
 
 def set_lease(host: Host, seconds: int) -> None:
     host.run(["python3", "-c", PAUSED_CLOCK.format(seconds=seconds)])
+
+
+@lab_test(conf={"agent_ttl": "10s"}, deadline_s=90)
+def test_fleetd_is_restarted(cluster: Cluster) -> None:
+    """The lease has its default length: with sanitizers, a restart alone can take 4 s."""
+    before = start_all(cluster)
+    for host in cluster.hosts:
+        host.systemctl("restart", "fleetd")
+        cluster.wait_ready(3)
+    assert_stays(lambda: lives(cluster.hosts, "leased@*"), 11, "who runs what")
+    assert lives(cluster.hosts, "leased@*") == before
 
 
 @lab_test(long=True, conf={"agent_ttl": "4s"}, deadline_s=120)

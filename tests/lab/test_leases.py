@@ -260,16 +260,6 @@ def test_many_at_once_need_no_reload(cluster: Cluster) -> None:
 
 
 @lab_test(deadline_s=60)
-def test_fleetd_is_restarted(cluster: Cluster) -> None:
-    before = start_all(cluster)
-    for host in cluster.hosts:
-        host.systemctl("restart", "fleetd")
-        cluster.wait_ready(3)
-    assert_stays(lambda: lives(cluster.hosts, "leased@*"), AGENT_TTL_S + 1, "who runs what")
-    assert lives(cluster.hosts, "leased@*") == before
-
-
-@lab_test(deadline_s=60)
 def test_an_operators_stop_is_not_fought(cluster: Cluster) -> None:
     before = start_all(cluster)
     home = others_of(cluster, cluster.wait_leader())[0]
