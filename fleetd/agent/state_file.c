@@ -43,6 +43,20 @@ static bool parse_restarts(const char *line, struct last_line *last)
     return true;
 }
 
+/* So does "NAME served PORTS STOPPED". Versions before 3.0 skip it. */
+static bool parse_served(const char *line, struct last_line *last)
+{
+    char name[UNIT_NAME_MAX + 1];
+    uint64_t ports;
+    int has_stopped;
+
+    if (sscanf(line, "%256s served %" SCNu64 " %d", name, &ports, &has_stopped) != 3 ||
+        !streq(name, last->name))
+        return false;
+    last->record.served = (struct agent_served){ports, has_stopped != 0};
+    return true;
+}
+
 /* So does "NAME FLAG". Versions that do not know the flag skip the line. */
 static bool parse_flag(const char *line, const struct last_line *last, const char *flag, bool *ret)
 {
@@ -121,7 +135,7 @@ static void read_lines(struct agent_records *records,
         records->lines++;
         if (parse_restarts(line, &last) || parse_flag(line, &last, EARLIER_RUN, &last.record.earlier_run) ||
             parse_flag(line, &last, STOPS_WITH_LEASE, &last.record.stops_with_lease) ||
-            parse_flag(line, &last, START_SENT, &last.record.start_sent))
+            parse_flag(line, &last, START_SENT, &last.record.start_sent) || parse_served(line, &last))
             each(last.name, &last.record, data);
         else
             parse_line(line, &last, each, data);
@@ -156,6 +170,9 @@ void agent_records_note(struct agent_records *records, const char *name, const s
         strbuf_addf(&records->pending, "%s" STOPS_WITH_LEASE, name);
     if (r->halfway && r->start_sent)
         strbuf_addf(&records->pending, "%s" START_SENT, name);
+    if (r->served.ports != 0 || r->served.has_stopped)
+        strbuf_addf(&records->pending, "%s served %" PRIu64 " %d\n", name, r->served.ports,
+                    r->served.has_stopped);
 }
 
 static void records_failed(struct agent_records *records, int error)

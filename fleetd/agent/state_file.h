@@ -23,6 +23,12 @@
 #define AGENT_RESULT_SIZE     32
 #define AGENT_INVOCATION_SIZE 33 /* 32 hex digits and a NUL. */
 
+/* What the probes have found since the last requested start (health/serving.h). */
+struct agent_served {
+    uint64_t ports;   /* A bit for each announced port that has ever led to the unit. */
+    bool has_stopped; /* The last result was SERVING_STOPPED. */
+};
+
 struct agent_record {
     char hash[UNIT_HASH_SIZE]; /* The content that systemd has loaded; "": none. */
     uint64_t generation;       /* The latest one carried out; 0: none. */
@@ -50,6 +56,7 @@ struct agent_record {
     char invocation[AGENT_INVOCATION_SIZE];
     uint32_t restarts;          /* systemd's NRestarts, as last signalled. */
     uint64_t restarted_wall_ms; /* When it last rose; 0: unknown. */
+    struct agent_served served;
 };
 
 struct agent_records {

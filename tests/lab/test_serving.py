@@ -9,6 +9,7 @@ from containers import Image, give_podman, inside, podman, write_quadlet
 from fleet import Cluster
 from lab import Host, wait_until
 from testing import lab_test
+from witness import assert_stays
 
 # Listens at its arguments unless /run/deaf exists, logs each connection, and survives all signals that it can.
 SERVER = """#!/usr/bin/python3 -S
@@ -79,6 +80,41 @@ def test_services_that_do_not_serve(cluster: Cluster) -> None:
     cluster.ctl(host, "restart", "unchecked")
     await_problems(cluster, {})
     assert "accepted" not in host.journal("good.service")
+
+
+@lab_test(hosts=1, deadline_s=240, long=True)
+def test_a_restarted_fleetd_knows_which_ports_have_served(cluster: Cluster) -> None:
+    host = cluster.hosts[0]
+    write_unit(host, "web@a", "server 0.0.0.0 ${PORT}", "Announce=80", "DynamicPort=yes")
+    write_unit(host, "web@b", "python3 -m http.server ${PORT}", "Announce=80", "DynamicPort=yes")
+    cluster.ctl(host, "apply", "/root/app")
+
+    def gets_clients() -> list[str]:
+        [service] = json.loads(cluster.ctl(host, "list-services", "-o", "json", "web").stdout)
+        return sorted(one["unit"].removesuffix(".service") for one in service["instances"] if not one["leaving"])
+
+    assert gets_clients() == ["web@a", "web@b"]
+    host.systemctl("stop", "fleetd")
+    host.write("/run/deaf", "")
+    wait_until(lambda: '"server"' not in host.run(["ss", "-ltnp"]).stdout, 10, "the port to close")
+    host.systemctl("start", "fleetd")
+    await_problems(cluster, {"web@a": ("unit-unhealthy", "nothing listens")})
+    assert gets_clients() == ["web@b"]
+
+    host.systemctl("restart", "fleetd")
+    cluster.wait_ready()
+    wait_until(lambda: "leads nowhere" in cluster.ctl(host, "status", "web@a", check=False).stdout, 15, "the first probe")
+    assert gets_clients() == ["web@b"]
+
+    pid = host.main_pid("web@a.service")
+    write_unit(host, "web@a", "server 0.0.0.0 ${PORT}", "Announce=80", "DynamicPort=yes", "Conflicts=other.service")
+    cluster.ctl(host, "apply", "/root/app")
+    assert host.main_pid("web@a.service") == pid
+    assert_stays(gets_clients, 5, "who gets clients")
+    assert gets_clients() == ["web@b"]
+
+    cluster.ctl(host, "restart", "web@a")  # A requested start begins without that history.
+    await_problems(cluster, {"web@a": ("unit-not-serving", "nothing listens")})
 
 
 @lab_test(hosts=1, deadline_s=90, long=True)

@@ -13,6 +13,8 @@
 #define NOT_YET_MS   3000u  /* How long a new program may take to listen. */
 #define STOPPED_MS   20000u /* How long a regression must last: a program may reload, or restart. */
 
+#define EARLIER_FAULT "it did not serve at its last probe"
+
 struct serving_unit {
     char hash[UNIT_HASH_SIZE];
     uint64_t asked, run; /* As in the unit's report. */
@@ -31,6 +33,33 @@ struct serving {
     bool is_working; /* A thread owns 'round'. */
     struct inspection_round round;
 };
+
+/* The history outlasts Restart=, a restart of fleetd, and an update that restarts nothing. */
+static void save_history(struct agent *agent, struct local_unit *unit, uint64_t ports, bool has_stopped)
+{
+    if (ports == unit->record.served.ports && has_stopped == unit->record.served.has_stopped)
+        return;
+    unit->record.served = (struct agent_served){ports, has_stopped};
+    agent_unit_save_record(agent, unit);
+}
+
+static bool is_current(const struct serving_unit *watched, const struct local_unit *unit)
+{
+    return revision_has_hash(unit->written, watched->hash) && watched->asked == unit->record.asked;
+}
+
+static bool has_same_ports(const struct inspection *before, const struct local_unit *unit)
+{
+    struct inspection now;
+
+    if (unit->written == NULL)
+        return false;
+    inspection_init(&now, unit->name, unit->written);
+    for (size_t i = 0; i < ANNOUNCED_PORTS_MAX; i++)
+        if (now.ports[i].on_host != before->ports[i].on_host || now.ports[i].udp != before->ports[i].udp)
+            return false;
+    return true;
+}
 
 /* Returns whether the unit's report has changed. */
 static bool take_result(struct serving_unit *unit, const struct inspection *result, uint64_t now_ms)
@@ -72,10 +101,15 @@ static void on_done(uv_work_t *work, int status)
         struct serving_unit *watched = name_map_get(&serving->units, name_map_name(result));
         struct local_unit *unit = agent_find(agent, name_map_name(result));
 
-        if (unit == NULL)
+        if (unit == NULL) {
             name_map_remove(&serving->units, watched);
-        else if (watched != NULL && watched->is_in_round && take_result(watched, result, uv_now(agent->loop)))
-            agent_unit_mark_unreported(agent, unit);
+        } else if (watched != NULL && watched->is_in_round && !agent->closing) {
+            if (take_result(watched, result, uv_now(agent->loop)))
+                agent_unit_mark_unreported(agent, unit);
+            if (is_current(watched, unit))
+                save_history(agent, unit, result->passed & ~PROBE_HEALTH,
+                             watched->state == FLEET__SERVING__SERVING_STOPPED);
+        }
     }
     name_map_done(&serving->round.units, NULL);
     free(serving->round.address);
@@ -130,37 +164,47 @@ static void renew_pod(struct agent *agent, const struct local_unit *member)
     agent_unit_mark_unreported(agent, pod);
 }
 
-void serving_review(struct agent *agent, const struct local_unit *unit)
+static bool is_probed(const struct local_unit *unit)
+{
+    return revision_contains(unit->written, "Announce") || revision_contains(unit->written, HEALTH_COMMAND) ||
+           container_is_unit(unit->written);
+}
+
+void serving_review(struct agent *agent, struct local_unit *unit)
 {
     const bool is_active = active_state_is_active_or_reloading(unit->state.active) && !unit->record.restart &&
                            !agent_unit_is_foreign(unit);
     struct serving *serving = agent->serving;
     struct serving_unit *watched;
+    bool had_stopped = false;
 
     if (serving == NULL)
         return;
     watched = name_map_get(&serving->units, unit->name);
-    if (watched != NULL &&
-        (!revision_has_hash(unit->written, watched->hash) || watched->asked != unit->record.asked))
+    if (watched != NULL && !is_current(watched, unit)) {
+        if (!has_same_ports(&watched->inspection, unit))
+            save_history(agent, unit, 0, false);
         name_map_remove(&serving->units, TAKE_PTR(watched));
+    }
     if (watched == NULL) {
-        if (!is_active ||
-            !(revision_contains(unit->written, "Announce") ||
-              revision_contains(unit->written, HEALTH_COMMAND) || container_is_unit(unit->written)))
+        if (!is_active || !is_probed(unit))
             return;
         watched = NAME_MAP_ENSURE(&serving->units, unit->name, struct serving_unit);
         memcpy(watched->hash, unit->written->hash, sizeof watched->hash);
         watched->asked = unit->record.asked;
+        had_stopped = unit->record.served.has_stopped;
     }
     if (is_active && (!watched->is_active || watched->run != unit->state.run)) {
-        /* After Restart=, the ports that have served must serve again. */
-        const uint64_t passed = watched->inspection.passed;
-
         inspection_init(&watched->inspection, unit->name, unit->written);
-        watched->inspection.passed |= passed;
+        watched->inspection.passed |= unit->record.served.ports; /* These must serve again. */
         begin_probing(serving, watched);
         if (watched->inspection.is_container)
             renew_pod(agent, unit);
+    }
+    if (had_stopped) { /* It gets no clients until a probe passes. */
+        watched->state = FLEET__SERVING__SERVING_STOPPED;
+        watched->inspection.is_regression = true;
+        snprintf(watched->inspection.fault, sizeof watched->inspection.fault, EARLIER_FAULT);
     }
     watched->is_active = is_active;
     watched->run = unit->state.run;
@@ -170,10 +214,14 @@ void serving_fill_report(const struct agent *agent, Fleet__UnitReport *report)
 {
     struct serving_unit *unit =
         agent->serving != NULL ? name_map_get(&agent->serving->units, report->name) : NULL;
+    const struct local_unit *local = agent_find(agent, report->name);
 
     if (unit != NULL && unit->is_active) {
         report->serving = unit->state;
         report->serving_fault = unit->state >= FLEET__SERVING__SERVING_NOT_YET ? unit->inspection.fault : "";
+    } else if (unit == NULL && local != NULL && local->record.served.has_stopped && is_probed(local)) {
+        report->serving = FLEET__SERVING__SERVING_STOPPED; /* A full report may precede the first review. */
+        report->serving_fault = EARLIER_FAULT;
     }
 }
 

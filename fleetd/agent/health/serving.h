@@ -10,5 +10,5 @@ int serving_close(struct agent *agent); /* Returns how many calls of agent_part_
 void serving_free(struct agent *agent);
 
 /* To be called before each report of a changed unit. */
-void serving_review(struct agent *agent, const struct local_unit *unit);
+void serving_review(struct agent *agent, struct local_unit *unit);
 void serving_fill_report(const struct agent *agent, Fleet__UnitReport *report);

@@ -41,6 +41,7 @@ static void note_asked(struct agent *agent, struct local_unit *unit)
     unit->record.asked = unit->job.generation;
     unit->record.launched = true;
     unit->record.restart = unit->record.halfway = false;
+    unit->record.served = (struct agent_served){0};
     agent_unit_set_skipped(agent, unit, false);
     agent_unit_save_record(agent, unit);
     agent_unit_mark_unreported(agent, unit);

@@ -339,21 +339,17 @@ static char *recovering_text(const struct scheduler_report *report)
                                                  : "it is starting again, but has not become active");
 }
 
-/* A restarted fleetd has forgotten that the copy has ever served, so an error stays one while its reason
- * does. */
-static void find_serving_fault(const struct scheduler *scheduler, const struct registry_unit *unit,
-                               const struct host *host, struct findings *out)
+static void find_serving_fault(const struct registry_unit *unit, const struct host *host,
+                               struct findings *out)
 {
     const struct scheduler_report *report = host_report(host, unit->name);
-    const struct tracked *error = found_before(scheduler, unit, PROBLEM_UNIT_UNHEALTHY, host);
     const char *fault = copy_serving_fault(report);
 
     if (copy_awaits_probe(report)) {
         findings_add_unknown(out, PROBLEM_UNIT_UNHEALTHY, host->id);
         findings_add_unknown(out, PROBLEM_UNIT_NOT_SERVING, host->id);
     } else if (fault != NULL) {
-        const bool is_error =
-            copy_has_stopped_serving(report) || (error != NULL && streq(error->problem.reason, fault));
+        const bool is_error = copy_has_stopped_serving(report);
 
         findings_add(out, is_error ? PROBLEM_UNIT_UNHEALTHY : PROBLEM_UNIT_NOT_SERVING, host->id,
                      xstrdup(fault));
@@ -405,7 +401,7 @@ static void find_in_copy(const struct scheduler *scheduler, const struct registr
     if (has_report && find_flapping(scheduler, unit, copy->host, out) && !copy->blocked)
         return;
     if (has_report)
-        find_serving_fault(scheduler, unit, copy->host, out);
+        find_serving_fault(unit, copy->host, out);
     if (has_report && is_recovering(scheduler, unit, copy))
         add_for_copy(out, PROBLEM_UNIT_FAILED, copy, recovering_text(host_report(copy->host, unit->name)))
             ->grace_ms = RESTARTING_MS;

@@ -71,6 +71,7 @@ static void test_records(void **state)
                                         .earlier_run = true,
                                         .stops_with_lease = true,
                                         .start_sent = true,
+                                        .served = {.ports = 5, .has_stopped = true},
                                         .displaced = true};
     struct agent_records records;
     struct seen seen = {0};
@@ -86,7 +87,7 @@ static void test_records(void **state)
     assert_int_equal(seen.count, 0);
 
     seen = read_file(path);
-    assert_int_equal(seen.count, 5); /* Each further line of a record repeats it. */
+    assert_int_equal(seen.count, 6); /* Each further line of a record repeats it. */
     assert_int_equal(seen.forgotten, 1);
     assert_string_equal(seen.name, "a.service");
     assert_string_equal(seen.record.hash, record.hash);
@@ -98,6 +99,8 @@ static void test_records(void **state)
     assert_int_equal(seen.record.restarting, record.restarting);
     assert_string_equal(seen.record.invocation, record.invocation);
     assert_true(seen.record.displaced && seen.record.earlier_run && seen.record.stops_with_lease);
+    assert_int_equal(seen.record.served.ports, 5);
+    assert_true(seen.record.served.has_stopped);
     unlink(path);
 }
 

@@ -372,8 +372,8 @@ static void test_active_unit_that_does_not_serve(void **state)
         {FLEET__SERVING__SERVING_PROBING, ""},
         {FLEET__SERVING__SERVING_NOT_YET, "unit-not-serving x.service a"},
         {FLEET__SERVING__SERVING_STOPPED, "unit-unhealthy x.service a"},
-        {FLEET__SERVING__SERVING_PROBING, "unit-unhealthy x.service a"}, /* Its fleetd has restarted. */
-        {FLEET__SERVING__SERVING_NOT_YET, "unit-unhealthy x.service a"},
+        {FLEET__SERVING__SERVING_PROBING, "unit-unhealthy x.service a"}, /* systemd has restarted it. */
+        {FLEET__SERVING__SERVING_STOPPED, "unit-unhealthy x.service a"},
         {FLEET__SERVING__SERVING_NO_FAULT, ""},
     };
     struct world w;
