@@ -128,6 +128,7 @@ static void test_end_while_connected(void **state)
     f->accepted[0].echo = true;
     while (wall_ms() < until_ms)
         uv_sleep(50);
+    uv_update_time(&f->loop); /* Or the sleep counts against the timeout of the next dial. */
     dial_and_fail(f, &second);
     assert_says(second.reason, "has expired");
     assert_int_equal(conn_send(first.conn, "x", 1), 0);
