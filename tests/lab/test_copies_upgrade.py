@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from lab import Lab, wait_until
 from test_copies import GOOD, NEWER, apply, pause, revisions, rollout
-from test_versions import LEVEL_6, check_alike, lead_from, start_old, switch, waits_for
+from test_versions import LEVEL_6, check_alike, lead_from, start_old, switch, wait_newest_level
 from testing import lab_test
 from witness import assert_stays, lives
 
@@ -30,7 +30,7 @@ def test_upgrade_during_paused_rollouts(lab: Lab) -> None:
             lead_from(cluster, cluster.hosts[2])
         check_alike(cluster)
         assert lives(cluster.hosts, *UNITS) == before
-    wait_until(lambda: waits_for(cluster, one), 20, "the new feature level", accept=lambda text: text == "")
+    wait_newest_level(cluster, one)
     assert_stays(lambda: lives(cluster.hosts, *UNITS) == before, 3, "whether all units run on")
     assert lives(cluster.hosts, *UNITS) == before
     assert revisions(cluster, "s.service")[home.name] == (1, "being-replaced")

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from lab import Lab, wait_until
 from test_directories import QUICK, SLEEP, ctl, write
-from test_versions import LEVEL_6, start_old, switch, waits_for
+from test_versions import LEVEL_6, start_old, switch, wait_newest_level
 from testing import lab_test
 from witness import assert_stays, lives
 
@@ -43,7 +43,7 @@ def test_an_unchanged_directory_changes_nothing_after_an_upgrade(lab: Lab) -> No
 
     for host in (three, two, one):
         switch(cluster, host, cluster.build)
-    wait_until(lambda: waits_for(cluster, one), 20, "the new feature level", accept=lambda text: text == "")
+    wait_newest_level(cluster, one)
     [home] = cluster.where_truly("u-client.service")
     wait_until(lambda: home.show("u-client.service", "Environment"), 15, "the new drop-in for Needs=",
                accept=lambda text: "U_FIRST_SERVICE_PORT=80" in text)

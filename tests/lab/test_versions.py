@@ -101,6 +101,14 @@ def waits_for(cluster: Cluster, host: Host) -> str:
     return cluster.ctl(host, "list-machines").stderr
 
 
+def wait_newest_level(cluster: Cluster, host: Host) -> None:
+    """The leader raises the level at its next tick, so up to a second after the last host has registered its new version."""
+    ask = ["curl", "-s", "--unix-socket", "/run/fleet.sock", "http://fleet/fleet/v1/level"]
+    wait_until(lambda: json.loads(host.run(ask).stdout), 30, "the new feature level",
+               accept=lambda reply: "level" in reply and reply["level"] == reply["newest"])
+    assert waits_for(cluster, host) == ""
+
+
 def check_units(cluster: Cluster, running: dict[str, list[Life]]) -> None:
     assert lives(cluster.hosts, "job@*") == running
 
@@ -230,7 +238,7 @@ def test_upgrade_of_a_secure_cluster(lab: Lab) -> None:
     check_alike(cluster)
     # Copies of the data are trusted one by one from now on, and hosts that have one keep it.
     leader = cluster.wait_leader()
-    wait_until(lambda: waits_for(cluster, leader), 20, "nothing to wait any more", accept=lambda told: told == "")
+    wait_newest_level(cluster, leader)
     cluster.ctl(leader, "set", "host_role=viewer")
     listed = json.loads(cluster.ctl(leader, "list-members", "--output=json").stdout)
     assert sorted(member["data"] for member in listed) == ["kept"] * 4, listed
@@ -252,7 +260,7 @@ def test_upgrade_from_level_10(lab: Lab) -> None:
         assert "The features of fleet 2.11.0 are unavailable until" in waits_for(cluster, one)
     switch(cluster, three, cluster.build)
     stop_clients(cluster)
-    wait_until(lambda: waits_for(cluster, one), 30, "feature level 11", accept=lambda told: told == "")
+    wait_newest_level(cluster, one)
     assert re.search(r"^private_ports\s+no\b", cluster.ctl(one, "list-settings").stdout, re.MULTILINE)
     check_alike(cluster)
     check_ledger(cluster)
