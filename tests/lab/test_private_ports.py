@@ -18,7 +18,7 @@ from lab import Host, Lab, wait_until
 from pages import example
 from test_identity import join_with_new_key
 from test_recovery import copy_file, restore
-from test_versions import LEVEL_10, previous_build, switch
+from test_versions import LEVEL_10, previous_build, switch, wait_newest_level
 from testing import NotHere, lab_test
 
 GUIDE = TOP / "docs/guide/network.md"
@@ -336,7 +336,7 @@ def test_an_upgraded_cluster_changes_nothing_until_the_setting(lab: Lab) -> None
     wait_open(outsider, ports)
     assert "fleet_ports" not in two.run(["nft", "list", "tables"]).stdout
 
-    wait_until(lambda: cluster.ctl(one, "list-machines").stderr, 30, "the new feature level", accept=lambda text: not text)
+    wait_newest_level(cluster, one)
     ctl(cluster, "set", "private_ports=yes")
     assert_closed(outsider, ports)
     wait_open(one, ports)
