@@ -31,11 +31,11 @@ struct last_line {
 /* "NAME restarts COUNT TIME" completes the line before it. Versions before 2.10 skip it. */
 static bool parse_restarts(const char *line, struct last_line *last)
 {
-    char name[UNIT_NAME_MAX + 1];
+    char name[UNIT_NAME_MAX + 1], rest;
     uint32_t count;
     uint64_t time_ms;
 
-    if (sscanf(line, "%256s restarts %" SCNu32 " %" SCNu64, name, &count, &time_ms) != 3 ||
+    if (sscanf(line, "%256s restarts %" SCNu32 " %" SCNu64 " %c", name, &count, &time_ms, &rest) != 3 ||
         !streq(name, last->name))
         return false;
     last->record.restarts = count;
@@ -46,11 +46,11 @@ static bool parse_restarts(const char *line, struct last_line *last)
 /* So does "NAME served PORTS STOPPED". Versions before 3.0 skip it. */
 static bool parse_served(const char *line, struct last_line *last)
 {
-    char name[UNIT_NAME_MAX + 1];
+    char name[UNIT_NAME_MAX + 1], rest;
     uint64_t ports;
     int has_stopped;
 
-    if (sscanf(line, "%256s served %" SCNu64 " %d", name, &ports, &has_stopped) != 3 ||
+    if (sscanf(line, "%256s served %" SCNu64 " %d %c", name, &ports, &has_stopped, &rest) != 3 ||
         !streq(name, last->name))
         return false;
     last->record.served = (struct agent_served){ports, has_stopped != 0};
