@@ -14,6 +14,7 @@ import re
 import subprocess
 from pathlib import Path
 
+from caller import ask
 from fleet import TOP, Cluster, write_service
 from lab import Host, Lab, wait_until
 from test_ledger import ledger, start_clients, stop_clients
@@ -103,8 +104,7 @@ def waits_for(cluster: Cluster, host: Host) -> str:
 
 def wait_newest_level(cluster: Cluster, host: Host) -> None:
     """The leader raises the level at its next tick, so up to a second after the last host has registered its new version."""
-    ask = ["curl", "-s", "--unix-socket", "/run/fleet.sock", "http://fleet/fleet/v1/level"]
-    wait_until(lambda: json.loads(host.run(ask).stdout), 30, "the new feature level",
+    wait_until(lambda: ask(host, "GET", "level")[1], 20, "the new feature level",
                accept=lambda reply: "level" in reply and reply["level"] == reply["newest"])
     assert waits_for(cluster, host) == ""
 
