@@ -838,13 +838,9 @@ static void test_full_disk_of_three(void **state)
     /* The disk is full, and more is written than was allocated. The server stops with a message, and has
      * everything again later. */
     fill_disk(small, 0);
-    until = now_ms() + DEADLINE_MS;
-    while (small->pid != 0 && now_ms() < until)
-        if (leader(c) != NULL)
-            insist(c, ++next, 512 * 1024);
-        else
-            listen_to_servers(c, 50);
-    assert_int_equal(small->pid, 0);
+    for (unsigned i = 0; i < 100 && small->pid != 0; i++)
+        insist(c, ++next, 512 * 1024);
+    WAIT(c, small->pid == 0);
     assert_non_null(strstr(small->fatal, "no space"));
     WAIT(c, leader(c) != NULL);
     insist(c, next, 512 * 1024);
