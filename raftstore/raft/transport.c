@@ -39,14 +39,6 @@ static int net_start(struct raft_io *io, unsigned msecs, raft_io_tick_cb tick, r
     return r;
 }
 
-static void on_io_closed(struct raft_io *io)
-{
-    struct transport *net = transport_of(io);
-
-    net->io_closed = true;
-    transport_maybe_closed(net);
-}
-
 static void net_close(struct raft_io *io, raft_io_close_cb cb)
 {
     struct transport *net = transport_of(io);
@@ -69,7 +61,7 @@ static void net_close(struct raft_io *io, raft_io_close_cb cb)
     DL_FOREACH (net->inquiries, inquiry) {
         identify_cancel(inquiry->identify);
     }
-    net->io_close(io, on_io_closed);
+    net->io_close(io, transport_io_closed);
 }
 
 struct transport *transport_new(uv_loop_t *loop, struct port *port,

@@ -50,7 +50,7 @@ static void on_idle_closed(uv_handle_t *handle)
 void transport_maybe_closed(struct transport *net)
 {
     if (net->closing && net->io_closed && net->links == NULL && net->inquiries == NULL &&
-        net->completions == NULL && !uv_is_closing((uv_handle_t *)&net->idle))
+        !uv_is_active((uv_handle_t *)&net->idle) && !uv_is_closing((uv_handle_t *)&net->idle))
         uv_close((uv_handle_t *)&net->idle, on_idle_closed);
 }
 
@@ -68,6 +68,16 @@ static void on_idle(uv_idle_t *idle)
     if (net->completions == NULL)
         uv_idle_stop(idle);
     transport_maybe_closed(net);
+}
+
+void transport_io_closed(struct raft_io *io)
+{
+    struct transport *net = transport_of(io);
+
+    if (net->io_closed)
+        return;
+    net->io_closed = true;
+    uv_idle_start(&net->idle, on_idle);
 }
 
 void transport_complete(struct transport *net, struct raft_io_send *req, raft_io_send_cb cb, int status)

@@ -147,6 +147,9 @@ struct transport *transport_of(struct raft_io *io);
 
 /* Calls 'cb' with libraft's 'status' in the next turn of the loop. 'cb' may be NULL. */
 void transport_complete(struct transport *net, struct raft_io_send *req, raft_io_send_cb cb, int status);
+/* The close callback of raft_uv. It may come when the thread pool has finished, and again when the handles of
+ * the last segment close at the end of that turn. So closing continues only in the next turn. */
+void transport_io_closed(struct raft_io *io);
 /* Called last by everything that has ended. When nothing is left, closing continues. */
 void transport_maybe_closed(struct transport *net);
 

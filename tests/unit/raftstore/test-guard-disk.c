@@ -21,6 +21,7 @@
 #include "base/str.h"
 #include "raftstore/progress_file.h"
 #include "raftstore/raft/guard.h"
+#include "raftstore/raft/transport.h"
 #include "tests/unit/support/deadline.h"
 
 #define SERVER_ID 7
@@ -30,6 +31,7 @@ struct replica {
     bool guarded;
     uv_loop_t loop;
     struct raft_uv_transport transport;
+    struct transport *net;
     struct raft_io io;
     struct raft_fsm fsm;
     struct raft raft;
@@ -44,28 +46,7 @@ struct replica {
     int fatal_status;
 };
 
-/* ---- a transport without a network, a state machine that counts ---- */
-
-static int transport_init(struct raft_uv_transport *transport, raft_id id, const char *address)
-{
-    return 0;
-}
-
-static int transport_listen(struct raft_uv_transport *transport, raft_uv_accept_cb cb)
-{
-    return 0;
-}
-
-static int transport_connect(struct raft_uv_transport *transport, struct raft_uv_connect *request, raft_id id,
-                             const char *address, raft_uv_connect_cb cb)
-{
-    return RAFT_NOCONNECTION;
-}
-
-static void transport_close(struct raft_uv_transport *transport, raft_uv_transport_close_cb cb)
-{
-    cb(transport);
-}
+/* ---- a state machine that counts ---- */
 
 static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buffer, void **result)
 {
@@ -117,16 +98,15 @@ static void replica_init(struct replica *replica)
     memcpy(directory, replica->directory, sizeof directory);
     *replica = (struct replica){.guarded = guarded};
     memcpy(replica->directory, directory, sizeof directory);
-    replica->transport = (struct raft_uv_transport){.init = transport_init,
-                                                    .listen = transport_listen,
-                                                    .connect = transport_connect,
-                                                    .close = transport_close};
-    raft_compat_set_transport_version(&replica->transport);
+    transport_null_transport(&replica->transport);
     replica->fsm = (struct raft_fsm){
         .version = 1, .data = replica, .apply = fsm_apply, .snapshot = fsm_snapshot, .restore = fsm_restore};
     assert_int_equal(uv_loop_init(&replica->loop), 0);
     assert_int_equal(raft_uv_init(&replica->io, &replica->loop, directory, &replica->transport), 0);
     raft_uv_set_segment_size(&replica->io, 1024 * 1024);
+    /* Nothing is sent, but raft_uv does not close safely without the transport. */
+    replica->net = transport_new(&replica->loop, NULL, &(struct transport_callbacks){0}, NULL);
+    transport_install(replica->net, &replica->io);
     if (guarded)
         guard_init(&replica->guard, &replica->raft, &replica->io, &callbacks, replica);
     assert_int_equal(raft_init(&replica->raft, guarded ? guard_io(&replica->guard) : &replica->io,
@@ -139,18 +119,24 @@ static void on_close(struct raft *raft)
 {
     struct replica *replica = CONTAINER_OF(raft, struct replica, raft);
 
+    transport_free(replica->net);
     raft_uv_close(&replica->io);
     replica->closed = true;
 }
 
-static void replica_done(struct replica *replica)
+static void replica_wait_closed(struct replica *replica)
 {
-    raft_close(&replica->raft, on_close);
     uv_run(&replica->loop, UV_RUN_DEFAULT);
     assert_true(replica->closed);
     assert_int_equal(uv_loop_close(&replica->loop), 0);
     if (replica->guarded)
         guard_done(&replica->guard);
+}
+
+static void replica_done(struct replica *replica)
+{
+    raft_close(&replica->raft, on_close);
+    replica_wait_closed(replica);
 }
 
 static void replica_create(struct replica *replica, bool guarded)
@@ -309,6 +295,20 @@ static void guarded_close_with_writes_in_flight(void **state)
     replica_wipe(&replica);
 }
 
+/* If the thread pool renames the open segment before the loop runs again, raft_uv calls back twice. */
+static void guarded_close_with_a_stalled_loop(void **state)
+{
+    struct replica replica;
+
+    replica_create(&replica, true);
+    guard_observe(&replica.guard);
+    RUN_UNTIL(&replica, replica.ready);
+    raft_close(&replica.raft, on_close);
+    uv_sleep(500);
+    replica_wait_closed(&replica);
+    replica_wipe(&replica);
+}
+
 static void set_file_limit(rlim_t bytes)
 {
     struct rlimit limit;
@@ -397,6 +397,7 @@ int main(void)
         cmocka_unit_test(bare_odd_command_is_forgotten),
         cmocka_unit_test(guarded_everything_is_there_again),
         cmocka_unit_test(guarded_close_with_writes_in_flight),
+        cmocka_unit_test(guarded_close_with_a_stalled_loop),
         cmocka_unit_test(guarded_full_disk),
         cmocka_unit_test(guarded_lost_segment_is_noticed),
     };
