@@ -180,6 +180,8 @@ void conn_set_pulse(struct conn *conn, const void *bytes, size_t size, uint64_t 
 
 /* Whether the kernel has received bytes that the loop has not read yet. */
 bool conn_has_unread_bytes(const struct conn *conn);
+/* Whether sent bytes are still on their way, and the peer's kernel has responded within this time. */
+bool conn_is_delivering(const struct conn *conn, unsigned within_ms);
 
 /* For PURPOSE_STREAM, right after port_dial(): sets the id for the Hello. Borrowed until on_close. */
 void conn_set_stream_id(struct conn *conn, const char *id);

@@ -6,6 +6,7 @@
 
 #include <arpa/inet.h>
 #include <assert.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
@@ -216,6 +217,16 @@ bool conn_has_unread_bytes(const struct conn *conn)
 
     return uv_fileno((const uv_handle_t *)&conn->tcp, &fd) == 0 && ioctl(fd, FIONREAD, &count) == 0 &&
            count > 0;
+}
+
+bool conn_is_delivering(const struct conn *conn, unsigned within_ms)
+{
+    struct tcp_info info = {0};
+    int fd, count;
+
+    return uv_fileno((const uv_handle_t *)&conn->tcp, &fd) == 0 && ioctl(fd, TIOCOUTQ, &count) == 0 &&
+           count > 0 && getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof info}) == 0 &&
+           info.tcpi_last_ack_recv < within_ms;
 }
 
 static void on_timeout(uv_timer_t *timer)

@@ -71,6 +71,7 @@ static void on_drain(struct conn *conn, void *data)
 
     if (peer == NULL || peer->out != link || peer->transfer.req == NULL)
         return;
+    peer->unanswered_since_ms = 0; /* The peer reads, and requests have waited behind the snapshot. */
     if (peer->transfer.all_queued)
         transport_transfer_end(link->net, &peer->transfer, 0);
     else

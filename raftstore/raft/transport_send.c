@@ -18,11 +18,13 @@
 #define SILENCE_MS 1500u
 
 /* Whether the peer has left a request unanswered for too long. A peer that receives a snapshot answers only
- * at the end. After a long turn of this loop, the answer may not have been read yet. */
+ * at the end. After a long turn of this loop, the answer may not have been read yet. On a slow link, the
+ * request may not have arrived yet. */
 static bool peer_is_silent(const struct transport *net, const struct transport_peer *peer)
 {
     return peer->unanswered_since_ms != 0 && peer->transfer.req == NULL &&
-           net_now(net) - peer->unanswered_since_ms >= SILENCE_MS && !conn_has_unread_bytes(peer->out->conn);
+           net_now(net) - peer->unanswered_since_ms >= SILENCE_MS &&
+           !conn_has_unread_bytes(peer->out->conn) && !conn_is_delivering(peer->out->conn, SILENCE_MS);
 }
 
 /* Returns the open connection to the peer, or NULL. Dials if there is none and the pause is over. */

@@ -267,6 +267,11 @@ void conn_set_pulse(struct conn *conn, const void *bytes, size_t size, uint64_t 
 {
 }
 
+bool conn_is_delivering(const struct conn *conn, unsigned within_ms)
+{
+    return false;
+}
+
 bool conn_has_unread_bytes(const struct conn *conn)
 {
     return false;

@@ -179,6 +179,18 @@ def test_the_second_voter_is_cut_off_at_its_promotion(cluster: Cluster) -> None:
           f"three voters after {patience.now() - begin:.1f} s")
 
 
+@lab_test(hosts=2, spare=1, conf=CONF, deadline_s=150, long=True)
+def test_a_standby_catches_up_over_a_slow_link(cluster: Cluster) -> None:
+    """One message takes longer than the leader waits for a silent server."""
+    leader, standby = cluster.lab.hosts
+    for number in range(10):
+        cluster.ctl(leader, "submit", write_service(leader, f"large-{number}.service", service={"X-Text": "x" * 100_000}))
+    leader.run("tc qdisc add dev eth0 root tbf rate 2mbit burst 32k latency 50ms".split())
+    cluster.add(standby)
+    wait_until(lambda: standby.run(["grep", "-rqF", "large-9.service", "/var/lib/fleet/raft"], check=False).returncode == 0,
+               60, "the last unit to reach the standby's log")
+
+
 # --- Shrinking -------------------------------------------------------------------------------------------------------
 
 

@@ -368,6 +368,7 @@ struct server {
     char from_address[ADDRESS_MAX + 1];
     raft_io_close_cb pretend_close;
     uv_timer_t pretend_timer;
+    uv_work_t pretend_work;
 
     /* For a real raft_io. */
     struct raft_uv_transport transport;
@@ -529,6 +530,7 @@ static void on_pretend_closed(uv_handle_t *handle)
 {
     struct server *s = CONTAINER_OF(handle, struct server, pretend_timer);
 
+    assert_false(s->closed);
     s->pretend_close(&s->io);
 }
 
@@ -820,7 +822,8 @@ static void test_append_entries_all_arrive(void **state)
     struct world *w = *state;
     struct server *a = server_add(w), *b = server_add(w);
     struct raft_entry *entries = make_entries(N, 512);
-    struct raft_message m = {.type = RAFT_IO_APPEND_ENTRIES};
+    struct raft_message m = {.type = RAFT_IO_APPEND_ENTRIES},
+                        result = {.type = RAFT_IO_APPEND_ENTRIES_RESULT};
     struct raft_io_send req, full;
 
     pretend_open(a);
@@ -833,6 +836,8 @@ static void test_append_entries_all_arrive(void **state)
     WAIT(w, a->calls == 1 && b->entries == N);
     assert_int_equal(a->status, 0);
     free_entries(entries, N);
+    assert_int_equal(send_to(b, a, &result, &req), 0); /* A silent receiver would lose its connection. */
+    WAIT(w, b->calls == 1 && a->received == 1);
 
     /* These entries do not fit into the queue. The first ones arrive, and the sender learns that entries are
      * missing. */
@@ -886,6 +891,7 @@ static void test_snapshot_in_pieces(void **state)
         assert_int_equal(send_to(a, b, &beat, &beats[i]), 0); /* Heartbeats are sent between the pieces. */
     WAIT(w, a->calls == 3);
     assert_int_equal(b->got.type, 0);
+    uv_sleep(2000); /* A slow transfer does not count as silence of the receiver. */
     assert_int_equal(send_to(a, b, &m, &again), 0); /* This continues where the first transfer is. */
     WAIT(w, a->calls == 5 && b->got.type != 0);
     assert_int_equal(a->status, 0);
@@ -900,6 +906,39 @@ static void test_snapshot_in_pieces(void **state)
     assert_int_equal(a->calls, 6);
     assert_int_equal(a->status, RAFT_CANCELED);
     pretend_done(b);
+    world_end(w);
+}
+
+static void pretend_work(uv_work_t *work)
+{
+}
+
+static void on_pretend_work_done(uv_work_t *work, int status)
+{
+    struct server *s = CONTAINER_OF(work, struct server, pretend_work);
+
+    pretend_close(&s->io, s->pretend_close);
+    s->pretend_close(&s->io);
+}
+
+static void close_early_and_again(struct raft_io *io, raft_io_close_cb cb)
+{
+    struct server *s = server_of(io);
+
+    s->pretend_close = cb;
+    assert_int_equal(uv_queue_work(&s->world->loop, &s->pretend_work, pretend_work, on_pretend_work_done), 0);
+}
+
+/* raft_uv calls back when its last work is done. Its owner must not free it until its handles have closed. */
+static void test_early_close_callback(void **state)
+{
+    struct world *w = *state;
+    struct server *a = server_add(w);
+
+    a->io.close = close_early_and_again;
+    a->net = transport_new(&w->loop, a->port, &(struct transport_callbacks){0}, w);
+    transport_install(a->net, &a->io);
+    pretend_done(a);
     world_end(w);
 }
 
@@ -1172,6 +1211,7 @@ int main(void)
         T(test_a_server_that_has_moved),
         T(test_append_entries_all_arrive),
         T(test_snapshot_in_pieces),
+        T(test_early_close_callback),
         T(test_libraft),
     };
 
