@@ -307,6 +307,7 @@ static struct member *add_member(struct world *world, const struct cluster *clus
     member->cluster = cluster;
     member->join_server = join_server_new(&join_server_callbacks, member);
     member->port = port_new(&world->loop, &identity, &port_callbacks, member);
+    port_set_greeting_ms(member->port, patient_ms(PORT_GREETING_MS));
     world->ports++;
     port_set_credentials(member->port, credentials);
     tls_credentials_unref(credentials);
@@ -337,6 +338,7 @@ static int setup(void **state)
     uv_timer_init(&world->loop, &world->deadline);
     world->deadline.data = world;
     world->client = port_new(&world->loop, &identity, &nobody, world);
+    port_set_greeting_ms(world->client, patient_ms(PORT_GREETING_MS));
     world->ports = 1;
     assert_int_equal(pki_key_new(&key, &err), 0);
     assert_int_equal(pki_request_new(key, &world->request, &err), 0);
