@@ -702,11 +702,9 @@ static void wait_ms(struct world *w, unsigned ms)
 {
     uint64_t end = uv_hrtime() + ms * 1000000ull;
 
-    while (uv_hrtime() < end) {
-        w->expired = false;
-        uv_timer_start(&w->deadline, on_deadline, 10, 0);
+    uv_timer_start(&w->deadline, on_deadline, 10, 10); /* It may fire before the poll, so it repeats. */
+    while (uv_hrtime() < end)
         uv_run(&w->loop, UV_RUN_ONCE);
-    }
     uv_timer_stop(&w->deadline);
 }
 
