@@ -25,6 +25,7 @@
 #include "net/greeting.h"
 #include "protocol/limits.h"
 #include "tests/unit/support/compute.h"
+#include "tests/unit/support/effort.h"
 #include "tests/unit/support/port-world.h"
 #include "tests/unit/support/under-valgrind.h"
 
@@ -139,7 +140,7 @@ static void test_close_flushes(void **state)
     struct fixture *f = *state;
     struct end end = {0};
     /* They must arrive within PORT_LINGER_MS. */
-    size_t size = RUNNING_ON_VALGRIND || getenv("FLEET_TEST_EMULATED") != NULL ? FRAME_MAX / 16 : FRAME_MAX;
+    size_t size = RUNNING_ON_VALGRIND || effort_is_emulated() ? FRAME_MAX / 16 : FRAME_MAX;
     _cleanup_(freep) uint8_t *bytes = xcalloc(1, size);
 
     dial(f, &end);

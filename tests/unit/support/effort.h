@@ -19,11 +19,16 @@
 #define EFFORT_SANITIZED 0
 #endif
 
+static inline bool effort_is_emulated(void)
+{
+    return getenv("FLEET_TEST_EMULATED") != NULL;
+}
+
 /* The test takes every n-th case. These are primes, so an enumeration by digits still meets each digit at
  * each place. */
 static inline size_t effort_stride(void)
 {
-    if (getenv("FLEET_TEST_EMULATED") != NULL)
+    if (effort_is_emulated())
         return 61;
     return EFFORT_SANITIZED ? 11 : 1;
 }
