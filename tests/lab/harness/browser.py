@@ -147,14 +147,24 @@ class Tab:
 
     def click(self, selector: str, text: str = "") -> None:
         """Clicks with the mouse on the first such element that has the text."""
+        wait_until(lambda: self._try_click(selector, text), DEADLINE_S, f"a click on {text!r} in {selector}")
+
+    def _try_click(self, selector: str, text: str) -> bool:
+        """New data can move the element before the click arrives. The page does not see a click that misses."""
         x, y = self.wait(f"""{{
             const one = [...document.querySelectorAll({json.dumps(selector)})]
                 .find((element) => element.innerText.includes({json.dumps(text)}));
             one?.scrollIntoView({{block: "center"}});
             const box = one?.getClientRects()[0];
+            window.labClick ??= {{handleEvent(event) {{
+                this.hit = this.target.contains(event.target);
+                if (!this.hit) {{ event.preventDefault(); event.stopImmediatePropagation(); }}
+            }}}};
+            if (box) addEventListener("click", Object.assign(labClick, {{target: one, hit: false}}), {{capture: true, once: true}});
             box && [box.x + box.width / 2, box.y + box.height / 2] }}""")
         for kind in ("mousePressed", "mouseReleased"):
             self.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
+        return bool(self.evaluate("labClick.hit"))
 
     def press(self, *keys: str) -> None:
         """Each key is a character, or one of KEY_CODES."""
