@@ -540,24 +540,31 @@ static void test_an_invited_host_asks_for_its_lease_until_its_session_opens(void
     host_done(&host);
 }
 
+/* Accepts the session, ends it after a heartbeat, and returns the host's next opening. */
+static struct end *reopen_with_lease(struct fixture *f, struct end *session, uint64_t ttl_ms)
+{
+    Fleet__SessionAccepted accepted = FLEET__SESSION_ACCEPTED__INIT;
+
+    accepted.heartbeat_ms = patient_ms(400);
+    accepted.ttl_ms = ttl_ms;
+    send_down(session, SESSION_DOWN(ACCEPTED, .accepted = &accepted));
+    WAIT(f, session->messages >= 2);
+    conn_close(session->conn, "test");
+    return await_opening(f);
+}
+
 static void test_a_host_is_urgent_only_until_its_lease_has_expired(void **state)
 {
     struct fixture *f = *state;
-    Fleet__SessionAccepted accepted = FLEET__SESSION_ACCEPTED__INIT;
     struct host host;
     struct end *session;
 
     f->server_proves = true;
     host_init(&host, f);
     host.wants_lease = true;
-    session = await_opening(f);
-    accepted.heartbeat_ms = 400;
-    accepted.ttl_ms = 2900;
-    send_down(session, SESSION_DOWN(ACCEPTED, .accepted = &accepted));
-    WAIT(f, session->messages >= 2);
-    conn_close(session->conn, "test");
-    session = await_opening(f);
+    session = reopen_with_lease(f, await_opening(f), DEADLINE_MS);
     assert_int_equal(conn_rank(session->conn), CONN_RANK_URGENT);
+    reopen_with_lease(f, session, 2900);
     session = await_opening(f); /* The last one times out after the lease. */
     assert_int_equal(conn_rank(session->conn), CONN_RANK_ORDINARY);
     host_done(&host);
