@@ -160,7 +160,8 @@ class Tab:
                 this.hit = this.target.contains(event.target);
                 if (!this.hit) {{ event.preventDefault(); event.stopImmediatePropagation(); }}
             }}}};
-            if (box) addEventListener("click", Object.assign(labClick, {{target: one, hit: false}}), {{capture: true, once: true}});
+            Object.assign(labClick, {{target: one, hit: false}});
+            if (box) addEventListener("click", labClick, {{capture: true, once: true}});
             box && [box.x + box.width / 2, box.y + box.height / 2] }}""")
         for kind in ("mousePressed", "mouseReleased"):
             self.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
