@@ -25,7 +25,6 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "protocol/limits.h"
-#include "tests/unit/support/effort.h"
 #include "tests/unit/support/odd-client.h"
 #include "tests/unit/support/port-world.h"
 #include "tests/unit/support/under-valgrind.h"
@@ -217,11 +216,8 @@ static void test_crowd(void **state)
                   (uintmax_t)worst_us(&quiet, 99), (uintmax_t)worst_us(&loud, 100),
                   (uintmax_t)worst_us(&quiet, 100));
     if (!RUNNING_ON_VALGRIND) { /* Valgrind runs one thread at a time, and ignores priorities. */
-        /* For the strangers that the loop serves between two pings, and for other processes. */
-        const uint64_t slack_us = effort_is_emulated() ? 50000 : 5000;
-
         assert_true(loud.count > 50);
-        assert_true(worst_us(&loud, 50) < 10 * worst_us(&quiet, 50) + slack_us);
+        assert_true(worst_us(&loud, 50) < 10 * worst_us(&quiet, 50) + 5000);
         /* This is a tenth of the time after which a silent host is suspected. It is processor time, because
          * the machine may have other work. */
         assert_true(loud.busiest_ns < 500000000);
