@@ -359,6 +359,7 @@ struct server {
     struct port *port;
     struct transport *net;
     struct raft_io io;
+    unsigned accepted; /* Connections. */
 
     /* For a pretended raft_io. */
     struct raft_message got; /* The latest message, if its memory is kept. */
@@ -437,6 +438,7 @@ static int on_accept(struct conn *conn, const Fleet__Hello *hello, const struct 
     struct server *s = data;
 
     assert_int_equal(hello->purpose, FLEET__PURPOSE__PURPOSE_RAFT);
+    s->accepted++;
     *ret = s->net != NULL ? transport_accept(s->net, hello->server_id, hello->boot_id.data, ret_data) : NULL;
     return 0;
 }
@@ -811,6 +813,35 @@ static void test_a_server_that_has_moved(void **state)
     pretend_done(a);
     pretend_done(b);
     pretend_done(moved);
+    world_end(w);
+}
+
+/* The connection of a host that lost power stays open, so only the missing response shows that it is dead. */
+static void test_a_silent_server_is_dialled_again(void **state)
+{
+    enum { LONGER_THAN_SILENCE_MS = 1600 };
+    struct world *w = *state;
+    struct server *a = server_add(w), *b = server_add(w);
+    struct raft_message result = {.type = RAFT_IO_APPEND_ENTRIES_RESULT};
+    struct raft_io_send req;
+    unsigned before;
+
+    pretend_open(a);
+    pretend_open(b);
+    connect_to(a, b);
+    assert_int_equal(send_to(b, a, &result, &req), 0);
+    WAIT(w, b->calls == 1 && a->received == 1);
+    before = b->accepted;
+
+    wait_ms(w, LONGER_THAN_SILENCE_MS); /* No request is open, so the server is only idle. */
+    connect_to(a, b);
+    assert_int_equal(b->accepted, before);
+
+    wait_ms(w, LONGER_THAN_SILENCE_MS); /* That heartbeat gets no response. */
+    connect_to(a, b);
+    assert_int_equal(b->accepted, before + 1);
+    pretend_done(a);
+    pretend_done(b);
     world_end(w);
 }
 
@@ -1207,6 +1238,7 @@ int main(void)
         T(test_a_copy_is_not_heard),
         T(test_a_server_that_was_booted_is_heard),
         T(test_a_server_that_has_moved),
+        T(test_a_silent_server_is_dialled_again),
         T(test_append_entries_all_arrive),
         T(test_snapshot_in_pieces),
         T(test_early_close_callback),
