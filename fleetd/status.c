@@ -16,7 +16,7 @@
 #include "base/times.h"
 #include "base/utf8.h"
 #include "fleetd/http/json.h"
-#include "fleetd/leader/succession.h"
+#include "fleetd/leader/sessions/succession.h"
 #include "fleetd/membership/moved_address.h"
 #include "fleetd/membership/removal.h"
 #include "fleetd/parts.h"

@@ -62,9 +62,9 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/homes/data.c raftstore/registry/homes/data.h \
 	raftstore/registry/homes/home_changes.c \
 	raftstore/registry/homes/homes.c raftstore/registry/homes/homes.h \
-	raftstore/registry/homes/move_changes.c \
-	raftstore/registry/homes/move_group.c \
-	raftstore/registry/homes/moves.c raftstore/registry/homes/moves.h \
+	raftstore/registry/move/move_changes.c \
+	raftstore/registry/move/move_group.c \
+	raftstore/registry/move/moves.c raftstore/registry/move/moves.h \
 	raftstore/registry/reboots/reboot_changes.c \
 	raftstore/registry/reboots/reboots.c raftstore/registry/reboots/reboots.h \
 	raftstore/registry/job_state.c raftstore/registry/job_state.h \

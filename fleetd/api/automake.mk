@@ -22,13 +22,13 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/files/check.c fleetd/api/files/check.h \
 	fleetd/api/files/file_store.c fleetd/api/files/file_store.h \
 	fleetd/api/files/small_files.c \
+	fleetd/api/homes/set_home.c \
+	fleetd/api/move/moves.c \
 	fleetd/api/reboots/change.c \
 	fleetd/api/reboots/list.c fleetd/api/reboots/list.h \
 	fleetd/api/reboots/preview.c fleetd/api/reboots/preview.h \
 	fleetd/api/homes/clean.c \
 	fleetd/api/homes/homes.c fleetd/api/homes/homes.h \
-	fleetd/api/homes/move.c \
-	fleetd/api/homes/moves.c \
 	fleetd/api/images/digests.c fleetd/api/images/digests.h fleetd/api/images/pull.c fleetd/api/images/pull.h \
 	fleetd/api/labels.c fleetd/api/labels.h \
 	fleetd/api/metrics.c fleetd/api/metrics.h \

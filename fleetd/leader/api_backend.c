@@ -4,7 +4,7 @@
 #include "fleetd/leader/api_backend.h"
 
 #include "base/times.h"
-#include "fleetd/leader/effects.h"
+#include "fleetd/leader/effects/effects.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/events/notes.h"
 

@@ -2,7 +2,7 @@
 /* The host's side of joining: asks one member after the other, follows their hints to the leader, and repeats
  * that until the leader admits this host. With a token, it first checks that the peer belongs to the token's
  * cluster, whose authority's fingerprint is in the token, and only then sends the token's secret. The
- * leader's side is fleetd/leader/join_server.h. */
+ * leader's side is fleetd/leader/joining/join_server.h. */
 #pragma once
 
 #include <uv.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Renews this host's certificate, and the authorities that it trusts, while fleetd runs. The leader tells
- * both in the session, and when to ask for a new certificate (fleetd/leader/certificates.h). New credentials
- * apply to new connections. The cluster is told about them, since a rotation of the authority waits for all
- * hosts. */
+ * both in the session, and when to ask for a new certificate (fleetd/leader/joining/certificates.h). New
+ * credentials apply to new connections. The cluster is told about them, since a rotation of the authority
+ * waits for all hosts. */
 #pragma once
 
 #include "base/err.h"

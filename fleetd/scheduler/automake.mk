@@ -21,11 +21,19 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/discovery/starts.c fleetd/scheduler/discovery/starts.h \
 	fleetd/scheduler/discovery/withdrawal.c fleetd/scheduler/discovery/withdrawal.h \
 	fleetd/scheduler/effects.c fleetd/scheduler/effects.h \
+	fleetd/scheduler/drains/budget.c fleetd/scheduler/drains/budget.h \
+	fleetd/scheduler/drains/drain.c fleetd/scheduler/drains/drain.h \
+	fleetd/scheduler/drains/failure_limit.c fleetd/scheduler/drains/failure_limit.h \
+	fleetd/scheduler/drains/handover.c fleetd/scheduler/drains/handover.h \
+	fleetd/scheduler/drains/handover_failure.c fleetd/scheduler/drains/handover_failure.h \
+	fleetd/scheduler/drains/kept_copy.c fleetd/scheduler/drains/kept_copy.h \
+	fleetd/scheduler/drains/rebalance.c fleetd/scheduler/drains/rebalance.h \
+	fleetd/scheduler/drains/shutdown.c fleetd/scheduler/drains/shutdown.h \
+	fleetd/scheduler/drains/start_result.c fleetd/scheduler/drains/start_result.h \
 	fleetd/scheduler/events/charges.c fleetd/scheduler/events/charges.h \
 	fleetd/scheduler/events/crashes.c fleetd/scheduler/events/crashes.h \
 	fleetd/scheduler/events/notes.c fleetd/scheduler/events/notes.h \
 	fleetd/scheduler/gate.c fleetd/scheduler/gate.h \
-	fleetd/scheduler/homes/mover.c fleetd/scheduler/homes/mover.h \
 	fleetd/scheduler/homes/reasons.c fleetd/scheduler/homes/reasons.h \
 	fleetd/scheduler/homes/restore.c fleetd/scheduler/homes/restore.h \
 	fleetd/scheduler/homes/uses.c fleetd/scheduler/homes/uses.h \
@@ -54,17 +62,9 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/machine_reasons.c fleetd/scheduler/machine_reasons.h \
 	fleetd/scheduler/machine_state.c fleetd/scheduler/machine_state.h \
 	fleetd/scheduler/machines.c fleetd/scheduler/machines.h \
-	fleetd/scheduler/moves/budget.c fleetd/scheduler/moves/budget.h \
-	fleetd/scheduler/moves/drain.c fleetd/scheduler/moves/drain.h \
-	fleetd/scheduler/moves/failure_limit.c fleetd/scheduler/moves/failure_limit.h \
-	fleetd/scheduler/moves/handover.c fleetd/scheduler/moves/handover.h \
-	fleetd/scheduler/moves/handover_failure.c fleetd/scheduler/moves/handover_failure.h \
-	fleetd/scheduler/moves/kept_copy.c fleetd/scheduler/moves/kept_copy.h \
-	fleetd/scheduler/moves/rebalance.c fleetd/scheduler/moves/rebalance.h \
-	fleetd/scheduler/moves/shutdown.c fleetd/scheduler/moves/shutdown.h \
-	fleetd/scheduler/moves/start_result.c fleetd/scheduler/moves/start_result.h \
 	fleetd/scheduler/need_cause.c fleetd/scheduler/need_cause.h \
 	fleetd/scheduler/own_files.c fleetd/scheduler/own_files.h \
+	fleetd/scheduler/move/mover.c fleetd/scheduler/move/mover.h \
 	fleetd/scheduler/placement/capacity.c fleetd/scheduler/placement/capacity.h \
 	fleetd/scheduler/placement/decide.c fleetd/scheduler/placement/decide.h \
 	fleetd/scheduler/placement/external.c fleetd/scheduler/placement/external.h \

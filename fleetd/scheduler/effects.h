@@ -24,7 +24,7 @@ enum proposal_kind {
     PROPOSAL_HOMES,      /* Sticky units that have started (homes/uses.h). */
     PROPOSAL_STAGES,     /* Whether new homes may have data (homes/uses.h). */
     PROPOSAL_VERIFIED,   /* Homes from a backup (homes/restore.h). */
-    PROPOSAL_MOVE,       /* The next phase of a move (homes/mover.h). */
+    PROPOSAL_MOVE,       /* The next phase of a move (move/mover.h). */
     PROPOSAL_DIGESTS,    /* Digests of images (prepare/digests.h). */
     PROPOSAL_NOTES,      /* Events and problems (events/notes.h). */
     PROPOSAL_REBOOTS,    /* Steps of rolling reboots (reboots/queue.h). */

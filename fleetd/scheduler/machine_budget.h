@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One budget for each machine pays for all that the machine can turn into a proposal, a journal line or a new
  * plan. Work is paid for when it is done. While the budget is in debt, the machine's further messages wait
- * (fleetd/leader/inbox.h). The budget outlasts the machine's sessions, and begins full with each leader. */
+ * (fleetd/leader/sessions/inbox.h). The budget outlasts the machine's sessions, and begins full with each
+ * leader. */
 #pragma once
 
 #include <stdint.h>

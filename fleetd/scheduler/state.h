@@ -113,7 +113,7 @@ struct placing {
     struct external_request *external; /* What other schedulers ask for, the oldest first. */
 };
 
-/* moves/drain.h, moves/handover.h */
+/* drains/drain.h, drains/handover.h */
 struct moves {
     struct drain *drain; /* The present planned moves; NULL: there are none, or 'drain_known' is false. */
     bool drain_known;
@@ -129,21 +129,21 @@ struct moves {
     uint64_t jobs_due_ms; /* No host has an earlier 'drain_due_ms'. */
 };
 
-/* moves/budget.h */
+/* drains/budget.h */
 struct budget_state {
     struct name_map waits; /* The planned moves that wait for the budget, by unit. */
     uint64_t due_ms;       /* When the waits must be reviewed. */
     bool spent;            /* The last decision has moved replicas. */
 };
 
-/* moves/failure_limit.h */
+/* drains/failure_limit.h */
 struct failures {
     struct name_map units; /* Of struct failing_unit, in the order of their first failure. */
     size_t avoided_count;  /* All pairs of a unit and a machine that the unit avoids. */
     uint64_t due_ms;       /* When the failures must be reviewed. */
 };
 
-/* The moves that the leader makes by itself (moves/rebalance.h). */
+/* The moves that the leader makes by itself (drains/rebalance.h). */
 struct own_moves {
     uint64_t next_ms;     /* When the leader may move the next unit; UINT64_MAX: never. */
     struct strlist units; /* The moved units, the last one at the end. */
@@ -196,7 +196,7 @@ struct scheduler {
     struct name_map crashes;           /* events/crashes.h */
     struct name_map digest_offers;     /* prepare/digests.h */
     struct reboot_watches *reboots;    /* reboots/watches.h */
-    struct name_map move_runs;         /* homes/mover.h */
+    struct name_map move_runs;         /* move/mover.h */
 };
 
 /* What this host's clock counts at most while another host's clock counts 'ms': the clocks of two hosts

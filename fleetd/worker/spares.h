@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* In a large cluster, a host keeps an idle *spare connection* to each voter and standby that does not lead. A
- * new leader invites the host there (fleetd/leader/invitations.h), so the next session needs no handshake and
- * no search (docs/design/liveness.md).
+ * new leader invites the host there (fleetd/leader/sessions/invitations.h), so the next session needs no
+ * handshake and no search (docs/design/liveness.md).
  *
  * A spare connection counts only while this host trusts the peer's certificate and proof. After a new
  * certificate, it stays until its replacement is open. */

@@ -94,7 +94,7 @@
 #define FEATURE_LEVEL_SHARED_PORTS 11u
 /* A reboot that its host has put off can be cancelled. */
 #define FEATURE_LEVEL_RECALL_REBOOT 11u
-/* Moves copy the state of sticky units (homes/moves.h). */
+/* Moves copy the state of sticky units (move/moves.h). */
 #define FEATURE_LEVEL_MOVES 12u
 /* Units record the name of their directory (applications.h). */
 #define FEATURE_LEVEL_APPLICATION_NAMES 12u

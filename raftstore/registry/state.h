@@ -14,7 +14,7 @@
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/files.h"
 #include "raftstore/registry/homes/data.h"
-#include "raftstore/registry/homes/moves.h"
+#include "raftstore/registry/move/moves.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/security.h"

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A leader of a secure cluster of two machines, A and B (this host), with a unit and a join token: the real
- * fleetd/leader/leader.c, fleetd/leader/admission.c, fleetd/leader/certificates.c, fleetd/leader/downlink.c,
- * fleetd/leader/join_server.c, the scheduler, the API and the registry, without Raft, a network or anything
- * else that takes time. What it proposes is applied, in order, by fuzz_leader_settle().
+ * fleetd/leader/leader.c, fleetd/leader/joining/admission.c, fleetd/leader/joining/certificates.c,
+ * fleetd/leader/sessions/downlink.c, fleetd/leader/joining/join_server.c, the scheduler, the API and the
+ * registry, without Raft, a network or anything else that takes time. What it proposes is applied, in order,
+ * by fuzz_leader_settle().
  */
 #pragma once
 

@@ -7,7 +7,7 @@
 
 #include "base/alloc.h"
 #include "fleetd/agent/state.h"
-#include "fleetd/leader/downlink.h"
+#include "fleetd/leader/sessions/downlink.h"
 #include "raftstore/registry/credentials.h"
 #include "tests/sim/sim-laws.h"
 #include "tests/sim/sim-swarm.h"

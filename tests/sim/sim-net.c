@@ -14,7 +14,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
-#include "fleetd/leader/prober.h"
+#include "fleetd/leader/sessions/prober.h"
 #include "net/cluster_port.h"
 #include "net/greeting.h"
 #include "pki/pki.h"

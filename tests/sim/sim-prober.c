@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Simulates fleetd/leader/prober.h: the kernel of a host accepts connections while its fleetd is frozen. If
- * fleetd does not run, its stand-in answers, or, without one, the kernel refuses connections. The liar
- * is asked for its name by the real net/identify.c. */
+/* Simulates fleetd/leader/sessions/prober.h: the kernel of a host accepts connections while its fleetd is
+ * frozen. If fleetd does not run, its stand-in answers, or, without one, the kernel refuses connections. The
+ * liar is asked for its name by the real net/identify.c. */
 #include <config.h>
 
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
-#include "fleetd/leader/prober.h"
+#include "fleetd/leader/sessions/prober.h"
 #include "tests/sim/sim-liar.h"
 
 struct prober {

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "fleetd/api/queries/ask.h"
-#include "raftstore/registry/homes/moves.h"
+#include "raftstore/registry/move/moves.h"
 
 /* The work of a request that asks a machine, and then changes a home. */
 struct home_request {

@@ -5,9 +5,9 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/scheduler/homes/mover.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
+#include "fleetd/scheduler/move/mover.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/problems/kinds.h"
 #include "raftstore/registry/homes/data.h"

@@ -6,11 +6,11 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetd/scheduler/drains/drain.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/moves.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/tries.h"
-#include "fleetd/scheduler/moves/drain.h"
 
 /* Rounded up, so that it does not change every moment. */
 static char *about(uint64_t ms)

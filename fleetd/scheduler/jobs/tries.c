@@ -5,10 +5,10 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/drains/failure_limit.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/jobs/state.h"
-#include "fleetd/scheduler/moves/failure_limit.h"
 
 /* A job that is down on its machine, and is to be started again. */
 struct job_try {

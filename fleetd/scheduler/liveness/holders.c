@@ -3,8 +3,8 @@
 
 #include "fleetd/scheduler/liveness/holders.h"
 
+#include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/liveness/leases.h"
-#include "fleetd/scheduler/moves/handover.h"
 
 /* The first generation that runs under a lease wherever it is carried out. A registry of an older version
  * does not say; then it is at least the present one. */

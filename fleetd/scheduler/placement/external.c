@@ -11,7 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/drains/handover.h"
 
 struct wanted {
     char *unit, *machine;     /* As the request names them. */

@@ -9,7 +9,7 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/index.h"
-#include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/rollouts/agenda.h"
 #include "raftstore/registry/job_state.h"

@@ -3,12 +3,12 @@
 
 #include "fleetd/scheduler/prepare/successor.h"
 
+#include "fleetd/scheduler/drains/failure_limit.h"
+#include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/jobs/jobs.h"
-#include "fleetd/scheduler/moves/failure_limit.h"
-#include "fleetd/scheduler/moves/handover.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/prepare/old_copy.h"
-#include "raftstore/registry/homes/moves.h"
+#include "raftstore/registry/move/moves.h"
 
 #define GROUP_MAX 64u /* Units that move together. Further ones are not waited for. */
 /* Machines that a unit without an old copy avoids at a time. The cause may be the same on thousands. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A unit that moves without a handover (moves/handover.h) stops before it starts elsewhere. Its old copy
+/* A unit that moves without a handover (drains/handover.h) stops before it starts elsewhere. Its old copy
  * keeps running until the new machine has prepared the unit, and the units that move with it. If that fails,
  * the unit avoids the new machine, and the old copy runs on until another machine is prepared. A unit that
  * runs nowhere leaves a machine that cannot prepare it, too. */

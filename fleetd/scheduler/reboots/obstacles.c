@@ -5,9 +5,9 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/liveness/unreachable.h"
-#include "fleetd/scheduler/moves/handover.h"
 #include "raftstore/registry/replicas.h"
 
 static enum reboot_horizon horizon_of(const struct registry_reboot *reboot)
@@ -151,7 +151,7 @@ static const struct registry_reboot *first_before(const struct scheduler *schedu
     return NULL;
 }
 
-/* As for planned moves (moves/budget.h), a replica that has no machine anyway does not count. */
+/* As for planned moves (drains/budget.h), a replica that has no machine anyway does not count. */
 static bool is_away(const struct scheduler *scheduler, const struct registry_reboot *reboot,
                     const struct registry_unit *replica)
 {

@@ -6,8 +6,8 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/copies.h"
-#include "fleetd/scheduler/moves/drain.h"
-#include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/drains/drain.h"
+#include "fleetd/scheduler/drains/start_result.h"
 #include "fleetd/scheduler/reboots/obstacles.h"
 #include "fleetd/scheduler/status.h"
 

@@ -5,7 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/scheduler/moves/drain.h"
+#include "fleetd/scheduler/drains/drain.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/reboots/instances.h"
 #include "raftstore/registry/credentials.h"

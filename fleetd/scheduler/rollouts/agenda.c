@@ -3,7 +3,7 @@
 
 #include "fleetd/scheduler/rollouts/agenda.h"
 
-#include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/rollouts/state.h"
 
 /* Instances that are reviewed: about a tenth of a processor. */

@@ -4,7 +4,7 @@
 #include "fleetd/scheduler/scenarios/outages.h"
 
 #include "base/alloc.h"
-#include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/drains/handover.h"
 #include "units/name.h"
 
 struct search {
@@ -26,7 +26,7 @@ static bool survives(const struct search *search, const char *unit, const char *
     return false;
 }
 
-/* A drain takes the instances of a template one after the other (moves/budget.h), so a twin on a drained
+/* A drain takes the instances of a template one after the other (drains/budget.h), so a twin on a drained
  * machine counts. */
 static bool twin_survives(struct search *search, const char *unit)
 {

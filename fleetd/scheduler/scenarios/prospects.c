@@ -5,10 +5,10 @@
 
 #include "base/alloc.h"
 #include "fleetd/scheduler/credentials.h"
+#include "fleetd/scheduler/drains/budget.h"
+#include "fleetd/scheduler/drains/drain.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/jobs.h"
-#include "fleetd/scheduler/moves/budget.h"
-#include "fleetd/scheduler/moves/drain.h"
 #include "fleetd/scheduler/problems/missing_files.h"
 #include "raftstore/registry/homes/data.h"
 

@@ -4,9 +4,9 @@
 #include "fleetd/scheduler/scenarios/scenario.h"
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/drains/failure_limit.h"
 #include "fleetd/scheduler/liveness/failure_detector.h"
 #include "fleetd/scheduler/liveness/holders.h"
-#include "fleetd/scheduler/moves/failure_limit.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "fleetd/scheduler/scenarios/outages.h"
@@ -14,7 +14,7 @@
 
 /* ---- the changed facts ---- */
 
-/* A drain plans as if its machine were lost, too (moves/drain.h). */
+/* A drain plans as if its machine were lost, too (drains/drain.h). */
 static void take_machine(const struct scheduler *scheduler, const char *id, const char *drain_cause,
                          struct decision *changed)
 {

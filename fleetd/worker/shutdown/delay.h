@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* When this host is shut down or rebooted through systemd-logind, its units move first. The shutdown waits
- * (logind.h) until the leader has moved all units that fit elsewhere (fleetd/scheduler/moves/shutdown.c), or
+ * (logind.h) until the leader has moved all units that fit elsewhere (fleetd/scheduler/drains/shutdown.c), or
  * until logind's timeout.
  *
  *      UP --logind: shutdown begins--> WAITING --ready, no leader, timeout--> LET_GO

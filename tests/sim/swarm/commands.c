@@ -9,7 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/routes.h"
-#include "raftstore/registry/homes/moves.h"
+#include "raftstore/registry/move/moves.h"
 #include "tests/sim/sim-swarm.h"
 #include "tests/sim/swarm/swarm.h"
 

@@ -10,7 +10,7 @@
 #include "fleetd/worker/move/tasks.h"
 #include "fleetd/worker/state.h"
 #include "protocol/move_task.h"
-#include "raftstore/registry/homes/moves.h"
+#include "raftstore/registry/move/moves.h"
 #include "tests/sim/swarm/swarm.h"
 #include "units/name.h"
 

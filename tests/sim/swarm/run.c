@@ -14,7 +14,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/liveness/leases.h"
-#include "raftstore/registry/homes/moves.h"
+#include "raftstore/registry/move/moves.h"
 #include "tests/sim/sim-swarm.h"
 #include "tests/sim/swarm/swarm.h"
 

@@ -8,7 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/homes/homes.h"
-#include "raftstore/registry/homes/moves.h"
+#include "raftstore/registry/move/moves.h"
 #include "tests/unit/support/api-world.h"
 
 #define DB "db.service"

@@ -12,9 +12,9 @@
 #include "base/log.h"
 #include "base/times.h"
 #include "fleetd/journal/message_ids.h"
-#include "fleetd/leader/admission.h"
+#include "fleetd/leader/joining/admission.h"
+#include "fleetd/leader/sessions/succession.h"
 #include "fleetd/leader/state.h"
-#include "fleetd/leader/succession.h"
 #include "fleetd/security/authority.h"
 #include "tests/unit/support/cluster-world.h"
 
@@ -22,7 +22,7 @@
 #define SERVER_A 0xaull
 #define DAY_MS   (24ull * 3600 * 1000)
 #define BEGIN_MS (20000 * DAY_MS) /* Wall clock. */
-#define AGAIN_S  10u              /* As in fleetd/leader/certificates.c. */
+#define AGAIN_S  10u              /* As in fleetd/leader/joining/certificates.c. */
 
 static struct world {
     struct leader leader;

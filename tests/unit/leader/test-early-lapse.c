@@ -6,7 +6,7 @@
 
 #include "base/cleanup.h"
 #include "fleetd/leader/commands.h"
-#include "fleetd/leader/early_lapse.h"
+#include "fleetd/leader/joining/early_lapse.h"
 #include "fleetd/leader/state.h"
 #include "protocol/decode.h"
 #include "raftstore/registry/credentials.h"

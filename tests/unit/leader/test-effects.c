@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
-#include "fleetd/leader/effects.h"
+#include "fleetd/leader/effects/effects.h"
 #include "fleetd/leader/state.h"
 #include "protocol/limits.h"
 

@@ -14,7 +14,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
-#include "fleetd/leader/host_queries.h"
+#include "fleetd/leader/sessions/host_queries.h"
 #include "protocol/limits.h"
 
 struct session {

@@ -14,7 +14,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/leader/join_server.h"
+#include "fleetd/leader/joining/join_server.h"
 #include "protocol/limits.h"
 
 #define CONNS 200u

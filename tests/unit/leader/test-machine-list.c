@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "fleetd/leader/machine_list.h"
+#include "fleetd/leader/sessions/machine_list.h"
 #include "protocol/private_ports.h"
 #include "raftstore/registry/feature_level.h"
 

@@ -23,7 +23,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "base/times.h"
-#include "fleetd/leader/prober.h"
+#include "fleetd/leader/sessions/prober.h"
 #include "tests/unit/support/deadline.h"
 
 #define MACHINE "0123456789abcdef0123456789abcdef"

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "fleetd/leader/reconnects.h"
+#include "fleetd/leader/sessions/reconnects.h"
 
 #define BEGIN_MS 100000u
 

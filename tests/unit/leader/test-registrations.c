@@ -16,9 +16,9 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/log.h"
-#include "fleetd/leader/admission.h"
 #include "fleetd/leader/commands.h"
-#include "fleetd/leader/host_names.h"
+#include "fleetd/leader/joining/admission.h"
+#include "fleetd/leader/joining/host_names.h"
 #include "fleetd/leader/state.h"
 
 #define A     "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"

@@ -15,7 +15,7 @@
 #include "base/alloc.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "fleetd/leader/join_server.h"
+#include "fleetd/leader/joining/join_server.h"
 #include "fleetd/membership/join_client.h"
 #include "net/tls_credentials.h"
 #include "protocol/limits.h"

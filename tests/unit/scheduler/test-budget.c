@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/drains/start_result.h"
 #include "tests/unit/support/rollout-world.h"
 
 #define APART    "Conflicts=web@*\n" /* So a replica stops before it starts elsewhere. */

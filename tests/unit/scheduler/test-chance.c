@@ -13,8 +13,8 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "fleetd/scheduler/moves/drain.h"
-#include "fleetd/scheduler/moves/failure_limit.h"
+#include "fleetd/scheduler/drains/drain.h"
+#include "fleetd/scheduler/drains/failure_limit.h"
 #include "fleetd/scheduler/state.h"
 #include "tests/unit/support/effort.h"
 #include "tests/unit/support/rollout-world.h"

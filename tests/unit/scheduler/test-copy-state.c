@@ -12,7 +12,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/scheduler/copy_state.h"
-#include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/drains/start_result.h"
 #include "fleetd/scheduler/reboots/instances.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "tests/unit/support/scheduler-world.h"

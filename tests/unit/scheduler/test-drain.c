@@ -12,7 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/drains/start_result.h"
 #include "fleetd/scheduler/state.h"
 #include "tests/unit/support/rollout-world.h"
 

@@ -13,7 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/scheduler/moves/failure_limit.h"
+#include "fleetd/scheduler/drains/failure_limit.h"
 #include "tests/unit/support/scheduler-world.h"
 
 #define LIMITED(n) PLAIN "[X-Fleet]\nFailureLimitBurst=" #n "\nFailureLimitIntervalSec=1min\n"

@@ -11,9 +11,9 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/scheduler/homes/mover.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
+#include "fleetd/scheduler/move/mover.h"
 #include "raftstore/registry/homes/data.h"
 #include "tests/unit/support/rollout-world.h"
 #include "tests/unit/support/scheduler-world-parts.h"

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "fleetd/scheduler/moves/handover.h"
+#include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/state.h"
 #include "tests/unit/support/scheduler-world.h"
 

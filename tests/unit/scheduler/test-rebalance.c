@@ -13,8 +13,8 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/scheduler/moves/failure_limit.h"
-#include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/drains/failure_limit.h"
+#include "fleetd/scheduler/drains/start_result.h"
 #include "fleetd/scheduler/state.h"
 #include "tests/unit/support/rollout-world.h"
 

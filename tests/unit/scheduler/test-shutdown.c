@@ -12,11 +12,11 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/drains/start_result.h"
 #include "fleetd/scheduler/state.h"
 #include "tests/unit/support/scheduler-world.h"
 
-/* The same as in fleetd/scheduler/moves/shutdown.c: within that time, other machines may announce their
+/* The same as in fleetd/scheduler/drains/shutdown.c: within that time, other machines may announce their
  * shutdown, too. */
 #define GATHER_MS 300u
 

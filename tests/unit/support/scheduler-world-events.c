@@ -17,7 +17,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/scheduler/moves/start_result.h"
+#include "fleetd/scheduler/drains/start_result.h"
 #include "fleetd/scheduler/prepare/requests.h"
 
 /* ---- the leader and its registry ---- */

@@ -17,7 +17,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
-#include "fleetd/leader/downlink.h"
+#include "fleetd/leader/sessions/downlink.h"
 #include "fleetd/worker/uplink.h"
 #include "protocol/report_pieces.h"
 #include "raftstore/registry/feature_level.h"

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/leader/effects/left_homes.h"
+
+#include "fleetd/leader/state.h"
+
+#define CATCH_UP_MAX 1024u /* A host records no more uses. */
+
+static void tell(struct leader *leader, const char *machine_id, char *unit)
+{
+    Fleet__DataUse left = FLEET__DATA_USE__INIT;
+
+    left.name = unit;
+    left.generation = registry_version(store_registry(leader->store));
+    left.left = true;
+    downlink_send(leader->downlink, machine_id, SESSION_DOWN(DATA_LEFT, .data_left = &left));
+}
+
+void left_homes_announce(struct leader *leader, const struct registry_changes *changes)
+{
+    const struct strlist *pairs = &changes->left_homes;
+
+    for (size_t i = 0; i < pairs->count && scheduler_leads(leader->scheduler); i += 2)
+        tell(leader, pairs->items[i], pairs->items[i + 1]);
+}
+
+/* A home that is new or in doubt must not erase the record of its rival. */
+void left_homes_catch_up(struct leader *leader, const char *machine_id, const Fleet__SessionOpen *open)
+{
+    for (size_t i = 0; i < open->n_data_uses && i < CATCH_UP_MAX; i++) {
+        const Fleet__DataUse *use = open->data_uses[i];
+        const struct registry_home *home = registry_recorded_home(store_registry(leader->store), use->name);
+
+        if (!use->left && home != NULL && !streq(home->machine_id, machine_id) &&
+            home->since > use->generation && home->stage == HOME_USED && home->backup_version == 0 &&
+            home->rival_id[0] == '\0')
+            tell(leader, machine_id, use->name);
+    }
+}

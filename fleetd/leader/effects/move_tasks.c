@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/leader/effects/move_tasks.h"
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/hex.h"
+#include "fleetd/http/json.h"
+#include "fleetd/leader/state.h"
+#include "fleetd/scheduler/move/mover.h"
+#include "protocol/move_task.h"
+
+#define PROGRESS_MS       10000u
+#define TASK_MS           (10 * 60000u)
+#define TRANSFER_MS       (7 * 24 * 3600000u)
+#define PROGRESS_SIZE_MAX 256u
+
+struct asked {
+    struct leader *leader;
+    uint64_t request;
+};
+
+static uint64_t count_of(const json_t *json, const char *key)
+{
+    uint64_t count;
+
+    return http_json_is_count(json_object_get(json, key), &count) ? count : 0;
+}
+
+static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
+{
+    _cleanup_(freep) struct asked *asked = data;
+    _cleanup_(http_json_decrefp) json_t *json = NULL;
+
+    if (reply != NULL && reply->json.len <= PROGRESS_SIZE_MAX)
+        (void)http_json_parse_object(reply->json.data, reply->json.len, &json, NULL);
+    mover_take_reply(asked->leader->scheduler, asked->request, reply != NULL ? NULL : why,
+                     (struct move_progress){count_of(json, "pass"), count_of(json, "doneBytes"),
+                                            count_of(json, "totalBytes")});
+}
+
+static int ask(struct asked *asked, const struct effect *effect, struct err *err)
+{
+    static const uint8_t no_key[FINGERPRINT_SIZE];
+    const struct registry *registry = store_registry(asked->leader->store);
+    const struct registry_move *move = registry_move(registry, effect->move_id);
+    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
+    Fleet__MoveTask task = FLEET__MOVE_TASK__INIT;
+    Fleet__StreamPeer peer = FLEET__STREAM_PEER__INIT;
+    uint64_t timeout_ms = effect->move_task == MOVE_TASK_PROGRESS ? PROGRESS_MS : TASK_MS;
+    char key[2 * FINGERPRINT_SIZE + 1] = "";
+
+    if (move == NULL)
+        return err_set(err, -ENOENT, "the move has ended");
+    move_group_fill_query(&move->group, &task, &query);
+    task.kind = effect->move_task;
+    task.move_id = move->id;
+    if (move_task_has_stream(effect->move_task)) {
+        const struct registry_machine *other =
+            registry_machine(registry, effect->move_task == MOVE_TASK_RECEIVE ? move->from : move->to);
+
+        if (other == NULL || !other->registered)
+            return err_set(err, -ENOENT, "the other machine was removed");
+        if (memcmp(other->key, no_key, sizeof no_key) != 0)
+            id_to_hex(other->key, sizeof other->key, key);
+        peer.id = effect->text;
+        peer.machine_id = (char *)other->id;
+        peer.key = key;
+        peer.address = other->cluster_address;
+        task.peer = &peer;
+        timeout_ms = TRANSFER_MS;
+    }
+    return downlink_ask(asked->leader->downlink, effect->machine_id, &query, timeout_ms, on_reply, asked,
+                        err) != 0
+               ? 0
+               : -EIO;
+}
+
+void leader_send_move_task(struct leader *leader, const struct effect *effect)
+{
+    struct asked *asked = NEW0(struct asked);
+    struct err err = {0};
+
+    *asked = (struct asked){leader, effect->request};
+    if (ask(asked, effect, &err) < 0)
+        on_reply(NULL, err.text, asked);
+}

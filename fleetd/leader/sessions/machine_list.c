@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/leader/sessions/machine_list.h"
+
+#include <arpa/inet.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/hostname.h"
+#include "base/name_map.h"
+#include "base/name_set.h"
+#include "base/network.h"
+#include "protocol/private_ports.h"
+
+/* The more hosts get the list, the longer changes are collected: a millisecond for this number of hosts. */
+#define HOSTS_PER_MS 10u
+
+/* Machines behind one router may have the same address. */
+struct address {
+    size_t users;
+};
+
+struct listed_machine {
+    struct address *addresses[2]; /* Of public_ip and of the cluster port. Each may be NULL. */
+};
+
+struct machine_list {
+    machine_list_send *send;
+    void *data;
+    bool enabled;              /* The setting, as the hosts know it. */
+    struct name_set watchers;  /* The machines that have asked. */
+    bool is_loaded;            /* The fields below are kept from the first request on. */
+    struct name_map machines;  /* struct listed_machine, by id. */
+    struct name_map addresses; /* struct address, by its canonical text. */
+    uint64_t digest;
+    struct name_set changed; /* Addresses that have come or gone since the last message. */
+    uint64_t next_ms;
+};
+
+/* ---- addresses ---- */
+
+/* NULL: the text is a host name, or no address of a host. */
+static struct address *address_use(struct machine_list *list, const char *text)
+{
+    const int family = strchr(text, ':') != NULL ? AF_INET6 : AF_INET;
+    char canonical[INET6_ADDRSTRLEN];
+    struct in6_addr bytes;
+    struct address *address;
+
+    if (network_address_scope(text) != ADDRESS_HOST || inet_pton(family, text, &bytes) != 1)
+        return NULL;
+    inet_ntop(family, &bytes, canonical, sizeof canonical);
+    address = NAME_MAP_ENSURE(&list->addresses, canonical, struct address);
+    if (address->users++ == 0) {
+        list->digest += ports_address_digest(canonical);
+        name_set_add(&list->changed, canonical);
+    }
+    return address;
+}
+
+static void machine_free(struct machine_list *list, struct listed_machine *machine)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(machine->addresses); i++) {
+        struct address *address = machine->addresses[i];
+
+        if (address == NULL || --address->users > 0)
+            continue;
+        list->digest -= ports_address_digest(name_map_name(address));
+        name_set_add(&list->changed, name_map_name(address));
+        name_map_remove(&list->addresses, address);
+    }
+    name_map_remove(&list->machines, machine);
+}
+
+static void read_machine(struct machine_list *list, const struct registry *registry, const char *id)
+{
+    const struct registry_machine *machine = registry_machine(registry, id);
+    const bool is_member = machine != NULL && machine->registered;
+    struct listed_machine *old = name_map_get(&list->machines, id), new = {0};
+
+    if (is_member) {
+        _cleanup_(freep) char *host = hostname_of_address(machine->cluster_address);
+
+        new.addresses[0] = address_use(list, machine->public_ip);
+        new.addresses[1] = address_use(list, host);
+    } else {
+        name_set_remove(&list->watchers, id);
+    }
+    if (old != NULL) /* Last, so that an address that stays is no change. */
+        machine_free(list, old);
+    if (is_member)
+        *NAME_MAP_ENSURE(&list->machines, id, struct listed_machine) = new;
+}
+
+static void read_all(struct machine_list *list, const struct registry *registry)
+{
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(registry, &count);
+
+    for (size_t i = 0; i < count; i++)
+        read_machine(list, registry, machines[i]->id);
+    NAME_MAP_FOREACH (struct listed_machine, listed, &list->machines)
+        if (registry_machine(registry, name_map_name(listed)) == NULL)
+            machine_free(list, listed);
+}
+
+/* ---- messages ---- */
+
+static Fleet__PrivatePorts message_of(const struct machine_list *list, const struct strlist *added,
+                                      const struct strlist *removed)
+{
+    Fleet__PrivatePorts message = FLEET__PRIVATE_PORTS__INIT;
+
+    message.enabled = list->enabled;
+    message.added = added->items;
+    message.n_added = added->count;
+    message.removed = removed->items;
+    message.n_removed = removed->count;
+    return message;
+}
+
+void machine_list_flush(struct machine_list *list, uint64_t now_ms)
+{
+    _cleanup_(strlist_done) struct strlist added = {0}, removed = {0};
+    Fleet__PrivatePorts message;
+
+    if (name_set_count(&list->changed) == 0 || now_ms < list->next_ms)
+        return;
+    NAME_SET_FOREACH (entry, &list->changed)
+        strlist_add(name_map_get(&list->addresses, entry->name) != NULL ? &added : &removed, entry->name);
+    name_set_done(&list->changed);
+    message = message_of(list, &added, &removed);
+    NAME_SET_FOREACH (entry, &list->watchers)
+        list->send(entry->name, &message, list->data);
+    list->next_ms = now_ms + name_set_count(&list->watchers) / HOSTS_PER_MS;
+}
+
+void machine_list_ask(struct machine_list *list, const struct registry *registry, const char *machine_id,
+                      uint64_t digest)
+{
+    _cleanup_(strlist_done) struct strlist all = {0};
+    Fleet__PrivatePorts message;
+
+    if (!list->is_loaded) {
+        read_all(list, registry);
+        name_set_done(&list->changed);
+        list->is_loaded = true;
+    }
+    if (!name_set_add(&list->watchers, machine_id) || digest == list->digest)
+        return;
+    NAME_MAP_FOREACH (struct address, address, &list->addresses)
+        strlist_add(&all, name_map_name(address));
+    message = message_of(list, &all, &(struct strlist){0});
+    message.complete = true;
+    list->send(machine_id, &message, list->data);
+}
+
+static void update_setting(struct machine_list *list, const struct registry *registry)
+{
+    Fleet__PrivatePorts message = FLEET__PRIVATE_PORTS__INIT;
+    size_t count;
+    const struct registry_machine *const *machines;
+
+    message.enabled = registry_setting_number(registry, SETTING_PRIVATE_PORTS) != 0;
+    if (list->enabled == message.enabled)
+        return;
+    list->enabled = message.enabled;
+    machines = registry_machines(registry, &count);
+    for (size_t i = 0; i < count; i++)
+        list->send(machines[i]->id, &message, list->data);
+}
+
+bool machine_list_begin_session(struct machine_list *list, const struct registry *registry,
+                                const char *machine_id)
+{
+    name_set_remove(&list->watchers, machine_id);
+    update_setting(list, registry);
+    return list->enabled;
+}
+
+void machine_list_note(struct machine_list *list, const struct registry *registry,
+                       const struct registry_changes *changes)
+{
+    update_setting(list, registry);
+    if (list->is_loaded && changes->everything)
+        read_all(list, registry);
+    for (size_t i = 0; list->is_loaded && i < changes->machine_ids.count; i++)
+        read_machine(list, registry, changes->machine_ids.items[i]);
+}
+
+/* ---- life ---- */
+
+void machine_list_reset(struct machine_list *list)
+{
+    NAME_MAP_FOREACH (struct listed_machine, listed, &list->machines)
+        machine_free(list, listed);
+    name_set_done(&list->watchers);
+    name_set_done(&list->changed);
+    list->is_loaded = false;
+}
+
+struct machine_list *machine_list_new(machine_list_send *send, void *data)
+{
+    struct machine_list *list = NEW0(struct machine_list);
+
+    *list = (struct machine_list){.send = send, .data = data, .digest = PORTS_NO_MACHINES};
+    return list;
+}
+
+void machine_list_free(struct machine_list *list)
+{
+    if (list != NULL)
+        machine_list_reset(list);
+    free(list);
+}

@@ -1,0 +1,512 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/move/mover.h"
+
+#include <inttypes.h>
+
+#include "base/cleanup.h"
+#include "fleetd/scheduler/jobs/runs.h"
+#include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/prepare/requests.h"
+#include "protocol/move_task.h"
+
+#define POLL_MS         500u
+#define ATTEMPTS_MAX    3u
+#define RETRY_MS        1000u /* Times the failures so far. Meanwhile the other machine tells its reason. */
+#define ABSENT_MS       (2 * 60000u)  /* A machine may lack a session for this long while the units run, */
+#define ABSENT_DOWN_MS  15000u        /* and for this long while they are down. */
+#define DOWNTIME_MAX_MS (10 * 60000u) /* Beyond the time that the first copy has taken. */
+#define JOB_WAIT_MS     (60 * 60000u)
+
+struct task {
+    enum { TASK_UNSENT, TASK_RUNNING, TASK_DONE, TASK_FAILED } state;
+    uint64_t request;
+    char machine_id[MACHINE_ID_SIZE];
+};
+
+struct attempt {
+    struct task source, target;
+    struct task listening; /* Its reply shows that the target expects the stream. */
+    struct task poll;
+    uint64_t begin_ms, polled_ms, failed_ms, copied_ms; /* 0: not yet. */
+    struct move_progress progress;
+};
+
+/* What this leader knows of a move. */
+struct move_run {
+    uint64_t id;
+    enum move_phase phase;
+    struct attempt attempt;
+    unsigned failures;
+    struct err error; /* Of the last failed attempt. */
+    struct err doing;
+    uint64_t absent_ms;  /* Since when a machine has no session; 0: both have one. */
+    uint64_t give_up_ms; /* Of MOVE_STOPPING. */
+    uint64_t due_ms;
+};
+
+/* One review of one move. */
+struct step {
+    struct scheduler *scheduler;
+    const struct registry_move *move;
+    struct move_run *run;
+    struct effects *out;
+};
+
+#define SAY(step, ...) ((void)err_set(&(step)->run->doing, -EAGAIN, __VA_ARGS__))
+
+/* ---- questions ---- */
+
+char *mover_misfit(const struct scheduler *scheduler, const struct move_group *group, const char *machine_id)
+{
+    const char *name = scheduler_hostname(scheduler, machine_id);
+    struct plan_room room = {0};
+    uint64_t memory = 0, cpu = 0;
+
+    plan_room(scheduler_plan(scheduler), machine_id, &room);
+    for (size_t i = 0; i < group->units.count; i++) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, group->units.items[i]);
+        _cleanup_(freep) char *why =
+            unit != NULL ? plan_obstacle(scheduler_plan(scheduler), unit->name, machine_id, true) : NULL;
+
+        if (why != NULL)
+            return xasprintf("%s does not fit on %s: %s", unit->name, name, why);
+        if (unit == NULL || unit->desired == UNIT_STATE_INACTIVE)
+            continue;
+        memory += reservation_memory(&unit->requirements->reservation, room.capacity.installed);
+        cpu += unit->requirements->reservation.cpu;
+    }
+    if (room.capacity.known && ((memory > 0 && room.memory + memory > room.capacity.memory) ||
+                                (cpu > 0 && room.cpu + cpu > room.capacity.cpu)))
+        return xasprintf("%s lacks the capacity for %s and its co-located units", name,
+                         group->units.items[0]);
+    return NULL;
+}
+
+/* NULL: none runs. A timer's service need not have Type=oneshot. A timer that is stopping may begin a run. */
+static const char *running_job(const struct scheduler *scheduler, const struct registry_move *move)
+{
+    for (size_t i = 0; i < move->group.units.count; i++) {
+        const char *name = move->group.units.items[i];
+        const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+        const struct scheduler_report *report = scheduler_report(scheduler, move->from, name);
+        const bool runs = copy_is_steady(report) || copy_phase(report) == PHASE_STARTING;
+
+        if (unit == NULL)
+            continue;
+        if (scheduler_is_at_work(scheduler, unit) || scheduler_has_open_run(scheduler, name) ||
+            (runs && unit->desired == UNIT_STATE_LOADED &&
+             plan_timer(scheduler_plan(scheduler), name, 0) != NULL) ||
+            (move->phase == MOVE_STOPPING && report != NULL && str_has_suffix(name, ".timer")))
+            return name;
+    }
+    return NULL;
+}
+
+const struct registry_move *mover_hold(const struct scheduler *scheduler, const struct host *host,
+                                       const struct registry_unit *unit)
+{
+    const struct registry_move *move = registry_holding_move(scheduler->registry, unit, host->id);
+
+    if (move == NULL || host_report(host, unit->name) == NULL)
+        return move;
+    /* The timers stop first. The other units stay for the last run, which may need them. */
+    if (move->phase == MOVE_STOPPING && unit->requirements->timer_starts == NULL &&
+        strlist_has(&move->group.units, unit->name) && !host_is_letting_go(host, unit->name) &&
+        running_job(scheduler, move) != NULL)
+        return NULL;
+    return move->is_restored ? NULL : move; /* The unit may be running on the installed data already. */
+}
+
+static struct move_run *find_run(const struct scheduler *scheduler, const struct registry_move *move)
+{
+    _cleanup_(freep) char *key = xasprintf("%" PRIu64, move->id);
+    struct move_run *run = name_map_get(&scheduler->move_runs, key);
+
+    return run != NULL && run->phase == move->phase ? run : NULL;
+}
+
+char *mover_describe(const struct scheduler *scheduler, const struct registry_move *move)
+{
+    const struct move_run *run = find_run(scheduler, move);
+    const bool retries = run != NULL && run->failures > 0;
+
+    return xasprintf("moving to %s: %s%s%s", scheduler_hostname(scheduler, move->to),
+                     run != NULL ? run->doing.text : move_phase_to_string(move->phase),
+                     retries ? "; the last attempt has failed on " : "", retries ? run->error.text : "");
+}
+
+struct move_progress mover_progress(const struct scheduler *scheduler, const struct registry_move *move)
+{
+    const struct move_run *run = find_run(scheduler, move);
+
+    return run != NULL ? run->attempt.progress : (struct move_progress){0};
+}
+
+/* ---- tasks ---- */
+
+/* Sends the task once in each attempt. Returns whether it is done. */
+static bool run_task(const struct step *s, struct task *task, const char *machine_id, enum move_task kind)
+{
+    struct effect *effect;
+
+    if (task->state != TASK_UNSENT || s->run->attempt.failed_ms != 0)
+        return task->state == TASK_DONE;
+    *task = (struct task){.state = TASK_RUNNING, .request = ++s->scheduler->request_count};
+    memcpy(task->machine_id, machine_id, sizeof task->machine_id);
+    effect = effects_add(s->out, EFFECT_MOVE_TASK);
+    memcpy(effect->machine_id, machine_id, sizeof effect->machine_id);
+    effect->request = task->request;
+    effect->move_id = s->move->id;
+    effect->move_task = kind;
+    effect->text = xasprintf("move-%" PRIu64 "-%" PRIu64, s->scheduler->term, s->run->attempt.target.request);
+    return false;
+}
+
+static void end_task(const struct scheduler *scheduler, struct move_run *run, struct task *task,
+                     const char *error)
+{
+    const struct err first = run->error;
+    const char *name = scheduler_hostname(scheduler, task->machine_id);
+
+    task->state = error == NULL ? TASK_DONE : TASK_FAILED;
+    run->due_ms = 0;
+    if (error == NULL)
+        return;
+    if (run->attempt.failed_ms != 0) {
+        (void)err_set(&run->error, -EIO, "%s; %s: %.400s", first.text, name, error);
+        return;
+    }
+    (void)err_set(&run->error, -EIO, "%s: %.400s", name, error);
+    run->attempt.failed_ms = later_ms(scheduler->now_ms, 1);
+}
+
+void mover_take_reply(struct scheduler *scheduler, uint64_t request, const char *error,
+                      struct move_progress progress)
+{
+    NAME_MAP_FOREACH (struct move_run, run, &scheduler->move_runs) {
+        struct attempt *attempt = &run->attempt;
+        struct task *const tasks[] = {&attempt->source, &attempt->target, &attempt->listening};
+
+        for (size_t i = 0; i < ARRAY_SIZE(tasks); i++)
+            if (tasks[i]->request == request)
+                end_task(scheduler, run, tasks[i], error);
+        if (attempt->poll.request != request)
+            continue;
+        attempt->poll.state = TASK_UNSENT;
+        attempt->polled_ms = scheduler->now_ms;
+        attempt->progress = progress;
+    }
+}
+
+/* Both machines must report the success, in the same attempt. */
+static bool transfer(const struct step *s, enum move_task send)
+{
+    struct attempt *attempt = &s->run->attempt;
+    const bool has_received = run_task(s, &attempt->target, s->move->to, MOVE_TASK_RECEIVE);
+
+    if (attempt->begin_ms == 0)
+        attempt->begin_ms = attempt->polled_ms = s->scheduler->now_ms;
+    if (!run_task(s, &attempt->listening, s->move->to, MOVE_TASK_PROGRESS))
+        return false;
+    if (run_task(s, &attempt->source, s->move->from, send))
+        return has_received;
+    if (s->scheduler->now_ms >= attempt->polled_ms + POLL_MS)
+        run_task(s, &attempt->poll, s->move->from, MOVE_TASK_PROGRESS);
+    return false;
+}
+
+/* ---- conditions ---- */
+
+static void propose(const struct step *s, enum move_phase phase, const char *reason)
+{
+    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
+
+    if (s->scheduler->now_ms < proposal_next_ms(&s->scheduler->proposals[PROPOSAL_MOVE]))
+        return;
+    body.id = s->move->id;
+    body.phase = phase;
+    body.reason = xstrdup(reason);
+    scheduler_propose(s->scheduler, PROPOSAL_MOVE, &body.base, s->out);
+}
+
+static bool is_removed(const struct step *s, const char *machine_id)
+{
+    const struct registry_machine *machine = registry_machine(s->scheduler->registry, machine_id);
+
+    return machine == NULL || !machine->registered;
+}
+
+static bool is_connected(const struct step *s, const char *machine_id)
+{
+    const struct host *host = host_find(s->scheduler->hosts, machine_id);
+
+    if (host != NULL && host->state == MACHINE_READY && host->session_id != 0 && !host->share_held)
+        return true;
+    SAY(s, "%s does not respond", scheduler_hostname(s->scheduler, machine_id));
+    return false;
+}
+
+static bool is_lost(const struct step *s, const char *machine_id)
+{
+    return is_removed(s, machine_id) || scheduler_machine_state(s->scheduler, machine_id) == MACHINE_LOST;
+}
+
+/* Whether a move before its commit can go on now. Gives the move up if it never can. */
+static bool may_go_on(const struct step *s, unsigned attempts_max, uint64_t absent_max_ms)
+{
+    const struct registry_move *move = s->move;
+    struct move_run *run = s->run;
+
+    if (registry_unit(s->scheduler->registry, move_unit(move)) == NULL) {
+        propose(s, MOVE_DISCARDING, "the unit was destroyed");
+    } else if (run->failures >= attempts_max) {
+        propose(s, MOVE_DISCARDING, run->error.text);
+    } else if (is_connected(s, move->from) && is_connected(s, move->to)) {
+        run->absent_ms = 0;
+        return true;
+    } else {
+        run->absent_ms = run->absent_ms ?: s->scheduler->now_ms;
+        if (is_lost(s, move->from) || is_lost(s, move->to) ||
+            s->scheduler->now_ms >= run->absent_ms + absent_max_ms)
+            propose(s, MOVE_DISCARDING, run->doing.text);
+    }
+    return false;
+}
+
+/* A machine sends for one move at a time, and receives for one. So moves do not lengthen each other's
+ * downtime, and do not count on the same capacity. */
+static bool has_turn(const struct step *s)
+{
+    for (const struct registry_move *other = registry_open_moves(s->scheduler->registry); other != s->move;
+         other = other->next)
+        if ((other->phase <= MOVE_STOPPING && streq(other->from, s->move->from)) ||
+            (other->phase <= MOVE_INSTALLING && streq(other->to, s->move->to))) {
+            SAY(s, "waiting for the move of %s", move_unit(other));
+            return false;
+        }
+    return true;
+}
+
+/* A restart or a new credential may have begun one. It needs the unit's only request to prepare. */
+static bool has_rollout(const struct step *s)
+{
+    const char *unit = move_group_rolling_unit(s->scheduler->registry, &s->move->group);
+
+    if (unit != NULL)
+        SAY(s, "waiting for the rollout of %s", unit);
+    return unit != NULL;
+}
+
+static bool is_prepared(const struct step *s)
+{
+    const struct host *target = host_find(s->scheduler->hosts, s->move->to);
+    bool is_done = true;
+
+    for (size_t i = 0; i < s->move->group.units.count; i++) {
+        const struct registry_unit *unit =
+            registry_unit(s->scheduler->registry, s->move->group.units.items[i]);
+        const struct prepare_request *request;
+
+        if (unit == NULL || !streq(unit->target, s->move->from) || !unit->requirements->prepare.needed)
+            continue;
+        request = prepare_request_make(s->scheduler, target, unit, unit->content->hash, 0);
+        if (request->state == REQUEST_DONE)
+            continue;
+        is_done = false;
+        SAY(s, "%s %s on %s%s%s", request->state == REQUEST_FAILED ? "cannot prepare" : "preparing",
+            unit->name, scheduler_hostname(s->scheduler, target->id), request->text[0] != '\0' ? ": " : "",
+            request->text);
+        if (request->state == REQUEST_FAILED)
+            propose(s, MOVE_DISCARDING, s->run->doing.text);
+    }
+    return is_done;
+}
+
+static bool has_running_job(const struct step *s)
+{
+    const char *unit = running_job(s->scheduler, s->move);
+
+    if (unit != NULL)
+        SAY(s, "the run of %s has not ended", unit);
+    return unit != NULL;
+}
+
+/* A unit keeps its assignment until the machine reports that nothing of it is left. */
+static bool has_stopped(const struct step *s)
+{
+    const struct host *source = host_find(s->scheduler->hosts, s->move->from);
+
+    for (const struct assignment *entry = source->assignments; entry != NULL; entry = entry->hh.next) {
+        const struct registry_unit *unit = registry_unit(s->scheduler->registry, entry->unit);
+        /* A destroyed unit may still be writing. */
+        const struct registry_home *orphan =
+            unit == NULL ? registry_recorded_home(s->scheduler->registry, entry->unit) : NULL;
+
+        if (strlist_has(&s->move->group.units, entry->unit) ||
+            (orphan != NULL && state_overlaps(&orphan->data, &s->move->group.directories)) ||
+            (unit != NULL && mover_hold(s->scheduler, source, unit) == s->move)) {
+            SAY(s, "stopping %s", entry->unit);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Nothing is reserved on the target, so other units may have taken its capacity. */
+static void advance_if_fit(const struct step *s, enum move_phase phase)
+{
+    _cleanup_(freep) char *why = mover_misfit(s->scheduler, &s->move->group, s->move->to);
+
+    propose(s, why == NULL ? phase : MOVE_DISCARDING, why ?: "");
+}
+
+/* ---- the phases ---- */
+
+static void review_copying(const struct step *s)
+{
+    struct attempt *attempt = &s->run->attempt;
+
+    if (!may_go_on(s, ATTEMPTS_MAX, ABSENT_MS) || !has_turn(s) || has_rollout(s) || !is_prepared(s))
+        return;
+    SAY(s, "copying");
+    if (!transfer(s, MOVE_TASK_SEND))
+        return;
+    attempt->copied_ms = attempt->copied_ms ?: s->scheduler->now_ms;
+    if (!has_running_job(s))
+        advance_if_fit(s, MOVE_STOPPING);
+    else if (s->scheduler->now_ms >= attempt->copied_ms + JOB_WAIT_MS)
+        propose(s, MOVE_DISCARDING, s->run->doing.text);
+}
+
+static void review_stopping(const struct step *s)
+{
+    if (s->scheduler->now_ms >= s->run->give_up_ms) {
+        propose(s, MOVE_DISCARDING, "the stop and the last copy have taken too long");
+        return;
+    }
+    if (!may_go_on(s, 1, ABSENT_DOWN_MS) || has_running_job(s) || !has_stopped(s))
+        return;
+    SAY(s, "copying the rest");
+    if (transfer(s, MOVE_TASK_SEND_REST))
+        advance_if_fit(s, MOVE_INSTALLING);
+}
+
+static void review_installing(const struct step *s)
+{
+    const struct registry_move *move = s->move;
+    const bool can_install = is_connected(s, move->to);
+    const char *doing = can_install ? "installing the copy" : "that machine does not respond";
+
+    if ((can_install && s->run->failures == 0) || move->is_restored)
+        SAY(s, "%s", doing);
+    else
+        SAY(s, "%s (to go back, with all data: fleetctl move %s %s --copied)", doing, move_unit(move),
+            scheduler_hostname(s->scheduler, move->from));
+    if (can_install && run_task(s, &s->run->attempt.target, move->to, MOVE_TASK_INSTALL))
+        propose(s, MOVE_RETIRING, "");
+}
+
+static void review_retiring(const struct step *s)
+{
+    const struct registry_move *move = s->move;
+    struct attempt *attempt = &s->run->attempt;
+
+    SAY(s, "putting the old copy aside");
+    if (is_removed(s, move->from))
+        propose(s, MOVE_DONE, "its machine was removed");
+    else if (s->run->failures >= ATTEMPTS_MAX)
+        propose(s, MOVE_DONE, s->run->error.text);
+    else if (is_connected(s, move->from) && run_task(s, &attempt->source, move->from, MOVE_TASK_RETIRE) &&
+             (!is_connected(s, move->to) || run_task(s, &attempt->target, move->to, MOVE_TASK_DISCARD) ||
+              attempt->failed_ms != 0)) /* The target only has an empty directory left. */
+        propose(s, MOVE_DONE, "");
+}
+
+/* A user may have brought a unit to the target since, with "move --empty". */
+static enum move_task discard_task(const struct step *s)
+{
+    const struct move_group data = {.directories = s->move->group.directories};
+
+    return s->move->is_restored || move_group_sharer(s->scheduler->registry, &data, s->move->to) != NULL
+               ? MOVE_TASK_DISCARD
+               : MOVE_TASK_UNDO;
+}
+
+/* While the source is away, the target's copy may be the only one. */
+static void review_discarding(const struct step *s)
+{
+    const struct registry_move *move = s->move;
+
+    SAY(s, "deleting the unfinished copy");
+    if (is_removed(s, move->from) || is_removed(s, move->to) || s->run->failures >= ATTEMPTS_MAX ||
+        (is_connected(s, move->from) && is_connected(s, move->to) &&
+         run_task(s, &s->run->attempt.target, move->to, discard_task(s))))
+        propose(s, MOVE_FAILED, "");
+}
+
+/* ---- the controller ---- */
+
+/* Begins a new phase, or a new attempt, if that is due. */
+static struct move_run *update_run(struct scheduler *scheduler, const struct registry_move *move)
+{
+    _cleanup_(freep) char *key = xasprintf("%" PRIu64, move->id);
+    struct move_run *run = NAME_MAP_ENSURE(&scheduler->move_runs, key, struct move_run);
+    const struct attempt *attempt = &run->attempt;
+    const uint64_t copy_ms = attempt->copied_ms != 0 ? attempt->copied_ms - attempt->begin_ms : 0;
+
+    if (run->id == 0 || run->phase != move->phase)
+        *run = (struct move_run){.id = move->id,
+                                 .phase = move->phase,
+                                 .give_up_ms = scheduler->now_ms + DOWNTIME_MAX_MS + copy_ms};
+    if (attempt->failed_ms != 0 &&
+        scheduler->now_ms >=
+            attempt->failed_ms + earlier_ms((run->failures + 1ull) * RETRY_MS, ABSENT_DOWN_MS)) {
+        run->attempt = (struct attempt){0};
+        run->failures++;
+    }
+    run->due_ms = scheduler->now_ms + POLL_MS;
+    return run;
+}
+
+void mover_mark_stopping(struct scheduler *scheduler, struct effects *out)
+{
+    for (const struct registry_move *move = registry_open_moves(scheduler->registry); move != NULL;
+         move = move->next)
+        for (size_t i = 0; i < move->group.units.count && move->phase == MOVE_STOPPING; i++)
+            if (scheduler_report(scheduler, move->from, move->group.units.items[i]) != NULL)
+                scheduler_mark(scheduler, move->group.units.items[i]);
+}
+
+void mover_review(struct scheduler *scheduler, struct effects *out)
+{
+    static void (*const phases[MOVE_DONE])(const struct step *s) = {
+        [MOVE_COPYING] = review_copying,       [MOVE_STOPPING] = review_stopping,
+        [MOVE_INSTALLING] = review_installing, [MOVE_RETIRING] = review_retiring,
+        [MOVE_DISCARDING] = review_discarding,
+    };
+
+    NAME_MAP_FOREACH (struct move_run, run, &scheduler->move_runs)
+        run->due_ms = UINT64_MAX;
+    for (const struct registry_move *move = registry_open_moves(scheduler->registry); move != NULL;
+         move = move->next)
+        phases[move->phase](&(struct step){scheduler, move, update_run(scheduler, move), out});
+    NAME_MAP_FOREACH (struct move_run, run, &scheduler->move_runs)
+        if (run->due_ms == UINT64_MAX) /* Its move has ended. */
+            name_map_remove(&scheduler->move_runs, run);
+}
+
+uint64_t mover_deadline_ms(const struct scheduler *scheduler)
+{
+    uint64_t due_ms = UINT64_MAX;
+
+    NAME_MAP_FOREACH (const struct move_run, run, &scheduler->move_runs)
+        due_ms = earlier_ms(due_ms, run->due_ms);
+    return due_ms;
+}
+
+void mover_done(struct scheduler *scheduler)
+{
+    name_map_done(&scheduler->move_runs, NULL);
+}

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "raftstore/registry/move/moves.h"
+
+#include <errno.h>
+
+#include <utlist.h>
+
+#include "base/alloc.h"
+#include "raftstore/registry/state.h"
+
+#define RESTORED "the cluster was restored during the move"
+
+const char *move_phase_to_string(enum move_phase phase)
+{
+    static const char *const names[] = {
+        [MOVE_COPYING] = "copying",   [MOVE_STOPPING] = "stopping",     [MOVE_INSTALLING] = "installing",
+        [MOVE_RETIRING] = "retiring", [MOVE_DISCARDING] = "discarding", [MOVE_DONE] = "done",
+        [MOVE_FAILED] = "failed",
+    };
+
+    assert(phase < MOVE_FORGOTTEN);
+    return names[phase];
+}
+
+const struct registry_move *registry_open_moves(const struct registry *registry)
+{
+    return registry->open_moves;
+}
+
+const struct registry_move *registry_past_moves(const struct registry *registry)
+{
+    return registry->past_moves;
+}
+
+const struct registry_move *registry_move(const struct registry *registry, uint64_t id)
+{
+    const struct registry_move *move;
+
+    LL_SEARCH_SCALAR(registry->open_moves, move, id, id);
+    if (move == NULL)
+        LL_SEARCH_SCALAR(registry->past_moves, move, id, id);
+    return move;
+}
+
+const struct registry_move *registry_move_of(const struct registry *registry, const char *unit)
+{
+    for (const struct registry_move *move = registry->open_moves; move != NULL; move = move->next)
+        if (move->phase <= MOVE_INSTALLING && strlist_has(&move->group.units, unit))
+            return move;
+    return NULL;
+}
+
+/* A unit that is not in the group may have been created since. */
+const struct registry_move *registry_holding_move(const struct registry *registry,
+                                                  const struct registry_unit *unit, const char *machine_id)
+{
+    for (const struct registry_move *move = registry->open_moves; move != NULL; move = move->next) {
+        const bool is_closed = streq(machine_id, move->from)
+                                   ? move->phase >= MOVE_STOPPING && move->phase <= MOVE_RETIRING
+                                   : move->phase == MOVE_INSTALLING && streq(machine_id, move->to);
+
+        if (is_closed && !unit->requirements->global &&
+            (strlist_has(&move->group.units, unit->name) || move_group_is_used_by(&move->group, unit)))
+            return move;
+    }
+    return NULL;
+}
+
+/* ---- changes ---- */
+
+static struct registry_move **list_of(struct registry *registry, const struct registry_move *move)
+{
+    return move->phase < MOVE_DONE ? &registry->open_moves : &registry->past_moves;
+}
+
+void registry_move_forget(struct registry *registry, struct registry_move *move)
+{
+    struct registry_move **list = list_of(registry, move);
+
+    DL_DELETE(*list, move);
+    move_group_done(&move->group);
+    free(move->reason);
+    free(move);
+}
+
+void registry_move_add(struct registry *registry, struct registry_move *move)
+{
+    struct registry_move **list = list_of(registry, move), *other;
+    size_t count;
+
+    DL_APPEND(*list, move);
+    DL_COUNT(registry->past_moves, other, count);
+    if (count > PAST_MOVES_MAX)
+        registry_move_forget(registry, registry->past_moves);
+}
+
+static void report_users(struct registry *registry, const struct registry_move *move, const char *machine_id)
+{
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, registry, INDEX_ON_MACHINE, machine_id)
+        if (move_group_is_used_by(&move->group, unit))
+            strlist_add(&registry->changes.units, unit->name);
+}
+
+void registry_move_set_phase(struct registry *registry, struct registry_move *move, enum move_phase phase,
+                             const char *reason)
+{
+    assert(move->phase < MOVE_DONE && phase >= move->phase && phase < MOVE_FORGOTTEN);
+    /* The unit may have returned to the source since the backup, and then its data there is current. */
+    if (phase == MOVE_RETIRING && move->is_restored) {
+        phase = MOVE_DONE;
+        reason = RESTORED;
+    }
+    move->phase = phase;
+    if (move->reason[0] == '\0')
+        registry_set_string(&move->reason, reason);
+    for (size_t i = 0; i < move->group.units.count; i++)
+        strlist_add(&registry->changes.units, move->group.units.items[i]);
+    report_users(registry, move, move->from);
+    report_users(registry, move, move->to);
+    if (phase < MOVE_DONE)
+        return;
+    DL_DELETE(registry->open_moves, move);
+    registry_move_add(registry, move);
+}
+
+void registry_moves_restored(struct registry *registry)
+{
+    struct registry_move *move, *next;
+
+    DL_FOREACH_SAFE (registry->open_moves, move, next) {
+        move->is_restored = true;
+        if (move->phase < MOVE_INSTALLING)
+            registry_move_set_phase(registry, move, MOVE_DISCARDING, RESTORED);
+        else if (move->phase == MOVE_RETIRING)
+            registry_move_set_phase(registry, move, MOVE_DONE, RESTORED);
+    }
+}
+
+void registry_moves_clear(struct registry *registry)
+{
+    while (registry->open_moves != NULL || registry->past_moves != NULL)
+        registry_move_forget(registry, registry->open_moves ?: registry->past_moves);
+}
+
+/* ---- snapshots ---- */
+
+static void write_list(struct registry_move *move, struct snapshot_writer *writer)
+{
+    for (; move != NULL; move = move->next) {
+        Fleet__SnapshotMove message = FLEET__SNAPSHOT_MOVE__INIT;
+
+        message.id = move->id;
+        message.from = move->from;
+        message.to = move->to;
+        message.phase = move->phase;
+        message.units = move->group.units.items;
+        message.n_units = move->group.units.count;
+        message.directories = move->group.directories.items;
+        message.n_directories = move->group.directories.count;
+        message.required_count = move->group.required_count;
+        message.reason = move->reason;
+        message.restored = move->is_restored;
+        snapshot_write(writer, &message.base);
+    }
+}
+
+void registry_write_moves(const struct registry *registry, struct snapshot_writer *writer)
+{
+    write_list(registry->open_moves, writer);
+    write_list(registry->past_moves, writer);
+}
+
+int registry_restore_move(struct registry *registry, const Fleet__SnapshotRecord *record, struct err *err)
+{
+    const Fleet__SnapshotMove *message = record->move;
+    struct registry_move *move;
+
+    if (registry_move(registry, message->id) != NULL || strlen(message->from) >= MACHINE_ID_SIZE ||
+        strlen(message->to) >= MACHINE_ID_SIZE || message->phase >= MOVE_FORGOTTEN || message->n_units == 0)
+        return err_set(err, -EBADMSG, "the snapshot has an invalid move of a unit");
+    move = NEW0(struct registry_move);
+    move->id = message->id;
+    registry_copy_id(move->from, message->from);
+    registry_copy_id(move->to, message->to);
+    move->phase = (enum move_phase)message->phase;
+    strlist_copy(&move->group.units, &(struct strlist){.items = message->units, .count = message->n_units});
+    strlist_copy(&move->group.directories,
+                 &(struct strlist){.items = message->directories, .count = message->n_directories});
+    move->group.required_count = message->required_count;
+    move->reason = xstrdup(message->reason);
+    move->is_restored = message->restored;
+    registry_move_add(registry, move);
+    return 0;
+}
