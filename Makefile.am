@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-# One non-recursive make; each folder owns its automake.mk.
+# One non-recursive make; each directory owns its automake.mk.
 
 ACLOCAL_AMFLAGS = -I m4
-# The same for all, so each source is compiled once. tools/lint checks which folder may use what.
+# The same for all, so each source is compiled once. tools/lint checks which directory may use what.
 AM_CPPFLAGS = -I$(top_srcdir) -I$(top_builddir) -DSOURCE_DIR='"$(top_srcdir)"' \
 	$(SYSTEMD_CFLAGS) $(UV_CFLAGS) $(MNL_CFLAGS) $(RAFT_CFLAGS) $(PROTOBUF_C_CFLAGS) $(MICROHTTPD_CFLAGS) $(CURL_CFLAGS) $(YAML_CFLAGS) \
 	$(JANSSON_CFLAGS) $(INIH_CFLAGS) $(GNUTLS_CFLAGS) $(NETTLE_CFLAGS)

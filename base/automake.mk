@@ -1,4 +1,4 @@
-# Small things that every folder uses. libc only.
+# Small things that every directory uses. libc only.
 noinst_LIBRARIES += base/libbase.a
 base_libbase_a_SOURCES = \
 	base/alloc.c base/alloc.h \

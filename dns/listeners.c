@@ -31,7 +31,7 @@ struct dns_listeners {
     const char *conf_path;
     struct resolver *resolver;
     struct address addresses[ADDRESSES_MAX];
-    uv_fs_event_t watch; /* The folder: the file is replaced. */
+    uv_fs_event_t watch; /* The directory: the file is replaced. */
     bool watches;
     uv_timer_t retry;
     char logged[ERR_TEXT_MAX]; /* The last error, so that it is not repeated. */
@@ -128,11 +128,11 @@ static void on_change(uv_fs_event_t *watch, const char *file, int events, int st
 static void try_again(uv_timer_t *timer)
 {
     struct dns_listeners *l = CONTAINER_OF(timer, struct dns_listeners, retry);
-    _cleanup_(freep) char *folder =
+    _cleanup_(freep) char *directory =
         xstrndup(l->conf_path, (size_t)(strrchr(l->conf_path, '/') - l->conf_path));
 
     if (!l->watches)
-        l->watches = uv_fs_event_start(&l->watch, on_change, folder, 0) >= 0;
+        l->watches = uv_fs_event_start(&l->watch, on_change, directory, 0) >= 0;
     if (!follow(l) || !l->watches)
         uv_timer_start(&l->retry, try_again, RETRY_MS, 0);
 }

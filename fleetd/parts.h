@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The parts of fleetd, for the files of this folder. daemon.c makes them and connects them; each part is
- * opaque outside its own folder or file. */
+/* The parts of fleetd, for the files of this directory. daemon.c makes them and connects them; each part is
+ * opaque outside its own directory or file. */
 #pragma once
 
 #include <uv.h>

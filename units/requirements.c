@@ -18,7 +18,7 @@
 #include "units/timer.h"
 #include "units/xfleet.h"
 
-#define LEASED_NAME_MAX 253 /* The folder NAME.d must fit into NAME_MAX, which is 255. */
+#define LEASED_NAME_MAX 253 /* The directory NAME.d must fit into NAME_MAX, which is 255. */
 
 /* --- Reading --- */
 

@@ -346,11 +346,11 @@ int apply_as_rename(struct apply_as *as, struct apply_files *files)
     const char *name = as->ctl->options.as;
     _cleanup_(freep) struct member *members = xcalloc(files->count, sizeof *members);
 
-    if (files->folders.count != 1) {
+    if (files->directories.count != 1) {
         print_error("--as renames a whole application: name a directory with unit files");
         return -EINVAL;
     }
-    replace(&files->folders.items[0], xasprintf("%s/%s", files->folders.items[0], name));
+    replace(&files->directories.items[0], xasprintf("%s/%s", files->directories.items[0], name));
     replace(&files->origins.items[0], xasprintf("%s as %s", files->origins.items[0], name));
     for (size_t i = 0; i < files->count; i++) {
         const struct apply_file *file = &files->items[i];

@@ -149,9 +149,9 @@ static int read_unit(struct reader *rd, const char *path, struct apply_file *fil
                  : 0;
 }
 
-static int add_unit(struct reader *rd, const char *path, const char *name, int folder, struct err *err)
+static int add_unit(struct reader *rd, const char *path, const char *name, int directory, struct err *err)
 {
-    _cleanup_(file_done) struct apply_file file = {.name = xstrdup(name), .folder = folder};
+    _cleanup_(file_done) struct apply_file file = {.name = xstrdup(name), .directory = directory};
     const char *other = json_string_value(json_object_get(rd->paths, name));
     struct apply_files *files = rd->files;
     int r;
@@ -176,13 +176,14 @@ static int add_unit(struct reader *rd, const char *path, const char *name, int f
 }
 
 /* An alias stands for its unit. */
-static int add_file(struct reader *rd, const char *path, int folder, struct err *err)
+static int add_file(struct reader *rd, const char *path, int directory, struct err *err)
 {
     _cleanup_(freep) char *name = local_names_unit(path),
                           *unit = unit_name_check(name, NULL) == 0 ? unit_directory_alias_of(path) : NULL,
                           *target = unit != NULL ? local_file_template_path(path, unit) : NULL;
 
-    return unit != NULL ? add_unit(rd, target, unit, folder, err) : add_unit(rd, path, name, folder, err);
+    return unit != NULL ? add_unit(rd, target, unit, directory, err)
+                        : add_unit(rd, path, name, directory, err);
 }
 
 /* A pod is applied as a whole, whichever of its files is named. */
@@ -193,7 +194,7 @@ static void add_pods(struct reader *rd)
     for (size_t i = 0; i < count; i++) {
         _cleanup_(strlist_done) struct strlist paths = {0};
 
-        if (rd->files->items[i].folder < 0)
+        if (rd->files->items[i].directory < 0)
             pods_find_files(rd->files->items[i].local, &paths, NULL);
         for (size_t j = 0; j < paths.count; j++) {
             _cleanup_(freep) char *name = local_names_unit(paths.items[j]);
@@ -207,7 +208,7 @@ static void add_pods(struct reader *rd)
 
 /* ---- directories ---- */
 
-static int add_folder_name(struct apply_files *files, const char *path, struct err *err)
+static int add_directory_name(struct apply_files *files, const char *path, struct err *err)
 {
     _cleanup_(freep) char *real = realpath(path, NULL), *name = NULL, *origin = NULL;
     struct utsname host;
@@ -216,7 +217,7 @@ static int add_folder_name(struct apply_files *files, const char *path, struct e
         return err_set(err, -EIO, "%s: %s", path, strerror(errno));
     name = checkout_directory_name(real);
     origin = xasprintf("%s:%s", host.nodename, real);
-    strlist_take(&files->folders, utf8_plain(name, SIZE_MAX));
+    strlist_take(&files->directories, utf8_plain(name, SIZE_MAX));
     strlist_take(&files->origins, utf8_plain(origin, SIZE_MAX));
     strlist_take(&files->repositories, checkout_marks(real));
     return 0;
@@ -235,7 +236,7 @@ static bool is_replica(const char *template_path, const char *template, const ch
 
 /* An instance that has drop-ins, but only its template's file, needs a unit of its own. 'path' is that of an
  * entry that may be their directory. */
-static int add_instance(struct reader *rd, const char *path, int folder, struct err *err)
+static int add_instance(struct reader *rd, const char *path, int directory, struct err *err)
 {
     _cleanup_(freep) char *name = dropin_stem_of(strrchr(path, '/') + 1),
                           *template = name != NULL ? unit_name_template(name) : NULL,
@@ -250,23 +251,23 @@ static int add_instance(struct reader *rd, const char *path, int folder, struct 
     unit = local_names_unit(own);
     unit_template = local_names_unit(file);
     if (!is_replica(file, unit_template, unit))
-        return add_unit(rd, file, unit, folder, err);
+        return add_unit(rd, file, unit, directory, err);
     leave_out(path, "all replicas have the unit file of their template: use %i there");
     mark_used(rd, path);
     return 0;
 }
 
-static int add_entry(struct reader *rd, const char *path, int folder, struct err *err)
+static int add_entry(struct reader *rd, const char *path, int directory, struct err *err)
 {
     _cleanup_(freep) char *found = overlay_find(path);
     struct stat st;
 
     if (!unit_directory_is_unit(path)) {
         strlist_add(&rd->others, found);
-        return add_instance(rd, path, folder, err);
+        return add_instance(rd, path, directory, err);
     }
     if (!dropin_files_is_masked(path) || stat(found, &st) < 0)
-        return add_file(rd, path, folder, err);
+        return add_file(rd, path, directory, err);
     /* A failed download or a full disk must not destroy a unit. */
     if (rd->files->prunes && S_ISREG(st.st_mode))
         return err_set(err, -EINVAL, "%s is empty: to prune its unit, remove the file", found);
@@ -274,9 +275,9 @@ static int add_entry(struct reader *rd, const char *path, int folder, struct err
     return 0;
 }
 
-static int add_folder(struct reader *rd, const char *path, struct err *err)
+static int add_directory(struct reader *rd, const char *path, struct err *err)
 {
-    const int folder = (int)rd->files->folders.count;
+    const int directory = (int)rd->files->directories.count;
     const char *slash = str_has_suffix(path, "/") ? "" : "/";
     _cleanup_(strlist_done) struct strlist names = {0};
     bool has_units = false, failed = false;
@@ -284,7 +285,7 @@ static int add_folder(struct reader *rd, const char *path, struct err *err)
 
     if (r < 0)
         return err_set(err, -EIO, "%s: %s", path, strerror(-r));
-    r = add_folder_name(rd->files, path, err);
+    r = add_directory_name(rd->files, path, err);
     if (r < 0)
         return r;
     mark_used(rd, path);
@@ -292,7 +293,7 @@ static int add_folder(struct reader *rd, const char *path, struct err *err)
         _cleanup_(freep) char *entry = xasprintf("%s%s%s", path, slash, names.items[i]);
         struct err why = {0};
 
-        r = add_entry(rd, entry, folder, &why);
+        r = add_entry(rd, entry, directory, &why);
         report(rd, r, &why);
         failed = failed || r < 0;
         has_units = has_units || (unit_directory_is_unit(entry) && !dropin_files_is_masked(entry));
@@ -352,7 +353,7 @@ static int add_argument(struct reader *rd, const char *arg, struct err *err)
     /* "web" means web.service, too, beside a directory "web" with the program. */
     if (stat(path, &st) == 0 && S_ISREG(st.st_mode) && !has_unit_files(arg))
         return add_file(rd, path, -1, err);
-    return add_folder(rd, arg, err);
+    return add_directory(rd, arg, err);
 }
 
 static int compare_files(const void *a, const void *b)
@@ -505,7 +506,7 @@ void apply_files_done(struct apply_files *files)
     for (size_t i = 0; i < files->count; i++)
         file_done(&files->items[i]);
     free(files->items);
-    strlist_done(&files->folders);
+    strlist_done(&files->directories);
     strlist_done(&files->origins);
     strlist_done(&files->repositories);
     *files = (struct apply_files){0};

@@ -9,8 +9,8 @@
 #include "units/directory/starts.h"
 
 struct apply_file {
-    char *name; /* The unit's. */
-    int folder; /* Its index in 'folders'; -1: the file is an argument itself. */
+    char *name;    /* The unit's. */
+    int directory; /* Its index in 'directories'; -1: the file is an argument itself. */
     struct local_file *local;
     struct strlist links; /* The names of the links to it, which are its aliases. */
     struct starts_unit start;
@@ -21,9 +21,9 @@ struct apply_files {
     bool prunes;              /* Set by the caller: the unit of a file that is left out would be destroyed. */
     struct apply_file *items; /* By name. */
     size_t count, capacity;
-    struct strlist folders;      /* The names of the folders among the arguments. */
-    struct strlist origins;      /* For each folder: "HOST:PATH". */
-    struct strlist repositories; /* For each folder: checkout_marks(). */
+    struct strlist directories;  /* The names of the directories among the arguments. */
+    struct strlist origins;      /* For each directory: "HOST:PATH". */
+    struct strlist repositories; /* For each directory: checkout_marks(). */
     struct starts *starts;
 };
 

@@ -69,8 +69,8 @@ static json_t *make_units(const struct apply_files *files)
         json_t *unit = json_pack("{s:s, s:s, s:b, s:o}", "name", file->name, "desiredState", state_of(file),
                                  "apply", 1, "options", cluster_units_write_options(file->local->file));
 
-        if (file->folder >= 0)
-            json_object_set_new(unit, "folder", json_integer(file->folder));
+        if (file->directory >= 0)
+            json_object_set_new(unit, "folder", json_integer(file->directory));
         json_array_append_new(units, unit);
     }
     return units;
@@ -101,7 +101,7 @@ int apply_request_read(struct apply_request *request, struct ctl *ctl, const str
         return ctl_fail(&err, refuse_prune(&err), "Error applying units");
     if (r < 0)
         return CTL_EXIT_FAILED;
-    json_object_set_new(request->change.more, "folders", ctl_api_array(&request->files.folders));
+    json_object_set_new(request->change.more, "folders", ctl_api_array(&request->files.directories));
     json_object_set_new(request->change.more, "origins", ctl_api_array(&request->files.origins));
     json_object_set_new(request->change.more, "repositories", ctl_api_array(&request->files.repositories));
     return CTL_EXIT_DONE;
@@ -217,7 +217,7 @@ int apply_request_check_taken(struct apply_request *request, struct ctl *ctl, st
     _cleanup_(json_decrefp) json_t *replies = json_array();
     struct change_request dry = {
         .units = request->units, .more = request->change.more, .dry_run = true, .replies = replies};
-    const bool asks = !ctl->options.force && request->files.folders.count > 0 &&
+    const bool asks = !ctl->options.force && request->files.directories.count > 0 &&
                       (ctl->options.as != NULL || isatty(STDOUT_FILENO));
     const int r = asks ? change_send(ctl->api, &dry, err) : 0;
 

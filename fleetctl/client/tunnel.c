@@ -51,19 +51,19 @@ struct tunnel {
 static int listen_unseen(struct tunnel *t, struct err *err)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    char folder[] = P_tmpdir "/fleetctl-XXXXXX";
+    char directory[] = P_tmpdir "/fleetctl-XXXXXX";
     int r = 0;
 
-    if (mkdtemp(folder) == NULL)
-        return err_set(err, -errno, "%s: %s", folder, strerror(errno));
-    snprintf(address.sun_path, sizeof address.sun_path, "%s/socket", folder);
+    if (mkdtemp(directory) == NULL)
+        return err_set(err, -errno, "%s: %s", directory, strerror(errno));
+    snprintf(address.sun_path, sizeof address.sun_path, "%s/socket", directory);
     t->listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (t->listener < 0 || bind(t->listener, (struct sockaddr *)&address, sizeof address) < 0 ||
         listen(t->listener, PROCESSES_MAX) < 0 ||
         (t->handle = open(address.sun_path, O_PATH | O_CLOEXEC)) < 0)
         r = err_set(err, -errno, "%s: %s", address.sun_path, strerror(errno));
     unlink(address.sun_path);
-    rmdir(folder);
+    rmdir(directory);
     t->path = xasprintf("/proc/self/fd/%d", t->handle);
     return r;
 }

@@ -83,14 +83,14 @@ static int judge(char *messages, const char *path, const char *text, struct err 
 
 int run_check(const struct unit_file *file, struct err *err)
 {
-    char folder[] = "/tmp/fleetctl.XXXXXX";
+    char directory[] = "/tmp/fleetctl.XXXXXX";
     _cleanup_(freep) char *path = NULL, *text = NULL;
     _cleanup_(strbuf_done) struct strbuf messages = {0};
     FILE *f;
 
-    if (mkdtemp(folder) == NULL)
+    if (mkdtemp(directory) == NULL)
         return 0;
-    path = xasprintf("%s/run.service", folder);
+    path = xasprintf("%s/run.service", directory);
     text = unit_file_serialize(file, NULL);
     f = fopen(path, "we");
     if (f != NULL) {
@@ -99,6 +99,6 @@ int run_check(const struct unit_file *file, struct err *err)
             analyze(path, &messages);
         unlink(path);
     }
-    rmdir(folder);
+    rmdir(directory);
     return messages.size > 0 ? judge(messages.text, path, text, err) : 0;
 }

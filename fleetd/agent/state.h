@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The agent's state: struct agent, one struct local_unit for each unit, and the helpers that every other file
- * of this folder uses. Only files of this folder include it.
+ * of this directory uses. Only files of this directory include it.
  *
  * Replies and signals of systemd only store facts and mark units dirty. reconcile.c runs once in each loop
  * turn in which a unit is dirty: it asks plan.c for the next operation of each dirty unit, and starts that

@@ -91,7 +91,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/batch_credentials.c \
 	fleetd/api/units/batch_data.c \
 	fleetd/api/units/batch_dependents.c \
-	fleetd/api/units/batch_folders.c \
+	fleetd/api/units/batch_directories.c \
 	fleetd/api/units/batch_load.c \
 	fleetd/api/units/batch_names.c \
 	fleetd/api/units/batch_places.c \

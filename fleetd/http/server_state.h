@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The HTTP server's state, and the functions of its parts that other parts call. Only files of this folder
+/* The HTTP server's state, and the functions of its parts that other parts call. Only files of this directory
  * include it.
  *
  *      server.c       the server: its settings, its sockets, its end

@@ -33,14 +33,15 @@ static int form_of(const struct agent_dropin *dropin)
     return dropin->job > 0 ? 5 : 2;
 }
 
-static char *folder_of(const char *directory, const char *unit)
+static char *dropin_directory_of(const char *directory, const char *unit)
 {
     return xasprintf("%s/%s.d", directory, unit);
 }
 
 struct agent_dropin agent_dropin_read(const char *directory, const char *unit)
 {
-    _cleanup_(freep) char *folder = folder_of(directory, unit), *path = xasprintf("%s/" FILE_NAME, folder);
+    _cleanup_(freep) char *dropin_directory = dropin_directory_of(directory, unit),
+                          *path = xasprintf("%s/" FILE_NAME, dropin_directory);
     _cleanup_(fclosep) FILE *f = fopen(path, "re");
     struct agent_dropin dropin = {0};
     char line[512];
@@ -208,19 +209,19 @@ bool agent_dropin_is_intact(const char *directory, const char *unit, const struc
 int agent_dropin_write(const char *directory, const char *unit, const struct agent_dropin *dropin,
                        struct err *err)
 {
-    _cleanup_(freep) char *folder = folder_of(directory, unit);
+    _cleanup_(freep) char *dropin_directory = dropin_directory_of(directory, unit);
     _cleanup_(strbuf_done) struct strbuf text = {0};
     _cleanup_(closep) int fd = -1;
     int r;
 
     r = file_make_directory(directory); /* A user's systemd makes it with its first link. */
     if (r >= 0)
-        r = file_make_directory(folder);
+        r = file_make_directory(dropin_directory);
     if (r < 0)
-        return err_set(err, r, "cannot create %s: %s", folder, strerror(-r));
-    fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+        return err_set(err, r, "cannot create %s: %s", dropin_directory, strerror(-r));
+    fd = open(dropin_directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
-        return err_set(err, -errno, "cannot open %s: %s", folder, strerror(errno));
+        return err_set(err, -errno, "cannot open %s: %s", dropin_directory, strerror(errno));
     r = write_recorder(directory, unit, dropin, err);
     if (r < 0)
         return r;
@@ -231,13 +232,14 @@ int agent_dropin_write(const char *directory, const char *unit, const struct age
 
 int agent_dropin_remove(const char *directory, const char *unit, struct err *err)
 {
-    _cleanup_(freep) char *folder = folder_of(directory, unit), *path = xasprintf("%s/" FILE_NAME, folder),
+    _cleanup_(freep) char *dropin_directory = dropin_directory_of(directory, unit),
+                          *path = xasprintf("%s/" FILE_NAME, dropin_directory),
                           *recorder = recorder_path(directory, unit);
 
     log_limit_release(directory, unit);
     unlink(recorder);
     if (unlink(path) < 0 && errno != ENOENT && errno != ENOTDIR)
         return err_set(err, -errno, "cannot remove %s: %s", path, strerror(errno));
-    rmdir(folder); /* Fails if the directory has other files. */
+    rmdir(dropin_directory); /* Fails if the directory has other files. */
     return 0;
 }

@@ -58,15 +58,15 @@ static char *dropin_text(const char *variables)
 
 int agent_environment_write(const char *directory, const char *unit, const char *text, struct err *err)
 {
-    _cleanup_(freep) char *folder = path_of(directory, unit, ""), *dropin = dropin_text(text);
+    _cleanup_(freep) char *dropin_directory = path_of(directory, unit, ""), *dropin = dropin_text(text);
     _cleanup_(closep) int fd = -1;
-    int r = file_make_directory(folder);
+    int r = file_make_directory(dropin_directory);
 
     if (r < 0)
-        return err_set(err, r, "cannot create %s: %s", folder, strerror(-r));
-    fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+        return err_set(err, r, "cannot create %s: %s", dropin_directory, strerror(-r));
+    fd = open(dropin_directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
-        return err_set(err, -errno, "cannot open %s: %s", folder, strerror(errno));
+        return err_set(err, -errno, "cannot open %s: %s", dropin_directory, strerror(errno));
     if (agent_files_compare(fd, DROPIN, dropin, strlen(dropin), &(struct agent_file_id){0}) ==
         AGENT_CONTENT_SAME)
         return 0;
@@ -79,10 +79,10 @@ int agent_environment_write(const char *directory, const char *unit, const char 
 
 void agent_environment_remove(const char *directory, const char *unit)
 {
-    _cleanup_(freep) char *folder = xasprintf("%s/%s.d", directory, unit);
+    _cleanup_(freep) char *dropin_directory = xasprintf("%s/%s.d", directory, unit);
 
     remove_file(directory, unit, DROPIN);
     remove_file(directory, unit, OLD_DROPIN);
     remove_file(directory, unit, OLD_VARIABLES);
-    rmdir(folder); /* Fails if the directory has other files. */
+    rmdir(dropin_directory); /* Fails if the directory has other files. */
 }

@@ -81,19 +81,19 @@ static void add_unless_hidden(struct strlist *paths, const char *path)
 static int add_files(const char *directory, const char *stem, struct strlist *paths, struct strlist *names,
                      struct err *err)
 {
-    _cleanup_(freep) char *folder = xasprintf("%s/%s.d", directory, stem);
-    _cleanup_(closedirp) DIR *dir = opendir(folder);
+    _cleanup_(freep) char *dropin_directory = xasprintf("%s/%s.d", directory, stem);
+    _cleanup_(closedirp) DIR *dir = opendir(dropin_directory);
     const int error = errno;
     struct stat st;
 
     /* A link may lead to a place that fleetd's sandbox hides. */
     if (dir == NULL &&
-        (error == ENOTDIR || error == ENAMETOOLONG || (error == ENOENT && lstat(folder, &st) < 0)))
+        (error == ENOTDIR || error == ENAMETOOLONG || (error == ENOENT && lstat(dropin_directory, &st) < 0)))
         return 0;
     if (dir == NULL)
-        return cannot_read(folder, err);
+        return cannot_read(dropin_directory, err);
     DIRECTORY_FOREACH (entry, dir) {
-        _cleanup_(freep) char *path = xasprintf("%s/%s", folder, entry->d_name);
+        _cleanup_(freep) char *path = xasprintf("%s/%s", dropin_directory, entry->d_name);
 
         if (entry->d_name[0] == '.' || !str_has_suffix(entry->d_name, ".conf") || entry->d_type == DT_DIR)
             continue;

@@ -121,7 +121,8 @@ struct host_unit host_unit_find(const char *links, const char *directory, const 
     return host_unit;
 }
 
-static bool has_folder(const char *directory, const char *name, size_t size, const char *at, const char *rest)
+static bool has_dropin_directory(const char *directory, const char *name, size_t size, const char *at,
+                                 const char *rest)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%.*s%s%s.d", directory, (int)size, name, at, rest);
 
@@ -136,8 +137,8 @@ static bool has_dropins(const char *directory, const char *name, const struct un
 
     for (size_t i = 1; i <= size; i++)
         if ((i == size || name[i - 1] == '-') &&
-            (has_folder(directory, name, i, "", name + size) ||
-             (parts->has_at && has_folder(directory, name, i, "@", parts->suffix))))
+            (has_dropin_directory(directory, name, i, "", name + size) ||
+             (parts->has_at && has_dropin_directory(directory, name, i, "@", parts->suffix))))
             return true;
     return false;
 }

@@ -100,11 +100,11 @@ int run_files_sync(const char *directory, const char *invocation, struct err *er
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, invocation);
     _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW),
-                          folder = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+                          parent = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
     if (fd < 0 && errno == ENOENT)
         return 0; /* It was removed meanwhile. */
-    if (fd < 0 || folder < 0 || fsync(fd) < 0 || fsync(folder) < 0)
+    if (fd < 0 || parent < 0 || fsync(fd) < 0 || fsync(parent) < 0)
         return err_set(err, -errno, "cannot sync %s: %s", path, strerror(errno));
     return 0;
 }

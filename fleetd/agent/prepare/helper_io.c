@@ -42,13 +42,13 @@ static char *read_own(int directory, const char *name)
 /* A link to /dev/null in the helper's own drop-in directory hides the file of that name. */
 static int set_masks(const char *directory, const char *name, const char *text, bool present, struct err *err)
 {
-    _cleanup_(freep) char *folder = xasprintf("%s/%s.d", directory, name);
+    _cleanup_(freep) char *dropin_directory = xasprintf("%s/%s.d", directory, name);
 
     if (present && str_has_prefix(text, HELPER_MASK))
-        file_make_directory(folder);
+        file_make_directory(dropin_directory);
     for (; str_has_prefix(text, HELPER_MASK) && strchr(text, '\n') != NULL; text = strchr(text, '\n') + 1) {
         const char *mask = text + strlen(HELPER_MASK);
-        _cleanup_(freep) char *path = xasprintf("%s/%.*s", folder, (int)strcspn(mask, "\n"), mask);
+        _cleanup_(freep) char *path = xasprintf("%s/%.*s", dropin_directory, (int)strcspn(mask, "\n"), mask);
 
         if (!present)
             unlink(path);
@@ -56,7 +56,7 @@ static int set_masks(const char *directory, const char *name, const char *text, 
             return err_set(err, -errno, "cannot create %s: %s", path, strerror(errno));
     }
     if (!present)
-        rmdir(folder);
+        rmdir(dropin_directory);
     return 0;
 }
 

@@ -229,8 +229,8 @@ static void fill_rollout(const struct batch *batch, const struct item *item, Fle
 static void fill_application(const struct item *item, Fleet__UnitChange *change)
 {
     change->set = item->set;
-    if (item->directory != NULL)
-        change->directory = item->directory;
+    if (item->stored_directory != NULL)
+        change->directory = item->stored_directory;
 }
 
 static void fill_change(const struct batch *batch, const struct item *item, Fleet__UnitChange *change)
@@ -290,11 +290,12 @@ static void fill_release(struct item *item, Fleet__UnitChange *release)
                                                                    : FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
 }
 
-/* The unit stays as it is, but belongs to its folder from now on. */
+/* The unit stays as it is, but belongs to its directory from now on. */
 static bool fill_set(const struct item *item, Fleet__UnitChange *change)
 {
     if (item->set == 0 || item->before == NULL ||
-        (item->before->set == item->set && streq(item->before->directory ?: "", item->directory ?: "")))
+        (item->before->set == item->set &&
+         streq(item->before->directory ?: "", item->stored_directory ?: "")))
         return false;
     fleet__unit_change__init(change);
     change->name = (char *)item->name;

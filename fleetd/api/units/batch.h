@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The changes of one POST /units, from the body to the command. Internal to batch.c, which sends them,
- * batch_check.c, which reads and checks them, batch_folders.c, batch_places.c and batch_timers.c. POST /plan
- * reads and checks its units in the same way. */
+ * batch_check.c, which reads and checks them, batch_directories.c, batch_places.c and batch_timers.c. POST
+ * /plan reads and checks its units in the same way. */
 #pragma once
 
 #include <jansson.h>
@@ -23,9 +23,9 @@ struct item {
     bool destroy, if_absent, restart, again, stop, apply;
     uint64_t if_launched_by;  /* Refused if it was started after this version; 0: no condition. */
     enum apply_action action; /* Of an item with 'apply'. */
-    uint64_t folder;          /* The file is in this one of 'folders'; UINT64_MAX: in none. */
-    uint64_t set;             /* Of the units of that folder; 0: no change. */
-    char *directory;          /* To store with 'set'; NULL: none. */
+    uint64_t directory;       /* The file is in this one of 'directories'; UINT64_MAX: in none. */
+    uint64_t set;             /* Of the units of that directory; 0: no change. */
+    char *stored_directory;   /* To store with 'set'; NULL: none. */
     bool is_taken;            /* It belongs to another application, so a user should confirm the request. */
     uint64_t replicas;        /* Of a template, from now on; UINT64_MAX: not given. */
     unsigned replicas_before; /* With 'apply': how many it had; 0: none. */
@@ -54,7 +54,7 @@ struct batch {
     struct item *items;
     size_t count;
     struct item *by_name;
-    const json_t *folders;      /* Their names. Borrowed from the body. */
+    const json_t *directories;  /* Their names. Borrowed from the body. */
     const json_t *origins;      /* Their computers and paths; may be NULL. Borrowed from the body. */
     const json_t *repositories; /* Their marks; may be NULL. Borrowed from the body. */
     bool dry_run, skips_preview, at_once, prune, force;
@@ -62,7 +62,7 @@ struct batch {
     size_t diagnoses_left;        /* How many more replicas batch_diagnose() visits in this turn. */
     uint64_t resume_ms;           /* When the next such turn is due. */
     struct strlist down;          /* Replicas that must be active before others are removed. */
-    struct strlist pruned;        /* Units that are destroyed because their folder has them no more. */
+    struct strlist pruned;        /* Units that are destroyed because their directory has them no more. */
     struct strlist missing_needs; /* The services and jobs that no unit will provide. */
     const char *message;          /* For the history. Borrowed from the body. */
     struct survey *survey;        /* Of the hosts' credentials; NULL: the machines were not asked. */
@@ -84,8 +84,8 @@ size_t batch_load_of(const struct batch *batch, const struct item *item);
 /* Returns 1 if the client is to send the request in parts. Fails as api_check_load() does. */
 int batch_check_load(const struct batch *batch, struct err *err);
 
-/* Says which set the units of each folder belong to, and with 'prune' which units are destroyed. */
-int batch_assign_folders(struct batch *batch, struct err *err);
+/* Says which set the units of each directory belong to, and with 'prune' which units are destroyed. */
+int batch_assign_directories(struct batch *batch, struct err *err);
 
 /* Refuses new content with which a launched instance would fit on no machine. -EINVAL. */
 int batch_check_places(const struct batch *batch, struct err *err);

@@ -31,7 +31,7 @@ void batch_free(void *data)
         free(batch->items[i].failure);
         free(batch->items[i].waiting);
         free(batch->items[i].scaling);
-        free(batch->items[i].directory);
+        free(batch->items[i].stored_directory);
         free(batch->items[i].restarted_by);
         strlist_done(&batch->items[i].warnings);
         strlist_done(&batch->items[i].credential_warnings);
@@ -64,7 +64,7 @@ static int read_item(const json_t *json, struct item *item, struct err *err)
         {"again", .flag = &item->again},
         {"stop", .flag = &item->stop},
         {"apply", .flag = &item->apply},
-        {"folder", .count = &item->folder, .otherwise = UINT64_MAX},
+        {"folder", .count = &item->directory, .otherwise = UINT64_MAX},
         {"replicas", .count = &item->replicas, .otherwise = UINT64_MAX},
     };
 
@@ -107,7 +107,7 @@ int batch_read(struct batch *batch, const Fleet__ApiRequest *message, struct err
         {"force", .flag = &batch->force},
         {"message", .text = &batch->message},
         {"ifVersion", .count = &batch->if_version, .otherwise = UINT64_MAX},
-        {"folders", .array = &batch->folders},
+        {"folders", .array = &batch->directories},
         {"origins", .array = &batch->origins},
         {"repositories", .array = &batch->repositories},
         {"units", .array = &units},
@@ -466,7 +466,7 @@ int batch_check(struct batch *batch, struct err *err)
         if (r < 0)
             return err_prefix(err, r, "unit %s", batch->items[i].name);
     }
-    r = batch_assign_folders(batch, err);
+    r = batch_assign_directories(batch, err);
     if (r >= 0)
         r = check_needs(batch, err);
     if (r >= 0)

@@ -64,8 +64,8 @@ static void a_folder_has_its_real_name(void **state)
 
         assert_int_equal(read_folder(&files, paths[i]), 0);
         assert_int_equal(files.count, 1);
-        assert_int_equal(files.items[0].folder, 0);
-        assert_string_equal(files.folders.items[0], real);
+        assert_int_equal(files.items[0].directory, 0);
+        assert_string_equal(files.directories.items[0], real);
     }
     unlink("README.md");
     unlink("web.service~");

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The units that came from one folder are a set. The upper half of a set's number is a hash of the folder's
- * name, and the lower half a hash of its origin: the computer and path from which it was applied first. A
- * copy of the folder elsewhere is recognised by its name together with a unit of the set, unless it may be in
- * another git repository. */
+/* The units that came from one directory are a set. The upper half of a set's number is a hash of the
+ * directory's name, and the lower half a hash of its origin: the computer and path from which it was applied
+ * first. A copy of the directory elsewhere is recognised by its name together with a unit of the set, unless
+ * it may be in another git repository. */
 #include <config.h>
 
 #include "fleetd/api/units/batch.h"
@@ -17,7 +17,7 @@
 #include "raftstore/registry/applications.h"
 #include "units/directory/repository.h"
 
-struct folder {
+struct directory {
     uint64_t index;
     const char *name, *origin, *marks; /* Only the origin may be NULL. */
 };
@@ -47,29 +47,30 @@ static char *marks_of(const struct batch *batch, uint64_t set)
     return registry_application_marks(batch->registry, id);
 }
 
-static enum repository_match match_repository(const struct batch *batch, const struct folder *folder,
+static enum repository_match match_repository(const struct batch *batch, const struct directory *directory,
                                               uint64_t set)
 {
     _cleanup_(freep) char *stored = marks_of(batch, set);
 
-    return repository_compare(stored, folder->marks);
+    return repository_compare(stored, directory->marks);
 }
 
-/* The set of a folder that has no unit of any set. Without an origin it is a new one. */
-static uint64_t own_set(const struct batch *batch, const struct folder *folder)
+/* The set of a directory that has no unit of any set. Without an origin it is a new one. */
+static uint64_t own_set(const struct batch *batch, const struct directory *directory)
 {
-    uint32_t chance = folder->origin != NULL ? hash_name(folder->origin) : 0;
+    uint32_t chance = directory->origin != NULL ? hash_name(directory->origin) : 0;
     uint64_t set;
 
     while (chance == 0)
         if (getrandom(&chance, sizeof chance, 0) != sizeof chance)
             chance = 0;
-    set = (uint64_t)hash_name(folder->name) << 32 | chance;
+    set = (uint64_t)hash_name(directory->name) << 32 | chance;
     /* A CI runner may check out each repository at the same path. */
-    return match_repository(batch, folder, set) == REPOSITORY_OTHER ? set ^ hash_name(folder->marks) : set;
+    return match_repository(batch, directory, set) == REPOSITORY_OTHER ? set ^ hash_name(directory->marks)
+                                                                       : set;
 }
 
-/* Older clients named a folder by the last part of its path. */
+/* Older clients named a directory by the last part of its path. */
 static bool has_name(uint64_t set, const char *name)
 {
     const char *slash = strrchr(name, '/');
@@ -77,23 +78,23 @@ static bool has_name(uint64_t set, const char *name)
     return set != 0 && (set >> 32 == hash_name(name) || (slash != NULL && set >> 32 == hash_name(slash + 1)));
 }
 
-/* The set of this name that most units of the folder are in already; 0: there is none. */
-static uint64_t find_set(const struct batch *batch, const struct folder *folder)
+/* The set of this name that most units of the directory are in already; 0: there is none. */
+static uint64_t find_set(const struct batch *batch, const struct directory *directory)
 {
     _cleanup_(freep) uint64_t *sets = xcalloc(batch->count, sizeof *sets);
     size_t count = 0, most = 0, same = 0;
     uint64_t found = 0;
 
     for (size_t i = 0; i < batch->count; i++)
-        if (batch->items[i].folder == folder->index && batch->items[i].before != NULL &&
-            has_name(batch->items[i].before->set, folder->name))
+        if (batch->items[i].directory == directory->index && batch->items[i].before != NULL &&
+            has_name(batch->items[i].before->set, directory->name))
             sets[count++] = batch->items[i].before->set;
     if (count > 1)
         qsort(sets, count, sizeof *sets, compare_sets);
     for (size_t i = 0; i < count; i++) {
         same = i > 0 && sets[i] == sets[i - 1] ? same + 1 : 1;
         if (same > most && (i + 1 == count || sets[i + 1] != sets[i]) &&
-            match_repository(batch, folder, sets[i]) != REPOSITORY_OTHER) {
+            match_repository(batch, directory, sets[i]) != REPOSITORY_OTHER) {
             most = same;
             found = sets[i];
         }
@@ -101,7 +102,7 @@ static uint64_t find_set(const struct batch *batch, const struct folder *folder)
     return found;
 }
 
-/* Another folder of the same name may share a unit with this one. Then most of the set's units are missing
+/* Another directory of the same name may share a unit with this one. Then most of the set's units are missing
  * here, and they are not destroyed. */
 static int check_pruned(const struct batch *batch, const char *name, const struct strlist *missing,
                         size_t left, struct err *err)
@@ -151,19 +152,19 @@ static int prune(struct batch *batch, const char *name, uint64_t set, bool at_or
 }
 
 struct overlap {
-    size_t shared;  /* Units of the set that the folder has. */
-    size_t missing; /* Units of the set that the folder lacks. */
-    size_t created; /* New units of the folder. */
-    size_t changed; /* Stored units to which the folder gives another file. */
+    size_t shared;  /* Units of the set that the directory has. */
+    size_t missing; /* Units of the set that the directory lacks. */
+    size_t created; /* New units of the directory. */
+    size_t changed; /* Stored units to which the directory gives another file. */
 };
 
-static struct overlap overlap_of(const struct batch *batch, const struct folder *folder, uint64_t set)
+static struct overlap overlap_of(const struct batch *batch, const struct directory *directory, uint64_t set)
 {
     char id[REGISTRY_SET_KEY_SIZE];
     struct overlap overlap = {0};
 
     for (const struct item *item = batch->items; item < batch->items + batch->count; item++)
-        if (item->folder == folder->index) {
+        if (item->directory == directory->index) {
             overlap.shared += item->before != NULL && item->before->set == set;
             overlap.created += item->created;
             overlap.changed += item->action == APPLY_CHANGE;
@@ -173,23 +174,23 @@ static struct overlap overlap_of(const struct batch *batch, const struct folder 
     return overlap;
 }
 
-/* Whether a folder away from the set's origin may be another one with that name. */
-static bool is_namesake(const struct batch *batch, const struct folder *folder, uint64_t set)
+/* Whether a directory away from the set's origin may be another one with that name. */
+static bool is_namesake(const struct batch *batch, const struct directory *directory, uint64_t set)
 {
-    const struct overlap overlap = overlap_of(batch, folder, set);
+    const struct overlap overlap = overlap_of(batch, directory, set);
     _cleanup_(freep) char *stored = marks_of(batch, set);
 
-    if (repository_compare(stored, folder->marks) != REPOSITORY_UNKNOWN)
+    if (repository_compare(stored, directory->marks) != REPOSITORY_UNKNOWN)
         return false;
-    /* Without marks, the doubt would never end. Such a folder must also lack half of the set. */
-    if (folder->marks[0] == '\0' || registry_level(batch->registry) < FEATURE_LEVEL_APPLICATION_NAMES)
+    /* Without marks, the doubt would never end. Such a directory must also lack half of the set. */
+    if (directory->marks[0] == '\0' || registry_level(batch->registry) < FEATURE_LEVEL_APPLICATION_NAMES)
         return overlap.created > 0 && overlap.shared <= overlap.missing;
-    /* An earlier version has stored no marks. Then equal files show that the folder is a copy. */
+    /* An earlier version has stored no marks. Then equal files show that the directory is a copy. */
     return stored[0] != '\0' || overlap.changed > 0 || (overlap.created > 0 && overlap.missing > 0);
 }
 
-/* A unit that the folder lacks is either another repository's, or would run beside its renamed self. */
-static int check_doubtful_prune(const struct batch *batch, const struct folder *folder, uint64_t set,
+/* A unit that the directory lacks is either another repository's, or would run beside its renamed self. */
+static int check_doubtful_prune(const struct batch *batch, const struct directory *directory, uint64_t set,
                                 struct err *err)
 {
     _cleanup_(strbuf_done) struct strbuf names = {0};
@@ -209,84 +210,85 @@ static int check_doubtful_prune(const struct batch *batch, const struct folder *
     return err_set(err, -EINVAL,
                    "pruning would destroy units that may be from %s of another repository. If they are, use "
                    "--as=NAME. Otherwise run this first: fleetctl destroy%s",
-                   folder->name, names.text);
+                   directory->name, names.text);
 }
 
-static void note_taken(const struct batch *batch, const struct folder *folder, struct item *item,
+static void note_taken(const struct batch *batch, const struct directory *directory, struct item *item,
                        bool is_doubtful)
 {
     const char *former = application_directory(item->before->directory),
-               *name = application_name(folder->name);
+               *name = application_name(directory->name);
 
     /* A directory that was only moved or copied needs no confirmation. */
     item->is_taken = item->action != APPLY_NOTHING || former == NULL ||
                      !streq(application_name(former), name) ||
-                     overlap_of(batch, folder, item->before->set).missing > 0;
+                     overlap_of(batch, directory, item->before->set).missing > 0;
     strlist_take(&item->warnings,
                  xasprintf("it %s to %s%s (%s%s), and application %.160s (%.160s) takes it over",
                            is_doubtful ? "may belong" : "belongs",
                            former != NULL ? "application " : "another application",
                            former != NULL ? application_name(former) : "",
                            former ?: "applied by an earlier version",
-                           streq(former ?: "", folder->name) ? " of another repository or computer" : "",
-                           name, folder->name));
+                           streq(former ?: "", directory->name) ? " of another repository or computer" : "",
+                           name, directory->name));
 }
 
-/* Puts the folder's units into the set, and warns about those that it takes from another application. */
-static void assign_units(struct batch *batch, const struct folder *folder, uint64_t set, bool is_doubtful)
+/* Puts the directory's units into the set, and warns about those that it takes from another application. */
+static void assign_units(struct batch *batch, const struct directory *directory, uint64_t set,
+                         bool is_doubtful)
 {
-    _cleanup_(freep) char *stored = marks_of(batch, set), *marks = repository_merge(stored, folder->marks);
+    _cleanup_(freep) char *stored = marks_of(batch, set), *marks = repository_merge(stored, directory->marks);
 
     for (struct item *item = batch->items; item < batch->items + batch->count; item++) {
-        if (item->folder != folder->index)
+        if (item->directory != directory->index)
             continue;
         item->set = set;
         if (registry_level(batch->registry) >= FEATURE_LEVEL_APPLICATION_NAMES)
-            item->directory = application_store_directory(folder->name, marks);
+            item->stored_directory = application_store_directory(directory->name, marks);
         if (item->before != NULL && item->before->set != 0 &&
             (item->before->set != set || (is_doubtful && item->action == APPLY_CHANGE)))
-            note_taken(batch, folder, item, is_doubtful);
+            note_taken(batch, directory, item, is_doubtful);
     }
 }
 
-static int assign_folder(struct batch *batch, const struct folder *folder, struct err *err)
+static int assign_directory(struct batch *batch, const struct directory *directory, struct err *err)
 {
-    const uint64_t own = own_set(batch, folder);
-    uint64_t set = find_set(batch, folder) ?: own;
-    const bool is_doubtful = set != own && is_namesake(batch, folder, set);
+    const uint64_t own = own_set(batch, directory);
+    uint64_t set = find_set(batch, directory) ?: own;
+    const bool is_doubtful = set != own && is_namesake(batch, directory, set);
 
     /* Many repositories have a "./deploy". Outside git the whole path is the same, so a warning suffices. */
-    if (is_doubtful && folder->marks[0] != '\0') {
-        if (batch->prune && check_doubtful_prune(batch, folder, set, err) < 0)
+    if (is_doubtful && directory->marks[0] != '\0') {
+        if (batch->prune && check_doubtful_prune(batch, directory, set, err) < 0)
             return -EINVAL;
         set = own;
     }
-    assign_units(batch, folder, set, is_doubtful);
-    return batch->prune ? prune(batch, folder->name, set, set == own, err) : 0;
+    assign_units(batch, directory, set, is_doubtful);
+    return batch->prune ? prune(batch, directory->name, set, set == own, err) : 0;
 }
 
-int batch_assign_folders(struct batch *batch, struct err *err)
+int batch_assign_directories(struct batch *batch, struct err *err)
 {
     int r = 0;
 
     for (size_t i = 0; i < batch->count && r == 0; i++) {
-        const uint64_t index = batch->items[i].folder;
-        const struct folder folder = {
+        const uint64_t index = batch->items[i].directory;
+        const struct directory directory = {
             .index = index,
-            .name = json_string_value(json_array_get(batch->folders, index)),
+            .name = json_string_value(json_array_get(batch->directories, index)),
             .origin = json_string_value(json_array_get(batch->origins, index)),
             .marks = json_string_value(json_array_get(batch->repositories, index)) ?: "",
         };
 
         if (index == UINT64_MAX || batch->items[i].set != 0)
             continue;
-        if (folder.name == NULL)
+        if (directory.name == NULL)
             return err_set(err, -EINVAL, "unit %s: \"folders\" has no name for its directory",
                            batch->items[i].name);
-        if (strlen(folder.marks) > REPOSITORY_MARKS_SIZE_MAX)
+        if (strlen(directory.marks) > REPOSITORY_MARKS_SIZE_MAX)
             return err_set(err, -EINVAL, "an entry of \"repositories\" exceeds %u bytes",
                            REPOSITORY_MARKS_SIZE_MAX);
-        r = assign_folder(batch, &folder, err);
+        r = assign_directory(batch, &directory, err);
     }
     return r;
 }
