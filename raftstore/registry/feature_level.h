@@ -18,7 +18,7 @@
  * - Let level_of_command() return N for the commands that need it.
  * - Give new fields of SnapshotHeader (protocol/fleet.proto) higher numbers than all existing ones. An older
  *   version computes the snapshot's checksum with unknown fields last. */
-#define FEATURE_LEVEL 12u /* Of this version. */
+#define FEATURE_LEVEL 13u /* Of this version. */
 /* A secure cluster begins with this level, because older hosts cannot be in one. */
 #define FEATURE_LEVEL_SECURE 1u
 #define FEATURE_LEVEL_TRUST  2u /* Each machine is trusted with the data separately. */
@@ -102,6 +102,12 @@
 #define FEATURE_LEVEL_STREAMS 12u
 /* Large clusters: spare connections, and replicas that several commands create. */
 #define FEATURE_LEVEL_LARGE 12u
+/* A prefix of credentials' names can have a scope (credentials.h). */
+#define FEATURE_LEVEL_PREFIX_SCOPES 13u
+/* The events that a unit causes have the origin of its machine. */
+#define FEATURE_LEVEL_UNIT_EVENTS 13u
+/* The far end of a stream sends StreamChecks. */
+#define FEATURE_LEVEL_STREAM_CHECKS 13u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -50,9 +50,13 @@ struct registry_event {
     char *reason;                       /* "": none is known. */
     char *problem;                      /* The kind of the problem that has begun or ended. */
     char *former_hostname;              /* The machine's name at that time; "": it still has that name. */
+    bool by_unit;                       /* A unit has caused it, with MaySetCredential=. */
     struct registry_event *prev, *next; /* In its ring. The first one's 'prev' is the last one. */
     struct registry_event *queue_prev, *queue_next;
 };
+
+/* The 'user' of a command, revision or credential begins with this if it is a unit. */
+#define USER_UNIT_PREFIX "unit "
 
 /* A copy whose texts are within their limits. */
 struct registry_event *registry_event_copy(const struct registry_event *what);
