@@ -108,6 +108,8 @@
 #define FEATURE_LEVEL_UNIT_EVENTS 13u
 /* The far end of a stream sends StreamChecks. */
 #define FEATURE_LEVEL_STREAM_CHECKS 13u
+/* A user can allow the privileged files of a move (move/moves.h). */
+#define FEATURE_LEVEL_ALLOW_SETUID 13u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

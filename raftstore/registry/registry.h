@@ -253,6 +253,9 @@ char *registry_setting_text(const struct registry *registry, enum setting_id id)
  * administers the cluster anyway, so a copy gives it no further power. Otherwise each machine must be
  * trusted. */
 bool registry_trusts_all(const struct registry *registry);
+/* Whether root of this machine could change any unit anyway: by host_role, or because the machine may keep
+ * the cluster's data. */
+bool registry_trusts_machine(const struct registry *registry, const char *machine_id);
 /* The explicitly set value of one setting (NULL: it has its default), and all explicitly set values by name.
  * They include settings that only a newer version knows. Borrowed until the next command. */
 const char *registry_setting(const struct registry *registry, const char *name);

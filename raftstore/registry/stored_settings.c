@@ -158,6 +158,13 @@ bool registry_trusts_all(const struct registry *registry)
            registry_setting_number(registry, SETTING_HOST_ROLE) == settings_row(SETTING_HOST_ROLE)->max;
 }
 
+bool registry_trusts_machine(const struct registry *registry, const char *machine_id)
+{
+    const struct registry_machine *machine = registry_machine(registry, machine_id);
+
+    return machine != NULL && machine->registered && (machine->trusted || registry_trusts_all(registry));
+}
+
 char *registry_setting_text(const struct registry *registry, enum setting_id id)
 {
     const char *value = registry_setting(registry, settings_row(id)->name);

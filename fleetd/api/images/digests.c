@@ -47,7 +47,7 @@ static void set_new(const struct registry *registry, struct unit_file *file, con
     api_text_set(text, file);
     for (size_t i = 0; i < resolvers.count && i < RESOLVERS_MAX; i++)
         add_resolution(text, resolvers.items[i], digest, 0);
-    if (resolvers.count != 1 || registry_believes_digests(registry, resolvers.items[0]))
+    if (resolvers.count != 1 || registry_trusts_machine(registry, resolvers.items[0]))
         snprintf(text->digest, sizeof text->digest, "%s", digest);
 }
 

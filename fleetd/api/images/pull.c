@@ -201,7 +201,7 @@ static void respond_digest(struct pull *pull, const struct inquiry_answer *first
                            const struct inquiry_answer *second)
 {
     const struct registry *registry = api_registry(pull->request);
-    const bool is_trusted = registry_believes_digests(registry, first->machine_id);
+    const bool is_trusted = registry_trusts_machine(registry, first->machine_id);
     json_t *json = json_pack("{s:s, s:s, s:b}", "machineID", first->machine_id, "digest", first->digest,
                              "trusted", is_trusted);
     _cleanup_(freep) char *warning = NULL;

@@ -75,7 +75,7 @@ void inquiry_read_reply(struct inquiry_answer *answer, const Fleet__HostReply *r
 
 static bool is_trusted(const struct inquiry_subject *subject, const char *machine_id)
 {
-    return registry_believes_digests(subject->registry, machine_id);
+    return registry_trusts_machine(subject->registry, machine_id);
 }
 
 /* Checks MachineID=, MachineMetadata= and the machines of credentials. */

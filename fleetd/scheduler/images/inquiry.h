@@ -2,7 +2,7 @@
 /* An inquiry finds the digest of an image's tag. It decides which machines are asked, and when their answers
  * bind other machines (docs/design/containers.md):
  *
- *  1. The answer of a trusted machine does (registry_believes_digests()).
+ *  1. The answer of a trusted machine does (registry_trusts_machine()).
  *  2. If no trusted machine that fits the unit can answer, two equal answers of other machines do.
  *
  * Only machines that fit the unit are asked. The owner of the inquiry sends the queries. */

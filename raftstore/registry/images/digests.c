@@ -68,13 +68,6 @@ const struct registry_resolution *registry_resolution_with(const struct registry
     return NULL;
 }
 
-bool registry_believes_digests(const struct registry *registry, const char *machine_id)
-{
-    const struct registry_machine *machine = registry_machine(registry, machine_id);
-
-    return machine != NULL && machine->registered && (machine->trusted || registry_trusts_all(registry));
-}
-
 /* ---- changes ---- */
 
 static struct registry_content *find(struct registry *registry, const char *hash)

@@ -36,7 +36,3 @@ const struct registry_resolution *registry_resolution_of(const struct registry_c
 const struct registry_resolution *registry_resolution_with(const struct registry_content *content,
                                                            const char *digest,
                                                            const struct registry_resolution *after);
-
-/* Whether the digests that this machine names bind other machines. Root there could change any unit anyway:
- * by host_role, or because the machine may keep the cluster's data. */
-bool registry_believes_digests(const struct registry *registry, const char *machine_id);
