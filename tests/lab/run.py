@@ -2,11 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the lab's tests: every function test_* of every tests/lab/test_*.py, on hosts of its own (see testing.py).
 
-    run.py [--build DIR] [--release NAME] [--jobs N] [--keep-going] [--long | --long-only] [--only KIND] [--list]
-           [--except PATTERN] [PATTERN...]
+    run.py [--build DIR] [--release NAME] [--jobs N] [--keep-going] [--tier TIER,... | --long | --long-only]
+           [--topic TOPIC,...] [--only KIND] [--list] [--except PATTERN] [PATTERN...]
 
-A pattern is a part of "file:function". One line per test; at the end exactly one line "N passed, N failed".
-With --long also those that are marked so (testing.py): they take minutes each. With --jobs N so many files at a time;
+A pattern is a part of "file:function". One line per test, and one per file with its processor time; at the end exactly one line
+"N passed, N failed". The tier "long" runs only on request (testing.py). With --jobs N so many files at a time;
 those whose figures need the machine for themselves (ALONE = True) come last, one by one. What fails beside others is
 told, and runs once more alone: it must pass then. With --keep-going nothing is repeated. With --release the hosts, the
 build and the tests themselves have the files of that release of Debian, not this machine's (release.py).
@@ -16,7 +16,6 @@ from __future__ import annotations
 
 import argparse
 import fnmatch
-import importlib.util
 import inspect
 import os
 import re
@@ -32,7 +31,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from types import ModuleType
 from typing import NoReturn
 
 HERE = Path(__file__).resolve().parent
@@ -45,9 +43,11 @@ import sanitizers  # noqa: E402
 import selinux_image  # noqa: E402
 import systems  # noqa: E402
 import vm_image  # noqa: E402
+from catalog import Test, tests_in  # noqa: E402
 from fleet import TOP, Cluster  # noqa: E402
 from lab import BASE_DIR, Lab, LabError, exit_on_signals  # noqa: E402
-from testing import Needs, NotHere  # noqa: E402
+from processor_time import Meter  # noqa: E402
+from testing import TIERS, TOPICS, Needs, NotHere  # noqa: E402
 from vm_fleet import add_vms  # noqa: E402
 
 JOURNAL_LINES = 150
@@ -82,37 +82,14 @@ def deadline(seconds: float) -> Iterator[None]:
         signal.setitimer(signal.ITIMER_REAL, 0)
 
 
-def load(path: Path) -> ModuleType:
-    spec = importlib.util.spec_from_file_location(path.stem, path)
-    assert spec is not None and spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
-
-
-def tests_of(module: ModuleType) -> list[tuple[str, Callable[..., None]]]:
-    return [(name, value) for name, value in vars(module).items()
-            if name.startswith("test_") and inspect.isfunction(value) and value.__module__ == module.__name__]
-
-
 def is_wanted(name: str, patterns: list[str]) -> bool:
     return not patterns or any(fnmatch.fnmatch(name, f"*{pattern}*") for pattern in patterns)
 
 
-def needs_of(module: ModuleType, function: Callable[..., None]) -> Needs:
-    return getattr(function, "needs", getattr(module, "NEEDS", Needs()))
-
-
-def is_alone(module: ModuleType) -> bool:
-    return getattr(module, "ALONE", False)
-
-
-def is_due(name: str, needs: Needs, arguments: argparse.Namespace) -> bool:
-    if not is_wanted(name, arguments.patterns) or (arguments.excepted and is_wanted(name, arguments.excepted)):
-        return False
-    if needs.long:
-        return bool(arguments.long or arguments.long_only)
-    return not arguments.long_only
+def is_due(test: Test, arguments: argparse.Namespace) -> bool:
+    return (test.tier in arguments.tiers and test.topic in arguments.topics and is_wanted(test.name, arguments.patterns)
+            and not (arguments.excepted and is_wanted(test.name, arguments.excepted))
+            and arguments.only in (None, "alone" if test.is_alone else "together"))
 
 
 class Stage:
@@ -154,14 +131,15 @@ class Stage:
 
 
 class Runner:
-    def __init__(self, build: Path, keep_going: bool) -> None:
+    def __init__(self, build: Path, keep_going: bool, meter: Meter) -> None:
         self.build = build
+        self.meter = meter
         self.keep_going = keep_going
         self.shared: Stage | None = None
         self.passed = 0
         self.failed = 0
 
-    def run_module(self, module: ModuleType, tests: list[tuple[str, Callable[..., None]]]) -> None:
+    def run_module(self, tests: list[Test]) -> None:
         """Runs a module's tests, up to the first failure if that is to be the end.
 
         What fails while the machine itself is disturbed (measured: patience.py) shows nothing: it is run once more, on
@@ -169,29 +147,29 @@ class Runner:
         """
         before, first = self.passed, 0
         for may_repeat in (True, False):
-            failed = self.run_from(module, tests, first, may_repeat and not self.keep_going)
+            failed = self.run_from(tests, first, may_repeat and not self.keep_going)
             if failed is None:
                 return
-            first = 0 if getattr(module, "SHARED", False) else failed
+            first = 0 if getattr(tests[0].module, "SHARED", False) else failed
             self.passed = before + first
 
-    def run_from(self, module: ModuleType, tests: list[tuple[str, Callable[..., None]]], first: int,
-                 may_repeat: bool) -> int | None:
+    def run_from(self, tests: list[Test], first: int, may_repeat: bool) -> int | None:
         """Returns the index of a test that is to be repeated, or None."""
         self.shared = None
         try:
-            for index, (name, function) in enumerate(tests[first:], first):
-                if getattr(module, "MEASURES", False) and sanitizers.is_sanitized(self.build):
-                    print(f"NOT RUN {module.__name__}:{name}: its figures would be those of the sanitizers", flush=True)
+            for index, test in enumerate(tests[first:], first):
+                if getattr(test.module, "MEASURES", False) and sanitizers.is_sanitized(self.build):
+                    print(f"NOT RUN {test.name}: its figures would be those of the sanitizers", flush=True)
                     continue
-                begin, disturbed_s = time.monotonic(), patience.disturbed_s()
+                begin, used_s, disturbed_s = time.monotonic(), self.meter.total_s(), patience.disturbed_s()
                 try:
-                    failure = self.run_test(module, function)
+                    failure = self.run_test(test)
                 except NotHere as missing:
-                    print(f"NOT RUN {module.__name__}:{name}: {missing}", flush=True)
+                    print(f"NOT RUN {test.name}: {missing}", flush=True)
                     continue
                 disturbed_s = patience.disturbed_s() - disturbed_s
-                print(f"{'FAILED' if failure else 'ok':6} {module.__name__}:{name} ({time.monotonic() - begin:.1f} s)")
+                print(f"{'FAILED' if failure else 'ok':6} {test.name} ({time.monotonic() - begin:.1f} s, "
+                      f"processor {self.meter.total_s() - used_s:.1f} s)")
                 if failure:
                     print("".join(f"    {line}\n" for line in failure.splitlines()), end="")
                     if may_repeat and disturbed_s > DISTURBED_S and not NEVER_EXCUSED.search(failure):
@@ -208,17 +186,16 @@ class Runner:
                 self.shared.lab.close()
         return None
 
-    def run_test(self, module: ModuleType, function: Callable[..., None]) -> str:
+    def run_test(self, test: Test) -> str:
         """Runs one test; returns what a person needs to know about its failure, "" for none."""
-        is_shared = getattr(module, "SHARED", False)
-        needs = needs_of(module, function)
+        is_shared = getattr(test.module, "SHARED", False)
         stage = self.shared
         failure = ""
         try:
-            with deadline(needs.deadline_s):
+            with deadline(test.needs.deadline_s):
                 if stage is None:
-                    stage = Stage(getattr(module, "NEEDS", Needs()) if is_shared else needs, self.build)
-                stage.play(function)
+                    stage = Stage(getattr(test.module, "NEEDS", Needs()) if is_shared else test.needs, self.build)
+                stage.play(test.function)
         except NotHere:
             if stage is not None and not is_shared:
                 stage.lab.close()
@@ -331,21 +308,19 @@ class Jobs:
 
 def options_of(arguments: argparse.Namespace) -> list[str]:
     """What every run.py is told that does a part of this one's work."""
-    options = ["--build", str(arguments.build)]
-    options += ["--long"] if arguments.long else []
-    options += ["--long-only"] if arguments.long_only else []
+    options = ["--build", str(arguments.build), "--tier", ",".join(arguments.tiers), "--topic", ",".join(arguments.topics)]
     options += [f"--except={pattern}" for pattern in arguments.excepted]
     options += ["--only", arguments.only] if arguments.only else []
     options += ["--keep-going"] if arguments.keep_going else []
     return options
 
 
-def file_of(module: ModuleType, tests: list[tuple[str, Callable[..., None]]]) -> File:
-    return File(module.__name__, [f"{module.__name__}:{name}" for name, _ in tests],
-                sum(needs_of(module, function).deadline_s for _, function in tests), is_alone(module))
+def file_of(tests: list[Test]) -> File:
+    return File(tests[0].module.__name__, [test.name for test in tests], sum(test.needs.deadline_s for test in tests),
+                tests[0].is_alone)
 
 
-def run_jobs(arguments: argparse.Namespace, files: list[File]) -> tuple[int, int]:
+def run_jobs(arguments: argparse.Namespace, files: list[File], meter: Meter) -> tuple[int, int]:
     jobs = Jobs(options_of(arguments), arguments.keep_going)
     files = sorted(files, key=lambda file: -file.deadlines_s)  # So that no long one is left to run at the end by itself.
     if jobs.is_busy:
@@ -354,17 +329,18 @@ def run_jobs(arguments: argparse.Namespace, files: list[File]) -> tuple[int, int
     jobs.run([file for file in files if file.alone], 1)
     slowest = sorted(jobs.took_s.items(), key=lambda item: -item[1])[:SLOWEST_SHOWN]
     print(f"Slowest files: {', '.join(f'{name} {seconds:.0f} s' for name, seconds in slowest)}")
+    print(f"Processor time of all files: {meter.total_s():.0f} s{meter.caveat}")
     if jobs.retried:
         print(f"Passed on a second attempt: {' '.join(dict.fromkeys(jobs.retried))}")
     return jobs.passed, jobs.failed
 
 
-def run_here(arguments: argparse.Namespace,
-             plan: list[tuple[ModuleType, list[tuple[str, Callable[..., None]]]]]) -> tuple[int, int]:
-    runner = Runner(arguments.build, arguments.keep_going)
+def run_here(arguments: argparse.Namespace, plan: list[list[Test]], meter: Meter) -> tuple[int, int]:
+    runner = Runner(arguments.build, arguments.keep_going, meter)
     with patience.watch(BASE_DIR):
-        for module, tests in plan:
-            runner.run_module(module, tests)
+        for tests in plan:
+            runner.run_module(tests)
+            print(f"Processor time of {tests[0].module.__name__}: {meter.lap_s():.1f} s{meter.caveat}", flush=True)
             if runner.failed and not runner.keep_going:
                 break
         if patience.stalled_s() > 0:
@@ -384,47 +360,63 @@ def run_on_release(arguments: argparse.Namespace) -> NoReturn:
                                   "--jobs", str(arguments.jobs), *arguments.patterns])
 
 
-def main() -> int:
+def some_of(names: tuple[str, ...]) -> Callable[[str], list[str]]:
+    """Parses an option's value that has some of these names, with commas between them."""
+    def parse(text: str) -> list[str]:
+        for name in text.split(","):
+            if name not in names:
+                raise argparse.ArgumentTypeError(f'"{name}" is not one of: {", ".join(names)}')
+        return text.split(",")
+    return parse
+
+
+def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description="Runs the tests on real hosts.")
     parser.add_argument("--build", type=Path, metavar="DIR", help="where fleet was built")
     parser.add_argument("--release", metavar="NAME", help="run on this release of Debian, as trixie; fleet is built for "
                         "it, in build-NAME/ unless --build names another folder")
     parser.add_argument("--jobs", type=int, default=1, metavar="N", help="run N files at a time (1)")
     parser.add_argument("--keep-going", action="store_true", help="do not stop at the first failure")
-    parser.add_argument("--long", action="store_true", help="also the tests that take minutes")
-    parser.add_argument("--long-only", action="store_true", help="only the tests that take minutes")
+    parser.add_argument("--tier", dest="tiers", type=some_of(TIERS), default=[tier for tier in TIERS if tier != "long"],
+                        metavar="TIER,...", help=f"of {', '.join(TIERS)} (all but long)")
+    parser.add_argument("--long", dest="tiers", action="store_const", const=TIERS, help="all tiers")
+    parser.add_argument("--long-only", dest="tiers", action="store_const", const=["long"], help="the same as --tier=long")
+    parser.add_argument("--topic", dest="topics", type=some_of(TOPICS), default=TOPICS, metavar="TOPIC,...",
+                        help=f"of {', '.join(TOPICS)} (all)")
     parser.add_argument("--except", dest="excepted", action="append", default=[], metavar="PATTERN", help="skip these tests")
     parser.add_argument("--only", choices=("alone", "together"), help="only the files that need the machine for "
                         "themselves, or only the others")
     parser.add_argument("--list", action="store_true", help="only list the tests")
     parser.add_argument("patterns", nargs="*", metavar="PATTERN", help='part of "file:function"')
-    arguments = parser.parse_args()
+    return parser.parse_args()
+
+
+def main() -> int:
+    meter = Meter()
+    arguments = parse_arguments()
     exit_on_signals()
     arguments.build = (arguments.build or TOP / (f"build-{arguments.release}" if arguments.release else "")).absolute()
     if arguments.release and not arguments.list:
         run_on_release(arguments)
 
-    plan = []
     paths = sorted(HERE.glob("test_*.py"))
     if arguments.patterns and all(re.match(r"test_\w+:", pattern) for pattern in arguments.patterns):
         paths = [path for path in paths if any(pattern.startswith(f"{path.stem}:") for pattern in arguments.patterns)]
-    for path in paths:
-        module = load(path)
-        tests = [(name, function) for name, function in tests_of(module)
-                 if is_due(f"{path.stem}:{name}", needs_of(module, function), arguments)]
-        if tests and arguments.only in (None, "alone" if is_alone(module) else "together"):
-            plan.append((module, tests))
+    try:
+        plan = [due for path in paths if (due := [test for test in tests_in(path) if is_due(test, arguments)])]
+    except LabError as error:
+        sys.exit(f"run.py: {error}")
     if arguments.list:
-        print("".join(f"{module.__name__}:{name}\n" for module, tests in plan for name, _ in tests), end="")
+        print("".join(f"{test.name}\n" for tests in plan for test in tests), end="")
         return 0
     try:
         if arguments.jobs > 1:
             with tempfile.TemporaryDirectory(prefix="fleet-pycache.") as cache:  # Each host's boot starts Python.
                 os.environ["PYTHONPYCACHEPREFIX"] = cache
                 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # Or each start would compile the standard library.
-                passed, failed = run_jobs(arguments, [file_of(module, tests) for module, tests in plan])
+                passed, failed = run_jobs(arguments, [file_of(tests) for tests in plan], meter)
         else:
-            passed, failed = run_here(arguments, plan)
+            passed, failed = run_here(arguments, plan, meter)
     except KeyboardInterrupt:
         print("interrupted", file=sys.stderr)
         return 130

@@ -13,6 +13,7 @@ from fleet import Cluster, write_service
 from lab import Host, wait_until
 from testing import lab_test
 
+TOPIC = "features"
 # Three hosts, one vote: the first votes, another stands by, and the third has none of the cluster's data.
 CONF = {"api_listen": "0.0.0.0:49153", "voters": "1"}
 PEER = Path(__file__).parent / "harness/fleet_peer.py"
@@ -62,7 +63,7 @@ def entries(host: Host, *matches: str) -> list[dict[str, str]]:
     return [json.loads(line) for line in text.splitlines()]
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
 def test_roles_of_clients(cluster: Cluster) -> None:
     """Every role, with every kind of verb, at each host."""
     one, two, three = cluster.hosts
@@ -106,7 +107,7 @@ def test_roles_of_clients(cluster: Cluster) -> None:
         assert token.stdout.strip() not in journal and "PRIVATE KEY" not in journal
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
 def test_certificates_that_are_not_taken(cluster: Cluster) -> None:
     """Expired, revoked, another cluster's, forged, and none at all."""
     one, two, three = cluster.hosts
@@ -149,7 +150,7 @@ def test_certificates_that_are_not_taken(cluster: Cluster) -> None:
     assert_done(remote(cluster, one, two, admin, "list-machines"))
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
 def test_a_demoted_host_knows_no_new_certificates(cluster: Cluster) -> None:
     """It still has the list of then, and is asked for its metrics by those who came later."""
     one, two, _ = cluster.hosts
@@ -183,7 +184,7 @@ mv leaf.key forged.key
 """
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
 def test_a_host_reads_only_its_own_share(cluster: Cluster) -> None:
     """What somebody can do who has taken a host's key and certificate, and makes up whatever he likes."""
     outsider = worker(cluster)
@@ -241,7 +242,7 @@ def as_user(host: Host, groups: Sequence[str], *arguments: str) -> Any:
                      "fleetctl", *arguments], check=False)
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_users_of_the_unix_socket(cluster: Cluster) -> None:
     [one] = cluster.hosts
     one.run(["groupadd", "--gid=4711", "fleet"])
@@ -270,7 +271,7 @@ def test_users_of_the_unix_socket(cluster: Cluster) -> None:
     assert set(one.run(["find", "/var/lib/fleet/tls", "-type", "f", "-printf", "%m\n"]).stdout.split()) == {"600"}
 
 
-@lab_test(long=True, hosts=2, conf=CONF, deadline_s=120)
+@lab_test(tier="long", topic="faults", hosts=2, conf=CONF, deadline_s=120)
 def test_new_certificates_without_a_restart(cluster: Cluster) -> None:
     """Hosts renew theirs, and the authority is rotated; the remote API shows the new ones, and the same daemon serves."""
     one, two = cluster.hosts
@@ -320,7 +321,7 @@ def assert_pages_change_nothing(cluster: Cluster, on: Host, ways: Sequence[Seque
         cluster.ctl(on, "destroy", "evil.service")
 
 
-@lab_test(hosts=2, conf=CONF, deadline_s=60)
+@lab_test(tier="ci", hosts=2, conf=CONF, deadline_s=60)
 def test_web_pages_change_nothing(cluster: Cluster) -> None:
     """The administrator's certificate is in the browser, or a proxy brings the browser to the socket."""
     one, two = cluster.hosts
@@ -332,8 +333,8 @@ def test_web_pages_change_nothing(cluster: Cluster) -> None:
     assert refusal["FLEET_CALLER"] == "client admin" and refusal["FLEET_PATH"] == "/fleet/v1/units", refusal
 
 
-@lab_test(hosts=1, deadline_s=60, conf={"insecure": "true", "api_listen": "0.0.0.0:49153", "api_http_listen": "127.0.0.1:49154",
-                                        "metrics_listen": "127.0.0.1:7391"})
+@lab_test(tier="ci", hosts=1, deadline_s=60, conf={"insecure": "true", "api_listen": "0.0.0.0:49153",
+                                                   "api_http_listen": "127.0.0.1:49154", "metrics_listen": "127.0.0.1:7391"})
 def test_web_pages_read_nothing_by_their_own_name(cluster: Cluster) -> None:
     [one] = cluster.hosts
 
@@ -351,7 +352,7 @@ def test_web_pages_read_nothing_by_their_own_name(cluster: Cluster) -> None:
     assert statuses("other.example") == ["403"] * 6
 
 
-@lab_test(hosts=1, conf={"insecure": "true", "api_listen": "0.0.0.0:49153"}, deadline_s=60)
+@lab_test(tier="ci", hosts=1, conf={"insecure": "true", "api_listen": "0.0.0.0:49153"}, deadline_s=60)
 def test_web_pages_change_nothing_without_tls(cluster: Cluster) -> None:
     [one] = cluster.hosts
     assert_pages_change_nothing(cluster, one, [[f"http://{one.ip}:49153/fleet/v1/units"]])
@@ -367,7 +368,7 @@ openssl x509 -req -in twin.csr -CA /var/lib/fleet/tls/authority.crt -CAkey stole
 """
 
 
-@lab_test(hosts=2, conf=CONF, deadline_s=60)
+@lab_test(tier="ci", hosts=2, conf=CONF, deadline_s=60)
 def test_a_twin_of_a_clients_certificate(cluster: Cluster) -> None:
     """Somebody has the authority's key, and signs a certificate with the name, the role and the serial number of a client."""
     one, two = cluster.hosts

@@ -12,6 +12,7 @@ from lab import Host, wait_until
 from testing import lab_test
 from witness import assert_stays, fleetd_pid, lives, start_jobs, wait_once_each
 
+TOPIC = "consensus"
 CONF = {"agent_ttl": "4s"}
 NAMES = [f"job@{number}.service" for number in range(6)]
 
@@ -58,7 +59,7 @@ def stop_each(cluster: Cluster) -> None:
         cluster.wait_ready()
 
 
-@lab_test(hosts=3, spare=2, conf=CONF, deadline_s=180)
+@lab_test(tier="slow", hosts=3, spare=2, conf=CONF, deadline_s=180)
 def test_the_only_voter_has_moved(cluster: Cluster) -> None:
     """Founded at one address, and restarted with another one: then others join, and the founder may go."""
     founder, *others = cluster.lab.hosts
@@ -82,7 +83,7 @@ def test_the_only_voter_has_moved(cluster: Cluster) -> None:
     stop_each(cluster)
 
 
-@lab_test(hosts=2, conf=CONF, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=2, conf=CONF, deadline_s=120)
 def test_the_only_voter_has_moved_away_from_its_standby(cluster: Cluster) -> None:
     """The standby knows it only where it was, and is called by it."""
     voter, standby = cluster.hosts
@@ -98,7 +99,7 @@ def test_the_only_voter_has_moved_away_from_its_standby(cluster: Cluster) -> Non
     check_log(cluster, standby)
 
 
-@lab_test(long=True, hosts=2, spare=1, conf=CONF, deadline_s=120)
+@lab_test(tier="long", hosts=2, spare=1, conf=CONF, deadline_s=120)
 def test_a_copy_of_the_only_voter_is_told_so(cluster: Cluster) -> None:
     """While the original answers at its address, who has its disk at another one does not take its place."""
     original, copy = cluster.lab.hosts
@@ -118,7 +119,7 @@ def test_a_copy_of_the_only_voter_is_told_so(cluster: Cluster) -> None:
     assert f"Voters:         {original.ip}:{PORT}" in copy.run(["fleetd", "--recover-quorum", "--show"]).stdout
 
 
-@lab_test(hosts=3, conf={"agent_ttl": "10s"}, deadline_s=180, long=True)
+@lab_test(tier="long", hosts=3, conf={"agent_ttl": "10s"}, deadline_s=180)
 def test_voters_move_one_after_the_other(cluster: Cluster) -> None:
     """A host is unreachable until its fleetd has restarted, which can take more than 4 s."""
     jobs = start_jobs(cluster, NAMES)
@@ -138,7 +139,7 @@ def start_all(cluster: Cluster, conf: dict[str, str]) -> None:
         host.systemctl("restart", "fleetd")
 
 
-@lab_test(hosts=4, spare=1, conf=CONF, deadline_s=240, long=True)
+@lab_test(tier="long", hosts=4, spare=1, conf=CONF, deadline_s=240)
 def test_all_voters_have_moved(cluster: Cluster) -> None:
     """They say what is wrong, and what to do; and that does it, also for a host that joins later."""
     jobs = start_jobs(cluster, NAMES)
@@ -193,14 +194,14 @@ def move_while_running(cluster: Cluster, host: Host, roles: dict[Host, str], has
     assert lives(cluster.hosts, "job@*") == jobs and fleetd_pid(host) == pid
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
 def test_a_running_voter_gets_a_new_address(cluster: Cluster) -> None:
     start_jobs(cluster, NAMES)
     detect_addresses(cluster)
     move_while_running(cluster, cluster.others_of(cluster.wait_leader())[0], dict.fromkeys(cluster.hosts, "voter"))
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=240, long=True)
+@lab_test(tier="long", hosts=3, conf=CONF, deadline_s=240)
 def test_all_running_voters_get_new_addresses_in_turn(cluster: Cluster) -> None:
     """The leader is the first. The others get no default route with the new address."""
     start_jobs(cluster, NAMES)
@@ -213,7 +214,7 @@ def test_all_running_voters_get_new_addresses_in_turn(cluster: Cluster) -> None:
     stop_each(cluster)
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=240, long=True)
+@lab_test(tier="long", hosts=3, conf=CONF, deadline_s=240)
 def test_the_only_voter_and_a_worker_get_new_addresses_while_running(cluster: Cluster) -> None:
     start_jobs(cluster, NAMES)
     detect_addresses(cluster)
@@ -226,7 +227,7 @@ def test_the_only_voter_and_a_worker_get_new_addresses_while_running(cluster: Cl
             move_while_running(cluster, host, roles)
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=3, conf=CONF, deadline_s=120)
 def test_a_host_gets_a_new_address_while_fleetd_is_stopped(cluster: Cluster) -> None:
     """Its stand-in calls the leader, for as long as the host lives."""
     jobs = start_jobs(cluster, NAMES)
@@ -241,7 +242,7 @@ def test_a_host_gets_a_new_address_while_fleetd_is_stopped(cluster: Cluster) -> 
     wait_once_each(others, NAMES, 12)
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=3, conf=CONF, deadline_s=120)
 def test_a_configured_address_that_is_gone(cluster: Cluster) -> None:
     jobs = start_jobs(cluster, NAMES)
     leader = cluster.wait_leader()
@@ -263,7 +264,7 @@ def test_a_configured_address_that_is_gone(cluster: Cluster) -> None:
     assert lives(cluster.hosts, "job@*") == jobs
 
 
-@lab_test(hosts=2, conf=CONF, deadline_s=60, long=True)
+@lab_test(tier="long", hosts=2, conf=CONF, deadline_s=60)
 def test_an_address_of_a_local_route_is_not_gone(cluster: Cluster) -> None:
     """Some providers give a host its address like this."""
     one, two = cluster.hosts
@@ -277,7 +278,7 @@ def test_an_address_of_a_local_route_is_not_gone(cluster: Cluster) -> None:
     wait_until(lambda: "public_ip" in cluster.ctl(one, "status", check=False).stdout, 30, "the problem address-lost")
 
 
-@lab_test(hosts=1, deadline_s=60, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=60)
 def test_fleetd_waits_for_its_address(cluster: Cluster) -> None:
     [host] = cluster.hosts
     cluster.configure(host, {"public_ip": None})
@@ -298,7 +299,7 @@ for _ in range(1000):
 """
 
 
-@lab_test(long=True, hosts=4, spare=1, conf=CONF, deadline_s=180)
+@lab_test(tier="long", hosts=4, spare=1, conf=CONF, deadline_s=180)
 def test_a_stranger_at_the_address_of_a_dead_host(cluster: Cluster) -> None:
     """It is there before the first probe, and looks like a slow fleetd. Later it only refuses, after a hung fleetd."""
     stranger = cluster.lab.hosts[3]

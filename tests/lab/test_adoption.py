@@ -11,6 +11,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import assert_nothing_bounced, assert_stays, fleetd_pid, homes, lives, of_host, wait_once_each
 
+TOPIC = "faults"
 SHARED = True
 # Time enough for a daemon to be away without being taken for dead.
 NEEDS = Needs(hosts=3, conf={"agent_ttl": "30s"})
@@ -45,7 +46,7 @@ def starts(host: Host, unit: str) -> list[str]:
     return host.read(f"/var/starts-{unit}").splitlines()
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_units_run_on_when_fleetd_ends_and_returns(cluster: Cluster) -> None:
     start_jobs(cluster)
     before = wait_once_each(cluster.hosts, NAMES, 5)
@@ -65,7 +66,7 @@ def test_units_run_on_when_fleetd_ends_and_returns(cluster: Cluster) -> None:
             assert lives(cluster.hosts, "job@*") == before, f"after {way} on {host.name}"
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_adopted_units_obey(cluster: Cluster) -> None:
     start_jobs(cluster)
     before = lives(cluster.hosts, "job@*")
@@ -84,7 +85,7 @@ def test_adopted_units_obey(cluster: Cluster) -> None:
         assert after == before
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_an_adopted_unit_that_dies_is_noticed(cluster: Cluster) -> None:
     """It is watched again, not only listed."""
     start_jobs(cluster)
@@ -98,7 +99,7 @@ def test_an_adopted_unit_that_dies_is_noticed(cluster: Cluster) -> None:
     assert host.is_active(unit)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_start_starts_what_does_not_run_and_nothing_else(cluster: Cluster) -> None:
     """What failed, or was stopped by an operator on its host; what runs keeps its life."""
     start_jobs(cluster)
@@ -115,7 +116,7 @@ def test_start_starts_what_does_not_run_and_nothing_else(cluster: Cluster) -> No
     assert after == {unit: copies for unit, copies in before.items() if unit not in (victim, stopped)}
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_what_was_changed_while_fleetd_was_down(cluster: Cluster) -> None:
     start_jobs(cluster)
     for home in cluster.hosts[1:]:  # The first one is where the changes come from.
@@ -150,7 +151,7 @@ def test_what_was_changed_while_fleetd_was_down(cluster: Cluster) -> None:
         home.run(["sh", "-c", "rm /var/starts-*"])
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_all_daemons_killed_at_once(cluster: Cluster) -> None:
     start_jobs(cluster)
     before = lives(cluster.hosts, "job@*")
@@ -174,7 +175,7 @@ def test_all_daemons_killed_at_once(cluster: Cluster) -> None:
     cluster.ctl(cluster.hosts[0], "destroy", "job@*")
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_leader_frozen_for_less_than_the_ttl(cluster: Cluster) -> None:
     start_jobs(cluster)
     before = wait_once_each(cluster.hosts, NAMES, 5)
@@ -189,7 +190,7 @@ def test_leader_frozen_for_less_than_the_ttl(cluster: Cluster) -> None:
     assert_nothing_bounced(cluster, before)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_a_host_that_reboots_long_before_the_ttl(cluster: Cluster) -> None:
     """Its earlier boot is still connected, as the leader sees it, and has not been silent for long."""
     start_jobs(cluster)
@@ -219,7 +220,7 @@ while ! [ -e /run/ledger-end ]; do
 done >/dev/null"""
 
 
-@lab_test(deadline_s=180)
+@lab_test(tier="ci", deadline_s=180)
 def test_what_was_acknowledged_outlives_kills(cluster: Cluster) -> None:
     start_jobs(cluster)
     before = wait_once_each(cluster.hosts, NAMES, 5)

@@ -21,6 +21,7 @@ from lab import Host, Lab, wait_until
 from testing import lab_test
 from witness import assert_stays, reloads
 
+TOPIC = "faults"
 SLEEP = "[Service]\nExecStart=/bin/sleep 9999\n"
 OTHER = "[Service]\nExecStart=/bin/sleep 8888\n"
 BAD = "[Service]\nType=nonsense\n"
@@ -115,7 +116,7 @@ def many(prefix: str, count: int) -> list[str]:
     return [f"{prefix}{number}.service" for number in range(count)]
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_a_batch_lives_and_a_bad_unit_hurts_nobody(lab: Lab) -> None:
     probe, names = Probe(lab), many("a", 20)
     odd = {"bad.service": (BAD, "launched", 1), "once.service": (ONESHOT, "launched", 1),
@@ -142,7 +143,7 @@ def test_a_batch_lives_and_a_bad_unit_hurts_nobody(lab: Lab) -> None:
     probe.quit()
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_death_of_the_agent_and_its_bus_touches_no_unit(lab: Lab) -> None:
     probe, names = Probe(lab), many("a", 10)
     share = {name: (SLEEP, "launched", 1) for name in names} | {"once.service": (ONESHOT, "launched", 1)}
@@ -181,7 +182,7 @@ def test_death_of_the_agent_and_its_bus_touches_no_unit(lab: Lab) -> None:
     probe.quit()
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_new_content_restarts_once_and_only_its_unit(lab: Lab) -> None:
     probe, names = Probe(lab), many("a", 5)
     probe.share({name: (SLEEP, "launched", 1) for name in names})
@@ -205,7 +206,7 @@ def sleeps(seconds: int, unit: str = "", service: str = "") -> str:
     return f"[Unit]\n{unit}\n[Service]\n{service}\nExecStart=/bin/sleep {seconds}\n"
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_new_content_without_a_reload(lab: Lab) -> None:
     """A service to which nothing refers is stopped and started."""
     exits = "[Service]\nExecStart=/bin/sh -c 'trap \"exit 3\" TERM; while :; do sleep 0.1; done' {}\n"
@@ -239,7 +240,7 @@ REFERENCES = {
 }
 
 
-@lab_test(hosts=1, deadline_s=90)
+@lab_test(tier="ci", hosts=1, deadline_s=90)
 def test_new_content_leaves_other_units_running(lab: Lab) -> None:
     """A restart takes along who depends on the unit. A stop would leave them stopped, so these take a reload."""
     probe = Probe(lab)
@@ -270,7 +271,7 @@ def test_new_content_leaves_other_units_running(lab: Lab) -> None:
     probe.quit()
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_content_that_systemd_refuses_stops_nothing(lab: Lab) -> None:
     """The old process runs on, and the next good content replaces it."""
     probe = Probe(lab)
@@ -295,7 +296,7 @@ def test_content_that_systemd_refuses_stops_nothing(lab: Lab) -> None:
     probe.quit()
 
 
-@lab_test(hosts=1, deadline_s=120)
+@lab_test(tier="ci", hosts=1, deadline_s=120)
 def test_new_content_comes_exactly_once_also_when_the_agent_is_killed(lab: Lab) -> None:
     """Between the stop and the start, too, and without a leader who would say again what is to run."""
     probe, name = Probe(lab), "a.service"
@@ -354,7 +355,7 @@ def test_new_content_comes_exactly_once_also_when_the_agent_is_killed(lab: Lab) 
     probe.quit()
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_the_next_agent_keeps_only_a_run_that_an_agent_has_started(lab: Lab) -> None:
     probe, name = Probe(lab), "a.service"
     host = probe.host
@@ -389,7 +390,7 @@ def test_the_next_agent_keeps_only_a_run_that_an_agent_has_started(lab: Lab) -> 
     probe.quit()
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_what_lost_its_file_is_still_ours(lab: Lab) -> None:
     probe, names = Probe(lab), ["a.service", "wanted.service"]
     share = {"a.service": (SLEEP, "launched", 1), "wanted.service": (INSTALL, "launched", 1)}
@@ -429,7 +430,7 @@ def test_what_lost_its_file_is_still_ours(lab: Lab) -> None:
     probe.quit()
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_a_name_that_systemd_does_not_take(lab: Lab) -> None:
     """It has no row among the states that systemd tells: those of the others must not move up. Nor do they suffer from a
     name that an older fleet has stored, and that is fleet's own by now."""
@@ -462,7 +463,7 @@ def test_a_name_that_systemd_does_not_take(lab: Lab) -> None:
     probe.quit()
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_a_failed_unit_that_systemd_forgets_has_failed(lab: Lab) -> None:
     probe = Probe(lab)
     probe.share({"a.service": ("[Unit]\nCollectMode=inactive-or-failed\n"
@@ -471,7 +472,7 @@ def test_a_failed_unit_that_systemd_forgets_has_failed(lab: Lab) -> None:
     probe.quit()
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_a_unit_that_does_not_stop_holds_up_nobody(lab: Lab) -> None:
     probe = Probe(lab)
     probe.share({"slow.service": (STUBBORN, "launched", 1), "a.service": (SLEEP, "launched", 1)})
@@ -488,7 +489,7 @@ def test_a_unit_that_does_not_stop_holds_up_nobody(lab: Lab) -> None:
     probe.quit()
 
 
-@lab_test(long=True, hosts=1, deadline_s=120)
+@lab_test(tier="long", hosts=1, deadline_s=120)
 def test_a_restart_happens_exactly_once_also_when_the_agent_is_killed(lab: Lab) -> None:
     probe = Probe(lab)
     # Slow enough to be killed in every part of it: while it stops, between, and while it starts.
@@ -564,7 +565,7 @@ def test_a_restart_happens_exactly_once_also_when_the_agent_is_killed(lab: Lab) 
     probe.quit()
 
 
-@lab_test(hosts=1, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=120)
 def test_300_units_start_as_fast_as_systemd_starts_them(lab: Lab) -> None:
     probe, rounds = Probe(lab), []
     probe.host.write("/run/floor.service", SLEEP)
@@ -587,7 +588,7 @@ def test_300_units_start_as_fast_as_systemd_starts_them(lab: Lab) -> None:
     probe.quit()
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_new_content_starts_once_if_the_agent_dies_in_a_call(lab: Lab) -> None:
     probe, name = Probe(lab), "a.service"
 
@@ -617,7 +618,7 @@ def test_new_content_starts_once_if_the_agent_dies_in_a_call(lab: Lab) -> None:
     finish(7)
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_the_hosts_own_unit_returns_if_the_connection_breaks(lab: Lab) -> None:
     probe, name = Probe(lab), "own.service"
     probe.host.write(f"/usr/lib/systemd/system/{name}", "[Service]\nExecStart=/bin/sleep 9001\n")

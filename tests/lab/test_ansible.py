@@ -18,6 +18,7 @@ from test_remote import FOLDER, serve_ssh, start_sshd
 from testing import NotHere, lab_test
 from witness import fleetd_pid, lives
 
+TOPIC = "automation"
 EXAMPLE = TOP / "examples" / "ansible"
 HERE = "/root/ansible"
 WAIT_FOR_GO = "/bin/sh -c 'until [ -e /run/go ]; do sleep 1; done'"
@@ -108,7 +109,7 @@ def check_inventory(cluster: Cluster, control: Host) -> None:
     three.run(["rm", "/etc/fleet/fleet.conf.d/90-note.conf"])
 
 
-@lab_test(hosts=4, deadline_s=2400, long=True)
+@lab_test(tier="long", hosts=4, deadline_s=2400)
 def test_ansible_installs_and_repairs_a_cluster(lab: Lab) -> None:
     control, hosts = prepare(lab)
     one, two, three = hosts
@@ -238,7 +239,7 @@ def check_removed_host(cluster: Cluster, control: Host, package: str) -> None:
     cluster.wait_ready(3)
 
 
-@lab_test(hosts=4, deadline_s=2400, long=True)
+@lab_test(tier="long", hosts=4, deadline_s=2400)
 def test_ansible_updates_one_host_at_a_time(lab: Lab) -> None:
     control, hosts = prepare(lab)
     one, two, three = hosts
@@ -255,7 +256,7 @@ def test_ansible_updates_one_host_at_a_time(lab: Lab) -> None:
     check_configuration(two, control, package)
 
 
-@lab_test(hosts=5, spare=3, deadline_s=600, long=True)
+@lab_test(tier="long", hosts=5, spare=3, deadline_s=600)
 def test_one_host_cannot_choose_the_cluster_of_a_new_host(cluster: Cluster) -> None:
     control, [one, two, liar, new] = serve_example(cluster.lab)
     claim = {"cluster": cluster_of(one), "role": "leader", "leader": f"{liar.ip}:7390"}
@@ -283,7 +284,7 @@ def test_one_host_cannot_choose_the_cluster_of_a_new_host(cluster: Cluster) -> N
     assert liar.run(["test", "-e", "/run/was-asked"], check=False).returncode != 0
 
 
-@lab_test(hosts=1)
+@lab_test(tier="ci", hosts=1)
 def test_no_machine_is_localhost_in_the_inventory(lab: Lab) -> None:
     [host] = lab.hosts
     claims = [("db1", "10.0.0.1"), ("localhost", "10.0.0.2"), ("127.0.0.1", "10.0.0.3"), ("10.0.0.1", "10.0.0.4"),
@@ -297,7 +298,7 @@ def test_no_machine_is_localhost_in_the_inventory(lab: Lab) -> None:
         "db1": "10.0.0.1", **{str(i) * 32: f"10.0.0.{i + 1}" for i in range(1, 5)}, "db2": "db2", "db3": "db3"}
 
 
-@lab_test(hosts=3, deadline_s=2400, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=2400)
 def test_ansible_installs_the_tarball(lab: Lab) -> None:
     control, hosts = serve_example(lab)
     assert lab.build is not None

@@ -13,6 +13,7 @@ from fleet import Cluster, write_service
 from lab import Host, wait_until
 from testing import Needs, lab_test
 
+TOPIC = "faults"
 SHARED = True
 NEEDS = Needs(hosts=5, conf={"agent_ttl": "4s"})
 
@@ -263,7 +264,7 @@ def situation(cluster: Cluster, name: str) -> Iterator[tuple[Host, Host]]:
     cluster.ctl(cluster.hosts[0], "destroy", "*")
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_a_lost_machine(cluster: Cluster) -> None:
     with situation(cluster, "lost") as (home, asked):
         home.cut()
@@ -272,7 +273,7 @@ def test_a_lost_machine(cluster: Cluster) -> None:
         assert home.is_active(unit_of("lost", "stop")) and home.is_active(unit_of("lost", "destroy"))
 
 
-@lab_test(deadline_s=150)
+@lab_test(tier="slow", deadline_s=150)
 def test_machines_that_are_missing_together(cluster: Cluster) -> None:
     with situation(cluster, "missing") as (home, asked):
         other = next(host for host in cluster.hosts if host not in (cluster.wait_leader(), home, asked))
@@ -282,7 +283,7 @@ def test_machines_that_are_missing_together(cluster: Cluster) -> None:
         check(cluster, "missing", home, asked)
 
 
-@lab_test(deadline_s=150)
+@lab_test(tier="slow", deadline_s=150)
 def test_a_fleetd_that_hangs(cluster: Cluster) -> None:
     with situation(cluster, "hung") as (home, asked):
         home.run(["systemctl", "kill", "--signal=STOP", "fleetd"])
@@ -290,7 +291,7 @@ def test_a_fleetd_that_hangs(cluster: Cluster) -> None:
         check(cluster, "hung", home, asked)
 
 
-@lab_test(long=True, deadline_s=150)
+@lab_test(tier="long", deadline_s=150)
 def test_a_fleetd_that_was_stopped(cluster: Cluster) -> None:
     with situation(cluster, "stopped") as (home, asked):
         home.systemctl("stop", "fleetd")
@@ -300,14 +301,14 @@ def test_a_fleetd_that_was_stopped(cluster: Cluster) -> None:
         check(cluster, "stopped", home, asked)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_the_leader_has_just_changed(cluster: Cluster) -> None:
     with situation(cluster, "leaderless") as (home, asked):
         cluster.wait_leader().systemctl("kill", "--signal=KILL", "fleetd")
         check(cluster, "leaderless", home, asked)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_destroyed_by_somebody_else(cluster: Cluster) -> None:
     with situation(cluster, "destroyed") as (home, asked):
         cluster.ctl(cluster.hosts[0], "destroy", "*")

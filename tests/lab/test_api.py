@@ -15,8 +15,9 @@ from typing import Any, NamedTuple
 import patience
 from fleet import Cluster
 from lab import Host, wait_until
-from testing import Needs
+from testing import Needs, lab_test
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3)
 ANSWER_DEADLINE_S = 15
@@ -74,6 +75,7 @@ def destroy_all(cluster: Cluster) -> None:
     wait_until(lambda: ask(host, "GET", "/fleet/v1/state").body, 10, "nothing to be left", accept=lambda b: b == b"{}")
 
 
+@lab_test(tier="ci")
 def test_every_host_answers_alike(cluster: Cluster) -> None:
     error = '{{"error":{{"code":{},"message":"{}"}}}}'.format
     rows = [
@@ -101,6 +103,7 @@ def test_every_host_answers_alike(cluster: Cluster) -> None:
                "the machines that have just joined to tell of themselves", accept=lambda bodies: len(bodies) == 1)
 
 
+@lab_test(tier="ci")
 def test_discovery(cluster: Cluster) -> None:
     text, one_of = {"type": "string"}, {"type": "string", "enum": ["inactive", "loaded", "launched"]}
     schemas: dict[str, dict[str, Any]] = {
@@ -154,6 +157,7 @@ def test_discovery(cluster: Cluster) -> None:
         assert document == wanted
 
 
+@lab_test(tier="ci")
 def test_first_clients_life_of_a_unit(cluster: Cluster) -> None:
     """What its fleetctl sends for submit, load, start, restart, stop, unload and destroy, through a host that follows."""
     leader = cluster.wait_leader()
@@ -198,6 +202,7 @@ def test_first_clients_life_of_a_unit(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
+@lab_test(tier="ci")
 def test_patched_metadata_places(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     for value, host in (('"b"', two), ('{"value":"c"}', three)):
@@ -215,6 +220,7 @@ def test_patched_metadata_places(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
+@lab_test(tier="ci")
 def test_pages(cluster: Cluster) -> None:
     names = sorted(f"page-{number}.service" for number in range(200))
     changes = json.dumps({"units": [{"name": name, "options": SLEEP} for name in names]})
@@ -266,6 +272,7 @@ def has_its_units(now: dict[str, float]) -> bool:
     return now['fleet_units{desired="launched"}'] == 3 and now['fleet_local_units{active="active"}'] == 1
 
 
+@lab_test(tier="ci")
 def test_metrics(cluster: Cluster) -> None:
     leader = cluster.wait_leader()
     before = {host: metrics(host) for host in cluster.hosts}
@@ -305,6 +312,7 @@ def took(host: Host, method: str, path: str, body: str | None = None) -> tuple[A
     return answer, patience.now() - begin
 
 
+@lab_test(tier="ci")
 def test_no_leader(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.wait_voters(3)
@@ -337,6 +345,7 @@ def test_no_leader(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
+@lab_test(tier="ci")
 def test_no_cluster(cluster: Cluster) -> None:
     three = cluster.hosts[2]
     three.systemctl("stop", "fleetd")

@@ -15,6 +15,7 @@ from pages import Reader
 from test_shop import set_up
 from testing import lab_test
 
+TOPIC = "streams"
 Query = Callable[[Host, str], str]
 AWAY_FROM_REPOSITORY = "[X-Fleet]\nUpdateWatchSec=100ms\nConflicts=vault.service\n"
 
@@ -92,7 +93,7 @@ def back_up_and_lose(cluster: Cluster, query: Query, volume: str = "") -> None:
     assert "already" in restore().stderr
 
 
-@lab_test(long=True, deadline_s=400, conf={"agent_ttl": "5s"})
+@lab_test(tier="long", deadline_s=400, conf={"agent_ttl": "5s"})
 def test_a_service(cluster: Cluster) -> None:
     first = cluster.hosts[0]
     for host in cluster.hosts:
@@ -105,7 +106,7 @@ def test_a_service(cluster: Cluster) -> None:
         ["psql", "-At", "host=/run/shop-db port=15432 user=postgres dbname=shop", "-c", sql]).stdout.strip())
 
 
-@lab_test(long=True, deadline_s=400, conf={"agent_ttl": "5s"})
+@lab_test(tier="long", deadline_s=400, conf={"agent_ttl": "5s"})
 def test_a_container(cluster: Cluster) -> None:
     first = cluster.hosts[0]
     image = give_podman(cluster).push("db:1", Image("", {"etc/passwd": "postgres:x:999:999::/:/bin/sh\n"}, {

@@ -8,8 +8,9 @@ from pathlib import Path
 
 from caller import ask
 from fleet import Cluster, write_service
-from testing import Needs
+from testing import Needs, lab_test
 
+TOPIC = "faults"
 SHARED = True
 PORT = 49160
 NEEDS = Needs(hosts=2, conf={"api_http_listen": f"127.0.0.1:{PORT}", "voters": "1"})
@@ -43,19 +44,23 @@ def assert_429(refusal: str, reason: str) -> None:
     assert "HTTP/1.1 429" in refusal and "Retry-After: 1" in refusal and reason in refusal, refusal
 
 
+@lab_test(tier="ci")
 def test_viewers_use_up_connections(cluster: Cluster) -> None:
     assert_429(exhaust(cluster, "connections"), "too many connections: the limit for address 127.0.0.2 is 64")
 
 
+@lab_test(tier="ci")
 def test_viewers_use_up_queries_to_a_machine(cluster: Cluster) -> None:
     """The response names the machine that could not be queried, as it names one that is unreachable."""
     assert "too many open queries to this machine" in exhaust(cluster, "journals")
 
 
+@lab_test(tier="ci")
 def test_viewers_use_up_memory_for_bodies(cluster: Cluster) -> None:
     assert_429(exhaust(cluster, "uploads"), "too many bytes in request bodies")
 
 
+@lab_test(tier="ci")
 def test_viewers_use_up_time_for_reads(cluster: Cluster) -> None:
     options = [{"section": "Unit", "name": "Documentation", "value": f"man:page{number}"} for number in range(500)]
     for number in range(40):  # A list of them is a page of 1 MiB.

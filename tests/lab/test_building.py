@@ -12,12 +12,14 @@ from fleet import TOP
 from lab import Lab
 from testing import lab_test
 
+TOPIC = "upgrades"
+
 
 def output(where: Path, *command: str | Path) -> str:
     return subprocess.run(command, cwd=where, check=True, capture_output=True, text=True).stdout
 
 
-@lab_test(hosts=1, deadline_s=900, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=900)
 def test_configured_in_the_source_tree_itself(lab: Lab) -> None:
     """The tools, which build elsewhere, work beside it; and fleetd reads its configuration where it is installed."""
     with tempfile.TemporaryDirectory() as folder:

@@ -12,6 +12,7 @@ from fleet import Cluster, write_service
 from lab import Host, wait_until
 from testing import lab_test
 
+TOPIC = "observing"
 OOM = "killed by the OOM killer (MemoryMax=60M)"
 LIMITED = {"MemoryMax": "60M", "OOMPolicy": "continue"}
 
@@ -44,7 +45,7 @@ def head_of(cluster: Cluster, unit: str) -> str:
     return cluster.ctl(cluster.hosts[0], "status", "--lines=0", unit, check=False).stdout
 
 
-@lab_test(hosts=1, deadline_s=120)
+@lab_test(tier="ci", hosts=1, deadline_s=120)
 def test_the_oom_killer_is_named(cluster: Cluster) -> None:
     [host] = cluster.hosts
     cluster.ctl(host, "start", *(write_service(host, f"{name}.service", service=LIMITED) for name in ("hog", "killed")),
@@ -65,7 +66,7 @@ def test_the_oom_killer_is_named(cluster: Cluster) -> None:
     assert "OOM" not in crashes_of(cluster, "again.service", 2)[1]
 
 
-@lab_test(hosts=1, deadline_s=180, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=180)
 def test_an_oom_kill_of_a_job_and_without_fleetd(cluster: Cluster) -> None:
     [host] = cluster.hosts
     cluster.ctl(host, "start", write_service(host, "hog.service", service=LIMITED))
@@ -82,7 +83,7 @@ def test_an_oom_kill_of_a_job_and_without_fleetd(cluster: Cluster) -> None:
     problem_of(cluster, "hog.service", OOM)
 
 
-@lab_test(hosts=1, deadline_s=300, long=True)
+@lab_test(tier="long", topic="containers", hosts=1, deadline_s=300)
 def test_an_oom_kill_in_a_container(cluster: Cluster) -> None:
     [host] = cluster.hosts
     image = give_podman(cluster).push("web:1", Image("one"))
@@ -97,7 +98,7 @@ def test_an_oom_kill_in_a_container(cluster: Cluster) -> None:
         assert all((OOM in text) == (name == "box") for text in texts), texts
 
 
-@lab_test(hosts=1, deadline_s=180, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=180)
 def test_files_that_vanish_are_fetched_again(cluster: Cluster) -> None:
     [host] = cluster.hosts
     assert "/var/lib/fleet-files" in host.show("fleetd.service", "RequiresMountsFor").split()

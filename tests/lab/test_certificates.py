@@ -14,6 +14,7 @@ from lab import Host, wait_until
 from testing import lab_test
 from witness import assert_stays, fleetd_pid, lives, start_jobs
 
+TOPIC = "consensus"
 NAMES = [f"job@{i}.service" for i in range(6)]
 STRANGER = "deadbeef" * 4  # A machine id, and a server id, of nobody.
 NO_MORE = "its certificate is from a CA that is no longer trusted"
@@ -72,7 +73,7 @@ def undisturbed(cluster: Cluster) -> Iterator[None]:
     assert (lives(cluster.hosts, "job@*"), [fleetd_pid(host) for host in cluster.hosts], sessions_ended(cluster)) == before
 
 
-@lab_test(deadline_s=120, long=True)
+@lab_test(tier="long", deadline_s=120)
 def test_certificates_renew_themselves_under_load(cluster: Cluster) -> None:
     start_jobs(cluster, NAMES)
     with undisturbed(cluster), load(cluster.hosts[0]):
@@ -91,7 +92,7 @@ def test_certificates_renew_themselves_under_load(cluster: Cluster) -> None:
     cluster.wait_ready(3)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_the_authority_is_rotated_under_load(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     start_jobs(cluster, NAMES)
@@ -113,7 +114,7 @@ def test_the_authority_is_rotated_under_load(cluster: Cluster) -> None:
     del token
 
 
-@lab_test(long=True, hosts=4, spare=1, deadline_s=120)
+@lab_test(tier="long", hosts=4, spare=1, deadline_s=120)
 def test_a_token_from_before_a_rotation(cluster: Cluster) -> None:
     """What members show proves the old authority, too, for as long as there was only one rotation."""
     one, late = cluster.hosts[0], cluster.lab.hosts[3]
@@ -143,7 +144,7 @@ def calls(thief: Host, name: str, *arguments: str) -> list[str]:
                       accept=lambda lines: len(lines) == len(arguments) - 3)
 
 
-@lab_test(hosts=4, spare=1, deadline_s=120, conf={"voters": "1"})
+@lab_test(tier="ci", hosts=4, spare=1, deadline_s=120, conf={"voters": "1"})
 def test_a_stolen_authority_is_rotated_away(cluster: Cluster) -> None:
     """Who has signed himself a certificate with it is out with the rotation, also where he was in; and nobody else is."""
     one, two, three = cluster.hosts  # One votes, one stands by, one has none of the cluster's data.
@@ -181,7 +182,7 @@ def test_a_stolen_authority_is_rotated_away(cluster: Cluster) -> None:
     assert all(line.startswith("ended") for line in refused), refused
 
 
-@lab_test(long=True, hosts=4, deadline_s=120)
+@lab_test(tier="long", hosts=4, deadline_s=120)
 def test_a_rotation_waits_for_who_is_away(cluster: Cluster) -> None:
     one, two, three, four = cluster.hosts
     cluster.wait_voters(3)
@@ -220,7 +221,7 @@ def test_a_rotation_waits_for_who_is_away(cluster: Cluster) -> None:
     assert len(cluster.machines(one)) == 4
 
 
-@lab_test(deadline_s=200, long=True)  # A lifetime is a minute at least.
+@lab_test(tier="long", deadline_s=200)  # A lifetime is a minute at least.
 def test_a_host_whose_certificate_has_ended(cluster: Cluster) -> None:
     """Its units keep running, it says what is wrong, and with a token it goes on as who it was."""
     one, two, three = cluster.hosts

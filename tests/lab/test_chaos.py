@@ -14,6 +14,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import Life, assert_nothing_bounced, assert_stays, fleetd_pid, lives, of_host, start_jobs, wait_once_each
 
+TOPIC = "faults"
 SHARED = True
 AGENT_TTL_S = 3
 NEW_LEADER_S = 3
@@ -33,7 +34,7 @@ def start_afresh(cluster: Cluster) -> dict[str, list[Life]]:
 # --- The leader stands still -----------------------------------------------------------------------------------------
 
 
-@lab_test(long=True, deadline_s=600)
+@lab_test(tier="long", deadline_s=600)
 def test_leader_stopped_or_frozen_for_up_to_a_minute(cluster: Cluster) -> None:
     before = start_afresh(cluster)
     for seconds in (5, 15, 30, 60):
@@ -82,12 +83,12 @@ def nobody_reaches_anybody(cluster: Cluster, seconds: float) -> None:
     cluster.ctl(cluster.hosts[0], "start", "/root/units/new.service")
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_nobody_reaches_anybody(cluster: Cluster) -> None:
     nobody_reaches_anybody(cluster, 20)
 
 
-@lab_test(long=True, deadline_s=400)
+@lab_test(tier="long", deadline_s=400)
 def test_nobody_reaches_anybody_for_minutes(cluster: Cluster) -> None:
     nobody_reaches_anybody(cluster, 240)
 
@@ -124,22 +125,22 @@ def mute(lone: Host, other: Host) -> None:
     other.block(lone, one_way=True)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="slow", deadline_s=60)
 def test_a_leader_that_hears_and_is_not_heard(cluster: Cluster) -> None:
     one_way(cluster, cluster.wait_leader(), mute)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_a_leader_that_is_heard_and_does_not_hear(cluster: Cluster) -> None:
     one_way(cluster, cluster.wait_leader(), deaf)
 
 
-@lab_test(long=True, deadline_s=60)
+@lab_test(tier="long", deadline_s=60)
 def test_a_follower_that_hears_and_is_not_heard(cluster: Cluster) -> None:
     one_way(cluster, cluster.others_of(cluster.wait_leader())[0], mute)
 
 
-@lab_test(long=True, deadline_s=60)
+@lab_test(tier="long", deadline_s=60)
 def test_a_follower_that_is_heard_and_does_not_hear(cluster: Cluster) -> None:
     one_way(cluster, cluster.others_of(cluster.wait_leader())[0], deaf)
 
@@ -163,7 +164,7 @@ def faulty(cluster: Cluster) -> Iterator[None]:
             faults.set_faults(host)
 
 
-@lab_test(deadline_s=120, long=True)
+@lab_test(tier="long", deadline_s=120)
 def test_every_sync_of_the_leaders_disk_takes_half_a_second(cluster: Cluster) -> None:
     before = start_afresh(cluster)
     with faulty(cluster):
@@ -185,7 +186,7 @@ def term_of(cluster: Cluster, leader: Host) -> str:
     return re.findall(r"^leader, term (\d+),", cluster.status(leader))[0]
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_clocks_that_jump_by_hours(cluster: Cluster) -> None:
     before = start_afresh(cluster)
     with faulty(cluster):
@@ -204,7 +205,7 @@ def test_clocks_that_jump_by_hours(cluster: Cluster) -> None:
 # --- Below us: D-Bus and systemd -------------------------------------------------------------------------------------
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_dbus_restarted_and_systemd_executed_again(cluster: Cluster) -> None:
     before = start_afresh(cluster)
     for host in cluster.hosts:
@@ -238,7 +239,7 @@ def disk_bytes(host: Host) -> int:
     return int(host.run(["du", "-sb", "/var/lib/fleet"]).stdout.split()[0])
 
 
-@lab_test(deadline_s=180, long=True)
+@lab_test(tier="long", deadline_s=180)
 def test_one_broken_unit_among_500(cluster: Cluster) -> None:
     before = start_afresh(cluster)
     one = cluster.hosts[0]
@@ -262,7 +263,7 @@ def remembered(host: Host, prefix: str) -> set[str]:
     return {name for name, record in last.items() if name.startswith(prefix) and record != "-"}
 
 
-@lab_test(deadline_s=240, long=True)
+@lab_test(tier="long", deadline_s=240)
 def test_1000_units_destroyed_at_once_leave_nothing(cluster: Cluster) -> None:
     before = start_afresh(cluster)
     one = cluster.hosts[0]
@@ -291,7 +292,7 @@ ROUND = "for n in 1 2 3; do fleetctl start --no-block $(seq -f /root/units/many-
         "fleetctl destroy --no-block 'many-*' >/dev/null; done"
 
 
-@lab_test(long=True, deadline_s=900)
+@lab_test(tier="long", deadline_s=900)
 def test_the_store_does_not_grow(cluster: Cluster) -> None:
     """Thousands of units come and go; afterwards it is as small as after the first of them."""
     before = start_afresh(cluster)
@@ -314,7 +315,7 @@ LOAD = r"""i=0; while ! [ -e /run/load-end ]; do
 done >/dev/null 2>&1; echo $i"""
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_fleetd_upgraded_everywhere_under_load(cluster: Cluster) -> None:
     before = start_afresh(cluster)
     clients = []

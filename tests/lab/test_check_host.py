@@ -11,6 +11,7 @@ from fleet import Cluster, install_names, write_service
 from lab import Host, Lab, wait_until
 from testing import NotHere, lab_test
 
+TOPIC = "observing"
 BASE = "ct state established,related accept; iif lo accept;"
 
 
@@ -41,7 +42,7 @@ def closed_ports(cluster: Cluster) -> list[str]:
     return [problem["reason"] for problem in status["problems"] if problem["kind"] == "port-unreachable"]
 
 
-@lab_test(hosts=2, deadline_s=120)
+@lab_test(tier="ci", hosts=2, deadline_s=120)
 def test_before_and_after_a_join(lab: Lab) -> None:
     one, two = lab.hosts
     cluster = Cluster(lab, hosts=[one])
@@ -66,7 +67,7 @@ def test_before_and_after_a_join(lab: Lab) -> None:
     expect(two, "10.77.0.99", machine_id="warning")
 
 
-@lab_test(hosts=2, deadline_s=240, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_the_rules_are_read_as_the_kernel_applies_them(lab: Lab) -> None:
     one, two = lab.hosts
     Cluster(lab, hosts=[two]).install(two)
@@ -93,7 +94,7 @@ def test_the_rules_are_read_as_the_kernel_applies_them(lab: Lab) -> None:
     assert check(two, one.ip)["firewall"] == "unchecked"
 
 
-@lab_test(hosts=3, deadline_s=400, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=400)
 def test_a_closed_cluster_port_is_a_problem(cluster: Cluster) -> None:
     """The established connections last, so nothing else shows it."""
     for host in cluster.hosts:
@@ -111,7 +112,7 @@ def test_a_closed_cluster_port_is_a_problem(cluster: Cluster) -> None:
     assert "disconnected without" not in cluster.journals(1000)
 
 
-@lab_test(hosts=2, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=120)
 def test_one_address_of_a_name_suffices(cluster: Cluster) -> None:
     one, two = cluster.hosts
     for host in cluster.hosts:
@@ -125,7 +126,7 @@ def test_one_address_of_a_name_suffices(cluster: Cluster) -> None:
         assert check(two)["cluster-port"] == "ok", family
 
 
-@lab_test(hosts=2, deadline_s=180, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=180)
 def test_a_firewall_drops_the_first_address_of_a_name(lab: Lab) -> None:
     """The firewalls of the guide do that to a name with an IPv6 address."""
     one, two = lab.hosts
@@ -142,7 +143,7 @@ def test_a_firewall_drops_the_first_address_of_a_name(lab: Lab) -> None:
     assert state == "hung", state
 
 
-@lab_test(hosts=1, deadline_s=240, long=True)
+@lab_test(tier="long", topic="containers", hosts=1, deadline_s=240)
 def test_a_flush_has_deleted_the_rules_of_podman(cluster: Cluster) -> None:
     [host] = cluster.hosts
     image = give_podman(cluster).push("web:1", Image("here"))
@@ -157,7 +158,7 @@ def test_a_flush_has_deleted_the_rules_of_podman(cluster: Cluster) -> None:
     expect(host, forwarding="ok")
 
 
-@lab_test(hosts=2, deadline_s=240, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_a_firewall_elsewhere_and_names(cluster: Cluster) -> None:
     """The rules of the other host stand for a provider's firewall."""
     one, two = cluster.hosts
@@ -173,7 +174,7 @@ def test_a_firewall_elsewhere_and_names(cluster: Cluster) -> None:
     expect(two, names="unfit")
 
 
-@lab_test(hosts=2, deadline_s=600, long=True)
+@lab_test(tier="long", topic="containers", hosts=2, deadline_s=600)
 def test_ufw_and_containers(cluster: Cluster) -> None:
     if not Path("/usr/sbin/ufw").exists():
         raise NotHere("ufw is missing: use --release trixie")

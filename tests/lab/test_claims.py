@@ -10,6 +10,7 @@ from fleet import Cluster, write_service
 from lab import Host, wait_until
 from testing import Needs, lab_test
 
+TOPIC = "faults"
 SHARED = True
 NEEDS = Needs(hosts=2)
 
@@ -25,6 +26,7 @@ def wait_journal(host: Host, text: str) -> None:
                accept=lambda journal: text in journal)
 
 
+@lab_test(tier="ci")
 def test_a_name_never_leads_to_loopback(cluster: Cluster) -> None:
     leader = cluster.wait_leader()
     other, = cluster.others_of(leader)
@@ -44,6 +46,7 @@ def test_a_name_never_leads_to_loopback(cluster: Cluster) -> None:
     cluster.ctl(leader, "destroy", "web.service")
 
 
+@lab_test(tier="ci")
 def test_a_host_name_stays_with_its_first_machine(cluster: Cluster) -> None:
     leader = cluster.wait_leader()
     other, = cluster.others_of(leader)
@@ -58,7 +61,7 @@ def test_a_host_name_stays_with_its_first_machine(cluster: Cluster) -> None:
         other.systemctl("restart", "fleetd")
 
 
-@lab_test(deadline_s=600, long=True)
+@lab_test(tier="long", deadline_s=600)
 def test_a_busy_host_loses_no_run(cluster: Cluster) -> None:
     leader = cluster.wait_leader()
     cluster.ctl(leader, "run", "--wait", "--times=200", "--parallel=20", "true", timeout=500)

@@ -12,6 +12,7 @@ from lab import Host, Lab, wait_until
 from testing import lab_test
 from witness import assert_nothing_bounced, assert_stays, lives, start_jobs, wait_once_each
 
+TOPIC = "faults"
 NAMES = [f"job@{number}.service" for number in range(6)]
 YEARS_S = 730 * 86400
 
@@ -34,7 +35,7 @@ def wait_problems(cluster: Cluster, asked: Host, kind: str, wanted: dict[Host, s
         words in seen.get(host.machine_id, "") for host, words in wanted.items()))
 
 
-@lab_test(long=True, deadline_s=180)
+@lab_test(tier="long", deadline_s=180)
 def test_a_clock_that_is_years_ahead(lab: Lab) -> None:
     cluster = start_cluster(lab)
     before = start_jobs(cluster, NAMES)
@@ -60,7 +61,7 @@ def test_a_clock_that_is_years_ahead(lab: Lab) -> None:
     wait_once_each(others, NAMES, 15)
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_the_clock_of_the_leader_is_behind(lab: Lab) -> None:
     cluster = start_cluster(lab)
     cluster.wait_voters(3)

@@ -10,6 +10,7 @@ from lab import Host, LabError, wait_until
 from testing import Needs, lab_test
 from witness import Life, assert_stays, homes, lives, start_jobs, wait_once_each
 
+TOPIC = "faults"
 SHARED = True
 AGENT_TTL_S = 4
 NEEDS = Needs(hosts=4, spare=1, conf={"agent_ttl": f"{AGENT_TTL_S}s"})
@@ -61,7 +62,7 @@ def is_refused(cluster: Cluster, clone: Host, original: Host) -> None:
     assert original.is_active("after.service") and not clone.is_active("after.service")
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_a_copied_machine_id(cluster: Cluster) -> None:
     before = start_jobs(cluster, NAMES)
     original, clone = cluster.hosts[1], cluster.lab.hosts[3]
@@ -73,18 +74,18 @@ def test_a_copied_machine_id(cluster: Cluster) -> None:
     assert lives([*cluster.hosts, clone], "job@*") == before
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_a_copied_disk_of_the_leader(cluster: Cluster) -> None:
     is_refused(cluster, cluster.lab.hosts[3], cluster.wait_leader())
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_a_copied_disk_of_a_follower(cluster: Cluster) -> None:
     leader = cluster.wait_leader()
     is_refused(cluster, cluster.lab.hosts[3], next(host for host in cluster.hosts if host is not leader))
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_a_copied_disk_has_no_vote(cluster: Cluster) -> None:
     """Of three voters two go on together, the third is left alone with a copy of one of those two. If the copy had a
     vote, or could ask for one, the two of them would be a majority as well."""
@@ -118,7 +119,7 @@ def test_a_copied_disk_has_no_vote(cluster: Cluster) -> None:
     assert "another host responds as this server at" in third.journal("fleetd", 1000)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_a_copy_takes_the_place_of_a_dead_original(cluster: Cluster) -> None:
     """A disk that was moved into another case is that host; the old case, if it is switched on, is not any more."""
     before = start_jobs(cluster, NAMES)

@@ -16,6 +16,7 @@ from packages import hold_dpkg_lock, like_a_server, package_of, portable_package
 from pages import example, run_script
 from testing import NotHere, lab_test
 
+TOPIC = "automation"
 USER_DATA = (TOP / "examples/cloud-init/user-data.yaml").read_text()
 UNPACKED = "/root/cloud-init"
 PYTHON = ["env", f"PYTHONPATH={UNPACKED}/usr/lib/python3/dist-packages", "/usr/bin/python3"]
@@ -61,7 +62,7 @@ def serve(member: Host, package: Path, name: str) -> None:
     wait_until(lambda: member.run(["ss", "-Hltn", "sport = :8000"]).stdout, 30, "the server of the package")
 
 
-@lab_test(hosts=2, spare=1, deadline_s=1800, long=True)
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=1800)
 def test_user_data_joins_a_new_host(cluster: Cluster) -> None:
     member, new = cluster.lab.hosts
     unpack_cloud_init(new)
@@ -97,7 +98,7 @@ def test_user_data_joins_a_new_host(cluster: Cluster) -> None:
     wait_until(lambda: new.run(["curl", "-sf", "--unix-socket", "/run/fleet.sock", "http://fleet/readyz"]), 30, "readiness")
 
 
-@lab_test(hosts=2, spare=1, deadline_s=1800, long=True)
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=1800)
 def test_user_data_installs_the_tarball(cluster: Cluster) -> None:
     member, new = cluster.lab.hosts
     serve(member, portable_package(cluster.build, ".tar.gz"), "latest")
@@ -110,7 +111,7 @@ def test_user_data_installs_the_tarball(cluster: Cluster) -> None:
     assert [machine.state for machine in cluster.machines(new)] == ["ready", "ready"]
 
 
-@lab_test(hosts=2, spare=1, long=True)
+@lab_test(tier="long", hosts=2, spare=1)
 def test_only_the_expected_download_runs(cluster: Cluster) -> None:
     member, new = cluster.lab.hosts
     serve(member, TOP / "LICENSE", "other")

@@ -14,6 +14,7 @@ from pages import example, run_script
 from test_container_cluster import ctl, with_addresses
 from testing import NotHere, lab_test
 
+TOPIC = "compose"
 SHOP = Path(__file__).resolve().parents[2] / "examples/shop"
 PASSWORD = "s3cret %word"
 
@@ -101,7 +102,7 @@ def deploy(cluster: Cluster, text: str, registry: str) -> list[str]:
     return credentials
 
 
-@lab_test(hosts=3, deadline_s=400, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=400)
 def test_a_web_application_with_postgresql(cluster: Cluster) -> None:
     registry = with_addresses(cluster)
     database = installed(*(f"usr/lib/postgresql/*/bin/{name}" for name in ("postgres", "initdb", "psql", "pg_isready")),
@@ -127,7 +128,7 @@ def test_a_web_application_with_postgresql(cluster: Cluster) -> None:
     wait_until(lambda: page(web, moved.ip), 60, "the order", accept=lambda text: text == "1 orders")
 
 
-@lab_test(hosts=2, deadline_s=300, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=300)
 def test_words_names_and_shared_volumes(cluster: Cluster) -> None:
     registry = with_addresses(cluster)
     registry.push("box:1", Image("box"))
@@ -149,7 +150,7 @@ def test_words_names_and_shared_volumes(cluster: Cluster) -> None:
             assert run(f"{name}-{client}", f"wget -qO- -T 20 http://{server}:8080/") == f"{name}-{server}", (name, server)
 
 
-@lab_test(hosts=2, deadline_s=400, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=400)
 def test_data_outlasts_namesakes_renames_and_destroy(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     registry = with_addresses(cluster)
@@ -174,7 +175,7 @@ def test_data_outlasts_namesakes_renames_and_destroy(cluster: Cluster) -> None:
     assert failed.returncode == 1 and "/srv/absent" in failed.stdout + failed.stderr, failed
 
 
-@lab_test(hosts=1, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=1, deadline_s=300)
 def test_the_wiki_of_the_guide(cluster: Cluster) -> None:
     """The lab reaches no public registry, so web servers on the same ports stand in for the images."""
     [host] = cluster.hosts

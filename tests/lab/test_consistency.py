@@ -21,6 +21,7 @@ from test_ledger import cut, deafen, freeze, kill, stop
 from test_versions import LEVEL_1, check_alike, previous_build, switch
 from testing import NotHere, lab_test
 
+TOPIC = "consensus"
 AGENT_TTL_S = 5
 CONF = {"agent_ttl": f"{AGENT_TTL_S}s"}
 REMEMBERED = 4096  # REQUESTS_REMEMBERED_MAX in protocol/limits.h.
@@ -42,7 +43,7 @@ def followers(cluster: Cluster) -> list[Host]:
 # --- What went wrong once --------------------------------------------------------------------------------------------
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
 def test_changes_at_once_leave_what_somebody_asked_for(cluster: Cluster) -> None:
     history: History = {}
     one, two, three = (Caller(str(number), host, history) for number, host in enumerate(cluster.hosts))
@@ -75,7 +76,7 @@ def change_often(host: Host, times: int, deadline_s: float) -> int:
     return len(done)
 
 
-@lab_test(hosts=5, conf=CONF, deadline_s=180, long=True)
+@lab_test(tier="long", hosts=5, conf=CONF, deadline_s=180)
 def test_a_repeated_request_is_not_applied_again(cluster: Cluster) -> None:
     """A host hears nothing, and sends a client's request again when nobody can remember it any more."""
     cluster.wait_voters(5)
@@ -107,7 +108,7 @@ def test_a_repeated_request_is_not_applied_again(cluster: Cluster) -> None:
     raise NotHere(f"this machine makes no {REMEMBERED} changes in the {REPEATED_FOR_S} s in which a request is repeated")
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
 def test_a_leader_that_is_cut_off_refuses_nothing(cluster: Cluster) -> None:
     """It stands still until there is another leader, and then goes on without hearing of it."""
     cluster.wait_voters(3)
@@ -128,7 +129,7 @@ def test_a_leader_that_is_cut_off_refuses_nothing(cluster: Cluster) -> None:
         cluster.wait_ready()
 
 
-@lab_test(long=True, hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="long", hosts=3, conf=CONF, deadline_s=120)
 def test_a_wait_for_what_is_gone_ends_with_the_last_host(cluster: Cluster) -> None:
     """After a change of leader nobody knows what a host has that has not called yet."""
     cluster.wait_voters(3)
@@ -157,7 +158,7 @@ def test_a_wait_for_what_is_gone_ends_with_the_last_host(cluster: Cluster) -> No
         cluster.wait_ready()
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
 def test_a_wait_keeps_its_deadline_with_other_leaders(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     assert Caller("one", cluster.hosts[0], {}).call("stays.service", "put", "a") == DONE
@@ -185,7 +186,7 @@ def test_a_wait_keeps_its_deadline_with_other_leaders(cluster: Cluster) -> None:
     assert max(took_s.values()) < 8, took_s
 
 
-@lab_test(long=True, hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="long", hosts=3, conf=CONF, deadline_s=120)
 def test_lists_have_what_nobody_touches(cluster: Cluster) -> None:
     names = [f"stays-{number:03}.service" for number in range(250)]
     one, *others = cluster.hosts
@@ -307,12 +308,12 @@ def faults_and_clients(cluster: Cluster, seconds: float) -> None:
     assert len(calls) - unknown > 20 * seconds, f"only {len(calls)} calls"
 
 
-@lab_test(hosts=5, conf=CONF, deadline_s=240)
+@lab_test(tier="ci", hosts=5, conf=CONF, deadline_s=240)
 def test_histories_under_faults_are_linearizable(cluster: Cluster) -> None:
     faults_and_clients(cluster, 25)
 
 
-@lab_test(hosts=5, conf=CONF, long=True, deadline_s=1500)
+@lab_test(tier="long", hosts=5, conf=CONF, deadline_s=1500)
 def test_histories_under_faults_for_ten_minutes(cluster: Cluster) -> None:
     faults_and_clients(cluster, 600)
 
@@ -320,7 +321,7 @@ def test_histories_under_faults_for_ten_minutes(cluster: Cluster) -> None:
 # --- With the version before -----------------------------------------------------------------------------------------
 
 
-@lab_test(hosts=5, conf=CONF | {"feature_level": "1"}, long=True, deadline_s=900)
+@lab_test(tier="long", hosts=5, conf=CONF | {"feature_level": "1"}, deadline_s=900)
 def test_a_cluster_of_two_versions(cluster: Cluster) -> None:
     """2.1.0 numbers the pages of its lists, and knows nothing of how long ago a request was sent. Whoever leads, clients are
     served, lists are whole, and all registries come to the same."""

@@ -14,6 +14,7 @@ from lab import Host, wait_until
 from pages import example
 from testing import lab_test
 
+TOPIC = "containers"
 HEALTHY = ("HealthCmd=until wget -qO- localhost:8080; do usleep 50000; done", "Notify=healthy")
 REPLICAS = [f"web@{number}.service" for number in (1, 2, 3, 4)]
 
@@ -93,12 +94,12 @@ def roll_under_load(cluster: Cluster, order: str) -> None:
                "only the replicas and clients to be left", accept=lambda count: count == len(REPLICAS) + len(cluster.hosts))
 
 
-@lab_test(long=True, deadline_s=300)
+@lab_test(tier="long", deadline_s=300)
 def test_a_rollout_and_a_rollback_lose_no_request(cluster: Cluster) -> None:
     roll_under_load(cluster, "start-first")
 
 
-@lab_test(long=True, deadline_s=300)
+@lab_test(tier="long", deadline_s=300)
 def test_a_rollout_that_stops_first_loses_no_request(cluster: Cluster) -> None:
     roll_under_load(cluster, "stop-first")
 
@@ -136,7 +137,7 @@ def roll_slow_pod(cluster: Cluster, copies: str) -> None:
     assert_no_request_lost(one, "two")
 
 
-@lab_test(long=True, deadline_s=400)
+@lab_test(tier="long", deadline_s=400)
 def test_a_slow_pod_loses_no_request_in_a_rollout_and_a_drain(cluster: Cluster) -> None:
     roll_slow_pod(cluster, "Replicas=2")
     for replicas in (2, 1):  # A single old pod must serve until the container of the new one is ready.
@@ -148,12 +149,12 @@ def test_a_slow_pod_loses_no_request_in_a_rollout_and_a_drain(cluster: Cluster) 
         ctl(cluster, "uncordon", host.name)
 
 
-@lab_test(long=True, deadline_s=300)
+@lab_test(tier="long", deadline_s=300)
 def test_a_slow_pod_on_all_hosts_loses_no_request_in_a_rollout(cluster: Cluster) -> None:
     roll_slow_pod(cluster, "Global=yes")
 
 
-@lab_test(hosts=1, long=True, deadline_s=180)
+@lab_test(tier="long", hosts=1, deadline_s=180)
 def test_a_container_reaches_itself_and_is_updated_beside_itself(cluster: Cluster) -> None:
     [one] = cluster.hosts
     registry = with_addresses(cluster)
@@ -170,7 +171,7 @@ def test_a_container_reaches_itself_and_is_updated_beside_itself(cluster: Cluste
     assert set(one.read("/run/answers").splitlines()) == {"one", "two"}
 
 
-@lab_test(long=True, deadline_s=240, conf={"agent_ttl": "4s"})
+@lab_test(tier="long", deadline_s=240, conf={"agent_ttl": "4s"})
 def test_replicas_survive_a_power_cut_without_the_registry_and_a_volume_waits(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     registry = give_podman(cluster)
@@ -194,7 +195,7 @@ def test_replicas_survive_a_power_cut_without_the_registry_and_a_volume_waits(cl
     wait_until(lambda: inside(home, "db.service", "cat /data/row") == "kept", 60, "the container to run on its data again")
 
 
-@lab_test(long=True, deadline_s=240)
+@lab_test(tier="long", deadline_s=240)
 def test_a_moving_tag_changes_no_replica_until_pull(cluster: Cluster) -> None:
     registry = give_podman(cluster)
     cluster.wait_voters(3)
@@ -219,7 +220,7 @@ def test_a_moving_tag_changes_no_replica_until_pull(cluster: Cluster) -> None:
     assert pages(cluster, REPLICAS) == ["old"] * 4
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_a_volume_is_checked_moved_and_cleaned(cluster: Cluster) -> None:
     image = give_podman(cluster).push("db:1", Image("db"))
     write_quadlet(cluster.hosts[0], "db/data@.volume")
@@ -253,7 +254,7 @@ def test_a_volume_is_checked_moved_and_cleaned(cluster: Cluster) -> None:
     assert podman(home, "volume", "ls", "--quiet") == ""
 
 
-@lab_test(long=True, deadline_s=240, conf={"agent_ttl": "4s"})
+@lab_test(tier="long", deadline_s=240, conf={"agent_ttl": "4s"})
 def test_a_container_with_a_lease_never_runs_twice(cluster: Cluster) -> None:
     """It ignores SIGTERM, so Podman has to kill it."""
     one = cluster.hosts[0]
@@ -278,7 +279,7 @@ def test_a_container_with_a_lease_never_runs_twice(cluster: Cluster) -> None:
     assert int(inside(second, "single.service", "echo $FLEET_TOKEN")) > token
 
 
-@lab_test(hosts=2, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=2, deadline_s=300)
 def test_a_pod_is_placed_and_updated_as_a_whole(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     registry = with_addresses(cluster)
@@ -321,7 +322,7 @@ def test_a_pod_is_placed_and_updated_as_a_whole(cluster: Cluster) -> None:
     assert [podman(host, "pod", "ps", "--quiet") + podman(host, "ps", "--all", "--quiet") for host in cluster.hosts] == ["", ""]
 
 
-@lab_test(hosts=2, long=True)
+@lab_test(tier="long", hosts=2)
 def test_a_container_with_a_secret_is_prepared_for_a_drain(cluster: Cluster) -> None:
     """The new machine gets the value only with the assignment."""
     one = cluster.hosts[0]
@@ -333,7 +334,7 @@ def test_a_container_with_a_secret_is_prepared_for_a_drain(cluster: Cluster) -> 
     assert inside(cluster.others_of(first)[0], "vault.service", "cat /run/secrets/db") == "sesame"
 
 
-@lab_test(hosts=2, long=True)
+@lab_test(tier="long", hosts=2)
 def test_a_host_without_podman_fits_no_container(cluster: Cluster) -> None:
     one, two = cluster.hosts
     image = give_podman(cluster, hosts=[two]).push("web:1", Image("one"))
@@ -343,7 +344,7 @@ def test_a_host_without_podman_fits_no_container(cluster: Cluster) -> None:
     assert any(one.name in line and "Podman" in line for line in explained.splitlines()), explained
 
 
-@lab_test(hosts=1, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=1, deadline_s=300)
 def test_the_pod_of_the_guide(cluster: Cluster) -> None:
     [host] = cluster.hosts
     image = with_addresses(cluster).push("app:1", Image("app"))

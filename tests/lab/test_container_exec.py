@@ -13,6 +13,8 @@ from test_pipes import end, shell
 from test_streams import begin, check_commands, nothing_is_left
 from testing import lab_test
 
+TOPIC = "streams"
+
 
 def give_runtime(cluster: Cluster) -> Registry:
     if runc := os.environ.get("FLEET_LAB_RUNC"):
@@ -21,7 +23,7 @@ def give_runtime(cluster: Cluster) -> Registry:
     return give_podman(cluster)
 
 
-@lab_test(hosts=1, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=1, deadline_s=240)
 def test_commands_in_a_container(cluster: Cluster) -> None:
     [host] = cluster.hosts
     registry = give_runtime(cluster)
@@ -52,7 +54,7 @@ def test_commands_in_a_container(cluster: Cluster) -> None:
     wait_until(lambda: "hello" in page(host, "127.0.0.1:9001"), 20, "the pod's page")
 
 
-@lab_test(hosts=1, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=1, deadline_s=240)
 def test_a_command_has_the_containers_sandbox_and_its_own_pipes(cluster: Cluster) -> None:
     [host] = cluster.hosts
     registry = give_runtime(cluster)

@@ -11,6 +11,7 @@ from fleet import Cluster
 from lab import wait_until
 from testing import Needs, lab_test
 
+TOPIC = "containers"
 SHARED = True
 NEEDS = Needs(hosts=1)
 
@@ -33,7 +34,7 @@ def ctl(cluster: Cluster, *arguments: str, status: int = 0) -> str:
     return done.stdout + done.stderr
 
 
-@lab_test(long=True, deadline_s=180)
+@lab_test(tier="long", deadline_s=180)
 def test_a_name_has_one_owner(cluster: Cluster) -> None:
     [host] = cluster.hosts
     first = write(cluster, "names/a", "ContainerName=same")
@@ -53,7 +54,7 @@ def test_a_name_has_one_owner(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "c.service", "d.service")
 
 
-@lab_test(long=True, deadline_s=180)
+@lab_test(tier="long", deadline_s=180)
 def test_a_run_spares_a_container_of_its_name(cluster: Cluster) -> None:
     [host] = cluster.hosts
     for unit, command in (("long", "sleep 999"), ("short", "true")):
@@ -75,7 +76,7 @@ def test_a_run_spares_a_container_of_its_name(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "variable", "long.timer", "long", "short.timer", "short")
 
 
-@lab_test(long=True, deadline_s=180)
+@lab_test(tier="long", deadline_s=180)
 def test_a_container_gets_its_own_port_and_a_secret_by_source(cluster: Cluster) -> None:
     [host] = cluster.hosts
     cluster.ctl(host, "set-credential", "db", input="sesame")
@@ -87,7 +88,7 @@ def test_a_container_gets_its_own_port_and_a_secret_by_source(cluster: Cluster) 
     ctl(cluster, "destroy", "port.service")
 
 
-@lab_test(long=True, deadline_s=180)
+@lab_test(tier="long", deadline_s=180)
 def test_a_stop_takes_its_time_and_is_no_failure(cluster: Cluster) -> None:
     [host] = cluster.hosts
     host.write("/etc/systemd/system/alarm.service", "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\n")
@@ -102,7 +103,7 @@ def test_a_stop_takes_its_time_and_is_no_failure(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "slow.service")
 
 
-@lab_test(long=True, deadline_s=180)
+@lab_test(tier="long", deadline_s=180)
 def test_each_run_has_its_network_and_archive(cluster: Cluster) -> None:
     [host] = cluster.hosts
     write_quadlet(host, "cron/app.network")
@@ -118,7 +119,7 @@ def test_each_run_has_its_network_and_archive(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "job.timer", "job.service")
 
 
-@lab_test(long=True, deadline_s=240)
+@lab_test(tier="long", deadline_s=240)
 def test_the_digest_follows_the_tag_between_lists(cluster: Cluster) -> None:
     registry, image = registry_of(cluster), Image("moving")
     path = write(cluster, "moving", image="moving:1")
@@ -130,7 +131,7 @@ def test_the_digest_follows_the_tag_between_lists(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "moving.service")
 
 
-@lab_test(long=True, deadline_s=180)
+@lab_test(tier="long", deadline_s=180)
 def test_a_foreign_image_stops_nothing(cluster: Cluster) -> None:
     [host] = cluster.hosts
     registry_of(cluster).push("foreign:1", Image("foreign", architecture="s390x"))
@@ -143,7 +144,7 @@ def test_a_foreign_image_stops_nothing(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "arch.service")
 
 
-@lab_test(long=True, deadline_s=180)
+@lab_test(tier="long", deadline_s=180)
 def test_a_failed_pull_names_the_remedy(cluster: Cluster) -> None:
     [host], registry, image = cluster.hosts, registry_of(cluster), Image("gone")
     assert "Pull=never" in ctl(cluster, "apply", write(cluster, "gone", image="gone:typo"), status=1)
@@ -157,7 +158,7 @@ def test_a_failed_pull_names_the_remedy(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "gone.service")
 
 
-@lab_test(long=True, deadline_s=180)
+@lab_test(tier="long", deadline_s=180)
 def test_apply_warns_of_a_network_that_stays_as_it_was(cluster: Cluster) -> None:
     write(cluster, "net/user", "Network=back.network")
     write_quadlet(cluster.hosts[0], "net/back.network")
@@ -167,7 +168,7 @@ def test_apply_warns_of_a_network_that_stays_as_it_was(cluster: Cluster) -> None
     ctl(cluster, "destroy", "user.service")
 
 
-@lab_test(long=True, deadline_s=180)
+@lab_test(tier="long", deadline_s=180)
 def test_apply_warns_of_a_volume_with_other_options(cluster: Cluster) -> None:
     [host] = cluster.hosts
     write(cluster, "vol/mounter", "Volume=bare.volume:/a", "Volume=same.volume:/b")

@@ -13,6 +13,7 @@ from fleet import Cluster
 from lab import Host
 from testing import lab_test
 
+TOPIC = "containers"
 ALONE = True
 MEASURES = True
 START_RATIO = 1.2
@@ -43,7 +44,7 @@ def enable_quadlet(host: Host) -> None:
     host.run(["rm", "/etc/systemd/system-generators/podman-system-generator"])
 
 
-@lab_test(long=True, deadline_s=400)
+@lab_test(tier="long", deadline_s=400)
 def test_start_of_a_container(cluster: Cluster) -> None:
     two = cluster.hosts[1]
     lines = [f"Image={give_podman(cluster).push('web:1', Image('one'))}", "PublishPort=80:8080", "[X-Fleet]",
@@ -58,7 +59,7 @@ def test_start_of_a_container(cluster: Cluster) -> None:
     assert ratio <= START_RATIO
 
 
-@lab_test(long=True, hosts=1, deadline_s=180)
+@lab_test(tier="long", hosts=1, deadline_s=180)
 def test_a_digest_is_pulled_once_and_outlives_its_tag(cluster: Cluster) -> None:
     [host] = cluster.hosts
     registry = give_podman(cluster)

@@ -11,8 +11,10 @@ from fleet import Cluster
 from lab import wait_until
 from testing import lab_test
 
+TOPIC = "containers"
 
-@lab_test(hosts=2, long=True, deadline_s=400)
+
+@lab_test(tier="long", hosts=2, deadline_s=400)
 def test_a_stale_mirror_of_a_worker_binds_nobody(cluster: Cluster) -> None:
     def ctl(*arguments: str, input: str | None = None) -> str:
         return cluster.ctl(voter, *arguments, input=input, timeout=120).stdout

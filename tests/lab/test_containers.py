@@ -14,6 +14,7 @@ from fleet import Cluster, write_service
 from lab import Host, wait_until
 from testing import Needs, lab_test
 
+TOPIC = "containers"
 SHARED = True
 NEEDS = Needs(hosts=2)
 
@@ -70,6 +71,7 @@ def restart_fleetd(cluster: Cluster, host: Host) -> None:
     wait_idle(host)
 
 
+@lab_test(tier="ci")
 def test_a_container_runs_and_a_wrong_tag_stops_nothing(cluster: Cluster) -> None:
     one, two = cluster.hosts
     registry, first = registry_of(cluster), Image("first")
@@ -86,7 +88,7 @@ def test_a_container_runs_and_a_wrong_tag_stops_nothing(cluster: Cluster) -> Non
     assert podman(two, "ps", "--all", "--quiet") == ""
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_dead_registry_or_a_newer_key_stops_nothing(cluster: Cluster) -> None:
     two, registry, image = cluster.hosts[1], registry_of(cluster), f"Image={plain_image(cluster)}"
     ctl(cluster, "apply", write(cluster, "keep.container", image))
@@ -106,7 +108,7 @@ def test_a_dead_registry_or_a_newer_key_stops_nothing(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "keep.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_nothing_restarts_a_container_without_need(cluster: Cluster) -> None:
     """The generator writes these options in a random order."""
     two = cluster.hosts[1]
@@ -130,7 +132,7 @@ def test_nothing_restarts_a_container_without_need(cluster: Cluster) -> None:
     wait_until(lambda: two.run(["ls", "/run/fleet/podman"]).stdout == "", 30, "the generator's files to go")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_pull_outlives_fleetd(cluster: Cluster) -> None:
     one, two = cluster.hosts
     image = registry_of(cluster).push("slow:1", Image("slow"))
@@ -146,7 +148,7 @@ def test_a_pull_outlives_fleetd(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "slow.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_pruned_image_and_network_come_back(cluster: Cluster) -> None:
     one, two = cluster.hosts
     write_quadlet(one, "prune/inner.network")
@@ -159,7 +161,7 @@ def test_a_pruned_image_and_network_come_back(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "pruned.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_digest_is_one_that_the_registry_knows(cluster: Cluster) -> None:
     two, registry = cluster.hosts[1], registry_of(cluster)
     name, digest = registry.push_index("many:1", Image("many"))
@@ -176,7 +178,7 @@ def test_the_digest_is_one_that_the_registry_knows(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "many.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_private_registry_uses_a_credential(cluster: Cluster) -> None:
     two = cluster.hosts[1]
     registry_of(cluster)
@@ -197,7 +199,7 @@ def test_a_private_registry_uses_a_credential(cluster: Cluster) -> None:
     private.stop()
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_an_archive_and_relative_files_travel_with_the_unit(cluster: Cluster) -> None:
     one, two = cluster.hosts
     registry_of(cluster)
@@ -222,7 +224,7 @@ def test_an_archive_and_relative_files_travel_with_the_unit(cluster: Cluster) ->
     ctl(cluster, "destroy", "site.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_secrets_are_credentials(cluster: Cluster) -> None:
     two, image = cluster.hosts[1], f"Image={plain_image(cluster)}"
     two.run(["podman", "secret", "create", "own", "-"], input="of the host")
@@ -253,7 +255,7 @@ def test_secrets_are_credentials(cluster: Cluster) -> None:
     assert two.run(["grep", "-rl", "db-value-1", "/var/lib/containers", "/run/fleet"], check=False).stdout == ""
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_container_that_ignores_sigterm_has_not_failed(cluster: Cluster) -> None:
     two = cluster.hosts[1]
     lines = [f"Image={plain_image(cluster)}", "Exec=sleep 1000", "StopTimeout=1"]
@@ -274,7 +276,7 @@ def test_a_container_that_ignores_sigterm_has_not_failed(cluster: Cluster) -> No
     ctl(cluster, "destroy", "deaf.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_killed_container_leaves_no_stale_port(cluster: Cluster) -> None:
     one, two = cluster.hosts
     ctl(cluster, "apply", write(cluster, "shot.container", f"Image={plain_image(cluster)}", "[Service]", "Restart=always",
@@ -286,7 +288,7 @@ def test_a_killed_container_leaves_no_stale_port(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "shot.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_reason_has_the_last_health_check_or_podmans_error(cluster: Cluster) -> None:
     two, image = cluster.hosts[1], f"Image={plain_image(cluster)}"
     checked = [image, "HealthCmd=test ! -e /tmp/sick || { echo the disk is full; exit 1; }", "HealthInterval=1s",
@@ -306,7 +308,7 @@ def test_the_reason_has_the_last_health_check_or_podmans_error(cluster: Cluster)
     ctl(cluster, "destroy", "sick.service", "never.service", "lost.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_fleets_own_health_check_restarts_a_container(cluster: Cluster) -> None:
     two = cluster.hosts[1]
     check = ("HealthCheck=http://localhost:${PORT}/", "HealthIntervalSec=500ms", "HealthRetries=1")
@@ -319,7 +321,7 @@ def test_fleets_own_health_check_restarts_a_container(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "probed.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_journal_status_and_top_show_the_container(cluster: Cluster) -> None:
     image = registry_of(cluster).push("db:1", Image("db", config={"Volumes": {"/var/lib/db": {}}}))
     ctl(cluster, "apply", write(cluster, "talk.container", f"Image={image}", "StopTimeout=0",
@@ -334,7 +336,7 @@ def test_journal_status_and_top_show_the_container(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "talk.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_changed_network_restarts_no_other_container(cluster: Cluster) -> None:
     one, two = cluster.hosts
     image = f"Image={plain_image(cluster)}"
@@ -351,7 +353,7 @@ def test_a_changed_network_restarts_no_other_container(cluster: Cluster) -> None
     ctl(cluster, "destroy", "left.service", "right.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_container_is_a_job_or_the_service_of_a_timer(cluster: Cluster) -> None:
     one, two = cluster.hosts
     image = Image("job")
@@ -375,7 +377,7 @@ def test_a_container_is_a_job_or_the_service_of_a_timer(cluster: Cluster) -> Non
     ctl(cluster, "destroy", "once.service", "broken.service", "tick.timer", "tick.service")
 
 
-@lab_test(long=True, deadline_s=240)
+@lab_test(tier="long", deadline_s=240)
 def test_only_unused_images_of_fleet_are_removed(cluster: Cluster) -> None:
     two, registry = cluster.hosts[1], registry_of(cluster)
     images = {name: Image(name) for name in ("old", "new", "gone", "theirs", "tagged", "busy")}
@@ -404,7 +406,7 @@ def test_only_unused_images_of_fleet_are_removed(cluster: Cluster) -> None:
     wait_until(lambda: not has_image(two, images["old"]) and not has_image(two, images["new"]), 90, "the unit's images to go")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_quadlet_of_the_host_is_left_alone(cluster: Cluster) -> None:
     two, image = cluster.hosts[1], f"Image={plain_image(cluster)}"
     two.run(["rm", "/etc/systemd/system-generators/podman-system-generator"])

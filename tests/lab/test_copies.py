@@ -13,6 +13,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import assert_stays, lives
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3, conf={"agent_ttl": "15s"})  # No machine is lost while it reboots.
 GOOD = "/bin/sleep infinity"
@@ -59,6 +60,7 @@ def reserved_mib(cluster: Cluster, host: Host, unit: str) -> list[int]:
     return [item.get("reservedMemory", 0) // MIB for item in machine["units"] if item["name"] == unit]
 
 
+@lab_test(tier="ci")
 def test_the_old_copy_keeps_its_process_port_and_memory(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     home = pause(cluster, "s.service", {"Announce": "http:8001"}, {"Announce": "web:8002"})
@@ -74,7 +76,7 @@ def test_the_old_copy_keeps_its_process_port_and_memory(cluster: Cluster) -> Non
     cluster.ctl(one, "destroy", "s")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_old_copy_survives_a_reboot_a_drain_and_a_lost_machine(cluster: Cluster) -> None:
     home = pause(cluster, "r.service")
     home.power_cut()
@@ -100,7 +102,7 @@ def test_the_old_copy_survives_a_reboot_a_drain_and_a_lost_machine(cluster: Clus
     cluster.ctl(home, "destroy", "r")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_global_unit_announces_the_port_of_each_revision(cluster: Cluster) -> None:
     assert apply(cluster, "g.service", GOOD, {"Global": "yes", "Announce": "http:8001"}) == 0
     apply(cluster, "g.service", NEWER, {"Global": "yes", "Announce": "web:8002", "UpdateCanary": "1"}, memory="20M")
@@ -114,7 +116,7 @@ def test_a_global_unit_announces_the_port_of_each_revision(cluster: Cluster) -> 
     cluster.ctl(cluster.hosts[0], "destroy", "g")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_new_leader_keeps_a_good_revision(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     options = {"Replicas": "3", "Conflicts": "u@*", "UpdateOnFailure": "rollback"}

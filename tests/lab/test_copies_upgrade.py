@@ -9,10 +9,11 @@ from test_versions import LEVEL_6, check_alike, lead_from, start_old, switch, wa
 from testing import lab_test
 from witness import assert_stays, lives
 
+TOPIC = "upgrades"
 UNITS = ("s.service", "g.service", "job@*")
 
 
-@lab_test(hosts=3, long=True, deadline_s=900)
+@lab_test(tier="long", hosts=3, deadline_s=900)
 def test_upgrade_during_paused_rollouts(lab: Lab) -> None:
     cluster, _ = start_old(lab, LEVEL_6, {"agent_ttl": "15s", "voters": "3"})
     one = cluster.hosts[0]

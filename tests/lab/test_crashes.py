@@ -7,6 +7,7 @@ from fleet import Cluster, write_service
 from lab import wait_until
 from testing import Needs, lab_test
 
+TOPIC = "observing"
 SHARED = True
 NEEDS = Needs(hosts=1)
 
@@ -19,7 +20,7 @@ def restarts(cluster: Cluster, unit: str) -> str:
     return cluster.ctl(cluster.hosts[0], "list-units", "--no-legend", "--fields=restarts", unit).stdout.strip()
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_an_exit_status_at_a_requested_stop_is_no_crash(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     for seconds in (1000, 1001):
@@ -32,7 +33,7 @@ def test_an_exit_status_at_a_requested_stop_is_no_crash(cluster: Cluster) -> Non
     assert len(seen) == 1, seen
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_service_that_a_socket_would_start_can_crash(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.ctl(one, "load", write_service(one, "asked.service", service={"Restart": "on-failure"}))
@@ -42,7 +43,7 @@ def test_a_service_that_a_socket_would_start_can_crash(cluster: Cluster) -> None
     wait_until(lambda: crashes(cluster, "asked"), 15, "the event")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_count_of_restarts_outlives_fleetd(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.ctl(one, "start", write_service(one, "counted.service", service={"Restart": "always"}))
@@ -54,6 +55,6 @@ def test_the_count_of_restarts_outlives_fleetd(cluster: Cluster) -> None:
     assert restarts(cluster, "counted") == "1"
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_following_ends_with_its_reader(cluster: Cluster) -> None:
     assert cluster.hosts[0].run(["sh", "-c", "fleetctl events -f -n 1 | head -n 1"], timeout=20).stdout

@@ -14,8 +14,9 @@ from fleet import Cluster, write_service
 from lab import Host, wait_until
 from testing import Needs, lab_test
 
+TOPIC = "applications"
 SHARED = True
-NEEDS = Needs(hosts=3, deadline_s=150, conf={"agent_ttl": "5s"})
+NEEDS = Needs(hosts=3, conf={"agent_ttl": "5s"})
 
 VALUES = "/run/fleet/credentials"
 # Lists the SHA-256 of each credential, and fails if one of them is "bad".
@@ -82,6 +83,7 @@ def crash(host: Host, unit: str) -> None:
     wait_until(lambda: seen(host, unit), 20, f"systemd to restart {unit}")
 
 
+@lab_test(tier="ci", deadline_s=150)
 def test_only_the_unit_gets_the_value(cluster: Cluster) -> None:
     client, home, third = cluster.hosts
     value = secrets.token_hex(18)
@@ -121,7 +123,7 @@ def test_only_the_unit_gets_the_value(cluster: Cluster) -> None:
     wait_until(lambda: home.run(["ls", VALUES]).stdout, 10, "the value to leave the host", accept=lambda text: text == "")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_new_value_is_a_rollout(cluster: Cluster) -> None:
     client = cluster.hosts[0]
     set_up(cluster)
@@ -167,7 +169,7 @@ def test_a_new_value_is_a_rollout(cluster: Cluster) -> None:
                    accept=lambda text: text == "four")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_imports_bytes_and_units_that_systemd_starts(cluster: Cluster) -> None:
     client = cluster.hosts[0]
     here = {"MachineID": client.machine_id}
@@ -210,7 +212,7 @@ def test_imports_bytes_and_units_that_systemd_starts(cluster: Cluster) -> None:
     assert starts(cluster, "nightly") == count and client.show("nightly.service", "ActiveState") == "failed"
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_template_with_files_and_credentials(cluster: Cluster) -> None:
     client = cluster.hosts[0]
     set_up(cluster)
@@ -225,7 +227,7 @@ def test_a_template_with_files_and_credentials(cluster: Cluster) -> None:
     wait_seen(client, "page@x", {"pager": "one"})
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_preparation_gets_the_credentials_of_its_revision(cluster: Cluster) -> None:
     client = cluster.hosts[0]
     here = {"MachineID": client.machine_id}
@@ -246,7 +248,7 @@ def test_a_preparation_gets_the_credentials_of_its_revision(cluster: Cluster) ->
     wait_seen(client, "app", {"registry": "two"})
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_store_of_a_host_stays_valid(cluster: Cluster) -> None:
     client, having, lacking = cluster.hosts
     set_up(cluster)
@@ -262,7 +264,7 @@ def test_the_store_of_a_host_stays_valid(cluster: Cluster) -> None:
     assert "Warning" not in cluster.ctl(client, "status", "two.service").stdout
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_only_on(cluster: Cluster) -> None:
     client, first, second = cluster.hosts
     set_up(cluster)
@@ -279,7 +281,7 @@ def test_only_on(cluster: Cluster) -> None:
     assert files_with(client, ["value"], VALUES) == []
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_exec_prepare_has_the_credentials(cluster: Cluster) -> None:
     """Also on a machine that prepares the unit before it is assigned: for a rollout, and for a move."""
     client = cluster.hosts[0]
@@ -296,7 +298,7 @@ def test_exec_prepare_has_the_credentials(cluster: Cluster) -> None:
     assert other is not home and seen(other, "prepare") == seen(other, "app") == {"second": digest("second")}
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_old_values_leave_the_disks(cluster: Cluster) -> None:
     replaced, removed, new = (secrets.token_hex(16) for _ in range(3))
     cluster.wait_voters(3)
@@ -312,7 +314,7 @@ def test_old_values_leave_the_disks(cluster: Cluster) -> None:
         assert files_with(host, [new], "/var/lib/fleet")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_new_value_restarts_a_command_that_stays_active(cluster: Cluster) -> None:
     set_up(cluster)
     put(cluster, "setup", "first")
@@ -324,7 +326,7 @@ def test_a_new_value_restarts_a_command_that_stays_active(cluster: Cluster) -> N
     assert seen(home, "setup") == {"setup": digest("second")}
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_credential_of_a_failure_handler_is_in_use(cluster: Cluster) -> None:
     set_up(cluster)
     put(cluster, "hook", "url")
@@ -338,7 +340,7 @@ def test_a_credential_of_a_failure_handler_is_in_use(cluster: Cluster) -> None:
     cluster.ctl(one, "remove-credential", "hook")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_machine_gets_more_values_than_its_connection_holds(cluster: Cluster) -> None:
     set_up(cluster)
     one, home = cluster.hosts[0], cluster.others_of(cluster.wait_leader())[0]
@@ -352,7 +354,7 @@ def test_a_machine_gets_more_values_than_its_connection_holds(cluster: Cluster) 
     wait_seen(home, "big25", {name: value for name, value in values.items() if name.startswith("big25.")})
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_an_unknown_credential_is_refused_before_the_upload(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     one.write("/root/large/large.service", "[Service]\nLoadCredential=typo\nExecStart=/bin/cat %Y/image\n")
@@ -362,7 +364,7 @@ def test_an_unknown_credential_is_refused_before_the_upload(cluster: Cluster) ->
         assert refused.returncode == 1 and "unknown credential typo" in refused.stderr and "Upload" not in refused.stderr, refused
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_former_voter_discards_its_data(cluster: Cluster) -> None:
     """The host has founded the cluster, and must not found it again without its log."""
     set_up(cluster)
@@ -387,7 +389,7 @@ def test_a_former_voter_discards_its_data(cluster: Cluster) -> None:
     cluster.ctl(other, "set", "voters=")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_restore_without_values(cluster: Cluster) -> None:
     """The last test, because it leaves a cluster with one machine."""
     host = cluster.hosts[0]

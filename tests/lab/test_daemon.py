@@ -14,6 +14,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import fleetd_pid, lives, wait_once_each
 
+TOPIC = "features"
 SHARED = True
 # Insecure, for there the API is served over the network in plain text.
 NEEDS = Needs(hosts=3, conf={"agent_ttl": "60s", "insecure": "true"})
@@ -135,6 +136,7 @@ def start_units(cluster: Cluster) -> None:
 
 # The command line.
 
+@lab_test(tier="ci")
 def test_command_line(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     none = "takes no arguments. Did you mean to invoke fleetctl instead?\n"
@@ -160,7 +162,7 @@ def test_command_line(cluster: Cluster) -> None:
 
 # SIGHUP.
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_sighup_applies_what_changed_and_touches_nothing_else(cluster: Cluster) -> None:
     """The first fleet: "SIGHUP dead and blocks SIGTERM"."""
     start_units(cluster)
@@ -203,7 +205,7 @@ def test_sighup_applies_what_changed_and_touches_nothing_else(cluster: Cluster) 
     assert two.show("fleetd", "ActiveState") == "active"
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_group_of_the_socket(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     one.run(["groupadd", "operators"])
@@ -216,7 +218,7 @@ def test_group_of_the_socket(cluster: Cluster) -> None:
     assert one.run(["stat", "-c", "%i", "/run/fleet.sock"]).stdout == inode
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_broken_configuration_changes_nothing(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     seen = listed(cluster, one, one)
@@ -232,7 +234,7 @@ def test_broken_configuration_changes_nothing(cluster: Cluster) -> None:
     reload(cluster, one)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_a_removed_socket_comes_back_with_a_reload(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     one.run(["rm", "/run/fleet.sock"])
@@ -240,7 +242,7 @@ def test_a_removed_socket_comes_back_with_a_reload(cluster: Cluster) -> None:
     assert len(cluster.machines(one)) == 3
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_a_changed_machine_id_is_reported_and_not_taken_over(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     try:
@@ -257,7 +259,7 @@ def test_a_changed_machine_id_is_reported_and_not_taken_over(cluster: Cluster) -
     reload(cluster, one)
 
 
-@lab_test(deadline_s=120, long=True)
+@lab_test(tier="long", topic="faults", deadline_s=120)
 def test_public_ip_follows_the_default_route(cluster: Cluster) -> None:
     one, _, three = cluster.hosts
     reload(cluster, three, {"public_ip": None})
@@ -268,7 +270,7 @@ def test_public_ip_follows_the_default_route(cluster: Cluster) -> None:
     reload(cluster, three)
 
 
-@lab_test(deadline_s=90, long=True)
+@lab_test(tier="long", topic="faults", deadline_s=90)
 def test_a_member_keeps_its_address_without_a_default_route(cluster: Cluster) -> None:
     one, _, three = cluster.hosts
     saved, detected = "/var/lib/fleet/last-ip", {"public_ip": None}
@@ -301,7 +303,7 @@ def test_a_member_keeps_its_address_without_a_default_route(cluster: Cluster) ->
     cluster.wait_ready(3)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_what_needs_a_restart_says_so(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     lines = reload(cluster, one, {"data_dir": "/var/lib/other", "units_directory": "/run/other", "systemd_user": "yes",
@@ -313,7 +315,7 @@ def test_what_needs_a_restart_says_so(cluster: Cluster) -> None:
     reload(cluster, one)
 
 
-@lab_test(deadline_s=120, long=True)
+@lab_test(tier="long", topic="faults", deadline_s=120)
 def test_a_hundred_reloads_under_load(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     before, pid = lives(cluster.hosts, "kept@*"), fleetd_pid(one)
@@ -333,7 +335,7 @@ def test_a_hundred_reloads_under_load(cluster: Cluster) -> None:
     reload(cluster, one)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_a_shorter_ttl_counts_at_once_and_loses_nobody(cluster: Cluster) -> None:
     leader = cluster.wait_leader()
     cluster.wait_voters(3)
@@ -355,7 +357,7 @@ def test_a_shorter_ttl_counts_at_once_and_loses_nobody(cluster: Cluster) -> None
     wait_once_each(cluster.hosts, UNITS, 15)
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_voters_are_changed_by_a_reload_on_any_host(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     two = next(host for host in cluster.hosts if host is not cluster.wait_leader())
@@ -365,7 +367,7 @@ def test_voters_are_changed_by_a_reload_on_any_host(cluster: Cluster) -> None:
     cluster.wait_voters(3)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_disable_engine(cluster: Cluster) -> None:
     before = wait_once_each(cluster.hosts, UNITS, 10)
     barred: list[Host] = []
@@ -403,7 +405,7 @@ def test_disable_engine(cluster: Cluster) -> None:
 
 # SIGUSR1, SIGTERM.
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_sigusr1_dumps_the_state(cluster: Cluster) -> None:
     for host in cluster.hosts:
         mine = sorted(unit for unit, [life] in lives(cluster.hosts, "kept@*").items() if life.host == host.name)
@@ -424,7 +426,7 @@ def test_sigusr1_dumps_the_state(cluster: Cluster) -> None:
         assert fleetd_pid(host) != 0
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_sigterm_during_a_reload(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     before = lives(cluster.hosts, "kept@*")
@@ -440,7 +442,7 @@ def test_sigterm_during_a_reload(cluster: Cluster) -> None:
     assert lives(cluster.hosts, "kept@*") == before
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_stopping_waits_for_no_unit(cluster: Cluster) -> None:
     """The first fleet: "endless purge" of a unit that does not stop. Ours leaves units alone."""
     one = cluster.hosts[0]
@@ -460,7 +462,7 @@ def test_stopping_waits_for_no_unit(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "stubborn.service")
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_a_crashed_daemon_is_not_kept_out_by_itself(cluster: Cluster) -> None:
     """The first fleet: "self-block and unit bounce after a crash", for up to a ttl (here: 60 s) plus its back-off."""
     before = lives(cluster.hosts, "kept@*")
@@ -474,7 +476,7 @@ def test_a_crashed_daemon_is_not_kept_out_by_itself(cluster: Cluster) -> None:
     assert lives(cluster.hosts, "kept@*") == before
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_no_deadlock_after_an_outage(cluster: Cluster) -> None:
     """The first fleet: "deadlock then abort after outage", when states changed while the store was away."""
     one, two, three = cluster.hosts
@@ -514,7 +516,7 @@ PLACED = "b1c757d58bd113f19f43a9aa57c40420"
 RELOAD_REFUSED = "8371f72e2b47af4aa2452ba3c4ce624b"
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_decisions_are_in_the_journal_with_fields_and_a_catalog(cluster: Cluster) -> None:
     leader = cluster.wait_leader()
     leader.install(TOP / "data" / "catalog" / "fleet.catalog", "/usr/lib/systemd/catalog/fleet.catalog", 0o644)
@@ -556,7 +558,7 @@ def activate(cluster: Cluster, host: Host) -> None:
     cluster.wait_ready(3)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_socket_activation(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     before = wait_once_each(cluster.hosts, UNITS, 10)
@@ -593,7 +595,7 @@ def test_socket_activation(cluster: Cluster) -> None:
     assert lives(cluster.hosts, "kept@*") == before
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_a_socket_that_is_none_of_ours(cluster: Cluster) -> None:
     two = cluster.hosts[1]
     two.write("/etc/systemd/system/fleetd-remote.socket", REMOTE.replace("ListenStream=49155", "ListenDatagram=/run/odd"))
@@ -607,7 +609,7 @@ def test_a_socket_that_is_none_of_ours(cluster: Cluster) -> None:
     assert len(cluster.machines(two)) == 3
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_a_waiting_host_joins_by_a_reload(cluster: Cluster) -> None:
     """One that lost its disk, and was started without a word about its cluster."""
     one, _, three = cluster.hosts

@@ -16,6 +16,7 @@ from fleet import TOP, Cluster, write_service
 from lab import Host, wait_until
 from testing import Needs, NotHere, lab_test
 
+TOPIC = "dashboard"
 SHARED = True
 NEEDS = Needs(hosts=3, conf={"metadata": "disk=ssd"})
 
@@ -68,7 +69,7 @@ def start(cluster: Cluster, name: str, text: str) -> None:
     ctl(cluster, "start", f"/root/units/{name}")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_a_degraded_application_is_not_well(cluster: Cluster) -> None:
     name = "<img src=x>"
     for unit in ("left", "right"):
@@ -85,7 +86,7 @@ def test_a_degraded_application_is_not_well(cluster: Cluster) -> None:
     ctl(cluster, "destroy", f"{name}/")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_problems_have_reasons_and_counts_have_rows(cluster: Cluster) -> None:
     with visit(cluster, "#/") as tab:
         tab.wait_text("ready for its first unit", "h1")
@@ -125,7 +126,7 @@ def test_problems_have_reasons_and_counts_have_rows(cluster: Cluster) -> None:
         assert [row.count("web@") for row in tab.texts("tbody tr") if row.startswith("web.fleet.internal")] == [6]
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_search_and_filters_by_keyboard(cluster: Cluster) -> None:
     with visit(cluster, "#/") as tab:
         tab.press("/", *"WORK", "Enter")
@@ -153,7 +154,7 @@ def test_search_and_filters_by_keyboard(cluster: Cluster) -> None:
         assert tab.texts(".group h2") == ["disk=ssd · 3 machines"]
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_markup_stays_text(cluster: Cluster) -> None:
     words = rf"echo '{MARKUP}'; printf '\\033[31mred\\033[0m \\377\\n'; printf '%%0900d\\n' 0; exec sleep infinity"
     start(cluster, ODD_NAME, showcase.service(MARKUP, f'/bin/sh -c "{words}"', "Labels=kind=<i>"))
@@ -169,7 +170,7 @@ def test_markup_stays_text(cluster: Cluster) -> None:
         wait_until(lambda: tab.texts(".journal .text"), 30, "no escape sequences", accept=lambda lines: "red \ufffd" in lines)
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_one_cause_is_one_problem_of_one_application(cluster: Cluster) -> None:
     event = "2026-01-02 03:04:05.6 +0000 UTC m=+0.1 container died 1f (image=fatal)"
     cluster.hosts[0].write("/root/wiki/crash", f"echo FATAL: no such table; echo bye; echo '{event}' |\n"
@@ -219,7 +220,7 @@ def faults_of(tab: Tab, what: str) -> list[str]:
     return faults
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_every_screen_is_accessible_and_fits_a_phone(cluster: Cluster) -> None:
     if not AXE.exists():
         raise NotHere("axe-core is not installed (tools/setup-web)")
@@ -249,7 +250,7 @@ def test_every_screen_is_accessible_and_fits_a_phone(cluster: Cluster) -> None:
     assert not faults, "\n".join(faults)
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_a_crash_appears_within_two_seconds(cluster: Cluster) -> None:
     [host] = cluster.wait_active("db.service")
     with visit(cluster, "#/") as tab:
@@ -264,7 +265,7 @@ def test_a_crash_appears_within_two_seconds(cluster: Cluster) -> None:
         wait_until(lambda: tab.texts(".problems")[0], 30, "its end", accept=lambda text: "db.service" not in text)
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_focus_scroll_and_selection_survive_updates(cluster: Cluster) -> None:
     ctl(cluster, "start", *(write_service(cluster.hosts[0], f"row{number}.service") for number in range(3)))
     state = "[document.activeElement.innerText, getSelection().toString(), scrollY > 100]"
@@ -288,7 +289,7 @@ def test_focus_scroll_and_selection_survive_updates(cluster: Cluster) -> None:
         assert tab.evaluate("document.activeElement.value") == "half"
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_the_journal_follows_and_pauses(cluster: Cluster) -> None:
     start(cluster, "talker.service", showcase.service("Talks", "/bin/sh -c 'touch /run/talk; exec tail -n0 -f /run/talk'"))
     [host] = cluster.wait_active("talker.service")
@@ -323,7 +324,7 @@ def test_the_journal_follows_and_pauses(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "talker.service")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_ten_tabs_and_ten_windows(cluster: Cluster) -> None:
     addresses = ["units", "", "machines", "jobs", "events", "services", "units?pattern=w", "units/web@.service",
                  "units/db.service?tab=journal", "units/worker@.service?tab=journal"]
@@ -357,7 +358,7 @@ def status_of(dashboard: Dashboard, path: str, body: object, headers: dict[str, 
         return connection.getresponse().status
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_wrong_host_origin_and_token_are_refused(cluster: Cluster) -> None:
     with Browser() as browser, serve(cluster) as dashboard:
         tab = browser.open(f"{dashboard.origin}/#token={'0' * 64}")
@@ -390,7 +391,7 @@ def confirm(tab: Tab, verb: str, command: str, keys: str = "", outcome: str = "h
     tab.press("Escape")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_changes_do_what_their_command_lines_say(cluster: Cluster) -> None:
     def version_of(unit: str) -> str:
         return "".join(host.show(unit, "Environment") for host in cluster.where_truly(unit))
@@ -421,7 +422,7 @@ def test_changes_do_what_their_command_lines_say(cluster: Cluster) -> None:
         tab.wait_text("Cordon", ".heading")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_what_if_a_machine_is_lost(cluster: Cluster) -> None:
     [host] = cluster.wait_active("db.service")
     with visit(cluster, f"#/machines/{host.machine_id}") as tab:
@@ -435,7 +436,7 @@ def test_what_if_a_machine_is_lost(cluster: Cluster) -> None:
         ctl(cluster, "destroy", "pinned.service")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_a_reboot_is_shown(cluster: Cluster) -> None:
     host = cluster.hosts[2]
     ctl(cluster, "destroy", *showcase.BAD)
@@ -463,7 +464,7 @@ def assert_banner_comes(tab: Tab, title: str) -> None:
     assert re.search(r"The data below is \d+ (s|min) old", tab.texts(".banner")[0]) and tab.texts("tbody tr")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_a_lost_connection_is_shown_and_recovers(cluster: Cluster) -> None:
     asked, _ = cluster.others_of(cluster.wait_leader())
     with visit(cluster, "#/units", host=asked) as tab:

@@ -9,6 +9,7 @@ from lab import Host, wait_until
 from test_local_state import said, start, starts
 from testing import lab_test
 
+TOPIC = "containers"
 SLEEPS = "[Service]\nExecStart=/bin/sleep infinity\n"
 
 
@@ -34,7 +35,7 @@ def wait_guarded(host: Host, unit: str, option: str) -> None:
     wait_until(lambda: "fleet-state@" in host.show(unit, option), 30, "the guard")
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_state_directories(cluster: Cluster) -> None:
     home, other = start(cluster, "my-db", {"Restart": "always", "DynamicUser": "yes"})
     wait_guarded(home, "my-db.service", "Requires")
@@ -67,7 +68,7 @@ def test_state_directories(cluster: Cluster) -> None:
     expect(apply(cluster, first), 0, "use stop-first")
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_a_restore_after_a_move(cluster: Cluster) -> None:
     """The new home has unloaded the unit, as a reboot would. So only its disk knows of the move."""
     old, new = start(cluster, "db")
@@ -91,7 +92,7 @@ def test_a_restore_after_a_move(cluster: Cluster) -> None:
     assert starts(old, "db") == [old.name]
 
 
-@lab_test(hosts=2, spare=1, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=240)
 def test_a_backup_that_lacks_a_machine_and_a_unit(cluster: Cluster) -> None:
     old, new = cluster.lab.hosts
     for unit in ("db", "late"):
@@ -123,7 +124,7 @@ def test_a_backup_that_lacks_a_machine_and_a_unit(cluster: Cluster) -> None:
     assert "late" not in old.run(["ls", "/var/lib"]).stdout.split()
 
 
-@lab_test(hosts=2, long=True, deadline_s=400)
+@lab_test(tier="long", hosts=2, deadline_s=400)
 def test_volumes(cluster: Cluster) -> None:
     image = give_podman(cluster).push("db:1", Image("db"))
     head = f"[X-Fleet]\nUpdateWatchSec=100ms\n[Container]\nImage={image}\n"
@@ -153,7 +154,7 @@ def test_volumes(cluster: Cluster) -> None:
     expect(apply(cluster, {"p/path.container": f"{path}MachineID={home.name}\n"}), 0)
 
 
-@lab_test(hosts=2, spare=1, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=240)
 def test_a_late_machine_with_newer_data(cluster: Cluster) -> None:
     """Also: a timer's runs are recorded after the restore, and a boot repeats no run that a user has started."""
     old, new = cluster.lab.hosts
@@ -201,7 +202,7 @@ def test_a_late_machine_with_newer_data(cluster: Cluster) -> None:
     assert old.read("/var/lib/rare") == "ran\n"
 
 
-@lab_test(hosts=2, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=2, deadline_s=300)
 def test_a_job_gets_its_secret_and_its_volume_file(cluster: Cluster) -> None:
     image = give_podman(cluster).push("db:1", Image("db"))
     host, other = cluster.hosts

@@ -10,6 +10,7 @@ from lab import Host, wait_until
 from testing import lab_test
 from witness import assert_stays, lives
 
+TOPIC = "publishing"
 TTL_S = 120  # A machine is suspected after half of it, so only the pings can explain a quick change.
 WEB = """[Service]
 ExecStart=/usr/bin/python3 -m http.server -d /usr/share/common-licenses 8080
@@ -26,7 +27,7 @@ def listed(client: Host) -> int:
     return len(client.run(command).stdout.splitlines())
 
 
-@lab_test(hosts=3, deadline_s=240, long=True, conf={"agent_ttl": f"{TTL_S}s"})
+@lab_test(tier="long", hosts=3, deadline_s=240, conf={"agent_ttl": f"{TTL_S}s"})
 def test_clients_avoid_a_dead_host(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()
@@ -51,7 +52,7 @@ def test_clients_avoid_a_dead_host(cluster: Cluster) -> None:
     assert lives([client], "web@*") == before
 
 
-@lab_test(hosts=3, deadline_s=240, long=True, conf={"agent_ttl": f"{TTL_S}s"})
+@lab_test(tier="long", hosts=3, deadline_s=240, conf={"agent_ttl": f"{TTL_S}s"})
 def test_clients_avoid_a_silent_leader_without_an_election(cluster: Cluster) -> None:
     """A host without a vote does not notice an election, either."""
     cluster.wait_voters(3)

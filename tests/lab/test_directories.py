@@ -11,6 +11,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import homes, lives
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3, conf={"memory": "1G", "reserved_memory": "0"})
 SLEEP = "[Service]\nExecStart=/bin/sleep infinity\n"
@@ -39,6 +40,7 @@ def wait_loaded(host: Host, unit: str) -> None:
     wait_until(lambda: host.show(unit, "LoadState") == "loaded", 15, f"{unit} to be loaded on {host.name}")
 
 
+@lab_test(tier="ci")
 def test_a_directory_is_read_as_by_systemd(cluster: Cluster) -> None:
     d = write(cluster, "site", {
         "site.service": "[Unit]\nOnFailure=page.service\n" + SLEEP + QUICK,
@@ -66,6 +68,7 @@ def test_a_directory_is_read_as_by_systemd(cluster: Cluster) -> None:
     assert home.run(["find", "/run/systemd/system", "-name", "w??.service"]).stdout == ""
 
 
+@lab_test(tier="ci")
 def test_a_description_or_label_restarts_nothing(cluster: Cluster) -> None:
     def files(version: str, more: str = "") -> str:
         text = f"[Unit]\nDescription={version}\n{SLEEP}{more}{QUICK}Labels=version={version}\n"
@@ -91,7 +94,7 @@ def test_a_description_or_label_restarts_nothing(cluster: Cluster) -> None:
         "Unit c-web@.service would be restarted (2 replicas)"]
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_handler_of_replicas_runs_where_one_fails(cluster: Cluster) -> None:
     """The handler was launched by an earlier command, and must not run again when it goes to all machines."""
     d = write(cluster, "many", {"m@.service": "[Unit]\nOnFailure=m-page.service\n" + SLEEP + QUICK + "Replicas=3\n",
@@ -108,7 +111,7 @@ def test_a_handler_of_replicas_runs_where_one_fails(cluster: Cluster) -> None:
     assert wait_until(lambda: marked(cluster, "m-paged"), 15, "the failure handler to run") == [home]
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_service_of_a_socket_waits_for_a_client(cluster: Cluster) -> None:
     def files(description: str) -> str:
         return write(cluster, "socket", {"s.socket": "[Socket]\nListenStream=127.0.0.1:4711\n" + QUICK,
@@ -130,7 +133,7 @@ def test_the_service_of_a_socket_waits_for_a_client(cluster: Cluster) -> None:
     assert other is not home
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_jobs_and_timers_do_not_run_for_a_description(cluster: Cluster) -> None:
     def files(description: str) -> str:
         unit = f"[Unit]\nDescription={description}\n"
@@ -149,7 +152,7 @@ def test_jobs_and_timers_do_not_run_for_a_description(cluster: Cluster) -> None:
     assert sorted(one.read("/run/counted").split()) == ["j.service", "o.service"]
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_dry_run_fails_as_apply_does(cluster: Cluster) -> None:
     for number, options in enumerate(("MachineMetadata=zone=none", "ReserveMemory=2G", "Replicas=4\nMaxPer=machine=1",
                                       "MachineOf=missing.service")):
@@ -161,7 +164,7 @@ def test_a_dry_run_fails_as_apply_does(cluster: Cluster) -> None:
         ctl(cluster, "destroy", name)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_rollback_warns_of_an_overfilled_machine(cluster: Cluster) -> None:
     def unit(name: str, memory: str) -> str:
         text = f"{SLEEP}MemoryMax={memory}\n{QUICK}MachineID={cluster.hosts[1].name}\n"

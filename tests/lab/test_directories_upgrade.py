@@ -9,11 +9,12 @@ from test_versions import LEVEL_6, start_old, switch, wait_newest_level
 from testing import lab_test
 from witness import assert_stays, lives
 
+TOPIC = "upgrades"
 COUNT = "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo %n >>/run/counted'\n"
 NEVER = "[Timer]\nOnCalendar=2099-01-01 12:00\n"
 
 
-@lab_test(hosts=3, long=True, deadline_s=900)
+@lab_test(tier="long", hosts=3, deadline_s=900)
 def test_an_unchanged_directory_changes_nothing_after_an_upgrade(lab: Lab) -> None:
     cluster, _ = start_old(lab, LEVEL_6, {"agent_ttl": "15s", "voters": "3"})
     one, two, three = cluster.hosts

@@ -8,6 +8,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import Life, lives, wait_once_each
 
+TOPIC = "faults"
 SHARED = True
 DISK_MB = 256  # 57 MB of log and ballast; below 64 MB of room, fleetd begins to refuse.
 NEEDS = Needs(hosts=3, disk_mb=DISK_MB, conf={"agent_ttl": "3s"})
@@ -58,7 +59,7 @@ def stored(cluster: Cluster, asked: Host, prefix: str) -> set[str]:
     return set(cluster.ctl(asked, "list-unit-files", "--no-legend", "--fields=unit", f"{prefix}-*").stdout.split())
 
 
-@lab_test(long=True, deadline_s=90)
+@lab_test(tier="long", deadline_s=90)
 def test_full_disk_of_a_follower(cluster: Cluster) -> None:
     before = start_jobs(cluster)
     leader = cluster.wait_leader()
@@ -83,7 +84,7 @@ def test_full_disk_of_a_follower(cluster: Cluster) -> None:
     assert lives(cluster.hosts, "job@*") == before
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_full_disk_of_the_leader(cluster: Cluster) -> None:
     before = start_jobs(cluster)
     full = cluster.wait_leader()

@@ -8,8 +8,9 @@ from lab import wait_until
 from test_credentials import FAST, digest, listed, put, reader, seen, set_up, starts, wait_seen
 from testing import Needs, lab_test
 
+TOPIC = "applications"
 SHARED = True
-NEEDS = Needs(hosts=3, deadline_s=200, conf={"agent_ttl": "8s"})
+NEEDS = Needs(hosts=3, conf={"agent_ttl": "8s"})
 
 
 def refused(cluster: Cluster, *arguments: str) -> str:
@@ -18,7 +19,7 @@ def refused(cluster: Cluster, *arguments: str) -> str:
     return done.stdout + done.stderr
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_rollback_keeps_a_new_value_due(cluster: Cluster) -> None:
     client = cluster.hosts[0]
     rules = {"Replicas": "3", "UpdateOnFailure": "rollback", "UpdateWatchSec": "3s"}
@@ -33,7 +34,7 @@ def test_a_rollback_keeps_a_new_value_due(cluster: Cluster) -> None:
     assert starts(cluster, "r@3") == 2
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_value_set_during_a_rollout_stays_due(cluster: Cluster) -> None:
     client = cluster.hosts[0]
     for rules, at_once in (({"Global": "yes"}, False), ({"Replicas": "3", "UpdateOrder": "start-first"}, False),
@@ -54,7 +55,7 @@ def test_a_value_set_during_a_rollout_stays_due(cluster: Cluster) -> None:
                 wait_seen(host, instance, {"pw": "new"})
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_new_value_is_prepared(cluster: Cluster) -> None:
     client = cluster.hosts[0]
     set_up(cluster)
@@ -74,7 +75,7 @@ def test_a_new_value_is_prepared(cluster: Cluster) -> None:
     cluster.ctl(client, "stop", "tls.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_limit_stops_no_unit(cluster: Cluster) -> None:
     client, first, second = cluster.hosts
     set_up(cluster)
@@ -92,7 +93,7 @@ def test_a_limit_stops_no_unit(cluster: Cluster) -> None:
     assert "podman login" in said and "hunter2" not in said, said
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_failed_preparation_on_another_machine_is_rolled_back(cluster: Cluster) -> None:
     client, first, second = cluster.hosts
     set_up(cluster)
@@ -102,7 +103,7 @@ def test_a_failed_preparation_on_another_machine_is_rolled_back(cluster: Cluster
     assert cluster.wait_active("m.service") == [first] and starts(cluster, "m") == 1, said
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_apply_predicts_an_update_in_place_and_a_canary(cluster: Cluster) -> None:
     client = cluster.hosts[0]
     rules = {"Replicas": "3", "Announce": "8080", "UpdateOrder": "start-first"}
@@ -122,7 +123,7 @@ def test_apply_predicts_an_update_in_place_and_a_canary(cluster: Cluster) -> Non
     assert "would stay paused" in refused(cluster, "apply", "--dry-run", canary)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_machine_that_cannot_get_a_value_is_named(cluster: Cluster) -> None:
     client = cluster.hosts[0]
     home = next(host for host in cluster.hosts[1:] if host is not cluster.wait_leader())
@@ -148,7 +149,7 @@ def test_a_machine_that_cannot_get_a_value_is_named(cluster: Cluster) -> None:
     wait_until(lambda: started_with("newest"), 10, "a start by systemd to have the value")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_unit_without_a_value_cannot_move(cluster: Cluster) -> None:
     client = cluster.hosts[0]
     set_up(cluster)
@@ -162,7 +163,7 @@ def test_a_unit_without_a_value_cannot_move(cluster: Cluster) -> None:
     cluster.ctl(client, "plan", loss)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_failover_passes_a_machine_that_cannot_prepare(cluster: Cluster) -> None:
     client, unable, lost = cluster.hosts
     rules = {**FAST, "ExecPrepare": f"/bin/test %H != {unable.name}"}
@@ -182,7 +183,7 @@ def test_a_failover_passes_a_machine_that_cannot_prepare(cluster: Cluster) -> No
         wait_until(lambda: cluster.where_truly(name) == [client], 40, f"{name} to run")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_restore_lists_a_newer_value_as_outdated(cluster: Cluster) -> None:
     """The last test, because it leaves a cluster with one machine."""
     host = cluster.hosts[0]

@@ -11,6 +11,7 @@ from fleet import Cluster, install_names
 from lab import Host, wait_until
 from testing import Needs, lab_test
 
+TOPIC = "applications"
 SHARED = True
 NEEDS = Needs(hosts=1)
 
@@ -94,7 +95,7 @@ def use_service_network(cluster: Cluster) -> None:
     cluster.ctl(cluster.hosts[0], "set", "service_network=10.96.0.0/16")
 
 
-@lab_test(long=True, deadline_s=90)
+@lab_test(tier="long", deadline_s=90)
 def test_replicas_share_a_host_and_keep_their_ports(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     install_names(one, cluster.build)
@@ -125,7 +126,7 @@ def test_replicas_share_a_host_and_keep_their_ports(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "user.service", "many@.service")
 
 
-@lab_test(long=True, deadline_s=60)
+@lab_test(tier="long", deadline_s=60)
 def test_start_first_on_one_host_loses_no_request(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     use_service_network(cluster)
@@ -137,7 +138,7 @@ def test_start_first_on_one_host_loses_no_request(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web.service")
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_a_broken_release_a_rollback_and_a_restart_lose_no_request(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     options = ("Replicas=1", "UpdateOrder=start-first", "UpdateOnFailure=rollback")
@@ -167,7 +168,7 @@ def test_a_broken_release_a_rollback_and_a_restart_lose_no_request(cluster: Clus
     cluster.ctl(one, "destroy", "app@.service")
 
 
-@lab_test(long=True, deadline_s=90)
+@lab_test(tier="long", deadline_s=90)
 def test_taken_ports_are_skipped_and_a_full_range_is_named(cluster: Cluster) -> None:
     one = cluster.hosts[0]
 
@@ -194,7 +195,7 @@ def test_taken_ports_are_skipped_and_a_full_range_is_named(cluster: Cluster) -> 
     one.systemctl("reload", "fleetd")
 
 
-@lab_test(long=True, deadline_s=60)
+@lab_test(tier="long", deadline_s=60)
 def test_a_surge_copy_has_its_own_runtime_directory(cluster: Cluster) -> None:
     """Each copy writes to its directory for as long as it runs, and fails if that is gone."""
     one = cluster.hosts[0]
@@ -216,7 +217,7 @@ touch /run/directory-gone
     cluster.ctl(one, "destroy", "own.service")
 
 
-@lab_test(long=True, deadline_s=60)
+@lab_test(tier="long", deadline_s=60)
 def test_a_new_port_is_not_named_before_the_restart(cluster: Cluster) -> None:
     """A drop-in makes the update need a reload of systemd, and a generator holds that reload."""
     one = cluster.hosts[0]

@@ -12,6 +12,7 @@ from lab import Host, Lab, wait_until
 from testing import Needs, lab_test
 from witness import lives
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3)
 AT_ONCE_S = 2  # Well before fleetctl would begin to say what it waits for.
@@ -47,6 +48,7 @@ def unchanged(cluster: Cluster) -> Iterator[None]:
     assert state_of(cluster) == before
 
 
+@lab_test(tier="ci")
 def test_broken_unit_file(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     good = write_service(one, "good-unit.service")
@@ -68,6 +70,7 @@ def test_broken_unit_file(cluster: Cluster) -> None:
         refused(cluster, one, FAILED, "line 1", "start", other, "/root/units/section-unit.service")
 
 
+@lab_test(tier="ci")
 def test_unit_that_systemd_refuses(cluster: Cluster) -> None:
     """Well-formed, but not for systemd: an error of this unit, shown there; the others of the command run."""
     one = cluster.hosts[0]
@@ -80,6 +83,7 @@ def test_unit_that_systemd_refuses(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "bad-unit", "other-unit")
 
 
+@lab_test(tier="ci")
 def test_unknown_units_and_wrong_names(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     with unchanged(cluster):
@@ -92,6 +96,7 @@ def test_unknown_units_and_wrong_names(cluster: Cluster) -> None:
         refused(cluster, one, FAILED, "template", "start", "/root/units/template-unit@.service")
 
 
+@lab_test(tier="ci")
 def test_wrong_usage(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     with unchanged(cluster):
@@ -102,6 +107,7 @@ def test_wrong_usage(cluster: Cluster) -> None:
             refused(cluster, one, USAGE, "No units given" if verb != "cat" else "One unit", verb)
 
 
+@lab_test(tier="ci")
 def test_constraints_that_no_host_meets(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     running = lives(cluster.hosts, "*-unit.service")
@@ -122,7 +128,7 @@ def test_constraints_that_no_host_meets(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", *(f"{name}-unit" for name in impossible))
 
 
-@lab_test(deadline_s=30)
+@lab_test(tier="ci", deadline_s=30)
 def test_no_daemon(cluster: Cluster) -> None:
     two = cluster.hosts[1]
     path = write_service(two, "late-unit.service")
@@ -134,6 +140,7 @@ def test_no_daemon(cluster: Cluster) -> None:
     assert [unit.name for unit in cluster.units(two)] == ["good-unit.service"]
 
 
+@lab_test(tier="ci")
 def test_no_cluster(lab: Lab) -> None:
     """A daemon that is told neither to begin a cluster nor to join one starts, waits, and says so."""
     cluster = Cluster(lab)

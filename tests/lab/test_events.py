@@ -13,8 +13,9 @@ from kernel import wait_until
 from pages import EXAMPLES, example, run_script
 from testing import Needs, lab_test
 
+TOPIC = "observing"
 SHARED = True
-NEEDS = Needs(hosts=4, conf={"voters": "3"}, deadline_s=300)
+NEEDS = Needs(hosts=4, conf={"voters": "3"})
 EXAMPLE = Path(__file__).parents[2] / "docs/examples/fleet-webhook.service"
 
 RECEIVER = """
@@ -50,6 +51,7 @@ def follow(host: Host, name: str) -> None:
               "fleetctl", "events", "-f", "-n", "all", "-o", "json"])
 
 
+@lab_test(tier="ci", deadline_s=300)
 def test_crashes_and_the_actions_of_users_are_listed(cluster: Cluster) -> None:
     one, two = cluster.hosts[:2]
     crashing = write_service(one, "crashing.service", execstart="/bin/sh -c 'sleep 0.2; exit 7'",
@@ -70,7 +72,7 @@ def test_crashes_and_the_actions_of_users_are_listed(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "crashing", "web")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_timers_that_keep_failing_hide_no_other_failure(cluster: Cluster) -> None:
     host = cluster.hosts[-1]
     failing = ("[Unit]\nStartLimitIntervalSec=0\n[Service]\nType=oneshot\nExecStart=/bin/false\n"
@@ -89,7 +91,7 @@ def test_timers_that_keep_failing_hide_no_other_failure(cluster: Cluster) -> Non
     cluster.ctl(host, "destroy", "nightly", *(f"{name}.{kind}" for name in names for kind in ("timer", "service")))
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_example_sends_webhooks_and_repeats_one_that_failed(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     host.write("/root/receiver.py", RECEIVER)
@@ -111,7 +113,7 @@ def test_the_example_sends_webhooks_and_repeats_one_that_failed(cluster: Cluster
     host.systemctl("stop", "fleet-webhook", "receiver")
 
 
-@lab_test(hosts=4, conf={"voters": "3"}, deadline_s=300, long=True)
+@lab_test(tier="long", hosts=4, conf={"voters": "3"}, deadline_s=300)
 def test_a_follower_gets_each_event_once_through_20_kills_of_the_leader(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     for host in cluster.hosts:  # The fleetd of some readers is killed, too.
@@ -138,7 +140,7 @@ def test_a_follower_gets_each_event_once_through_20_kills_of_the_leader(cluster:
         host.systemctl("stop", "reader")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_follower_is_told_of_a_recovery_and_continues(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     host = cluster.wait_leader()

@@ -15,6 +15,7 @@ from test_recovery import restore
 from testing import Needs, NotHere, lab_test
 from witness import Life, lives
 
+TOPIC = "applications"
 SHARED = True
 NEEDS = Needs(hosts=4, spare=1, disk_mb=600, conf={"agent_ttl": "15s"})
 STORE = "/var/lib/fleet/file-store"
@@ -82,6 +83,7 @@ def fill(host: Host, free_mib: int) -> None:
               "/var/lib/fleet/fill"])
 
 
+@lab_test(tier="ci")
 def test_a_program_reaches_its_machines_and_is_sent_once(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     asked = cluster.others_of(cluster.wait_leader())[0]
@@ -109,7 +111,7 @@ def bystanders(cluster: Cluster) -> dict[str, list[Life]]:
     return lives(cluster.hosts, "web@*")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_full_disk_stops_no_unit(cluster: Cluster) -> None:
     """It comes before the other long tests, whose unused files would make space when they are removed."""
     cluster.wait_voters(3)
@@ -149,7 +151,7 @@ def test_a_full_disk_stops_no_unit(cluster: Cluster) -> None:
     cluster.ctl(asked, "destroy", "tight.service", "proof.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_bad_uploads_store_nothing(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     file = write_app(host, "changing", 60)
@@ -172,7 +174,7 @@ def test_bad_uploads_store_nothing(cluster: Cluster) -> None:
     cluster.ctl(host, "destroy", "unused.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_leader_is_killed_during_an_upload(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     before = bystanders(cluster)
@@ -194,7 +196,7 @@ def test_the_leader_is_killed_during_an_upload(cluster: Cluster) -> None:
     assert lives(cluster.hosts, "web@*") == before
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_two_clients_upload_one_file_at_once(cluster: Cluster) -> None:
     host = cluster.hosts[1]
     file = write_app(host, "twin", 30, f"MachineID={host.name}\n")
@@ -208,7 +210,7 @@ def test_two_clients_upload_one_file_at_once(cluster: Cluster) -> None:
     cluster.ctl(host, "destroy", "twin.service", "other.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_remote_api_and_a_tunnel_carry_uploads(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     test_remote.prepare(cluster)
@@ -228,7 +230,7 @@ def test_the_remote_api_and_a_tunnel_carry_uploads(cluster: Cluster) -> None:
     cluster.ctl(two, "destroy", "remote.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_an_image_is_mounted(cluster: Cluster) -> None:
     if shutil.which("mksquashfs") is None:
         raise NotHere("mksquashfs is not installed")
@@ -251,7 +253,7 @@ def test_an_image_is_mounted(cluster: Cluster) -> None:
     cluster.ctl(host, "destroy", "root.service", "mount.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_many_small_files_go_through_the_store(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     host.run(["sh", "-ec", "mkdir -p /root/many/lib; cd /root/many/lib; for n in $(seq 400); do echo $n >$n; done"])
@@ -264,7 +266,7 @@ def test_many_small_files_go_through_the_store(cluster: Cluster) -> None:
     cluster.ctl(host, "destroy", "many.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_old_revisions_make_space(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     bystanders(cluster)
@@ -290,7 +292,7 @@ def test_old_revisions_make_space(cluster: Cluster) -> None:
     cluster.ctl(host, "destroy", "often.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_new_voters_replace_those_that_had_the_file(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     four = cluster.lab.hosts[3]
@@ -327,7 +329,7 @@ def test_new_voters_replace_those_that_had_the_file(cluster: Cluster) -> None:
     assert lives(cluster.hosts, "web@*") == before
 
 
-@lab_test(long=True, deadline_s=240)
+@lab_test(tier="long", deadline_s=240)
 def test_after_a_restore_units_wait_for_their_files(cluster: Cluster) -> None:
     first = cluster.hosts[0]
     for host in cluster.hosts:

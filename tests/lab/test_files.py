@@ -9,8 +9,9 @@ import re
 from fleet import TOP, Cluster
 from lab import Host, wait_until
 from test_units import destroy, home_of, start, write
-from testing import Needs
+from testing import Needs, lab_test
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3)
 
@@ -32,6 +33,7 @@ def templates(host: Host) -> list[str]:
     return sorted(links)
 
 
+@lab_test(tier="ci")
 def test_values_that_have_no_effect_are_said(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     for value, mended in ((f"MachineMetadata=hostname={two.name},region=eu", "MachineMetadata=region=eu"),
@@ -44,6 +46,7 @@ def test_values_that_have_no_effect_are_said(cluster: Cluster) -> None:
         destroy(cluster, "odd.service")
 
 
+@lab_test(tier="ci")
 def test_a_comment_swallows_no_line(cluster: Cluster) -> None:
     """The service would run as root."""
     start(cluster, {"old.service": "[Service]\n#ExecStart=/bin/old \\\nUser=nobody\nExecStart=/bin/sleep infinity\n"})
@@ -51,12 +54,14 @@ def test_a_comment_swallows_no_line(cluster: Cluster) -> None:
     destroy(cluster, "old.service")
 
 
+@lab_test(tier="ci")
 def test_a_long_line(cluster: Cluster) -> None:
     start(cluster, {"long.service": f"{SLEEP}Environment=BLOB={100000 * 'x'}\n"})
     assert home_of(cluster, "long.service").show("long.service", "Environment") == f"BLOB={100000 * 'x'}"
     destroy(cluster, "long.service")
 
 
+@lab_test(tier="ci")
 def test_a_failure_is_told(cluster: Cluster) -> None:
     """OnFailure= names an instance of a template that is only in the cluster."""
     one = cluster.hosts[0]
@@ -95,6 +100,7 @@ def test_a_failure_is_told(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "alert@.service")
 
 
+@lab_test(tier="ci")
 def test_what_a_unit_wants_ends_with_it(cluster: Cluster) -> None:
     """An instance that systemd has made is nobody's when the unit that wanted it has gone."""
     one = cluster.hosts[0]
@@ -121,6 +127,7 @@ def test_what_a_unit_wants_ends_with_it(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "helper@.service")
 
 
+@lab_test(tier="ci")
 def test_a_file_that_is_changed_on_its_host_is_put_right(cluster: Cluster) -> None:
     """What the cluster stores is what runs, and nothing is restarted that was not started from the change."""
     one, unit = cluster.hosts[0], "edited.service"
@@ -178,6 +185,7 @@ def test_a_file_that_is_changed_on_its_host_is_put_right(cluster: Cluster) -> No
     destroy(cluster, "beside.service", unit)
 
 
+@lab_test(tier="ci")
 def test_a_socket_with_a_service_for_each_caller(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.ctl(one, "submit", *write(cluster, {"echo@.service": "[Service]\nExecStart=/bin/cat\nStandardInput=socket\n"}))
@@ -190,6 +198,7 @@ def test_a_socket_with_a_service_for_each_caller(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "echo@.service")
 
 
+@lab_test(tier="ci")
 def test_a_template_of_the_host_counts(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     own = "/lib/systemd/system/alert@.service"
@@ -206,6 +215,7 @@ def test_a_template_of_the_host_counts(cluster: Cluster) -> None:
     one.run(["rm", own])
 
 
+@lab_test(tier="ci")
 def test_the_manuals_sidekick(cluster: Cluster) -> None:
     """It comes back with its service."""
     one = cluster.hosts[0]

@@ -11,6 +11,7 @@ from test_shop import SHOP, Shop, copy_shop, page
 from testing import lab_test
 from vm_fleet import network_examples
 
+TOPIC = "packages"
 ALONE = True  # Building takes all processors.
 
 
@@ -18,7 +19,7 @@ def reaches(host: Host, other: Host, port: int) -> bool:
     return host.run(["timeout", "2", "bash", "-c", f": </dev/tcp/{other.ip}/{port}"], check=False).returncode == 0
 
 
-@lab_test(hosts=3, systems={1: "server", 2: "server", 3: "server"}, deadline_s=3000, long=True)
+@lab_test(tier="long", hosts=3, systems={1: "server", 2: "server", 3: "server"}, deadline_s=3000)
 def test_profiles_carry_the_shop(lab: Lab) -> None:
     one, two, three = lab.hosts
     firewalld, ufw = network_examples("Profiles for firewalld and ufw")

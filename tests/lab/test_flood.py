@@ -24,6 +24,7 @@ from test_access import FORGE, issue
 from testing import lab_test
 from witness import fleetd_pid, lives, wait_once_each
 
+TOPIC = "speed"
 ALONE = True
 API_PORT = 49153
 CONF = {"api_listen": f"0.0.0.0:{API_PORT}", "agent_ttl": "3s"}
@@ -338,21 +339,21 @@ def costly(cluster: Cluster, pairs: int, seconds: float, slower: float) -> None:
     assert {host: fleetd_pid(host) for host in cluster.hosts} == pids
 
 
-@lab_test(hosts=5, spare=2, conf=CONF, deadline_s=180, long=True)
+@lab_test(tier="long", hosts=5, spare=2, conf=CONF, deadline_s=180)
 def test_costly_messages_of_a_stranger(cluster: Cluster) -> None:
     costly(cluster, 3, 4.0, SLOWER_BRIEFLY)
 
 
-@lab_test(hosts=5, spare=2, conf=CONF, deadline_s=600, long=True)
+@lab_test(tier="long", hosts=5, spare=2, conf=CONF, deadline_s=600)
 def test_costly_messages_of_a_stranger_for_a_minute(cluster: Cluster) -> None:
     costly(cluster, 16, 4.0, SLOWER)
 
 
-@lab_test(hosts=5, spare=2, conf=CONF, deadline_s=240, long=True)
+@lab_test(tier="long", hosts=5, spare=2, conf=CONF, deadline_s=240)
 def test_flood_for_ten_seconds(cluster: Cluster) -> None:
     flood(cluster, 3, 4.0, SLOWER_BRIEFLY)
 
 
-@lab_test(hosts=5, spare=2, conf=CONF, deadline_s=600, long=True)
+@lab_test(tier="long", hosts=5, spare=2, conf=CONF, deadline_s=600)
 def test_flood_for_a_minute(cluster: Cluster) -> None:
     flood(cluster, 16, 4.0, SLOWER)  # Many short windows: what else the machine does is in both of a pair.

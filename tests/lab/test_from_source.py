@@ -19,6 +19,7 @@ from pages import apply_readme_example
 from test_packages import readme_commands
 from testing import NotHere, lab_test
 
+TOPIC = "packages"
 ALONE = True  # Building takes all processors.
 ONLY_FOR_GIT = {".gitattributes", ".gitignore", "m4/.gitkeep"}
 GIT = ["git", "-c", f"safe.directory={TOP}", "-C", str(TOP)]
@@ -40,7 +41,7 @@ def install(host: Host, needless: str) -> None:
     shell(host, "/", "ldconfig; echo 'hosts: files fleet [!UNAVAIL=return] dns' >/etc/nsswitch.conf")
 
 
-@lab_test(hosts=3, deadline_s=3600, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=3600)
 def test_from_a_tarball_and_from_a_clone(lab: Lab) -> None:
     if not (TOP / ".git").exists():
         raise NotHere("this is no git checkout")

@@ -14,6 +14,7 @@ from publishing import copy_example
 from testing import NotHere, lab_test
 from witness import lives
 
+TOPIC = "automation"
 REPOSITORY = "/srv/deploy"
 SERVICE = "fleet-git@shop.service"
 STATE = "/var/lib/fleet-git/shop"
@@ -60,7 +61,7 @@ def install(host: Host, repository: str = f"file://{REPOSITORY}", with_timer: bo
     run_script(host, script if with_timer else script.partition("systemctl enable")[0])
 
 
-@lab_test(hosts=3, deadline_s=600, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=600)
 def test_a_timer_applies_a_repository(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     cluster.wait_voters(3)
@@ -221,7 +222,7 @@ def begin(cluster: Cluster) -> Host:
     return host
 
 
-@lab_test(hosts=3, deadline_s=900, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=900)
 def test_the_cluster_follows_a_difficult_repository(cluster: Cluster) -> None:
     host = begin(cluster)
     for check in (check_rewritten_history, check_damaged_repository, check_absent_contents, check_revert_after_interruption,
@@ -229,7 +230,7 @@ def test_the_cluster_follows_a_difficult_repository(cluster: Cluster) -> None:
         check(cluster, host)
 
 
-@lab_test(hosts=3, deadline_s=900, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=900)
 def test_commits_reach_a_busy_cluster(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     begin(cluster)

@@ -23,6 +23,7 @@ from test_voters import Writers, voters
 from testing import lab_test
 from witness import Life, fleetd_pid, lives, wait_once_each
 
+TOPIC = "consensus"
 CONF = {"agent_ttl": "30s"}  # Time enough to be away without being taken for dead.
 NAMES = [f"job@{number}.service" for number in range(4)]
 SLOW_MS = 3000
@@ -117,7 +118,7 @@ def start_growing(cluster: Cluster, slow: str) -> tuple[Host, Host, Host, dict[s
     return one, second, third, running
 
 
-@lab_test(conf=CONF | {"voters": "1"}, deadline_s=90)
+@lab_test(tier="ci", conf=CONF | {"voters": "1"}, deadline_s=90)
 def test_three_listed_voters_survive_the_leader(cluster: Cluster) -> None:
     """The leader sends a promotion only when it is on its own disk, which is slow."""
     one, two, _ = cluster.hosts
@@ -146,22 +147,22 @@ def grow_and_kill(cluster: Cluster, killed: Sequence[str]) -> None:
           f"voters after {patience.now() - begin:.1f} s")
 
 
-@lab_test(hosts=3, spare=2, conf=CONF, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=3, spare=2, conf=CONF, deadline_s=120)
 def test_the_second_voter_is_killed_at_its_promotion(cluster: Cluster) -> None:
     grow_and_kill(cluster, ["second"])
 
 
-@lab_test(hosts=3, spare=2, conf=CONF, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=3, spare=2, conf=CONF, deadline_s=120)
 def test_the_leader_is_killed_at_the_promotion_of_the_second(cluster: Cluster) -> None:
     grow_and_kill(cluster, ["leader"])
 
 
-@lab_test(long=True, hosts=3, spare=2, conf=CONF, deadline_s=120)
+@lab_test(tier="long", hosts=3, spare=2, conf=CONF, deadline_s=120)
 def test_both_are_killed_at_the_promotion_of_the_second(cluster: Cluster) -> None:
     grow_and_kill(cluster, ["leader", "second"])
 
 
-@lab_test(hosts=3, spare=2, conf=CONF, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=3, spare=2, conf=CONF, deadline_s=120)
 def test_the_second_voter_is_cut_off_at_its_promotion(cluster: Cluster) -> None:
     """It goes on, and still knows a leader when that one asks it for the vote that it does not know of."""
     one, second, third, running = start_growing(cluster, slow="leader")
@@ -179,7 +180,7 @@ def test_the_second_voter_is_cut_off_at_its_promotion(cluster: Cluster) -> None:
           f"three voters after {patience.now() - begin:.1f} s")
 
 
-@lab_test(hosts=2, spare=1, conf=CONF, deadline_s=150, long=True)
+@lab_test(tier="long", hosts=2, spare=1, conf=CONF, deadline_s=150)
 def test_a_standby_catches_up_over_a_slow_link(cluster: Cluster) -> None:
     """One message takes longer than the leader waits for a silent server."""
     leader, standby = cluster.lab.hosts
@@ -216,12 +217,12 @@ def shrink_and_kill(cluster: Cluster, left: int) -> None:
           f"voter after {patience.now() - begin:.1f} s")
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="slow", hosts=3, conf=CONF, deadline_s=120)
 def test_the_leader_is_killed_on_the_way_from_three_voters_to_two(cluster: Cluster) -> None:
     shrink_and_kill(cluster, 2)
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=3, conf=CONF, deadline_s=120)
 def test_the_leader_is_killed_on_the_way_from_two_voters_to_one(cluster: Cluster) -> None:
     shrink_and_kill(cluster, 1)
 
@@ -270,11 +271,11 @@ def kills_by_chance(cluster: Cluster, rounds: int) -> None:
     assert acknowledged > 10 * rounds, acknowledged
 
 
-@lab_test(long=True, hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="long", hosts=3, conf=CONF, deadline_s=120)
 def test_two_rounds_of_shrinking_and_growing_with_a_kill_in_each(cluster: Cluster) -> None:
     kills_by_chance(cluster, 2)
 
 
-@lab_test(hosts=3, conf=CONF, long=True, deadline_s=900)
+@lab_test(tier="long", hosts=3, conf=CONF, deadline_s=900)
 def test_a_dozen_rounds_of_shrinking_and_growing_with_a_kill_in_each(cluster: Cluster) -> None:
     kills_by_chance(cluster, 12)

@@ -7,6 +7,7 @@ from fleet import Cluster
 from lab import Host, wait_until
 from testing import Needs, lab_test
 
+TOPIC = "applications"
 SHARED = True
 NEEDS = Needs(hosts=1)
 
@@ -68,6 +69,7 @@ def assert_restarts_when_sick(host: Host, name: str) -> None:
     assert host.show(unit, "NRestarts") == "1"
 
 
+@lab_test(tier="ci")
 def test_a_service_is_active_when_ready_and_restarted_when_sick(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     cluster.ctl(host, "start", "--no-block", write_unit(host, "web", "DynamicUser=yes"))
@@ -90,7 +92,7 @@ def test_a_service_is_active_when_ready_and_restarted_when_sick(cluster: Cluster
     assert checkers(host) == []
 
 
-@lab_test(long=True, deadline_s=240)
+@lab_test(tier="long", deadline_s=240)
 def test_checks_work_in_sandboxes(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     host.run(["mkdir", "-p", "/srv/root/usr", "/srv/root/srv/well"])
@@ -113,7 +115,7 @@ def test_checks_work_in_sandboxes(cluster: Cluster) -> None:
         assert checkers(host) == [], name
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_command_has_the_user_and_the_variables_of_the_unit(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     set_well(host, "command", True)
@@ -124,7 +126,7 @@ def test_a_command_has_the_user_and_the_variables_of_the_unit(cluster: Cluster) 
     cluster.ctl(host, "destroy", "command")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_slow_stop_is_no_failure(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     for name, options in {"slow": ["KillMode=mixed"], "asked": ["ExecStop=sh -c 'kill $MAINPID; sleep 3'"]}.items():
@@ -137,7 +139,7 @@ def test_a_slow_stop_is_no_failure(cluster: Cluster) -> None:
         cluster.ctl(host, "destroy", name)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_failed_start_says_why(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     path = write_unit(host, "never", "Restart=no", "TimeoutStartSec=5s", "SyslogIdentifier=as-in-a-container")
@@ -149,7 +151,7 @@ def test_a_failed_start_says_why(cluster: Cluster) -> None:
     cluster.ctl(host, "destroy", "never", "crash")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_changed_check_takes_effect(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     set_well(host, "later", True)
@@ -166,7 +168,7 @@ def test_a_changed_check_takes_effect(cluster: Cluster) -> None:
     cluster.ctl(host, "destroy", "later")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_events_say_that_the_check_has_ended_a_service(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     cluster.ctl(host, "destroy", "*", check=False)

@@ -12,6 +12,7 @@ from test_names import OTHER_SERVER, getent, start_resolved
 from test_service_addresses import NETWORK, address_of
 from testing import Needs, lab_test
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=2)
 
@@ -123,6 +124,7 @@ def begin(cluster: Cluster) -> str:
     return address
 
 
+@lab_test(tier="ci")
 def test_a_published_port_of_a_container(cluster: Cluster) -> None:
     one, two = cluster.hosts
     begin(cluster)
@@ -148,6 +150,7 @@ def test_a_published_port_of_a_container(cluster: Cluster) -> None:
     assert responses(one, address, 8090, "udp-without-checksum", 40) == {one.name, two.name}
 
 
+@lab_test(tier="ci")
 def test_deleted_rules_come_back(cluster: Cluster) -> None:
     one, two = cluster.hosts
     address = begin(cluster)
@@ -182,7 +185,7 @@ def test_deleted_rules_come_back(cluster: Cluster) -> None:
     wait_restored("the next reload")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_saved_ruleset_and_a_deleted_route(cluster: Cluster) -> None:
     one, two = cluster.hosts
     address = begin(cluster)
@@ -199,7 +202,7 @@ def test_a_saved_ruleset_and_a_deleted_route(cluster: Cluster) -> None:
     wait_responses(one, address, 8080, two.name)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_nft_with_readline(cluster: Cluster) -> None:
     one, two = cluster.hosts
     address = begin(cluster)
@@ -212,7 +215,7 @@ def test_nft_with_readline(cluster: Cluster) -> None:
     one.systemctl("restart", "fleet-forward.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_names_of_services_that_are_not_active(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     begin(cluster)
@@ -226,7 +229,7 @@ def test_names_of_services_that_are_not_active(cluster: Cluster) -> None:
     wait_responses(one, address, 2381, "ConnectionRefusedError")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_an_ipv6_service_network(cluster: Cluster) -> None:
     """The local instance is reached by a rewritten packet, the other one by a translation."""
     one, two = cluster.hosts
@@ -261,7 +264,7 @@ def wait_resolves(host: Host, name: str, address: str) -> None:
     wait_until(lambda: getent(host, name), 10, f"{name} to resolve", accept=lambda found: found == {address})
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_interface_is_not_the_address_of_the_host(cluster: Cluster) -> None:
     one, two = cluster.hosts
     address = begin(cluster)
@@ -286,7 +289,7 @@ def test_the_interface_is_not_the_address_of_the_host(cluster: Cluster) -> None:
     wait_resolves(one, "all.web.fleet.internal", two.ip)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_global_settings_of_resolved(cluster: Cluster) -> None:
     one, two = cluster.hosts
     begin(cluster)
@@ -301,7 +304,7 @@ def test_global_settings_of_resolved(cluster: Cluster) -> None:
     assert "systemctl start fleet-resolver.service" in cluster.ctl(one, "resolve", "web", check=False).stderr
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_host_with_only_fallback_servers(cluster: Cluster) -> None:
     one, two = cluster.hosts
     begin(cluster)
@@ -316,7 +319,7 @@ def test_a_host_with_only_fallback_servers(cluster: Cluster) -> None:
     wait_resolves(one, "all.web.fleet.internal", two.ip)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_networkd_leaves_the_interface_alone(cluster: Cluster) -> None:
     one, two = cluster.hosts
     begin(cluster)
@@ -335,7 +338,7 @@ def test_networkd_leaves_the_interface_alone(cluster: Cluster) -> None:
 
 # ---- the stand-in ----
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_fleetd_ends_while_it_is_masked(cluster: Cluster) -> None:
     host = cluster.hosts[1]
     host.run(["mv", "/etc/systemd/system/fleetd.service", "/usr/lib/systemd/system/"])  # Where the package has it.

@@ -16,6 +16,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import assert_stays, fleetd_pid
 
+TOPIC = "features"
 SHARED = True
 TTL_S = 4
 NEEDS = Needs(hosts=3, conf={"agent_ttl": f"{TTL_S}s"})
@@ -42,6 +43,7 @@ def write_counting(host: Host, name: str, xfleet: dict[str, str]) -> str:
                                   "StartLimitInterval": "0"})  # It is started often.
 
 
+@lab_test(tier="ci")
 def test_status_of_a_unit_elsewhere(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.ctl(one, "start", write_service(one, "web.service", on(two), execstart=SPEAKS))
@@ -74,6 +76,7 @@ def test_status_of_a_unit_elsewhere(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web")
 
 
+@lab_test(tier="ci")
 def test_journal_of_a_unit_elsewhere(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     # It begins when systemd has logged the start, or that message would be among its lines.
@@ -106,6 +109,7 @@ def test_journal_of_a_unit_elsewhere(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "log", "never")
 
 
+@lab_test(tier="ci")
 def test_a_global_unit_on_three_hosts(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.ctl(one, "start", write_service(one, "all.service", GLOBAL, execstart=SPEAKS))
@@ -146,7 +150,7 @@ class Follower:
         self.process.wait(10)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_a_followed_journal_shows_what_comes(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     reader = "/bin/sh -c 'mkfifo /run/%n; while :; do cat /run/%n; done'"
@@ -192,7 +196,7 @@ def journals(hosts: list[Host], unit: str) -> list[str]:
                   for line in host.run(["journalctl", "-u", unit, "-o", "cat", "--no-pager", "-q"]).stdout.splitlines())
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_a_followed_journal_shows_every_line_once(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     counts = "/bin/sh -c 'i=0; while sleep 0.02; do i=$((i+1)); echo \"$HOSTNAME $i\"; done'"
@@ -215,7 +219,7 @@ def test_a_followed_journal_shows_every_line_once(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "counts")
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_a_followed_journal_goes_with_its_unit(cluster: Cluster) -> None:
     """Also the last lines on the old machine are shown, and nothing again when the unit returns there."""
     one, two, three = cluster.hosts
@@ -234,7 +238,7 @@ def test_a_followed_journal_goes_with_its_unit(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "moves")
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_restart_restarts_exactly_once(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.ctl(one, "start", write_counting(one, "here.service", on(two)), write_counting(one, "all.service", GLOBAL))
@@ -273,6 +277,7 @@ def test_restart_restarts_exactly_once(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "here", "all")
 
 
+@lab_test(tier="ci")
 def test_journals_are_searched_on_their_hosts(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     says = "/bin/sh -c 'echo \"<3>%n is broken\"; echo \"<6>%n is fine\"; exec sleep infinity'"
@@ -293,6 +298,7 @@ def test_journals_are_searched_on_their_hosts(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "left", "right")
 
 
+@lab_test(tier="ci")
 def test_what_systemd_does_at_once(cluster: Cluster) -> None:
     """reload, kill, try-restart, reset-failed and show: once on every machine that has the unit."""
     one, two, three = cluster.hosts
@@ -333,7 +339,7 @@ def test_what_systemd_does_at_once(cluster: Cluster) -> None:
     assert "kill with signal 1 all.service" in written and "reset-failed bad.service" in written, written
 
 
-@lab_test(deadline_s=150, long=True)
+@lab_test(tier="long", topic="faults", deadline_s=150)
 def test_a_restart_outlives_killed_daemons(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.ctl(one, "start", write_counting(one, "each.service", GLOBAL))
@@ -357,7 +363,7 @@ def test_a_restart_outlives_killed_daemons(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "each")
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_a_lost_host_is_named(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.wait_voters(3)

@@ -14,6 +14,7 @@ from test_versions import LEVEL_10, lead_from, start_old, switch
 from testing import Needs, lab_test
 from witness import assert_stays, lives
 
+TOPIC = "applications"
 CONF = {"agent_ttl": "4s", "voters": "1"}
 NEEDS = Needs(hosts=3, spare=1, deadline_s=180, conf=CONF)
 
@@ -60,7 +61,7 @@ def join_with_new_key(cluster: Cluster, host: Host) -> None:
     wait_until(lambda: cluster.status(host), 30, "the host to join", accept=lambda text: "leader" in text and "join" not in text)
 
 
-@lab_test(hosts=2, spare=0, deadline_s=180, conf=CONF | {"feature_level": "10"}, long=True)
+@lab_test(tier="long", hosts=2, spare=0, deadline_s=180, conf=CONF | {"feature_level": "10"})
 def test_a_worker_cannot_reach_the_server_id_of_a_voter(cluster: Cluster) -> None:
     """The worker joins with the id before the leader's, so that its next id would be the leader's."""
     leader, worker = cluster.hosts
@@ -105,6 +106,7 @@ def check_copied_machine_id(cluster: Cluster) -> None:
     assert listed(cluster, "dbroot")["version"] == 1
 
 
+@lab_test(tier="ci")
 def test_a_removed_host_stops_its_units_although_its_id_has_joined_again(cluster: Cluster) -> None:
     client, old, copy = cluster.lab.hosts
     client.write("/root/web.service", f"[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nMachineID={old.machine_id}\n")
@@ -123,16 +125,17 @@ def test_a_removed_host_stops_its_units_although_its_id_has_joined_again(cluster
     assert copy.is_active("web.service")
 
 
+@lab_test(tier="ci")
 def test_a_scope_does_not_follow_a_machine_id(cluster: Cluster) -> None:
     check_copied_machine_id(cluster)
 
 
-@lab_test(hosts=3, spare=1, deadline_s=180, conf=CONF | {"feature_level": "10"}, long=True)
+@lab_test(tier="long", hosts=3, spare=1, deadline_s=180, conf=CONF | {"feature_level": "10"})
 def test_a_scope_is_safe_during_an_upgrade(cluster: Cluster) -> None:
     check_copied_machine_id(cluster)
 
 
-@lab_test(hosts=3, spare=0, deadline_s=900, long=True)
+@lab_test(tier="long", hosts=3, spare=0, deadline_s=900, conf={})
 def test_an_older_leader_stops_no_unit_of_a_lapsed_entry(lab: Lab) -> None:
     cluster, _ = start_old(lab, LEVEL_10, {"agent_ttl": "10s"})
     new, old, home = cluster.hosts
@@ -160,6 +163,7 @@ def test_an_older_leader_stops_no_unit_of_a_lapsed_entry(lab: Lab) -> None:
     assert lives(cluster.hosts, "db.service") == running
 
 
+@lab_test(tier="ci")
 def test_a_scope_outlasts_a_rotation_and_units_outlast_a_restore(cluster: Cluster) -> None:
     client, home = cluster.hosts
     value = limit_to(cluster, home)
@@ -194,6 +198,7 @@ def test_a_scope_outlasts_a_rotation_and_units_outlast_a_restore(cluster: Cluste
     assert home.main_pid("all.service") == pids[1]
 
 
+@lab_test(tier="slow")
 def test_a_reboot_waits_while_a_unit_could_not_start_again(cluster: Cluster) -> None:
     client, home = cluster.hosts
     value = limit_to(cluster, home)

@@ -12,6 +12,7 @@ from test_recovery import members_of, start_jobs
 from testing import lab_test
 from witness import assert_stays, lives, of_host
 
+TOPIC = "faults"
 PROGRAM = Path(__file__).parent / "harness/impostor.py"
 TTL_S = 3
 
@@ -35,7 +36,7 @@ def impersonate(rogue: Host, ip: str, machine_id: str | None = None, tls: str = 
                accept=lambda text: "listens" in text)
 
 
-@lab_test(hosts=7, spare=1, deadline_s=180, conf={"agent_ttl": f"{TTL_S}s", "voters": "3"})
+@lab_test(tier="slow", hosts=7, spare=1, deadline_s=180, conf={"agent_ttl": f"{TTL_S}s", "voters": "3"})
 def test_impostor_at_the_leaders_address(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     [standby] = wait_until(lambda: members_of(cluster, cluster.hosts[0], "standby"), 20, "a standby",
@@ -85,7 +86,7 @@ def test_impostor_at_the_leaders_address(cluster: Cluster) -> None:
     print(f"       the impostor was called {len(rows)} times, and told nothing")
 
 
-@lab_test(long=True, hosts=4, deadline_s=180, conf={"agent_ttl": f"{TTL_S}s", "voters": "3"})
+@lab_test(tier="long", hosts=4, deadline_s=180, conf={"agent_ttl": f"{TTL_S}s", "voters": "3"})
 def test_old_disk_of_a_machine_that_has_joined_anew(cluster: Cluster) -> None:
     """Its certificate is good for a year. It is neither told what the cluster's data are, nor taken for the host that is off."""
     cluster.wait_voters(3)

@@ -15,6 +15,7 @@ from lab import Host, wait_until
 from test_jobs import NOTES, WAITS, check_no_second_run, noted, runs, start_job, wait_runs
 from testing import Needs, lab_test
 
+TOPIC = "faults"
 SHARED = True
 NEEDS = Needs(hosts=1)
 LINKS = "/run/systemd/system"
@@ -55,11 +56,13 @@ def wait_success(cluster: Cluster, unit: str) -> None:
                accept=lambda text: "succeeded" in text)
 
 
+@lab_test(tier="ci")
 def test_a_truncated_output_file_keeps_the_output(cluster: Cluster) -> None:
     assert run(cluster, "-p", "StandardOutput=truncate:/root/dump", "seq", "1000").returncode == 0
     assert len(cluster.hosts[0].read("/root/dump").splitlines()) == 1000
 
 
+@lab_test(tier="ci")
 def test_root_runs_nothing_with_the_environment_of_a_job(cluster: Cluster) -> None:
     """The loader complains once for each program that gets the variable."""
     host = cluster.hosts[0]
@@ -69,6 +72,7 @@ def test_root_runs_nothing_with_the_environment_of_a_job(cluster: Cluster) -> No
     assert host.read("/root/preload.err").count("/nonexistent.so") == 1, host.read("/root/preload.err")
 
 
+@lab_test(tier="ci")
 def test_fleet_adds_no_command(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     start_job(cluster, "plain.service", WAITS, xfleet="OnDisconnect=stop")
@@ -81,6 +85,7 @@ def test_fleet_adds_no_command(cluster: Cluster) -> None:
                accept=lambda files: "plain" not in files and "fleet-job-done" not in files.replace(SHARED_RECORDER, ""))
 
 
+@lab_test(tier="ci")
 def test_a_job_in_its_own_root_is_recorded_without_fleetd(cluster: Cluster) -> None:
     """All of its commands run in that root."""
     host = cluster.hosts[0]
@@ -96,7 +101,7 @@ def test_a_job_in_its_own_root_is_recorded_without_fleetd(cluster: Cluster) -> N
     cluster.wait_ready()
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_other_ends_are_no_success_without_fleetd(cluster: Cluster) -> None:
     """The jobs are only loaded, and the test starts them as a timer would. The target keeps them in systemd's memory."""
     host = cluster.hosts[0]
@@ -132,6 +137,7 @@ def test_other_ends_are_no_success_without_fleetd(cluster: Cluster) -> None:
     cluster.ctl(host, "destroy", *units)
 
 
+@lab_test(tier="ci")
 def test_a_failed_cleanup_does_not_repeat_the_job(cluster: Cluster) -> None:
     start_job(cluster, "cleanup.service", "ExecStart=/bin/sh -c 'echo x >>/root/cleanup.runs'", "ExecStopPost=/bin/false")
     wait_success(cluster, "cleanup.service")
@@ -146,6 +152,7 @@ def results(cluster: Cluster, unit: str) -> list[str]:
     return cluster.ctl(cluster.hosts[0], "list-runs", "--no-legend", "--fields=result", unit, check=False).stdout.split()
 
 
+@lab_test(tier="ci")
 def test_a_stop_during_the_cleanup_does_not_repeat_the_job(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     for name, option in (("stop", "ExecStop"), ("post", "ExecStopPost")):
@@ -159,6 +166,7 @@ def test_a_stop_during_the_cleanup_does_not_repeat_the_job(cluster: Cluster) -> 
         assert (results(cluster, unit), runs(host, name)) == (["succeeded"], 1)
 
 
+@lab_test(tier="ci")
 def test_a_command_that_is_cut_short_before_its_cleanup_is_no_success(cluster: Cluster) -> None:
     """The command exits with status 0 at SIGTERM. fleetd asks systemd when the cleanup has begun."""
     host = cluster.hosts[0]
@@ -178,6 +186,7 @@ def test_a_command_that_is_cut_short_before_its_cleanup_is_no_success(cluster: C
         cluster.ctl(host, "destroy", unit)
 
 
+@lab_test(tier="ci")
 def test_a_run_has_its_cpu_time_and_memory_peak(cluster: Cluster) -> None:
     """Lab hosts may have no memory controller, so fleetd gets a file in place of the kernel's."""
     host, group = cluster.hosts[0], "/sys/fs/cgroup/system.slice"
@@ -200,6 +209,7 @@ def test_a_run_has_its_cpu_time_and_memory_peak(cluster: Cluster) -> None:
     assert ended["cpuUsec"] > 0 and (ended["peakMemory"] > 0 if kept else ended["peakMemory"] == 7340032), ended
 
 
+@lab_test(tier="ci")
 def test_a_slow_recorder_is_awaited(cluster: Cluster) -> None:
     """fleetd starts when the job is inactive, and its success is not on the disk yet."""
     host = cluster.hosts[0]
@@ -243,6 +253,7 @@ def start_as_version_2_6(cluster: Cluster, name: str) -> None:
     host.systemctl("daemon-reload")
 
 
+@lab_test(tier="ci")
 def test_a_job_of_version_2_6_is_adopted(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     start_as_version_2_6(cluster, "adopted")
@@ -258,6 +269,7 @@ def test_a_job_of_version_2_6_is_adopted(cluster: Cluster) -> None:
     check_no_second_run(cluster, host, "adopted")
 
 
+@lab_test(tier="ci")
 def test_a_job_of_version_2_6_ends_during_the_upgrade(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     start_as_version_2_6(cluster, "between")
@@ -267,6 +279,7 @@ def test_a_job_of_version_2_6_ends_during_the_upgrade(cluster: Cluster) -> None:
     check_no_second_run(cluster, host, "between")
 
 
+@lab_test(tier="ci")
 def test_another_user_cannot_add_to_the_output(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     client = begin(host, "--unit=guarded", "--keep", "sh", "-c", "until test -e /run/guarded; do sleep 0.05; done; echo own")
@@ -281,6 +294,7 @@ def test_another_user_cannot_add_to_the_output(cluster: Cluster) -> None:
     assert "not the job's" not in cluster.ctl(host, "journal", "--run=1", "guarded").stdout
 
 
+@lab_test(tier="ci")
 def test_the_input_of_a_job_is_public(cluster: Cluster) -> None:
     """As the help says."""
     host = cluster.hosts[0]
@@ -291,6 +305,7 @@ def test_the_input_of_a_job_is_public(cluster: Cluster) -> None:
     assert "WORD=seen" in text and "StandardInputData=aW5wdXQ=" in text, text
 
 
+@lab_test(tier="ci")
 def test_a_process_that_leaves_the_unit_keeps_its_output(cluster: Cluster) -> None:
     wait_for = "until journalctl -o cat -n 20 | grep -qx {}; do sleep 0.05; done"
     script = f"echo inside; {wait_for.format('inside')}; " \
@@ -313,6 +328,7 @@ def logind(host: Host) -> Iterator[None]:
         host.systemctl("stop", "systemd-logind", "user@65534")
 
 
+@lab_test(tier="ci")
 def test_a_short_command_outside_the_unit_keeps_its_output(cluster: Cluster) -> None:
     """Each job has ended before its output is read, and journald has seen the writer outside the job's unit."""
     host = cluster.hosts[0]
@@ -334,6 +350,7 @@ def test_a_short_command_outside_the_unit_keeps_its_output(cluster: Cluster) -> 
             assert (result.returncode, result.stdout, result.stderr) == (0, ".scope\n", ""), result
 
 
+@lab_test(tier="ci")
 def test_another_session_or_a_users_own_unit_adds_no_line(cluster: Cluster) -> None:
     """journald takes the InvocationID of a user's own unit from a link that belongs to the user."""
     host = cluster.hosts[0]
@@ -371,19 +388,20 @@ def output_read_after_the_end(cluster: Cluster, name: str, command: str, *option
     return out
 
 
+@lab_test(tier="ci")
 def test_a_short_job_of_a_user_has_its_output(cluster: Cluster) -> None:
     assert output_read_after_the_end(cluster, "brief", "echo brief", "--uid=nobody") == "brief\n"
     for _ in range(5):
         assert run(cluster, "--uid=nobody", "echo", "at once").stdout == "at once\n"
 
 
-@lab_test(deadline_s=180)
+@lab_test(tier="ci", deadline_s=180)
 def test_the_rate_limit_drops_no_output(cluster: Cluster) -> None:
     """journald multiplies its burst of 10,000 lines by at most 6."""
     assert output_read_after_the_end(cluster, "many", "seq 70000").split() == [str(n + 1) for n in range(70000)]
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_many_followers_cost_no_output(cluster: Cluster) -> None:
     """They use up the queries to the machine."""
     host = cluster.hosts[0]
@@ -401,6 +419,7 @@ def test_many_followers_cost_no_output(cluster: Cluster) -> None:
     assert (result.returncode, result.stdout) == (0, "all of it\n"), result
 
 
+@lab_test(tier="ci")
 def test_a_name_with_a_backslash_gets_the_variables_of_needs(cluster: Cluster) -> None:
     host, unit = cluster.hosts[0], "a\\x2db.service"
     host.write("/root/units/db.service", "[Service]\nExecStart=/bin/sleep 1000\n[X-Fleet]\nAnnounce=5432\n")
@@ -411,6 +430,7 @@ def test_a_name_with_a_backslash_gets_the_variables_of_needs(cluster: Cluster) -
     assert host.read("/root/port") == "5432\n"
 
 
+@lab_test(tier="ci")
 def test_a_backslash_swallows_no_option(cluster: Cluster) -> None:
     result = run(cluster, "-p", "Environment=A=b\\", "-p", "User=nobody", "id", "-u")
     assert result.returncode != 0 and result.stdout == "" and "ends in a backslash" in result.stderr, result
@@ -423,7 +443,7 @@ def test_a_backslash_swallows_no_option(cluster: Cluster) -> None:
     assert "ends in a backslash" in reply, reply
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_new_job_costs_systemd_no_needless_work(cluster: Cluster) -> None:
     """systemd does not load the job before its start, and is not asked for all its properties."""
     host = cluster.hosts[0]
@@ -454,7 +474,7 @@ def marked_recorders(host: Host) -> Iterator[None]:
         host.run(["rm", "-r", folder])
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_reloads_lose_no_record(cluster: Cluster) -> None:
     """The shared recorder keeps its connection at a reload, and loses it when systemd executes itself again."""
     host = cluster.hosts[0]
@@ -468,7 +488,7 @@ def test_reloads_lose_no_record(cluster: Cluster) -> None:
         check_no_second_run(cluster, host, verb)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_short_jobs_share_a_recorder_without_fleetd(cluster: Cluster) -> None:
     """If the shared recorder dies, the job's own one runs. The test starts the jobs as a timer would."""
     host = cluster.hosts[0]
@@ -492,7 +512,7 @@ def test_short_jobs_share_a_recorder_without_fleetd(cluster: Cluster) -> None:
     cluster.ctl(host, "destroy", *commands)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_run_that_begins_during_a_record_gets_its_own(cluster: Cluster) -> None:
     """A FIFO in the place of the first record holds the shared recorder, as a busy disk would."""
     host, unit = cluster.hosts[0], "next.service"

@@ -8,6 +8,7 @@ from fleet import Cluster
 from lab import Host, wait_until
 from testing import Needs, lab_test
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=1)
 NOTES = "/var/lib/fleet/runs"
@@ -65,6 +66,7 @@ def check_no_second_run(cluster: Cluster, host: Host, name: str, runs_before: in
     assert runs(host, name) == runs_before, f"{name} has run {runs(host, name)} times"
 
 
+@lab_test(tier="ci")
 def test_a_success_counts_while_fleetd_is_dead(cluster: Cluster) -> None:
     host = end_without_fleetd(cluster, "dead")
     host.systemctl("start", "fleetd")
@@ -73,7 +75,7 @@ def test_a_success_counts_while_fleetd_is_dead(cluster: Cluster) -> None:
                accept=lambda notes: not notes)
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_a_success_counts_after_a_reboot(cluster: Cluster) -> None:
     host = end_without_fleetd(cluster, "booted")
     host.power_cut()
@@ -81,6 +83,7 @@ def test_a_success_counts_after_a_reboot(cluster: Cluster) -> None:
     check_no_second_run(cluster, host, "booted")
 
 
+@lab_test(tier="ci")
 def test_new_content_runs_again(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     start_job(cluster, "again.service", "ExecStart=/bin/sh -c 'echo x >>/root/again.runs'")
@@ -92,6 +95,7 @@ def test_new_content_runs_again(cluster: Cluster) -> None:
     wait_until(lambda: host.read("/root/again.runs"), 15, "the new content to run", accept=lambda text: text == "x\ny\n")
 
 
+@lab_test(tier="ci")
 def test_a_restart_ends_the_run_of_the_old_content(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     start_job(cluster, "older.service", WAITS)
@@ -105,7 +109,7 @@ def test_a_restart_ends_the_run_of_the_old_content(cluster: Cluster) -> None:
     check_no_second_run(cluster, host, "older", runs_before=2)
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_the_end_of_the_old_content_does_not_count_for_the_new_one(cluster: Cluster) -> None:
     """fleetd dies when systemd has loaded the new content, and before it has restarted the job."""
     host = cluster.hosts[0]
@@ -130,6 +134,7 @@ def test_the_end_of_the_old_content_does_not_count_for_the_new_one(cluster: Clus
     wait_until(lambda: host.read("/root/early.runs"), 15, "the new content to run", accept=lambda text: text == "x\ny\n")
 
 
+@lab_test(tier="ci")
 def test_a_change_of_fleets_options_does_not_run_it_again(cluster: Cluster) -> None:
     """The job runs on, and its end is that of the new content, even if fleetd does not see it."""
     host = cluster.hosts[0]
@@ -150,6 +155,7 @@ def test_a_change_of_fleets_options_does_not_run_it_again(cluster: Cluster) -> N
     check_no_second_run(cluster, host, "edited")
 
 
+@lab_test(tier="ci")
 def test_a_run_that_began_unseen_counts(cluster: Cluster) -> None:
     """Somebody restarts the job while fleetd hangs, and has no connection to systemd any more."""
     host = cluster.hosts[0]
@@ -167,6 +173,7 @@ def test_a_run_that_began_unseen_counts(cluster: Cluster) -> None:
     check_no_second_run(cluster, host, "unseen", 2)
 
 
+@lab_test(tier="ci")
 def test_a_stopped_job_has_not_succeeded(cluster: Cluster) -> None:
     """Even if its process ends with status 0."""
     host = cluster.hosts[0]
@@ -179,6 +186,7 @@ def test_a_stopped_job_has_not_succeeded(cluster: Cluster) -> None:
     cluster.ctl(host, "destroy", "polite.service")  # Otherwise it is tried again.
 
 
+@lab_test(tier="ci")
 def test_a_failure_says_why(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     start_job(cluster, "bad.service", "ExecStart=/bin/sh -c 'exit 3'")
@@ -190,6 +198,7 @@ def test_a_failure_says_why(cluster: Cluster) -> None:
         assert not noted(host, f"{unit}.service")
 
 
+@lab_test(tier="ci")
 def test_what_systemd_tries_again_has_not_failed(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     start_job(cluster, "third.service", "Restart=on-failure", "RestartSec=100ms",
@@ -200,7 +209,7 @@ def test_what_systemd_tries_again_has_not_failed(cluster: Cluster) -> None:
     assert told(host, "third.service") == []
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_a_success_is_noted_from_any_sandbox(cluster: Cluster) -> None:
     """While fleetd is dead: the units must do it by themselves."""
     host = cluster.hosts[0]
@@ -229,6 +238,7 @@ def test_a_success_is_noted_from_any_sandbox(cluster: Cluster) -> None:
         cluster.wait_ready()
 
 
+@lab_test(tier="ci")
 def test_a_full_disk_does_not_fail_a_job(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     host.run(["mount", "-t", "tmpfs", "-o", "size=4k,nr_inodes=1", "tmpfs", NOTES])  # Not one more file.

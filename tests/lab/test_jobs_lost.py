@@ -7,6 +7,7 @@ from fleet import PORT, Cluster
 from lab import Host, wait_until
 from testing import Needs, lab_test
 
+TOPIC = "faults"
 NEEDS = Needs(hosts=3, conf={"agent_ttl": "4s"})
 UNIT = """[Service]
 Type=oneshot
@@ -20,7 +21,7 @@ def runners(cluster: Cluster) -> list[Host]:
     return [host for host in cluster.hosts if host.show("job.service", "ActiveState") == "activating"]
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120, conf={})
 def test_a_late_success_stops_the_second_copy(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.wait_voters(3)  # Any host may be lost.
@@ -39,7 +40,7 @@ def test_a_late_success_stops_the_second_copy(cluster: Cluster) -> None:
     assert home.read("/root/job.runs") == "x\n"
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120, conf={})
 def test_a_power_cut_of_the_majority_hides_no_run(cluster: Cluster) -> None:
     """The leader that had heard of the run is gone, and the machine knows nothing of it after its boot."""
     one = cluster.hosts[0]
@@ -60,7 +61,7 @@ def test_a_power_cut_of_the_majority_hides_no_run(cluster: Cluster) -> None:
     assert listed[0].startswith("interrupted") and "its machine went down" in listed[0], listed
 
 
-@lab_test(long=True, hosts=2, deadline_s=180, conf={"insecure": "true"})
+@lab_test(tier="long", hosts=2, deadline_s=180, conf={"insecure": "true"})
 def test_a_success_after_the_backup_counts_in_the_restored_cluster(cluster: Cluster) -> None:
     """The cluster is gone before it has heard of the success, which was in a later try than the one in the backup."""
     one, home = cluster.hosts
@@ -87,7 +88,7 @@ def test_a_success_after_the_backup_counts_in_the_restored_cluster(cluster: Clus
     assert home.read("/root/job.runs") == "x\nx\n"
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120, conf={})
 def test_a_success_outlives_a_drain_a_new_leader_and_a_reboot(cluster: Cluster) -> None:
     """The job succeeds on the draining leader while its fleetd is stopped. It cannot run elsewhere."""
     cluster.wait_voters(3)

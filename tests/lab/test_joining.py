@@ -13,6 +13,7 @@ from fleet import PORT, TOKEN_FILE, TOP, Cluster, write_service
 from lab import Host, Lab, wait_until
 from testing import lab_test
 
+TOPIC = "faults"
 BY_HAND = {"bootstrap": None, "join": None, "join_token_file": None}
 
 # Takes connections, answers nothing, and says at its end what it was told, in hex.
@@ -86,7 +87,7 @@ def assert_kept_secret(hosts: Sequence[Host], token: str) -> None:
 
 # What is to work.
 
-@lab_test(hosts=3, deadline_s=60)
+@lab_test(tier="ci", hosts=3, deadline_s=60)
 def test_three_hosts_by_token(lab: Lab) -> None:
     cluster = by_hand(lab)
     one, two, three = cluster.hosts
@@ -115,7 +116,7 @@ def test_three_hosts_by_token(lab: Lab) -> None:
     assert one.run(["ls", "/var/lib/fleet/tls"]).stdout.split() == ["authority.crt", "host.crt", "host.key"]
 
 
-@lab_test(hosts=11, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=11, deadline_s=120)
 def test_ten_hosts_at_once(lab: Lab) -> None:
     """With a token for exactly ten, and one host too many."""
     cluster = by_hand(lab)
@@ -136,7 +137,7 @@ def test_ten_hosts_at_once(lab: Lab) -> None:
     cluster.wait_voters(5)
 
 
-@lab_test(hosts=2, deadline_s=60)
+@lab_test(tier="ci", hosts=2, deadline_s=60)
 def test_by_configuration_the_token_may_come_later(lab: Lab) -> None:
     cluster = Cluster(lab)
     one, two = cluster.hosts
@@ -153,7 +154,7 @@ def test_by_configuration_the_token_may_come_later(lab: Lab) -> None:
     cluster.wait_ready(2)
 
 
-@lab_test(hosts=2, deadline_s=90)
+@lab_test(tier="ci", hosts=2, deadline_s=90)
 def test_the_token_is_read_where_the_manual_says(lab: Lab) -> None:
     """Not in a person's home folder: that is closed to the packaged service, although it runs as root."""
     manual = (TOP / "man/fleet.conf.5").read_text()
@@ -187,7 +188,7 @@ def test_the_token_is_read_where_the_manual_says(lab: Lab) -> None:
 
 # What is not.
 
-@lab_test(hosts=4, deadline_s=120)
+@lab_test(tier="ci", hosts=4, deadline_s=120)
 def test_tokens_that_do_not_let_in(lab: Lab) -> None:
     cluster = by_hand(lab)
     one, two, three, four = cluster.hosts
@@ -224,7 +225,7 @@ def test_tokens_that_do_not_let_in(lab: Lab) -> None:
     assert count_machines(cluster, one) == 2
 
 
-@lab_test(hosts=3, deadline_s=90)
+@lab_test(tier="ci", hosts=3, deadline_s=90)
 def test_nobody_else_hears_the_secret(lab: Lab) -> None:
     """Somebody is where the host believes a member to be: with another authority, or with nothing at all."""
     cluster = by_hand(lab)
@@ -250,7 +251,7 @@ def test_nobody_else_hears_the_secret(lab: Lab) -> None:
         "the cluster now has 2 machines" in join(cluster, two, token, one.ip).stdout
 
 
-@lab_test(long=True, hosts=3, deadline_s=90)
+@lab_test(tier="long", hosts=3, deadline_s=90)
 def test_secure_and_insecure_do_not_mix(lab: Lab) -> None:
     cluster = Cluster(lab, conf=BY_HAND, host_conf={3: {"insecure": "true"}})
     cluster.start_waiting()
@@ -280,7 +281,7 @@ def test_secure_and_insecure_do_not_mix(lab: Lab) -> None:
 
 # Going.
 
-@lab_test(hosts=4, deadline_s=120)
+@lab_test(tier="ci", hosts=4, deadline_s=120)
 def test_a_removed_machine_stays_out(cluster: Cluster) -> None:
     one, two, three, four = cluster.hosts
     cluster.wait_voters(3)
@@ -305,7 +306,7 @@ def test_a_removed_machine_stays_out(cluster: Cluster) -> None:
     cluster.wait_ready(4)
 
 
-@lab_test(long=True, hosts=4, deadline_s=150)
+@lab_test(tier="long", hosts=4, deadline_s=150)
 def test_what_a_removed_machine_stops_is_started_when_it_has_stopped(cluster: Cluster) -> None:
     """However long it takes, here some ttls, and whoever leads."""
     one, two, three, four = cluster.hosts
@@ -340,7 +341,7 @@ def test_what_a_removed_machine_stops_is_started_when_it_has_stopped(cluster: Cl
                accept=lambda status: "removed" in status or status.startswith("waiting: this host belongs to no cluster"))
 
 
-@lab_test(hosts=4, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=4, deadline_s=120)
 def test_a_machine_that_is_away_hears_it_when_it_is_back(cluster: Cluster) -> None:
     """And with its old certificate, put back by hand, it gets nowhere."""
     one, two, three, four = cluster.hosts
@@ -365,7 +366,7 @@ def test_a_machine_that_is_away_hears_it_when_it_is_back(cluster: Cluster) -> No
     assert len(cluster.machines(one)) == 3
 
 
-@lab_test(hosts=3, deadline_s=90)
+@lab_test(tier="ci", hosts=3, deadline_s=90)
 def test_the_leader_is_removed(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()
@@ -380,7 +381,7 @@ def test_the_leader_is_removed(cluster: Cluster) -> None:
     assert others[0].is_active("kept.service")
 
 
-@lab_test(hosts=3, deadline_s=120)
+@lab_test(tier="ci", hosts=3, deadline_s=120)
 def test_hosts_leave_until_one_is_left(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.wait_voters(3)

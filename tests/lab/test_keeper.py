@@ -13,6 +13,7 @@ from test_leases import start_all
 from testing import lab_test
 from witness import assert_stays, lives, of_host, wait_once_each
 
+TOPIC = "faults"
 # Keeps the lease from ending, as a clock does that stands still while its virtual machine is paused.
 PAUSED_CLOCK = """
 import mmap, struct, time
@@ -33,7 +34,7 @@ def set_lease(host: Host, seconds: int) -> None:
     host.run(["python3", "-c", PAUSED_CLOCK.format(seconds=seconds)])
 
 
-@lab_test(conf={"agent_ttl": "10s"}, deadline_s=90)
+@lab_test(tier="ci", conf={"agent_ttl": "10s"}, deadline_s=90)
 def test_fleetd_is_restarted(cluster: Cluster) -> None:
     """The lease has its default length: with sanitizers, a restart alone can take 4 s."""
     before = start_all(cluster)
@@ -44,7 +45,7 @@ def test_fleetd_is_restarted(cluster: Cluster) -> None:
     assert lives(cluster.hosts, "leased@*") == before
 
 
-@lab_test(long=True, conf={"agent_ttl": "4s"}, deadline_s=120)
+@lab_test(tier="long", conf={"agent_ttl": "4s"}, deadline_s=120)
 def test_a_host_that_has_not_noticed_its_pause(cluster: Cluster) -> None:
     """Its unit runs elsewhere already, so it gets no time to stop."""
     cluster.wait_voters(3)
@@ -62,7 +63,7 @@ def test_a_host_that_has_not_noticed_its_pause(cluster: Cluster) -> None:
     assert "Was this host paused?" in home.journal("fleetd.service")
 
 
-@lab_test(conf={"agent_ttl": "4s"}, deadline_s=90)
+@lab_test(tier="ci", conf={"agent_ttl": "4s"}, deadline_s=90)
 def test_systemd_hangs_when_the_lease_ends(cluster: Cluster) -> None:
     """As on a host that is out of memory."""
     before = start_all(cluster, service={"Restart": "always", "Slice": "cpu-bound.slice"})
@@ -91,7 +92,7 @@ def test_systemd_hangs_when_the_lease_ends(cluster: Cluster) -> None:
                accept=lambda text: "interrupted" in text)
 
 
-@lab_test(long=True, hosts=1, deadline_s=60)
+@lab_test(tier="long", hosts=1, deadline_s=60)
 def test_a_unit_leaves_the_lease_while_another_one_stops(cluster: Cluster) -> None:
     [host] = cluster.hosts
     free = "[Service]\nExecStart=/bin/sleep 600\nTimeoutStopSec=1\n"
@@ -112,7 +113,7 @@ def test_a_unit_leaves_the_lease_while_another_one_stops(cluster: Cluster) -> No
     assert host.is_active("quick.service")
 
 
-@lab_test(long=True, hosts=1, deadline_s=60)
+@lab_test(tier="long", hosts=1, deadline_s=60)
 def test_the_keeper_does_not_start_in_time(cluster: Cluster) -> None:
     [host] = cluster.hosts
     drop_in = "/run/systemd/system/fleet-lease.service.d/slow.conf"
@@ -131,14 +132,14 @@ def test_the_keeper_does_not_start_in_time(cluster: Cluster) -> None:
                accept=lambda text: "timed out" not in text)
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_the_lease_ends_without_a_bound_unit(cluster: Cluster) -> None:
     [host] = cluster.hosts
     set_lease(host, 2)
     assert host.run(["/usr/libexec/fleet-lease"], check=False).returncode == 1
 
 
-@lab_test(conf={"agent_ttl": "60s"}, deadline_s=60)  # The lease must outlast the stop of fleetd.
+@lab_test(tier="ci", conf={"agent_ttl": "60s"}, deadline_s=60)  # The lease must outlast the stop of fleetd.
 def test_a_drop_in_of_an_older_fleetd(cluster: Cluster) -> None:
     """What runs since before an upgrade is to stop as thoroughly as what is started after it."""
     before = start_all(cluster, service={"KillMode": "none"})

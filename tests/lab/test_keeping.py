@@ -8,11 +8,13 @@ from lab import wait_until
 from testing import Needs, lab_test
 from witness import homes
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3)
 LOG = "/run/replicas.log"
 
 
+@lab_test(tier="ci")
 def test_scaling_down_starts_the_remaining_replica_first(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     command = '/bin/sh -c "test ! -e /run/broken-%i && exec sleep infinity"'
@@ -33,7 +35,7 @@ def test_scaling_down_starts_the_remaining_replica_first(cluster: Cluster) -> No
     cluster.ctl(one, "destroy", "app@")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_drain_stops_one_replica_at_a_time(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     rules = {"Replicas": "3", "OnDisconnect": "stop"}
@@ -50,7 +52,7 @@ def test_a_drain_stops_one_replica_at_a_time(cluster: Cluster) -> None:
     cluster.ctl(one, "uncordon", two.name)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_units_with_one_port_get_machines_of_their_own(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.ctl(one, "start", *(write_service(one, f"load{number}.service", {"MachineID": host.name})
@@ -63,7 +65,7 @@ def test_units_with_one_port_get_machines_of_their_own(cluster: Cluster) -> None
     cluster.ctl(one, "destroy", "load*", "site*")
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_a_pinned_unit_returns_with_its_drained_machine(cluster: Cluster) -> None:
     leader = cluster.wait_leader()
     home = cluster.others_of(leader)[0]
@@ -79,6 +81,7 @@ def test_a_pinned_unit_returns_with_its_drained_machine(cluster: Cluster) -> Non
     cluster.ctl(leader, "uncordon", home.name)
 
 
+@lab_test(tier="ci")
 def test_a_crash_loop_is_visible(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     command = '/bin/sh -c "echo >>/run/starts; test $$(wc -l </run/starts) -gt 3 && exec sleep infinity; sleep 0.2; exit 1"'

@@ -14,6 +14,7 @@ from kernel import inheriting_orphans, is_running
 from lab import Host, Lab, loop_devices_of, start_time, wait_until
 from testing import lab_test
 
+TOPIC = "faults"
 # Sends lines as an echo service does, so that a test can ask "do they reach each other" without any package.
 ECHO = """[Service]
 ExecStart=/usr/bin/python3 -c 'import socket; s = socket.create_server(("::", 7), family=socket.AF_INET6, \
@@ -32,7 +33,7 @@ def reaches(host: Host, address: str) -> bool:
     return host.run(["python3", "-c", ASK, address], check=False).stdout == "b'x'\n"
 
 
-@lab_test(hosts=3, deadline_s=30)
+@lab_test(tier="ci", hosts=3, deadline_s=30)
 def test_hosts_are_hosts(lab: Lab) -> None:
     for host in lab.hosts:
         assert host.run(["hostname"]).stdout == f"{host.name}\n"
@@ -45,7 +46,7 @@ def test_hosts_are_hosts(lab: Lab) -> None:
     assert len({host.machine_id for host in lab.hosts}) == 3
 
 
-@lab_test(hosts=2, deadline_s=30)
+@lab_test(tier="ci", hosts=2, deadline_s=30)
 def test_units_start_and_say_what_they_do(lab: Lab) -> None:
     lab.node1.write("/etc/systemd/system/hello.service",
                     "[Service]\nExecStart=/bin/sh -c 'echo hello; exec sleep 99'\n")
@@ -56,7 +57,7 @@ def test_units_start_and_say_what_they_do(lab: Lab) -> None:
                accept=lambda text: "]: hello\n" in text)
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_the_bus_and_systemctl_agree(lab: Lab) -> None:
     host, properties = lab.node1, list(bus.SIGNATURES)
     host.run(["systemd-run", "--unit=a\\x2db@1", "-pType=notify", "-pNotifyAccess=all", "sh", "-c",
@@ -69,7 +70,7 @@ def test_the_bus_and_systemctl_agree(lab: Lab) -> None:
     assert {unit["Id"]: unit for unit in host.show_units(patterns, properties)} == {unit["Id"]: unit for unit in units}
 
 
-@lab_test(hosts=2, deadline_s=30)
+@lab_test(tier="ci", hosts=2, deadline_s=30)
 def test_network_can_be_cut_and_blocked(lab: Lab) -> None:
     one, two = lab.hosts
     for host in lab.hosts:
@@ -96,7 +97,7 @@ def test_network_can_be_cut_and_blocked(lab: Lab) -> None:
     assert reaches(one, two.ip)
 
 
-@lab_test(hosts=2, deadline_s=30)
+@lab_test(tier="ci", hosts=2, deadline_s=30)
 def test_one_way_block_is_one_way(lab: Lab) -> None:
     one, two = lab.hosts
     receive = "import socket; s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.bind(('', 9)); " \
@@ -109,7 +110,7 @@ def test_one_way_block_is_one_way(lab: Lab) -> None:
     assert listening.communicate(timeout=10)[0] == "b'x'\n"
 
 
-@lab_test(hosts=2, deadline_s=30)
+@lab_test(tier="ci", hosts=2, deadline_s=30)
 def test_power_cut_keeps_the_disk_only(lab: Lab) -> None:
     one, two = lab.hosts
     serve_echo(two)
@@ -144,7 +145,7 @@ def test_power_cut_keeps_the_disk_only(lab: Lab) -> None:
     wait_until(lambda: reaches(two, one.ip) and reaches(one, two.ip), 20, "the network after the power cut")
 
 
-@lab_test(hosts=1, deadline_s=30)
+@lab_test(tier="ci", hosts=1, deadline_s=30)
 def test_orderly_reboot(lab: Lab) -> None:
     lab.node1.write("/etc/systemd/system/last.service", "[Service]\nExecStart=/bin/sleep infinity\n"
                     "ExecStopPost=/bin/touch /var/lib/fleet/farewell\n")
@@ -153,7 +154,7 @@ def test_orderly_reboot(lab: Lab) -> None:
     assert lab.node1.run(["ls", "/var/lib/fleet"]).stdout == "farewell\n"
 
 
-@lab_test(hosts=1, deadline_s=30)
+@lab_test(tier="ci", hosts=1, deadline_s=30)
 def test_a_command_ends_that_a_shutdown_has_stopped(lab: Lab) -> None:
     command = lab.node1.popen(["sh", "-c", "echo $$ >/run/stopped; kill -STOP $$"])
     wait_until(lambda: ") T " in Path(f"/proc/{command.pid}/stat").read_text(), 10, "nsenter to stop")
@@ -161,7 +162,7 @@ def test_a_command_ends_that_a_shutdown_has_stopped(lab: Lab) -> None:
     assert command.wait() == 0
 
 
-@lab_test(hosts=2, deadline_s=30)
+@lab_test(tier="ci", hosts=2, deadline_s=30)
 def test_a_cut_and_a_block_outlast_a_power_cut(lab: Lab) -> None:
     one, two = lab.hosts
     serve_echo(two)
@@ -176,7 +177,7 @@ def test_a_cut_and_a_block_outlast_a_power_cut(lab: Lab) -> None:
     wait_until(lambda: reaches(one, two.ip), 20, "the network after mend() and unblock()")
 
 
-@lab_test(hosts=1, deadline_s=30)
+@lab_test(tier="ci", hosts=1, deadline_s=30)
 def test_freeze_stops_time(lab: Lab) -> None:
     host = lab.node1
     host.write("/etc/systemd/system/tick.service",
@@ -198,7 +199,7 @@ def test_freeze_stops_time(lab: Lab) -> None:
     wait_until(lambda: ticks() > seen, 20, "the clock to tick on")
 
 
-@lab_test(hosts=2, disk_mb={1: 32}, deadline_s=30)
+@lab_test(tier="ci", hosts=2, disk_mb={1: 32}, deadline_s=30)
 def test_disk_of_a_given_size(lab: Lab) -> None:
     small, normal = lab.hosts
     fill = ["dd", "if=/dev/zero", "of=/var/lib/fleet/fill", "bs=1M", "count=40"]
@@ -212,7 +213,7 @@ def test_disk_of_a_given_size(lab: Lab) -> None:
     small.write("/var/lib/fleet/x", "x")
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_nothing_is_left_behind(lab: Lab) -> None:
     """Two labs at once; one ends in order, one is killed together with its test."""
     # Ctrl-C is ignored by what a shell starts in the background, so ask for it.

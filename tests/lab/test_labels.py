@@ -6,9 +6,10 @@ from __future__ import annotations
 import json
 
 from fleet import Cluster, write_service
-from testing import Needs
+from testing import Needs, lab_test
 from witness import homes, lives
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=2)
 
@@ -18,6 +19,7 @@ def running(cluster: Cluster) -> list[str]:
     return sorted(name.removesuffix(".service") for name in homes(cluster.hosts, "shop-*"))
 
 
+@lab_test(tier="ci")
 def test_units_stop_and_start_by_label(cluster: Cluster) -> None:
     one, two = cluster.hosts
     files = [write_service(one, "shop-db.service", {"Labels": "app=shop tier=back"}),

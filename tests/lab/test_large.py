@@ -14,6 +14,7 @@ from lab import Host, wait_until
 from testing import lab_test
 from witness import assert_stays, lives
 
+TOPIC = "faults"
 SIMULATED = 100
 AGENT_TTL_S = 10
 UNIT = "leased.service"
@@ -36,7 +37,7 @@ def connections(host: Host, to: Host) -> set[str]:
     return {line.split()[-2] for line in lines}
 
 
-@lab_test(hosts=5, conf={"agent_ttl": f"{AGENT_TTL_S}s", "voters": "3", "metadata": "real=yes"}, deadline_s=300, long=True)
+@lab_test(tier="long", hosts=5, conf={"agent_ttl": f"{AGENT_TTL_S}s", "voters": "3", "metadata": "real=yes"}, deadline_s=300)
 def test_a_lease_outlasts_the_leader_on_a_spare_connection(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()
@@ -77,7 +78,7 @@ def test_a_lease_outlasts_the_leader_on_a_spare_connection(cluster: Cluster) -> 
         assert len(cluster.units(successor)) == 1
 
 
-@lab_test(hosts=3, conf={"agent_ttl": f"{AGENT_TTL_S}s"}, deadline_s=300, long=True)
+@lab_test(tier="long", hosts=3, conf={"agent_ttl": f"{AGENT_TTL_S}s"}, deadline_s=300)
 def test_a_voter_stops_when_the_others_have_spare_connections(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()
@@ -128,7 +129,7 @@ def test_a_voter_stops_when_the_others_have_spare_connections(cluster: Cluster) 
         wait_until(lambda: running() == 0, 3 * AGENT_TTL_S, "the stop without a leader")
 
 
-@lab_test(hosts=3, conf={"agent_ttl": f"{AGENT_TTL_S}s"}, deadline_s=300, long=True)
+@lab_test(tier="long", hosts=3, conf={"agent_ttl": f"{AGENT_TTL_S}s"}, deadline_s=300)
 def test_the_leader_does_not_wait_for_missing_machines(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()

@@ -12,6 +12,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import Life, assert_stays, homes, lives, of_host, wait_once_each
 
+TOPIC = "faults"
 SHARED = True
 AGENT_TTL_S = 4
 STOP_S = 2
@@ -74,7 +75,7 @@ def check_moves(cluster: Cluster, home: Host, before: dict[str, list[Life]], end
     assert_alone(cluster.hosts, before, apart_s)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_a_host_is_cut_off(cluster: Cluster) -> None:
     before = start_all(cluster)
     home = others_of(cluster, cluster.wait_leader())[0]
@@ -90,7 +91,7 @@ def test_a_host_is_cut_off(cluster: Cluster) -> None:
     check_moves(cluster, home, before, home.mend)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_fleetd_is_killed_and_its_host_cut_off(cluster: Cluster) -> None:
     before = start_all(cluster)
     home = others_of(cluster, cluster.wait_leader())[0]
@@ -105,7 +106,7 @@ def test_fleetd_is_killed_and_its_host_cut_off(cluster: Cluster) -> None:
     check_moves(cluster, home, before, end)
 
 
-@lab_test(long=True, deadline_s=60)
+@lab_test(tier="long", deadline_s=60)
 def test_fleetd_is_frozen(cluster: Cluster) -> None:
     for freeze, thaw in (("kill", "--signal=STOP", "fleetd"), ("kill", "--signal=CONT", "fleetd")), \
                         (("freeze", "fleetd.service"), ("thaw", "fleetd.service")):
@@ -115,7 +116,7 @@ def test_fleetd_is_frozen(cluster: Cluster) -> None:
         check_moves(cluster, home, before, lambda: home.systemctl(*thaw))
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="slow", deadline_s=60)
 def test_fleetd_and_the_keeper_are_frozen_and_their_host_cut_off(cluster: Cluster) -> None:
     before = start_all(cluster)
     home = others_of(cluster, cluster.wait_leader())[0]
@@ -145,17 +146,17 @@ def freeze_and_thaw_the_leader(cluster: Cluster, *durations_s: float) -> None:
         assert_alone(cluster.hosts, before)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_the_leader_is_frozen_and_thawed(cluster: Cluster) -> None:
     freeze_and_thaw_the_leader(cluster, AGENT_TTL_S + 1)
 
 
-@lab_test(deadline_s=90, long=True)
+@lab_test(tier="long", deadline_s=90)
 def test_the_leader_is_frozen_for_several_times_the_ttl(cluster: Cluster) -> None:
     freeze_and_thaw_the_leader(cluster, 15, 30)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_the_leader_is_cut_off_with_what_it_runs(cluster: Cluster) -> None:
     before = start_all(cluster)
     leader = cluster.wait_leader()
@@ -163,7 +164,7 @@ def test_the_leader_is_cut_off_with_what_it_runs(cluster: Cluster) -> None:
     check_moves(cluster, leader, before, leader.mend, NEW_LEADER_S + MOVED_S)
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="slow", deadline_s=90)
 def test_a_leader_that_does_not_know_that_it_is_deposed(cluster: Cluster) -> None:
     """It stood still while another one was elected and has moved its units; then it goes on where it was, cut off, and
     takes itself for the leader for as long as libraft does. What it says to its own host must start nothing there."""
@@ -186,7 +187,7 @@ def test_a_leader_that_does_not_know_that_it_is_deposed(cluster: Cluster) -> Non
         assert_alone(cluster.hosts, before)
 
 
-@lab_test(deadline_s=90, long=True)
+@lab_test(tier="long", deadline_s=90)
 def test_one_way_cuts(cluster: Cluster) -> None:
     for is_deaf in (True, False):
         before = start_all(cluster)
@@ -205,7 +206,7 @@ def test_one_way_cuts(cluster: Cluster) -> None:
         check_moves(cluster, home, before, end)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="slow", deadline_s=60)
 def test_a_unit_that_will_not_stop(cluster: Cluster) -> None:
     before = start_all(cluster, behaviour="ignores",
                        service={"Restart": "always", "RestartSec": "100ms", "SendSIGKILL": "no",
@@ -216,7 +217,7 @@ def test_a_unit_that_will_not_stop(cluster: Cluster) -> None:
     check_moves(cluster, home, before, home.mend, apart_s=1)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_a_stop_that_would_leave_processes(cluster: Cluster) -> None:
     """By its own file such a unit is "inactive" while it runs on."""
     # It breathes for itself, and nothing of systemd's but its cgroup knows it.
@@ -232,7 +233,7 @@ def test_a_stop_that_would_leave_processes(cluster: Cluster) -> None:
             assert_alone(cluster.hosts, [f"worker-{unit}" for unit in before])
 
 
-@lab_test(deadline_s=60, long=True)
+@lab_test(tier="long", deadline_s=60)
 def test_many_at_once_need_no_reload(cluster: Cluster) -> None:
     """The token is new with every start, and systemd has to read it; but a reload for it would take its time."""
     def reloads() -> list[int]:
@@ -259,7 +260,7 @@ def test_many_at_once_need_no_reload(cluster: Cluster) -> None:
     assert_alone(cluster.hosts, units)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_an_operators_stop_is_not_fought(cluster: Cluster) -> None:
     before = start_all(cluster)
     home = others_of(cluster, cluster.wait_leader())[0]
@@ -269,7 +270,7 @@ def test_an_operators_stop_is_not_fought(cluster: Cluster) -> None:
     assert not lives(cluster.hosts, unit)
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_the_keeper_is_killed(cluster: Cluster) -> None:
     before = start_all(cluster)
     home = cluster.hosts[0]
@@ -309,7 +310,7 @@ def is_changed_behind_its_back(cluster: Cluster, unit: str) -> tuple[Host, Life]
     return home, old
 
 
-@lab_test(deadline_s=120, long=True)
+@lab_test(tier="long", deadline_s=120)
 def test_a_change_that_a_host_did_not_hear_of(cluster: Cluster) -> None:
     unit = "changed.service"
     home, old = is_changed_behind_its_back(cluster, unit)
@@ -326,7 +327,7 @@ def test_a_change_that_a_host_did_not_hear_of(cluster: Cluster) -> None:
     assert_alone(cluster.hosts, [unit])
 
 
-@lab_test(deadline_s=120, long=True)
+@lab_test(tier="long", deadline_s=120)
 def test_a_change_that_a_dead_host_did_not_hear_of(cluster: Cluster) -> None:
     unit = "changed.service"
     home, _ = is_changed_behind_its_back(cluster, unit)

@@ -19,6 +19,7 @@ from lab import Host, wait_until
 from testing import lab_test
 from witness import Life, fleetd_pid, homes, lives, wait_once_each
 
+TOPIC = "faults"
 AGENT_TTL_S = 3
 CONF = {"agent_ttl": f"{AGENT_TTL_S}s"}
 NAMES = [f"job@{number}.service" for number in range(15)]
@@ -198,11 +199,11 @@ def chaos(cluster: Cluster, seconds: float) -> None:
     assert_alone(cluster.hosts, LEASED, standstills=standstills)
 
 
-@lab_test(hosts=5, conf=CONF, deadline_s=240)
+@lab_test(tier="slow", hosts=5, conf=CONF, deadline_s=240)
 def test_random_faults(cluster: Cluster) -> None:
     chaos(cluster, 25)
 
 
-@lab_test(hosts=5, conf=CONF, long=True, deadline_s=1200)
+@lab_test(tier="long", hosts=5, conf=CONF, deadline_s=1200)
 def test_random_faults_for_ten_minutes(cluster: Cluster) -> None:
     chaos(cluster, 600)

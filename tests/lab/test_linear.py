@@ -8,8 +8,9 @@ import random
 import time
 
 from linear import DONE, REFUSED, UNKNOWN, Call, Unit, carry_out, contradiction
-from testing import Needs
+from testing import Needs, lab_test
 
+TOPIC = "consensus"
 SHARED = True
 NEEDS = Needs(hosts=1, deadline_s=60)
 
@@ -21,6 +22,7 @@ def call(begin: float, end: float, verb: str, unit: Unit = None, answer: str | U
     return Call("c", verb, text, state, expected, answer, begin, end)
 
 
+@lab_test(tier="ci")
 def test_histories_that_can_have_happened() -> None:
     histories: list[list[Call]] = [
         [],
@@ -40,6 +42,7 @@ def test_histories_that_can_have_happened() -> None:
         assert contradiction(history) == "", history
 
 
+@lab_test(tier="ci")
 def test_histories_that_cannot_have_happened() -> None:
     for history in (
         [call(0, 1, "get", answer=A)],
@@ -78,6 +81,7 @@ def by_trying(history: list[Call]) -> bool:
     return False
 
 
+@lab_test(tier="ci")
 def test_random_histories_are_judged_as_by_the_definition() -> None:
     dice = random.Random(1)
     verdicts = {True: 0, False: 0}
@@ -96,6 +100,7 @@ def test_random_histories_are_judged_as_by_the_definition() -> None:
     assert min(verdicts.values()) > 100, verdicts
 
 
+@lab_test(tier="ci")
 def test_long_histories_are_judged_soon() -> None:
     """3000 calls, about four of them at any time, and 25 of unknown outcome."""
     dice = random.Random(2)

@@ -8,6 +8,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import assert_nothing_bounced, assert_stays, fleetd_pid, homes, lives, of_host, start_jobs, wait_once_each
 
+TOPIC = "faults"
 SHARED = True
 AGENT_TTL_S = 4
 NEEDS = Needs(hosts=3, conf={"agent_ttl": f"{AGENT_TTL_S}s"})
@@ -28,17 +29,17 @@ def hangs_and_returns(cluster: Cluster, host: Host, seconds: float) -> None:
     assert_nothing_bounced(cluster, before)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_fleetd_of_the_leader_stopped_by_a_signal(cluster: Cluster) -> None:
     hangs_and_returns(cluster, cluster.wait_leader(), AGENT_TTL_S + 9)
 
 
-@lab_test(deadline_s=120, long=True)  # The next but three sees a hung follower, too.
+@lab_test(tier="long", deadline_s=120)  # The next but three sees a hung follower, too.
 def test_fleetd_of_a_follower_stopped_by_a_signal(cluster: Cluster) -> None:
     hangs_and_returns(cluster, cluster.others_of(cluster.wait_leader())[0], 15)
 
 
-@lab_test(deadline_s=180, long=True)
+@lab_test(tier="long", deadline_s=180)
 def test_fleetd_stopped_on_purpose_for_long(cluster: Cluster) -> None:
     """Of a follower and of the leader: with systemctl stop, for twice the ttl after that is known."""
     for pick in (lambda leader: cluster.others_of(leader)[0], lambda leader: leader):
@@ -53,7 +54,7 @@ def test_fleetd_stopped_on_purpose_for_long(cluster: Cluster) -> None:
         assert_nothing_bounced(cluster, before)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_a_host_that_dies_while_its_fleetd_is_stopped(cluster: Cluster) -> None:
     before = start_jobs(cluster, NAMES)
     host = cluster.others_of(cluster.wait_leader())[0]
@@ -67,7 +68,7 @@ def test_a_host_that_dies_while_its_fleetd_is_stopped(cluster: Cluster) -> None:
     cluster.wait_ready(3)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_a_host_that_is_shut_down_in_order(cluster: Cluster) -> None:
     """fleetd is stopped then, too, but not only fleetd: its units are placed on others."""
     start_jobs(cluster, NAMES)
@@ -77,7 +78,7 @@ def test_a_host_that_is_shut_down_in_order(cluster: Cluster) -> None:
     cluster.wait_ready(3)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_leader_host_frozen(cluster: Cluster) -> None:
     before = start_jobs(cluster, NAMES)
     frozen = cluster.wait_leader()
@@ -90,7 +91,7 @@ def test_leader_host_frozen(cluster: Cluster) -> None:
     assert_nothing_bounced(cluster, before)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_a_hung_host_that_dies_is_replaced(cluster: Cluster) -> None:
     before = start_jobs(cluster, NAMES)
     host = cluster.others_of(cluster.wait_leader())[0]
@@ -106,7 +107,7 @@ def test_a_hung_host_that_dies_is_replaced(cluster: Cluster) -> None:
     cluster.wait_ready(3)
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_a_hung_host_dies_and_another_one_has_its_address(cluster: Cluster) -> None:
     """Then somebody accepts connections at its address, but that proves nothing."""
     before = start_jobs(cluster, NAMES)
@@ -133,7 +134,7 @@ def test_a_hung_host_dies_and_another_one_has_its_address(cluster: Cluster) -> N
     cluster.wait_ready(3)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_a_host_that_reboots_within_the_ttl(cluster: Cluster) -> None:
     """Nobody has missed it, but nothing runs there any more: its units are started again, there and at once."""
     before = start_jobs(cluster, NAMES)
@@ -152,7 +153,7 @@ def test_a_host_that_reboots_within_the_ttl(cluster: Cluster) -> None:
 SLOWLY = "for i in 1 2 3; do kill -STOP $0; sleep 11; kill -CONT $0; sleep 0.03; done; kill -STOP $0"
 
 
-@lab_test(long=True, deadline_s=180)
+@lab_test(tier="long", deadline_s=180)
 def test_a_slow_fleetd_is_killed_and_nothing_starts(cluster: Cluster) -> None:
     """As on a host without free memory: fleetd runs only for moments, and neither it nor the stand-in starts in time."""
     before = start_jobs(cluster, NAMES)
@@ -174,6 +175,7 @@ def test_a_slow_fleetd_is_killed_and_nothing_starts(cluster: Cluster) -> None:
     cluster.wait_ready(3)
 
 
+@lab_test(tier="ci")
 def test_the_daemons_are_protected_up_to_the_root(cluster: Cluster) -> None:
     """The kernel protects a service only as far as its slices are protected."""
     host, daemons = cluster.hosts[0], ("fleetd.service", "fleet-lease.service", "fleet-stand-in.service")

@@ -10,8 +10,9 @@ from host import Host
 from kernel import wait_until
 from testing import Needs, lab_test
 
+TOPIC = "applications"
 SHARED = True
-NEEDS = Needs(hosts=3, deadline_s=180)
+NEEDS = Needs(hosts=3)
 
 
 def start(cluster: Cluster, name: str, service: dict[str, str] = {}, directory: str = "") -> tuple[Host, Host]:
@@ -34,6 +35,7 @@ def said(cluster: Cluster, host: Host, *arguments: str) -> str:
     return f"{result.returncode}: {result.stdout}{result.stderr}"
 
 
+@lab_test(tier="ci", deadline_s=180)
 def test_a_unit_moves_only_with_move_and_clean_deletes_its_state(cluster: Cluster) -> None:
     home, other = start(cluster, "db")
     drained = said(cluster, other, "drain", home.name)
@@ -53,7 +55,7 @@ def test_a_unit_moves_only_with_move_and_clean_deletes_its_state(cluster: Cluste
     assert [line.split()[4] for line in events.splitlines()] == ["unit.moved", "unit.cleaned"]
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_unit_waits_for_its_home_and_returns_with_its_data(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     home, other = start(cluster, "waits", {"DynamicUser": "yes"})
@@ -74,7 +76,7 @@ def test_a_unit_waits_for_its_home_and_returns_with_its_data(cluster: Cluster) -
     cluster.ctl(other, "destroy", "waits")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_home_with_an_empty_disk_does_not_start_the_unit(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     home, other = start(cluster, "empty")
@@ -90,7 +92,7 @@ def test_a_home_with_an_empty_disk_does_not_start_the_unit(cluster: Cluster) -> 
     cluster.ctl(other, "destroy", "empty")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_clean_empties_a_linked_or_mounted_directory(cluster: Cluster) -> None:
     def clean_after(name: str, change: str, service: dict[str, str] = {}) -> Host:
         home, other = start(cluster, name, service)
@@ -111,7 +113,7 @@ def test_clean_empties_a_linked_or_mounted_directory(cluster: Cluster) -> None:
     assert left(home, "/var/lib/dynamic", "/var/lib/private/dynamic") == []
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_clean_follows_no_link_of_the_services_user(cluster: Cluster) -> None:
     home, other = start(cluster, "pg", {"StateDirectory": "pg/15/main", "User": "daemon"}, "pg/15/main")
     cluster.ctl(other, "destroy", "pg")
@@ -128,7 +130,7 @@ def test_clean_follows_no_link_of_the_services_user(cluster: Cluster) -> None:
     assert home.run(["find", "/var/lib/pg"]).stdout.split() == ["/var/lib/pg", "/var/lib/pg/15"]
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_clean_spares_what_is_mounted_below_the_directory(cluster: Cluster) -> None:
     home, other = start(cluster, "outer")
     cluster.ctl(other, "destroy", "outer")
@@ -143,7 +145,7 @@ def test_clean_spares_what_is_mounted_below_the_directory(cluster: Cluster) -> N
     home.run(["ls", "/srv/shared/data", "/var/lib/outer/starts"])
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_directory_below_a_closed_one_is_checked(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     for host in cluster.hosts:
@@ -162,7 +164,7 @@ def test_a_directory_below_a_closed_one_is_checked(cluster: Cluster) -> None:
     assert cluster.wait_active("closed.service") == [other]
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_failed_run_gives_a_home(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     one.write("/root/tick/tick.service",
@@ -173,7 +175,7 @@ def test_a_failed_run_gives_a_home(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "tick.*")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_rollback_says_that_it_ends_stickiness(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     state = {"StateDirectory": "back"}
@@ -189,7 +191,7 @@ def test_a_rollback_says_that_it_ends_stickiness(cluster: Cluster) -> None:
     assert warned.startswith("0:") and "revision 1 of back.service is not sticky" in warned, warned
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_timer_waits_with_a_service_that_is_tied_to_a_lost_home(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     home, other = start(cluster, "store")
@@ -206,7 +208,7 @@ def test_a_timer_waits_with_a_service_that_is_tied_to_a_lost_home(cluster: Clust
     wait_until(lambda: home.is_active("dump.timer"), 60, "the timer to return")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_removed_home_names_the_way_out(cluster: Cluster) -> None:
     """The last test, because it takes a host away."""
     cluster.wait_voters(3)

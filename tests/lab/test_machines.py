@@ -8,6 +8,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import assert_stays, homes, lives, of_host, wait_once_each
 
+TOPIC = "features"
 SHARED = True
 AGENT_TTL_S = 3
 NEEDS = Needs(hosts=6, conf={"agent_ttl": f"{AGENT_TTL_S}s", "voters": "3"})
@@ -26,6 +27,7 @@ def states(cluster: Cluster, asked: Host) -> dict[str, str]:
     return {cluster.host_of(machine.id).name: machine.state for machine in cluster.machines(asked)}
 
 
+@lab_test(tier="ci")
 def test_a_cordoned_host_gets_nothing_new(cluster: Cluster) -> None:
     start_jobs(cluster)
     before = wait_once_each(cluster.hosts, NAMES, 10)
@@ -49,7 +51,7 @@ def test_a_cordoned_host_gets_nothing_new(cluster: Cluster) -> None:
 WATCHED = "/bin/sh -c 'echo up $(date +%%s%%N) >>/var/log-%n; sleep 0.5; systemd-notify --ready; exec sleep infinity'"
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_drain_starts_the_new_copy_first(cluster: Cluster) -> None:
     start_jobs(cluster)
     one, drained = cluster.hosts[0], cluster.hosts[4]
@@ -93,6 +95,7 @@ def test_drain_starts_the_new_copy_first(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "*")
 
 
+@lab_test(tier="ci")
 def test_a_unit_that_cannot_run_elsewhere_runs_on(cluster: Cluster) -> None:
     """systemd calls a simple service active before it has found the program."""
     cluster.wait_ready(len(cluster.hosts))
@@ -115,7 +118,7 @@ def test_a_unit_that_cannot_run_elsewhere_runs_on(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "*")
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_half_of_the_hosts_lost_at_once(cluster: Cluster) -> None:
     start_jobs(cluster)
     cluster.wait_voters(3)

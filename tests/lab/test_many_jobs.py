@@ -11,6 +11,7 @@ from fleet import Cluster
 from lab import Host, wait_until
 from testing import lab_test
 
+TOPIC = "faults"
 JOBS = 1000
 LEDGER = "/root/ledger"
 UNIT = f"""[Service]
@@ -36,7 +37,7 @@ def runs_of_jobs(cluster: Cluster, asked: Host) -> dict[str, list[tuple[str, str
     return found
 
 
-@lab_test(hosts=3, deadline_s=1800, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=1800)
 def test_each_of_a_thousand_jobs_succeeds_once(cluster: Cluster) -> None:
     first = cluster.hosts[0]
     first.write("/root/units/many@.service", UNIT)

@@ -13,8 +13,10 @@ from test_clocks import wait_problems
 from test_joining import by_hand, join, token_of
 from testing import lab_test
 
+TOPIC = "faults"
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_wrong_clocks_new_addresses_and_equal_names(lab: Lab) -> None:
     one, two = lab.hosts
     clock.install(two)
@@ -51,7 +53,7 @@ def test_wrong_clocks_new_addresses_and_equal_names(lab: Lab) -> None:
     assert one.show("kept.service", "MainPID") == pid
 
 
-@lab_test(hosts=2, long=True, deadline_s=180)
+@lab_test(tier="long", hosts=2, deadline_s=180)
 def test_a_founder_that_has_left_founds_no_cluster(cluster: Cluster) -> None:
     """Its fleet.conf still has bootstrap = true."""
     one, two = cluster.hosts
@@ -63,7 +65,7 @@ def test_a_founder_that_has_left_founds_no_cluster(cluster: Cluster) -> None:
     assert "superseded" not in one.run(["ls", "/var/lib/fleet"]).stdout
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_checks_have_the_groups_and_limits_of_their_unit(cluster: Cluster) -> None:
     """As "exec" did not in containers/podman#9986 and moby/moby#37667."""
     [host] = cluster.hosts
@@ -76,7 +78,7 @@ def test_checks_have_the_groups_and_limits_of_their_unit(cluster: Cluster) -> No
     assert host.is_active("checked.service")
 
 
-@lab_test(hosts=1, long=True, conf={"agent_ttl": "60s"})
+@lab_test(tier="long", hosts=1, conf={"agent_ttl": "60s"})
 def test_the_drop_in_of_a_lease_is_removed_while_fleetd_is_stopped(cluster: Cluster) -> None:
     [host] = cluster.hosts
     cluster.ctl(host, "start", write_service(host, "leased.service", {"OnDisconnect": "stop"}))

@@ -13,6 +13,7 @@ from prometheus import EXAMPLES, Prometheus, promtool
 from testing import lab_test
 from witness import assert_stays
 
+TOPIC = "observing"
 CONF = {"metrics_listen": "0.0.0.0", "agent_ttl": "5s", "voters": "3"}
 ODD_NAME = "odd\\x2dname.service"
 LISTEN = "systemd-socket-activate --accept --listen=8080 /bin/true"
@@ -45,7 +46,7 @@ def kinds_in_events(host: Host) -> set[str]:
     return {key[0] for key, kind in last.items() if kind == "problem.began"}
 
 
-@lab_test(hosts=2, conf=CONF)
+@lab_test(tier="ci", hosts=2, conf=CONF)
 def test_status_and_metrics_say_what_is_wrong(cluster: Cluster) -> None:
     one, two = cluster.hosts
     cluster.ctl(one, "start", "--no-block", write_service(one, "web@.service", WEB, LISTEN),
@@ -81,7 +82,7 @@ def test_status_and_metrics_say_what_is_wrong(cluster: Cluster) -> None:
     assert cluster.ctl(two, "is-system-running").stdout == "running\n"
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_promtool_accepts_the_examples(lab: Lab) -> None:
     promtool("check", "config", EXAMPLES / "prometheus.yml")
     promtool("test", "rules", EXAMPLES / "fleet.rules.test.yml")
@@ -216,7 +217,7 @@ def check_problems_of_machines(w: Watched) -> None:
     w.expect()
 
 
-@lab_test(hosts=5, long=True, deadline_s=600, disk_mb=256, conf=CONF)
+@lab_test(tier="long", hosts=5, deadline_s=600, disk_mb=256, conf=CONF)
 def test_each_kind_of_problem_in_status_events_and_alerts(cluster: Cluster) -> None:
     watched = Watched(cluster)
     check_that_routine_is_no_problem(watched)
@@ -228,7 +229,7 @@ def problems_of(cluster: Cluster, unit: str) -> list[dict[str, Any]]:
     return [problem for problem in status_of(cluster, cluster.hosts[0])["problems"] if problem["unit"] == unit]
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_units_that_cannot_be_prepared_have_a_problem(cluster: Cluster) -> None:
     [one] = cluster.hosts
     one.run(["mount", "--make-rshared", "/"])
@@ -255,7 +256,7 @@ def test_units_that_cannot_be_prepared_have_a_problem(cluster: Cluster) -> None:
     assert events and len(events) == len(set(events)), events  # No retry has ended a problem, and begun it again.
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_an_error_at_a_stop_is_no_failure(cluster: Cluster) -> None:
     first = cluster.hosts[0]
     command = """/bin/sh -c 'trap "exit 3" TERM; touch /run/grumpy; sleep infinity & wait'"""

@@ -16,6 +16,7 @@ from lab import Host, wait_until
 from pages import Reader
 from testing import NotHere, lab_test
 
+TOPIC = "streams"
 DB = "db.service"
 # The tasks of protocol/move_task.h at which a test holds a move, and the unit's own stop.
 PHASES = {"copy": "3", "stop": "stop", "finish": "4", "install": "6", "retire": "7"}
@@ -122,7 +123,7 @@ def leftovers(cluster: Cluster, directory: str = "var/lib") -> list[str]:
     return [f"{host.name}:{path.name}" for host in cluster.hosts for path in (host.root / directory).glob(".fleet-move-*")]
 
 
-@lab_test(hosts=2, deadline_s=300, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=300)
 def test_every_kind_of_file_moves_there_and_back(cluster: Cluster) -> None:
     source = start_counter(cluster, "StateDirectory=db db/inner")
     [target] = cluster.others_of(source)
@@ -165,7 +166,7 @@ def test_every_kind_of_file_moves_there_and_back(cluster: Cluster) -> None:
     assert settle(cluster) is source
 
 
-@lab_test(hosts=2, deadline_s=300, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=300)
 def test_a_refused_or_cancelled_move_leaves_the_unit_at_home(cluster: Cluster) -> None:
     source = start_counter(cluster, "StateDirectory=db", "[X-Fleet]", "ExecPrepare=/bin/test ! -e /run/unfit")
     [target] = cluster.others_of(source)
@@ -195,7 +196,7 @@ def test_a_refused_or_cancelled_move_leaves_the_unit_at_home(cluster: Cluster) -
     assert settle(cluster) is source and not leftovers(cluster) and not (target.root / "var/lib/db").exists()
 
 
-@lab_test(hosts=2, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=120)
 def test_the_last_pass_reads_only_changed_files_and_finds_all(cluster: Cluster) -> None:
     """Unlike the root of a host, this directory is on a real file system, where time stamps can show the counter's writes."""
     data = "/var/lib/containers/db"
@@ -214,7 +215,7 @@ def test_the_last_pass_reads_only_changed_files_and_finds_all(cluster: Cluster) 
     assert 0 < total_bytes < 100, total_bytes
 
 
-@lab_test(hosts=2, deadline_s=200, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=200)
 def test_a_renamed_file_and_an_earlier_directory_arrive(cluster: Cluster) -> None:
     source = start_counter(cluster, "StateDirectory=db")
     [target] = cluster.others_of(source)
@@ -232,7 +233,7 @@ def test_a_renamed_file_and_an_earlier_directory_arrive(cluster: Cluster) -> Non
     assert settle(cluster) is target
 
 
-@lab_test(hosts=2, deadline_s=200, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=200)
 def test_a_process_outlives_its_unit(cluster: Cluster) -> None:
     cluster.ctl(cluster.hosts[0], "start", write(
         cluster, DB, "[Service]", "StateDirectory=db", "KillMode=process",
@@ -249,7 +250,7 @@ def test_a_process_outlives_its_unit(cluster: Cluster) -> None:
     assert target.read("/var/lib/db/log") == "late\nlate\n"
 
 
-@lab_test(hosts=2, deadline_s=200, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=200)
 def test_a_run_begins_as_its_timer_stops(cluster: Cluster) -> None:
     source = start_counter(cluster, "StateDirectory=db")
     [target] = cluster.others_of(source)
@@ -268,7 +269,7 @@ def test_a_run_begins_as_its_timer_stops(cluster: Cluster) -> None:
     assert cluster.wait_active("dump.timer") == [target]
 
 
-@lab_test(hosts=2, deadline_s=200, long=True, conf={"feature_level": "11"})
+@lab_test(tier="long", hosts=2, deadline_s=200, conf={"feature_level": "11"})
 def test_a_socket_activated_service_moves_after_an_upgrade(cluster: Cluster) -> None:
     def visit(host: Host) -> list[str]:
         return host.run(["bash", "-c", "cat </dev/tcp/127.0.0.1/7000"]).stdout.split()
@@ -293,7 +294,7 @@ def test_a_socket_activated_service_moves_after_an_upgrade(cluster: Cluster) -> 
     assert visit(target) == [source.name, target.name]
 
 
-@lab_test(hosts=2, deadline_s=400, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=400)
 def test_a_pod_moves_with_all_its_volumes(cluster: Cluster) -> None:
     image = give_podman(cluster).push("plain:1", Image("", {"start": "echo start >>/data/log; exec sleep 999"}))
     write(cluster, "blog/blog.pod", "[Pod]")
@@ -310,7 +311,7 @@ def test_a_pod_moves_with_all_its_volumes(cluster: Cluster) -> None:
                    accept=lambda text: text == "start\n" * 2 * starts)
 
 
-@lab_test(hosts=2, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=120)
 def test_rsync_sees_only_its_directory(cluster: Cluster) -> None:
     [target] = cluster.others_of(start_counter(cluster, "StateDirectory=db"))
     target.write("/usr/local/bin/rsync", """#!/bin/sh
@@ -341,7 +342,7 @@ def in_each_phase(cluster: Cluster, fault: Callable[[Host, Host], None], directo
     return succeeded
 
 
-@lab_test(hosts=3, deadline_s=400, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=400)
 def test_the_leader_is_killed_in_each_phase(cluster: Cluster) -> None:
     def kill(source: Host, target: Host) -> None:
         cluster.wait_leader().systemctl("kill", "--signal=KILL", "fleetd")
@@ -359,19 +360,19 @@ def cut_power(cluster: Cluster, host: Host) -> None:
     host.boot()
 
 
-@lab_test(hosts=3, deadline_s=600, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=600)
 def test_the_source_loses_power_in_each_phase(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     assert in_each_phase(cluster, lambda source, target: cut_power(cluster, source))[-2:] == ["install", "retire"]
 
 
-@lab_test(hosts=3, deadline_s=600, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=600)
 def test_the_target_loses_power_in_each_phase(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     assert in_each_phase(cluster, lambda source, target: cut_power(cluster, target))[-2:] == ["install", "retire"]
 
 
-@lab_test(hosts=2, deadline_s=400, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=400)
 def test_the_disk_of_the_target_fills_in_each_phase(cluster: Cluster) -> None:
     """On tmpfs, no time stamp shows the counter's writes."""
     def fill(source: Host, target: Host) -> None:
@@ -388,7 +389,7 @@ def test_the_disk_of_the_target_fills_in_each_phase(cluster: Cluster) -> None:
     assert in_each_phase(cluster, fill, "small/db") == ["install", "retire"]
 
 
-@lab_test(hosts=2, deadline_s=400, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=400)
 def test_a_backup_from_each_phase_is_restored_after_a_move_back(cluster: Cluster) -> None:
     """The restored move must touch no current data. A committed one names the outdated home, so the user has to choose."""
     first, second = cluster.hosts
@@ -415,7 +416,7 @@ def test_a_backup_from_each_phase_is_restored_after_a_move_back(cluster: Cluster
         assert settle(cluster) is source
 
 
-@lab_test(hosts=2, long=True)
+@lab_test(tier="long", hosts=2)
 def test_the_guide(cluster: Cluster) -> None:
     Reader(cluster, TOP / "docs/guide/moving.md").follow()
 
@@ -458,7 +459,7 @@ def move_under_pgbench(cluster: Cluster, data: str) -> Host:
     return source
 
 
-@lab_test(hosts=2, deadline_s=900, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=900)
 def test_postgresql_moves_as_a_service(cluster: Cluster) -> None:
     for host in cluster.hosts:
         host.write("/usr/local/bin/database", postgres_script("/var/lib/pg"))
@@ -467,7 +468,7 @@ def test_postgresql_moves_as_a_service(cluster: Cluster) -> None:
     move_under_pgbench(cluster, "/var/lib/pg")
 
 
-@lab_test(hosts=2, deadline_s=900, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=900)
 def test_postgresql_moves_as_a_container(cluster: Cluster) -> None:
     files = {"database": postgres_script("/data"), "etc/passwd": "pg:x:999:999::/:\n"}
     config = {"User": "999", "Cmd": ["sh", "/database"], "StopSignal": "SIGINT"}

@@ -9,11 +9,12 @@ from fleet import TOP, Cluster, write_service
 from lab import Host, wait_until
 from testing import lab_test
 
+TOPIC = "upgrades"
 API = "http://{}:49153/fleet/v1/units/web.service"
 UNIT = '{"desiredState":"launched","options":[{"section":"Service","name":"ExecStart","value":"/bin/sleep infinity"}]}'
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_old_names_work(cluster: Cluster) -> None:
     """Drop-ins, units and hands that say "fleet" mean fleetd."""
     [one] = cluster.hosts
@@ -35,7 +36,7 @@ def put(host: Host, ip: str) -> str:
                      "-d", UNIT, API.format(ip)], check=False).stdout
 
 
-@lab_test(hosts=2, conf={"api_http_listen": "0.0.0.0"}, deadline_s=60)
+@lab_test(tier="ci", hosts=2, conf={"api_http_listen": "0.0.0.0"}, deadline_s=60)
 def test_plain_http_for_old_clients(cluster: Cluster) -> None:
     one, two = cluster.hosts
     assert "every client that reaches this address has the role viewer" in two.journal("fleetd")
@@ -51,7 +52,7 @@ def test_plain_http_for_old_clients(cluster: Cluster) -> None:
     assert put(two, "127.0.0.1") == "403"
 
 
-@lab_test(hosts=2, deadline_s=60)
+@lab_test(tier="ci", hosts=2, deadline_s=60)
 def test_units_move_as_the_page_says(cluster: Cluster) -> None:
     """Out of one cluster and into another: here into the same one, after all was destroyed there."""
     one = cluster.hosts[0]
@@ -75,7 +76,7 @@ def test_units_move_as_the_page_says(cluster: Cluster) -> None:
     cluster.wait_active("c@1.service")
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_a_unit_that_requires_the_old_socket(cluster: Cluster) -> None:
     """systemd opens it only while fleetd is stopped: docs/guide/migration.md says how."""
     [one] = cluster.hosts

@@ -12,6 +12,7 @@ from lab import Lab, wait_until
 from pages import Reader, form, on_terminal
 from testing import lab_test
 
+TOPIC = "compose"
 SLEEP = "[Service]\nExecStart=/bin/sh -c 'echo I am %n; exec sleep infinity'\n"
 COMMAND = "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo %n >>/run/ran'\n"
 QUICK = "[X-Fleet]\nUpdateWatchSec=100ms\n"
@@ -29,7 +30,7 @@ FILES = {
 }
 
 
-@lab_test(hosts=2, deadline_s=300, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=300)
 def test_commands_take_a_name(cluster: Cluster) -> None:
     host, other = cluster.hosts
 
@@ -120,7 +121,7 @@ def test_commands_take_a_name(cluster: Cluster) -> None:
     assert ctl("list-unit-files", "--no-legend", "--fields=unit") == "one.service\n" and pids("one.service") == bystander
 
 
-@lab_test(hosts=1, deadline_s=300, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=300)
 def test_a_pod_with_a_volume_and_a_url(cluster: Cluster) -> None:
     [host] = cluster.hosts
     registry = give_podman(cluster)
@@ -147,6 +148,6 @@ def test_a_pod_with_a_volume_and_a_url(cluster: Cluster) -> None:
     assert "rows" not in podman(host, "volume", "ls")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_guide_applications(lab: Lab) -> None:
     Reader(form(lab), TOP / "docs/guide/applications.md").follow()

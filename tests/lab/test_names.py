@@ -14,6 +14,7 @@ from fleet import TOP, Cluster, install_names, write_service
 from lab import Host, Lab, wait_until
 from testing import NotHere, lab_test
 
+TOPIC = "features"
 SOCKET = "/run/fleet/names.sock"
 RECORDS = "/root/names.json"
 
@@ -66,7 +67,7 @@ def getent(host: Host, name: str, database: str = "ahostsv4") -> set[str]:
     return {line.split()[0] for line in host.run(["getent", database, name], check=False).stdout.splitlines()}
 
 
-@lab_test(hosts=1, deadline_s=90)
+@lab_test(tier="ci", hosts=1, deadline_s=90)
 def test_two_hundred_instances(lab: Lab) -> None:
     [host] = lab.hosts
     assert lab.build is not None
@@ -94,7 +95,7 @@ def test_two_hundred_instances(lab: Lab) -> None:
     wait_until(lambda: getent(host, "all.web.fleet.internal"), 5, "the only instance", accept=lambda found: found == {"10.2.0.1"})
 
 
-@lab_test(hosts=1, deadline_s=90)
+@lab_test(tier="ci", hosts=1, deadline_s=90)
 def test_answers_outlive_what_is_behind_them(lab: Lab) -> None:
     [host] = lab.hosts
     assert lab.build is not None
@@ -122,7 +123,7 @@ def test_answers_outlive_what_is_behind_them(lab: Lab) -> None:
     assert answered > 0 and refused == 0, (answered, refused)
 
 
-@lab_test(hosts=1, deadline_s=90)
+@lab_test(tier="ci", hosts=1, deadline_s=90)
 def test_slow_clients_keep_nobody_out(lab: Lab) -> None:
     [host] = lab.hosts
     assert lab.build is not None
@@ -147,7 +148,7 @@ time.sleep(1000)
     host.systemctl("stop", "slow")
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_a_host_says_what_is_missing(lab: Lab) -> None:
     [host] = lab.hosts
     assert lab.build is not None
@@ -217,7 +218,7 @@ def start_resolved(host: Host) -> None:
     host.systemctl("start", "systemd-resolved.service")
 
 
-@lab_test(hosts=1, deadline_s=120)
+@lab_test(tier="ci", hosts=1, deadline_s=120)
 def test_with_systemd_resolved(lab: Lab) -> None:
     [host] = lab.hosts
     assert lab.build is not None
@@ -278,7 +279,7 @@ def changed_at(host: Host, *addresses: str) -> float:
     return wait_until(when, 20, f"web to be at {addresses or 'no address'}", accept=lambda at: at > 0)
 
 
-@lab_test(hosts=3, deadline_s=150, conf={"agent_ttl": "4s"})
+@lab_test(tier="ci", hosts=3, deadline_s=150, conf={"agent_ttl": "4s"})
 def test_names_follow_the_units(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     for host in (two, three):

@@ -8,9 +8,10 @@ from typing import Any
 
 from fleet import TOP, Cluster, install_names, write_service
 from lab import Host, wait_until
-from testing import Needs
+from testing import Needs, lab_test
 from witness import assert_stays, lives
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3, conf={"agent_ttl": "6s"})
 SOCKET = "/run/fleet/names.sock"
@@ -83,6 +84,7 @@ def asked(host: Host, program: str) -> Any:
     return json.loads(host.run(python("root", ASK + program), timeout=90).stdout)
 
 
+@lab_test(tier="slow")
 def test_thousands_of_lookups_leave_the_session_alone(cluster: Cluster) -> None:
     host = prepared(cluster)
     cluster.wait_voters(3)
@@ -105,6 +107,7 @@ def test_thousands_of_lookups_leave_the_session_alone(cluster: Cluster) -> None:
     cluster.ctl(host, "destroy", "alone.service")
 
 
+@lab_test(tier="ci")
 def test_a_name_is_answered_once_and_only_a_valid_one(cluster: Cluster) -> None:
     host = prepared(cluster)
     name = f"{host.name}.machine"
@@ -112,6 +115,7 @@ def test_a_name_is_answered_once_and_only_a_valid_one(cluster: Cluster) -> None:
     assert host.run(["getent", "hosts", "we=b.fleet.internal"], check=False).returncode == 2
 
 
+@lab_test(tier="ci")
 def test_one_client_cannot_take_all_watches(cluster: Cluster) -> None:
     host = prepared(cluster)
     # fleetd handles a request as a whole, so the first response shows that it has taken all the watches that it will.
@@ -131,6 +135,7 @@ print(json.dumps(found))
     assert "status: NXDOMAIN" in found, found
 
 
+@lab_test(tier="ci")
 def test_no_user_can_respond_for_a_stopped_fleet_dns(cluster: Cluster) -> None:
     host = prepared(cluster)
     for listen in ("0.0.0.0:7353", "127.0.0.1:5399", "127.0.0.1:7353"):
@@ -148,6 +153,7 @@ def test_no_user_can_respond_for_a_stopped_fleet_dns(cluster: Cluster) -> None:
         wait_until(lambda: own_address(host), 15, "the name", accept=lambda found: found == host.ip)
 
 
+@lab_test(tier="ci")
 def test_other_users_cannot_use_the_socket(cluster: Cluster) -> None:
     host = prepared(cluster)
     program = ASK + "ask(connect(), ['web'])"

@@ -14,6 +14,7 @@ from fleet import Cluster, install_names, write_service
 from lab import Host, wait_until
 from testing import lab_test
 
+TOPIC = "speed"
 ALONE = True
 MEASURES = True
 
@@ -81,7 +82,7 @@ def changed_at(client: Host, count: int) -> float:
                             accept=lambda words: words[-1:] == [str(count)])[-2])
 
 
-@lab_test(deadline_s=90, conf={"agent_ttl": f"{TTL_S}s"}, long=True)
+@lab_test(tier="long", deadline_s=90, conf={"agent_ttl": f"{TTL_S}s"})
 def test_how_long_an_old_answer_lasts(cluster: Cluster) -> None:
     leader, home, client = begin(cluster)
     # Without a unit that refers to it, systemd would forget the timestamps of a stopped web@2.
@@ -136,7 +137,7 @@ def used_ticks(hosts: list[Host]) -> list[int]:
     return [now - then for now, then in zip(read(), before)]
 
 
-@lab_test(deadline_s=90, long=True)
+@lab_test(tier="long", deadline_s=90)
 def test_many_queries_do_not_disturb_fleetd(cluster: Cluster) -> None:
     leader, _, client = begin(cluster)
     client.systemctl("stop", "watch")

@@ -9,6 +9,7 @@ from test_names_limits import LOOK_UP, python
 from test_versions import previous_build, start_old, switch
 from testing import lab_test
 
+TOPIC = "upgrades"
 BEFORE_THE_GROUP = "e162bde8"  # 2.6.0
 
 
@@ -30,7 +31,7 @@ def lead(cluster: Cluster, host: Host) -> None:
     cluster.wait_ready()
 
 
-@lab_test(hosts=3, long=True, deadline_s=900)
+@lab_test(tier="long", hosts=3, deadline_s=900)
 def test_names_during_an_upgrade(lab: Lab) -> None:
     cluster, _ = start_old(lab, BEFORE_THE_GROUP, {"agent_ttl": "6s", "voters": "3"})
     old = previous_build(BEFORE_THE_GROUP)

@@ -11,6 +11,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import assert_stays
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=2)
 SLEEPS = "ExecStart=/bin/sleep infinity"
@@ -45,6 +46,7 @@ def kill_and_wait(host: Host, unit: str) -> None:
     wait_until(lambda: host.main_pid(unit), 15, f"systemd to restart {unit}", accept=lambda pid: pid not in (0, before))
 
 
+@lab_test(tier="ci")
 def test_a_release_waits_for_its_migration(cluster: Cluster) -> None:
     one = cluster.hosts[0]
 
@@ -79,6 +81,7 @@ def start_with_job(cluster: Cluster, name: str, host: Host, dependency: str, *xf
                       "[Service]", SLEEPS, "Restart=always", "[X-Fleet]", *xfleet))
 
 
+@lab_test(tier="ci")
 def test_a_required_job_runs_once(cluster: Cluster) -> None:
     one, two = cluster.hosts
     start_with_job(cluster, "app", two, "Requires", "MachineOf=app-job.service")
@@ -93,7 +96,7 @@ def test_a_required_job_runs_once(cluster: Cluster) -> None:
                accept=lambda text: len(text.split()) == 2)
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_a_required_job_is_not_needed_on_the_host(cluster: Cluster) -> None:
     one, two = cluster.hosts
     start_with_job(cluster, "far", one, "Requires", on(two))
@@ -114,7 +117,7 @@ def test_a_required_job_is_not_needed_on_the_host(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "far.service", "near.service", "near-job.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_apply_does_not_wait_for_what_needs_a_failed_unit(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     store = ["[X-Fleet]", "Announce=5000", "UpdateWatchSec=1s"]
@@ -133,7 +136,7 @@ def test_apply_does_not_wait_for_what_needs_a_failed_unit(cluster: Cluster) -> N
     cluster.ctl(one, "destroy", "store.service", "fill.service", "front@.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_apply_reports_failures_while_a_job_runs(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     write_job(one, "i/slow.service", "exec sleep infinity")
@@ -151,7 +154,7 @@ def test_apply_reports_failures_while_a_job_runs(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "slow.service", "broken.service", "looping.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_missing_need_is_reported_first(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     unit = write(one, "typo.service", "[Service]", SLEEPS, "[X-Fleet]", "Needs=nosuch nosuch.service")
@@ -162,7 +165,7 @@ def test_a_missing_need_is_reported_first(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "typo.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_variables_of_needs_are_defaults(cluster: Cluster) -> None:
     one = cluster.hosts[0]
 
@@ -184,7 +187,7 @@ def test_the_variables_of_needs_are_defaults(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "own.service", "db.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_rollout_waits_for_a_need_that_it_adds(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     xfleet = ["[X-Fleet]", on(one), "UpdateWatchSec=100ms"]
@@ -210,7 +213,7 @@ def follower(cluster: Cluster) -> tuple[Host, Host]:
     return leader, next(host for host in cluster.hosts if host is not leader)
 
 
-@lab_test(long=True, deadline_s=180)
+@lab_test(tier="long", deadline_s=180)
 def test_a_unit_waits_only_for_a_while_after_a_short_reboot(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     leader, home = follower(cluster)
@@ -227,7 +230,7 @@ def test_a_unit_waits_only_for_a_while_after_a_short_reboot(cluster: Cluster) ->
     cluster.ctl(one, "destroy", "api.service", "base.service")
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_a_required_job_runs_once_without_a_leader(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     leader, home = follower(cluster)

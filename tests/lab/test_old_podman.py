@@ -14,6 +14,7 @@ from lab import Host, wait_until
 from testing import lab_test
 from witness import lives
 
+TOPIC = "containers"
 ELSEWHERE = "/usr/lib/podman/quadlet"  # As on Arch.
 STAND_IN = r"""#!/bin/sh
 [ "$1" != -version ] || exec echo 4.9.3
@@ -34,7 +35,7 @@ def use_old_generator(cluster: Cluster, host: Host) -> None:
     wait_until(lambda: "podman=4.9.3" in cluster.ctl(host, "list-machines", "--full").stdout, 30, "the older version")
 
 
-@lab_test(hosts=2, deadline_s=400, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=400)
 def test_podman_4_9(cluster: Cluster) -> None:
     old, new = cluster.hosts
     root = "/usr/share/nginx/html"

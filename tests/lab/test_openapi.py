@@ -12,6 +12,7 @@ from lab import Host, Lab, wait_until
 from pages import install
 from testing import NotHere, lab_test
 
+TOPIC = "automation"
 DESCRIPTION = TOP / "data" / "openapi.json"
 SOCKET = "/run/recorder.sock"
 RECORDS = "/root/records"
@@ -83,7 +84,7 @@ def run(host: Host, line: str) -> None:
     host.run(["sh", "-c", PRELUDE + line], timeout=180)
 
 
-@lab_test(hosts=3, deadline_s=900, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=900)
 def test_real_requests_and_responses_match_the_description(lab: Lab) -> None:
     cluster = install(lab)
     one, two, three = lab.hosts

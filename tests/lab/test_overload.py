@@ -12,6 +12,7 @@ from fleet import PORT, TOP, Cluster, write_service
 from lab import Host, wait_until
 from testing import Needs, lab_test
 
+TOPIC = "speed"
 SHARED = True
 ALONE = True
 NEEDS = Needs(hosts=3)
@@ -24,7 +25,7 @@ def dialled(host: Host) -> set[str]:
     return {line.split()[-1].rpartition(":")[0] for line in lines}
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_voters_do_not_wait_for_a_killed_leader(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()
@@ -36,7 +37,7 @@ def test_voters_do_not_wait_for_a_killed_leader(cluster: Cluster) -> None:
     assert any("has closed its connections" in host.journal("fleetd.service") for host in (one, two))
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_a_thousand_hosts_lose_their_leader(cluster: Cluster) -> None:
     """With the benchmark's simulated hosts, beside the lab."""
     done = subprocess.run([sys.executable, "-B", TOP / "tests/bench/cluster.py", "--build", cluster.build, "--hosts=1000",
@@ -56,52 +57,52 @@ def survive(cluster: Cluster, *arguments: str) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_a_leader_stands_still_and_returns(cluster: Cluster) -> None:
     survive(cluster, "standstill")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_all_voters_restart_together(cluster: Cluster) -> None:
     survive(cluster, "restart")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_leases_outlast_restarts_kills_and_a_rotation(cluster: Cluster) -> None:
     survive(cluster, "--hosts=1000", "rolling", "interrupted", "kills", "rotation")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_hosts_that_reboot_during_an_election_are_admitted(cluster: Cluster) -> None:
     survive(cluster, "--hosts=2000", "reboots")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_a_slow_leader_keeps_its_sessions(cluster: Cluster) -> None:
     survive(cluster, "slow")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_the_leader_is_killed_while_it_places(cluster: Cluster) -> None:
     survive(cluster, "filling")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_many_clients_depose_no_leader(cluster: Cluster) -> None:
     survive(cluster, "clients")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_a_follower_catches_up_during_writes(cluster: Cluster) -> None:
     survive(cluster, "behind")
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_the_leader_runs_out_of_descriptors(cluster: Cluster) -> None:
     survive(cluster, "descriptors")
 
 
-@lab_test(deadline_s=240, long=True)
+@lab_test(tier="long", deadline_s=240)
 def test_writes_go_on_while_the_leaders_disk_hangs(cluster: Cluster) -> None:
     faults.install(cluster)
     for host in cluster.hosts:

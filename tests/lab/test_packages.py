@@ -20,6 +20,7 @@ from test_versions import LEVEL_1, VERSION, check_alike, check_ledger, unpack, w
 from testing import lab_test
 from witness import fleetd_pid, lives, wait_once_each
 
+TOPIC = "packages"
 ALONE = True  # Building takes all processors.
 DAEMONS = "pgrep -l '^fleet' | grep -v -e fleet-health -e fleet-guard"  # These two belong to a unit with a health check.
 
@@ -61,7 +62,7 @@ def cited_documents() -> set[str]:
     return {path for text in texts for path in re.findall(r"/usr/share/doc/fleet[\w/@.-]*\w", text)}
 
 
-@lab_test(hosts=3, deadline_s=1500, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=1500)
 def test_packages_from_the_first_to_the_last(lab: Lab) -> None:
     one, two, three = lab.hosts
     before = files_of_fleet(three)
@@ -123,7 +124,7 @@ def test_packages_from_the_first_to_the_last(lab: Lab) -> None:
         assert run(three, listing, check=False).stdout == "", listing
 
 
-@lab_test(hosts=3, deadline_s=3000, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=3000)
 def test_upgrade_of_a_cluster_of_packages(lab: Lab) -> None:
     """From 2.1.0, one host after the other, while clients start and destroy units: what runs is left alone, what was stored or
     configured is kept."""

@@ -13,6 +13,7 @@ from lab import Host, wait_until
 from testing import Needs, NotHere, lab_test
 from witness import lives, wait_once_each
 
+TOPIC = "packages"
 SHARED = True
 NEEDS = Needs(hosts=1)
 DATA = TOP / "data"
@@ -28,6 +29,7 @@ def as_user(host: Host, user: str, *command: str) -> tuple[int, str]:
     return result.returncode, result.stdout + result.stderr
 
 
+@lab_test(tier="ci")
 def test_sandbox_does_not_get_weaker(cluster: Cluster) -> None:
     if sanitizers.is_sanitized(cluster.build):
         raise NotHere("the sandbox is open for the sanitizers")
@@ -46,6 +48,7 @@ def test_sandbox_does_not_get_weaker(cluster: Cluster) -> None:
     assert int(status["CapEff"], 16) == 1 << 0 | 1 << 10, status["CapEff"]  # CAP_CHOWN, CAP_NET_BIND_SERVICE.
 
 
+@lab_test(tier="ci")
 def test_others_may_read_unit_files_but_no_state(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.ctl(one, "start", write_service(one, "seen.service"))
@@ -59,6 +62,7 @@ def test_others_may_read_unit_files_but_no_state(cluster: Cluster) -> None:
     assert readable == "", readable
 
 
+@lab_test(tier="ci")
 def test_users_and_folders(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     one.install(DATA / "sysusers.d" / "fleet.conf", "/usr/lib/sysusers.d/fleet.conf", 0o644)
@@ -81,6 +85,7 @@ def test_users_and_folders(cluster: Cluster) -> None:
     assert before.split("\n")[2] == "/var/lib/fleet root:root 700", before
 
 
+@lab_test(tier="ci")
 def test_members_may_restart_fleetd_and_no_more(cluster: Cluster) -> None:
     if not os.path.exists(POLKITD):
         raise NotHere(f"{POLKITD} is not installed")
@@ -118,6 +123,7 @@ def dumps_the_key(cluster: Cluster, host: Host, raise_limit: bool) -> bool:
     return found.returncode == 0
 
 
+@lab_test(tier="ci")
 def test_no_key_in_core_files(cluster: Cluster) -> None:
     if Path("/proc/sys/kernel/core_pattern").read_text().strip() != "core":
         raise NotHere("this machine's kernel does not write core files to where a process is (core_pattern)")

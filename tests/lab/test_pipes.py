@@ -12,8 +12,9 @@ from fleet import Cluster
 from lab import Host, wait_until
 from testing import Needs, NotHere, lab_test
 
+TOPIC = "features"
 SHARED = True
-NEEDS = Needs(hosts=3, deadline_s=90, conf={"api_listen": "0.0.0.0:49153", "agent_ttl": "5s"})
+NEEDS = Needs(hosts=3, conf={"api_listen": "0.0.0.0:49153", "agent_ttl": "5s"})
 
 MIB = 1024 * 1024
 WAIT = "until test -e /run/go; do sleep 0.05; done"
@@ -60,6 +61,7 @@ def ran_once_without_eof(cluster: Cluster, home: Host) -> None:
     assert shell(home, "test -e /root/eof").returncode == 1
 
 
+@lab_test(tier="ci", deadline_s=90)
 def test_bytes_arrive_unchanged(cluster: Cluster) -> None:
     client, home = followers(cluster)
     run = f"fleetctl run -q --pipe --machine={home.name}"
@@ -73,6 +75,7 @@ def test_bytes_arrive_unchanged(cluster: Cluster) -> None:
     nothing_is_left(cluster)
 
 
+@lab_test(tier="ci", deadline_s=90)
 def test_all_machines(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     done = cluster.ctl(one, "run", "-q", "--all", "sh", "-c", "hostname; test $(hostname) != node2", check=False)
@@ -85,7 +88,7 @@ def test_all_machines(cluster: Cluster) -> None:
     nothing_is_left(cluster)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_several_machines_are_used_and_waited_for_later(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.ctl(one, "run", "--no-block", "--unit=two", "--machine=node1", "--machine=node3", "hostname")
@@ -98,7 +101,7 @@ def test_several_machines_are_used_and_waited_for_later(cluster: Cluster) -> Non
     nothing_is_left(cluster)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_odd_commands_and_streams(cluster: Cluster) -> None:
     for script, code, out, err in (
             ("yes | RUN head -n 1; exit ${PIPESTATUS[1]}", 0, "y\n", ""),
@@ -118,7 +121,7 @@ def test_odd_commands_and_streams(cluster: Cluster) -> None:
     nothing_is_left(cluster)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_only_the_client_sees_the_streams(cluster: Cluster) -> None:
     client, home = followers(cluster)
     for role in ("operator", "viewer"):
@@ -141,7 +144,7 @@ def test_only_the_client_sees_the_streams(cluster: Cluster) -> None:
     nothing_is_left(cluster)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_an_ended_client_stops_the_command_without_an_end_of_input(cluster: Cluster) -> None:
     client, home = followers(cluster)
     for name, code in (("INT", 130), ("TERM", 143)):
@@ -162,7 +165,7 @@ def test_an_ended_client_stops_the_command_without_an_end_of_input(cluster: Clus
     ran_once_without_eof(cluster, home)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_killed_relay_stops_the_command_without_an_end_of_input(cluster: Cluster) -> None:
     client, home = followers(cluster)
     for name in ("KILL", "TERM"):
@@ -173,7 +176,7 @@ def test_a_killed_relay_stops_the_command_without_an_end_of_input(cluster: Clust
         ran_once_without_eof(cluster, home)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_restarted_job_does_not_run_again(cluster: Cluster) -> None:
     client, home = followers(cluster)
     running = begin(client, "--pipe", "--unit=once", f"--machine={home.name}", "sh", "-c", RESTORE)
@@ -187,7 +190,7 @@ def test_a_restarted_job_does_not_run_again(cluster: Cluster) -> None:
     ran_once_without_eof(cluster, home)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_many_large_streams_share_a_machine(cluster: Cluster) -> None:
     client, home = followers(cluster)
     copy = f"fleetctl run -q --pipe --machine={home.name} -p ReserveMemory=1M cat </run/data | cmp - /run/data && echo same"
@@ -195,7 +198,7 @@ def test_many_large_streams_share_a_machine(cluster: Cluster) -> None:
     assert (done.stdout, done.stderr) == ("same\n" * 8, ""), done
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_idle_pipes_leave_queries_for_others(cluster: Cluster) -> None:
     client, home = followers(cluster)
     with home.popen(["flock", "/run/lock", "sh", "-c", "echo; cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as lock:
@@ -211,7 +214,7 @@ def test_idle_pipes_leave_queries_for_others(cluster: Cluster) -> None:
     nothing_is_left(cluster)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_wait_fails_if_the_journal_has_dropped_lines(cluster: Cluster) -> None:
     client, home = followers(cluster)
     running = begin(client, "--wait", "-p", "StandardInput=null", f"--machine={home.name}", "sh", "-c",
@@ -226,7 +229,7 @@ def test_wait_fails_if_the_journal_has_dropped_lines(cluster: Cluster) -> None:
     cluster.wait_ready()
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_wait_fails_if_lines_were_dropped_before_its_first_read(cluster: Cluster) -> None:
     client, home = followers(cluster)
     cluster.ctl(client, "run", "--keep", "--unit=early", f"--machine={home.name}", "sh", "-c",
@@ -240,7 +243,7 @@ def test_wait_fails_if_lines_were_dropped_before_its_first_read(cluster: Cluster
     assert cluster.ctl(client, "run", "-q", "--wait", f"--machine={home.name}", "echo", "x", input="").stdout == "x\n"
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_wait_fails_only_for_omitted_lines_that_may_be_the_jobs(cluster: Cluster) -> None:
     client, home = followers(cluster)
     line = "sh -c 'echo outside; until test -e /run/stored; do sleep 0.05; done'"
@@ -258,7 +261,7 @@ def test_wait_fails_only_for_omitted_lines_that_may_be_the_jobs(cluster: Cluster
         assert (done.returncode, done.stdout) == (code, "") and "journalctl -t" in done.stderr, done
 
 
-@lab_test(long=True, deadline_s=240)
+@lab_test(tier="long", deadline_s=240)
 def test_a_drain_waits_for_the_command_until_its_deadline(cluster: Cluster) -> None:
     client, home = followers(cluster)
     there = f"Prefer=hostname={home.name}"
@@ -276,7 +279,7 @@ def test_a_drain_waits_for_the_command_until_its_deadline(cluster: Cluster) -> N
     ran_once_without_eof(cluster, home)
 
 
-@lab_test(long=True, deadline_s=400)
+@lab_test(tier="long", deadline_s=400)
 def test_a_reboot_fails_the_command(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     client, home = followers(cluster)
@@ -292,7 +295,7 @@ def test_a_reboot_fails_the_command(cluster: Cluster) -> None:
         ran_once_without_eof(cluster, home)
 
 
-@lab_test(long=True, deadline_s=240)
+@lab_test(tier="long", deadline_s=240)
 def test_streams_continue_after_restarts_and_a_new_leader(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()
@@ -328,7 +331,7 @@ def peak_mib(host: Host, unit: str) -> int:
     return int(shell(host, f"grep VmHWM /proc/{host.main_pid(unit)}/status").stdout.split()[1]) // 1024
 
 
-@lab_test(long=True, deadline_s=600)
+@lab_test(tier="long", deadline_s=600)
 def test_a_gigabyte_in_bounded_memory(cluster: Cluster) -> None:
     if sanitizers.is_sanitized(cluster.build):
         raise NotHere("programs with sanitizers are slower, and keep freed memory")
@@ -359,7 +362,7 @@ def test_a_gigabyte_in_bounded_memory(cluster: Cluster) -> None:
     assert page_faults(cluster) - faults < 2 * 1024 * MIB // 4096
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_reader_that_pauses_holds_the_command_back(cluster: Cluster) -> None:
     client, home = followers(cluster)
     running = begin(client, "--pipe", "--unit=held", f"--machine={home.name}", "sh", "-c",
@@ -376,7 +379,7 @@ def test_a_reader_that_pauses_holds_the_command_back(cluster: Cluster) -> None:
     assert running.stdout and len(running.stdout.read()) == 64 * MIB and end(running) == (0, "")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_lost_machine_fails_the_commands(cluster: Cluster) -> None:
     """The last test of the file: it takes a host away."""
     client, home = followers(cluster)

@@ -12,6 +12,7 @@ from lab import Host, wait_until
 from testing import lab_test
 from witness import homes, lives
 
+TOPIC = "observing"
 CONF = {"agent_ttl": "3s", "memory": "1G", "reserved_memory": "0"}
 TIMER = "[Timer]\nOnCalendar=yearly\n"
 
@@ -37,7 +38,7 @@ def warnings(host: Host) -> list[str]:
             if problem["kind"] == "no-spare-room"]
 
 
-@lab_test(hosts=3, conf=CONF)
+@lab_test(tier="slow", hosts=3, conf=CONF)
 def test_a_power_cut_comes_as_planned(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     victim = cluster.wait_leader()
@@ -70,7 +71,7 @@ def test_a_power_cut_comes_as_planned(cluster: Cluster) -> None:
     assert units_of(plan(cluster, one, 1, "/root/units")["waiting"]) == ["big.service"]
 
 
-@lab_test(hosts=5, conf={**CONF, "voters": "5"}, long=True, deadline_s=400)
+@lab_test(tier="long", hosts=5, conf={**CONF, "voters": "5"}, deadline_s=400)
 def test_zones_drains_and_the_warning(cluster: Cluster) -> None:
     cluster.wait_voters(5)
     one, two, three, four, five = cluster.hosts

@@ -19,6 +19,7 @@ from test_packages import DAEMONS, apt_install, bring_packages, cited_documents,
 from testing import lab_test
 from witness import lives
 
+TOPIC = "packages"
 ALONE = True  # Building takes all processors.
 LIBRARIES = "gnutls nettle hogweed tasn1 curl jansson raft uv. inih protobuf-c microhttpd yaml".split()
 VERDICT = "This host is fit"
@@ -82,7 +83,7 @@ def refusal(host: Host, command: str) -> str:
     return result.stderr.splitlines()[-1]
 
 
-@lab_test(hosts=4, systems={1: "bookworm", 2: "trixie", 3: "testing"}, deadline_s=3000, long=True)
+@lab_test(tier="long", hosts=4, systems={1: "bookworm", 2: "trixie", 3: "testing"}, deadline_s=3000)
 def test_tarballs_and_a_debian_package_form_a_cluster(lab: Lab) -> None:
     *minimal, debian = lab.hosts
     before = {host: files_of_fleet(host) for host in minimal}
@@ -126,7 +127,7 @@ def test_tarballs_and_a_debian_package_form_a_cluster(lab: Lab) -> None:
     assert "fleet" not in debian.read("/etc/nsswitch.conf") + run(debian, DAEMONS, check=False).stdout
 
 
-@lab_test(hosts=1, systems={1: "trixie"}, deadline_s=3000, long=True)
+@lab_test(tier="long", hosts=1, systems={1: "trixie"}, deadline_s=3000)
 def test_installer_respects_the_host(lab: Lab) -> None:
     [host] = lab.hosts
     like_a_server(host)
@@ -179,7 +180,7 @@ def test_installer_respects_the_host(lab: Lab) -> None:
     assert lives([host], "on-*") == units and cluster.machines(host)[0].metadata == "own=yes"
 
 
-@lab_test(hosts=1, systems={1: "trixie"}, deadline_s=3000, long=True)
+@lab_test(tier="long", hosts=1, systems={1: "trixie"}, deadline_s=3000)
 def test_interrupted_installer(lab: Lab) -> None:
     [host] = lab.hosts
     like_a_server(host)
@@ -220,7 +221,7 @@ def test_interrupted_installer(lab: Lab) -> None:
     assert_removed(host, before)
 
 
-@lab_test(hosts=1, deadline_s=3000, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=3000)
 def test_tarball_and_debian_package_replace_each_other(lab: Lab) -> None:
     [host] = lab.hosts
     assert lab.build is not None
@@ -253,7 +254,7 @@ def test_tarball_and_debian_package_replace_each_other(lab: Lab) -> None:
     change("rm /var/lib/dpkg/info/fleetd.postrm && fleet/install.sh && dpkg --purge fleetd")
 
 
-@lab_test(hosts=1, systems={1: "server"}, deadline_s=3000, long=True)
+@lab_test(tier="long", hosts=1, systems={1: "server"}, deadline_s=3000)
 def test_rpm(lab: Lab) -> None:
     [host] = lab.hosts
     like_a_server(host)
@@ -278,7 +279,7 @@ def test_rpm(lab: Lab) -> None:
     assert_removed(host, before)
 
 
-@lab_test(hosts=1, systems={1: "trixie"}, deadline_s=3000, long=True)
+@lab_test(tier="long", hosts=1, systems={1: "trixie"}, deadline_s=3000)
 def test_system_extension(lab: Lab) -> None:
     """A lab host has no loop devices, so it gets the image's files as a directory. test_vms_selinux.py mounts the image."""
     [host] = lab.hosts
@@ -308,7 +309,7 @@ def test_system_extension(lab: Lab) -> None:
     assert_removed(host, before)
 
 
-@lab_test(hosts=2, spare=1, systems={2: "testing"}, conf={"api_listen": "0.0.0.0:49153"}, deadline_s=3000, long=True)
+@lab_test(tier="long", hosts=2, spare=1, systems={2: "testing"}, conf={"api_listen": "0.0.0.0:49153"}, deadline_s=3000)
 def test_fleetctl_alone(cluster: Cluster) -> None:
     member, laptop = cluster.lab.hosts
     unpack_tarball(laptop)
@@ -328,7 +329,7 @@ def test_fleetctl_alone(cluster: Cluster) -> None:
         assert member.ip in run(laptop, f"{command} && rm {store}").stdout
 
 
-@lab_test(hosts=1, deadline_s=3000, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=3000)
 def test_contents_and_needs(lab: Lab) -> None:
     [host] = lab.hosts
     tarball = package(lab, ".tar.gz")
@@ -347,7 +348,7 @@ def test_contents_and_needs(lab: Lab) -> None:
         assert result.returncode == 1 and f"a.out needs {need}" in result.stderr, result
 
 
-@lab_test(hosts=1, deadline_s=3600, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=3600)
 def test_arm64_programs_run_under_qemu(lab: Lab) -> None:
     script = """cd /tmp && tar xz && cd fleet-*-arm64 || exit
         for program in bin/* libexec/*; do
@@ -361,7 +362,7 @@ def test_arm64_programs_run_under_qemu(lab: Lab) -> None:
     assert len(statuses) > 8 and set(statuses.values()) <= {"0", "1", "2", "124"} and "not found" not in said, said
 
 
-@lab_test(hosts=1, deadline_s=3600, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=3600)
 def test_two_builds_have_the_same_bytes(lab: Lab) -> None:
     """The second one compiles the libraries, too, in another directory and with another umask."""
     first = [package(lab, suffix) for suffix in (".tar.gz", ".rpm", ".raw")]
@@ -373,7 +374,7 @@ def test_two_builds_have_the_same_bytes(lab: Lab) -> None:
             assert path.read_bytes() == Path(directory, path.name).read_bytes(), path.name
 
 
-@lab_test(hosts=1, deadline_s=3000, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=3000)
 def test_the_installation_of_the_first_site(lab: Lab) -> None:
     """A lab host reaches no mirror, so apt only resolves the packages."""
     [host] = lab.hosts

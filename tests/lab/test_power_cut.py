@@ -10,11 +10,12 @@ from lab import wait_until
 from testing import lab_test
 from witness import assert_nothing_bounced, of_host, wait_once_each
 
+TOPIC = "faults"
 SHARED = True
 ALONE = True
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_power_cut_of_the_leader(cluster: Cluster) -> None:
     before = start_jobs(cluster, 12)
     crashed = cluster.wait_leader()
@@ -32,7 +33,7 @@ def test_power_cut_of_the_leader(cluster: Cluster) -> None:
     assert nothing_left_over(crashed)
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_the_first_one_back_after_a_power_cut_of_all(cluster: Cluster) -> None:
     """It starts nothing before there is a majority, and does not claim that there is nothing to start."""
     placed, one = set(start_jobs(cluster, 3)), cluster.hosts[0]

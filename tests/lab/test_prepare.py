@@ -9,6 +9,7 @@ from fleet import Cluster
 from lab import Host, wait_until
 from testing import Needs, lab_test
 
+TOPIC = "applications"
 SHARED = True
 NEEDS = Needs(hosts=2)
 SLEEPS = "ExecStart=/bin/sleep infinity"
@@ -52,6 +53,7 @@ def wait_no_helpers(host: Host) -> None:
                accept=lambda names: "fleetd-prepare" not in names)
 
 
+@lab_test(tier="ci")
 def test_a_failed_preparation_stops_nothing(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     here = f"MachineID={one.name}"
@@ -71,7 +73,7 @@ def test_a_failed_preparation_stops_nothing(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web.service")
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_a_failed_preparation_prints_no_journal_of_the_old_revision(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     here = f"MachineID={one.name}"
@@ -93,7 +95,7 @@ def test_a_failed_preparation_prints_no_journal_of_the_old_revision(cluster: Clu
         cluster.ctl(one, "destroy", f"{name}.service")
 
 
-@lab_test(long=True, deadline_s=90)
+@lab_test(tier="long", deadline_s=90)
 def test_the_old_revision_lives_on_during_the_preparation(cluster: Cluster) -> None:
     """With --all-at-once the leader assigns the revision at once. The agent delays it until it is prepared."""
     one, two = cluster.hosts
@@ -124,7 +126,7 @@ def test_the_old_revision_lives_on_during_the_preparation(cluster: Cluster) -> N
     cluster.ctl(one, "destroy", "slow.service", "other.service")
 
 
-@lab_test(long=True, deadline_s=90)
+@lab_test(tier="long", deadline_s=90)
 def test_a_preparation_ends_by_its_timeout_a_stop_or_a_newer_revision(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     here = f"MachineID={one.name}"
@@ -152,7 +154,7 @@ def test_a_preparation_ends_by_its_timeout_a_stop_or_a_newer_revision(cluster: C
     cluster.ctl(one, "destroy", "hang.service")
 
 
-@lab_test(long=True, deadline_s=90)
+@lab_test(tier="long", deadline_s=90)
 def test_a_drain_stops_a_leased_unit_only_after_the_preparation(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     for host in cluster.hosts:
@@ -172,7 +174,7 @@ def test_a_drain_stops_a_leased_unit_only_after_the_preparation(cluster: Cluster
     cluster.ctl(one, "destroy", "db.service")
 
 
-@lab_test(long=True, deadline_s=90)
+@lab_test(tier="long", deadline_s=90)
 def test_global_units_jobs_and_timers(cluster: Cluster) -> None:
     one, two = cluster.hosts
     path = write(one, "proxy.service", *service(1, "true", "Global=true"))
@@ -203,7 +205,7 @@ def test_global_units_jobs_and_timers(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "proxy.service", "tick.timer", "tick.service", "job.service")
 
 
-@lab_test(long=True, deadline_s=60)
+@lab_test(tier="long", deadline_s=60)
 def test_commands_run_as_the_units_user_and_a_full_disk_stops_nothing(cluster: Cluster) -> None:
     one = cluster.hosts[0]
 

@@ -21,6 +21,7 @@ from test_recovery import copy_file, restore
 from test_versions import LEVEL_10, previous_build, switch, wait_newest_level
 from testing import NotHere, lab_test
 
+TOPIC = "containers"
 GUIDE = TOP / "docs/guide/network.md"
 
 # Debian's busybox has no UDP server.
@@ -127,7 +128,7 @@ def wait_problem(cluster: Cluster, kind: str, is_open: bool = True) -> str:
                           accept=lambda found: (kind in found) == is_open).get(kind, ""))
 
 
-@lab_test(hosts=4, spare=2, long=True, deadline_s=400)
+@lab_test(tier="long", hosts=4, spare=2, deadline_s=400)
 def test_only_machines_and_their_containers_reach_private_ports(cluster: Cluster) -> None:
     one, two, late, outsider = cluster.lab.hosts
     image = give_podman(cluster).push("server:1", server())
@@ -198,7 +199,7 @@ while True:
 """
 
 
-@lab_test(hosts=3, spare=1, long=True, deadline_s=400, conf={"voters": "1"})
+@lab_test(tier="long", hosts=3, spare=1, deadline_s=400, conf={"voters": "1"})
 def test_ports_stay_closed_through_a_flush_a_stop_and_a_boot(cluster: Cluster) -> None:
     one, two, outsider = cluster.lab.hosts
     image = give_podman(cluster).push("server:1", server())
@@ -244,7 +245,7 @@ def test_ports_stay_closed_through_a_flush_a_stop_and_a_boot(cluster: Cluster) -
                accept=lambda tables: "fleet_ports" not in tables)
 
 
-@lab_test(hosts=2, spare=1, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=300)
 def test_a_surge_copy_is_private_and_passes_its_health_check(cluster: Cluster) -> None:
     one, outsider = cluster.lab.hosts
     image = give_podman(cluster).push("server:1", server())
@@ -266,7 +267,7 @@ def test_a_surge_copy_is_private_and_passes_its_health_check(cluster: Cluster) -
     assert_closed(outsider, ports)
 
 
-@lab_test(hosts=2, spare=1, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=300)
 def test_a_bridge_with_the_interface_of_the_host_is_not_trusted(cluster: Cluster) -> None:
     one, outsider = cluster.lab.hosts
     one.run(["sh", "-ec", "ip link add br0 up type bridge; ip link set eth0 master br0; ip -4 address flush eth0; "
@@ -279,7 +280,7 @@ def test_a_bridge_with_the_interface_of_the_host_is_not_trusted(cluster: Cluster
     assert_closed(outsider, [f"tcp {one.ip} 8080"])
 
 
-@lab_test(hosts=2, spare=1, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=300)
 def test_a_host_that_cannot_close_a_port_says_why(cluster: Cluster) -> None:
     one, outsider = cluster.lab.hosts
     image = give_podman(cluster).push("server:1", server())
@@ -314,7 +315,7 @@ def test_a_host_that_cannot_close_a_port_says_why(cluster: Cluster) -> None:
     wait_open(outsider, [f"tcp {one.ip} 8081"])
 
 
-@lab_test(hosts=3, long=True, deadline_s=900)
+@lab_test(tier="long", hosts=3, deadline_s=900)
 def test_an_upgraded_cluster_changes_nothing_until_the_setting(lab: Lab) -> None:
     one, two, outsider = lab.hosts
     cluster = Cluster(lab, hosts=[one, two])
@@ -355,7 +356,7 @@ def test_an_upgraded_cluster_changes_nothing_until_the_setting(lab: Lab) -> None
                accept=lambda text: re.search(r"^private_ports\s+no\b", text, re.MULTILINE) is not None)
 
 
-@lab_test(hosts=2, spare=1, long=True)
+@lab_test(tier="long", hosts=2, spare=1)
 def test_a_list_of_10000_machines_outlasts_a_flush(cluster: Cluster) -> None:
     """It needs no Podman. So on Debian 12 it also tests an nft that cannot protect the table."""
     one, other = cluster.lab.hosts
@@ -415,7 +416,7 @@ def check_firewall(cluster: Cluster, language: str, command: Sequence[str]) -> N
     assert_closed(outsider, [*inner, f"tcp {one.ip6} 9000", f"tcp {one.ip6} 7390"])
 
 
-@lab_test(hosts=4, spare=1, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=4, spare=1, deadline_s=300)
 def test_the_nftables_rules_of_the_guide(cluster: Cluster) -> None:
     drop_in = example("network.md", "own-table.conf")
     for host in cluster.hosts:
@@ -425,14 +426,14 @@ def test_the_nftables_rules_of_the_guide(cluster: Cluster) -> None:
     check_firewall(cluster, "nft", ["sh", "-ec", load])
 
 
-@lab_test(hosts=4, spare=1, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=4, spare=1, deadline_s=300)
 def test_the_ufw_rules_of_the_guide(cluster: Cluster) -> None:
     if shutil.which("ufw", path="/usr/sbin") is None:
         raise NotHere("ufw is missing: tools/setup containers")
     check_firewall(cluster, "sh", ["sh", "-e"])
 
 
-@lab_test(hosts=3, spare=1, long=True, deadline_s=300, conf={"voters": "1"})
+@lab_test(tier="long", hosts=3, spare=1, deadline_s=300, conf={"voters": "1"})
 def test_a_port_stays_private_while_its_host_joins_again(cluster: Cluster) -> None:
     """The container runs on, although the host has forgotten the cluster, and its credential has lapsed."""
     one, two, outsider = cluster.lab.hosts

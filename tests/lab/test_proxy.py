@@ -9,6 +9,7 @@ from fleet import TOP, Cluster, install_names
 from lab import Host, wait_until
 from testing import lab_test
 
+TOPIC = "features"
 EXAMPLES = TOP / "docs/examples"
 DEADLINE_S = 20
 
@@ -71,7 +72,7 @@ def tell_last_request(clients: list[Client], event: str, answer: str, begin: flo
     print(f"       an instance {event}: it gets requests for {1000 * (last - begin):.0f} ms")
 
 
-@lab_test(hosts=3, deadline_s=150, conf={"agent_ttl": "4s"})
+@lab_test(tier="slow", hosts=3, deadline_s=150, conf={"agent_ttl": "4s"})
 def test_a_proxy_on_every_host(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     for host in cluster.hosts:

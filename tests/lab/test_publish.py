@@ -16,6 +16,7 @@ from publishing import PUBLISH, ROOT, Pebble, copy_example, prepare, self_signed
 from testing import lab_test
 from witness import lives
 
+TOPIC = "publishing"
 DEADLINE_S = 90
 
 # Responds with its argument and the X-Forwarded-* headers. After an upgrade, it echoes lines. /crash gets no response.
@@ -157,7 +158,7 @@ class Site:
             assert "still there\n" in client.stdout
 
 
-@lab_test(hosts=5, spare=2, long=True, deadline_s=400)
+@lab_test(tier="long", hosts=5, spare=2, deadline_s=400)
 def test_each_certificate_is_ordered_once(cluster: Cluster) -> None:
     site = Site(cluster)
     site.ca.point("a.test", cluster.hosts[1].ip)
@@ -207,7 +208,7 @@ def lose_host(site: Site, lost: Host) -> None:
     assert retries() == before != ["", ""]
 
 
-@lab_test(hosts=4, spare=1, long=True, deadline_s=700, conf={"agent_ttl": "10s"})
+@lab_test(tier="long", hosts=4, spare=1, deadline_s=700, conf={"agent_ttl": "10s"})
 def test_no_request_fails(cluster: Cluster) -> None:
     site = Site(cluster, lifetime_s=75, interval="5s")
     site.ca.point("a.test", site.host.ip)
@@ -305,7 +306,7 @@ test "$1" != present || curl -sf -d "{\\"host\\":\\"$2\\",\\"value\\":\\"$3\\"}"
     wait_until(lambda: site.certificates("a.test") != old and "run-failed" not in site.problems(), DEADLINE_S, "the other CA")
 
 
-@lab_test(hosts=2, spare=1, long=True, deadline_s=500)
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=500)
 def test_pitfalls(cluster: Cluster) -> None:
     """The hosts cannot resolve the names, as behind NAT."""
     site = Site(cluster, interval="3s")
@@ -340,7 +341,7 @@ def test_pitfalls(cluster: Cluster) -> None:
     check_dns_challenge(site)
 
 
-@lab_test(hosts=2, spare=1, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=300)
 def test_a_name_has_four_attempts_an_hour(cluster: Cluster) -> None:
     """The test lets time pass by dating the last attempt back."""
     def attempts_after(seconds: int) -> int:
@@ -405,7 +406,7 @@ def check_moved_name(site: Site) -> None:
     site.publish("api", "http://b.test")
 
 
-@lab_test(hosts=3, spare=1, long=True, deadline_s=500)
+@lab_test(tier="long", hosts=3, spare=1, deadline_s=500)
 def test_entry_hosts(cluster: Cluster) -> None:
     site = Site(cluster, interval="3s")
     entry = site.host
@@ -433,7 +434,7 @@ def test_entry_hosts(cluster: Cluster) -> None:
     assert site.code("https://a.test") == "200" and site.ca.orders() == 1
 
 
-@lab_test(hosts=3, spare=1, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=3, spare=1, deadline_s=300)
 def test_entry_host_without_a_leader(cluster: Cluster) -> None:
     site = Site(cluster)
     site.publish("web", "http://a.test", replicas=2)
@@ -450,7 +451,7 @@ def test_entry_host_without_a_leader(cluster: Cluster) -> None:
     site.wait_trusted("http://a.test")
 
 
-@lab_test(hosts=2, spare=1, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=300)
 def test_entry_host_without_service_addresses(cluster: Cluster) -> None:
     site = Site(cluster)
     site.publish("web", "http://a.test")
@@ -485,7 +486,7 @@ def restore(site: Site) -> None:
     site.cluster.wait_ready()
 
 
-@lab_test(hosts=2, spare=1, long=True, deadline_s=400)
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=400)
 def test_a_rename_and_restores(cluster: Cluster) -> None:
     site = Site(cluster, interval="3s")
     site.ca.point("a.test", site.host.ip)
@@ -513,7 +514,7 @@ def test_a_rename_and_restores(cluster: Cluster) -> None:
     site.wait_problem('"problems":[]')
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_only_the_unit_has_the_right(cluster: Cluster) -> None:
     [host] = cluster.hosts
     install_names(host, cluster.build)

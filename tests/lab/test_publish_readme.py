@@ -9,10 +9,11 @@ from pages import Reader, form
 from publishing import PUBLISH, ROOT, Pebble, copy_example, prepare
 from testing import lab_test
 
+TOPIC = "publishing"
 NAME = "www.example.com"
 
 
-@lab_test(long=True, deadline_s=300)
+@lab_test(tier="long", deadline_s=300)
 def test_the_readme_with_https(lab: Lab) -> None:
     first = lab.hosts[0]
     ca = Pebble(first)

@@ -11,6 +11,7 @@ from fleet import TOP, Cluster, install_names
 from lab import Host, wait_until
 from testing import lab_test
 
+TOPIC = "containers"
 SLEEPS = ("Exec=sleep 1000", "RunInit=yes")
 
 
@@ -29,7 +30,7 @@ def served(cluster: Cluster, unit: str) -> str:
     return inside(host_of(cluster, unit), unit, "cat /www/index.html")
 
 
-@lab_test(hosts=3, deadline_s=400, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=400)
 def test_the_guestbook_keeps_its_entries(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     image = give_podman(cluster).push("busybox:1", Image(""))
@@ -60,7 +61,7 @@ def test_the_guestbook_keeps_its_entries(cluster: Cluster) -> None:
     assert ctl(cluster, "drain", store.name, check=False).returncode == 1 and store.is_active("entries.service")
 
 
-@lab_test(hosts=3, deadline_s=600, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=600)
 def test_a_pod_is_scaled_rolled_back_and_moved_as_a_whole(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     registry = give_podman(cluster)
@@ -103,7 +104,7 @@ def test_a_pod_is_scaled_rolled_back_and_moved_as_a_whole(cluster: Cluster) -> N
     assert cluster.units(one) == [] and [podman(host, "ps", "-aq") for host in cluster.hosts] == ["", "", ""]
 
 
-@lab_test(hosts=3, deadline_s=400, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=400)
 def test_a_volume_of_one_container_binds_its_pod(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     image = give_podman(cluster).push("app:1", Image("one"))
@@ -123,7 +124,7 @@ def test_a_volume_of_one_container_binds_its_pod(cluster: Cluster) -> None:
     assert host_of(cluster, *units) is home and inside(home, "db.service", "cat /data/file") == "kept"
 
 
-@lab_test(hosts=3, deadline_s=400, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=400)
 def test_a_digest_outlives_edits_and_the_leader(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     registry = give_podman(cluster)

@@ -10,8 +10,10 @@ from fleet import Cluster
 from test_file_store import write_app
 from testing import lab_test
 
+TOPIC = "applications"
 
-@lab_test(hosts=1, deadline_s=180, long=True)
+
+@lab_test(tier="long", hosts=1, deadline_s=180)
 def test_read_only_files_disturb_no_service(cluster: Cluster) -> None:
     [host] = cluster.hosts
     text = "[Service]\nExecStart=%Y/bin/sleep infinity\n[X-Fleet]\nUpdateWatchSec=100ms\n"
@@ -34,7 +36,7 @@ def test_read_only_files_disturb_no_service(cluster: Cluster) -> None:
     assert not host.show("manager.service", "ReadOnlyPaths")
 
 
-@lab_test(hosts=1, deadline_s=180, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=180)
 def test_a_sticky_unit_leaves_a_new_files_directory_open(cluster: Cluster) -> None:
     [host] = cluster.hosts
     host.write("/etc/systemd/system/fleetd.service.d/files.conf",

@@ -13,6 +13,7 @@ from test_rollouts import SERVER, Visitor
 from testing import Needs, lab_test
 from witness import assert_stays, homes, lives
 
+TOPIC = "faults"
 NEEDS = Needs(hosts=3, deadline_s=120)
 
 
@@ -31,6 +32,7 @@ def start_web(cluster: Cluster, replicas: int) -> None:
                                             "/usr/bin/python3 /root/server.py %i up", {"Type": "notify"}))
 
 
+@lab_test(tier="slow")
 def test_even_again_after_a_drain(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     start_web(cluster, 6)
@@ -60,6 +62,7 @@ def test_even_again_after_a_drain(cluster: Cluster) -> None:
     assert again.stdout == "No unit moved: no move would improve the balance\n" and again.stderr == "", again
 
 
+@lab_test(tier="ci")
 def test_a_move_that_fails_leaves_the_old_copy(cluster: Cluster) -> None:
     one, _, three = cluster.hosts
     start_web(cluster, 6)
@@ -73,7 +76,7 @@ def test_a_move_that_fails_leaves_the_old_copy(cluster: Cluster) -> None:
     assert loads(cluster) == [3, 3, 0]
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_another_leader_goes_on(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.wait_voters(3)
@@ -90,7 +93,7 @@ def test_another_leader_goes_on(cluster: Cluster) -> None:
     assert loads(cluster) == [4, 4, 4]
 
 
-@lab_test(hosts=4, spare=1, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=4, spare=1, deadline_s=120)
 def test_a_new_machine_gets_units_by_itself(cluster: Cluster) -> None:
     one, late = cluster.hosts[0], cluster.lab.hosts[3]
     start_web(cluster, 8)

@@ -12,6 +12,7 @@ from lab import Host, LabError, wait_until
 from pages import EXAMPLES, example, run_script
 from testing import lab_test
 
+TOPIC = "observing"
 DEADLINE_S = 90
 LOGIND = "systemd-logind.service"
 QUICK = {"agent_ttl": "3s"}
@@ -87,7 +88,7 @@ def refused(cluster: Cluster, *words: str) -> str:
     return result.stdout + result.stderr
 
 
-@lab_test(deadline_s=90, conf=QUICK)
+@lab_test(tier="ci", deadline_s=90, conf=QUICK)
 def test_a_machine_that_asks_for_it_is_drained_and_rebooted_once(cluster: Cluster) -> None:
     first, host, _ = cluster.hosts
     cluster.wait_voters(3)
@@ -113,7 +114,7 @@ def test_a_machine_that_asks_for_it_is_drained_and_rebooted_once(cluster: Cluste
     assert boots(host) == 2
 
 
-@lab_test(long=True, deadline_s=400, conf=QUICK)
+@lab_test(tier="long", deadline_s=400, conf=QUICK)
 def test_units_that_cannot_move(cluster: Cluster) -> None:
     first, second, third = cluster.hosts
     cluster.wait_voters(3)
@@ -155,7 +156,7 @@ def test_units_that_cannot_move(cluster: Cluster) -> None:
     assert_unmarked(cluster, cordoned=third)
 
 
-@lab_test(long=True, deadline_s=400, conf=QUICK)
+@lab_test(tier="long", deadline_s=400, conf=QUICK)
 def test_a_failure_halts_the_queue(cluster: Cluster) -> None:
     first, second, third = cluster.hosts
     cluster.wait_voters(3)
@@ -181,7 +182,7 @@ def test_a_failure_halts_the_queue(cluster: Cluster) -> None:
     assert [boots(host) for host in cluster.hosts] == [1, 2, 2] and not problems(cluster)
 
 
-@lab_test(hosts=4, long=True, deadline_s=400, conf=QUICK)
+@lab_test(tier="long", hosts=4, deadline_s=400, conf=QUICK)
 def test_jobs_inhibitors_rollouts_and_removed_machines(cluster: Cluster) -> None:
     first, second, third, fourth = cluster.hosts
     cluster.wait_voters(3)
@@ -210,7 +211,7 @@ def test_jobs_inhibitors_rollouts_and_removed_machines(cluster: Cluster) -> None
     assert [boots(host) for host in cluster.hosts] == [1, 2, 3, 1]
 
 
-@lab_test(hosts=4, long=True, deadline_s=400, conf=QUICK)
+@lab_test(tier="long", hosts=4, deadline_s=400, conf=QUICK)
 def test_the_exit_status_tells_what_was_rebooted(cluster: Cluster) -> None:
     first, second, third, fourth = cluster.hosts
     cluster.wait_voters(3)
@@ -234,7 +235,7 @@ def test_the_exit_status_tells_what_was_rebooted(cluster: Cluster) -> None:
     cluster.ctl(first, "reboot", "--required")
 
 
-@lab_test(long=True, deadline_s=300, conf=QUICK)
+@lab_test(tier="long", deadline_s=300, conf=QUICK)
 def test_the_example_timer(cluster: Cluster) -> None:
     """Its service runs on a machine that it queues, and all machines need a reboot."""
     first = cluster.hosts[0]
@@ -251,7 +252,7 @@ def test_the_example_timer(cluster: Cluster) -> None:
     assert [boots(host) for host in cluster.hosts] == [2, 2, 2] and not problems(cluster)
 
 
-@lab_test(hosts=1, long=True, deadline_s=200)
+@lab_test(tier="long", hosts=1, deadline_s=200)
 def test_a_single_machine(cluster: Cluster) -> None:
     [host] = cluster.hosts
     cluster.ctl(host, "start", write_service(host, "web.service", {"UpdateWatchSec": "1s"}))

@@ -17,6 +17,7 @@ from test_api import ask
 from testing import Needs, lab_test
 from witness import Life, assert_stays, homes, lives, of_host, wait_once_each
 
+TOPIC = "faults"
 TTL_S = 3
 CONF = {"agent_ttl": f"{TTL_S}s"}
 UNITS = 10000
@@ -81,7 +82,7 @@ def copy_file(source: Host, target: Host, path: str) -> None:
     (target.root / path.lstrip("/")).write_bytes((source.root / path.lstrip("/")).read_bytes())
 
 
-@lab_test(hosts=4, spare=1, deadline_s=180, conf=CONF, long=True)
+@lab_test(tier="long", hosts=4, spare=1, deadline_s=180, conf=CONF)
 def test_backup_of_10000_units_under_load_and_restored_elsewhere(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()
@@ -142,7 +143,7 @@ def test_backup_of_10000_units_under_load_and_restored_elsewhere(cluster: Cluste
     assert "/root/again is valid" in again.stdout and "backup written" in again.stderr, again
 
 
-@lab_test(hosts=3, deadline_s=120, conf=CONF)
+@lab_test(tier="ci", hosts=3, deadline_s=120, conf=CONF)
 def test_restored_on_the_hosts_of_the_old_cluster(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     first, second, third = cluster.hosts
@@ -189,7 +190,7 @@ def test_restored_on_the_hosts_of_the_old_cluster(cluster: Cluster) -> None:
     second.systemctl("start", "fleetd")
 
 
-@lab_test(hosts=3, deadline_s=120, conf={**CONF, "agent_ttl": "15s"})  # For a fleetd that is slow to start twice.
+@lab_test(tier="ci", hosts=3, deadline_s=120, conf={**CONF, "agent_ttl": "15s"})  # For a fleetd that is slow to start twice.
 def test_a_disk_that_cannot_be_written_or_read(cluster: Cluster) -> None:
     """Input and output errors: said with the file, and nothing else happens to anybody."""
     install(cluster)
@@ -252,7 +253,7 @@ def join_again(cluster: Cluster, host: Host, through: Host) -> None:
     host.systemctl("start", "fleetd")
 
 
-@lab_test(hosts=5, deadline_s=240, conf=CONF | {"voters": "3"}, long=True)
+@lab_test(tier="long", hosts=5, deadline_s=240, conf=CONF | {"voters": "3"})
 def test_two_of_three_voters_gone_for_good(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     standby = wait_until(lambda: members_of(cluster, cluster.hosts[0], "standby"), 20, "a standby",
@@ -325,7 +326,7 @@ def test_two_of_three_voters_gone_for_good(cluster: Cluster) -> None:
     assert all_units(cluster, gone[0]) == expected
 
 
-@lab_test(hosts=5, deadline_s=240, conf=CONF | {"voters": "5"})
+@lab_test(tier="slow", hosts=5, deadline_s=240, conf=CONF | {"voters": "5"})
 def test_three_of_five_voters_gone_for_good(cluster: Cluster) -> None:
     cluster.wait_voters(5)
     leader = cluster.wait_leader()

@@ -11,6 +11,7 @@ from test_recovery import recover
 from test_versions import previous_build
 from testing import lab_test
 
+TOPIC = "upgrades"
 WITHOUT_PROOF_IN_REFUSALS = "e162bde8"  # 2.6.0
 CONF = {"voters": "3", "feature_level": "6"}
 
@@ -30,11 +31,11 @@ def come_back_after_a_recovery(cluster: Cluster, recovered_by: Path) -> None:
                    accept=lambda text: "takes no part in its cluster" in text)
 
 
-@lab_test(hosts=3, long=True, deadline_s=900, conf=CONF)
+@lab_test(tier="long", hosts=3, deadline_s=900, conf=CONF)
 def test_recovered_by_this_version(cluster: Cluster) -> None:
     come_back_after_a_recovery(cluster, cluster.build)
 
 
-@lab_test(hosts=3, long=True, deadline_s=900, conf=CONF)
+@lab_test(tier="long", hosts=3, deadline_s=900, conf=CONF)
 def test_recovered_by_an_older_version(cluster: Cluster) -> None:
     come_back_after_a_recovery(cluster, previous_build(WITHOUT_PROOF_IN_REFUSALS))

@@ -15,6 +15,7 @@ from lab import Host, wait_until
 from test_file_store import MIB, api, copies, runs
 from testing import lab_test
 
+TOPIC = "applications"
 WEB = """[Service]
 ExecStart=/bin/sh -c 'sleep {delay_s}; touch /run/ready-%i-{version}; exec sleep infinity'
 [X-Fleet]
@@ -47,7 +48,7 @@ def release_program(cluster: Cluster, name: str, payload: bytes) -> list[float]:
     return sizes
 
 
-@lab_test(long=True, conf={"voters": "1"}, deadline_s=180)
+@lab_test(tier="long", conf={"voters": "1"}, deadline_s=180)
 def test_only_changed_parts_are_sent(cluster: Cluster) -> None:
     client = cluster.hosts[0]
     a, b, other = (random.Random(seed).randbytes(6 * MIB) for seed in range(3))
@@ -68,7 +69,7 @@ def test_only_changed_parts_are_sent(cluster: Cluster) -> None:
     assert api(client, "uploads", json.dumps(file) + "\nbytes")["offset"] == 5
 
 
-@lab_test(long=True, hosts=1, deadline_s=120)
+@lab_test(tier="long", hosts=1, deadline_s=120)
 def test_a_release_says_where_its_time_goes(cluster: Cluster) -> None:
     [host] = cluster.hosts
     host.write("/root/web@.service", WEB.format(version=1, delay_s=0) + "UpdateWatchSec=0\n")

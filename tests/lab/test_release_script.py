@@ -7,6 +7,7 @@ from fleet import TOP
 from lab import Lab
 from testing import lab_test
 
+TOPIC = "packages"
 FILES = {
     ".gitignore": "/build-*\n",
     "configure.ac": "AC_INIT([fleet], [9.1.0])\n",
@@ -17,7 +18,7 @@ FILES = {
 COMMIT = "git add . && git commit -qm step"
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_only_a_complete_release_is_tagged(lab: Lab) -> None:
     def run(command: str, status: int = 0) -> str:
         result = host.run(["sh", "-c", f"cd /root/fleet && {command}"], check=False)

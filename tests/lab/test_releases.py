@@ -19,6 +19,7 @@ from test_versions import check_alike, check_ledger, check_units
 from testing import lab_test
 from witness import fleetd_pid, wait_once_each
 
+TOPIC = "packages"
 ALONE = True  # Building takes all processors.
 OTHER = "bookworm" if platform.freedesktop_os_release().get("VERSION_CODENAME") == "trixie" else "trixie"
 FOLDER = "/opt/other"
@@ -58,7 +59,7 @@ def lead(cluster: Cluster, host: Host) -> None:
     cluster.ctl(host, "promote", "--automatic", host.name)
 
 
-@lab_test(hosts=5, spare=1, conf={"agent_ttl": "3s", "voters": "3"}, deadline_s=1500, long=True)
+@lab_test(tier="long", hosts=5, spare=1, conf={"agent_ttl": "3s", "voters": "3"}, deadline_s=1500)
 def test_hosts_of_two_releases(lab: Lab, cluster: Cluster) -> None:
     """Either leads, adds members, sends snapshots and takes them, while clients write."""
     files = build_other()

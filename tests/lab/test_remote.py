@@ -5,8 +5,9 @@ from __future__ import annotations
 
 from fleet import Cluster, write_service
 from lab import Host, wait_until
-from testing import Needs
+from testing import Needs, lab_test
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3)
 FOLDER = "/root/remote"  # On every host: keys and configuration of ssh and sshd.
@@ -53,6 +54,7 @@ def without_fleetd(cluster: Cluster) -> Host:
     return host
 
 
+@lab_test(tier="ci")
 def test_ssh_to_a_units_machine(cluster: Cluster) -> None:
     prepare(cluster)
     unit = write_service(cluster.hosts[0], "web.service")
@@ -77,6 +79,7 @@ def test_ssh_to_a_units_machine(cluster: Cluster) -> None:
     start_sshd(home)
 
 
+@lab_test(tier="ci")
 def test_fd_forward_by_hand(cluster: Cluster) -> None:
     """Half of the connection is closed before the answer comes; the first fleet lost it then."""
     asked = cluster.hosts[0]
@@ -88,6 +91,7 @@ def test_fd_forward_by_hand(cluster: Cluster) -> None:
     assert result.stderr == "Failed dialing remote address: /run/nosuch.sock: No such file or directory\n", result
 
 
+@lab_test(tier="ci")
 def test_tunnel_from_a_host_without_fleetd(cluster: Cluster) -> None:
     prepare(cluster)
     outside, gate = without_fleetd(cluster), cluster.hosts[0]
@@ -129,6 +133,7 @@ def test_tunnel_from_a_host_without_fleetd(cluster: Cluster) -> None:
                "no fd-forward to be left there")
 
 
+@lab_test(tier="ci")
 def test_tunnel_to_http(cluster: Cluster) -> None:
     """ssh -W: an address that means something to the gate only."""
     prepare(cluster)

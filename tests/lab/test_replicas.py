@@ -5,9 +5,10 @@ from __future__ import annotations
 
 from fleet import Cluster, write_service
 from lab import wait_until
-from testing import Needs
+from testing import Needs, lab_test
 from witness import homes, lives
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3)
 MOVE_S = 20
@@ -22,6 +23,7 @@ def stored(cluster: Cluster) -> list[str]:
     return cluster.ctl(cluster.hosts[1], "list-unit-files", "--no-legend", "--fields=unit", "web@*").stdout.split()
 
 
+@lab_test(tier="ci")
 def test_a_template_is_scaled(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     own = write_service(one, "web@blue.service")
@@ -52,6 +54,7 @@ def test_a_template_is_scaled(cluster: Cluster) -> None:
     assert stored(cluster) == [] and numbers(cluster) == []
 
 
+@lab_test(tier="ci")
 def test_commands_mean_all_replicas(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     path = write_service(one, "web@.service", {"Replicas": "2"})
@@ -75,6 +78,7 @@ def test_commands_mean_all_replicas(cluster: Cluster) -> None:
     assert stored(cluster) == [] and numbers(cluster) == []
 
 
+@lab_test(tier="ci")
 def test_the_template_remembers(cluster: Cluster) -> None:
     """What commands do to all replicas holds for new ones, too."""
     one = cluster.hosts[0]
@@ -103,6 +107,7 @@ def test_the_template_remembers(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_scale_takes_patterns_and_repeats_its_result(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.ctl(one, "start", write_service(one, "web@.service", {"Replicas": "2", "Conflicts": "web@*"}))
@@ -119,6 +124,7 @@ def test_scale_takes_patterns_and_repeats_its_result(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@", "west@", "db@")
 
 
+@lab_test(tier="ci")
 def test_replicas_of_a_lost_host_move(cluster: Cluster) -> None:
     one, _, three = cluster.hosts
     cluster.ctl(one, "start", write_service(one, "web@.service", {"Replicas": "6"}))

@@ -11,6 +11,7 @@ from lab import Host, wait_until
 from test_hostverbs import Follower
 from testing import Needs, lab_test
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3)
 
@@ -47,7 +48,7 @@ def lose_response(host: Host, until: str, *words: str) -> subprocess.CompletedPr
     return host.run(["env", f"UNTIL={until}", "python3", "-c", LOSSY, *words], timeout=90, check=False)
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_apply_without_a_response_reports_what_has_failed_since(cluster: Cluster) -> None:
     one = cluster.hosts[0]
 
@@ -68,6 +69,7 @@ def test_apply_without_a_response_reports_what_has_failed_since(cluster: Cluster
     assert "its result is unknown" in results[3].stderr, results[3].stderr
 
 
+@lab_test(tier="ci")
 def test_run_without_a_response_runs_once(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     result = lose_response(one, "! fleetctl cat once", "run", "--no-block", "--unit=once", f"--machine={one.name}",
@@ -77,7 +79,7 @@ def test_run_without_a_response_runs_once(cluster: Cluster) -> None:
     assert (one.read("/root/lost"), one.read("/root/once")) == ("", "x\n")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_retry_through_another_host_and_leader(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     unit = {"name": "keyed.service", "options": [{"section": "Service", "name": "ExecStart", "value": "/bin/true"}]}
@@ -95,7 +97,7 @@ def test_a_retry_through_another_host_and_leader(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "keyed")
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_a_slow_run_leaves_a_later_unit_alone(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     first = one.popen(["fleetctl", "run", "--wait", "--unit=rep", "sh", "-c", "seq -f %0200g 2000; exit 9"],
@@ -113,6 +115,7 @@ def lines_of(cluster: Cluster, *arguments: str) -> list[str]:
     return cluster.ctl(cluster.hosts[0], "journal", "-o", "cat", "--grep=^hello", *arguments).stdout.splitlines()
 
 
+@lab_test(tier="ci")
 def test_the_journal_has_the_machines_that_a_unit_has_left(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.ctl(one, "start", write_service(one, "mv.service", execstart="/bin/sh -c 'echo hello %H; exec sleep inf'"))
@@ -127,7 +130,7 @@ def test_the_journal_has_the_machines_that_a_unit_has_left(cluster: Cluster) -> 
     cluster.ctl(one, "destroy", "mv")
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_following_a_machine_that_is_away_at_first(cluster: Cluster) -> None:
     leader = cluster.wait_leader()
     away = cluster.others_of(leader)[0]
@@ -147,7 +150,7 @@ def test_following_a_machine_that_is_away_at_first(cluster: Cluster) -> None:
     cluster.ctl(leader, "destroy", "late")
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_following_replicas_that_come_and_go(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     speaker = "/bin/sh -c 'seq -f %i:%%g 30; exec sleep inf'"
@@ -166,7 +169,7 @@ def test_following_replicas_that_come_and_go(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "many@")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_journal_of_a_log_namespace(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     one.systemctl("unmask", "systemd-journald@.service", "systemd-journald@.socket", "systemd-journald-varlink@.socket")
@@ -178,7 +181,7 @@ def test_the_journal_of_a_log_namespace(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "apart")
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_revisions_can_be_read_and_compared(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     texts = [f"[Service]\nExecStart=/bin/sleep 100{number}\n\n[X-Fleet]\nUpdateWatchSec=100ms\n" for number in (1, 2)]
@@ -199,7 +202,7 @@ def test_revisions_can_be_read_and_compared(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "rev")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_an_error_ends_when_the_unit_recovers(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     one.write("/root/second.service", "[Service]\nRestart=always\nRestartSec=1\nExecStartPre=/bin/sh -c '! mkdir /run/second'\n"

@@ -8,8 +8,9 @@ from typing import Any
 
 from fleet import Cluster, write_service
 from lab import Host, wait_until
-from testing import Needs
+from testing import Needs, lab_test
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=2)
 MIB = 1024 * 1024
@@ -29,6 +30,7 @@ def machine(cluster: Cluster, host: Host) -> dict[str, Any]:
     return next(row for row in machines if row["machine"] == host.machine_id)
 
 
+@lab_test(tier="ci")
 def test_a_host_tells_its_room(cluster: Cluster) -> None:
     two = cluster.hosts[1]
     installed = machine(cluster, two)["memory"]
@@ -48,6 +50,7 @@ def usage(cluster: Cluster) -> dict[str, Any]:
     return {row["hostname"]: row for row in rows["machines"]} | {row["unit"]: row for row in rows["units"]}
 
 
+@lab_test(tier="ci")
 def test_top_shows_what_a_unit_uses(cluster: Cluster) -> None:
     one, two = cluster.hosts
     before = machine(cluster, two)["otherMemory"]
@@ -64,6 +67,7 @@ def test_top_shows_what_a_unit_uses(cluster: Cluster) -> None:
     assert 0 < rows[two.name]["usedMemory"] - rows["large.service"]["usedMemory"] < before + 100 * MIB, rows
 
 
+@lab_test(tier="ci")
 def test_top_names_a_host_that_does_not_answer(cluster: Cluster) -> None:
     quiet = next(host for host in cluster.hosts if host is not cluster.leader())
     asked = cluster.leader()
@@ -78,6 +82,7 @@ def test_top_names_a_host_that_does_not_answer(cluster: Cluster) -> None:
     cluster.wait_ready()
 
 
+@lab_test(tier="ci")
 def test_a_unit_that_waits_for_memory_starts_when_there_is_room(cluster: Cluster) -> None:
     one, two = cluster.hosts
     two.write("/etc/fleet/fleet.conf.d/room.conf", "memory = 1G\n")

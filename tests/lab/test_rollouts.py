@@ -15,6 +15,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import homes, lives
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3, conf={"agent_ttl": "15s"})  # No machine is lost while a new leader is elected.
 GOOD = "/bin/sleep infinity"
@@ -50,6 +51,7 @@ def programs(cluster: Cluster, pattern: str = "web@*") -> dict[str, int]:
     return found
 
 
+@lab_test(tier="ci")
 def test_new_content_reaches_all_replicas(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path = write(cluster, {"Replicas": "4"})
@@ -80,6 +82,7 @@ def test_new_content_reaches_all_replicas(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_options_of_fleet_alone_restart_nothing(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path = write(cluster, {"Replicas": "3"})
@@ -91,6 +94,7 @@ def test_options_of_fleet_alone_restart_nothing(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_apply_keeps_the_scaled_number_and_says_so(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path = write(cluster, {"Replicas": "2"})
@@ -102,6 +106,7 @@ def test_apply_keeps_the_scaled_number_and_says_so(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_a_failure_pauses(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path = write(cluster, {"Replicas": "4"})
@@ -119,7 +124,7 @@ def test_a_failure_pauses(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
-@lab_test(long=True)
+@lab_test(tier="long", topic="faults")
 def test_a_rollback_does_not_tell_the_failure_again(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.ctl(one, "apply", write(cluster, {"Replicas": "2"}))
@@ -132,6 +137,7 @@ def test_a_rollback_does_not_tell_the_failure_again(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_a_failure_goes_back(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     options = {"Replicas": "4", "UpdateOnFailure": "rollback"}
@@ -149,6 +155,7 @@ def test_a_failure_goes_back(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_failures_that_are_passed_over_are_told(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     options = {"Replicas": "3", "UpdateOnFailure": "continue"}
@@ -163,6 +170,7 @@ def test_failures_that_are_passed_over_are_told(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_a_failed_job_fails_every_apply(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path = write_service(one, "migrate.service", {"RunOnce": "yes"}, BAD, {"Type": "oneshot"})
@@ -172,6 +180,7 @@ def test_a_failed_job_fails_every_apply(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "migrate")
 
 
+@lab_test(tier="ci")
 def test_content_that_systemd_skips_is_not_healthy(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     for name, options, condition in (("skip@.service", {"Replicas": "3"}, "[Unit]\nConditionPathExists=/nowhere\n"),
@@ -191,6 +200,7 @@ def test_content_that_systemd_skips_is_not_healthy(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", name)
 
 
+@lab_test(tier="ci")
 def test_an_unchanged_unit_that_was_skipped_is_reported(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     for kind, status in (("simple", 1), ("oneshot", 0)):
@@ -201,6 +211,7 @@ def test_an_unchanged_unit_that_was_skipped_is_reported(cluster: Cluster) -> Non
         cluster.ctl(one, "destroy", "skip")
 
 
+@lab_test(tier="ci")
 def test_a_replica_that_was_removed_is_no_error(cluster: Cluster) -> None:
     """The fourth replica fails, and then "scale" removes it."""
     one = cluster.hosts[0]
@@ -215,6 +226,7 @@ def test_a_replica_that_was_removed_is_no_error(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_a_new_unit_that_fits_nowhere_says_why(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path = write(cluster, {"MachineMetadata": "disk=ssd"}, name="db.service")
@@ -224,6 +236,7 @@ def test_a_new_unit_that_fits_nowhere_says_why(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "db")
 
 
+@lab_test(tier="ci")
 def test_a_pause_says_who_and_why(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     path = write(cluster, {"Replicas": "2", "UpdateWatchSec": "1h"})
@@ -236,6 +249,7 @@ def test_a_pause_says_who_and_why(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_the_first_ones_are_seen_before_the_others(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     options = {"Replicas": "4", "UpdateCanary": "1", "UpdateParallel": "50%"}
@@ -253,6 +267,7 @@ def test_the_first_ones_are_seen_before_the_others(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_a_new_instance_runs_before_the_old_one_stops(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     options = {"Replicas": "2", "UpdateOrder": "start-first"}
@@ -276,6 +291,7 @@ def test_a_new_instance_runs_before_the_old_one_stops(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_a_single_unit_is_watched_too(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     options = {"UpdateOnFailure": "rollback"}
@@ -291,6 +307,7 @@ def test_a_single_unit_is_watched_too(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "db")
 
 
+@lab_test(tier="ci")
 def test_a_restart_goes_step_by_step(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path = write(cluster, {"Replicas": "3", "UpdateParallel": "1"})
@@ -313,6 +330,7 @@ def test_a_restart_goes_step_by_step(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_a_restart_by_pattern_or_label_goes_step_by_step(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     for chosen in (["web@*"], ["--label=app=shop"], ["web@3", "web@"]):
@@ -326,6 +344,7 @@ def test_a_restart_by_pattern_or_label_goes_step_by_step(cluster: Cluster) -> No
         cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_a_folder_is_applied(cluster: Cluster) -> None:
     """What a timer starts is not started; unchanged units are left alone; and what is no unit file is left out."""
     one = cluster.hosts[0]
@@ -352,6 +371,7 @@ def test_a_folder_is_applied(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "site", "job.timer", "job")
 
 
+@lab_test(tier="ci")
 def test_somebody_else_was_faster(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path = write(cluster, {}, name="db.service")
@@ -366,6 +386,7 @@ def test_somebody_else_was_faster(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "db")
 
 
+@lab_test(tier="ci")
 def test_only_what_came_from_the_folder_is_pruned(cluster: Cluster) -> None:
     """A folder is recognised by its path and its units, on whatever host it is."""
     one, two, _ = cluster.hosts
@@ -389,6 +410,7 @@ def test_only_what_came_from_the_folder_is_pruned(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "a", "c", "own")
 
 
+@lab_test(tier="ci")
 def test_folders_with_a_common_unit_prune_nothing_of_each_other(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     one.run(["rm", "-rf", "/root/units", "/root/first", "/root/second"])
@@ -406,6 +428,7 @@ def test_folders_with_a_common_unit_prune_nothing_of_each_other(cluster: Cluster
     cluster.ctl(one, "destroy", "common", "a1", "b1")
 
 
+@lab_test(tier="ci")
 def test_a_folder_is_told_from_its_namesakes(cluster: Cluster) -> None:
     one = cluster.hosts[0]
 
@@ -423,6 +446,7 @@ def test_a_folder_is_told_from_its_namesakes(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "f-*")
 
 
+@lab_test(tier="ci")
 def test_history_says_who_did_what(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     path = write(cluster, {"Replicas": "2", "UpdateCanary": "1"}, name="told@.service")
@@ -442,6 +466,7 @@ def test_history_says_who_did_what(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "told@")
 
 
+@lab_test(tier="ci")
 def test_a_stop_during_a_rollout_spreads_nothing(cluster: Cluster) -> None:
     """What is stopped cannot show that it is healthy. So only what had the new content starts with it."""
     one = cluster.hosts[0]
@@ -460,6 +485,7 @@ def test_a_stop_during_a_rollout_spreads_nothing(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "halt@")
 
 
+@lab_test(tier="ci")
 def test_a_lost_machine_is_named(cluster: Cluster) -> None:
     one, lost = cluster.hosts[0], cluster.hosts[2]
     path = write(cluster, {"Global": "true"}, name="all.service")
@@ -474,6 +500,7 @@ def test_a_lost_machine_is_named(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "all")
 
 
+@lab_test(tier="ci")
 def test_what_cannot_be_rolled_out_is_refused(cluster: Cluster) -> None:
     path = write(cluster, {"Replicas": "3", "Conflicts": "web@*", "UpdateOrder": "start-first"})
     refused = cluster.ctl(cluster.hosts[0], "apply", path, check=False)
@@ -541,6 +568,7 @@ print(json.dumps(counts))
 """
 
 
+@lab_test(tier="ci")
 def test_no_visitor_notices_a_new_version(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     for host in cluster.hosts:
@@ -561,6 +589,7 @@ def test_no_visitor_notices_a_new_version(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_a_socket_unit_holds_the_visitors(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     for host in cluster.hosts:
@@ -628,16 +657,18 @@ def lose_leaders(cluster: Cluster, faults: Sequence[str]) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
+@lab_test(tier="ci")
 def test_another_leader_goes_on(cluster: Cluster) -> None:
     lose_leaders(cluster, ("killed", "frozen", "cut off"))
 
 
-@lab_test(deadline_s=240, long=True)
+@lab_test(tier="long", topic="faults", deadline_s=240)
 def test_each_fault_of_the_leader_in_each_step(cluster: Cluster) -> None:
     lose_leaders(cluster, ("frozen", "cut off", "killed"))
     lose_leaders(cluster, ("cut off", "killed", "frozen"))
 
 
+@lab_test(tier="ci")
 def test_a_global_unit_is_updated_host_by_host(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     options = {"Global": "true"}
@@ -665,6 +696,7 @@ def test_a_global_unit_is_updated_host_by_host(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "agent")
 
 
+@lab_test(tier="ci")
 def test_units_of_one_machine_are_updated_together(cluster: Cluster) -> None:
     """The companion's new content fails, so only the first pair has changed."""
     one = cluster.hosts[0]
@@ -689,6 +721,7 @@ def test_units_of_one_machine_are_updated_together(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "log@", "web@")
 
 
+@lab_test(tier="ci")
 def test_a_program_that_ends_again_and_again_fails(cluster: Cluster) -> None:
     """systemd starts it again each time. The third further start ends the rollout; the first one does not."""
     one = cluster.hosts[0]

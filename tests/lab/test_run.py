@@ -15,6 +15,7 @@ from fleet import Cluster, write_service
 from lab import Host, wait_until
 from testing import Needs, lab_test
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3)
 
@@ -49,6 +50,7 @@ def nothing_is_left(cluster: Cluster) -> None:
                    accept=lambda files: "run-" not in files)
 
 
+@lab_test(tier="ci")
 def test_a_job_that_systemd_retries_succeeds_once(cluster: Cluster) -> None:
     """Between two tries the unit is inactive for a moment."""
     one = cluster.hosts[0]
@@ -60,11 +62,13 @@ def test_a_job_that_systemd_retries_succeeds_once(cluster: Cluster) -> None:
     assert failed.returncode == 2 and "interrupted" not in failed.stderr, failed
 
 
+@lab_test(tier="ci")
 def test_a_skipped_job_was_not_interrupted(cluster: Cluster) -> None:
     skipped = cluster.ctl(cluster.hosts[0], "run", "--wait", "-p", "ConditionPathExists=/nowhere", "true", check=False, input="")
     assert skipped.returncode == 1 and "is not met" in skipped.stderr and "interrupted" not in skipped.stderr, skipped
 
 
+@lab_test(tier="ci")
 def test_jobs_that_wait_for_a_service_take_no_room(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     waiting = begin(cluster, "--times=3", "-p", "Needs=db", "-p", "ReserveMemory=51%", "true")
@@ -76,11 +80,13 @@ def test_jobs_that_wait_for_a_service_take_no_room(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "db")
 
 
+@lab_test(tier="ci")
 def test_words_arrive_as_they_are(cluster: Cluster) -> None:
     done = run(cluster, "python3", "-c", SHOW, *WORDS)
     assert done.stdout == f"{[os.fsencode(word) for word in WORDS]}\n" and done.returncode == 0, done
 
 
+@lab_test(tier="ci")
 def test_the_exit_status_is_the_commands(cluster: Cluster) -> None:
     for command, code in (("exit 0", 0), ("exit 3", 3), ("exit 255", 255), ("kill -TERM $$", 143), ("kill -KILL $$", 137)):
         done = run(cluster, "sh", "-c", command)
@@ -92,6 +98,7 @@ def test_the_exit_status_is_the_commands(cluster: Cluster) -> None:
     nothing_is_left(cluster)
 
 
+@lab_test(tier="ci")
 def test_other_time_limits_are_explained(cluster: Cluster) -> None:
     done = run(cluster, "-p", "RuntimeMaxSec=1", "true")
     assert done.returncode == 125 and "TimeoutStartSec=" in done.stderr, done
@@ -100,6 +107,7 @@ def test_other_time_limits_are_explained(cluster: Cluster) -> None:
     nothing_is_left(cluster)
 
 
+@lab_test(tier="ci")
 def test_output_is_complete(cluster: Cluster) -> None:
     """Also that of a command that ends right after its last line, and a line without an end."""
     done = run(cluster, "seq", "10000")
@@ -110,6 +118,7 @@ def test_output_is_complete(cluster: Cluster) -> None:
     assert both.stdout == "out\nerr\n<3>x\nä\tend\n", both
 
 
+@lab_test(tier="ci")
 def test_a_flood_delays_no_other_output(cluster: Cluster) -> None:
     """journald has something to read at every moment, and much that is left when the flood has ended."""
     host = cluster.hosts[1]
@@ -127,6 +136,7 @@ def test_a_flood_delays_no_other_output(cluster: Cluster) -> None:
     assert run(cluster, f"--machine={host.name}", "echo", "after it").stdout == "after it\n"
 
 
+@lab_test(tier="ci")
 def test_standard_input_arrives(cluster: Cluster) -> None:
     text = "".join(f"line {n}\n" for n in range(15000))
     done = run(cluster, "python3", "-c", DIGEST, input=text)
@@ -135,12 +145,14 @@ def test_standard_input_arrives(cluster: Cluster) -> None:
     assert "more than 180 KiB" in run(cluster, "cat", input="x" * 200000).stderr
 
 
+@lab_test(tier="ci")
 def test_properties_hold(cluster: Cluster) -> None:
     done = run(cluster, "--machine=node3", "--uid=daemon", "--nice=7", "-E", "A=b c", "--working-directory=/usr", "sh", "-c",
                "hostname; id -un; nice; echo $A; pwd")
     assert done.stdout == "node3\ndaemon\n7\nb c\n/usr\n", done
 
 
+@lab_test(tier="ci")
 def test_ctrl_c_detaches(cluster: Cluster) -> None:
     running = begin(cluster, "--unit=long", "sh", "-c", "echo begun; while ! test -e /run/go; do sleep 0.1; done; echo over; exit 4")
     assert running.stdout and running.stdout.readline() == "begun\n"
@@ -161,6 +173,7 @@ def most_at_once(times: list[tuple[int, int]]) -> int:
     return max(sum(begin <= at < end for begin, end in times) for at, _ in times)
 
 
+@lab_test(tier="ci")
 def test_an_array(cluster: Cluster) -> None:
     command = "b=$(date +%s%N); sleep 0.2; echo $b $(date +%s%N); test %i != 7"
     done = run(cluster, "--times=12", "--parallel=3", "sh", "-c", command)
@@ -172,6 +185,7 @@ def test_an_array(cluster: Cluster) -> None:
     nothing_is_left(cluster)
 
 
+@lab_test(tier="ci")
 def test_a_lost_leader_does_no_harm(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()
@@ -193,6 +207,7 @@ def home_of(cluster: Cluster, unit: str) -> Host:
     return home
 
 
+@lab_test(tier="ci")
 def test_a_lost_host_runs_the_command_elsewhere(cluster: Cluster) -> None:
     """The last test of the file: it takes a host away."""
     first = cluster.hosts[0]

@@ -9,8 +9,9 @@ from typing import Any
 
 from fleet import Cluster
 from lab import Host, wait_until
-from testing import Needs
+from testing import Needs, lab_test
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=2)
 
@@ -32,6 +33,7 @@ def wait_results(cluster: Cluster, host: Host, name: str, *results: str) -> list
                       accept=lambda found: [run["result"] for run in found] == list(results))
 
 
+@lab_test(tier="ci")
 def test_the_runs_of_a_job(cluster: Cluster) -> None:
     one, two = cluster.hosts
     path = write_job(one, "tell.service", "echo said by $$INVOCATION_ID")
@@ -66,6 +68,7 @@ def test_the_runs_of_a_job(cluster: Cluster) -> None:
     assert gone.returncode == 4 and "it was destroyed at " in gone.stderr, gone
 
 
+@lab_test(tier="ci")
 def test_a_short_run_has_its_output(cluster: Cluster) -> None:
     """journald looks for the run of a process that has written. Here it comes too late: the process has ended."""
     one = cluster.hosts[0]
@@ -87,6 +90,7 @@ def test_a_short_run_has_its_output(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "short")
 
 
+@lab_test(tier="ci")
 def test_journal_of_jobs_and_services_together(cluster: Cluster) -> None:
     one, two = cluster.hosts
     paths = [write_job(one, "told-here.service", "echo job here", MachineID=one.machine_id),
@@ -106,6 +110,7 @@ def test_journal_of_jobs_and_services_together(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "told-*")
 
 
+@lab_test(tier="ci")
 def test_jobs_of_one_command_run_by_number(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     write_job(one, "small@.service", "true", MaxPer="cluster=1")
@@ -116,6 +121,7 @@ def test_jobs_of_one_command_run_by_number(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "small@*")
 
 
+@lab_test(tier="ci")
 def test_a_run_outlives_fleetd(cluster: Cluster) -> None:
     one, two = cluster.hosts
     home, leader = (one, two) if cluster.wait_leader() is two else (two, one)
@@ -134,6 +140,7 @@ def test_a_run_outlives_fleetd(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "steady")
 
 
+@lab_test(tier="ci")
 def test_units_go_by_themselves(cluster: Cluster) -> None:
     one, two = cluster.hosts
     cluster.ctl(one, "start", write_job(one, "short.service", "true", RemoveAfterSec="1s"))
@@ -147,6 +154,7 @@ def test_units_go_by_themselves(cluster: Cluster) -> None:
                "the job to be stopped", accept=lambda codes: 0 not in codes)
 
 
+@lab_test(tier="ci")
 def test_a_timer_and_its_service(cluster: Cluster) -> None:
     one, two = cluster.hosts
     one.write("/root/jobs/tick.service", "[Service]\nType=oneshot\nExecStart=/bin/echo tick\n[X-Fleet]\nMachineOf=tick.timer\n")
@@ -161,6 +169,7 @@ def test_a_timer_and_its_service(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "tick.timer", "tick.service")
 
 
+@lab_test(tier="ci")
 def test_a_restart_of_fleetd_changes_no_run(cluster: Cluster) -> None:
     one, two = cluster.hosts
     service = write_job(one, "mark.service", "true")
@@ -191,6 +200,7 @@ def test_a_restart_of_fleetd_changes_no_run(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "mark.timer", "mark.service")
 
 
+@lab_test(tier="ci")
 def test_a_machine_without_room_fails_no_job(cluster: Cluster) -> None:
     """It cannot write the file of a job that has one try only. Another machine runs it as soon as it may."""
     full, other = cluster.hosts
@@ -218,6 +228,7 @@ def test_a_machine_without_room_fails_no_job(cluster: Cluster) -> None:
     cluster.ctl(full, "destroy", "roomy")
 
 
+@lab_test(tier="ci")
 def test_a_job_waits_until_its_machine_can_start_it(cluster: Cluster) -> None:
     one, two = cluster.hosts
     one.systemctl("mask", "hidden.service")
@@ -229,6 +240,7 @@ def test_a_job_waits_until_its_machine_can_start_it(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "hidden")
 
 
+@lab_test(tier="ci")
 def test_a_missing_file_of_variables_fails_a_job(cluster: Cluster) -> None:
     """systemd calls that a lack of resources, but no machine would ever run the job."""
     one = cluster.hosts[0]
@@ -240,6 +252,7 @@ def test_a_missing_file_of_variables_fails_a_job(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "lacking")
 
 
+@lab_test(tier="ci")
 def test_a_drain_interrupts_a_job_in_time(cluster: Cluster) -> None:
     one, two = cluster.hosts
     cluster.ctl(one, "start", "--no-block", write_job(one, "slow.service", "sleep 700"))
@@ -254,6 +267,7 @@ def test_a_drain_interrupts_a_job_in_time(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "slow")
 
 
+@lab_test(tier="ci")
 def test_a_drain_lets_the_job_of_a_timer_finish(cluster: Cluster) -> None:
     """Then both leave, and the command succeeds: at no moment do they count as units that fit nowhere else."""
     one, two = cluster.hosts
@@ -270,6 +284,7 @@ def test_a_drain_lets_the_job_of_a_timer_finish(cluster: Cluster) -> None:
         cluster.ctl(one, "destroy", "long.timer", "long.service")
 
 
+@lab_test(tier="ci")
 def test_a_timers_job_that_is_started_by_hand_stays_with_its_timer(cluster: Cluster) -> None:
     one, two = cluster.hosts
 
@@ -294,6 +309,7 @@ def test_a_timers_job_that_is_started_by_hand_stays_with_its_timer(cluster: Clus
     cluster.ctl(one, "destroy", "hand.timer", "hand.service")
 
 
+@lab_test(tier="ci")
 def test_a_timer_that_elapses_during_a_start_by_hand_keeps_its_run(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     one.write("/root/jobs/busy.timer", "[Timer]\nOnCalendar=*:*:*\nAccuracySec=1ms\n")
@@ -306,6 +322,7 @@ def test_a_timer_that_elapses_during_a_start_by_hand_keeps_its_run(cluster: Clus
     cluster.ctl(one, "destroy", "busy.timer", "busy.service")
 
 
+@lab_test(tier="ci")
 def test_a_late_wait_gets_the_result_of_a_timers_job(cluster: Cluster) -> None:
     """The job has finished, and is loaded again, before the request to wait arrives."""
     one = cluster.hosts[0]

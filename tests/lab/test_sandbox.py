@@ -15,6 +15,7 @@ from fleet import TOP, Cluster
 from lab import Host, wait_until
 from testing import Needs, lab_test
 
+TOPIC = "applications"
 SHARED = True
 NEEDS = Needs(hosts=2, deadline_s=120)
 UNITS = "/etc/systemd/system"
@@ -122,6 +123,7 @@ def dropins(host: Host, files: dict[str, str]) -> Iterator[None]:
         host.run(["rm", "-rf", *{path.rsplit("/", 1)[0] for path in files}])
 
 
+@lab_test(tier="ci")
 def test_each_kind_of_process_has_its_row(cluster: Cluster) -> None:
     """If this fails, decide the new process's sandbox in fleetd/agent/sandbox.c, and add it to KINDS and to both pages."""
     found = Counter(str(path.relative_to(TOP)) for path in TOP.glob("data/*@.service"))
@@ -134,6 +136,7 @@ def test_each_kind_of_process_has_its_row(cluster: Cluster) -> None:
         assert not [name for name in KINDS if f"\n| {name}" not in (TOP / page).read_text()], page
 
 
+@lab_test(tier="ci")
 def test_processes_with_the_units_settings_have_its_sandbox(cluster: Cluster) -> None:
     """The host's drop-ins have the user and a part of the sandbox, and are there before the first start."""
     host = set_up(cluster)
@@ -168,7 +171,7 @@ def test_processes_with_the_units_settings_have_its_sandbox(cluster: Cluster) ->
                accept=lambda names: not re.search(r"fleetd-(prepare|surge)|box\.(prepare|surge)", names))
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_other_processes_have_none_of_the_units_settings(cluster: Cluster) -> None:
     """Each of their services runs the probe first. The second host is only asked for a state directory."""
     host, asked = set_up(cluster), cluster.hosts[1]
@@ -206,7 +209,7 @@ def test_the_other_processes_have_none_of_the_units_settings(cluster: Cluster) -
                     (kind.capabilities, "1", "2", kind.writes_etc), (name, has)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_only_a_plus_lifts_the_sandbox(cluster: Cluster) -> None:
     """The first command makes the root directory, and needs the network, which systemd's own + would not give it."""
     host = set_up(cluster)
@@ -228,7 +231,7 @@ def test_only_a_plus_lifts_the_sandbox(cluster: Cluster) -> None:
     cluster.ctl(host, "destroy", "jail.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_dynamic_user_keeps_its_directories(cluster: Cluster) -> None:
     host = set_up(cluster)
     service = ["StateDirectory=dyn", "LogsDirectory=dyn", "RuntimeDirectory=dyn", "ReadWritePaths=/run/seen %t/dyn",
@@ -246,7 +249,7 @@ def test_a_dynamic_user_keeps_its_directories(cluster: Cluster) -> None:
         cluster.ctl(host, "destroy", "dyn.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_dropin_that_fleet_cannot_follow_fails_the_preparation(cluster: Cluster) -> None:
     host = set_up(cluster)
     link = f"{UNITS}/hidden.service.d/user.conf"
@@ -275,7 +278,7 @@ def stranger(host: Host, service: str, user: str) -> Iterator[None]:
         host.systemctl("stop", "stranger")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_strangers_socket_is_not_the_surge_copys(cluster: Cluster) -> None:
     """Not even with the same user."""
     host = set_up(cluster)
@@ -291,7 +294,7 @@ def test_a_strangers_socket_is_not_the_surge_copys(cluster: Cluster) -> None:
     cluster.ctl(host, "destroy", "slow.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_strangers_socket_passes_no_health_check(cluster: Cluster) -> None:
     """The last checker cannot ask the kernel for control groups, so the user decides."""
     host = set_up(cluster)
@@ -309,7 +312,7 @@ def test_a_strangers_socket_passes_no_health_check(cluster: Cluster) -> None:
         cluster.ctl(host, "destroy", unit)
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_socket_unit_passes_the_health_check_of_its_service(cluster: Cluster) -> None:
     host = set_up(cluster)
     host.write("/root/early/early.socket", "[Socket]\nListenStream=7001\n")

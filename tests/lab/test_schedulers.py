@@ -15,9 +15,10 @@ from caller import ask
 from fleet import TOP, Cluster, write_service
 from lab import Host, wait_until
 from pages import example, start_script
-from testing import Needs
+from testing import Needs, lab_test
 from witness import homes, lives, wait_once_each
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3, conf={"memory": "1G", "api_listen": "0.0.0.0:49153"})
 ROOM = 1 << 30
@@ -51,6 +52,7 @@ def hosts_of(cluster: Cluster, names: list[str]) -> set[str]:
     return {host for copies in homes(cluster.hosts, *names).values() for host in copies}
 
 
+@lab_test(tier="ci")
 def test_new_content_starts_first_on_another_machine(cluster: Cluster) -> None:
     one, options = cluster.hosts[0], {"Scheduler": "packer", "UpdateOrder": "start-first", "UpdateWatchSec": "1s"}
     with scheduler(one, "packer"):
@@ -61,6 +63,7 @@ def test_new_content_starts_first_on_another_machine(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "db")
 
 
+@lab_test(tier="ci")
 def test_packing_beside_spreading(cluster: Cluster) -> None:
     packed, spread = ([f"{kind}{number}.service" for number in range(6)] for kind in ("packed", "spread"))
     with scheduler(cluster.hosts[0], "packer") as said:
@@ -80,6 +83,7 @@ def test_packing_beside_spreading(cluster: Cluster) -> None:
         cluster.ctl(home, "undrain", home.name)
 
 
+@lab_test(tier="ci")
 def test_a_scheduler_that_is_gone(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     before = lives(cluster.hosts, "packed*")
@@ -96,6 +100,7 @@ def test_a_scheduler_that_is_gone(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "*")
 
 
+@lab_test(tier="ci")
 def test_a_scheduler_with_a_certificate(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     cluster.ctl(one, "client-cert", "laptop", "--role=operator", "--file=/root/laptop.pem")
@@ -113,6 +118,7 @@ def test_a_scheduler_with_a_certificate(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "far.service")
 
 
+@lab_test(tier="ci")
 def test_the_role_scheduler(cluster: Cluster) -> None:
     """The example works with this role, which allows nothing else."""
     one, two, _ = cluster.hosts
@@ -130,6 +136,7 @@ def test_the_role_scheduler(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "narrow.service")
 
 
+@lab_test(tier="slow")
 def test_two_schedulers_compete(cluster: Cluster) -> None:
     """Each machine has memory for two units, so there is room for six. Two schedulers want four places each, and fleet's own
     wants one."""

@@ -10,6 +10,7 @@ from fleet import Cluster, install_names, write_service
 from lab import Host, wait_until
 from testing import lab_test
 
+TOPIC = "features"
 NETWORK = "10.96.0.0/16"
 
 # Says its host's name and its version to whoever connects, and again for each line. It is active when it listens.
@@ -123,7 +124,7 @@ def seen_by(host: Host) -> dict[str, int]:
     return found
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_no_connection_is_refused_during_a_rollout(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.hosts[2].write("/usr/local/sbin/nft", SLOW_NFT)
@@ -145,7 +146,7 @@ def test_no_connection_is_refused_during_a_rollout(cluster: Cluster) -> None:
         assert all(answer.endswith(("first", "second")) for answer in seen), seen
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", topic="faults", deadline_s=120)
 def test_instances_with_ports_of_their_own(cluster: Cluster) -> None:
     """The client knows only the port of web@1. Nothing listens at the other announced ports, so a mix-up would be refused."""
     one = cluster.hosts[0]
@@ -192,7 +193,7 @@ def test_instances_with_ports_of_their_own(cluster: Cluster) -> None:
     assert {ask(one, address, port) for port in (6000, 9091, 7071, 8084) * 2} == {"ConnectionRefusedError"}
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_addresses_work_from_everywhere(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     address = begin(cluster, 2)
@@ -264,7 +265,7 @@ def test_addresses_work_from_everywhere(cluster: Cluster) -> None:
     assert three.run(["getent", "hosts", "web.fleet.internal"]).stdout.split()[0] in instance["addresses"]
 
 
-@lab_test(deadline_s=120, conf={"agent_ttl": "3s"})
+@lab_test(tier="ci", deadline_s=120, conf={"agent_ttl": "3s"})
 def test_clients_of_a_lost_host_get_another_one(cluster: Cluster) -> None:
     """They connect before the cluster knows that it is lost."""
     cluster.wait_voters(3)

@@ -11,6 +11,7 @@ from lab import Host, wait_until
 from testing import lab_test
 from witness import assert_stays
 
+TOPIC = "containers"
 # Listens at its arguments unless /run/deaf exists, logs each connection, and survives all signals that it can.
 SERVER = """#!/usr/bin/python3 -S
 import os, select, signal, socket, sys, time
@@ -50,7 +51,7 @@ def await_problems(cluster: Cluster, expected: dict[str, tuple[str, str]]) -> No
         seen[unit][0] == kind and part in seen[unit][1] for unit, (kind, part) in expected.items()))
 
 
-@lab_test(hosts=1, deadline_s=240, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=240)
 def test_services_that_do_not_serve(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     write_unit(host, "good", "server 0.0.0.0 ${PORT}", "Announce=80", "DynamicPort=yes", "ExecHealthCheck=/bin/true")
@@ -82,7 +83,7 @@ def test_services_that_do_not_serve(cluster: Cluster) -> None:
     assert "accepted" not in host.journal("good.service")
 
 
-@lab_test(hosts=1, deadline_s=240, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=240)
 def test_a_restarted_fleetd_knows_which_ports_have_served(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     write_unit(host, "web@a", "server 0.0.0.0 ${PORT}", "Announce=80", "DynamicPort=yes")
@@ -117,7 +118,7 @@ def test_a_restarted_fleetd_knows_which_ports_have_served(cluster: Cluster) -> N
     await_problems(cluster, {"web@a": ("unit-not-serving", "nothing listens")})
 
 
-@lab_test(hosts=1, deadline_s=90, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=90)
 def test_no_signal_ends_a_health_check(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     write_unit(host, "web", "server 0.0.0.0 8080", "HealthCheck=tcp://localhost:8080", "HealthIntervalSec=500ms")
@@ -130,7 +131,7 @@ def test_no_signal_ends_a_health_check(cluster: Cluster) -> None:
     wait_until(lambda: "Health check failed (3 of 3)" in host.journal("web.service"), 30, "the check to fail")
 
 
-@lab_test(hosts=3, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=120)
 def test_a_new_leader_knows_the_dynamic_port_of_a_silent_machine(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()
@@ -144,7 +145,7 @@ def test_a_new_leader_knows_the_dynamic_port_of_a_silent_machine(cluster: Cluste
     assert cluster.ctl(successor, "list-services", "-o", "json").stdout == before
 
 
-@lab_test(hosts=1, deadline_s=400, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=400)
 def test_containers_that_do_not_serve(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     image = "Image=" + give_podman(cluster).push("web:1", Image("one"))

@@ -9,10 +9,11 @@ from test_file_store import runs, write_app
 from test_recovery import restore
 from testing import lab_test
 
+TOPIC = "applications"
 TREES = "/var/lib/fleet-files"
 
 
-@lab_test(hosts=1, deadline_s=180, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=180)
 def test_a_revision_starts_with_its_own_bytes(cluster: Cluster) -> None:
     [host] = cluster.hosts
     program = write_app(host, "b", 1).split("-")[0]
@@ -39,7 +40,7 @@ def test_a_revision_starts_with_its_own_bytes(cluster: Cluster) -> None:
     wait_until(lambda: runs(host, "b.service") == program, 10, "the original program")
 
 
-@lab_test(hosts=2, deadline_s=180, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=180)
 def test_a_restore_names_the_lost_files(cluster: Cluster) -> None:
     first, second = cluster.hosts
     write_app(first, "web@", 1, "Replicas=2\nAnnounce=http:2%i00\n")
@@ -65,7 +66,7 @@ def test_a_restore_names_the_lost_files(cluster: Cluster) -> None:
     wait_until(lambda: not says_missing("status"), 30, "the problem to end")
 
 
-@lab_test(hosts=2, deadline_s=180, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=180)
 def test_a_failed_release_shows_its_own_journal(cluster: Cluster) -> None:
     host = cluster.hosts[0]
 

@@ -15,6 +15,7 @@ from publishing import PUBLISH, copy_example, prepare, self_signed
 from testing import NotHere, lab_test
 from witness import lives
 
+TOPIC = "applications"
 SHOP = "/root/shop"
 HOST = "-HHost: shop.example.com"  # For curl.
 DEADLINE_S = 60
@@ -169,7 +170,7 @@ def lose_database(shop: Shop, home: Host) -> None:
     assert shop.cluster.where_truly("db.service") == [home]
 
 
-@lab_test(hosts=4, spare=1, long=True, deadline_s=600, conf={"agent_ttl": "5s"})
+@lab_test(tier="long", hosts=4, spare=1, deadline_s=600, conf={"agent_ttl": "5s"})
 def test_the_shop(cluster: Cluster) -> None:
     shop = Shop(cluster)
     deploy(shop)
@@ -191,7 +192,7 @@ def test_the_shop(cluster: Cluster) -> None:
     lose_database(shop, home)
 
 
-@lab_test(long=True, deadline_s=240)
+@lab_test(tier="long", deadline_s=240)
 def test_guide_shop(lab: Lab) -> None:
     for host in lab.hosts:
         set_up(host)

@@ -13,6 +13,7 @@ from test_reboots import DEADLINE_S, assert_unmarked, boots, entries, events, pr
 from test_shop import Shop, deploy, page
 from testing import lab_test
 
+TOPIC = "observing"
 STATES = ("queued", "draining", "rebooting", "settling")
 
 # 50 requests a second to the proxies in the arguments. Writes a line for each: its times, proxy, path and status.
@@ -85,7 +86,7 @@ def outages(cluster: Cluster) -> dict[Host, tuple[float, float]]:
     return {host: (times[host.name, "reboot.rebooting"], times[host.name, "reboot.done"]) for host in cluster.hosts}
 
 
-@lab_test(hosts=6, spare=1, long=True, deadline_s=1200, conf={"agent_ttl": "5s"})
+@lab_test(tier="long", hosts=6, spare=1, deadline_s=1200, conf={"agent_ttl": "5s"})
 def test_the_shop_is_rebooted_under_load(cluster: Cluster) -> None:
     shop, client = Shop(cluster), cluster.lab.hosts[5]
     deploy(shop)

@@ -12,6 +12,7 @@ from lab import Host, wait_until
 from testing import Needs, NotHere, lab_test
 from witness import assert_stays, homes, lives, of_host, start_jobs, wait_once_each
 
+TOPIC = "faults"
 SHARED = True
 AGENT_TTL_S = 4
 DELAY_S = 5  # logind's own InhibitDelayMaxSec=.
@@ -137,14 +138,14 @@ def back(cluster: Cluster, host: Host) -> None:
     wait_holding(host)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_what_can_move_runs_elsewhere_first(cluster: Cluster) -> None:
     cluster.wait_ready(3)
     moves_first(cluster, cluster.others_of(cluster.wait_leader())[0])
     wait_once_each(cluster.hosts, ["stays.service"], 10)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_the_leader_is_shut_down(cluster: Cluster) -> None:
     cluster.wait_ready(3)
     cluster.wait_voters(3)
@@ -153,7 +154,7 @@ def test_the_leader_is_shut_down(cluster: Cluster) -> None:
     assert fleetd_said(leader, "stays.service stays on")  # It led to the end.
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_the_time_is_kept(cluster: Cluster) -> None:
     """What is not active elsewhere by then is stopped with its host, and goes on starting there."""
     begin(cluster)
@@ -177,7 +178,7 @@ def test_the_time_is_kept(cluster: Cluster) -> None:
     print(f"with InhibitDelayMaxSec=2 units were stopped after {stopped_s:.2f} s")
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_a_shutdown_that_is_given_up(cluster: Cluster) -> None:
     begin(cluster)
     host = cluster.others_of(cluster.wait_leader())[0]
@@ -206,7 +207,7 @@ def test_a_shutdown_that_is_given_up(cluster: Cluster) -> None:
     back(cluster, host)
 
 
-@lab_test(deadline_s=180)
+@lab_test(tier="ci", deadline_s=180)
 def test_all_are_shut_down_together(cluster: Cluster) -> None:
     """Nothing bounces about: each unit is in the end where it was in the beginning."""
     begin(cluster)
@@ -227,7 +228,7 @@ def test_all_are_shut_down_together(cluster: Cluster) -> None:
     wait_holding(*cluster.hosts)
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_without_a_leader_nothing_is_held_up(cluster: Cluster) -> None:
     begin(cluster)
     host, *others = cluster.hosts
@@ -249,7 +250,7 @@ def test_without_a_leader_nothing_is_held_up(cluster: Cluster) -> None:
     print(f"without a leader units were stopped after {stopped_s:.2f} s")
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_fleetd_is_stopped_and_the_host_is_not(cluster: Cluster) -> None:
     begin(cluster)
     before = lives(cluster.hosts, *NAMES)
@@ -264,7 +265,7 @@ def test_fleetd_is_stopped_and_the_host_is_not(cluster: Cluster) -> None:
     assert lives(cluster.hosts, *NAMES) == before
 
 
-@lab_test(deadline_s=180)
+@lab_test(tier="slow", topic="containers", deadline_s=180)
 def test_after_a_soft_reboot_all_units_are_back(cluster: Cluster) -> None:
     host = cluster.hosts[2]
     if int(host.systemctl("--version").stdout.split()[1]) < 254:
@@ -294,7 +295,7 @@ def test_after_a_soft_reboot_all_units_are_back(cluster: Cluster) -> None:
     host.systemctl("reload", "fleetd")
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_logind_and_the_bus_come_and_go(cluster: Cluster) -> None:
     begin(cluster)
     before = lives(cluster.hosts, *NAMES)

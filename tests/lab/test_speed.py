@@ -15,6 +15,7 @@ from lab import Host
 from testing import Needs, lab_test
 from witness import assert_stays, fleetd_pid, lives
 
+TOPIC = "speed"
 SHARED = True
 ALONE = True
 MEASURES = True
@@ -58,7 +59,7 @@ RSS_MIB = 25
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_start_of_one_new_unit(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     one = cluster.hosts[0]
@@ -73,6 +74,7 @@ def test_start_of_one_new_unit(cluster: Cluster) -> None:
     one.run(["sh", "-c", "systemctl stop 'floor-*' && rm /run/systemd/system/floor-*"])
 
 
+@lab_test(tier="ci")
 def test_run_of_one_command(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     pairs = json.loads(cluster.hosts[0].run(["python3", "-c", RUN_PAIRS], timeout=60).stdout)
@@ -113,7 +115,7 @@ def start_with_fleet(cluster: Cluster, round: int) -> float:
     return took_s
 
 
-@lab_test(deadline_s=120, long=True)
+@lab_test(tier="long", deadline_s=120)
 def test_start_of_300_units(cluster: Cluster) -> None:
     rounds = [(start_with_systemd(cluster.hosts, round), start_with_fleet(cluster, round)) for round in range(3)]
     floor_s, fleet_s = (statistics.median(times) for times in zip(*rounds))
@@ -130,7 +132,7 @@ def status_with_systemd(hosts: list[Host], pattern: str) -> float:
     return time.monotonic() - begin
 
 
-@lab_test(deadline_s=120, long=True)
+@lab_test(tier="long", deadline_s=120)
 def test_status_of_300_units(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     write_service(one, "shown@.service")
@@ -160,7 +162,7 @@ def rss_mib(host: Host) -> float:
     return int(status["VmRSS"].split()[0]) / 1024
 
 
-@lab_test(deadline_s=60, long=True)
+@lab_test(tier="long", deadline_s=60)
 def test_idling_costs_next_to_nothing(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     write_service(one, "idle@.service")
@@ -190,7 +192,7 @@ def restart_by_systemd(host: Host, units: list[str], at_a_time: int) -> subproce
     return host.popen(["sh", "-c", script])
 
 
-@lab_test(deadline_s=300, long=True)
+@lab_test(tier="long", deadline_s=300)
 def test_a_rollout_to_300_replicas(cluster: Cluster) -> None:
     """Thirty at a time, in pairs of measurements: restarts by systemd alone in the same steps, and the rollout."""
     one = cluster.hosts[0]
@@ -214,7 +216,7 @@ def test_a_rollout_to_300_replicas(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@", timeout=120)
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_run_after_a_killed_leader(cluster: Cluster) -> None:
     for _ in range(4):
         cluster.wait_voters(3)

@@ -11,10 +11,11 @@ from lab import Host, wait_until
 from testing import lab_test
 from witness import homes, lives
 
+TOPIC = "features"
 ZONES = ("a", "b", "b", "c")
 
 
-@lab_test(hosts=3, conf={"memory": "1G"})
+@lab_test(tier="ci", hosts=3, conf={"memory": "1G"})
 def test_units_fill_the_cluster(cluster: Cluster) -> None:
     """Three of them fit on each host. The next one is told why it does not, and starts when there is room."""
     one = cluster.hosts[0]
@@ -33,7 +34,7 @@ def test_units_fill_the_cluster(cluster: Cluster) -> None:
     print(f"       it runs {time.monotonic() - begin:.2f} s after another one was asked to go")
 
 
-@lab_test(long=True, hosts=4)
+@lab_test(tier="long", topic="faults", hosts=4)
 def test_a_zone_fails(cluster: Cluster) -> None:
     """The instances are as even over the other zones as can be, also with a zone that has more machines."""
     one = cluster.hosts[0]
@@ -56,7 +57,7 @@ def test_a_zone_fails(cluster: Cluster) -> None:
                accept=lambda found: sorted(found.values()) == [4, 5])
 
 
-@lab_test(hosts=3, conf={"memory": "1G"})
+@lab_test(tier="ci", hosts=3, conf={"memory": "1G"})
 def test_restarts_in_a_full_cluster(cluster: Cluster) -> None:
     """No other host has room for a second copy, so each unit restarts where it is; and nothing else moves."""
     one = cluster.hosts[0]
@@ -71,7 +72,7 @@ def test_restarts_in_a_full_cluster(cluster: Cluster) -> None:
     assert {name for name in names if lived[name] != after[name]} == {"one.service"}
 
 
-@lab_test(hosts=3, conf={"memory": "1G"})
+@lab_test(tier="ci", hosts=3, conf={"memory": "1G"})
 def test_rebalance_moves_what_it_said(cluster: Cluster) -> None:
     """Of two units on one host, one moves to an empty host, and the other stays."""
     one, two, three = cluster.hosts

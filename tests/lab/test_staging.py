@@ -15,6 +15,7 @@ from test_versions import LEVEL_10, previous_build, switch
 from testing import lab_test
 from witness import assert_stays, lives
 
+TOPIC = "compose"
 SHOP_UNITS = ("db.service", "db-password.service", "web@*")
 SERVED = ("[X-Fleet]", "Announce=8080", "DynamicPort=yes")
 
@@ -24,7 +25,7 @@ def fetch(cluster: Cluster, service: str, *options: str) -> str:
     return cluster.hosts[0].run(command, check=False).stdout.strip()
 
 
-@lab_test(hosts=2, deadline_s=600, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=600)
 def test_the_shop_its_copy_and_a_second_application(cluster: Cluster) -> None:
     shop = Shop(cluster)
     image = give_podman(cluster).push("busybox:1", Image(""))
@@ -71,7 +72,7 @@ def test_the_shop_its_copy_and_a_second_application(cluster: Cluster) -> None:
     assert fetch(cluster, "web") == "Welcome to the shop. Orders so far: 2"
 
 
-@lab_test(hosts=2, deadline_s=400, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=400)
 def test_containers_find_their_own_services_by_short_names(cluster: Cluster) -> None:
     one, two = cluster.hosts
     ctl = Shop(cluster).ctl
@@ -102,7 +103,7 @@ def test_containers_find_their_own_services_by_short_names(cluster: Cluster) -> 
         assert inside(db, f"{prefix}db.service", "wget -qO- http://web_1:8080/") == "web"
 
 
-@lab_test(hosts=1, deadline_s=900, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=900)
 def test_an_upgrade_names_the_application_and_hides_no_host(lab: Lab) -> None:
     [host] = lab.hosts
     cluster = Cluster(lab)
@@ -145,7 +146,7 @@ def test_an_upgrade_names_the_application_and_hides_no_host(lab: Lab) -> None:
     assert inside(host, "cache.service", "grep '[[:space:]]db$' /etc/hosts").startswith("10.96.")
 
 
-@lab_test(hosts=2, deadline_s=500, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=500)
 def test_a_copy_is_rolled_back_drained_and_restored(cluster: Cluster) -> None:
     one, two = cluster.hosts
     ctl = Shop(cluster).ctl
@@ -190,7 +191,7 @@ def test_a_copy_is_rolled_back_drained_and_restored(cluster: Cluster) -> None:
     check(one, 1)
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_destroy_spares_another_repository(cluster: Cluster) -> None:
     [host] = cluster.hosts
     for name in ("a", "b"):
@@ -203,7 +204,7 @@ def test_destroy_spares_another_repository(cluster: Cluster) -> None:
     host.run(["sh", "-c", "cd /root/b && fleetctl apply --as=deploy deploy/ && fleetctl destroy deploy/"])
 
 
-@lab_test(hosts=1, deadline_s=300, long=True)
+@lab_test(tier="long", hosts=1, deadline_s=300)
 def test_only_clones_are_one_application(cluster: Cluster) -> None:
     [host] = cluster.hosts
 
@@ -247,6 +248,6 @@ def test_only_clones_are_one_application(cluster: Cluster) -> None:
     assert shell("mv shop moved; fleetctl destroy moved/deploy/").split() == ["Destroyed", "c.service"]
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_guide_staging(lab: Lab) -> None:
     Reader(form(lab), TOP / "docs/guide/staging.md").follow()

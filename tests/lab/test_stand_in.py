@@ -11,6 +11,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import Life, assert_nothing_bounced, assert_stays, homes, lives, of_host, start_jobs, wait_once_each
 
+TOPIC = "faults"
 SHARED = True
 AGENT_TTL_S = 4
 NEEDS = Needs(hosts=3, conf={"agent_ttl": f"{AGENT_TTL_S}s"})
@@ -33,7 +34,7 @@ def runs_on(cluster: Cluster, host: Host, before: dict[str, list[Life]]) -> None
     assert cluster.state_of(host) == "hung"
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_a_program_that_ends_at_once(cluster: Cluster) -> None:
     """The fleetd before it was of a version that knew nothing of stand-ins, and has left no note for one."""
     before = start_jobs(cluster, NAMES)
@@ -51,7 +52,7 @@ def test_a_program_that_ends_at_once(cluster: Cluster) -> None:
     assert_nothing_bounced(cluster, before)
 
 
-@lab_test(deadline_s=120, long=True)
+@lab_test(tier="long", deadline_s=120)
 def test_a_configuration_that_cannot_be_used(cluster: Cluster) -> None:
     """fleetd ends later then: it has asked for the port each time. And the leader's fleetd is the one that is dead."""
     before = start_jobs(cluster, NAMES)
@@ -63,7 +64,7 @@ def test_a_configuration_that_cannot_be_used(cluster: Cluster) -> None:
     assert_nothing_bounced(cluster, before)
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_data_that_are_damaged(cluster: Cluster) -> None:
     """fleetd ends later still: it listens already."""
     before = start_jobs(cluster, NAMES)
@@ -77,7 +78,7 @@ def test_data_that_are_damaged(cluster: Cluster) -> None:
     assert_nothing_bounced(cluster, before)
 
 
-@lab_test(deadline_s=120, long=True)
+@lab_test(tier="long", deadline_s=120)
 def test_a_fleetd_that_takes_long_to_start(cluster: Cluster) -> None:
     """It has taken the port over from the stand-in, and cannot say anything before it has read its data."""
     before = start_jobs(cluster, NAMES)
@@ -96,7 +97,7 @@ def test_a_fleetd_that_takes_long_to_start(cluster: Cluster) -> None:
     assert_nothing_bounced(cluster, before)
 
 
-@lab_test(deadline_s=120, long=True)
+@lab_test(tier="long", deadline_s=120)
 def test_the_host_loses_its_power_then(cluster: Cluster) -> None:
     before = start_jobs(cluster, NAMES)
     host = cluster.others_of(cluster.wait_leader())[0]
@@ -117,7 +118,7 @@ def test_the_host_loses_its_power_then(cluster: Cluster) -> None:
     cluster.wait_ready(3)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_a_host_that_is_booted_without_fleetd(cluster: Cluster) -> None:
     """Within the ttl: nobody has missed it yet, and something answers there again, but it runs nothing."""
     start_jobs(cluster, NAMES)
@@ -131,7 +132,7 @@ def test_a_host_that_is_booted_without_fleetd(cluster: Cluster) -> None:
     cluster.wait_ready(3)
 
 
-@lab_test(deadline_s=120, long=True)
+@lab_test(tier="long", deadline_s=120)
 def test_a_host_whose_fleetd_was_stopped_and_does_not_start_any_more(cluster: Cluster) -> None:
     """It is booted so fast that nobody misses it, and refuses connections as it may if fleetd was stopped."""
     start_jobs(cluster, NAMES)
@@ -147,7 +148,7 @@ def test_a_host_whose_fleetd_was_stopped_and_does_not_start_any_more(cluster: Cl
     cluster.wait_ready(3)
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_a_unit_that_must_not_run_unheard(cluster: Cluster) -> None:
     """OnDisconnect=stop: it is stopped there, and runs elsewhere, whoever answers for fleetd."""
     one = cluster.hosts[0]
@@ -165,7 +166,7 @@ def test_a_unit_that_must_not_run_unheard(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "once.service")
 
 
-@lab_test(deadline_s=120)
+@lab_test(tier="ci", deadline_s=120)
 def test_who_gets_the_port(cluster: Cluster) -> None:
     """The stand-in gives it back to any fleetd, also to one whose unit file knows nothing of it; and takes it again where
     somebody else has only read what fleetd reads first."""

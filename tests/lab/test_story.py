@@ -9,6 +9,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import assert_stays, homes, lives, of_host, wait_once_each
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3)  # With the default configuration, agent_ttl = 10s included.
 AGENT_TTL_S = 10
@@ -40,6 +41,7 @@ def traces(host: Host, unit: str) -> list[str]:
     return found + host.run(["sh", "-c", script, "sh", unit], check=False).stdout.split()
 
 
+@lab_test(tier="ci")
 def test_every_host_lists_three_machines(cluster: Cluster) -> None:
     for host in cluster.hosts:
         listed = {(machine.id, machine.ip) for machine in cluster.machines(host)}
@@ -49,6 +51,7 @@ def test_every_host_lists_three_machines(cluster: Cluster) -> None:
         f"{host.machine_id[:8]}..." for host in cluster.hosts)
 
 
+@lab_test(tier="ci")
 def test_a_unit_from_submit_to_destroy(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     one.write("/root/units/web.service", WEB)
@@ -99,6 +102,7 @@ def test_a_unit_from_submit_to_destroy(cluster: Cluster) -> None:
     assert cluster.ctl(one, "cat", "web.service", check=False).returncode == 4
 
 
+@lab_test(tier="ci")
 def test_exit_code_says_what_became_of_a_unit(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     done = write_service(one, "done.service", execstart="/bin/true", service={"Type": "oneshot"})
@@ -117,6 +121,7 @@ def test_exit_code_says_what_became_of_a_unit(cluster: Cluster) -> None:
         assert not any(traces(host, unit) for unit in ("done.service", "fails.service", "runs.service"))
 
 
+@lab_test(tier="ci")
 def test_instances_of_a_template_spread_over_the_hosts(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     write_service(one, "hello@.service", {"Conflicts": "hello@*"}, execstart="/bin/sh -c 'echo hello %i; sleep 9d'")
@@ -134,7 +139,7 @@ def test_instances_of_a_template_spread_over_the_hosts(cluster: Cluster) -> None
     assert homes(cluster.hosts, "hello@*") == {}
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_units_of_a_crashed_host_run_elsewhere(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.wait_voters(3)  # Two can spare none.

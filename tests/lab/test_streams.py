@@ -15,8 +15,9 @@ from test_pipes import MIB, end, shell
 from test_sandbox import PROBE
 from testing import Needs, lab_test
 
+TOPIC = "streams"
 SHARED = True
-NEEDS = Needs(hosts=3, deadline_s=150, conf={"api_listen": "0.0.0.0:49153", "agent_ttl": "5s", "voters": "1"})
+NEEDS = Needs(hosts=3, conf={"api_listen": "0.0.0.0:49153", "agent_ttl": "5s", "voters": "1"})
 
 # Uses a shell on a terminal: its size, a new size, Ctrl-C, the exit status, and the terminal's mode afterwards.
 TYPIST = r"""
@@ -115,7 +116,7 @@ def check_commands(client: Host, home: Host, unit: str) -> None:
     assert running.communicate("still\n", timeout=30) == ("still\n", "")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_command_has_the_services_sandbox(cluster: Cluster) -> None:
     client, home = box(cluster)
     own = wait_until(lambda: cluster.ctl(client, "exec", "box@", "cat", "seen").stdout, 15, "the service's probe")
@@ -128,7 +129,7 @@ def test_a_command_has_the_services_sandbox(cluster: Cluster) -> None:
     assert f"exec sh on {home.name}" in events and "/proc" not in events and "secret" not in events, events
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_command_waits_briefly_for_another_tracer(cluster: Cluster) -> None:
     """Each exec traces the main process for a moment, to read its filters."""
     _, home = box(cluster)
@@ -140,7 +141,7 @@ def test_a_command_waits_briefly_for_another_tracer(cluster: Cluster) -> None:
         assert (done.stdout, done.returncode) == ("0\n", code) and why in done.stderr, done
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_commands_in_a_service(cluster: Cluster) -> None:
     client, home = box(cluster)
     check_commands(client, home, "box@")
@@ -155,7 +156,7 @@ def test_commands_in_a_service(cluster: Cluster) -> None:
     assert end(running)[0] == 137
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_output_that_follows_the_commands_exit(cluster: Cluster) -> None:
     client, home = box(cluster)
     done = cluster.ctl(client, "exec", "box", "bash", "-c", "exec > >(sleep 0.2; cat); echo late")
@@ -166,7 +167,7 @@ def test_output_that_follows_the_commands_exit(cluster: Cluster) -> None:
     home.run(["pgrep", "-xf", "sleep 1000"])
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_no_process_takes_a_cut_input_for_the_whole(cluster: Cluster) -> None:
     client, home = box(cluster)
     restore = "trap '' HUP; echo; read line; : >committed"
@@ -186,7 +187,7 @@ def test_no_process_takes_a_cut_input_for_the_whole(cluster: Cluster) -> None:
     assert "committed" not in files, files
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_main_process_with_other_privileges(cluster: Cluster) -> None:
     """A service controls its variables, so they must not reach a command that has more privileges."""
     host = cluster.hosts[0]
@@ -202,7 +203,7 @@ def test_a_main_process_with_other_privileges(cluster: Cluster) -> None:
     assert "OWN=" not in done.stdout and "without the unit's security label no-such-profile" in done.stderr, done
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_command_holds_up_no_rollout_and_no_drain(cluster: Cluster) -> None:
     client, home = box(cluster)
     rules = {"Replicas": "1", "UpdateWatchSec": "100ms", "Prefer": f"hostname={home.name}"}
@@ -220,7 +221,7 @@ def test_a_command_holds_up_no_rollout_and_no_drain(cluster: Cluster) -> None:
     wait_until(lambda: cluster.ctl(client, "exec", "box", "true"), 30, "the machine's own unit")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_postgresql_through_a_forwarded_port(cluster: Cluster) -> None:
     client, home = box(cluster)
     tools = shell(home, "ls -d /usr/lib/postgresql/*/bin").stdout.split()[-1]
@@ -239,7 +240,7 @@ def test_postgresql_through_a_forwarded_port(cluster: Cluster) -> None:
     cluster.ctl(client, "destroy", "db")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_service_that_overwrites_its_environment(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     host.write("/root/variables", "B='two words'\n")
@@ -259,7 +260,7 @@ def certify(cluster: Cluster, host: Host, name: str, role: str) -> str:
     return f"--endpoint=https://{host.ip}:49153 --cert-file={path}"
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_each_way_in_passes_the_leader_by(cluster: Cluster) -> None:
     client, home = box(cluster)
     leader = cluster.wait_leader()
@@ -280,7 +281,7 @@ def test_each_way_in_passes_the_leader_by(cluster: Cluster) -> None:
     assert code == 0 and "title" in text and "\033" not in text and text.strip().endswith("b"), text
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_stream_needs_the_operator_role(cluster: Cluster) -> None:
     client, home = box(cluster)
     leader = cluster.wait_leader()
@@ -305,7 +306,7 @@ def test_a_stream_needs_the_operator_role(cluster: Cluster) -> None:
     assert home.run(["stat", "-c", "%U %a", "/run/fleet-stream.sock"]).stdout == "root 600\n"
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_command_outlasts_only_other_daemons(cluster: Cluster) -> None:
     """A broken stream is no success, as it was in kubernetes/kubernetes#73056."""
     client, home = box(cluster)
@@ -326,7 +327,7 @@ def test_a_command_outlasts_only_other_daemons(cluster: Cluster) -> None:
     cluster.wait_ready()
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_pipe_needs_no_path_between_its_hosts(cluster: Cluster) -> None:
     client, home = box(cluster)
     client.block(home)
@@ -338,7 +339,7 @@ def test_a_pipe_needs_no_path_between_its_hosts(cluster: Cluster) -> None:
         client.unblock()
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_idle_and_blocked_streams_outlast_all_timeouts(cluster: Cluster) -> None:
     """Unlike in kubernetes/kubernetes#15702 and kubernetes/kubectl#1490."""
     client, _ = box(cluster)
@@ -347,12 +348,12 @@ def test_idle_and_blocked_streams_outlast_all_timeouts(cluster: Cluster) -> None
     assert (done.returncode, done.stdout) == (0, f"{20 * MIB}\n"), done
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_guide(cluster: Cluster) -> None:
     Reader(cluster, TOP / "docs/guide/exec.md").follow()
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_forwarded_connections_follow_a_failover(cluster: Cluster) -> None:
     """With kubernetes/kubectl#686 (a new instance), kubernetes/kubernetes#111825 and #78446 (resets). It takes a host away."""
     client, home = box(cluster)

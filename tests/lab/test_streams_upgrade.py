@@ -9,8 +9,10 @@ from test_streams import begin as begin_exec
 from test_versions import LEVEL_10, NAMES, lead_from, previous_build, start_old, switch
 from testing import lab_test
 
+TOPIC = "upgrades"
 
-@lab_test(hosts=3, long=True, deadline_s=900)
+
+@lab_test(tier="long", hosts=3, deadline_s=900)
 def test_streams_wait_for_the_last_host(lab: Lab) -> None:
     cluster, _ = start_old(lab, LEVEL_10, {"agent_ttl": "30s", "voters": "3"})
     client, home, last = cluster.hosts

@@ -7,6 +7,7 @@ from fleet import Cluster
 from lab import Lab, wait_until
 from testing import lab_test
 
+TOPIC = "features"
 STRANGER_PORT = 7999
 FORGED = "no\nSTATUS=forged\nMAINPID=1"
 
@@ -25,7 +26,7 @@ while True:
 """
 
 
-@lab_test(hosts=1, deadline_s=60)
+@lab_test(tier="ci", hosts=1, deadline_s=60)
 def test_a_refusal_is_no_instruction_to_systemd(lab: Lab) -> None:
     cluster = Cluster(lab, conf={"insecure": "true", "bootstrap": None, "join": f"127.0.0.1:{STRANGER_PORT}"})
     [host] = lab.hosts

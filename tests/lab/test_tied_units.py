@@ -7,13 +7,15 @@ from fleet import Cluster
 from lab import Host, wait_until
 from testing import lab_test
 
+TOPIC = "features"
+
 
 def write(host: Host, path: str, peer: str = "", more: str = "") -> None:
     host.write(f"/root/{path}.service", f"[Service]\nExecStart=/bin/sleep infinity\n{more}\n[X-Fleet]\nUpdateWatchSec=1s\n"
                + (f"MachineOf={peer}\n" if peer else ""))
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_a_restart_of_a_target_restarts_its_parts(cluster: Cluster) -> None:
     [host] = cluster.hosts
     target = "[X-Fleet]\nUpdateWatchSec=1s\n[Unit]\nWants=part.service\n"
@@ -33,7 +35,7 @@ def test_a_restart_of_a_target_restarts_its_parts(cluster: Cluster) -> None:
     assert host.main_pid("part.service") == before
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_apply_fails_for_a_service_that_was_stopped_on_its_host(cluster: Cluster) -> None:
     [host] = cluster.hosts
     write(host, "down/web")
@@ -48,7 +50,7 @@ def test_apply_fails_for_a_service_that_was_stopped_on_its_host(cluster: Cluster
         cluster.ctl(host, "apply", "/root/down")
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_the_first_unit_of_a_chain_can_be_renamed(cluster: Cluster) -> None:
     [host] = cluster.hosts
     write(host, "chain/ui", "app.service")
@@ -62,7 +64,7 @@ def test_the_first_unit_of_a_chain_can_be_renamed(cluster: Cluster) -> None:
     assert not host.is_active("db.service")
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_apply_waits_for_the_units_that_restart_with_another(cluster: Cluster) -> None:
     [host] = cluster.hosts
     write(host, "app/db")
@@ -78,7 +80,7 @@ def test_apply_waits_for_the_units_that_restart_with_another(cluster: Cluster) -
     assert "api.service is restarted together with db.service" in done.stdout and "ui.service would be restarted" in planned
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_other_types_have_no_false_success(cluster: Cluster) -> None:
     [host] = cluster.hosts
     units = {"web.socket": "[Socket]\nListenStream=/run/web", "web.timer": "[Timer]\nOnActiveSec=1d",
@@ -97,7 +99,7 @@ def test_other_types_have_no_false_success(cluster: Cluster) -> None:
     cluster.ctl(host, "apply", "/root/types")
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_replace_stops_no_unit_for_a_file_that_fits_nowhere(cluster: Cluster) -> None:
     [host] = cluster.hosts
     write(host, "db")
@@ -111,7 +113,7 @@ def test_replace_stops_no_unit_for_a_file_that_fits_nowhere(cluster: Cluster) ->
     assert host.main_pid("web.service") == before
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_one_resume_continues_a_group(cluster: Cluster) -> None:
     [host] = cluster.hosts
     for status, line in enumerate(("", "ExecStartPre=/bin/test -e /run/mended")):
@@ -125,7 +127,7 @@ def test_one_resume_continues_a_group(cluster: Cluster) -> None:
     cluster.ctl(host, "resume", "web.service")  # As older scripts do.
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_a_run_is_recorded_although_fleetd_was_down(cluster: Cluster) -> None:
     [host] = cluster.hosts
     host.write("/root/timed/task.service", "[Service]\nType=oneshot\nExecStart=/bin/mkdir /run/once\n")

@@ -10,6 +10,7 @@ from lab import Host, wait_until
 from test_reboots import ask, boots, give_logind, problems, wait_entry
 from testing import lab_test
 
+TOPIC = "features"
 ONESHOT = {"Type": "oneshot"}
 LONG = "/bin/sh -c 'echo begin >>/root/%n; until rm /run/go 2>/dev/null; do sleep 0.2; done; echo end >>/root/%n'"
 
@@ -26,7 +27,7 @@ def is_stored(cluster: Cluster, unit: str) -> bool:
     return unit in cluster.ctl(cluster.hosts[0], "list-unit-files").stdout
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_the_runs_of_an_instance_count(cluster: Cluster) -> None:
     one, two = cluster.hosts
     unit = "bk@home.service"
@@ -56,7 +57,7 @@ def test_the_runs_of_an_instance_count(cluster: Cluster) -> None:
     assert marks(one, unit) == ["begin", "end"]
 
 
-@lab_test(hosts=1, long=True, deadline_s=180)
+@lab_test(tier="long", hosts=1, deadline_s=180)
 def test_a_run_from_the_template_is_adopted(cluster: Cluster) -> None:
     """As in an upgrade, the instance runs before the cluster has it."""
     [one] = cluster.hosts
@@ -75,7 +76,7 @@ def test_a_run_from_the_template_is_adopted(cluster: Cluster) -> None:
     assert marks(one, "bk@old.service") == ["begin", "end"]
 
 
-@lab_test(hosts=1, long=True, deadline_s=180)
+@lab_test(tier="long", hosts=1, deadline_s=180)
 def test_a_required_job_runs_once_without_fleetd(cluster: Cluster) -> None:
     [one] = cluster.hosts
     write_service(one, "mig.service", {"RunOnce": "yes"}, "/bin/true", ONESHOT)
@@ -98,7 +99,7 @@ def test_a_required_job_runs_once_without_fleetd(cluster: Cluster) -> None:
     assert results(cluster, "mig.service") == ["succeeded"] * 3
 
 
-@lab_test(hosts=2, long=True, deadline_s=180)
+@lab_test(tier="long", hosts=2, deadline_s=180)
 def test_an_inhibited_reboot_is_cancelled(cluster: Cluster) -> None:
     one, two = cluster.hosts
     give_logind(two)

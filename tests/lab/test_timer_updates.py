@@ -11,6 +11,7 @@ from fleet import Cluster
 from lab import Host, wait_until
 from testing import Needs, lab_test
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=2)
 
@@ -91,17 +92,18 @@ def check_update_during_a_run(cluster: Cluster, name: str, options: str, fleet: 
     assert "fleetd-gate" not in one.systemctl("list-units", "--all").stdout
 
 
+@lab_test(tier="ci")
 def test_apply_lets_the_run_of_a_timer_finish(cluster: Cluster) -> None:
     check_update_during_a_run(cluster, "dump", "Type=oneshot")
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_apply_lets_any_kind_of_run_finish(cluster: Cluster) -> None:
     check_update_during_a_run(cluster, "plain", "")
     check_update_during_a_run(cluster, "job", "Type=oneshot", "RunOnce=yes")
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_a_global_timer_runs_on_while_fleetd_is_down(cluster: Cluster) -> None:
     """The new revision waits for a run when fleetd stops. The next runs do not wait for fleetd."""
     one, directory = begin(cluster, "trim")
@@ -123,7 +125,7 @@ def test_a_global_timer_runs_on_while_fleetd_is_down(cluster: Cluster) -> None:
     assert all(end == start.replace("begin", "success") for start, end in zip(lines[::2], lines[1::2])), lines
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_only_a_stop_interrupts_a_run(cluster: Cluster) -> None:
     one, directory = begin(cluster, "night")
     hold(one, "night")
@@ -151,7 +153,7 @@ def test_only_a_stop_interrupts_a_run(cluster: Cluster) -> None:
     assert "V=3" in one.show("night.service", "Environment")
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_a_running_job_ends_with_its_revision(cluster: Cluster) -> None:
     """The second new revision belongs on another machine."""
     one, directory = begin(cluster, "import")
@@ -183,7 +185,7 @@ def test_a_running_job_ends_with_its_revision(cluster: Cluster) -> None:
     assert log_of(one, "import")[4:] == ["begin 2", "success 2"] and log_of(two, "import") == ["begin 3", "success 3"]
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_a_new_schedule_is_no_missed_run(cluster: Cluster) -> None:
     """Its time has passed after the last run. The timer is changed in place, and then moves."""
     def at(second: float) -> str:
@@ -211,7 +213,7 @@ def test_a_new_schedule_is_no_missed_run(cluster: Cluster) -> None:
         assert log_of(one, name) + log_of(two, name) == ["begin 1", "success 1"]
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_a_changed_timer_does_not_count_the_boot_again(cluster: Cluster) -> None:
     one, directory = begin(cluster, "boot")
     write_service(one, directory, "boot", 1)
@@ -225,7 +227,7 @@ def test_a_changed_timer_does_not_count_the_boot_again(cluster: Cluster) -> None
     assert one.show("boot.timer", "InvocationID") == before and log_of(one, "boot") == ["begin 1", "success 1"]
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_a_refused_schedule_leaves_the_old_one(cluster: Cluster) -> None:
     one, directory = begin(cluster, "bk")
     write_service(one, directory, "bk", 1)
@@ -245,7 +247,7 @@ def test_a_refused_schedule_leaves_the_old_one(cluster: Cluster) -> None:
     assert one.show("bk.timer", "NextElapseUSecRealtime").startswith("Mon") and log_of(one, "bk") == []
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_runs_are_recorded_whatever_the_type(cluster: Cluster) -> None:
     one, directory = begin(cluster, "types")
     cases = {"simple": ("ExecStart=/bin/sh -c 'sleep 0.3; exit 3'", "failed", 3),
@@ -269,7 +271,7 @@ def test_runs_are_recorded_whatever_the_type(cluster: Cluster) -> None:
         assert status in (None, run["exitStatus"]), run
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_runs_that_take_longer_than_the_period(cluster: Cluster) -> None:
     """Each is for the first time after the begin of the one before. A drain need not wait for a pause."""
     one, directory = begin(cluster, "slow")
@@ -285,7 +287,7 @@ def test_runs_that_take_longer_than_the_period(cluster: Cluster) -> None:
     assert {run["result"] for run in wait_ended(cluster, "slow", 5)} == {"succeeded"}
 
 
-@lab_test(hosts=2, long=True, deadline_s=400)
+@lab_test(tier="long", hosts=2, deadline_s=400)
 def test_a_drain_just_as_the_timer_elapses(cluster: Cluster) -> None:
     one, directory = begin(cluster, "tick")
     one.write(f"{directory}/tick.service", "[Service]\nType=oneshot\nExecStart=/bin/sleep 0.2\n[X-Fleet]\nRunOnce=yes\n")
@@ -304,7 +306,7 @@ def test_a_drain_just_as_the_timer_elapses(cluster: Cluster) -> None:
     assert not [run for run in runs.values() if run["reason"] == "fleet has stopped it"], runs
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_a_label_runs_nothing_again(cluster: Cluster) -> None:
     one, directory = begin(cluster, "shop")
     label = "Labels=app=shop"
@@ -329,7 +331,7 @@ def test_a_label_runs_nothing_again(cluster: Cluster) -> None:
     assert log_of(one, "backup") + log_of(cluster.hosts[1], "backup") == ["begin 1", "success 1"]
 
 
-@lab_test(hosts=2, long=True, deadline_s=240)
+@lab_test(tier="long", hosts=2, deadline_s=240)
 def test_updates_do_not_run_into_the_start_limit(cluster: Cluster) -> None:
     """A unit of the host keeps it loaded in systemd. From version 255 on, the count of starts outlives a reload."""
     one, directory = begin(cluster, "lim")

@@ -12,6 +12,7 @@ from fleet import Cluster
 from lab import Host, Lab, wait_until
 from testing import lab_test
 
+TOPIC = "faults"
 NAME = "backup"
 LEDGER = "/root/ledger"
 # The host's own time. The job takes a moment, as real ones do.
@@ -59,7 +60,7 @@ def wait_runs(hosts: Sequence[Host], count: int, deadline_s: float = 60) -> list
     return wait_until(lambda: runs(hosts), deadline_s, f"{count} runs", accept=lambda found: len(found) >= count)
 
 
-@lab_test(hosts=3, deadline_s=150)
+@lab_test(tier="slow", hosts=3, deadline_s=150)
 def test_a_run_that_was_missed_is_made_up_for_on_another_host(lab: Lab) -> None:
     """The host of a daily timer is off at midnight."""
     cluster = start_cluster(lab, clock.parse("2027-01-14 12:00:00 UTC"))
@@ -81,7 +82,7 @@ def test_a_run_that_was_missed_is_made_up_for_on_another_host(lab: Lab) -> None:
     assert runs(cluster.hosts) == [run], shown(runs(cluster.hosts))
 
 
-@lab_test(hosts=2, deadline_s=600, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=600)
 def test_clocks_that_are_set(lab: Lab) -> None:
     """A daily timer runs once a day, although its host's clock is set forth and back by a day."""
     day = 86400
@@ -112,7 +113,7 @@ def planned(times: Sequence[float], step: int) -> list[int]:
     return [int(time) // step * step for time in times]
 
 
-@lab_test(hosts=3, deadline_s=600, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=600)
 def test_moves_between_clocks_that_differ(lab: Lab) -> None:
     """Two hosts are five minutes apart. A timer that goes from one to the other repeats nothing, and loses nothing."""
     cluster = start_cluster(lab, clock.parse("2027-01-14 12:00:00 UTC"))
@@ -144,7 +145,7 @@ def move(cluster: Cluster) -> Host:
     return new
 
 
-@lab_test(hosts=3, deadline_s=900, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=900)
 def test_a_timer_runs_once_for_each_time_in_trouble(lab: Lab) -> None:
     """Its host is drained, there and back, and rebooted; fleetd is killed as the timer elapses; the leader is lost."""
     step = 30
@@ -198,18 +199,18 @@ def run_through(lab: Lab, begin: str, *times: str) -> None:
     assert found == expected, shown(found)
 
 
-@lab_test(hosts=2, deadline_s=600, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=600)
 def test_clocks_go_forward_in_spring(lab: Lab) -> None:
     run_through(lab, "2027-03-28 00:10:00 UTC", "00:30", "01:30", "02:30", "03:30")
 
 
-@lab_test(hosts=2, deadline_s=600, long=True)
+@lab_test(tier="long", hosts=2, deadline_s=600)
 def test_clocks_go_back_in_autumn(lab: Lab) -> None:
     """systemd runs a timer once for an hour that comes twice."""
     run_through(lab, "2027-10-31 00:10:00 UTC", "00:30", "02:30", "03:30")
 
 
-@lab_test(hosts=3, deadline_s=300, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=300)
 def test_a_job_that_was_lost_is_run_again(lab: Lab) -> None:
     """The host loses its power while it runs a job (RunOnce=yes) that a timer has started."""
     cluster = start_cluster(lab, clock.parse("2027-01-14 23:00:00 UTC"))
@@ -234,7 +235,7 @@ def test_a_job_that_was_lost_is_run_again(lab: Lab) -> None:
     assert runs(others) == [run] and len(runs([home])) == 1, shown(runs(cluster.hosts))
 
 
-@lab_test(hosts=3, deadline_s=300, long=True)
+@lab_test(tier="long", hosts=3, deadline_s=300)
 def test_a_job_that_a_drain_interrupts_is_run_again(lab: Lab) -> None:
     """The timer starts its job (RunOnce=yes) once more on its next host, where it is left alone."""
     cluster = start_cluster(lab, clock.parse("2027-01-14 23:00:00 UTC"))
@@ -251,7 +252,7 @@ def test_a_job_that_a_drain_interrupts_is_run_again(lab: Lab) -> None:
     assert len(runs(others)) == 1, shown(runs(cluster.hosts))
 
 
-@lab_test(long=True, hosts=3, deadline_s=120)
+@lab_test(tier="long", hosts=3, deadline_s=120)
 def test_a_job_whose_host_is_back_at_once_is_run_again(lab: Lab) -> None:
     """Its machine has no power for a moment, too short to be lost. It does not matter whether it leads."""
     cluster = start_cluster(lab, clock.parse("2027-01-14 23:59:55 UTC"))
@@ -272,7 +273,7 @@ def test_a_job_whose_host_is_back_at_once_is_run_again(lab: Lab) -> None:
         cluster.wait_ready(3)
 
 
-@lab_test(hosts=3, deadline_s=120)
+@lab_test(tier="ci", hosts=3, deadline_s=120)
 def test_a_job_that_has_succeeded_before_its_timer_moved_is_not_repeated(lab: Lab) -> None:
     """The timer's next host is lost, and has not run the job at all."""
     cluster = start_cluster(lab, clock.parse("2027-01-14 23:59:00 UTC"))

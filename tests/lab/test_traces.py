@@ -9,11 +9,12 @@ from fleet import Cluster
 from lab import wait_until
 from testing import Needs, lab_test
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=1)
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_the_journal_of_removed_replicas(cluster: Cluster) -> None:
     [one] = cluster.hosts
     one.write("/root/web/web@.service", "[Service]\nExecStart=/bin/sh -c 'echo replica %i; exec sleep 1000'\n"
@@ -37,7 +38,7 @@ def test_the_journal_of_removed_replicas(cluster: Cluster) -> None:
     expect("web@", 4, "12")
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_the_exit_status_of_a_service_that_has_started(cluster: Cluster) -> None:
     [one] = cluster.hosts
     one.write("/root/late/late.service", "[Service]\nExecStart=/bin/sh -c 'test -e /root/works && exec sleep 1000; exit 7'\n")
@@ -60,7 +61,7 @@ def test_the_exit_status_of_a_service_that_has_started(cluster: Cluster) -> None
     cluster.ctl(one, "destroy", "late")
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_the_journal_of_a_skipped_job(cluster: Cluster) -> None:
     [one] = cluster.hosts
     one.write("/root/skip/skip.service", "[Unit]\nConditionPathExists=/nonesuch\n[Service]\nType=oneshot\nExecStart=/bin/true\n"
@@ -72,7 +73,7 @@ def test_the_journal_of_a_skipped_job(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "skip")
 
 
-@lab_test(hosts=1, long=True)
+@lab_test(tier="long", hosts=1)
 def test_the_planned_time_outlives_fleetd(cluster: Cluster) -> None:
     [one] = cluster.hosts
     one.write("/root/tick/tick.timer", "[Timer]\nOnCalendar=*:*:0/1\nAccuracySec=1ms\n[X-Fleet]\nUpdateWatchSec=100ms\n")

@@ -11,6 +11,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import assert_stays
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3, conf={"agent_ttl": "4s"})
 GLOBAL = {"Global": "true"}
@@ -37,7 +38,7 @@ def write_job(host: Host, home: Host) -> tuple[str, str]:
     return job, timer
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_stop_ends_what_a_timer_has_started(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     job, timer = write_job(one, two)
@@ -69,7 +70,7 @@ def test_stop_ends_what_a_timer_has_started(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "bk.service", "bk.timer")
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_stop_ends_what_another_unit_has_started_everywhere(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     wanted = write_service(one, "wanted.service", GLOBAL)
@@ -85,7 +86,7 @@ def test_stop_ends_what_another_unit_has_started_everywhere(cluster: Cluster) ->
     cluster.ctl(one, "destroy", "wanted", "wants")
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_stop_does_not_fight_a_busy_socket(cluster: Cluster) -> None:
     """As systemctl: what its socket starts anew after the stop runs."""
     one, two = cluster.hosts[:2]
@@ -106,7 +107,7 @@ def test_stop_does_not_fight_a_busy_socket(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "echo.socket", "echo.service")
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_a_daemon_that_was_away_does_not_stop_the_next_run(cluster: Cluster) -> None:
     """The stop was asked for before fleetd ended, and had ended what ran then when fleetd came back."""
     one, two = cluster.hosts[:2]
@@ -126,7 +127,7 @@ def test_a_daemon_that_was_away_does_not_stop_the_next_run(cluster: Cluster) -> 
     cluster.ctl(one, "destroy", "slow")
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_a_start_that_systemd_skips_is_no_plain_success(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     path = write(one, "backup.service", "[Unit]\nConditionPathExists=/mnt/backup/.mounted\n[Service]\nType=oneshot\n"
@@ -154,7 +155,7 @@ def test_a_start_that_systemd_skips_is_no_plain_success(cluster: Cluster) -> Non
     cluster.ctl(one, "destroy", "backup", "gc")
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_a_global_unit_says_where_it_does_not_apply(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     nowhere = cluster.ctl(one, "start", write_service(one, "g.service", GLOBAL | {"MachineMetadata": "role=db"}),
@@ -170,7 +171,7 @@ def test_a_global_unit_says_where_it_does_not_apply(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "g", "s")
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_units_that_need_each_other_and_are_apart(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     base = write_service(one, "base.service", on(three))
@@ -187,7 +188,7 @@ def test_units_that_need_each_other_and_are_apart(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "base", "app", "tick.service", "tick.timer")
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_units_of_one_command_are_placed_together(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     write_service(one, "hub@.service", {"Conflicts": "hub@* slave@%i.service"})
@@ -217,7 +218,7 @@ def at_a_terminal(host: Host, *arguments: str) -> str:
     return text.decode().replace("\r\n", "\n")
 
 
-@lab_test(deadline_s=60)
+@lab_test(tier="ci", deadline_s=60)
 def test_a_person_reads_everything_once(cluster: Cluster) -> None:
     one, two = cluster.hosts[:2]
     cluster.ctl(one, "start", write_service(one, "once.service", on(two)))

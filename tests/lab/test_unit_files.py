@@ -11,6 +11,7 @@ from lab import Host, wait_until
 from testing import Needs, lab_test
 from witness import lives
 
+TOPIC = "applications"
 SHARED = True
 NEEDS = Needs(hosts=2)
 TREES = "/var/lib/fleet-files"
@@ -57,6 +58,7 @@ def remove(cluster: Cluster, *units: str) -> None:
         wait_until(lambda host=host: trees(host), 15, f"the files to leave {host.name}", accept=lambda left: not left)
 
 
+@lab_test(tier="ci")
 def test_a_changed_file_is_a_rollout(cluster: Cluster) -> None:
     one, two = cluster.hosts
     path = write(cluster, "web", {"web@.service": f"{WEB}SyslogIdentifier=web\n{QUICK}Replicas=2\n", "bin/web": PROGRAM,
@@ -87,7 +89,7 @@ def test_a_changed_file_is_a_rollout(cluster: Cluster) -> None:
     remove(cluster, "web@.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_same_directory_works_without_fleet(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     for name, text in {"plain.service": f"{WEB}SyslogIdentifier=plain\n", "bin/web": PROGRAM, "my web.env": "WORD=hi",
@@ -100,7 +102,7 @@ def test_the_same_directory_works_without_fleet(cluster: Cluster) -> None:
     one.systemctl("disable", "--now", "plain.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_jobs_timers_and_handlers(cluster: Cluster) -> None:
     oneshot = "[Service]\nType=oneshot\nSyslogIdentifier=tasks\nExecStart=%Y/{}\n"
     path = write(cluster, "tasks", {
@@ -121,7 +123,7 @@ def test_jobs_timers_and_handlers(cluster: Cluster) -> None:
     remove(cluster, "migrate.service", "tick.*", "main.service", "hello@.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_a_full_disk_stops_nothing(cluster: Cluster) -> None:
     two = cluster.hosts[1]
     two.run(["mount", "-t", "tmpfs", "-o", "size=256k,mode=755", "small", TREES])
@@ -139,7 +141,7 @@ def test_a_full_disk_stops_nothing(cluster: Cluster) -> None:
     two.systemctl("restart", "fleetd")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_files_return_after_a_reboot_and_a_deletion(cluster: Cluster) -> None:
     two = cluster.hosts[1]
     path = write(cluster, "back", {"back.service": f"{WEB}SyslogIdentifier=back\n{QUICK}MachineID={two.machine_id}\n",
@@ -159,7 +161,7 @@ def test_files_return_after_a_reboot_and_a_deletion(cluster: Cluster) -> None:
     remove(cluster, "back.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_the_old_files_of_a_failure_handler_are_removed(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     one.write("/root/handled/handled.service", "[Unit]\nOnFailure=note@%n.service\n[Service]\nExecStart=/bin/sleep infinity\n"
@@ -178,7 +180,7 @@ def test_the_old_files_of_a_failure_handler_are_removed(cluster: Cluster) -> Non
     cluster.ctl(one, "destroy", "handled.service", "note@.service")
 
 
-@lab_test(long=True)
+@lab_test(tier="long")
 def test_mistakes_in_files_show_before_anything_changes(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     one.write("/root/odd/odd.service", "[Service]\nEnvironmentFile=%Y/env\nExecStart=%Y/run %Y/key\n"

@@ -11,6 +11,7 @@ from test_errors import FAILED, refused
 from testing import Needs, lab_test
 from witness import reloads
 
+TOPIC = "features"
 SHARED = True
 NEEDS = Needs(hosts=3)
 
@@ -56,6 +57,7 @@ def destroy(cluster: Cluster, *units: str) -> None:
             assert host.show(unit, "ActiveState") in ("inactive", ""), (host.name, unit)
 
 
+@lab_test(tier="ci")
 def test_a_socket_activates_its_service(cluster: Cluster) -> None:
     greet = "import socket; s = socket.socket(fileno=3); c, _ = s.accept(); c.send(b'hello')"
     units = {"greet.service": f"[Service]\nExecStart=/usr/bin/python3 -c \"{greet}\"\n",
@@ -75,6 +77,7 @@ def test_a_socket_activates_its_service(cluster: Cluster) -> None:
     destroy(cluster, "greet.socket", "greet.service")
 
 
+@lab_test(tier="ci")
 def test_a_timer_and_a_path_trigger_their_services(cluster: Cluster) -> None:
     job = "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo x >>/run/starts.%n; rm -f /run/bell'\n"
     together = "[X-Fleet]\nMachineOf=tick.service\n"
@@ -95,6 +98,7 @@ def test_a_timer_and_a_path_trigger_their_services(cluster: Cluster) -> None:
     assert home.show("bell.path", "LoadState") == "not-found"
 
 
+@lab_test(tier="ci")
 def test_a_timer_and_its_service_move_together(cluster: Cluster) -> None:
     """systemd starts no timer whose service it does not know."""
     one = cluster.hosts[0]
@@ -110,6 +114,7 @@ def test_a_timer_and_its_service_move_together(cluster: Cluster) -> None:
     destroy(cluster, *units)
 
 
+@lab_test(tier="ci")
 def test_a_mount_is_mounted_and_unmounted(cluster: Cluster) -> None:
     text = "[Mount]\nWhat=tmpfs\nType=tmpfs\nWhere=/mnt/lab-data\n"
     start(cluster, {"mnt-lab\\x2ddata.mount": text})
@@ -124,6 +129,7 @@ def test_a_mount_is_mounted_and_unmounted(cluster: Cluster) -> None:
     destroy(cluster, "data.mount")
 
 
+@lab_test(tier="ci")
 def test_no_unit_of_the_host_needs_a_reload_for_one_of_fleet(cluster: Cluster) -> None:
     """Else each systemctl that names one warns, until somebody reloads."""
     def outdated() -> list[str]:
@@ -139,6 +145,7 @@ def test_no_unit_of_the_host_needs_a_reload_for_one_of_fleet(cluster: Cluster) -
     assert [reloads(host) for host in cluster.hosts] == before
 
 
+@lab_test(tier="ci")
 def test_a_target_and_a_slice_hold_their_units(cluster: Cluster) -> None:
     service = f"[Unit]\nPartOf=app.target\n[Service]\nSlice=app.slice\n{RUN}[X-Fleet]\nMachineOf=app.target\n"
     units = {"app.target": "[Unit]\nWants=app-a.service\n[X-Fleet]\nMachineOf=app.slice\n",
@@ -169,7 +176,7 @@ def enabled(host: Host, unit: str) -> str:
     return host.systemctl("is-enabled", unit, check=False).stdout.strip()
 
 
-@lab_test(deadline_s=90)
+@lab_test(tier="ci", deadline_s=90)
 def test_install_sections(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     pinned = f"\n[X-Fleet]\nMachineID={two.machine_id}\n"
@@ -218,6 +225,7 @@ def test_install_sections(cluster: Cluster) -> None:
     destroy(cluster, "vain.service")
 
 
+@lab_test(tier="slow")
 def test_a_service_never_keeps_its_socket_from_starting(cluster: Cluster) -> None:
     """systemd refuses to start a socket whose service is active already: of two calls, that for the socket must come first."""
     units = {"door.service": f"[Service]\n{RUN}[X-Fleet]\nMachineOf=door.socket\n",
@@ -227,6 +235,7 @@ def test_a_service_never_keeps_its_socket_from_starting(cluster: Cluster) -> Non
         destroy(cluster, *units)
 
 
+@lab_test(tier="ci")
 def test_units_of_one_command_come_up_together(cluster: Cluster) -> None:
     """Sidekicks that bind to each other, given in the wrong order; new units need no reload of systemd at all."""
     side = "[Unit]\nBindsTo={0}.service\nAfter={0}.service\n[Service]\n" + RUN + "[X-Fleet]\nMachineOf={0}.service\n"
@@ -254,6 +263,7 @@ def test_units_of_one_command_come_up_together(cluster: Cluster) -> None:
     assert reloads(home) == before[home.name] + 1
 
 
+@lab_test(tier="ci")
 def test_replacing_happens_in_place_and_once(cluster: Cluster) -> None:
     kinds = {"plain.service": "", "notify.service": "Type=exec\n", "kept.service": "Type=oneshot\nRemainAfterExit=yes\n"}
     run = RUN.replace("/bin/sleep infinity", "/bin/sh -c 'sleep ${A} &'")
@@ -291,6 +301,7 @@ def test_replacing_happens_in_place_and_once(cluster: Cluster) -> None:
         host.run(["rm", "-r", "/etc/systemd/system/plain.service.d"])
 
 
+@lab_test(tier="ci")
 def test_a_finished_job_is_not_run_again_for_its_placement(cluster: Cluster) -> None:
     job = "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo x >>/run/starts.%n'\n"
     [path] = write(cluster, {"job.service": job})
@@ -306,6 +317,7 @@ def test_a_finished_job_is_not_run_again_for_its_placement(cluster: Cluster) -> 
     destroy(cluster, "job.service")
 
 
+@lab_test(tier="ci")
 def test_instances_follow_their_template(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     names = [f"cell@{number}.service" for number in range(3)]
@@ -321,6 +333,7 @@ def test_instances_follow_their_template(cluster: Cluster) -> None:
     destroy(cluster, *names)
 
 
+@lab_test(tier="ci")
 def test_a_global_unit_is_replaced_on_every_host(cluster: Cluster) -> None:
     texts = [f"[Service]\nEnvironment=A={number}\n{RUN}[X-Fleet]\nGlobal=yes\n" for number in (1, 2)]
     start(cluster, {"everywhere.service": texts[0]})
@@ -330,6 +343,7 @@ def test_a_global_unit_is_replaced_on_every_host(cluster: Cluster) -> None:
     destroy(cluster, "everywhere.service")
 
 
+@lab_test(tier="ci")
 def test_what_systemd_remembers_of_a_destroyed_unit_does_not_come_back(cluster: Cluster) -> None:
     """It is kept in memory for as long as another unit names it."""
     follower = f"[Unit]\nAfter=front.service\n[Service]\n{RUN}[X-Fleet]\nGlobal=yes\n"
@@ -343,6 +357,7 @@ def test_what_systemd_remembers_of_a_destroyed_unit_does_not_come_back(cluster: 
     destroy(cluster, "front.service", "follower.service")
 
 
+@lab_test(tier="ci", topic="containers")
 def test_after_a_soft_reboot_everything_starts(cluster: Cluster) -> None:
     """It stops all units, and clears no tmpfs. systemd 252 has none: this is what it comes to."""
     one = cluster.hosts[0]
@@ -366,6 +381,7 @@ def test_after_a_soft_reboot_everything_starts(cluster: Cluster) -> None:
     destroy(cluster, "soft.service", "softjob.service")
 
 
+@lab_test(tier="ci")
 def test_a_persons_start_is_not_limited(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     text = ("[Unit]\nStartLimitBurst=3\nStartLimitIntervalSec=300\n[Service]\nRestart=on-failure\n"
@@ -395,6 +411,7 @@ def test_a_persons_start_is_not_limited(cluster: Cluster) -> None:
     destroy(cluster, "lim.service")
 
 
+@lab_test(tier="ci")
 def test_a_unit_with_an_odd_section_can_be_destroyed(cluster: Cluster) -> None:
     """systemd cannot read its file; from version 255 on, it does not even disable it."""
     one = cluster.hosts[0]
@@ -404,6 +421,7 @@ def test_a_unit_with_an_odd_section_can_be_destroyed(cluster: Cluster) -> None:
     assert one.run(["sh", "-c", "ls /run/fleet/units /run/systemd/system | grep odd"], check=False).stdout == ""
 
 
+@lab_test(tier="ci")
 def test_the_reason_is_the_fatal_one(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     reasons = {"app.service": ("[Unit]\nConditionPathExists=etc/app.conf\n[Service]\nExecStart=app/bin/server\n",
@@ -425,6 +443,7 @@ def test_the_reason_is_the_fatal_one(cluster: Cluster) -> None:
         destroy(cluster, *names)
 
 
+@lab_test(tier="ci")
 def test_nothing_of_fleetd_or_of_the_bus_touches_a_unit_of_any_type(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     together = "[X-Fleet]\nMachineOf=all.target\n"
@@ -462,6 +481,7 @@ def test_nothing_of_fleetd_or_of_the_bus_touches_a_unit_of_any_type(cluster: Clu
     destroy(cluster, *units, "later.service")
 
 
+@lab_test(tier="ci")
 def test_one_broken_unit_among_twenty(cluster: Cluster) -> None:
     units = {f"good-{number}.service": f"[Service]\n{RUN}" for number in range(19)}
     paths = write(cluster, units | {"broken.service": "[Service]\nType=exec\n"})
@@ -473,6 +493,7 @@ def test_one_broken_unit_among_twenty(cluster: Cluster) -> None:
     destroy(cluster, *units, "broken.service")
 
 
+@lab_test(tier="ci")
 def test_types_that_this_host_does_not_have(cluster: Cluster) -> None:
     """Devices, swap and automounts need what the hosts of a lab, as containers, lack: systemd's word is passed on."""
     for name, text in {"dev-none.device": "[Unit]\nDescription=x\n", "dev-none.swap": "[Swap]\nWhat=/dev/none\n",
@@ -483,6 +504,7 @@ def test_types_that_this_host_does_not_have(cluster: Cluster) -> None:
         destroy(cluster, name)
 
 
+@lab_test(tier="ci")
 def test_names_and_masks_that_systemd_refuses(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     for host in cluster.hosts:
@@ -495,6 +517,7 @@ def test_names_and_masks_that_systemd_refuses(cluster: Cluster) -> None:
         host.systemctl("unmask", "masked.service")
 
 
+@lab_test(tier="ci")
 def test_fleetd_does_not_run_itself(cluster: Cluster) -> None:
     one, _, three = cluster.hosts
     before = [host.main_pid("fleetd") for host in cluster.hosts]
@@ -542,6 +565,7 @@ def take_own(host: Host, path: str, *started: str) -> None:
     host.systemctl("daemon-reload")
 
 
+@lab_test(tier="ci")
 def test_a_unit_of_the_host_is_not_replaced(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     here = f"[X-Fleet]\nMachineID={one.machine_id}\n"
@@ -567,6 +591,7 @@ def test_a_unit_of_the_host_is_not_replaced(cluster: Cluster) -> None:
         take_own(one, path, "own.service")
 
 
+@lab_test(tier="ci")
 def test_a_unit_of_the_host_is_replaced_for_a_while(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path, here = "/usr/lib/systemd/system/lent.service", f"[X-Fleet]\nMachineID={one.machine_id}\n"
@@ -596,6 +621,7 @@ def test_a_unit_of_the_host_is_replaced_for_a_while(cluster: Cluster) -> None:
     take_own(one, path, "lent.service")
 
 
+@lab_test(tier="ci")
 def test_a_unit_that_the_host_does_not_use_is_in_nobodys_way(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path, here = "/usr/lib/systemd/system/idle.service", f"[X-Fleet]\nMachineID={one.machine_id}\n"
@@ -611,6 +637,7 @@ def test_a_unit_that_the_host_does_not_use_is_in_nobodys_way(cluster: Cluster) -
     take_own(one, path, "idle.service")
 
 
+@lab_test(tier="ci")
 def test_an_administrators_version_of_a_unit(cluster: Cluster) -> None:
     """It takes precedence on its host, as a whole file or a drop-in."""
     one = cluster.hosts[0]
@@ -621,6 +648,7 @@ def test_an_administrators_version_of_a_unit(cluster: Cluster) -> None:
     one.run(["rm", "/etc/systemd/system/mine.service"])
 
 
+@lab_test(tier="ci")
 def test_a_template_of_the_host_is_there_for_its_own_instances(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path, here = "/usr/lib/systemd/system/own@.service", f"[X-Fleet]\nMachineID={one.machine_id}\n"
@@ -634,6 +662,7 @@ def test_a_template_of_the_host_is_there_for_its_own_instances(cluster: Cluster)
     take_own(one, path, "own@theirs.service")
 
 
+@lab_test(tier="ci")
 def test_types_that_are_no_files(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     reasons = {"x.scope": "does not load this type", "x.snapshot": "no longer has this type",

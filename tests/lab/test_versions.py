@@ -22,6 +22,7 @@ from test_pipes import begin, shell
 from testing import NotHere, lab_test
 from witness import Life, lives, wait_once_each
 
+TOPIC = "upgrades"
 VERSION = re.findall(r"AC_INIT\(\[fleet\], \[([0-9.]+)\]", (TOP / "configure.ac").read_text())[0]
 NEWEST_LEVEL = VERSION.rpartition(".")[0] + ".0"  # A patch release adds no feature level.
 BEFORE_LEVELS = "8130dfb"  # 2.0.0, which knows no feature levels and no TLS.
@@ -116,7 +117,7 @@ def check_units(cluster: Cluster, running: dict[str, list[Life]]) -> None:
 # --- With this version alone -----------------------------------------------------------------------------------------
 
 
-@lab_test(hosts=3, spare=1, deadline_s=120, conf=CONF | {"feature_level": "0"})
+@lab_test(tier="ci", hosts=3, spare=1, deadline_s=120, conf=CONF | {"feature_level": "0"})
 def test_what_is_new_waits_for_the_last_host(cluster: Cluster) -> None:
     one, two = cluster.hosts
     refused = cluster.ctl(one, "set", "failure_limit_burst=3", check=False)
@@ -179,7 +180,7 @@ def start_old(lab: Lab, commit: str, conf: dict[str, str]) -> tuple[Cluster, dic
     return cluster, wait_once_each(cluster.hosts, NAMES, 10)
 
 
-@lab_test(hosts=3, long=True, deadline_s=900)
+@lab_test(tier="long", hosts=3, deadline_s=900)
 def test_upgrade_under_load(lab: Lab) -> None:
     cluster, running = start_old(lab, BEFORE_LEVELS, CONF)
     old, new = previous_build(BEFORE_LEVELS), cluster.build
@@ -224,7 +225,7 @@ def test_upgrade_under_load(lab: Lab) -> None:
     check_alike(cluster)
 
 
-@lab_test(hosts=4, long=True, deadline_s=900)
+@lab_test(tier="long", hosts=4, deadline_s=900)
 def test_upgrade_of_a_secure_cluster(lab: Lab) -> None:
     """With TLS, from 2.1.0: old and new hosts lead in turn, and what is new waits for the last host."""
     cluster, running = start_old(lab, LEVEL_1, {"agent_ttl": "3s", "voters": "3"})
@@ -245,7 +246,7 @@ def test_upgrade_of_a_secure_cluster(lab: Lab) -> None:
     check_units(cluster, running)
 
 
-@lab_test(hosts=3, long=True, deadline_s=900)
+@lab_test(tier="long", hosts=3, deadline_s=900)
 def test_upgrade_from_level_10(lab: Lab) -> None:
     """Both versions lead the mixed cluster. test_private_ports.py has the same upgrade with containers, and its warning."""
     cluster, running = start_old(lab, LEVEL_10, {"agent_ttl": "10s"})
@@ -268,7 +269,7 @@ def test_upgrade_from_level_10(lab: Lab) -> None:
     check_units(cluster, running)
 
 
-@lab_test(hosts=3, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=3, deadline_s=300)
 def test_a_loaded_unit_is_stopped_among_two_versions(lab: Lab) -> None:
     """It was started by something else. An older leader cannot have it stopped, which is said; an older host does stop it."""
     cluster, running = start_old(lab, LEVEL_1, {"agent_ttl": "3s"})
@@ -289,7 +290,7 @@ def test_a_loaded_unit_is_stopped_among_two_versions(lab: Lab) -> None:
     check_units(cluster, running)
 
 
-@lab_test(hosts=3, long=True, deadline_s=300)
+@lab_test(tier="long", hosts=3, deadline_s=300)
 def test_unit_files_among_two_versions(lab: Lab) -> None:
     """Templates come where both the leader and the host know of them, and stay under an older leader. Long lines wait."""
     cluster, running = start_old(lab, LEVEL_1, {"agent_ttl": "3s"})
@@ -323,7 +324,7 @@ def test_unit_files_among_two_versions(lab: Lab) -> None:
     check_units(cluster, running)
 
 
-@lab_test(hosts=3, long=True, deadline_s=600)
+@lab_test(tier="long", hosts=3, deadline_s=600)
 def test_the_role_scheduler_among_two_versions(lab: Lab) -> None:
     """It is refused with the reason whichever version leads, until the last machine is upgraded."""
     cluster, running = start_old(lab, LEVEL_6, {"agent_ttl": "3s"})
@@ -341,7 +342,7 @@ def test_the_role_scheduler_among_two_versions(lab: Lab) -> None:
     check_units(cluster, running)
 
 
-@lab_test(hosts=3, long=True, deadline_s=900)
+@lab_test(tier="long", hosts=3, deadline_s=900)
 def test_jobs_under_a_leader_without_jobs(lab: Lab) -> None:
     cluster, _ = start_old(lab, LEVEL_1, {"agent_ttl": "10s", "voters": "3"})
     leader = cluster.wait_leader()
@@ -365,7 +366,7 @@ def test_jobs_under_a_leader_without_jobs(lab: Lab) -> None:
     assert (runs, second.read("/root/early")) == ("succeeded\n", "x\n"), cluster.ctl(first, "list-runs").stdout
 
 
-@lab_test(hosts=1, spare=0, long=True, conf={"feature_level": "11"})
+@lab_test(tier="long", hosts=1, spare=0, conf={"feature_level": "11"})
 def test_only_pipes_work_before_the_level_of_streams(cluster: Cluster) -> None:
     [host] = cluster.hosts
     cluster.ctl(host, "start", write_service(host, "old.service", {"Announce": "80"}))

@@ -25,6 +25,7 @@ from vm import ROUTER, serve_addresses
 from vm_fleet import DEADLINE_S, install_package, network_examples
 from witness import assert_stays, fleetd_pid, lives
 
+TOPIC = "vms"
 SHARED = True
 NEEDS = Needs(hosts=2, vms=1)
 AGENT_TTL_S = 10
@@ -131,7 +132,7 @@ def staying_on(cluster: Cluster, vm: VM) -> Iterator[None]:
 # --- The lab keeps its promises ---------------------------------------------------------------------------------------
 
 
-@lab_test(long=True, deadline_s=1200)
+@lab_test(tier="long", deadline_s=1200)
 def test_it_is_a_debian_13_server(lab: Lab) -> None:
     [vm] = lab.vms
     assert "deb13" in vm.run(["uname", "-r"]).stdout and vm.run(["hostname"]).stdout == f"{vm.name}\n"
@@ -143,7 +144,7 @@ def test_it_is_a_debian_13_server(lab: Lab) -> None:
     assert vm.run(["sh", "-c", 'cat; echo "$1" >&2; exit 3', "-", "it's $HOME"], check=False, input="in").stderr == "it's $HOME\n"
 
 
-@lab_test(long=True, deadline_s=300)
+@lab_test(tier="long", deadline_s=300)
 def test_it_has_no_way_out(lab: Lab) -> None:
     """Its only interface is on the switch, and the switch's network namespace is connected to nothing else."""
     def on_switch(*arguments: str) -> list[dict[str, str]]:
@@ -167,7 +168,7 @@ def test_it_has_no_way_out(lab: Lab) -> None:
     lab.node1.systemctl("stop", "listener")
 
 
-@lab_test(long=True, deadline_s=120)
+@lab_test(tier="long", deadline_s=120)
 def test_nothing_is_left_after_a_kill(lab: Lab) -> None:
     directory = Path(f"{lab.dir}-killed")
     script = (f"import sys; sys.path.insert(0, {str(Path(lab_module.__file__).parent)!r})\nfrom lab import Lab, Path\n"
@@ -197,7 +198,7 @@ def findings(vm: VM) -> dict[str, str]:
     return {check["name"]: check["state"] for check in found}
 
 
-@lab_test(long=True, deadline_s=1200)
+@lab_test(tier="long", deadline_s=1200)
 def test_check_host_before_the_join(lab: Lab) -> None:
     [vm] = lab.vms
     assert lab.build is not None
@@ -208,7 +209,7 @@ def test_check_host_before_the_join(lab: Lab) -> None:
     assert set(found.values()) == {"unchecked"}, found
 
 
-@lab_test(long=True, deadline_s=1200)
+@lab_test(tier="long", deadline_s=1200)
 def test_check_host_and_a_container_behind_ufw(cluster: Cluster) -> None:
     def unfit() -> set[str]:
         return {name for name, state in findings(vm).items() if state == "unfit"}
@@ -233,7 +234,7 @@ def test_check_host_and_a_container_behind_ufw(cluster: Cluster) -> None:
 # --- Memory -----------------------------------------------------------------------------------------------------------
 
 
-@lab_test(long=True, deadline_s=1500)
+@lab_test(tier="long", deadline_s=1500)
 def test_memory_max(cluster: Cluster) -> None:
     vm, leader, _ = afresh(cluster)
     take = "busybox dd if=/dev/zero of=/dev/null bs=90M count=1"
@@ -258,7 +259,7 @@ def test_memory_max(cluster: Cluster) -> None:
         assert names_it(status_of(cluster, leader, "--lines=0", unit)), status_of(cluster, leader, unit)
 
 
-@lab_test(long=True, deadline_s=900)
+@lab_test(tier="long", deadline_s=900)
 def test_a_unit_takes_all_memory_of_a_voter(cluster: Cluster) -> None:
     def stalled_s() -> float:
         return int(vm.read("/proc/pressure/memory").split()[4].removeprefix("total=")) / 1e6
@@ -295,7 +296,7 @@ def test_a_unit_takes_all_memory_of_a_voter(cluster: Cluster) -> None:
 # --- Addresses and clocks ---------------------------------------------------------------------------------------------
 
 
-@lab_test(long=True, deadline_s=900)
+@lab_test(tier="long", deadline_s=900)
 def test_dhcp_gives_a_running_voter_a_new_address(cluster: Cluster) -> None:
     vm, leader, third = afresh(cluster)
     with staying_on(cluster, vm):
@@ -349,18 +350,18 @@ def overlap_after_a_pause(cluster: Cluster, unit: str, stop_s: int, is_cut: bool
     return overlap_s
 
 
-@lab_test(long=True, deadline_s=600)
+@lab_test(tier="long", deadline_s=600)
 def test_a_paused_machine_hears_from_the_leader(cluster: Cluster) -> None:
     """The old copy gets no time to stop."""
     assert overlap_after_a_pause(cluster, "paused.service", stop_s=15, is_cut=False) < 15
 
 
-@lab_test(long=True, deadline_s=600)
+@lab_test(tier="long", deadline_s=600)
 def test_a_paused_machine_is_cut_off(cluster: Cluster) -> None:
     assert overlap_after_a_pause(cluster, "cut.service", stop_s=3, is_cut=True) < LEASE_S + 3 + MARGIN_S
 
 
-@lab_test(long=True, deadline_s=900)
+@lab_test(tier="long", deadline_s=900)
 def test_a_clock_two_years_ahead(cluster: Cluster) -> None:
     def about_clocks() -> list[dict[str, str]]:
         return [problem for problem in problems(cluster, third) if "clock" in problem["reason"]]
@@ -386,7 +387,7 @@ def test_a_clock_two_years_ahead(cluster: Cluster) -> None:
 # --- Boots ------------------------------------------------------------------------------------------------------------
 
 
-@lab_test(long=True, deadline_s=900)
+@lab_test(tier="long", deadline_s=900)
 def test_dhcp_responds_late(cluster: Cluster) -> None:
     vm, _, _ = afresh(cluster)
     vm.shut_down()
@@ -402,7 +403,7 @@ def test_dhcp_responds_late(cluster: Cluster) -> None:
     assert vm.show("fleetd.service", "NRestarts") == "0"
 
 
-@lab_test(long=True, deadline_s=900)
+@lab_test(tier="long", deadline_s=900)
 def test_the_directory_of_files_is_mounted_late(cluster: Cluster) -> None:
     def is_only_the_disk_missing() -> bool:
         """fleetd waits for it, or has started the unit without it."""

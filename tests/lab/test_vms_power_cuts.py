@@ -12,6 +12,7 @@ from lab import VM, wait_until
 from testing import lab_test
 from vm_fleet import DEADLINE_S
 
+TOPIC = "vms"
 CUTS = 20
 LARGE_BYTES = 2 << 20  # It goes to the file store.
 # These have no part in storing, and would take half of each boot.
@@ -76,7 +77,7 @@ def finish_job(cluster: Cluster, vm: VM, name: str) -> Check:
 CHANGES = (store_large_file, finish_job, write_unit, start_with_large_file, set_credential)
 
 
-@lab_test(hosts=0, vms=1, long=True, deadline_s=3000)
+@lab_test(tier="long", hosts=0, vms=1, deadline_s=3000)
 def test_twenty_power_cuts(cluster: Cluster) -> None:
     [vm] = cluster.lab.vms
     vm.systemctl("mask", "--no-reload", *BYSTANDERS)

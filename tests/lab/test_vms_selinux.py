@@ -9,11 +9,12 @@ from lab import Lab, wait_until
 from packages import unpack_tarball
 from test_packages import run
 from test_portable import VERDICT, guide_commands, package
-from testing import Needs
+from testing import Needs, lab_test
 from vm_fleet import DEADLINE_S
 
+TOPIC = "vms"
 SHARED = True
-NEEDS = Needs(hosts=0, vms=1, selinux=True, deadline_s=3000, long=True)
+NEEDS = Needs(hosts=0, vms=1, selinux=True, deadline_s=3000)
 # The image's own boot has denials, too.
 DENIALS = "journalctl --since=@$(stat -c %W fleet) -o cat --grep 'avc: +denied' _TRANSPORT=audit"
 FILES = {
@@ -24,6 +25,7 @@ FILES = {
 }
 
 
+@lab_test(tier="long")
 def test_selinux_enforcing(lab: Lab) -> None:
     [vm] = lab.vms
     unpack_tarball(vm)
@@ -47,6 +49,7 @@ def test_selinux_enforcing(lab: Lab) -> None:
     assert not re.findall(r".*tcontext=\S+:(?:initrc_runtime|bin)_t:.*", denials), denials
 
 
+@lab_test(tier="long")
 def test_image_takes_over_from_the_tarball(lab: Lab) -> None:
     [vm] = lab.vms
     pid = vm.main_pid("program.service")

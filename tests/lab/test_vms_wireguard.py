@@ -12,6 +12,7 @@ from test_shop import HOST, SHOP, Shop, copy_shop
 from testing import lab_test
 from vm_fleet import DEADLINE_S, add_vms, install_package, network_examples
 
+TOPIC = "vms"
 TUNNEL = "10.78.0."  # The page's range is the lab's switch, which plays the provider's network here.
 
 
@@ -41,7 +42,7 @@ def follow_the_page(one: VM, two: VM) -> None:
         list(pool.map(connect, (one, two), (two, one)))
 
 
-@lab_test(hosts=1, vms=2, long=True, deadline_s=3000)
+@lab_test(tier="long", hosts=1, vms=2, deadline_s=3000)
 def test_the_shop_over_wireguard(lab: Lab) -> None:
     def visit(vm: VM, *options: str) -> str:
         return visitor.run(["curl", "-sSf", "--max-time", "25", HOST, *options, f"http://{vm.ip}/"]).stdout.strip()

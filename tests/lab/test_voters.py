@@ -12,6 +12,7 @@ from lab import Host, wait_until
 from testing import lab_test
 from witness import assert_stays, lives, wait_once_each
 
+TOPIC = "consensus"
 AGENT_TTL_S = 3
 GRACE_S = 3
 CONF = {"agent_ttl": f"{AGENT_TTL_S}s"}
@@ -113,7 +114,7 @@ def start_jobs(cluster: Cluster) -> dict:
     return wait_once_each(cluster.hosts, NAMES, 15)
 
 
-@lab_test(hosts=5, conf={**CONF, "voters": "3"}, deadline_s=180)
+@lab_test(tier="slow", hosts=5, conf={**CONF, "voters": "3"}, deadline_s=180)
 def test_a_voter_that_is_lost_for_good_is_replaced(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     cluster.ctl(cluster.hosts[0], "set", f"voters_grace={GRACE_S}s")
@@ -140,7 +141,7 @@ def test_a_voter_that_is_lost_for_good_is_replaced(cluster: Cluster) -> None:
                    accept=lambda s: s.startswith(("follows", "has a session to the leader")))
 
 
-@lab_test(hosts=5, spare=2, conf={**CONF, "voters": "3"}, deadline_s=180, long=True)
+@lab_test(tier="long", hosts=5, spare=2, conf={**CONF, "voters": "3"}, deadline_s=180)
 def test_only_promoted_hosts_get_a_copy_where_hosts_do_not_administer(cluster: Cluster) -> None:
     """A join token alone is not worth the authority's key, which is in the data."""
     def data(host: Host) -> str:
@@ -171,7 +172,7 @@ def test_only_promoted_hosts_get_a_copy_where_hosts_do_not_administer(cluster: C
     assert data(strangers[1]) == "unpromoted"
 
 
-@lab_test(long=True, hosts=4, conf={**CONF, "voters": "3"}, deadline_s=90)
+@lab_test(tier="long", hosts=4, conf={**CONF, "voters": "3"}, deadline_s=90)
 def test_a_voter_that_comes_back_in_time_keeps_its_vote(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()
@@ -188,7 +189,7 @@ def test_a_voter_that_comes_back_in_time_keeps_its_vote(cluster: Cluster) -> Non
     wait_until(lambda: doing(cluster, leader), 20, "nothing to be under way", accept=lambda said: said == "")
 
 
-@lab_test(hosts=5, spare=4, conf=CONF, deadline_s=240, long=True)
+@lab_test(tier="long", hosts=5, spare=4, conf=CONF, deadline_s=240)
 def test_growing_and_shrinking_under_load(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     spare = [host for host in cluster.lab.hosts if host not in cluster.hosts]
@@ -219,7 +220,7 @@ def test_growing_and_shrinking_under_load(cluster: Cluster) -> None:
     assert acknowledged > 100 and len(refused) * 50 < acknowledged, refused
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120, long=True)
+@lab_test(tier="long", hosts=3, conf=CONF, deadline_s=120)
 def test_leadership_is_transferred_under_load(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     running = start_jobs(cluster)
@@ -245,7 +246,7 @@ def test_leadership_is_transferred_under_load(cluster: Cluster) -> None:
     assert acknowledged > 50 and refused == []
 
 
-@lab_test(hosts=6, conf={**CONF, "voters": "3"}, deadline_s=150, long=True)
+@lab_test(tier="long", hosts=6, conf={**CONF, "voters": "3"}, deadline_s=150)
 def test_voters_are_spread_over_a_key(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     zones = {}
@@ -274,7 +275,7 @@ def test_voters_are_spread_over_a_key(cluster: Cluster) -> None:
     assert_stays(lambda: voters(cluster, one), 3, "who votes")
 
 
-@lab_test(hosts=6, conf={**CONF, "voters": "3"}, deadline_s=150, long=True)
+@lab_test(tier="long", hosts=6, conf={**CONF, "voters": "3"}, deadline_s=150)
 def test_hosts_that_only_run_units_cost_the_consensus_nothing(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.wait_voters(3)
@@ -305,7 +306,7 @@ def test_hosts_that_only_run_units_cost_the_consensus_nothing(cluster: Cluster) 
     assert [connections(host) for host in outside] == [1] * len(outside)
 
 
-@lab_test(hosts=5, conf={**CONF, "voters": "3"}, deadline_s=150)
+@lab_test(tier="slow", hosts=5, conf={**CONF, "voters": "3"}, deadline_s=150)
 def test_people_choose_who_votes(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.wait_voters(3)
@@ -333,7 +334,7 @@ def test_people_choose_who_votes(cluster: Cluster) -> None:
     assert_stays(lambda: voters(cluster, one), 2, "who votes")
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
 def test_a_machine_that_leaves_gives_up_leadership_and_vote(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     running = start_jobs(cluster)
@@ -366,7 +367,7 @@ def test_a_machine_that_leaves_gives_up_leadership_and_vote(cluster: Cluster) ->
     assert lives(cluster.hosts, "job@*") == running
 
 
-@lab_test(hosts=3, conf=CONF, deadline_s=90)
+@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=90)
 def test_without_a_majority_list_members_says_what_to_do(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     left = cluster.hosts[0]
@@ -379,7 +380,7 @@ def test_without_a_majority_list_members_says_what_to_do(cluster: Cluster) -> No
     assert refused.returncode == 1
 
 
-@lab_test(long=True, deadline_s=240, conf={"agent_ttl": "105s"})
+@lab_test(tier="long", deadline_s=240, conf={"agent_ttl": "105s"})
 def test_a_host_that_votes_again_keeps_its_log(cluster: Cluster) -> None:
     """Heartbeats are 21 s apart, so the leader's request to discard the log outlasts the promotion."""
     cluster.wait_voters(3)

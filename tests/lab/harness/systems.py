@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Root directories for hosts that do not use this machine's files: @lab_test(systems={2: "trixie"})."""
+"""Root directories for hosts that do not use this machine's files: systems={2: "trixie"} in @lab_test()."""
 
 from __future__ import annotations
 
