@@ -242,6 +242,7 @@ struct local_unit {
     bool is_noted;        /* The job's drop-in has its success noted (dropin.h). */
     bool has_succeeded;   /* The job has succeeded for this launch: it is not started again. */
     char *environment;    /* The variables that the leader has sent; NULL: none. */
+    unsigned legacy;      /* The legacy rules of its revision (units/legacy.h). */
     struct strlist jobs;  /* The jobs in its Requires= and Wants= (jobs/placeholder.h). */
 
     struct preparation *pending; /* The assignment that waits to become the desired state; NULL: none. */

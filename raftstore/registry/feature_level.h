@@ -102,6 +102,10 @@
 #define FEATURE_LEVEL_STREAMS 12u
 /* Large clusters: spare connections, and replicas that several commands create. */
 #define FEATURE_LEVEL_LARGE 12u
+/* ExecPrepare= runs in the unit's sandbox, and large files are read-only for services of root. */
+#define FEATURE_LEVEL_SANDBOX 11u
+/* Revisions from before FEATURE_LEVEL_SANDBOX are marked (legacy.h). */
+#define FEATURE_LEVEL_LEGACY 13u
 /* A prefix of credentials' names can have a scope (credentials.h). */
 #define FEATURE_LEVEL_PREFIX_SCOPES 13u
 /* The events that a unit causes have the origin of its machine. */

@@ -61,6 +61,7 @@ struct registry_revision {
      * rollout had got no further, and how many updated instances had been healthy together. */
     uint64_t stalled_ms;
     unsigned good;
+    unsigned legacy; /* Its legacy rules (legacy.h). */
     /* The registry's version when the rollout paused for its Needs=; 0: it has not. The leader continues it.
      */
     uint64_t paused_for_needs;

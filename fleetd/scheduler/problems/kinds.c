@@ -55,6 +55,8 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
                                     "fleetctl ssh %s journalctl -e -u fleetd"},
     [PROBLEM_PORTS_OPEN] = {"ports-open", SEVERITY_WARNING, "container ports of %s are open to all hosts",
                             "fleetctl set private_ports=yes"},
+    [PROBLEM_UNIT_LEGACY] = {"unit-legacy", SEVERITY_WARNING, "%s runs under the rules of fleet 2.10",
+                             "fleetctl cat %s"},
 };
 
 const struct problem_kind_row *problem_kind_row(enum problem_kind kind)
