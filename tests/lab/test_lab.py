@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import re
 import signal
 import subprocess
 import sys
@@ -10,6 +11,9 @@ from pathlib import Path
 
 import bus
 import lab as lab_module
+import patience
+from containers import Image, podman, set_up_podman
+from disks import NAME_SERVER
 from kernel import inheriting_orphans, is_running
 from lab import Host, Lab, loop_devices_of, start_time, wait_until
 from testing import lab_test
@@ -44,6 +48,24 @@ def test_hosts_are_hosts(lab: Lab) -> None:
         # What the machine mounts, and where the lab is, is out of sight.
         assert lab.dir.name not in host.run(["ls", "-R", "/var/tmp"]).stdout
     assert len({host.machine_id for host in lab.hosts}) == 3
+
+
+@lab_test(tier="long", topic="containers", hosts=1, deadline_s=60)
+def test_containers_get_only_the_labs_name_server(lab: Lab) -> None:
+    [host] = lab.hosts
+    set_up_podman([host])
+    Image("one").write_archive(host, "/root/image.tar")
+    image = podman(host, "pull", "--quiet", "oci-archive:/root/image.tar")
+    assert re.findall(r"nameserver (\S+)", podman(host, "run", "--rm", image, "cat", "/etc/resolv.conf")) == [NAME_SERVER]
+
+    # A resolver that gets no response waits for five seconds. In a named network, Podman's own server forwards the query.
+    podman(host, "network", "create", "named")
+    for network in ("podman", "named"):
+        podman(host, "run", "--detach", f"--name={network}", f"--network={network}", image)
+    for prefix in ([], ["podman", "exec", "podman"], ["podman", "exec", "named"]):
+        begin = patience.now()
+        assert "bad address" in host.run([*prefix, "busybox", "nc", "nothing.test", "1"], check=False).stderr
+        assert patience.now() - begin < 4, prefix
 
 
 @lab_test(tier="ci", hosts=2, deadline_s=30)

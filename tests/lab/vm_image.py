@@ -21,6 +21,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent / "harness"))
 import release  # noqa: E402
 from kernel import LabError  # noqa: E402
 from testing import NotHere  # noqa: E402
+from vm import ROUTER  # noqa: E402
 
 RELEASE = "trixie"
 PROGRAMS = ("qemu-system-x86_64", "qemu-img", "dnsmasq", "socat", "ssh")
@@ -62,6 +63,8 @@ FILES = {
         "[Service]\nExecStart=\nExecStart=udevadm trigger --action=add --subsystem-match=net\n",
     "etc/modprobe.d/lab.conf": "blacklist cfg80211\n",
     "etc/systemd/resolved.conf.d/lab.conf": "[Resolve]\nFallbackDNS=\n",
+    # Podman would give containers public name servers. The lab's switch refuses the queries.
+    "etc/containers/containers.conf.d/lab.conf": f'[containers]\ndns_servers = ["{ROUTER}"]\n',
     "etc/systemd/timesyncd.conf.d/lab.conf": "[Time]\nFallbackNTP=\n",
     # Only QEMU's parent reaches this sshd: it serves one connection, on a serial port.
     "etc/ssh/lab_config": "HostKey /etc/ssh/ssh_host_ed25519_key\nKexAlgorithms curve25519-sha256\nPermitRootLogin yes\n"

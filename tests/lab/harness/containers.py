@@ -19,7 +19,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from disks import QUADLET
+from disks import NAME_SERVER, QUADLET
 from fleet import Cluster
 from lab import Host, wait_until
 from testing import NotHere
@@ -45,6 +45,21 @@ ExecStart=/bin/mount --make-rshared /
 WantedBy=sysinit.target
 """
 
+# Responds to every query with NXDOMAIN. Podman's own server takes a refused query for a lost one, and containers wait 10 s.
+NAME_SERVER_PROGRAM = f"""import socket
+server = socket.socket(type=socket.SOCK_DGRAM)
+server.bind(("{NAME_SERVER}", 53))
+while True:
+    query, client = server.recvfrom(4096)
+    server.sendto(query[:2] + bytes([0x81, 0x83]) + query[4:], client)
+"""
+NAME_SERVER_UNIT = """[Service]
+ExecStart=/usr/bin/python3 -S /etc/lab-names.py
+Restart=always
+[Install]
+WantedBy=multi-user.target
+"""
+
 # The default command of an image. It serves /www on port 8080, and lets requests finish after SIGTERM.
 SERVE = """#!/bin/sh
 httpd -f -p 8080 -h /www &
@@ -68,7 +83,9 @@ def set_up_podman(hosts: Sequence[Host]) -> None:
         host.write("/etc/containers/registries.conf.d/lab.conf", "".join(
             f'[[registry]]\nlocation = "{other.ip}:{REGISTRY_PORT}"\ninsecure = true\n' for other in host.lab.hosts))
         host.write("/etc/systemd/system/share-mounts.service", SHARE_MOUNTS)
-        host.systemctl("enable", "--quiet", "--now", "share-mounts.service")
+        host.write("/etc/lab-names.py", NAME_SERVER_PROGRAM)
+        host.write("/etc/systemd/system/lab-names.service", NAME_SERVER_UNIT)
+        host.systemctl("enable", "--quiet", "--now", "share-mounts.service", "lab-names.service")
         host.install(GENERATOR, QUADLET)
 
 

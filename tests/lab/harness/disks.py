@@ -20,6 +20,9 @@ if TYPE_CHECKING:
 # What of systemd's own start-up a host keeps; everything else is masked. Targets and slices only group things.
 KEEP_UNITS = re.compile(r"(systemd-journald(-dev-log)?\.(service|socket)|dbus\.(service|socket)|.*\.(target|slice))$")
 UNIT_DIRS = ("/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")
+# With no name server, or one on loopback, Podman would give containers public ones. This address is local to each host
+# (supervisor.py) and refuses queries at once. Only a host with Podman has a server there (containers.py).
+NAME_SERVER = "10.77.0.253"
 QUADLET = "/usr/libexec/podman/quadlet"
 GENERATOR_DIRS = ("/usr/local/lib/systemd/system-generators", "/usr/lib/systemd/system-generators",
                   "/lib/systemd/system-generators")
@@ -50,7 +53,7 @@ def make_disks(lab: Lab, host: Host, lower: Path) -> None:
         "etc/machine-id": f"{host.machine_id}\n",  # Its presence also tells systemd that this is no first boot.
         "etc/hostname": f"{host.name}\n",
         "etc/hosts": f"127.0.0.1 localhost\n::1 localhost\n{names}",
-        "etc/resolv.conf": "",
+        "etc/resolv.conf": f"nameserver {NAME_SERVER}\n",
         "etc/fstab": "",
         # Each difference from Debian's settings is in tests/lab/README.md, with its reason.
         "etc/systemd/system.conf": "[Manager]\nShowStatus=no\nLogTarget=journal\n",

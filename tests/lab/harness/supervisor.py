@@ -18,6 +18,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+from disks import NAME_SERVER  # noqa: E402
 from host import ENTER_CGROUP, HOST_ENVIRONMENT, Host  # noqa: E402
 from kernel import (CLONE_NEWCGROUP, CLONE_NEWIPC, CLONE_NEWNET, CLONE_NEWNS, CLONE_NEWPID, CLONE_NEWUTS, MS_NODEV,  # noqa: E402
                     MS_NOEXEC, MS_NOSUID, MS_RDONLY, LabError, bind, cgroup_processes, mount, parent_of, pivot_to, run_ip,
@@ -138,7 +139,7 @@ def plug_in(host: Host, keeper: int) -> None:
            f" netns {os.getpid()}\n"
            f"link set {host.name} master br0\n"
            f"link set {host.name} {'down' if host.is_cut else 'up'}\n", keeper)
-    run_ip(f"link set lo up\nlink set eth0 up\naddress add {host.ip}/24 dev eth0\n")
+    run_ip(f"link set lo up\nlink set eth0 up\naddress add {host.ip}/24 dev eth0\nroute add local {NAME_SERVER} dev lo\n")
     if Path("/proc/sys/net/ipv6").exists():
         # Without duplicate address detection: an address is to be usable when the host boots, not a second later.
         run_ip(f"address add {host.ip6}/64 dev eth0 nodad\n")
