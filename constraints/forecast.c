@@ -9,41 +9,45 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 
-void forecast_add(struct forecast *forecast, const char *name, const struct unit_file *file,
-                  enum unit_state desired)
+static struct forecast_unit *add(struct forecast *forecast, const char *name,
+                                 struct requirements *requirements, enum unit_state desired)
 {
     GROW(forecast->units, forecast->capacity, forecast->count + 1);
-    forecast->units[forecast->count++] = (struct forecast_unit){
-        .name = xstrdup(name),
-        .requirements = file != NULL ? requirements_new(file, name) : NULL,
-        .desired = file != NULL ? desired : UNIT_STATE_INACTIVE,
-    };
+    forecast->units[forecast->count] =
+        (struct forecast_unit){.name = xstrdup(name), .requirements = requirements, .desired = desired};
+    return &forecast->units[forecast->count++];
 }
 
-void forecast_add_alike(struct forecast *forecast, const char *name, enum unit_state desired)
+struct forecast_unit *forecast_add(struct forecast *forecast, const char *name, const struct unit_file *file,
+                                   enum unit_state desired)
 {
-    struct requirements *shared = requirements_ref(forecast->units[forecast->count - 1].requirements);
-
-    GROW(forecast->units, forecast->capacity, forecast->count + 1);
-    forecast->units[forecast->count++] = (struct forecast_unit){xstrdup(name), shared, desired};
+    return file != NULL ? add(forecast, name, requirements_new(file, name), desired)
+                        : add(forecast, name, NULL, UNIT_STATE_INACTIVE);
 }
 
-struct plan_unit forecast_facts(const struct forecast_unit *change, const struct plan_unit *now,
-                                bool rechecks)
+struct forecast_unit *forecast_add_alike(struct forecast *forecast, const char *name, enum unit_state desired)
+{
+    return add(forecast, name, requirements_ref(forecast->units[forecast->count - 1].requirements), desired);
+}
+
+struct plan_unit forecast_facts(const struct forecast_unit *change, const struct plan_unit *now)
 {
     struct plan_unit unit =
         now != NULL ? *now : (struct plan_unit){.name = change->name, .launch = UINT64_MAX};
 
     unit.desired = change->desired;
+    unit.copy_count = 0;
+    unit.keeps_copy = false;
     if (change->requirements == NULL)
         return unit;
-    if (rechecks && now != NULL && change->desired == UNIT_STATE_LAUNCHED) /* Others have no rollout. */
+    if (change->rechecks && now != NULL &&
+        change->desired == UNIT_STATE_LAUNCHED) /* Others have no rollout. */
         unit.recheck = plan_recheck_for(now->requirements, change->requirements);
     if (change->requirements->global)
         unit.target = NULL;
+    if (change->leaves_home)
+        unit.bound_to = NULL;
     unit.requirements = change->requirements;
-    unit.copy_count = 0;
-    unit.keeps_copy = false;
     unit.awaits = NULL;
     return unit;
 }
@@ -53,7 +57,7 @@ static int compare_units(const void *a, const void *b)
     return strcmp(((const struct plan_unit *)a)->name, ((const struct plan_unit *)b)->name);
 }
 
-void forecast_run(struct forecast *forecast, const struct plan_facts *now, bool rechecks)
+void forecast_run(struct forecast *forecast, const struct plan_facts *now)
 {
     struct plan_unit *units = xcalloc(now->unit_count + forecast->count + 1, sizeof *units);
     size_t count = now->unit_count;
@@ -67,9 +71,9 @@ void forecast_run(struct forecast *forecast, const struct plan_facts *now, bool 
                                          sizeof *units, compare_units);
 
         if (unit != NULL)
-            *unit = forecast_facts(change, unit, rechecks);
+            *unit = forecast_facts(change, unit);
         else if (change->requirements != NULL)
-            units[count++] = forecast_facts(change, NULL, rechecks);
+            units[count++] = forecast_facts(change, NULL);
     }
     forecast->facts = *now;
     forecast->facts.units = forecast->all_units = units;
@@ -77,7 +81,7 @@ void forecast_run(struct forecast *forecast, const struct plan_facts *now, bool 
     forecast->plan = plan_new(&forecast->facts);
 }
 
-void forecast_try(struct forecast *forecast, struct kept_plan *kept, bool rechecks)
+void forecast_try(struct forecast *forecast, struct kept_plan *kept)
 {
     forecast->facts.units = forecast->all_units = xcalloc(forecast->count, sizeof *forecast->all_units);
     for (size_t i = 0; i < forecast->count; i++) {
@@ -85,7 +89,7 @@ void forecast_try(struct forecast *forecast, struct kept_plan *kept, bool rechec
         const struct plan_unit *now = kept_plan_unit(kept, change->name);
 
         if (now != NULL || change->requirements != NULL)
-            forecast->all_units[forecast->facts.unit_count++] = forecast_facts(change, now, rechecks);
+            forecast->all_units[forecast->facts.unit_count++] = forecast_facts(change, now);
     }
     forecast->kept = kept;
     forecast->plan = kept_plan_begin_trial(kept, &forecast->facts);

@@ -10,7 +10,6 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/credentials/change.c fleetd/api/credentials/change.h \
 	fleetd/api/credentials/change_check.c \
 	fleetd/api/credentials/change_read.c \
-	fleetd/api/credentials/check.c fleetd/api/credentials/check.h \
 	fleetd/api/credentials/delivery.c fleetd/api/credentials/delivery.h \
 	fleetd/api/credentials/list.c \
 	fleetd/api/credentials/survey.c fleetd/api/credentials/survey.h \
@@ -88,22 +87,14 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/apply.c fleetd/api/units/apply.h \
 	fleetd/api/units/batch.c fleetd/api/units/batch.h \
 	fleetd/api/units/batch_check.c \
-	fleetd/api/units/batch_credentials.c \
-	fleetd/api/units/batch_data.c \
 	fleetd/api/units/batch_dependents.c \
 	fleetd/api/units/batch_directories.c \
 	fleetd/api/units/batch_load.c \
-	fleetd/api/units/batch_names.c \
-	fleetd/api/units/batch_places.c \
 	fleetd/api/units/batch_preview.c \
-	fleetd/api/units/batch_replicas.c \
 	fleetd/api/units/batch_scale.c \
 	fleetd/api/units/launch.c fleetd/api/units/launch.h \
 	fleetd/api/units/batch_timers.c \
-	fleetd/api/units/machine_of_cycle.c \
 	fleetd/api/units/needs.c fleetd/api/units/needs.h \
-	fleetd/api/units/needs_cycle.c \
-	fleetd/api/units/overfill.c fleetd/api/units/overfill.h \
 	fleetd/api/units/restart_compat.c fleetd/api/units/restart_compat.h \
 	fleetd/api/units/rollout_group.c fleetd/api/units/rollout_group.h \
 	fleetd/api/units/rollouts.c fleetd/api/units/rollouts.h \

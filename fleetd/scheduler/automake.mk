@@ -4,6 +4,16 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/assignments.c fleetd/scheduler/assignments.h \
 	fleetd/scheduler/checked_report.c fleetd/scheduler/checked_report.h \
 	fleetd/scheduler/checked_report_fields.h \
+	fleetd/scheduler/checks/changes.c fleetd/scheduler/checks/changes.h \
+	fleetd/scheduler/checks/checks.c fleetd/scheduler/checks/checks.h fleetd/scheduler/checks/rows.h \
+	fleetd/scheduler/checks/credentials.c \
+	fleetd/scheduler/checks/cycles.c \
+	fleetd/scheduler/checks/data.c \
+	fleetd/scheduler/checks/homes.c \
+	fleetd/scheduler/checks/instances.c \
+	fleetd/scheduler/checks/needs.c \
+	fleetd/scheduler/checks/places.c \
+	fleetd/scheduler/checks/urls.c \
 	fleetd/scheduler/containers.c fleetd/scheduler/containers.h \
 	fleetd/scheduler/copies.c fleetd/scheduler/copies.h \
 	fleetd/scheduler/copy_state.c fleetd/scheduler/copy_state.h \

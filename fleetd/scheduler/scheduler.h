@@ -192,15 +192,10 @@ size_t scheduler_count_missing(const struct scheduler *scheduler, size_t *ret_of
 uint64_t scheduler_machine_silent_ms(const struct scheduler *scheduler, const char *machine_id,
                                      uint64_t now_ms);
 
-struct scheduler_trial {
-    const struct registry_unit *unit;
-    struct requirements *requirements; /* Of its new content; NULL: it is removed. */
-    bool at_once;                      /* No rollout checks its machine again. */
-};
-/* Plans with these changes, if any of them asks more of its machine (constraints/recheck.h). Returns NULL, or
- * which launched unit would lose its machine, and why. The caller owns the text. */
-char *scheduler_try_changes(const struct scheduler *scheduler, const struct scheduler_trial *changes,
-                            size_t count);
+struct forecast;
+/* Plans with the forecast's stored units, if any of them asks more of its machine (constraints/recheck.h).
+ * Returns NULL, or which launched unit would lose its machine, and why. The caller owns the text. */
+char *scheduler_try_changes(const struct scheduler *scheduler, struct forecast *forecast);
 
 /* What the machine has, and what the units there reserve. False: there is no such machine. */
 bool scheduler_room(const struct scheduler *scheduler, const char *machine_id, struct plan_room *ret);

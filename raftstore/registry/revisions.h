@@ -84,6 +84,10 @@ const struct registry_revision *registry_last_healthy(const struct registry_unit
 /* The revision that a rollback brings back: the last healthy one with another content; or NULL. */
 const struct registry_revision *registry_revision_before(const struct registry_unit *unit);
 
+/* The revision that a rollback to 'number' brings back; 0 means registry_revision_before(). NULL: there is no
+ * such revision, or the unit has its content already. */
+const struct registry_revision *registry_rollback_target(const struct registry_unit *unit, unsigned number);
+
 /* The content that the unit is to have when its rollout is done. */
 const struct registry_content *registry_wanted_content(const struct registry_unit *unit);
 

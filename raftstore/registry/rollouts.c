@@ -9,12 +9,10 @@
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
 
-/* The revision whose content the step brings back, or NULL. */
-static const struct registry_revision *find_earlier(const struct registry_unit *unit,
-                                                    const Fleet__RolloutChange *change)
+const struct registry_revision *registry_rollback_target(const struct registry_unit *unit, unsigned number)
 {
     const struct registry_revision *to =
-        change->back_to > 0 ? registry_revision(unit, change->back_to) : registry_revision_before(unit);
+        number > 0 ? registry_revision(unit, number) : registry_revision_before(unit);
 
     return to != NULL && to->content != registry_wanted_content(unit) ? to : NULL;
 }
@@ -47,7 +45,7 @@ static int check_state(struct registry *registry, const struct registry_unit *un
             return 0;
         return registry_refuse(registry, -EINVAL, "no rollout of unit %s is paused", unit->name);
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK:
-        if (find_earlier(unit, change) != NULL)
+        if (registry_rollback_target(unit, change->back_to) != NULL)
             return 0;
         if (change->back_to > 0)
             return registry_refuse(registry, -EINVAL, "unit %s has no revision %u with a different unit file",
@@ -152,7 +150,7 @@ static void go_back(struct registry *registry, const struct registry_unit *unit,
                     const Fleet__RolloutChange *change, const Fleet__ChangeRollouts *command)
 {
     const struct registry_revision *newest = registry_newest_revision(unit),
-                                   *earlier = find_earlier(unit, change);
+                                   *earlier = registry_rollback_target(unit, change->back_to);
     _cleanup_(freep) char *message = command->message[0] != '\0'
                                          ? xstrdup(command->message)
                                          : xasprintf("back to revision %u", earlier->number);

@@ -7,8 +7,8 @@
 #include "base/cleanup.h"
 #include "fleetd/api/authorize.h"
 #include "fleetd/api/credentials/change.h"
-#include "fleetd/api/credentials/check.h"
 #include "fleetd/api/credentials/users.h"
+#include "fleetd/scheduler/checks/checks.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "protocol/limits.h"
 
@@ -224,8 +224,8 @@ static int check_instances(const struct registry *registry, const struct credent
     const struct registry_unit *instance;
 
     for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
-        const size_t size =
-            credential_check_size(registry, &instance->requirements->credentials, change->name, change->size);
+        const size_t size = check_credentials_size(registry, &instance->requirements->credentials,
+                                                   change->name, change->size);
 
         if (size > CREDENTIALS_UNIT_MAX)
             return err_set(err, -E2BIG, "the credentials of %s would have %zu bytes, systemd's limit is %u",

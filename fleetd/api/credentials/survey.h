@@ -4,6 +4,7 @@
 #pragma once
 
 #include "fleetd/api/queries/ask.h"
+#include "fleetd/scheduler/checks/changes.h"
 
 #define SURVEY_MACHINES_MAX 256u  /* Further machines are not asked. */
 #define SURVEY_NAMES_MAX    1024u /* Further names are not asked for. */
@@ -12,13 +13,6 @@ struct survey {
     struct ask_group queries;   /* Each result maps a name to whether the host has it. */
     size_t machine_count;       /* All that are not lost, also those that are not asked. */
     Fleet__ApiRequest *message; /* A copy of the request, which is decided again after the survey. */
-};
-
-/* What the machines have said about one name. */
-struct survey_result {
-    size_t having, lacking;
-    size_t unknown;            /* Machines that are not lost, and have not answered. */
-    const char *first_lacking; /* The id of a machine; NULL: none. Borrowed from the survey. */
 };
 
 /* If any query is pending, 'done' is called later, and may free the survey. */

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the routes about the homes of sticky units share (raftstore/registry/homes/homes.h), and what requests
- * that store units check of them. */
+/* What the routes about the homes of sticky units share (raftstore/registry/homes/homes.h). */
 #pragma once
 
 #include "fleetd/api/queries/ask.h"
@@ -34,21 +33,6 @@ int home_request_propose(struct home_request *work, api_step *applied);
 
 /* Says why the unit has no home that it could leave. */
 int api_home_refuse_homeless(const struct registry *registry, const char *name, struct err *err);
-/* -EBUSY: the unit, which may be NULL, or one of its replicas is being moved. */
-int api_home_check_at_rest(const struct registry *registry, const struct registry_unit *unit,
-                           struct err *err);
 
-/* Refuses a revision that would be sticky by the cluster's setting, but cannot be: -EINVAL. */
-int api_home_check_revision(const struct registry *registry, const struct requirements *requirements,
-                            struct err *err);
-
-/* Checks a rollback of a unit that has a home. Refuses one that would take the unit away from its state:
- * -EBUSY. Appends a text to 'warnings' if the unit only ceases to be sticky, or its data is in doubt. */
-int api_home_check_rollback(const struct registry *registry, const Fleet__RolloutChange *change,
-                            json_t *warnings, struct err *err);
-
-/* Appends warnings about the state of a unit that is stored with these requirements, which may be NULL. */
-void api_home_warn(json_t *json, const struct registry *registry, const char *name,
-                   const struct requirements *requirements);
 /* Appends a warning for each unit that sticky_state=yes does not make sticky. */
 void api_home_warn_of_setting(json_t *json, const struct registry *registry);

@@ -173,9 +173,8 @@ static int check_units(struct plan_question *question, const struct api_request 
     r = batch_check(batch, err);
     if (r < 0)
         return r;
-    batch_add_to_forecast(batch, &question->units);
+    changes_fill_forecast(&batch->changes, false, &question->units);
     question->scenario.units = &question->units;
-    question->scenario.rechecks = !batch->at_once;
     return 0;
 }
 

@@ -8,11 +8,8 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
-#include "fleetd/scheduler/placement/machine_facts.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
-#include "units/instances.h"
-#include "units/name.h"
 
 const char *apply_action_word(enum apply_action action)
 {
@@ -126,31 +123,6 @@ char *apply_failure(const struct registry *registry, const struct scheduler *sch
     return NULL;
 }
 
-unsigned apply_replicas(const struct registry_unit *unit, const struct requirements *requirements)
-{
-    if (unit == NULL || (requirements->has_replicas && unit->replicas.file != requirements->replicas + 1))
-        return requirements->replicas;
-    return registry_replicas_goal(unit);
-}
-
-int apply_check_order(const struct registry *registry, const char *name,
-                      const struct requirements *requirements, unsigned replicas, struct err *err)
-{
-    _cleanup_(freep) char *replica = registry_replica_name(name, 1);
-    const bool apart = placement_keeps_apart(&requirements->placement) ||
-                       requirements_glob_any(&requirements->conflicts, replica);
-    size_t machines;
-
-    registry_machines(registry, &machines);
-    if (!requirements->update.start_first || !apart || replicas < machines)
-        return 0;
-    return err_set(
-        err, -EINVAL,
-        "UpdateOrder=start-first needs a machine without a replica, but there are %u replicas, each on a "
-        "machine of its own, and %zu machines; use UpdateOrder=stop-first, or fewer replicas",
-        replicas, machines);
-}
-
 int apply_check_version(const struct registry_unit *unit, uint64_t version, struct err *err)
 {
     const struct registry_revision *newest = unit != NULL ? registry_newest_revision(unit) : NULL;
@@ -161,77 +133,4 @@ int apply_check_version(const struct registry_unit *unit, uint64_t version, stru
                    "%s%sit has changed in the meantime (revision %u); compare with \"fleetctl diff\", then "
                    "repeat --dry-run",
                    newest->user, newest->user[0] != '\0' ? ": " : "", newest->number);
-}
-
-/* A unit that stays sticky must fit its home. */
-static int check_home(const struct registry *registry, const struct plan_facts *facts,
-                      const struct registry_unit *instance, const struct requirements *after, struct err *err)
-{
-    const struct registry_home *home =
-        registry_is_sticky(registry, after) ? registry_home_of(registry, instance) : NULL;
-
-    for (size_t i = 0; home != NULL && i < facts->machine_count; i++) {
-        const struct plan_facts only = {.machines = &facts->machines[i], .machine_count = 1};
-        _cleanup_(freep) char *unmet =
-            streq(facts->machines[i].id, instance->target) ? plan_unmet_option(&only, after) : NULL;
-
-        if (unmet != NULL)
-            return err_set(
-                err, -EINVAL,
-                "%s would be stopped, because its home, %s, does not have %s; apply that after fleetctl move",
-                instance->name, registry_home_name(registry, home), unmet);
-    }
-    return 0;
-}
-
-static int check_instance(const struct registry *registry, const struct plan_facts *facts,
-                          const struct registry_unit *instance, const struct unit_file *file, struct err *err)
-{
-    _cleanup_(requirements_freep) struct requirements *after = requirements_new(file, instance->name);
-    _cleanup_(freep) char *unmet = plan_unmet_option(facts, after), *before = NULL;
-
-    if (unmet == NULL)
-        return check_home(registry, facts, instance, after, err);
-    before = plan_unmet_option(facts, instance->requirements);
-    if (before != NULL)
-        return 0;
-    return err_set(err, -EINVAL, "%s would be stopped, because no machine has %s", instance->name, unmet);
-}
-
-static bool fits_anywhere(const struct unit_file *file, const char *name)
-{
-    _cleanup_(freep) char *first =
-        unit_name_is_template(name) ? registry_replica_name(name, 1) : xstrdup(name);
-    _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, first);
-
-    return !r->has_machine_id && r->metadata_count + r->credentials.count == 0;
-}
-
-int apply_check_machines(const struct registry *registry, const struct registry_unit *unit, const char *text,
-                         size_t text_size, struct err *err)
-{
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
-    _cleanup_(freep) struct plan_machine *machines = NULL;
-    _cleanup_(freep) struct plan_label *labels = NULL;
-    const struct registry_unit *instance;
-    const struct requirements *passed = NULL; /* Further replicas with these would pass, too. */
-    struct plan_facts facts = {0};
-    int r = unit_file_parse(text, text_size, &file, err);
-
-    if (r < 0)
-        return r;
-    if (fits_anywhere(file, unit->name))
-        return 0;
-    facts.machines = machines = machine_facts_new(registry, &labels, &facts.machine_count);
-    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
-        if (instance->desired != UNIT_STATE_LAUNCHED ||
-            (instance->requirements == passed && registry_home_of(registry, instance) == NULL))
-            continue;
-        r = check_instance(registry, &facts, instance, file, err);
-        if (r < 0)
-            return r;
-        if (instances_are_alike(file, instance->name))
-            passed = instance->requirements;
-    }
-    return 0;
 }

@@ -22,24 +22,9 @@ const char *apply_action_word(enum apply_action action); /* "unchanged", "create
 enum apply_action apply_compare(const struct registry_unit *before, const char *text, size_t size,
                                 const char *hash, bool job, Fleet__DesiredState *desired);
 
-/* How many replicas a template has once it has this content: a number that a user has set stays, unless the
- * Replicas= line changes. The result is the same before and after the change. 'unit' may be NULL. */
-unsigned apply_replicas(const struct registry_unit *unit, const struct requirements *requirements);
-
-/* Refuses what no rollout could do: UpdateOrder=start-first needs a free machine, and with one replica on
- * each there is none. -EINVAL. */
-int apply_check_order(const struct registry *registry, const char *name,
-                      const struct requirements *requirements, unsigned replicas, struct err *err);
-
 /* Refuses the change if a user has given the unit other content after this version of the registry. 'unit'
  * may be NULL. -ESTALE. */
 int apply_check_version(const struct registry_unit *unit, uint64_t version, struct err *err);
-
-/* Refuses new content that would take a running instance from its machine and fits on no registered machine,
- * by what the machines are, although the present content fits on one: most likely the file has a typing
- * error. -EINVAL. */
-int apply_check_machines(const struct registry *registry, const struct registry_unit *unit, const char *text,
-                         size_t text_size, struct err *err);
 
 /* Whether all instances of the unit are as wanted now, so that a rollback may return to this content. */
 bool apply_is_healthy(const struct registry *registry, const struct scheduler *scheduler,

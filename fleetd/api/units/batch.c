@@ -7,10 +7,8 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/api/homes/homes.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/unit_turns.h"
-#include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
 #include "protocol/api_reasons.h"
 #include "raftstore/registry/applications.h"
@@ -37,7 +35,7 @@ static void set_replicas(json_t *json, const struct item *item, const struct reg
     if (!item->apply || requirements == NULL || !requirements->has_replicas)
         return;
     http_json_set_count(json, "fileReplicas", requirements->replicas);
-    http_json_set_count(json, "replicas", apply_replicas(unit, requirements));
+    http_json_set_count(json, "replicas", change_replicas(unit, requirements));
     http_json_set_nonzero(json, "replicasBefore", item->replicas_before);
 }
 
@@ -55,22 +53,6 @@ static void add_warnings(json_t *json, const struct strlist *warnings)
 {
     for (size_t i = 0; i < warnings->count; i++)
         http_json_add_text(json, "warnings", warnings->items[i]);
-}
-
-/* Whether a unit file of the request names an SRV record of the item's service, and so will find its ports.
- */
-static bool has_srv_client(const struct batch *batch, const struct item *item)
-{
-    _cleanup_(freep) char *service = service_name_of(item->name), *record = NULL;
-
-    if (service == NULL || item->requirements == NULL || !item->requirements->service.dynamic)
-        return false;
-    record = xasprintf("._tcp.%s.", service);
-    for (size_t i = 0; i < batch->count; i++)
-        if (batch->items[i].text.text != NULL &&
-            memmem(batch->items[i].text.text, batch->items[i].text.size, record, strlen(record)) != NULL)
-            return true;
-    return false;
 }
 
 static void set_diagnosis(json_t *json, const struct item *item)
@@ -114,14 +96,16 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
     if (rollout != NULL && item->restart && batch->at_once && rollout->state == ROLLOUT_PAUSED)
         http_json_set_count(json, "pausedRevision", rollout->number);
     add_warnings(json, &item->warnings);
-    add_warnings(json, &item->credential_warnings);
-    api_needs_warn(json, item->requirements, &batch->missing_needs);
-    api_ports_warn(json, batch->registry, batch->scheduler, item->requirements, has_srv_client(batch, item));
-    api_home_warn(json, batch->registry, item->name, item->requirements);
+    if (!repeated) {
+        const struct unit_change *change = &batch->changes.items[item - batch->items];
+
+        add_warnings(json, &change->warnings);
+        http_json_set_if_true(json, "lacksServiceNetwork", change->lacks_service_network);
+    }
     return json;
 }
 
-static json_t *units_json(const struct batch *batch, uint64_t version, bool repeated)
+static json_t *units_json(struct batch *batch, uint64_t version, bool repeated)
 {
     json_t *units = json_array();
 
@@ -134,7 +118,7 @@ static json_t *units_json(const struct batch *batch, uint64_t version, bool repe
     return units;
 }
 
-json_t *batch_describe_dry_run(const struct batch *batch)
+json_t *batch_describe_dry_run(struct batch *batch)
 {
     return units_json(batch, registry_version(batch->registry), false);
 }
@@ -394,17 +378,15 @@ static bool supplies_credentials(const struct api_request *request)
             request->api->backend.secure(request->api->data));
 }
 
-/* Returns 1 if the request waits for a survey. */
-static int check_credentials(struct batch *batch, struct api_request *request,
-                             const Fleet__ApiRequest *message, struct err *err)
+/* Asks the hosts for the credentials that the checks did not know. Returns 1 if the request waits for them.
+ */
+static int survey_hosts(struct batch *batch, struct api_request *request, const Fleet__ApiRequest *message,
+                        struct err *err)
 {
-    _cleanup_(strlist_done) struct strlist unknown = {0}, none = {0};
-    const int r = supplies_credentials(request) ? batch_check_credentials(batch, &unknown, err) : 0;
-
-    if (r < 0 || unknown.count == 0)
-        return r;
-    batch->survey = survey_begin(request, message, &unknown, on_surveyed);
-    return batch->survey->queries.pending > 0 ? 1 : batch_check_credentials(batch, &none, err);
+    if (batch->unsurveyed.count == 0)
+        return 0;
+    batch->survey = survey_begin(request, message, &batch->unsurveyed, on_surveyed);
+    return batch->survey->queries.pending > 0 ? 1 : changes_check(&batch->changes, err);
 }
 
 /* Takes over 'survey', which may be NULL. */
@@ -415,6 +397,7 @@ static int decide(struct api_request *request, const Fleet__ApiRequest *message,
     int r;
 
     batch->survey = survey;
+    batch->may_survey = supplies_credentials(request);
     batch->diagnoses_left = BATCH_DIAGNOSES_MAX;
     batch->registry = api_registry(request);
     batch->scheduler = api_scheduler(request);
@@ -427,7 +410,7 @@ static int decide(struct api_request *request, const Fleet__ApiRequest *message,
     if (r >= 0)
         r = batch_check(batch, err);
     if (r >= 0)
-        r = check_credentials(batch, request, message, err);
+        r = survey_hosts(batch, request, message, err);
     if (r > 0)
         return 0;
     if (batch->down.count > 0)

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The changes of one POST /units, from the body to the command. Internal to batch.c, which sends them,
- * batch_check.c, which reads and checks them, batch_directories.c, batch_places.c and batch_timers.c. POST
- * /plan reads and checks its units in the same way. */
+/* The changes of one POST /units, from the body to the command. Internal to batch.c, which sends them, and to
+ * the files batch_*.c, which read and check them. POST /plan reads and checks its units in the same way. */
 #pragma once
 
 #include <jansson.h>
 #include <uthash.h>
 
-#include "constraints/forecast.h"
 #include "fleetd/api/credentials/survey.h"
 #include "fleetd/api/request.h"
 #include "fleetd/api/units/apply.h"
 #include "fleetd/api/units/rules.h"
+#include "fleetd/scheduler/checks/checks.h"
 #include "units/requirements.h"
 
 /* The replicas that a request may diagnose in one turn of the loop. */
@@ -31,14 +30,14 @@ struct item {
     unsigned replicas_before; /* With 'apply': how many it had; 0: none. */
     const struct registry_unit *before; /* Borrowed; valid until the change is proposed. */
     bool created;
-    bool keep_run;        /* The desired state "loaded" stops no run. */
-    char *failure;        /* Why an unchanged unit does not run, or a restart does nothing; or NULL. */
-    char *waiting;        /* With 'apply': what an unchanged unit waits for; NULL: nothing. */
-    bool waits_for_needs; /* With 'apply': an unchanged unit has not started yet because of its Needs=. */
-    bool is_undiagnosed;  /* The three fields above are set in a later turn. */
-    char *restarted_by;   /* With 'apply': systemd restarts it with this unit; NULL: with none. */
-    char *scaling;        /* With 'replicas': the numbers, for the history; NULL: none. */
-    struct strlist warnings, credential_warnings;
+    bool keep_run;           /* The desired state "loaded" stops no run. */
+    char *failure;           /* Why an unchanged unit does not run, or a restart does nothing; or NULL. */
+    char *waiting;           /* With 'apply': what an unchanged unit waits for; NULL: nothing. */
+    bool waits_for_needs;    /* With 'apply': an unchanged unit has not started yet because of its Needs=. */
+    bool is_undiagnosed;     /* The three fields above are set in a later turn. */
+    char *restarted_by;      /* With 'apply': systemd restarts it with this unit; NULL: with none. */
+    char *scaling;           /* With 'replicas': the numbers, for the history; NULL: none. */
+    struct strlist warnings; /* About its application. */
     Fleet__DesiredState desired;
     struct api_text text;              /* With a NULL text the content stays. */
     struct requirements *requirements; /* Of 'text'. */
@@ -58,14 +57,16 @@ struct batch {
     const json_t *origins;      /* Their computers and paths; may be NULL. Borrowed from the body. */
     const json_t *repositories; /* Their marks; may be NULL. Borrowed from the body. */
     bool dry_run, skips_preview, at_once, prune, force;
-    bool is_divisible;            /* The client can send the items in several requests. */
-    size_t diagnoses_left;        /* How many more replicas batch_diagnose() visits in this turn. */
-    uint64_t resume_ms;           /* When the next such turn is due. */
-    struct strlist down;          /* Replicas that must be active before others are removed. */
-    struct strlist pruned;        /* Units that are destroyed because their directory has them no more. */
-    struct strlist missing_needs; /* The services and jobs that no unit will provide. */
-    const char *message;          /* For the history. Borrowed from the body. */
-    struct survey *survey;        /* Of the hosts' credentials; NULL: the machines were not asked. */
+    bool is_divisible;           /* The client can send the items in several requests. */
+    size_t diagnoses_left;       /* How many more replicas batch_diagnose() visits in this turn. */
+    uint64_t resume_ms;          /* When the next such turn is due. */
+    struct strlist down;         /* Replicas that must be active before others are removed. */
+    struct strlist pruned;       /* Units that are destroyed because their directory has them no more. */
+    struct unit_changes changes; /* One for each item, and then the pruned units. */
+    const char *message;         /* For the history. Borrowed from the body. */
+    struct survey *survey;       /* Of the hosts' credentials; NULL: the machines were not asked. */
+    bool may_survey; /* The cluster supplies credentials, so the hosts are asked for unknown ones. */
+    struct strlist unsurveyed; /* Without a survey: the credentials that it must ask for. */
     uint64_t if_version; /* Refused if the history of a unit has gone on since; UINT64_MAX: not given. */
 };
 
@@ -87,48 +88,19 @@ int batch_check_load(const struct batch *batch, struct err *err);
 /* Says which set the units of each directory belong to, and with 'prune' which units are destroyed. */
 int batch_assign_directories(struct batch *batch, struct err *err);
 
-/* Refuses new content with which a launched instance would fit on no machine. -EINVAL. */
-int batch_check_places(const struct batch *batch, struct err *err);
-
-/* With "apply": refuses a new schedule that has passed (-EINVAL), and loads the services of timers again. */
-int batch_check_timers(struct batch *batch, struct err *err);
-
-/* Appends the names of the replicas that the item's template will have. */
-void batch_add_replicas(const struct batch *batch, const struct item *item, struct strlist *ret);
-
-/* Refuses replicas and new instances for which Announce= is invalid (units/check.h). -EINVAL. */
-int batch_check_instances(const struct batch *batch, const struct item *item, struct err *err);
-
-/* Refuses new unit files with credentials that are not available, and sets 'credential_warnings'. Without a
- * survey, it lists the names that need one in 'ret_unknown'. -EINVAL or -E2BIG. */
-int batch_check_credentials(struct batch *batch, struct strlist *ret_unknown, struct err *err);
+/* With "apply": loads the services of timers again. */
+void batch_load_timers(struct batch *batch);
 
 /* The member "units" of the response to a dry run. The caller owns it. */
-json_t *batch_describe_dry_run(const struct batch *batch);
-
-/* Adds the instances that the items with "apply" or "destroy" change, and those that are pruned. */
-void batch_add_to_forecast(const struct batch *batch, struct forecast *forecast);
+json_t *batch_describe_dry_run(struct batch *batch);
 
 /* Completes 'units', the response to a dry run, which has an object for each item. */
-void batch_preview(const struct batch *batch, json_t *units);
+void batch_preview(struct batch *batch, json_t *units);
 
 /* Sets the items' 'restarted_by'. */
 void batch_find_dependents(struct batch *batch);
 /* Adds the instances that restart with those in 'restarted' to the counts of a dry run. */
 void batch_count_dependents(const struct batch *batch, const struct strlist *restarted, json_t *units);
-
-/* These add to the items' 'warnings': a port of a global unit is taken; a state directory has a new name; a
- * unit outside the request has the same ContainerName=. */
-void batch_find_port_clashes(struct batch *batch);
-void batch_find_renamed_state(struct batch *batch);
-void batch_find_container_clashes(struct batch *batch);
-/* The item names data that another unit has written. */
-void batch_find_foreign_data(const struct batch *batch, struct item *item);
-/* Refuses a new reader or job whose data may be that of a unit which a restore has lost. -EINVAL. */
-int batch_check_lost_data(const struct batch *batch, const struct item *item, struct err *err);
-
-/* Adds to the items' 'warnings' that a revision without a rollout overfills a machine. */
-void batch_find_overfills(struct batch *batch);
 
 /* Refuses to remove running replicas while remaining ones are down, and lists those in 'down'. -EBUSY. */
 int batch_check_scale(struct batch *batch, struct err *err);

@@ -10,22 +10,20 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/files/check.h"
-#include "fleetd/api/homes/homes.h"
 #include "fleetd/api/images/digests.h"
 #include "fleetd/api/request.h"
 #include "fleetd/api/units/launch.h"
 #include "fleetd/api/units/needs.h"
-#include "fleetd/api/units/urls.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/replicas.h"
-#include "units/cycle.h"
 #include "units/name.h"
 
 void batch_free(void *data)
 {
     struct batch *batch = data;
 
+    changes_done(&batch->changes);
     HASH_CLEAR(hh, batch->by_name);
     for (size_t i = 0; i < batch->count; i++) {
         free(batch->items[i].failure);
@@ -34,13 +32,12 @@ void batch_free(void *data)
         free(batch->items[i].stored_directory);
         free(batch->items[i].restarted_by);
         strlist_done(&batch->items[i].warnings);
-        strlist_done(&batch->items[i].credential_warnings);
         api_text_done(&batch->items[i].text);
         requirements_free(batch->items[i].requirements);
     }
     free(batch->items);
     strlist_done(&batch->pruned);
-    strlist_done(&batch->missing_needs);
+    strlist_done(&batch->unsurveyed);
     strlist_done(&batch->down);
     survey_free(batch->survey);
     json_decref(batch->body);
@@ -115,6 +112,32 @@ int batch_read(struct batch *batch, const Fleet__ApiRequest *message, struct err
     int r = api_read_body(message, members, ARRAY_SIZE(members), &batch->body, err);
 
     return r < 0 ? r : read_items(batch, units, err);
+}
+
+/* ---- the result ---- */
+
+const struct requirements *batch_requirements(const struct item *item)
+{
+    if (item->requirements != NULL)
+        return item->requirements;
+    return item->before != NULL ? item->before->requirements : NULL;
+}
+
+size_t batch_replica_count(const struct item *item)
+{
+    if (item->replicas != UINT64_MAX)
+        return item->replicas;
+    return batch_requirements(item) != NULL ? change_replicas(item->before, batch_requirements(item)) : 0;
+}
+
+size_t batch_replicas_wanted(const struct item *item)
+{
+    const bool is_started =
+        item->desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED
+            ? item->before != NULL && item->before->replicas.desired != UNIT_STATE_INACTIVE
+            : item->desired != FLEET__DESIRED_STATE__DESIRED_INACTIVE;
+
+    return is_started && !item->destroy && unit_name_is_template(item->name) ? batch_replica_count(item) : 0;
 }
 
 /* ---- checking ---- */
@@ -252,7 +275,6 @@ static int check_options(const struct batch *batch, struct item *item, struct kn
                          struct err *err)
 {
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
-    const struct registry_unit *before;
     int r;
 
     if (item->destroy || json_array_size(item->options) == 0)
@@ -267,12 +289,7 @@ static int check_options(const struct batch *batch, struct item *item, struct kn
     if (r < 0)
         return r;
     item->requirements = requirements_new(file, item->name);
-    before = registry_unit(batch->registry, item->name);
-    if (before != NULL && streq(registry_wanted_content(before)->hash, item->text.hash))
-        return 0;
-    if (api_home_check_at_rest(batch->registry, before, err) < 0)
-        return -EBUSY;
-    return api_home_check_revision(batch->registry, item->requirements, err);
+    return 0;
 }
 
 static int check_replicas(const struct item *item, struct err *err)
@@ -291,8 +308,8 @@ static bool has_replicas(const struct item *item)
 {
     const struct requirements *requirements = batch_requirements(item);
 
-    if (requirements != NULL && requirements->global)
-        return false;
+    if (requirements != NULL && requirements->global) /* The table of checks refuses one with replicas. */
+        return item->before != NULL && item->before->replicas.desired != UNIT_STATE_INACTIVE;
     return item->replicas != UINT64_MAX || (requirements != NULL && requirements->has_replicas) ||
            (item->before != NULL &&
             (item->before->replicas.scaled || item->before->replicas.desired != UNIT_STATE_INACTIVE));
@@ -324,16 +341,8 @@ void batch_diagnose(struct batch *batch, struct item *item, const struct registr
 
 static int check_apply(struct batch *batch, struct item *item, struct err *err)
 {
-    int r;
-
     if (item->text.text == NULL)
         return err_set(err, -EINVAL, "\"apply\" needs options");
-    if (unit_name_is_template(item->name)) {
-        r = apply_check_order(batch->registry, item->name, item->requirements,
-                              apply_replicas(item->before, item->requirements), err);
-        if (r < 0)
-            return r;
-    }
     item->replicas_before = item->before != NULL ? registry_replicas_goal(item->before) : 0;
     item->action = apply_compare(item->before, item->text.text, item->text.size, item->text.hash,
                                  item->requirements->job.run_once, &item->desired);
@@ -341,10 +350,7 @@ static int check_apply(struct batch *batch, struct item *item, struct err *err)
         batch_diagnose(batch, item, item->before);
         return 0;
     }
-    r = apply_check_version(item->before, batch->if_version, err);
-    if (r >= 0 && item->action == APPLY_CHANGE)
-        r = apply_check_machines(batch->registry, item->before, item->text.text, item->text.size, err);
-    return r;
+    return apply_check_version(item->before, batch->if_version, err);
 }
 
 static int check_item(struct batch *batch, struct item *item, struct err *err)
@@ -366,8 +372,6 @@ static int check_item(struct batch *batch, struct item *item, struct err *err)
         return check_restart(batch, item, err);
     r = check_replicas(item, err);
     if (r >= 0)
-        r = api_change_check_template(item->before, item->requirements, err);
-    if (r >= 0)
         r = api_change_check_state(item->name, has_replicas(item), item->state, &item->desired, err);
     if (r < 0)
         return r;
@@ -381,62 +385,47 @@ static int check_item(struct batch *batch, struct item *item, struct err *err)
     return 0;
 }
 
-static const struct strlist *peers_of(const char *name, void *data)
+static bool ask_hosts(void *data, const char *credential, struct survey_result *ret)
 {
     struct batch *batch = data;
-    const struct registry_unit *unit = registry_unit(batch->registry, name);
-    struct item *item;
 
-    HASH_FIND_STR(batch->by_name, name, item);
-    if (item != NULL && item->destroy)
-        return NULL;
-    if (item != NULL && item->requirements != NULL)
-        return &item->requirements->machine_of;
-    return unit != NULL ? &unit->requirements->machine_of : NULL;
+    if (batch->survey != NULL)
+        *ret = survey_result(batch->survey, credential);
+    else if (batch->unsurveyed.count < SURVEY_NAMES_MAX && !strlist_has(&batch->unsurveyed, credential))
+        strlist_add(&batch->unsurveyed, credential);
+    return batch->survey != NULL;
 }
 
-static int check_peers(struct batch *batch, struct item *item, struct err *err)
+static void list_changes(struct batch *batch)
 {
-    if (item->requirements == NULL || item->requirements->machine_of.count == 0 ||
-        unit_name_is_template(item->name))
-        return 0;
-    return cycle_check("MachineOf", item->name, peers_of, batch, err);
-}
+    struct unit_changes *changes = &batch->changes;
 
-static struct api_unit_after after_item(const struct batch *batch, const struct item *item)
-{
-    const bool has_text = !item->destroy && item->requirements != NULL,
-               is_new =
-                   has_text && item->before != NULL && !streq(item->before->content->hash, item->text.hash),
-               stops = item->desired == FLEET__DESIRED_STATE__DESIRED_INACTIVE ||
-                       item->desired == FLEET__DESIRED_STATE__DESIRED_LOADED;
-
-    return (struct api_unit_after){
-        .name = item->name,
-        .requirements = item->destroy ? NULL : batch_requirements(item),
-        .text = has_text ? item->text.text : NULL,
-        .text_size = item->text.size,
-        .has_text = has_text,
-        .replaces_at_once =
-            is_new && !stops && (!item->apply || (batch->at_once && item->action != APPLY_NOTHING)),
-        .launches = item->restart || item->desired == FLEET__DESIRED_STATE__DESIRED_LAUNCHED,
-    };
-}
-
-/* Called after the pruned units are known. */
-static int check_needs(struct batch *batch, struct err *err)
-{
-    _cleanup_(freep) struct api_unit_after *after = xcalloc(batch->count, sizeof *after);
-    int r;
-
-    for (size_t i = 0; i < batch->count; i++)
-        after[i] = after_item(batch, &batch->items[i]);
-    r = api_needs_check(batch->registry, batch->scheduler, after, batch->count, err);
-    if (r >= 0)
-        r = api_urls_check(batch->registry, batch->scheduler, after, batch->count, &batch->pruned, err);
-    if (r >= 0)
-        api_needs_add_missing(batch->registry, after, batch->count, &batch->pruned, &batch->missing_needs);
-    return r;
+    changes_init(changes, WAY_POST, batch->registry, batch->scheduler, batch->count + batch->pruned.count);
+    changes->wall_ms = batch->wall_ms;
+    changes->ask_hosts = batch->may_survey ? ask_hosts : NULL;
+    changes->data = batch;
+    for (const struct item *item = batch->items; item < batch->items + batch->count; item++)
+        changes_add(changes, (struct unit_change){
+                                 .name = item->name,
+                                 .before = item->before,
+                                 .destroy = item->destroy,
+                                 .desired = item->desired,
+                                 .replicas = (unsigned)batch_replica_count(item),
+                                 .scales = item->replicas != UINT64_MAX,
+                                 .requirements = item->requirements,
+                                 .text = item->text.text,
+                                 .hash = item->text.hash,
+                                 .text_size = item->text.size,
+                                 .is_from_template = item->created && json_array_size(item->options) == 0,
+                                 .applies = item->apply && item->requirements != NULL,
+                                 .is_settled = item->action == APPLY_NOTHING,
+                                 .at_once = batch->at_once,
+                             });
+    for (size_t i = 0; i < batch->pruned.count; i++)
+        changes_add(changes,
+                    (struct unit_change){.name = batch->pruned.items[i],
+                                         .before = registry_unit(batch->registry, batch->pruned.items[i]),
+                                         .destroy = true});
 }
 
 int batch_check(struct batch *batch, struct err *err)
@@ -452,35 +441,21 @@ int batch_check(struct batch *batch, struct err *err)
     }
     for (size_t i = 0; i < batch->count; i++) {
         r = check_item(batch, &batch->items[i], err);
-        if (r >= 0)
-            r = batch_check_instances(batch, &batch->items[i], err);
         if (r < 0)
             return err_prefix(err, r, "unit %s", batch->items[i].name);
         created += batch->items[i].created + added_replicas(&batch->items[i]);
         destroyed += batch->items[i].destroy;
     }
-    for (size_t i = 0; i < batch->count; i++) {
-        r = check_peers(batch, &batch->items[i], err);
-        if (r >= 0)
-            r = batch_check_lost_data(batch, &batch->items[i], err);
-        if (r < 0)
-            return err_prefix(err, r, "unit %s", batch->items[i].name);
-    }
     r = batch_assign_directories(batch, err);
-    if (r >= 0)
-        r = check_needs(batch, err);
-    if (r >= 0)
-        r = batch_check_timers(batch, err);
-    if (r >= 0 && !batch->at_once)
-        r = batch_check_places(batch, err);
+    if (r < 0)
+        return r;
+    batch_load_timers(batch);
+    list_changes(batch);
+    r = changes_check(&batch->changes, err);
     if (r >= 0)
         r = batch_check_scale(batch, err);
     if (r < 0)
         return r;
     batch_find_dependents(batch);
-    batch_find_port_clashes(batch);
-    batch_find_overfills(batch);
-    batch_find_renamed_state(batch);
-    batch_find_container_clashes(batch);
     return api_change_check_room(batch->registry, created, destroyed, err);
 }

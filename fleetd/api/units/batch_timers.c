@@ -1,32 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What "apply" does about the timers of a request, and about the services that they start. */
+/* What "apply" does about the services that timers and other events start. */
 #include <config.h>
 
 #include "base/cleanup.h"
 #include "fleetd/api/units/batch.h"
 #include "fleetd/scheduler/status.h"
-#include "raftstore/registry/contents.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/replicas.h"
-#include "units/schedule/schedule.h"
-#include "units/timer.h"
-
-/* A stored timer may have had its last date. But a new schedule in the past is a mistake. */
-static int check_schedule(const struct item *timer, uint64_t wall_ms, struct err *err)
-{
-    _cleanup_(unit_file_freep) struct unit_file *before = NULL, *after = NULL;
-    int r;
-
-    if (timer->action != APPLY_CREATE && timer->action != APPLY_CHANGE)
-        return 0;
-    r = unit_file_parse(timer->text.text, timer->text.size, &after, err);
-    if (r < 0)
-        return r;
-    before = timer->before != NULL ? registry_content_parse(timer->before->content) : NULL;
-    if (before != NULL && timer_has_same_times(before, after, "OnCalendar"))
-        return 0;
-    return schedule_check(after, wall_ms, err);
-}
 
 /* Whether the service runs a command with an end, and no daemon that a user wants to keep running. */
 static bool is_command(const struct batch *batch, const struct registry_unit *service)
@@ -64,25 +44,20 @@ static bool is_inactive_oneshot(const struct batch *batch, const struct item *it
     return status->outcome != OUTCOME_ACTIVE;
 }
 
-int batch_check_timers(struct batch *batch, struct err *err)
+void batch_load_timers(struct batch *batch)
 {
     const bool keeps_runs = registry_level(batch->registry) >= FEATURE_LEVEL_KEEP_RUNS;
 
     for (size_t i = 0; i < batch->count; i++) {
         struct item *item = &batch->items[i], *service;
-        int r;
 
         item->keep_run = item->apply && keeps_runs;
         if (keeps_runs && is_inactive_oneshot(batch, item))
             load_again(batch, item);
         if (!item->apply || item->requirements->timer_starts == NULL)
             continue;
-        r = check_schedule(item, batch->wall_ms, err);
-        if (r < 0)
-            return err_prefix(err, r, "unit %s", item->name);
         HASH_FIND_STR(batch->by_name, item->requirements->timer_starts, service);
         if (service != NULL && keeps_runs)
             load_again(batch, service);
     }
-    return 0;
 }

@@ -13,17 +13,15 @@
 #include "base/cleanup.h"
 #include "base/parse.h"
 #include "base/times.h"
-#include "fleetd/api/homes/homes.h"
 #include "fleetd/api/images/digests.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/unit_turns.h"
 #include "fleetd/api/units/needs.h"
-#include "fleetd/api/units/overfill.h"
 #include "fleetd/api/units/rollout_group.h"
 #include "fleetd/api/units/rules.h"
-#include "fleetd/api/units/urls.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/checks/checks.h"
 #include "fleetd/scheduler/jobs/expiry.h"
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
@@ -514,19 +512,32 @@ static int on_resumed(struct api_request *request, struct err *err)
     return api_answer_json(request, json_pack("{s:O}", "resumed", request->work));
 }
 
-/* A revision that came without steps goes back without them, and so does that of a stopped template. */
-static int check_rollbacks(struct api_request *request, const Fleet__ChangeRollouts *body, struct err *err)
+/* Checks the rollbacks, and keeps their warnings for the response. */
+static int check_rollbacks(struct api_request *request, const struct wish *wish,
+                           const Fleet__ChangeRollouts *body, struct err *err)
 {
+    _cleanup_(changes_done) struct unit_changes changes;
     size_t replicas = 0;
+    int r;
 
+    changes_init(&changes, WAY_ROLLBACK, api_registry(request), api_scheduler(request), body->n_changes);
+    changes.wall_ms = api_wall_ms(request->api);
+    changes_add_rollbacks(&changes, body);
+    r = changes_check(&changes, err);
+    if (r < 0)
+        return r;
+    request->work = json_array();
+    request->work_free = free_list;
+    CHANGES_FOREACH (change, &changes)
+        for (size_t i = 0; i < change->warnings.count && wish->warns; i++)
+            json_array_append_new(request->work, http_json_text(change->warnings.items[i]));
+    /* A revision that came without steps goes back without them, and so does that of a stopped template. */
     for (size_t i = 0; i < body->n_changes; i++) {
         const struct registry_unit *unit = registry_unit(api_registry(request), body->changes[i]->unit);
 
         if (registry_newest_revision(unit)->at_once || registry_wanted_state(unit) != UNIT_STATE_LAUNCHED)
             replicas += unit->replicas.number_count;
     }
-    if (api_urls_check_rollbacks(request, body, err) < 0)
-        return -EINVAL;
     return api_check_load(api_registry(request), api_scheduler(request), replicas, err);
 }
 
@@ -536,29 +547,21 @@ static int propose(struct api_request *request, const struct wish *wish, const j
     _cleanup_(freep) Fleet__RolloutChange *changes = xcalloc(count, sizeof *changes);
     _cleanup_(freep) Fleet__RolloutChange **list = xcalloc(count, sizeof *list);
     Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
-    _cleanup_(http_json_decrefp) json_t *warnings = json_array();
     int r;
 
     for (size_t i = 0; i < count; i++) {
         fleet__rollout_change__init(&changes[i]);
         list[i] = &changes[i];
         r = fill_change(request, wish, json_array_get(units, i), &changes[i], err);
-        if (r >= 0 && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK)
-            r = api_home_check_rollback(api_registry(request), &changes[i], warnings, err);
         if (r < 0)
             return r;
     }
     body.changes = list;
     body.n_changes = count;
     body.message = (char *)wish->message;
-    r = wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK ? check_rollbacks(request, &body, err) : 0;
+    r = wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK ? check_rollbacks(request, wish, &body, err) : 0;
     if (r < 0)
         return r;
-    if (wish->warns && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK) {
-        request->work = overfill_find(api_registry(request), api_scheduler(request), &body);
-        request->work_free = free_list;
-        json_array_extend(request->work, warnings);
-    }
     return api_propose(request, &body.base, wish->resumes_group ? on_resumed : on_applied);
 }
 

@@ -12,6 +12,7 @@
 #include "raftstore/registry/replicas.h"
 #include "units/check.h"
 #include "units/name.h"
+#include "units/options.h"
 
 /* Such a transaction takes about half of the time for which a busy leader keeps its role (store_fsm.c). */
 #define REPLICAS_PER_TTL_S 2500u
@@ -110,14 +111,6 @@ int api_change_check_state(const char *name, bool has_replicas, const char *word
     return 0;
 }
 
-int api_change_check_template(const struct registry_unit *before, const struct requirements *after,
-                              struct err *err)
-{
-    if (before == NULL || after == NULL || !after->global || before->replicas.desired == UNIT_STATE_INACTIVE)
-        return 0;
-    return err_set(err, -EINVAL, "a template with replicas cannot become global: unload it first");
-}
-
 void api_change_describe_options(const struct requirements *requirements, Fleet__UnitChange *change)
 {
     const enum requirements_era era =
@@ -170,6 +163,27 @@ bool api_change_becomes_global(const struct registry_unit *before, const struct 
 {
     return before != NULL && before->desired != UNIT_STATE_INACTIVE && !before->requirements->global &&
            after != NULL && after->global;
+}
+
+bool api_cycle_is_possible(const struct registry *registry, const char *name, const json_t *options)
+{
+    _cleanup_(freep) char *template_name =
+        registry_unit(registry, name) == NULL ? unit_name_template(name) : NULL;
+    const struct registry_unit *template =
+        template_name != NULL ? registry_unit(registry, template_name) : NULL;
+    enum xfleet_option option;
+
+    for (size_t i = 0; i < json_array_size(options); i++) {
+        const char *key = json_string_value(json_object_get(json_array_get(options, i), "name"));
+
+        if (key != NULL && xfleet_find(key, &option) &&
+            (option == XFLEET_MACHINE_OF || option == XFLEET_NEEDS || option == XFLEET_PUBLISH))
+            return true;
+    }
+    return template != NULL && template->requirements->machine_of.count +
+                                       template->requirements->service.needs.count +
+                                       template->requirements->service.jobs.count >
+                                   0;
 }
 
 int api_check_load(const struct registry *registry, const struct scheduler *scheduler, size_t replicas,

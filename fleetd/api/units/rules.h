@@ -41,10 +41,6 @@ int api_change_check_text(const char *name, const struct unit_file *file, const 
 int api_change_check_state(const char *name, bool has_replicas, const char *word, Fleet__DesiredState *ret,
                            struct err *err);
 
-/* Refuses new content that makes a template global while it has replicas: they are placed on machines. */
-int api_change_check_template(const struct registry_unit *before, const struct requirements *after,
-                              struct err *err);
-
 /* Adds to the change what the unit's file says: about replicas, for a template, and whether it needs the
  * feature level of placement. 'requirements' are those that the unit will have. */
 void api_change_describe(const struct registry *registry, const struct requirements *requirements,
@@ -69,22 +65,6 @@ bool api_change_becomes_global(const struct registry_unit *before, const struct 
  * Publish=, because two requests can claim one URL. */
 #define API_CYCLE_TURN "/cycles"
 bool api_cycle_is_possible(const struct registry *registry, const char *name, const json_t *options);
-
-/* A unit that a request changes, and what it will be. */
-struct api_unit_after {
-    const char *name;
-    const struct requirements *requirements; /* NULL: it will not exist. */
-    const char *text; /* Of the request, for api_needs_add_missing(); NULL: it has none. */
-    size_t text_size;
-    bool has_text;         /* The request has its unit file. */
-    bool replaces_at_once; /* Its running instances get another unit file without the steps of a rollout. */
-    bool launches;         /* The request starts it. */
-};
-int api_unit_after_compare(const void *a, const void *b); /* By name. */
-
-/* Refuses units whose Needs= lead back to themselves. 'changed' is sorted. */
-int api_needs_check_cycles(const struct registry *registry, const struct api_unit_after *changed,
-                           size_t count, struct err *err);
 
 /* Refuses a transaction that changes so many replicas that leases could expire during its turn. -E2BIG. */
 int api_check_load(const struct registry *registry, const struct scheduler *scheduler, size_t replicas,

@@ -7,19 +7,16 @@
 
 #include "base/cleanup.h"
 #include "fleetd/api/files/check.h"
-#include "fleetd/api/homes/homes.h"
 #include "fleetd/api/images/digests.h"
 #include "fleetd/api/labels.h"
 #include "fleetd/api/routes.h"
-#include "fleetd/api/units/batch.h"
 #include "fleetd/api/units/needs.h"
 #include "fleetd/api/units/restart_compat.h"
 #include "fleetd/api/units/rules.h"
-#include "fleetd/api/units/urls.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/checks/checks.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
-#include "units/cycle.h"
 #include "units/name.h"
 
 /* ---- reading ---- */
@@ -291,41 +288,6 @@ static int put_read(struct put *put, struct api_request *request, const Fleet__A
     return r;
 }
 
-/* For the search for circles: the registry with the changed unit. */
-struct put_peers {
-    const struct registry *registry;
-    const char *name;
-    const struct requirements *requirements; /* Of the changed unit. */
-};
-
-static const struct strlist *peers_of(const char *name, void *data)
-{
-    const struct put_peers *peers = data;
-    const struct registry_unit *unit;
-
-    if (streq(name, peers->name))
-        return &peers->requirements->machine_of;
-    unit = registry_unit(peers->registry, name);
-    return unit != NULL ? &unit->requirements->machine_of : NULL;
-}
-
-static int put_check_peers(const struct api_request *request, const struct requirements *requirements,
-                           bool is_new, struct err *err)
-{
-    struct put_peers peers = {api_registry(request), request->name, requirements};
-    struct api_unit_after after = {
-        .name = request->name, .requirements = requirements, .has_text = true, .replaces_at_once = is_new};
-    int r = api_needs_check(peers.registry, api_scheduler(request), &after, 1, err);
-
-    if (r >= 0)
-        r = api_urls_check(peers.registry, api_scheduler(request), &after, 1, &(struct strlist){0}, err);
-    if (r < 0)
-        return r;
-    if (requirements->machine_of.count == 0 || unit_name_is_template(request->name))
-        return 0;
-    return cycle_check("MachineOf", request->name, peers_of, &peers, err);
-}
-
 /* Adds the text to the change, even if the unit already has it: then the result is what the client
  * requested, whatever happens to the unit meanwhile. */
 static void set_text(Fleet__UnitChange *change, const struct put *put)
@@ -335,15 +297,24 @@ static void set_text(Fleet__UnitChange *change, const struct put *put)
     change->text = (ProtobufCBinaryData){.len = put->text.size, .data = (uint8_t *)put->text.text};
 }
 
-/* A new file for a unit must pass the checks of a batch with this one item. */
-static int put_check_replacement(const struct api_request *request, struct item item, struct err *err)
+static int put_check(const struct api_request *request, const struct put *put,
+                     const struct registry_unit *before, const struct requirements *requirements,
+                     Fleet__DesiredState desired, struct err *err)
 {
-    const struct batch batch = {
-        .registry = api_registry(request), .scheduler = api_scheduler(request), .items = &item, .count = 1};
+    _cleanup_(changes_done) struct unit_changes changes;
 
-    if (item.before == NULL)
-        return 0;
-    return api_home_check_at_rest(batch.registry, item.before, err) ?: batch_check_places(&batch, err);
+    changes_init(&changes, WAY_PUT, api_registry(request), api_scheduler(request), 1);
+    changes_add(&changes, (struct unit_change){
+                              .name = request->name,
+                              .before = before,
+                              .desired = desired,
+                              .replicas = change_replicas(before, requirements),
+                              .requirements = requirements,
+                              .text = put->text.text,
+                              .hash = put->text.hash,
+                              .text_size = put->text.size,
+                          });
+    return changes_check(&changes, err);
 }
 
 /* Creates or replaces the unit. The default state is inactive. */
@@ -359,13 +330,6 @@ static int put_create(struct put *put, struct api_request *request, const struct
     if (r >= 0)
         r = api_files_check(api_registry(request), request->name, put->file, false, &manifests, err);
     if (r >= 0)
-        r = api_change_check_template(before, requirements, err);
-    if (r >= 0)
-        r = api_home_check_revision(api_registry(request), requirements, err);
-    if (r >= 0)
-        r = put_check_peers(request, requirements,
-                            before != NULL && !streq(before->content->hash, put->text.hash), err);
-    if (r >= 0)
         r = api_change_check_state(request->name, requirements->has_replicas, put->state, &change.desired,
                                    err);
     if (r >= 0)
@@ -375,13 +339,7 @@ static int put_create(struct put *put, struct api_request *request, const struct
     if (change.desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED &&
         (before == NULL || before->replicas.desired == UNIT_STATE_INACTIVE)) /* New text stops no replica. */
         change.desired = FLEET__DESIRED_STATE__DESIRED_INACTIVE;
-    r = put_check_replacement(request,
-                              (struct item){.name = request->name,
-                                            .before = before,
-                                            .desired = change.desired,
-                                            .text = put->text,
-                                            .requirements = requirements},
-                              err);
+    r = put_check(request, put, before, requirements, change.desired, err);
     if (r < 0)
         return r;
     set_text(&change, put);

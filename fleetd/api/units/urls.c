@@ -6,11 +6,9 @@
 #include <errno.h>
 
 #include "base/alloc.h"
-#include "base/name_set.h"
 #include "fleetd/api/credentials/certificates.h"
 #include "fleetd/api/credentials/delivery.h"
 #include "fleetd/api/routes.h"
-#include "fleetd/api/units/needs.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/discovery/routes.h"
 #include "fleetd/scheduler/problems/conditions.h"
@@ -24,130 +22,6 @@ static const struct requirements *newest_of(const struct registry_unit *unit)
 {
     return registry_requirements(unit, registry_wanted_content(unit));
 }
-
-/* ---- checks ---- */
-
-/* The URLs that the cluster has after a change. */
-struct owners {
-    struct name_map by_place; /* Name and path -> struct owner. */
-    size_t url_count;
-};
-
-struct owner {
-    const char *unit;
-    bool has_scheme[2]; /* By 'is_https'. */
-};
-
-static void owners_done(struct owners *owners)
-{
-    name_map_done(&owners->by_place, NULL);
-}
-
-static bool is_same_service(const char *unit, const char *other)
-{
-    _cleanup_(freep) char *a = service_name_of(unit), *b = service_name_of(other);
-
-    return a != NULL && b != NULL && streq(a, b);
-}
-
-/* Adds all URLs, also after an error. */
-static int claim(struct owners *owners, const char *unit, const struct publish_rules *rules, struct err *err)
-{
-    int r = 0;
-
-    for (size_t i = 0; i < rules->count; i++) {
-        const struct published_url *url = &rules->urls[i];
-        _cleanup_(freep) char *place = xasprintf("%s%s", url->name, url->path),
-                              *text = published_url_text(url);
-        struct owner *owner = NAME_MAP_ENSURE(&owners->by_place, place, struct owner);
-
-        if (owner->unit == NULL)
-            owner->unit = unit;
-        else if (r == 0 && !is_same_service(unit, owner->unit))
-            r = err_set(err, -EINVAL,
-                        "Publish=%s: it is taken by %s; choose another name or path, or remove it there",
-                        text, owner->unit);
-        owners->url_count += !owner->has_scheme[url->is_https];
-        owner->has_scheme[url->is_https] = true;
-    }
-    if (r == 0 && owners->url_count > ROUTES_MAX)
-        return err_set(err, -E2BIG, "Publish=: the cluster would have more than %u URLs, which is the limit",
-                       ROUTES_MAX);
-    return r;
-}
-
-/* Adds the stored units whose files the request leaves alone. */
-static void claim_stored(struct owners *owners, const struct registry *registry,
-                         const struct api_unit_after *changed, size_t count, const struct strlist *pruned)
-{
-    _cleanup_(strlist_done) struct strlist keys = {0};
-    _cleanup_(name_set_done) struct name_set seen = {0};
-    const struct registry_unit *instance;
-
-    registry_index_add_keys(registry, INDEX_ROUTES, &keys);
-    for (size_t i = 0; i < keys.count; i++)
-        REGISTRY_FOREACH (instance, registry, INDEX_ROUTES, keys.items[i]) {
-            const struct registry_unit *unit = registry_history_owner(registry, instance);
-            const struct api_unit_after *after =
-                bsearch(&(struct api_unit_after){.name = unit->name}, changed, count, sizeof *changed,
-                        api_unit_after_compare);
-            const bool stays = after == NULL || (after->requirements != NULL && !after->has_text);
-
-            if (stays && !name_set_has(&seen, unit->name) && !strlist_has(pruned, unit->name))
-                claim(owners, unit->name, &newest_of(unit)->publish, NULL);
-            name_set_add(&seen, unit->name);
-        }
-}
-
-int api_urls_check(const struct registry *registry, const struct scheduler *scheduler,
-                   const struct api_unit_after *changed, size_t count, const struct strlist *pruned,
-                   struct err *err)
-{
-    _cleanup_(owners_done) struct owners owners = {0};
-
-    for (size_t i = 0; i < count; i++) {
-        int r;
-
-        if (!changed[i].has_text || changed[i].requirements->publish.count == 0)
-            continue;
-        if (owners.url_count == 0)
-            claim_stored(&owners, registry, changed, count, pruned);
-        r = api_require_service_network(registry, scheduler, "Publish=", err);
-        if (r >= 0 && route_table_is_displaced_by(registry_credential(registry, CREDENTIAL_ROUTES)))
-            r = err_set(err, -EINVAL,
-                        "Publish= needs the name of your credential " CREDENTIAL_ROUTES
-                        " for the route table; store the value under another name, and remove this one");
-        if (r >= 0)
-            r = claim(&owners, changed[i].name, &changed[i].requirements->publish, err);
-        if (r < 0)
-            return err_prefix(err, r, "unit %s", changed[i].name);
-    }
-    return 0;
-}
-
-int api_urls_check_rollbacks(const struct api_request *request, const Fleet__ChangeRollouts *rollbacks,
-                             struct err *err)
-{
-    _cleanup_(freep) struct api_unit_after *after = xcalloc(rollbacks->n_changes, sizeof *after);
-    size_t count = 0;
-
-    for (size_t i = 0; i < rollbacks->n_changes; i++) {
-        const Fleet__RolloutChange *change = rollbacks->changes[i];
-        const struct registry_unit *unit = registry_unit(api_registry(request), change->unit);
-        const struct registry_revision *to =
-            change->back_to > 0 ? registry_revision(unit, change->back_to) : registry_revision_before(unit);
-
-        if (to != NULL)
-            after[count++] = (struct api_unit_after){.name = unit->name,
-                                                     .requirements = registry_requirements(unit, to->content),
-                                                     .has_text = true};
-    }
-    qsort(after, count, sizeof *after, api_unit_after_compare);
-    return api_urls_check(api_registry(request), api_scheduler(request), after, count, &(struct strlist){0},
-                          err);
-}
-
-/* ---- states ---- */
 
 static bool is_to_run(const struct api_request *request, const struct registry_unit *unit,
                       const struct registry_machine *machine)

@@ -77,7 +77,7 @@ static int check_rollback(struct admission *a, const Fleet__RolloutChange *chang
 
     if (unit == NULL || change->step != FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK)
         return 0;
-    to = change->back_to > 0 ? registry_revision(unit, change->back_to) : registry_revision_before(unit);
+    to = registry_rollback_target(unit, change->back_to);
     if (to == NULL)
         return 0; /* The registry refuses the command. */
     r = check_files(a, registry_manifest_of(to->content),

@@ -13,7 +13,7 @@ struct scheduler;
 
 /* Makes the forecast's plan. The scheduler's own plan must not be used until forecast_end() or
  * forecast_done(). */
-void scheduler_forecast(const struct scheduler *scheduler, struct forecast *forecast, bool rechecks);
+void scheduler_forecast(const struct scheduler *scheduler, struct forecast *forecast);
 
 /* All facts, for a plan from scratch. Each call reads them again, because freed
  * memory outdates no plan while no unit waits. Borrowed until the next call or change. */

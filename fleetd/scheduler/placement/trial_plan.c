@@ -8,20 +8,19 @@
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/status.h"
-#include "raftstore/registry/homes/data.h"
 
 /* The unit's facts in the trial; NULL: there is no such unit. */
-static const struct plan_unit *find_unit(const struct scheduler *scheduler, const struct decision *changed,
+static const struct plan_unit *find_unit(const struct scheduler *scheduler, const struct forecast *changed,
                                          const char *name)
 {
     for (size_t i = changed->facts.unit_count; i-- > 0;)
-        if (streq(changed->units[i].name, name))
-            return &changed->units[i];
+        if (streq(changed->facts.units[i].name, name))
+            return &changed->facts.units[i];
     return kept_plan_unit(scheduler->planning.kept, name);
 }
 
 /* Whether a chain of MachineOf= leads from the unit to one that is missing or inactive. */
-static bool lacks_peer(const struct scheduler *scheduler, const struct decision *changed, const char *name)
+static bool lacks_peer(const struct scheduler *scheduler, const struct forecast *changed, const char *name)
 {
     _cleanup_(strlist_done) struct strlist chain = {0};
 
@@ -40,7 +39,7 @@ static bool lacks_peer(const struct scheduler *scheduler, const struct decision 
 
 /* Whether the change stops a unit for lack of a machine. The plan cannot tell for another scheduler, or if a
  * peer (MachineOf=) is yet to come. */
-static bool is_loss(const struct scheduler *scheduler, const struct decision *changed,
+static bool is_loss(const struct scheduler *scheduler, const struct forecast *changed,
                     const struct plan_change *change)
 {
     const struct plan_unit *unit = find_unit(scheduler, changed, change->unit);
@@ -52,85 +51,50 @@ static bool is_loss(const struct scheduler *scheduler, const struct decision *ch
     return !lacks_peer(scheduler, changed, unit->name);
 }
 
-static bool ends_binding(const struct registry *registry, const struct scheduler_trial *change)
+static bool may_lose_machine(const struct registry *registry, const struct forecast_unit *change)
 {
-    const struct data_user after = {change->unit->name, change->requirements, change->unit->target};
+    const struct registry_unit *unit = registry_unit(registry, change->name);
+    const struct requirements *after = change->requirements;
 
-    if (registry_is_sticky(registry, change->unit->requirements))
-        return !registry_is_sticky(registry, change->requirements);
-    return registry_data_of(registry, change->unit).binds &&
-           !registry_find_data(registry, &after, NULL).binds;
-}
-
-static struct decision *decide_with(const struct scheduler *scheduler, const struct scheduler_trial *changes,
-                                    size_t count)
-{
-    struct decision *decision = NEW0(struct decision);
-
-    for (size_t i = 0; i < count; i++) {
-        struct plan_unit *unit = facts_add_unit(scheduler, changes[i].unit, decision);
-
-        if (!unit->requirements->global)
-            unit->copy_count = 0;
-        unit->keeps_copy = false;
-        if (changes[i].requirements == NULL) {
-            unit->desired = UNIT_STATE_INACTIVE;
-            continue;
-        }
-        if (!changes[i].at_once)
-            unit->recheck = plan_recheck_for(unit->requirements, changes[i].requirements);
-        if (ends_binding(scheduler->registry, &changes[i]))
-            unit->bound_to = NULL;
-        unit->requirements = changes[i].requirements;
-    }
-    decision->plan = scheduler_try_plan(scheduler, decision);
-    return decision;
-}
-
-static bool may_lose_machine(const struct registry *registry, const struct scheduler_trial *change)
-{
-    const struct requirements *before = change->unit->requirements, *after = change->requirements;
-
-    if (after->machine_of.count > 0 && registry_home_of(registry, change->unit) != NULL)
+    if (after->machine_of.count > 0 && registry_home_of(registry, unit) != NULL)
         return true;
-    if (change->at_once)
-        return after->has_machine_id ||
-               after->machine_of.count + after->conflicts.count + after->metadata_count > 0;
-    return plan_rechecks(plan_recheck_for(before, after));
+    if (change->rechecks)
+        return plan_rechecks(plan_recheck_for(unit->requirements, after));
+    return after->has_machine_id ||
+           after->machine_of.count + after->conflicts.count + after->metadata_count > 0;
 }
 
-char *scheduler_try_changes(const struct scheduler *scheduler, const struct scheduler_trial *changes,
-                            size_t count)
+char *scheduler_try_changes(const struct scheduler *scheduler, struct forecast *forecast)
 {
-    struct decision *decision;
     bool is_stricter = false;
-    char *why = NULL;
 
-    for (size_t i = 0; i < count && !is_stricter; i++)
-        is_stricter = changes[i].requirements != NULL && may_lose_machine(scheduler->registry, &changes[i]);
+    for (size_t i = 0; i < forecast->count && !is_stricter; i++)
+        is_stricter = forecast->units[i].requirements != NULL &&
+                      may_lose_machine(scheduler->registry, &forecast->units[i]);
     if (!is_stricter)
         return NULL;
     scheduler_refresh_plan(scheduler);
-    decision = decide_with(scheduler, changes, count);
-    for (size_t i = 0; i < decision->plan->change_count && why == NULL; i++) {
-        const struct plan_change *change = &decision->plan->changes[i];
+    scheduler_plan(scheduler);
+    forecast_try(forecast, scheduler->planning.kept);
+    forecast_end(forecast);
+    for (size_t i = 0; i < forecast->plan->change_count; i++) {
+        const struct plan_change *change = &forecast->plan->changes[i];
 
-        if (is_loss(scheduler, decision, change) &&
+        if (is_loss(scheduler, forecast, change) &&
             plan_find_pending(scheduler_plan(scheduler), change->unit) == NULL)
-            why = xasprintf("%s would be stopped, because %s", change->unit, change->reason);
+            return xasprintf("%s would be stopped, because %s", change->unit, change->reason);
     }
-    scheduler_free_decision(decision);
-    return why;
+    return NULL;
 }
 
-void scheduler_forecast(const struct scheduler *scheduler, struct forecast *forecast, bool rechecks)
+void scheduler_forecast(const struct scheduler *scheduler, struct forecast *forecast)
 {
     if (scheduler->leads)
         scheduler_refresh_plan(scheduler);
     if (scheduler->leads && !scheduler_plan(scheduler)->incomplete)
-        forecast_try(forecast, scheduler->planning.kept, rechecks);
+        forecast_try(forecast, scheduler->planning.kept);
     else
-        forecast_run(forecast, scheduler_facts(scheduler), rechecks);
+        forecast_run(forecast, scheduler_facts(scheduler));
 }
 
 /* NULL: the unit fits on another machine than its own. */

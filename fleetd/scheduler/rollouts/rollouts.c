@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetd/scheduler/checks/checks.h"
 #include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/drains/budget.h"
@@ -27,7 +28,6 @@
 #include "fleetd/scheduler/rollouts/tied_updates.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/contents.h"
-#include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/replicas.h"
 
 /* The estimated size that one ChangeRollouts command may have before the steps of another rollout are left to
@@ -349,41 +349,23 @@ static void take_pod_back(const struct review *r, const char *reason, struct ste
     }
 }
 
-/* Names data of the unit's earlier revision that a move may have left behind; NULL: there is none. */
-static char *absent_data_text(const struct registry *registry, const struct registry_unit *unit)
-{
-    const struct registry_revision *before = registry_revision_before(unit);
-    const struct registry_unit *instance;
-
-    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
-        const char *data = registry_absent_data(registry, instance, before);
-        _cleanup_(freep) char *what = data != NULL ? state_describe_data(data) : NULL;
-
-        if (data != NULL && registry_is_sticky(registry, registry_requirements(instance, before->content)))
-            return xasprintf("not rolling back: %s may lack %s; copy it there, and apply the earlier file "
-                             "(fleetctl cat --revision=%u %s)",
-                             registry_home_name(registry, registry_home_of(registry, instance)), what,
-                             before->number, unit->name);
-    }
-    return NULL;
-}
-
 /* Why a failed rollout pauses instead of going back; NULL: it goes back. The caller owns the text. */
 static char *rollback_obstacle(const struct review *r)
 {
-    const struct registry *registry = r->scheduler->registry;
     _cleanup_(strlist_done) struct strlist names = {0};
-    char *text = NULL;
+    _cleanup_(changes_done) struct unit_changes changes = {0};
+    struct err err = {0};
 
     if (registry_revision_before(r->unit) == NULL)
         return xstrdup("cannot roll back: no earlier revision was healthy");
     if (restarts_healthy(r))
         return xstrdup("not rolling back: this is a restart of a revision that was healthy");
     strlist_add(&names, r->unit->name);
-    find_pod_units(registry, r->unit, &names);
-    for (size_t i = 0; i < names.count && text == NULL; i++)
-        text = absent_data_text(registry, registry_unit(registry, names.items[i]));
-    return text;
+    find_pod_units(r->scheduler->registry, r->unit, &names);
+    changes_init(&changes, WAY_AUTOMATIC, r->scheduler->registry, r->scheduler, names.count);
+    for (size_t i = 0; i < names.count; i++)
+        changes_add_rollback(&changes, names.items[i], 0);
+    return changes_check(&changes, &err) < 0 ? xasprintf("not rolling back: %s", err.text) : NULL;
 }
 
 static void carry_out(const struct review *r, const struct rollout_step *step, struct steps *steps)

@@ -5,8 +5,10 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "constraints/forecast.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/contents.h"
+#include "raftstore/registry/homes/data.h"
 
 static bool has_other_rollout(const struct review *r)
 {
@@ -20,25 +22,20 @@ static bool has_other_rollout(const struct review *r)
 /* Why the updates cannot be made now; NULL: they can. The caller owns the text. */
 static char *find_obstacle(const struct review *r, bool is_first, const struct rollout_step *step)
 {
-    _cleanup_(freep) struct scheduler_trial *changes = xcalloc(step->update_count, sizeof *changes);
+    _cleanup_(forecast_done) struct forecast forecast = {0};
     _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(r->rollout->content);
-    bool is_stricter = false;
-    char *why;
 
     for (size_t i = 0; i < step->update_count; i++) {
         const struct registry_unit *unit =
             registry_unit(r->scheduler->registry, r->instances[step->update[i]].target);
+        struct forecast_unit *after = forecast_add(&forecast, unit->name, file, unit->desired);
 
-        changes[i] =
-            (struct scheduler_trial){.unit = unit, .requirements = requirements_new(file, unit->name)};
-        is_stricter =
-            is_stricter || plan_rechecks(plan_recheck_for(unit->requirements, changes[i].requirements));
+        after->rechecks = true;
+        after->leaves_home = registry_ends_binding(r->scheduler->registry, unit, after->requirements);
+        if (!is_first && plan_rechecks(plan_recheck_for(unit->requirements, after->requirements)))
+            return xstrdup("waiting for a step of another rollout");
     }
-    why = is_stricter && !is_first ? xstrdup("waiting for a step of another rollout")
-                                   : scheduler_try_changes(r->scheduler, changes, step->update_count);
-    for (size_t i = 0; i < step->update_count; i++)
-        requirements_free(changes[i].requirements);
-    return why;
+    return scheduler_try_changes(r->scheduler, &forecast);
 }
 
 void rollout_check_room(const struct review *r, bool is_first, struct rollout_step *step)

@@ -115,7 +115,7 @@ static void add_units(const struct scheduler *scheduler, const struct scenario *
         const struct plan_unit *now = kept_plan_unit(scheduler->planning.kept, change->name);
 
         if ((now != NULL || change->requirements != NULL) && name_set_add(&added, change->name))
-            add_unit(scheduler, scenario, forecast_facts(change, now, scenario->rechecks), changed);
+            add_unit(scheduler, scenario, forecast_facts(change, now), changed);
     }
     NAME_SET_FOREACH (machine, &scenario->lost)
         REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, machine->name)

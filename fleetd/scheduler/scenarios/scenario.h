@@ -14,7 +14,6 @@ struct scenario {
     struct name_set lost, drained; /* Ids. Unknown ones are ignored. A machine in both sets is lost. */
     const struct forecast *units;  /* Borrowed; NULL: no unit changes. */
     bool loses_leader;             /* The leader's own machine is among the lost ones. */
-    bool rechecks;                 /* As in forecast_run(). */
     bool lists_waiting;            /* This looks at all units that have no machine at present. */
 };
 

@@ -227,6 +227,15 @@ struct data_place registry_data_of(const struct registry *registry, const struct
                               NULL);
 }
 
+bool registry_ends_binding(const struct registry *registry, const struct registry_unit *unit,
+                           const struct requirements *after)
+{
+    if (registry_is_sticky(registry, unit->requirements))
+        return !registry_is_sticky(registry, after);
+    return registry_data_of(registry, unit).binds &&
+           !registry_find_data(registry, &(struct data_user){unit->name, after, unit->target}, NULL).binds;
+}
+
 const char *registry_binding_cause(const struct registry *registry, const struct registry_unit *unit)
 {
     return registry_data_of(registry, unit).binds ? "same data" : "MachineOf=";

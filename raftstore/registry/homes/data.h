@@ -29,6 +29,9 @@ const struct strlist *registry_data_owners(const struct registry *registry, cons
 struct data_place registry_find_data(const struct registry *registry, const struct data_user *user,
                                      const char *name);
 struct data_place registry_data_of(const struct registry *registry, const struct registry_unit *unit);
+/* Whether data binds the unit to a machine, and would not with the requirements 'after'. */
+bool registry_ends_binding(const struct registry *registry, const struct registry_unit *unit,
+                           const struct requirements *after);
 /* Why the home of another unit binds this one, for people. */
 const char *registry_binding_cause(const struct registry *registry, const struct registry_unit *unit);
 

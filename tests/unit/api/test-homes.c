@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/homes/homes.h"
+#include "fleetd/scheduler/checks/checks.h"
 #include "raftstore/registry/move/moves.h"
 #include "tests/unit/support/api-world.h"
 
@@ -309,11 +310,19 @@ static void test_earlier_directories_move_unless_they_are_in_use(void **state)
     }
 }
 
+/* Checks a rollback to revision 2. Returns the number of its warnings, or an error. */
+static int check_rollback(const struct world *world, struct err *err)
+{
+    _cleanup_(changes_done) struct unit_changes changes;
+
+    changes_init(&changes, WAY_ROLLBACK, world->registry, &world->scheduler, 1);
+    changes_add_rollback(&changes, DB, 2);
+    return changes_check(&changes, err) ?: (int)changes.items[0].warnings.count;
+}
+
 static void test_a_rollback_names_data_that_has_not_moved(void **state)
 {
     struct world *world = begin(state);
-    const Fleet__RolloutChange change = {.unit = DB, .back_to = 2};
-    json_t *warnings = json_array();
     struct err err = {0};
 
     put(world, DB, LAUNCHED(WITH_STATE("db given", "")), 201);
@@ -321,15 +330,12 @@ static void test_a_rollback_names_data_that_has_not_moved(void **state)
     put(world, DB, LAUNCHED(WITH_STATE("db", "")), 201);
     put(world, "heir.service", LAUNCHED(WITH_STATE("given", "")), 201);
     has_started(world, "heir.service");
-    assert_int_equal(api_home_check_rollback(world->registry, &change, warnings, &err), 0);
-    assert_int_equal(json_array_size(warnings), 0);
+    assert_int_equal(check_rollback(world, &err), 0);
     move_reaches(world, DB, ID_B, MOVE_DONE);
-    assert_true(api_home_check_rollback(world->registry, &change, warnings, &err) < 0);
+    assert_true(check_rollback(world, &err) < 0);
     assert_non_null(strstr(err.text, "given, which has not moved"));
     move_reaches(world, DB, ID_A, MOVE_DONE);
-    assert_int_equal(api_home_check_rollback(world->registry, &change, warnings, NULL), 0);
-    assert_int_equal(json_array_size(warnings), 1);
-    json_decref(warnings);
+    assert_int_equal(check_rollback(world, NULL), 1);
 }
 
 #define JOB_WITH(directory, more) \

@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "constraints/forecast.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/state.h"
 #include "tests/unit/support/scheduler-world.h"
@@ -132,7 +133,7 @@ static void test_a_unit_that_stops_needs_its_memory(void **state)
 static void test_a_new_revision_may_use_what_was_just_freed(void **state)
 {
     static const char text[] = ON_A_WITH("MemoryMax=900M\n");
-    struct scheduler_trial trial;
+    struct forecast trial = {0};
     struct unit_file *file;
     struct world w;
 
@@ -147,10 +148,9 @@ static void test_a_new_revision_may_use_what_was_just_freed(void **state)
     lets_go(&w, "a", "x.service");
 
     assert_int_equal(unit_file_parse(text, strlen(text), &file, NULL), 0);
-    trial = (struct scheduler_trial){registry_unit(w.scheduler->registry, "y.service"),
-                                     .requirements = requirements_new(file, "y.service")};
-    assert_null(scheduler_try_changes(w.scheduler, &trial, 1));
-    requirements_free(trial.requirements);
+    forecast_add(&trial, "y.service", file, UNIT_STATE_LAUNCHED)->rechecks = true;
+    assert_null(scheduler_try_changes(w.scheduler, &trial));
+    forecast_done(&trial);
     unit_file_free(file);
     world_done(&w);
 }

@@ -59,7 +59,7 @@ static void add_machines(struct world *w, struct name_set *set, const char *name
 static struct scenario_outcome *try(struct world *w, const char *lost, const char *drained,
                                     const struct forecast *units)
 {
-    struct scenario scenario = {.units = units, .rechecks = true, .lists_waiting = true};
+    struct scenario scenario = {.units = units, .lists_waiting = true};
     struct scenario_outcome *outcome;
 
     add_machines(w, &scenario.lost, lost);
@@ -287,7 +287,7 @@ static void add_file(struct forecast *forecast, const char *unit, const char *te
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
 
     assert_true(text == NULL || unit_file_parse(text, strlen(text), &file, NULL) >= 0);
-    forecast_add(forecast, unit, file, UNIT_STATE_LAUNCHED);
+    forecast_add(forecast, unit, file, UNIT_STATE_LAUNCHED)->rechecks = true;
 }
 
 static void test_files_are_planned_together_with_a_loss(void **state)
@@ -320,7 +320,7 @@ static void test_a_forecast_reads_only_its_own_units(void **state)
     runs(&w, "x.service", NEEDS("700M"), "b");
     add_file(&units, "new@1.service", NEEDS("700M"));
     forecast_add_alike(&units, "new@2.service", UNIT_STATE_LAUNCHED);
-    scheduler_forecast(w.scheduler, &units, true);
+    scheduler_forecast(w.scheduler, &units);
     assert_int_equal(units.facts.unit_count, 2);
     why = forecast_why_unplaced(&units, &units.units[1]);
     assert_non_null(why);

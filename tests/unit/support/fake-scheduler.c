@@ -261,8 +261,7 @@ struct machine_reason *scheduler_explain(const struct scheduler *scheduler, cons
     return list;
 }
 
-char *scheduler_try_changes(const struct scheduler *scheduler, const struct scheduler_trial *changes,
-                            size_t count)
+char *scheduler_try_changes(const struct scheduler *scheduler, struct forecast *forecast)
 {
     return NULL;
 }
@@ -300,9 +299,9 @@ const struct plan_facts *scheduler_facts(const struct scheduler *scheduler)
     return &facts;
 }
 
-void scheduler_forecast(const struct scheduler *scheduler, struct forecast *forecast, bool rechecks)
+void scheduler_forecast(const struct scheduler *scheduler, struct forecast *forecast)
 {
-    forecast_run(forecast, scheduler_facts(scheduler), rechecks);
+    forecast_run(forecast, scheduler_facts(scheduler));
 }
 
 /* The units of a lost or drained machine move to the last other one, which has 1G of memory, unless they

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/checks/checks.h"
+
+#include "base/alloc.h"
+#include "fleetd/scheduler/checks/rows.h"
+
+#define SKIP   CHECK_SKIP
+#define WARN   CHECK_WARN
+#define REFUSE CHECK_REFUSE
+
+/* clang-format off */
+static const struct check checks[] = {
+    /* name              each                    all                       POST    PUT     rollback automatic */
+    {"open-move",        check_open_move,        NULL,                    {REFUSE, REFUSE, REFUSE, SKIP}},
+    {"moved-data",       check_moved_data,       NULL,                    {SKIP,   SKIP,   REFUSE, SKIP}},
+    {"absent-data",      check_absent_data,      NULL,                    {SKIP,   SKIP,   WARN,   REFUSE}},
+    {"sticky-order",     check_sticky_order,     NULL,                    {REFUSE, REFUSE, REFUSE, SKIP}},
+    {"stays-sticky",     check_stays_sticky,     NULL,                    {SKIP,   SKIP,   WARN,   SKIP}},
+    {"global-template",  check_global_template,  NULL,                    {REFUSE, REFUSE, SKIP,   SKIP}},
+    {"spare-machine",    check_spare_machine,    NULL,                    {REFUSE, SKIP,   SKIP,   SKIP}},
+    {"machines",         check_machines,         NULL,                    {REFUSE, REFUSE, SKIP,   SKIP}},
+    {"instances",        NULL,                   check_instances,         {REFUSE, SKIP,   SKIP,   SKIP}},
+    {"machine-of-cycle", NULL,                   check_machine_of_cycles, {REFUSE, REFUSE, SKIP,   SKIP}},
+    {"lost-data",        check_lost_data,        NULL,                    {REFUSE, SKIP,   SKIP,   SKIP}},
+    {"needs",            check_needs,            NULL,                    {REFUSE, REFUSE, SKIP,   SKIP}},
+    {"needs-cycle",      NULL,                   check_needs_cycles,      {REFUSE, REFUSE, SKIP,   SKIP}},
+    {"urls",             NULL,                   check_urls,              {REFUSE, REFUSE, REFUSE, SKIP}},
+    {"schedule",         check_schedule,         NULL,                    {REFUSE, SKIP,   SKIP,   SKIP}},
+    {"in-place",         check_in_place,         NULL,                    {WARN,   SKIP,   SKIP,   SKIP}},
+    {"capacity",         NULL,                   check_capacity,          {REFUSE, REFUSE, SKIP,   SKIP}},
+    {"shared-port",      check_shared_port,      NULL,                    {WARN,   SKIP,   SKIP,   SKIP}},
+    {"global-ports",     NULL,                   check_global_ports,      {WARN,   SKIP,   SKIP,   SKIP}},
+    {"overfills",        NULL,                   check_overfills,         {WARN,   SKIP,   WARN,   SKIP}},
+    {"foreign-data",     check_foreign_data,     NULL,                    {WARN,   SKIP,   SKIP,   SKIP}},
+    {"second-writers",   NULL,                   check_second_writers,    {WARN,   SKIP,   SKIP,   SKIP}},
+    {"renamed-data",     check_renamed_data,     NULL,                    {WARN,   SKIP,   SKIP,   SKIP}},
+    {"container-names",  NULL,                   check_container_names,   {WARN,   SKIP,   SKIP,   SKIP}},
+    {"credentials",      NULL,                   check_credentials,       {REFUSE, SKIP,   SKIP,   SKIP}},
+    {"missing-needs",    NULL,                   check_missing_needs,     {WARN,   SKIP,   SKIP,   SKIP}},
+    {"service-network",  check_service_network,  NULL,                    {WARN,   SKIP,   SKIP,   SKIP}},
+    {"state-advice",     check_state_advice,     NULL,                    {WARN,   SKIP,   SKIP,   SKIP}},
+};
+/* clang-format on */
+
+const struct check *check_row(size_t index)
+{
+    return index < ARRAY_SIZE(checks) ? &checks[index] : NULL;
+}
+
+/* Turns a check's result into its verdict. The reason of a paused rollout need not name the unit. */
+static int judge(const struct unit_changes *changes, const struct check *check, struct unit_change *culprit,
+                 int r, const struct err *why, struct err *err)
+{
+    if (r >= 0)
+        return 0;
+    if (check->verdicts[changes->way] == CHECK_WARN) {
+        change_warn(culprit ?: changes->items, "%s", why->text);
+        return 0;
+    }
+    if (culprit == NULL || changes->way == WAY_AUTOMATIC)
+        return err_set(err, r, "%s", why->text);
+    return err_set(err, r, "unit %s: %s", culprit->name, why->text);
+}
+
+static int run(struct unit_changes *changes, const struct check *check, struct err *err)
+{
+    struct unit_change *culprit = NULL;
+    struct err why = {0};
+    int r = 0;
+
+    if (check->all != NULL) {
+        r = check->all(changes, &culprit, &why);
+        return judge(changes, check, culprit, r, &why, err);
+    }
+    CHANGES_FOREACH (change, changes)
+        if (r == 0 && change->requirements != NULL)
+            r = judge(changes, check, change, check->each(changes, change, &why), &why, err);
+    return r;
+}
+
+int changes_check(struct unit_changes *changes, struct err *err)
+{
+    int r = 0;
+
+    CHANGES_FOREACH (change, changes)
+        strlist_done(&change->warnings);
+    for (size_t i = 0; i < ARRAY_SIZE(checks) && r == 0; i++)
+        if (checks[i].verdicts[changes->way] != CHECK_SKIP)
+            r = run(changes, &checks[i], err);
+    return r;
+}

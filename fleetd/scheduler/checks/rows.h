@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The functions in the table of checks.c, by their files. Only this directory includes it. */
+#pragma once
+
+#include "fleetd/scheduler/checks/checks.h"
+
+/* credentials.c */
+check_all check_credentials;
+/* cycles.c */
+check_all check_machine_of_cycles, check_needs_cycles;
+/* data.c */
+check_each check_lost_data, check_foreign_data, check_renamed_data;
+check_all check_second_writers;
+/* homes.c */
+check_each check_open_move, check_sticky_order, check_moved_data, check_absent_data, check_stays_sticky,
+    check_state_advice;
+/* instances.c */
+check_each check_global_template, check_schedule;
+check_all check_instances, check_container_names;
+/* needs.c */
+check_each check_needs, check_service_network;
+check_all check_missing_needs;
+/* places.c */
+check_each check_spare_machine, check_machines, check_in_place, check_shared_port;
+check_all check_capacity, check_global_ports, check_overfills;
+/* urls.c */
+check_all check_urls;
+
+/* Refuses a cluster without a service network, with the command that sets a free range. 'feature' needs the
+ * network, as in "Publish=". */
+int check_require_network(const struct unit_changes *changes, const char *feature, struct err *err);
