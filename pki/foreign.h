@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Certificates of other authorities, such as a web site's. Nothing is verified. */
+/* Certificates of other authorities, such as a web site's. Nothing is verified. The text may come from any
+ * machine, so the work is bounded: no private key is imported, and a certificate has a limit. */
 #pragma once
 
 #include <stdbool.h>
@@ -8,13 +9,16 @@
 
 #include "base/str.h"
 
+#define FOREIGN_CERTIFICATE_MAX (32u * 1024) /* Bytes of PEM. Each KiB can take a millisecond. */
+
 struct foreign_certificate {
     uint64_t begin_wall_ms, end_wall_ms;
-    struct strlist names; /* The DNS names of its subjectAltName. */
-    bool has_key;         /* The text also has its private key, unencrypted. */
+    struct strlist names; /* The DNS names of its subjectAltName, sorted. */
+    bool has_key;         /* The text also has an unencrypted private key, whose public part is no other's. */
 };
 
-/* Reads the first certificate of a PEM text. Returns false, and leaves 'ret' alone, if there is none. */
+/* Reads the first certificate of a PEM text. Returns false, and leaves 'ret' alone, if there is none, or if
+ * it exceeds FOREIGN_CERTIFICATE_MAX. */
 bool foreign_certificate_read(const void *text, size_t size, struct foreign_certificate *ret);
 void foreign_certificate_done(struct foreign_certificate *certificate);
 

@@ -143,10 +143,12 @@ struct api {
     struct catalog *catalog;
     struct name_map certificates;  /* credentials/certificates.h */
     uint64_t certificates_version; /* Of the registry that they were read from. */
-    struct api_backup *backups;    /* API_BACKUPS_MAX of them, or NULL. */
-    struct api_hosts *following;   /* Requests that follow a journal. */
-    struct api_pipe *pipes;        /* Open exchanges with the pipes of jobs. */
-    struct api_pull *pulls;        /* Those whose clients are to ask again. */
+    struct budget certificates_time;
+    struct name_map unit_changes; /* credentials/unit_budget.h */
+    struct api_backup *backups;   /* API_BACKUPS_MAX of them, or NULL. */
+    struct api_hosts *following;  /* Requests that follow a journal. */
+    struct api_pipe *pipes;       /* Open exchanges with the pipes of jobs. */
+    struct api_pull *pulls;       /* Those whose clients are to ask again. */
     /* Lists for api_request_sleep(). */
     struct api_request *cluster_waits, *event_reads, *plans, *growth_waits;
     struct api_cluster_pages *cluster_pages;

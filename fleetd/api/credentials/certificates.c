@@ -11,9 +11,8 @@
 #include "pki/foreign.h"
 #include "raftstore/registry/credentials.h"
 
-#define READS_MAX                                                                            \
-    256u /* Certificates that one call parses, so that a new leader's loop stays responsive. \
-          */
+/* In milliseconds of parsing. Ordinary certificates take a tenth of a millisecond each. */
+static const struct budget_rate time_rate = {.burst = 200, .refill_ms = 2000};
 
 /* An entry of api->certificates, by the credential's name. */
 struct held {
@@ -33,11 +32,27 @@ void api_certificates_forget(struct api *api)
     name_map_done(&api->certificates, held_done);
 }
 
+/* Returns false if the budget of time is spent. Then a later call reads the value. */
+static bool read_value(struct api *api, const struct registry_credential *credential)
+{
+    const uint64_t begin_ms = api_now_ms(api);
+    struct held *held;
+    uint64_t end_ms;
+
+    if (budget_ready_ms(&api->certificates_time, time_rate, 1) > begin_ms)
+        return false;
+    held = NAME_MAP_ENSURE(&api->certificates, credential->name, struct held);
+    held->since = credential->since;
+    foreign_certificate_read(credential->value, credential->size, &held->certificate);
+    end_ms = api_now_ms(api);
+    budget_charge(&api->certificates_time, time_rate, (uint32_t)(end_ms - begin_ms), end_ms);
+    return true;
+}
+
 static void refresh(struct api *api)
 {
     const struct registry *registry = api->backend.registry(api->data);
     _cleanup_(credential_list_done) struct credential_list all = {0};
-    size_t reads = 0;
 
     if (api->certificates_version == registry_version(registry))
         return;
@@ -50,19 +65,11 @@ static void refresh(struct api *api)
         }
     }
     registry_list_credentials(registry, &all);
-    for (size_t i = 0; i < all.count && reads < READS_MAX; i++) {
-        const struct registry_credential *credential = all.items[i];
-        struct held *held;
-
-        if (!registry_credential_is_set(credential) ||
-            name_map_get(&api->certificates, credential->name) != NULL)
-            continue;
-        held = NAME_MAP_ENSURE(&api->certificates, credential->name, struct held);
-        held->since = credential->since;
-        reads += foreign_certificate_read(credential->value, credential->size, &held->certificate);
-    }
-    if (reads < READS_MAX)
-        api->certificates_version = registry_version(registry);
+    for (size_t i = 0; i < all.count; i++)
+        if (registry_credential_is_set(all.items[i]) &&
+            name_map_get(&api->certificates, all.items[i]->name) == NULL && !read_value(api, all.items[i]))
+            return;
+    api->certificates_version = registry_version(registry);
 }
 
 static bool is_for_proxies(const char *credential)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The certificates that credentials hold. The leader parses each value once. Only their times leave it. */
+/* The certificates that credentials hold. The leader parses each value once, in at most a tenth of
+ * its time. Only their times leave it. */
 #pragma once
 
 #include <stddef.h>

@@ -1,3 +1,4 @@
 UNIT_TESTS += \
+	tests/unit/pki/test-foreign \
 	tests/unit/pki/test-pki \
 	tests/unit/pki/test-pki-verify

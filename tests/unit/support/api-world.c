@@ -29,7 +29,9 @@ static bool world_leads(void *data)
 
 static uint64_t world_now(void *data)
 {
-    return ((struct world *)data)->now_ms;
+    struct world *world = data;
+
+    return world->now_ms += world->step_ms;
 }
 
 static uint64_t world_wall(void *data)

@@ -54,6 +54,7 @@ struct world {
     bool leads;
     enum store_mood mood;
     uint64_t now_ms, booted_wall_ms; /* The wall clock when 'now_ms' was 0. */
+    uint64_t step_ms;                /* Passes with each reading of the clock. */
     bool secure;
     unsigned barriers, proposals;
     struct kept kept[8];
