@@ -114,6 +114,16 @@ static uint64_t router_local(const Fleet__ApiRequest *request, api_done *done, v
     return api_handle(leader_api(service->parts->leader), request, NULL, done, done_data);
 }
 
+/* The leader decides about the credential, but other local processes must not reach it. */
+static int admit_unit(const struct agent *agent, const char *unit, struct err *err)
+{
+    if (!agent_owns(agent, unit))
+        return err_set(err, -EACCES, "the process has no role, and %s is not a unit of the cluster", unit);
+    if (!agent_may_set_credentials(agent, unit))
+        return err_set(err, -EACCES, "unit %s has no MaySetCredential=; add it to [X-Fleet]", unit);
+    return 0;
+}
+
 static int router_admit(const struct access_caller *caller, enum pki_role needed, bool here, struct err *err,
                         void *data)
 {
@@ -125,11 +135,8 @@ static int router_admit(const struct access_caller *caller, enum pki_role needed
                                  .via = local_machine_identity(service->parts->machine)->hostname,
                                  .via_role = PKI_ROLE_ADMIN};
 
-    if (needed == PKI_ROLE_NONE) /* The leader decides, but other local processes must not reach it. */
-        return agent_owns(worker_agent(service->parts->worker), caller->unit)
-                   ? 0
-                   : err_set(err, -EACCES, "the process has no role, and %s is not a unit of the cluster",
-                             caller->unit);
+    if (needed == PKI_ROLE_NONE)
+        return admit_unit(worker_agent(service->parts->worker), caller->unit, err);
     if (registry != NULL)
         facts.certificate = api_certificate_here(registry, store_leader_id(store), caller, wall_ms());
     /* It may just have been made: the leader knows. */

@@ -309,6 +309,7 @@ void api_free(struct api *api)
     api_overview_forget(api);
     api_pull_forget(api);
     api_certificates_forget(api);
+    name_map_done(&api->unit_changes, NULL);
     api_restart_free(api);
     catalog_free(api->catalog);
     free(api->cluster_metrics);

@@ -96,20 +96,27 @@ static const struct registry_content *content_on(const struct api_request *reque
     return is_wanted ? unit->content : NULL;
 }
 
-/* The request is about the credential request->name. */
-static int admit_unit(const struct api_request *request, struct err *err)
+const struct credential_uses *api_caller_credentials(const struct api_request *request)
 {
     const struct registry *registry = api_registry(request);
     const struct registry_unit *unit = registry_unit(registry, request->caller.unit);
     const struct registry_content *content = unit != NULL ? content_on(request, unit) : NULL;
 
-    if (content == NULL)
+    return content != NULL ? &registry_requirements(unit, content)->credentials : NULL;
+}
+
+/* The request is about the credential request->name. */
+static int admit_unit(const struct api_request *request, struct err *err)
+{
+    const struct credential_uses *uses = api_caller_credentials(request);
+
+    if (uses == NULL)
         return err_set(err, -EACCES, "the cluster does not run %s on this machine", request->caller.unit);
-    if (registry_level(registry) < FEATURE_LEVEL_NAMES ||
-        !credential_uses_may_set(&registry_requirements(unit, content)->credentials, request->name))
+    if (registry_level(api_registry(request)) < FEATURE_LEVEL_NAMES ||
+        !credential_uses_may_set(uses, request->name))
         return err_set(err, -EACCES,
                        "unit %s has no MaySetCredential= for this credential; add it to [X-Fleet]",
-                       unit->name);
+                       request->caller.unit);
     return 0;
 }
 

@@ -13,6 +13,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/credentials/delivery.c fleetd/api/credentials/delivery.h \
 	fleetd/api/credentials/list.c \
 	fleetd/api/credentials/survey.c fleetd/api/credentials/survey.h \
+	fleetd/api/credentials/unit_budget.c fleetd/api/credentials/unit_budget.h \
 	fleetd/api/credentials/users.c fleetd/api/credentials/users.h \
 	fleetd/api/discovery_document.c \
 	fleetd/api/events/cursor.c fleetd/api/events/cursor.h \

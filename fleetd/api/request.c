@@ -254,6 +254,8 @@ static bool changes(const struct api_request *request)
 static void audit_request(struct api_request *request, unsigned status)
 {
     struct api *api = request->api;
+    /* A unit's budget counts only proposals (credentials/unit_budget.h). */
+    const bool is_free = changes(request) && request->caller.unit[0] != '\0' && !request->proposed;
     _cleanup_(freep) char *left = NULL;
     struct audit_event event = {
         .caller = &request->caller,
@@ -271,9 +273,9 @@ static void audit_request(struct api_request *request, unsigned status)
                          request->outcome != NULL ? request->outcome : "under way");
         event.outcome = left;
     }
-    if (status == 403 || status == 429)
+    if (status == 403 || status == 429 || (is_free && status >= 400 && status != 503))
         audit_refusal(&api->refusals, &request->client, &event, api_now_ms(api));
-    else if (changes(request) && !goes_on_elsewhere(request, status))
+    else if (changes(request) && !is_free && !goes_on_elsewhere(request, status))
         audit_change(&event);
 }
 
@@ -503,6 +505,8 @@ static char *describe_caller(const struct access_caller *caller)
 {
     _cleanup_(freep) char *name = utf8_plain(caller->name, SIZE_MAX);
 
+    if (caller->unit[0] != '\0')
+        return xasprintf(USER_UNIT_PREFIX "%s", caller->unit);
     if (caller->kind != ACCESS_LOCAL || caller->uid == 0 || name[0] == '\0')
         return access_describe(caller);
     return xasprintf("%s (uid %u)", name, caller->uid);

@@ -325,8 +325,19 @@ struct registry_revision *registry_revision_add(struct registry *registry, struc
 static void note_revision(struct registry *registry, enum registry_event_kind kind,
                           const struct registry_unit *unit, const char *reason)
 {
-    registry_note(registry, kind, unit->name, "", "revision %u%s%s", registry_newest_revision(unit)->number,
-                  reason[0] != '\0' ? ": " : "", reason);
+    const struct registry_revision *revision = registry_newest_revision(unit);
+    const char *user = registry->user ?: "";
+    _cleanup_(freep) char *text =
+        xasprintf("revision %u%s%s", revision->number, reason[0] != '\0' ? ": " : "", reason);
+
+    /* The leader's own steps count for the user who has begun the rollout. */
+    registry_event_add(registry,
+                       &(struct registry_event){.kind = kind,
+                                                .unit = unit->name,
+                                                .user = (char *)user,
+                                                .reason = text,
+                                                .by_unit = user[0] == '\0' &&
+                                                           str_has_prefix(revision->user, USER_UNIT_PREFIX)});
 }
 
 static enum registry_event_kind event_of_state(enum rollout_state state)

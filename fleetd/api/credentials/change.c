@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/authorize.h"
+#include "fleetd/api/credentials/unit_budget.h"
 #include "fleetd/api/credentials/users.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/api/unit_turns.h"
@@ -271,9 +272,10 @@ int api_credential_put(struct api_request *request, const Fleet__ApiRequest *mes
     r = credential_change_check(request, change, err);
     if (r < 0)
         return r;
-    if (change->is_new_value || change->is_new_scope)
-        return propose_set(request, change);
-    return answer_set(request, change);
+    if (!change->is_new_value && !change->is_new_scope)
+        return answer_set(request, change);
+    r = unit_budget_take(request, change, err);
+    return r < 0 ? r : propose_set(request, change);
 }
 
 /* ---- DELETE ---- */

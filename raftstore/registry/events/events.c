@@ -135,6 +135,8 @@ const struct registry_event *event_reader_previous(struct event_reader *reader)
 
 static enum event_origin origin_of(const struct registry_event *event)
 {
+    if (event->by_unit)
+        return ORIGIN_MACHINE;
     return event->user[0] != '\0' ? ORIGIN_USER : event_kind_origin(event->kind);
 }
 
@@ -280,6 +282,8 @@ void registry_event_add(struct registry *registry, const struct registry_event *
     if (registry->level < FEATURE_LEVEL_ROLLOUTS || (!is_numbered && !event_kind_is_history(what->kind)))
         return;
     event = copy_event(what, is_numbered);
+    event->by_unit = registry->level >= FEATURE_LEVEL_UNIT_EVENTS &&
+                     (what->by_unit || str_has_prefix(event->user, USER_UNIT_PREFIX));
     if (is_muted(registry, event)) {
         registry_event_free(event);
         return;
