@@ -4,6 +4,7 @@
 #include "fleetd/api/api.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include <utlist.h>
 
@@ -237,38 +238,71 @@ void api_yield(struct api *api)
     api_overview_forget(api);
 }
 
-void api_tick(struct api *api, uint64_t now_ms)
+/* ---- time ---- */
+
+static void turns_tick(struct api *api, uint64_t now_ms)
 {
     api_turn_tick(api, begin_again);
-    api_wait_tick(api, now_ms);
-    api_hosts_tick(api, now_ms);
-    api_pipe_tick(api, now_ms);
-    api_backup_tick(api, now_ms);
-    api_cluster_tick(api, now_ms);
-    api_sleepers_tick(api->event_reads, SIZE_MAX, now_ms);
-    api_sleepers_tick(api->growth_waits, SIZE_MAX, now_ms);
-    api_overview_tick(api, now_ms);
-    api_reads_tick(api);
-    api_sleepers_tick(api->plans, 1, now_ms); /* One plan in each turn of the loop. */
+}
+
+static uint64_t reads_deadline_ms(const struct api *api)
+{
+    return read_queue_deadline_ms(&api->reads);
+}
+
+/* The work of a tick, in its order. A row has the two functions of a module, or a list of requests. */
+static const struct timer {
+    void (*tick)(struct api *api, uint64_t now_ms);
+    uint64_t (*deadline_ms)(const struct api *api);
+    enum api_list list;
+    bool serves_one; /* The list gets one request in each turn of the loop. */
+} timers[] = {
+    {turns_tick, .deadline_ms = api_turn_deadline_ms},
+    {api_wait_tick, .deadline_ms = api_wait_deadline_ms},
+    {.list = API_FOLLOWERS},
+    {.list = API_PIPES},
+    {api_backup_tick, .deadline_ms = api_backup_deadline_ms},
+    {.list = API_SLEEPERS},
+    {api_cluster_tick, .deadline_ms = api_cluster_deadline_ms},
+    {api_overview_tick, .deadline_ms = api_overview_deadline_ms},
+    {.list = API_OVERVIEW_READERS},
+    {api_reads_tick, .deadline_ms = reads_deadline_ms},
+    {.list = API_PLANS, .serves_one = true},
+};
+
+/* Calls the requests that are due. One that sleeps again is appended to the list, and is not due then. */
+static void list_tick(struct api *api, const struct timer *timer, uint64_t now_ms)
+{
+    struct api_request *request, *next;
+
+    DL_FOREACH_SAFE (api->lists[timer->list], request, next)
+        if (request->due_ms(request) <= now_ms) {
+            request->on_due(request);
+            if (timer->serves_one)
+                return;
+        }
+}
+
+void api_tick(struct api *api, uint64_t now_ms)
+{
+    for (const struct timer *timer = timers; timer < timers + ARRAY_SIZE(timers); timer++)
+        if (timer->tick != NULL)
+            timer->tick(api, now_ms);
+        else
+            list_tick(api, timer, now_ms);
 }
 
 uint64_t api_deadline_ms(const struct api *api)
 {
-    const uint64_t deadlines[] = {
-        api_wait_deadline_ms(api),           api_hosts_deadline_ms(api),
-        api_pipe_deadline_ms(api),           api_backup_deadline_ms(api),
-        api_cluster_deadline_ms(api),        api_sleepers_deadline_ms(api->event_reads),
-        api_overview_deadline_ms(api),       api_sleepers_deadline_ms(api->plans),
-        read_queue_deadline_ms(&api->reads), api_sleepers_deadline_ms(api->growth_waits),
-    };
-    uint64_t first = UINT64_MAX;
+    uint64_t first_ms = UINT64_MAX;
 
-    if (api_turn_is_due(api))
-        return 0; /* At once. */
-    for (size_t i = 0; i < ARRAY_SIZE(deadlines); i++)
-        if (deadlines[i] < first)
-            first = deadlines[i];
-    return first;
+    for (const struct timer *timer = timers; timer < timers + ARRAY_SIZE(timers); timer++)
+        if (timer->tick != NULL)
+            first_ms = MIN(timer->deadline_ms(api), first_ms);
+        else
+            for (const struct api_request *r = api->lists[timer->list]; r != NULL; r = r->next)
+                first_ms = MIN(r->due_ms(r), first_ms);
+    return first_ms;
 }
 
 /* ---- begin and end ---- */

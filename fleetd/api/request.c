@@ -89,18 +89,18 @@ void api_request_end_work(struct api_request *request)
     request->work_free = NULL;
 }
 
-static void end_sleep(struct api_request *request)
+void api_request_delist(struct api_request *request)
 {
-    if (request->sleepers != NULL)
-        DL_DELETE(*request->sleepers, request);
-    request->sleepers = NULL;
+    if (request->list != NULL)
+        DL_DELETE(*request->list, request);
+    request->list = NULL;
 }
 
 /* Removes the request from the API's lists. */
 static void request_unlink(struct api_request *request)
 {
     HASH_DEL(request->api->requests, request);
-    end_sleep(request);
+    api_request_delist(request);
     read_queue_remove(&request->api->reads, &request->read);
     if (request->ticket != NULL) {
         request->ticket->request = NULL;
@@ -494,7 +494,7 @@ static void on_proposed(enum store_outcome outcome, const struct registry_result
 
         request->held = true;
         answer_result(request, result, request->applied);
-        assert(request->answered || request->sleepers != NULL);
+        assert(request->answered || request->list != NULL);
         if (!was_held)
             api_request_release(request);
     }
@@ -639,39 +639,30 @@ void api_request_queue(struct api_request *request, api_step *compute)
         serve_read(request);
 }
 
-int api_request_sleep(struct api_request *request, struct api_request **sleepers,
-                      uint64_t (*due_ms)(const struct api_request *request), api_step *compute)
+void api_request_enlist(struct api_request *request, enum api_list list, api_due_ms *due_ms,
+                        void (*on_due)(struct api_request *request))
 {
-    request->sleepers = sleepers;
+    assert(request->list == NULL);
+    request->list = &request->api->lists[list];
     request->due_ms = due_ms;
+    request->on_due = on_due;
+    DL_APPEND(*request->list, request);
+}
+
+static void wake(struct api_request *request)
+{
+    api_request_delist(request);
+    api_request_queue(request, request->compute);
+}
+
+int api_request_sleep(struct api_request *request, enum api_list list, api_due_ms *due_ms, api_step *compute)
+{
     request->compute = compute;
-    DL_APPEND(*sleepers, request);
+    api_request_enlist(request, list, due_ms, wake);
     return 0;
 }
 
-/* A request that goes on waiting is appended to the list again, and is not due then. */
-void api_sleepers_tick(struct api_request *sleepers, size_t max, uint64_t now_ms)
-{
-    for (struct api_request *request = sleepers, *next; request != NULL && max > 0; request = next) {
-        next = request->next;
-        if (request->due_ms(request) > now_ms)
-            continue;
-        max--;
-        end_sleep(request);
-        api_request_queue(request, request->compute);
-    }
-}
-
-uint64_t api_sleepers_deadline_ms(const struct api_request *sleepers)
-{
-    uint64_t deadline_ms = UINT64_MAX;
-
-    for (const struct api_request *request = sleepers; request != NULL; request = request->next)
-        deadline_ms = MIN(request->due_ms(request), deadline_ms);
-    return deadline_ms;
-}
-
-void api_reads_tick(struct api *api)
+void api_reads_tick(struct api *api, uint64_t now_ms)
 {
     struct read_entry *entry;
 

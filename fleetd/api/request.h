@@ -46,9 +46,7 @@ struct api_ticket;
 struct api_turn;
 struct api_backup;
 struct api_cluster_pages;
-struct api_hosts;
 struct api_overview;
-struct api_pipe;
 struct api_pull;
 struct api_wait;
 
@@ -59,6 +57,12 @@ enum api_kind {
     API_CHANGE, /* begin() proposes a command, or answers. */
     API_ORDER,  /* Like API_WAIT, but hosts act on it once: the request is never repeated. */
 };
+
+/* The lists of waiting requests (api_request_enlist()). A kind of request has its own list only if other
+ * events must find it, or if it has its own place in api_tick(). */
+enum api_list { API_SLEEPERS, API_FOLLOWERS, API_PIPES, API_OVERVIEW_READERS, API_PLANS, API_LIST_COUNT };
+
+typedef uint64_t api_due_ms(const struct api_request *request); /* UINT64_MAX: never. */
 
 /* The functions of a handler. As in sd-bus, one that returns a negative errno has not answered: the client
  * gets the text in 'err' (api_answer_failure()). Otherwise it has answered, or a later step will. */
@@ -103,8 +107,9 @@ struct api_request {
     bool forgotten;             /* It was sent before, and the registry has forgotten the outcome. */
     struct api_answer deferred; /* The answer that waits for its barrier; status 0: none. Owns its body. */
     struct read_entry read;
-    struct api_request **sleepers, *prev, *next; /* The list in which the request sleeps; NULL: none. */
-    uint64_t (*due_ms)(const struct api_request *request); /* When that sleep ends. */
+    struct api_request **list, *prev, *next; /* The list in which the request waits; NULL: none. */
+    api_due_ms *due_ms;
+    void (*on_due)(struct api_request *request);
     api_step *compute; /* The work for which 'read' is queued, or the request sleeps. */
     api_step *applied;
     /* Answers if the registry refuses the change: api_answer_refused(), or the handler's own function. */
@@ -146,11 +151,8 @@ struct api {
     struct budget certificates_time;
     struct name_map unit_changes; /* credentials/unit_budget.h */
     struct api_backup *backups;   /* API_BACKUPS_MAX of them, or NULL. */
-    struct api_hosts *following;  /* Requests that follow a journal. */
-    struct api_pipe *pipes;       /* Open exchanges with the pipes of jobs. */
     struct api_pull *pulls;       /* Those whose clients are to ask again. */
-    /* Lists for api_request_sleep(). */
-    struct api_request *cluster_waits, *event_reads, *plans, *growth_waits;
+    struct api_request *lists[API_LIST_COUNT];
     struct api_cluster_pages *cluster_pages;
     struct api_overview *overview; /* NULL: it has had no reader lately. */
     char *cluster_metrics;         /* The latest text of /metrics/cluster; NULL: none. */
@@ -215,10 +217,14 @@ void api_answer_failure(struct api_request *request, int code, const struct err 
  * If the request expires in the queue, it is answered with 429 instead. */
 void api_request_queue(struct api_request *request, api_step *compute);
 
-/* Keeps the request in one of the API's lists until the time that 'due_ms' returns, which may change
- * meanwhile. Then queues 'compute'. Returns 0. */
-int api_request_sleep(struct api_request *request, struct api_request **sleepers,
-                      uint64_t (*due_ms)(const struct api_request *request), api_step *compute);
+/* Keeps the request in a list until it ends, or until api_request_delist(). Each tick calls 'on_due' if the
+ * time of 'due_ms' has come. That time may change while the request waits. */
+void api_request_enlist(struct api_request *request, enum api_list list, api_due_ms *due_ms,
+                        void (*on_due)(struct api_request *request));
+void api_request_delist(struct api_request *request); /* Does nothing if the request is in no list. */
+
+/* Keeps the request in a list until it is due, and then queues 'compute'. Returns 0. */
+int api_request_sleep(struct api_request *request, enum api_list list, api_due_ms *due_ms, api_step *compute);
 
 /* ---- for handlers: changing the registry ---- */
 
@@ -270,11 +276,7 @@ void api_request_call(struct api_request *request, api_step *step);
 void api_request_read(struct api_request *request);
 
 /* Serves the queue of reads for one turn of the loop. */
-void api_reads_tick(struct api *api);
-
-/* Queues up to 'max' requests of the list that are due. */
-void api_sleepers_tick(struct api_request *sleepers, size_t max, uint64_t now_ms);
-uint64_t api_sleepers_deadline_ms(const struct api_request *sleepers); /* UINT64_MAX: none. */
+void api_reads_tick(struct api *api, uint64_t now_ms);
 
 /* Frees the handler's data. */
 void api_request_end_work(struct api_request *request);

@@ -145,7 +145,7 @@ void api_turn_tick(struct api *api, api_turn_begin *begin)
     }
 }
 
-bool api_turn_is_due(const struct api *api)
+uint64_t api_turn_deadline_ms(const struct api *api)
 {
-    return api->turns_due != NULL;
+    return api->turns_due != NULL ? 0 : UINT64_MAX;
 }

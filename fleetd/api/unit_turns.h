@@ -35,4 +35,4 @@ void api_turn_end(struct api_turn *turn);
 /* Calls 'begin' for the requests whose turn has come. */
 typedef void api_turn_begin(struct api_request *request, const Fleet__ApiRequest *message);
 void api_turn_tick(struct api *api, api_turn_begin *begin);
-bool api_turn_is_due(const struct api *api);
+uint64_t api_turn_deadline_ms(const struct api *api); /* 0 if a turn has come, or else UINT64_MAX. */

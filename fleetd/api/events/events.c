@@ -111,7 +111,7 @@ static int answer_or_wait(struct api_request *request, struct err *err)
     else if (state != CURSOR_AHEAD || !request->stale)
         return answer_gone(read, state);
     if (json_array_size(events) == 0 && api_now_ms(api) < read->deadline_ms)
-        return api_request_sleep(request, &api->event_reads, due_ms, answer_or_wait);
+        return api_request_sleep(request, API_SLEEPERS, due_ms, answer_or_wait);
     json = json_pack("{s:O, s:b}", "events", events, "more", more);
     set_cursor(json, &read->cursor);
     http_json_set_count(json, "keptSince", registry_events_kept_since_ms(api_registry(request)));

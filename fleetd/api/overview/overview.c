@@ -28,16 +28,13 @@ struct reader {
     const char *after;
     uint64_t deadline_ms; /* UINT64_MAX until the reader has seen a survey. */
     uint64_t wait_until_ms;
-    bool waits; /* It is in the list of those that wait for the next survey. */
-    struct reader *prev, *next;
 };
 
 struct api_overview {
     struct unit_survey *survey; /* The latest complete one; NULL: none. */
     uint64_t survey_id;         /* The wall clock at its end, so that the surveys of two leaders differ. */
     uint64_t fresh_until_ms, keep_until_ms;
-    struct reader *readers; /* Those that wait. */
-    size_t open_count;      /* All readers, also those in the queue of reads. */
+    size_t open_count; /* All readers: those that wait for a survey, and those in the queue of reads. */
 
     /* Of the survey that has begun last. */
     struct unit_survey *unfinished; /* NULL: it is complete. */
@@ -83,22 +80,16 @@ static int answer(struct reader *reader, json_t *json, const char *version)
     return api_answer_json(reader->request, json);
 }
 
-static int answer_unchanged(struct reader *reader)
+static void answer_unchanged(struct api_request *request)
 {
-    return answer(reader, json_pack("{s:b}", "unchanged", true), reader->after);
+    struct reader *reader = request->work;
+
+    answer(reader, json_pack("{s:b}", "unchanged", true), reader->after);
 }
 
-static void begin_wait(struct reader *reader)
+static uint64_t due_ms(const struct api_request *request)
 {
-    reader->waits = true;
-    DL_APPEND(reader->request->api->overview->readers, reader);
-}
-
-static void end_wait(struct reader *reader)
-{
-    if (reader->waits)
-        DL_DELETE(reader->request->api->overview->readers, reader);
-    reader->waits = false;
+    return ((const struct reader *)request->work)->deadline_ms;
 }
 
 /* A version is "SURVEY-HASH". A reader gets one response from each survey at most, and none with the content
@@ -122,8 +113,9 @@ static int answer_or_wait(struct api_request *request, struct err *err)
     }
     reader->deadline_ms = reader->wait_until_ms;
     if (api_now_ms(request->api) >= reader->deadline_ms)
-        return answer_unchanged(reader);
-    begin_wait(reader);
+        answer_unchanged(request);
+    else
+        api_request_enlist(request, API_OVERVIEW_READERS, due_ms, answer_unchanged);
     return 0;
 }
 
@@ -158,7 +150,7 @@ static void end_survey(struct api *api)
 {
     struct api_overview *overview = api->overview;
     const uint64_t wall_ms = api_wall_ms(api), pause_ms = PAUSE_FACTOR * overview->spent_ms;
-    struct reader *reader;
+    struct api_request *request;
     size_t count;
 
     unit_survey_free(overview->survey);
@@ -168,10 +160,10 @@ static void end_survey(struct api *api)
         pause_ms < OVERVIEW_PAUSE_MS ? overview->begin_ms + OVERVIEW_PAUSE_MS : api_now_ms(api) + pause_ms;
     overview->keep_until_ms = overview->fresh_until_ms + OVERVIEW_REFRESH_MS;
     /* A reader that goes on waiting is appended again. */
-    DL_COUNT(overview->readers, reader, count);
-    while (count-- > 0 && (reader = overview->readers) != NULL) {
-        end_wait(reader);
-        api_request_queue(reader->request, answer_or_wait);
+    DL_COUNT(api->lists[API_OVERVIEW_READERS], request, count);
+    while (count-- > 0 && (request = api->lists[API_OVERVIEW_READERS]) != NULL) {
+        api_request_delist(request);
+        api_request_queue(request, answer_or_wait);
     }
 }
 
@@ -205,19 +197,14 @@ void api_overview_forget(struct api *api)
 void api_overview_tick(struct api *api, uint64_t now_ms)
 {
     struct api_overview *overview = api->overview;
-    struct reader *reader, *next;
 
     if (overview == NULL)
         return;
-    if (overview->readers != NULL && overview->unfinished == NULL && outdated_ms(api) <= now_ms)
+    if (api->lists[API_OVERVIEW_READERS] != NULL && overview->unfinished == NULL &&
+        outdated_ms(api) <= now_ms)
         begin_survey(api, now_ms);
     if (overview->unfinished != NULL)
         continue_survey(api);
-    DL_FOREACH_SAFE (overview->readers, reader, next)
-        if (reader->deadline_ms <= now_ms) {
-            end_wait(reader);
-            answer_unchanged(reader);
-        }
     if (overview->unfinished == NULL && overview->keep_until_ms <= now_ms)
         api_overview_forget(api);
 }
@@ -225,17 +212,12 @@ void api_overview_tick(struct api *api, uint64_t now_ms)
 uint64_t api_overview_deadline_ms(const struct api *api)
 {
     const struct api_overview *overview = api->overview;
-    uint64_t deadline_ms;
 
     if (overview == NULL)
         return UINT64_MAX;
-    if (overview->readers == NULL && overview->unfinished == NULL)
+    if (api->lists[API_OVERVIEW_READERS] == NULL && overview->unfinished == NULL)
         return overview->open_count == 0 ? overview->keep_until_ms : UINT64_MAX;
-    deadline_ms = outdated_ms(api);
-    for (const struct reader *reader = overview->readers; reader != NULL; reader = reader->next)
-        if (reader->deadline_ms < deadline_ms)
-            deadline_ms = reader->deadline_ms;
-    return deadline_ms;
+    return outdated_ms(api);
 }
 
 /* ---- requests ---- */
@@ -244,7 +226,6 @@ static void reader_free(void *data)
 {
     struct reader *reader = data;
 
-    end_wait(reader);
     reader->request->api->overview->open_count--;
     overview_view_done(&reader->view);
     free(reader);
@@ -278,6 +259,6 @@ int api_overview_get(struct api_request *request, struct err *err)
     reader->wait_until_ms = now_ms + wait_ms;
     if (outdated_ms(request->api) > now_ms)
         return answer_or_wait(request, err);
-    begin_wait(reader);
+    api_request_enlist(request, API_OVERVIEW_READERS, due_ms, answer_unchanged);
     return 0;
 }

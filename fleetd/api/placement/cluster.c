@@ -139,7 +139,6 @@ void api_cluster_tick(struct api *api, uint64_t now_ms)
 {
     struct api_cluster_pages *pages, *next;
 
-    api_sleepers_tick(api->cluster_waits, SIZE_MAX, now_ms);
     DL_FOREACH_SAFE (api->cluster_pages, pages, next)
         if (pages->until_ms <= now_ms)
             pages_free(api, pages);
@@ -147,7 +146,7 @@ void api_cluster_tick(struct api *api, uint64_t now_ms)
 
 uint64_t api_cluster_deadline_ms(const struct api *api)
 {
-    uint64_t deadline_ms = api_sleepers_deadline_ms(api->cluster_waits);
+    uint64_t deadline_ms = UINT64_MAX;
 
     for (const struct api_cluster_pages *pages = api->cluster_pages; pages != NULL; pages = pages->next)
         if (pages->until_ms < deadline_ms)
@@ -185,5 +184,5 @@ int api_cluster_get(struct api_request *request, struct err *err)
         return answer_next_page(request, token);
     if (due_ms(request) <= api_now_ms(api))
         return answer_state(request, err);
-    return api_request_sleep(request, &api->cluster_waits, due_ms, answer_state);
+    return api_request_sleep(request, API_SLEEPERS, due_ms, answer_state);
 }

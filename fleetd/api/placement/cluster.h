@@ -7,6 +7,6 @@
 
 #include "fleetd/api/request.h"
 
-void api_cluster_tick(struct api *api, uint64_t now_ms);
+void api_cluster_tick(struct api *api, uint64_t now_ms); /* Frees the pages that have expired. */
 uint64_t api_cluster_deadline_ms(const struct api *api); /* UINT64_MAX: none. */
 void api_cluster_forget(struct api *api);                /* Frees the pages. */

@@ -41,7 +41,7 @@ static uint64_t due_ms(const struct api_request *request)
 static int continue_after(struct api_plan *plan, uint64_t ms)
 {
     plan->due_ms = api_now_ms(plan->request->api) + ms;
-    return api_request_sleep(plan->request, &plan->request->api->plans, due_ms, step);
+    return api_request_sleep(plan->request, API_PLANS, due_ms, step);
 }
 
 static void api_plan_free(void *data)

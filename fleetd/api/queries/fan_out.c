@@ -27,10 +27,7 @@
 /* Ends all questions, and the wait for new entries. */
 static void forget_questions(struct api_hosts *hosts)
 {
-    struct api *api = hosts->request->api;
-
-    if (hosts->follows)
-        DL_DELETE(api->following, hosts);
+    api_request_delist(hosts->request);
     hosts->follows = false;
     for (size_t i = 0; i < hosts->count; i++) {
         struct asked_host *asked = &hosts->asked[i];
@@ -503,17 +500,20 @@ static bool must_ask_again(const struct api_hosts *hosts, const char *unit)
 
 void api_hosts_check(struct api *api, const char *unit)
 {
-    struct api_hosts *hosts, *next;
+    struct api_request *request, *next;
 
-    DL_FOREACH_SAFE (api->following, hosts, next)
+    DL_FOREACH_SAFE (api->lists[API_FOLLOWERS], request, next) {
+        struct api_hosts *hosts = request->work;
+
         if (hosts->begin_ms != 0)
             continue;
-        else if (hosts->output && hosts->count == 0)
+        if (hosts->output && hosts->count == 0)
             api_hosts_ask(hosts); /* A host may have a unit now. */
         else if (must_ask_again(hosts, unit))
             hosts_answer(hosts);
         else if (hosts->due_ms != UINT64_MAX) /* The change may be that a host is back. */
             ask_hosts(hosts);
+    }
 }
 
 void api_hosts_ask_later(struct api_hosts *hosts, uint64_t delay_ms)
@@ -521,35 +521,23 @@ void api_hosts_ask_later(struct api_hosts *hosts, uint64_t delay_ms)
     hosts->begin_ms = hosts->due_ms = api_now_ms(hosts->request->api) + delay_ms;
 }
 
-static void begin_late(struct api_hosts *hosts)
+static uint64_t due_ms(const struct api_request *request)
 {
+    return ((const struct api_hosts *)request->work)->due_ms;
+}
+
+/* Ends the wait for a host that cannot be asked, or the delay of api_hosts_ask_later(). */
+static void on_due(struct api_request *request)
+{
+    struct api_hosts *hosts = request->work;
+
+    if (hosts->begin_ms == 0) {
+        hosts_answer(hosts);
+        return;
+    }
     hosts->begin_ms = 0;
     hosts->due_ms = UINT64_MAX;
     api_hosts_ask(hosts);
-}
-
-void api_hosts_tick(struct api *api, uint64_t now_ms)
-{
-    struct api_hosts *hosts, *next;
-
-    DL_FOREACH_SAFE (api->following, hosts, next)
-        if (hosts->due_ms > now_ms)
-            continue;
-        else if (hosts->begin_ms != 0)
-            begin_late(hosts);
-        else
-            hosts_answer(hosts);
-}
-
-uint64_t api_hosts_deadline_ms(const struct api *api)
-{
-    const struct api_hosts *hosts;
-    uint64_t deadline_ms = UINT64_MAX;
-
-    DL_FOREACH (api->following, hosts)
-        if (hosts->due_ms < deadline_ms)
-            deadline_ms = hosts->due_ms;
-    return deadline_ms;
 }
 
 struct api_hosts *api_hosts_new(struct api_request *request, Fleet__HostQuestion question,
@@ -573,5 +561,5 @@ void api_hosts_follow(struct api_hosts *hosts, uint64_t wait_ms)
     if (hosts->question.wait_ms == 0)
         return;
     hosts->follows = true;
-    DL_APPEND(hosts->request->api->following, hosts);
+    api_request_enlist(hosts->request, API_FOLLOWERS, due_ms, on_due);
 }

@@ -71,14 +71,13 @@ struct api_hosts {
     size_t left_out;        /* At least so many hosts have a unit and are not asked. */
     struct strlist cursors; /* The client's places in the journals: machine id, place, machine id, place... */
     bool asking;            /* Questions are being sent: answers wait for the last one. */
-    bool follows;           /* The request follows a journal: it is in api->following. */
+    bool follows;           /* The request follows a journal: it is in the list API_FOLLOWERS. */
     /* The request follows the output of jobs (output.h). It also waits while no host has them, and reads on
      * where they have run. */
     bool output;
-    struct api_launch launch;      /* Of these jobs. Borrows from 'body'. */
-    uint64_t begin_ms;             /* The hosts are asked from then on; 0: at once. */
-    struct strlist ended;          /* The jobs of which the answer has all output. */
-    struct api_hosts *prev, *next; /* In api->following. */
+    struct api_launch launch; /* Of these jobs. Borrows from 'body'. */
+    uint64_t begin_ms;        /* The hosts are asked from then on; 0: at once. */
+    struct strlist ended;     /* The jobs of which the answer has all output. */
 };
 
 /* Makes it the request's data (request->work). 'answer_json' returns the request's answer. */
@@ -113,7 +112,3 @@ bool api_hosts_asks_about(const struct asked_host *asked, const char *unit);
 /* 'unit' ("": any) has changed. Answers the requests that follow its journal if another host must be asked
  * now. Asks the hosts that could not be asked before. */
 void api_hosts_check(struct api *api, const char *unit);
-
-/* Answers the requests that follow a journal and have waited long enough for a host that cannot be asked. */
-void api_hosts_tick(struct api *api, uint64_t now_ms);
-uint64_t api_hosts_deadline_ms(const struct api *api); /* When to call api_hosts_tick(); UINT64_MAX: never. */

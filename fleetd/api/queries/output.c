@@ -193,9 +193,12 @@ int api_output_ask(struct api_request *request, struct err *err)
 
 void api_output_check(struct api *api, const char *unit)
 {
-    struct api_hosts *hosts, *next;
+    struct api_request *request, *next;
 
-    DL_FOREACH_SAFE (api->following, hosts, next)
+    DL_FOREACH_SAFE (api->lists[API_FOLLOWERS], request, next) {
+        struct api_hosts *hosts = request->work;
+
         if (hosts->output && (unit[0] == '\0' || strlist_has(&hosts->units, unit)) && one_has_ended(hosts))
             ask_finally(hosts);
+    }
 }

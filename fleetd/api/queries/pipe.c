@@ -46,15 +46,12 @@ struct api_pipe {
     struct quota_claim wait_claim;
     uint64_t until_ms; /* The end of the client's wait, or of a pause in the queue. */
     uint64_t queued_ms;
-    struct api_pipe *prev, *next; /* In api->pipes; 'prev' is NULL before that. */
 };
 
 static void pipe_free(void *data)
 {
     struct api_pipe *pipe = data;
 
-    if (pipe->prev != NULL)
-        DL_DELETE(pipe->request->api->pipes, pipe);
     api_ask_cancel(pipe->ask);
     quota_release(&pipe->wait_claim);
     free(pipe->query.input.data);
@@ -158,11 +155,14 @@ static bool is_bulk(const struct api_pipe *pipe)
 static void limit_size(struct api_pipe *pipe)
 {
     Fleet__PipeRequest *query = &pipe->query;
-    const struct api_pipe *other;
+    const struct api_request *request;
     unsigned count = 0;
 
-    DL_FOREACH (pipe->request->api->pipes, other)
+    DL_FOREACH (pipe->request->api->lists[API_PIPES], request) {
+        const struct api_pipe *other = request->work;
+
         count += other->ask != NULL && is_bulk(other) && streq(machine_of(other), machine_of(pipe));
+    }
     if (count < PIPE_BULK_REQUESTS_MAX)
         return;
     query->max_bytes = MIN(query->max_bytes, PIPE_CHUNK_MAX);
@@ -218,22 +218,35 @@ static void begin_exchange(struct api_pipe *pipe, bool may_wait)
         respond(pipe, NULL, "");
 }
 
+/* An exchange without an open query is due at the end of its wait. */
+static uint64_t due_ms(const struct api_request *request)
+{
+    const struct api_pipe *pipe = request->work;
+
+    return pipe->ask == NULL ? pipe->until_ms : UINT64_MAX;
+}
+
+static void on_due(struct api_request *request)
+{
+    begin_exchange(request->work, false);
+}
+
 int api_pipe_ask(struct api_request *request, struct err *err)
 {
     struct api_pipe *pipe = request->work;
-    struct api *api = request->api;
 
-    pipe->until_ms = api_now_ms(api) + api_time_left_ms(request, pipe->query.wait_ms);
-    DL_APPEND(api->pipes, pipe);
+    pipe->until_ms = api_now_ms(request->api) + api_time_left_ms(request, pipe->query.wait_ms);
+    api_request_enlist(request, API_PIPES, due_ms, on_due);
     begin_exchange(pipe, true);
     return 0;
 }
 
 void api_pipe_check(struct api *api, const char *unit)
 {
-    struct api_pipe *pipe, *next;
+    struct api_request *request, *next;
 
-    DL_FOREACH_SAFE (api->pipes, pipe, next) {
+    DL_FOREACH_SAFE (api->lists[API_PIPES], request, next) {
+        struct api_pipe *pipe = request->work;
         struct job_view job;
 
         if (unit[0] != '\0' && !streq(unit, pipe->unit))
@@ -243,26 +256,6 @@ void api_pipe_check(struct api *api, const char *unit)
             !streq(job.target, pipe->job.target))
             begin_exchange(pipe, pipe->query.key[0] == '\0');
     }
-}
-
-void api_pipe_tick(struct api *api, uint64_t now_ms)
-{
-    struct api_pipe *pipe, *next;
-
-    DL_FOREACH_SAFE (api->pipes, pipe, next)
-        if (pipe->ask == NULL && pipe->until_ms <= now_ms)
-            begin_exchange(pipe, false);
-}
-
-uint64_t api_pipe_deadline_ms(const struct api *api)
-{
-    const struct api_pipe *pipe;
-    uint64_t deadline_ms = UINT64_MAX;
-
-    DL_FOREACH (api->pipes, pipe)
-        if (pipe->ask == NULL)
-            deadline_ms = MIN(deadline_ms, pipe->until_ms);
-    return deadline_ms;
 }
 
 /* ---- the request ---- */

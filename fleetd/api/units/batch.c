@@ -168,7 +168,7 @@ static int send_response(struct api_request *request, struct err *err)
         request->proposed = !batch->dry_run; /* Then no response may say that nothing was changed. */
         batch->diagnoses_left = BATCH_DIAGNOSES_MAX;
         batch->resume_ms = api_now_ms(request->api) + 1;
-        return api_request_sleep(request, &request->api->growth_waits, response_due_ms, send_response);
+        return api_request_sleep(request, API_SLEEPERS, response_due_ms, send_response);
     }
     if (incomplete == NULL)
         return api_answer_json(request, TAKE_PTR(batch->response));
