@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <libgen.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/parse.h"
@@ -200,40 +199,50 @@ void apply_request_print_warnings(struct apply_request *request, const json_t *r
         }
 }
 
-/* Tells of refusals and warnings before anything changes. */
-static int try_first(struct apply_request *request, struct ctl *ctl, struct err *err)
+/* Fails if the response to a dry run shows that the request would take units from other applications, or that
+ * a container lacks a service network. */
+static int check_taken(struct apply_request *request, const struct ctl *ctl, const json_t *replies,
+                       struct err *err)
 {
-    _cleanup_(json_decrefp) json_t *replies = json_array();
-    struct change_request dry = {
-        .units = request->units, .more = request->change.more, .dry_run = true, .replies = replies};
-    const int r = change_send(ctl->api, &dry, err);
+    JSON_FOREACH (unit, replies) {
+        const bool is_taken = ctl_api_flag(unit, "taken");
 
-    apply_request_print_warnings(request, replies);
-    return r;
-}
-
-int apply_request_check_taken(struct apply_request *request, struct ctl *ctl, struct err *err)
-{
-    _cleanup_(json_decrefp) json_t *replies = json_array();
-    struct change_request dry = {
-        .units = request->units, .more = request->change.more, .dry_run = true, .replies = replies};
-    const bool asks = !ctl->options.force && request->files.directories.count > 0 &&
-                      (ctl->options.as != NULL || isatty(STDOUT_FILENO));
-    const int r = asks ? change_send(ctl->api, &dry, err) : 0;
-
-    JSON_FOREACH (unit, replies)
-        if (ctl_api_flag(unit, "taken")) {
-            apply_request_print_warnings(request, replies);
+        if (!is_taken && !ctl_api_flag(unit, "lacksServiceNetwork"))
+            continue;
+        apply_request_print_warnings(request, replies);
+        if (is_taken)
             return err_set(err, -EEXIST,
                            "nothing was changed, because units belong to another application: rename them, "
                            "use %s--as=NAME, or take them over with --force",
                            ctl->options.as != NULL ? "another " : "");
-        } else if (ctl_api_flag(unit, "lacksServiceNetwork")) {
-            apply_request_print_warnings(request, replies);
-            return err_set(err, -EINVAL,
-                           "nothing was changed, because a container needs a service network: set one as "
-                           "shown above, or use --force");
+        return err_set(err, -EINVAL,
+                       "nothing was changed, because a container needs a service network: set one as shown "
+                       "above, or use --force");
+    }
+    return 0;
+}
+
+/* Sends the one dry run that precedes a change, if anything needs its response. Announces the units that
+ * --prune is about to destroy, and adds them to 'pruned'. 'warns': prints the cluster's warnings, too. */
+static int try_first(struct apply_request *request, struct ctl *ctl, bool warns, json_t *pruned,
+                     struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *replies = json_array();
+    struct change_request dry = {
+        .units = request->units, .more = request->change.more, .dry_run = true, .replies = replies};
+    const int r = request->is_strict || ctl->options.prune || warns ? change_send(ctl->api, &dry, err) : 0;
+    const int refusal = request->is_strict ? check_taken(request, ctl, replies, err) : 0;
+
+    if (refusal < 0)
+        return refusal;
+    JSON_FOREACH (unit, replies)
+        if (ctl_api_flag(unit, "destroyed")) {
+            print_line("Pruning unit %s: its file is no longer in the directory", ctl_api_text(unit, "name"));
+            json_array_append(pruned, unit);
         }
+    fflush(stdout);
+    if (warns)
+        apply_request_print_warnings(request, replies);
     return r;
 }
 
@@ -273,13 +282,15 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
 {
     const struct apply_files *files = &request->files;
     _cleanup_(freep) const struct local_file **units = xcalloc(files->count, sizeof(struct local_file *));
+    _cleanup_(json_decrefp) json_t *pruned = json_array();
     int r = check_aliases(files, ctl, err);
 
     for (size_t i = 0; i < files->count; i++)
         units[i] = files->items[i].local;
     /* Only the cluster knows whether a stored unit provides a need. */
-    if (r == 0 && !dry_run && (missing_needs_exist(files) || files_are_large(units, files->count)))
-        r = try_first(request, ctl, err);
+    if (r == 0 && !dry_run)
+        r = try_first(request, ctl, missing_needs_exist(files) || files_are_large(units, files->count),
+                      pruned, err);
     if (r == 0)
         r = files_upload(ctl, units, files->count, dry_run, err);
     if (r < 0)
@@ -288,7 +299,11 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
     r = change_send(ctl->api, &request->change, err);
     apply_request_print_warnings(request, request->change.replies);
     warn_of_single_files(request);
-    return r;
+    /* A new leader that responds for the lost one does not know what the request has pruned. */
+    if (json_array_size(request->change.replies) == json_array_size(request->units))
+        json_array_extend(request->change.replies, pruned);
+    return r == 0 && dry_run && request->is_strict ? check_taken(request, ctl, request->change.replies, err)
+                                                   : r;
 }
 
 /* ---- a dry run ---- */

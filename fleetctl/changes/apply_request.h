@@ -12,8 +12,11 @@
 struct apply_request {
     struct apply_files files;
     json_t *units;
-    json_t *warned;               /* The cluster's warnings that were printed, as keys. */
-    bool is_whole;                /* The units fit into one HTTP request. */
+    json_t *warned; /* The cluster's warnings that were printed, as keys. */
+    bool is_whole;  /* The units fit into one HTTP request. */
+    /* Set by the caller: apply_request_send() fails if the request would take units from other applications,
+     * or if a container lacks a service network. Otherwise both are warnings. */
+    bool is_strict;
     struct change_request change; /* Its members are owned here. */
 };
 
@@ -31,10 +34,6 @@ int apply_request_read_level(struct ctl *ctl, json_int_t *ret, struct err *err);
 
 /* Sends the request, sets change.replies, and prints the cluster's warnings. Fails like change_send(). */
 int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_run, struct err *err);
-
-/* Fails if the request would take units from other applications, or a container lacks a service network.
- * Scripts of earlier versions only get warnings, so this needs a terminal or --as. --force skips it. */
-int apply_request_check_taken(struct apply_request *request, struct ctl *ctl, struct err *err);
 
 /* Prints the cluster's warnings in the array 'replies', each only once. */
 void apply_request_print_warnings(struct apply_request *request, const json_t *replies);

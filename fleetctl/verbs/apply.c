@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "fleetctl/changes/apply_report.h"
@@ -133,23 +134,6 @@ static int print_plan(const struct ctl *ctl, const struct apply_request *request
             good = print_trouble(ctl, unit) && good;
     }
     return good ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
-}
-
-/* Lists the units that --prune is about to destroy, and adds them to 'pruned'. */
-static int announce_pruned(struct ctl *ctl, const struct change_request *c, json_t *pruned, struct err *err)
-{
-    _cleanup_(json_decrefp) json_t *replies = json_array();
-    struct change_request dry = {.units = c->units, .more = c->more, .dry_run = true, .replies = replies};
-    int r;
-
-    r = change_send(ctl->api, &dry, err);
-    JSON_FOREACH (unit, replies)
-        if (ctl_api_flag(unit, "destroyed")) {
-            print_line("Pruning unit %s: its file is no longer in the directory", ctl_api_text(unit, "name"));
-            json_array_append(pruned, unit);
-        }
-    fflush(stdout);
-    return r;
 }
 
 /* The unit is loaded, and 'apply' leaves it so. */
@@ -346,20 +330,9 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
                                         : rollout_worse_status(code, await_loaded(ctl, files, replies));
 }
 
-static int submit(struct ctl *ctl, struct apply_request *request, json_t *pruned, struct err *err)
-{
-    const bool dry_run = ctl->options.dry_run;
-    int r = apply_request_check_taken(request, ctl, err);
-
-    if (r == 0 && ctl->options.prune && !dry_run)
-        r = announce_pruned(ctl, &request->change, pruned, err);
-    return r == 0 ? apply_request_send(request, ctl, dry_run, err) : r;
-}
-
 /* Reads the files, and sends the request. Returns CTL_EXIT_DONE if the cluster has accepted it. */
 static int send_files(struct ctl *ctl, const struct strlist *args, struct apply_request *request)
 {
-    _cleanup_(json_decrefp) json_t *pruned = json_array();
     const bool dry_run = ctl->options.dry_run;
     struct err err = {0};
     json_int_t level = 0;
@@ -367,23 +340,21 @@ static int send_files(struct ctl *ctl, const struct strlist *args, struct apply_
 
     if (code != CTL_EXIT_DONE)
         return code;
+    /* Scripts of earlier versions must keep working, and --as is newer than they are. */
+    request->is_strict = !ctl->options.force && request->files.directories.count > 0 &&
+                         (ctl->options.as != NULL || isatty(STDOUT_FILENO));
     r = apply_request_read_level(ctl, &level, &err);
     if (r == 0)
         r = apply_request_prepare(request, ctl, level, &err);
     if (r == 0)
-        r = submit(ctl, request, pruned, &err);
+        r = apply_request_send(request, ctl, dry_run, &err);
     if (r < 0 && !dry_run && remaining_are_down(ctl)) {
         code = remaining_start(ctl, &request->change);
         if (code != CTL_EXIT_DONE)
             return code;
-        r = submit(ctl, request, pruned, &err);
+        r = apply_request_send(request, ctl, dry_run, &err);
     }
-    if (r < 0)
-        return ctl_fail(&err, r, "Error applying units");
-    /* A new leader that answers for the lost one does not know what the request has pruned. */
-    if (json_array_size(request->change.replies) == json_array_size(request->units))
-        json_array_extend(request->change.replies, pruned);
-    return CTL_EXIT_DONE;
+    return r < 0 ? ctl_fail(&err, r, "Error applying units") : CTL_EXIT_DONE;
 }
 
 int verb_apply(struct ctl *ctl, const struct strlist *args)

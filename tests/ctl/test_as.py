@@ -116,6 +116,16 @@ def test_prefix_checks_its_arguments_and_the_cluster(b: Bench) -> None:
         b.expect(["verify", "--as=staging", str(Path(__file__).resolve().parents[2] / "examples" / example)], 0, None, None)
 
 
+def test_apply_sends_one_dry_run(b: Bench) -> None:
+    """--as, --prune and an unknown need each want to see the response before anything changes."""
+    for arguments, dry_runs in ((["--prune"], [True, False]), (["--dry-run"], [True])):
+        make(b, {"x.service": SERVICE + "[X-Fleet]\nNeeds=other\n"}, level=12)
+        b.expect([*APPLY, *arguments], 0, None, None)
+        assert [body.get("dryRun", False) for body in b.posted()] == dry_runs, arguments
+    make(b, DB, level=12, reply=[{"name": "qa-db.service", "taken": True}])
+    b.expect([*APPLY, "--dry-run"], 1, "", ["another application"])
+
+
 def test_prefix_warns_of_the_hosts_files(b: Bench) -> None:
     for line in ("EnvironmentFile=-/srv/shop", "LoadCredential=key:/srv/shop", "WorkingDirectory=/srv/shop"):
         renamed(b, {"x.service": f"{SERVICE}{line}\n"}, ["WARNING", "line 3: the original application uses /srv/shop"])
