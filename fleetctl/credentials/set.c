@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/times.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/client/endpoint.h"
 #include "fleetctl/credentials/value.h"
@@ -144,6 +145,7 @@ static int follow(struct ctl *ctl, const json_t *answer)
         else if (ctl_api_flag(answer, "valueChanged"))
             print_line("Unit %s gets the value at its next start", name);
     }
+    ctl->wait_begin_ms = now_ms();
     code = rollout_worse_status(code, await_moves(ctl, answer));
     if (code == CTL_EXIT_INTERRUPTED || json_object_size(revisions) == 0)
         return code;

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/times.h"
 #include "fleetctl/changes/apply_report.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/cluster_units.h"
@@ -308,6 +309,7 @@ static int follow(struct ctl *ctl, const struct apply_files *files, const json_t
     const char *name;
     json_t *revision;
 
+    ctl->wait_begin_ms = now_ms();
     json_object_foreach (revisions, name, revision)
         results_note(ctl, name, RESULT_PENDING, "");
     results_note_pending(ctl, &destroyed);

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/times.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/pattern_jobs.h"
@@ -280,6 +281,7 @@ static int follow(struct restart *m, const json_t *generations)
     fflush(stdout);
     if (m->ctl->options.no_block)
         return m->code;
+    m->ctl->wait_begin_ms = now_ms();
     for (size_t i = 0; i < m->targets.count; i++)
         if (!is_rolled(m, m->targets.items[i]))
             strlist_add(&at_once, m->targets.items[i]);

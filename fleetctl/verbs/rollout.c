@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include "base/cleanup.h"
+#include "base/times.h"
 #include "fleetctl/applications/arguments.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/labels.h"
@@ -171,6 +172,7 @@ static int change_and_follow(struct ctl *ctl, const struct strlist *args, enum s
     code = read_revisions(ctl, &names, goals);
     if (code != CTL_EXIT_DONE)
         return code;
+    ctl->wait_begin_ms = now_ms();
     code = rollout_wait(ctl, step == ROLLBACK ? ROLLOUT_KIND_ROLLBACK : ROLLOUT_KIND_UPDATE, goals);
     return code == CTL_EXIT_DONE ? delivery_wait_for_routes(ctl, &names) : code;
 }

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/name_set.h"
 #include "base/parse.h"
+#include "base/times.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
@@ -249,6 +250,7 @@ int verb_scale(struct ctl *ctl, const struct strlist *args)
     fflush(stdout);
     if (ctl->options.no_block)
         return CTL_EXIT_DONE;
+    ctl->wait_begin_ms = now_ms();
     follow(&s, WAIT_DESTROY, &s.before, &s.after);
     follow(&s, WAIT_LOAD, &s.after, &s.before);
     follow(&s, WAIT_START, &s.after, &s.before);

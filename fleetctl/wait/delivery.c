@@ -37,7 +37,7 @@ static bool is_pending(const json_t *answer)
 
 static uint64_t deadline_of(const struct ctl *ctl)
 {
-    return ctl->options.no_block ? 0 : now_ms() + (ctl->options.deadline_ms ?: WAIT_DEFAULT_MS);
+    return ctl->options.no_block ? 0 : wait_deadline_ms(ctl, WAIT_DEFAULT_MS);
 }
 
 /* Reads RESOURCE/NAME until nothing in it is pending, or until the deadline. -EINTR: interrupted. */

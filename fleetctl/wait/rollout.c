@@ -523,8 +523,7 @@ static int wait_for_all(struct ctl *ctl, enum rollout_kind kind, const json_t *r
                          .taken_back = json_object(),
                          .log = {.ctl = ctl}};
     const struct wait_companion companion = {.log = &f.log, .look = look_meanwhile, .data = &f};
-    const uint64_t deadline_ms =
-        ctl->options.deadline_ms > 0 ? now_ms() + ctl->options.deadline_ms : UINT64_MAX;
+    const uint64_t deadline_ms = wait_deadline_ms(ctl, UINT64_MAX);
     struct interrupt interrupt;
     int code = CTL_EXIT_DONE;
 

@@ -3,12 +3,15 @@
 
 #include "fleetctl/wait/unit_warnings.h"
 
+#include <sys/param.h>
+
 #include "base/alloc.h"
 #include "base/times.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/retry.h"
+#include "fleetctl/wait/wait.h"
 #include "units/requirements.h"
 
 #define PROBES_MS  6000u
@@ -49,7 +52,7 @@ static int print_unit(struct ctl *ctl, const char *name, uint64_t deadline_ms)
 
 void unit_warnings_print(struct ctl *ctl, const struct apply_files *files)
 {
-    const uint64_t deadline_ms = now_ms() + PROBES_MS;
+    const uint64_t deadline_ms = MIN(now_ms() + PROBES_MS, wait_deadline_ms(ctl, PROBES_MS));
     struct interrupt interrupt;
 
     fflush(stdout);

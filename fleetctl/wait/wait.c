@@ -350,13 +350,18 @@ static int wait_all(struct waiter *w)
     return w->exit_code;
 }
 
-static uint64_t deadline_of(const struct ctl_options *o, uint64_t start_ms)
+uint64_t wait_deadline_ms(const struct ctl *ctl, uint64_t default_ms)
 {
-    if (o->deadline_ms > 0)
-        return start_ms + o->deadline_ms;
+    if (ctl->options.deadline_ms > 0)
+        return (ctl->wait_begin_ms ?: now_ms()) + ctl->options.deadline_ms;
+    return default_ms == UINT64_MAX ? UINT64_MAX : now_ms() + default_ms;
+}
+
+static uint64_t default_ms_of(const struct ctl_options *o)
+{
     if (o->block_attempts < 0)
         return UINT64_MAX;
-    return start_ms + (o->block_attempts > 0 ? (uint64_t)o->block_attempts * 2000 : WAIT_DEFAULT_MS);
+    return o->block_attempts > 0 ? (uint64_t)o->block_attempts * 2000 : WAIT_DEFAULT_MS;
 }
 
 /* Waits for the goal in 'w'. */
@@ -369,7 +374,7 @@ static int wait_for(struct waiter w, const struct strlist *names)
     w.retry = (struct retry){.limit_ms = RETRY_TIMEOUT_MS, .pause_ms = RETRY_PAUSE_MS};
     w.reasons = json_object();
     w.last = json_object();
-    w.deadline_ms = deadline_of(&ctl->options, now);
+    w.deadline_ms = wait_deadline_ms(ctl, default_ms_of(&ctl->options));
     w.next_note_ms = now + FIRST_NOTE_MS;
     w.scheduler_ms = now + (w.aim.what == WAIT_STOP ? SCHEDULER_STOP_MS : SCHEDULER_MS);
     for (size_t i = 0; i < names->count; i++)

@@ -24,6 +24,10 @@ enum wait_for {
     WAIT_ELSEWHERE, /* Only for the last two functions. */
 };
 
+/* The end of a wait that begins now: the --deadline, or without that option 'default_ms' from now.
+ * UINT64_MAX means no limit, for both. */
+uint64_t wait_deadline_ms(const struct ctl *ctl, uint64_t default_ms);
+
 /* 'generations' is name -> the generation of the change. Appends units that have reached the goal to
  * 'done', which may be NULL. Returns an enum ctl_exit: CTL_EXIT_DONE if all have. */
 int wait_for_units(struct ctl *ctl, enum wait_for what, const struct strlist *names,

@@ -85,6 +85,19 @@ def test_a_route_that_the_proxies_lack_is_no_success(b: Bench) -> None:
         b.expect(["apply", "web.service"], status, ["unchanged"], [f"Not all proxies serve http://a.test: {state}\n"])
 
 
+def test_all_waits_of_a_command_have_one_deadline(b: Bench) -> None:
+    """The rollout uses up the time, so the URL is read once."""
+    for verb in ("apply", "rollback", "resume"):
+        b.fake.reset()
+        applies(b, "web.service", 2)
+        b.file("web.service", f"{SERVICE}[X-Fleet]\nAnnounce=80\nPublish=http://a.test\n")
+        b.fake.on("POST", "/rollouts", status=204)
+        b.fake.on("GET", "/rollouts/web.service", sleep=0.5, json=rollout("web.service", 2, "done"))
+        b.fake.on("GET", "/urls/web.service", json={"urls": [{"url": "http://a.test", "state": "pending", "reason": "soon"}]})
+        b.expect([verb, "--deadline=400ms", "web.service"], 1, None, ["Not all proxies serve http://a.test: soon\n"])
+        assert len(b.fake.requests("GET", "/urls/web.service")) == 1, verb
+
+
 def test_a_silent_machine_hides_no_failure(b: Bench) -> None:
     silent = {"name": "web@1.service", "updated": False, "state": "unheard", "reason": "fleetd does not respond on node1"}
     b.file("db.service", SERVICE)
