@@ -166,6 +166,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/wait/delivery.c fleetctl/wait/delivery.h \
 	fleetctl/wait/failed_run.c fleetctl/wait/failed_run.h \
 	fleetctl/wait/failure_log.c fleetctl/wait/failure_log.h \
+	fleetctl/wait/goals.c fleetctl/wait/goals.h \
 	fleetctl/wait/interrupt.c fleetctl/wait/interrupt.h \
 	fleetctl/wait/remaining.c fleetctl/wait/remaining.h \
 	fleetctl/wait/results.c fleetctl/wait/results.h \

@@ -11,7 +11,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/times.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/client/endpoint.h"
 #include "fleetctl/credentials/value.h"
@@ -19,8 +18,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/delivery.h"
-#include "fleetctl/wait/rollout.h"
-#include "fleetctl/wait/wait.h"
+#include "fleetctl/wait/goals.h"
 #include "units/credentials/uses.h"
 
 #define ALL_MACHINES "*"
@@ -108,25 +106,12 @@ static int say_unreachable(const struct ctl *ctl, const json_t *unit)
     return ctl->options.no_block ? CTL_EXIT_DONE : CTL_EXIT_UNKNOWN;
 }
 
-static int await_moves(struct ctl *ctl, const json_t *answer)
-{
-    _cleanup_(strlist_done) struct strlist names = {0};
-
-    JSON_FOREACH (name, json_object_get(answer, "moves"))
-        if (json_is_string(name))
-            strlist_add(&names, json_string_value(name));
-    for (size_t i = 0; i < names.count; i++)
-        print_line("Unit %s must leave its machine", names.items[i]);
-    fflush(stdout);
-    return names.count > 0 && !ctl->options.no_block ? wait_until_elsewhere(ctl, &names, NULL)
-                                                     : CTL_EXIT_DONE;
-}
-
 static int follow(struct ctl *ctl, const json_t *answer)
 {
-    _cleanup_(json_decrefp) json_t *revisions = json_object();
+    _cleanup_(goals_done) struct goals goals = {0};
     int code = CTL_EXIT_DONE;
 
+    goals_init(&goals, ctl, ROLLOUT_KIND_RESTART);
     print_outcome(answer);
     JSON_FOREACH (unit, json_object_get(answer, "units")) {
         const char *name = ctl_api_text(unit, "name");
@@ -135,7 +120,7 @@ static int follow(struct ctl *ctl, const json_t *answer)
         if (revision != NULL && ctl->options.no_block)
             print_line("Unit %s is being restarted (fleetctl list-rollouts shows the progress)", name);
         else if (revision != NULL)
-            json_object_set(revisions, name, revision);
+            goals_add_rollout(&goals, name, json_integer_value(revision));
         else if (json_object_get(unit, "unreachable") != NULL)
             code = say_unreachable(ctl, unit);
         else if (ctl_api_flag(unit, "outdated"))
@@ -145,11 +130,13 @@ static int follow(struct ctl *ctl, const json_t *answer)
         else if (ctl_api_flag(answer, "valueChanged"))
             print_line("Unit %s gets the value at its next start", name);
     }
-    ctl->wait_begin_ms = now_ms();
-    code = rollout_worse_status(code, await_moves(ctl, answer));
-    if (code == CTL_EXIT_INTERRUPTED || json_object_size(revisions) == 0)
-        return code;
-    return rollout_worse_status(code, rollout_wait(ctl, ROLLOUT_KIND_RESTART, revisions));
+    JSON_FOREACH (name, json_object_get(answer, "moves"))
+        if (json_is_string(name)) {
+            print_line("Unit %s must leave its machine", json_string_value(name));
+            goals_add(&goals, GOAL_MOVED, json_string_value(name));
+        }
+    fflush(stdout);
+    return goals_wait(&goals, code);
 }
 
 /* An invalid name is neither printed nor sent: the user may have typed the secret instead. */

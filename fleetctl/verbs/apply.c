@@ -6,19 +6,14 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/times.h"
 #include "fleetctl/changes/apply_report.h"
 #include "fleetctl/changes/apply_request.h"
-#include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
-#include "fleetctl/wait/delivery.h"
+#include "fleetctl/wait/goals.h"
 #include "fleetctl/wait/remaining.h"
 #include "fleetctl/wait/results.h"
-#include "fleetctl/wait/rollout.h"
-#include "fleetctl/wait/unit_warnings.h"
-#include "fleetctl/wait/wait.h"
 #include "units/name.h"
 #include "units/requirements.h"
 
@@ -94,7 +89,7 @@ static bool print_trouble(const struct ctl *ctl, const json_t *unit)
     return failure[0] == '\0';
 }
 
-/* Returns false if the real command would wait for the rollout, and so fail. */
+/* Says that the rollout would pause. Returns false if the real command would wait for it, and so fail. */
 static bool print_pause(const struct ctl *ctl, const json_t *unit)
 {
     const char *name = ctl_api_text(unit, "name"),
@@ -158,7 +153,8 @@ static bool print_unchanged(const struct ctl *ctl, const json_t *unit)
     return print_trouble(ctl, unit);
 }
 
-/* The response to a repeated request has no action, and the present state: a job may have ended since. */
+/* Whether the unit is a job that an earlier attempt of this request has started. The response to a repeated
+ * request has no action, and the present state: the job may have ended since. */
 static bool is_repeated_job(const struct apply_files *files, const json_t *unit)
 {
     const struct apply_file *file = apply_files_find(files, ctl_api_text(unit, "name"));
@@ -171,7 +167,8 @@ static bool is_repeated_job(const struct apply_files *files, const json_t *unit)
     return r->job.run_once && (r->has_replicas || !unit_name_is_template(file->name));
 }
 
-/* After a restore, an unchanged unit may have waited for the files that this command has uploaded. */
+/* Whether this command has uploaded a file of the unit. After a restore, an unchanged unit may wait for one.
+ */
 static bool got_its_files(const struct ctl *ctl, const struct apply_files *files, const char *name)
 {
     const struct apply_file *file = apply_files_find(files, name);
@@ -184,24 +181,25 @@ static bool got_its_files(const struct ctl *ctl, const struct apply_files *files
 
 /* Prints what happens to each unit, and collects what to wait for. Returns the exit status for unchanged
  * units. */
-static int sort_replies(const struct ctl *ctl, const struct apply_files *files, const json_t *replies,
-                        json_t *revisions, struct strlist *started, struct strlist *destroyed)
+static int sort_replies(struct goals *goals, const struct apply_files *files, const json_t *replies)
 {
+    const struct ctl *ctl = goals->ctl;
     bool good = true;
 
     JSON_FOREACH (unit, replies) {
         const char *name = ctl_api_text(unit, "name"), *action = ctl_api_text(unit, "action"),
                    *state = ctl_api_text(unit, "desiredState");
-        json_t *revision = json_object_get(unit, "revision");
 
         if (ctl_api_flag(unit, "destroyed")) {
-            strlist_add(destroyed, name);
+            goals_add(goals, GOAL_DESTROYED, name);
             continue;
         }
         print_additions(files, unit);
         print_replicas(unit);
-        if (revision != NULL)
-            json_object_set(revisions, name, revision);
+        if (streq(state, "launched") && json_object_get(unit, "restartedBy") != NULL)
+            goals_add(goals, GOAL_DEPENDENT, name);
+        if (json_object_get(unit, "revision") != NULL)
+            goals_add_rollout(goals, name, ctl_api_number(unit, "revision"));
         else if (streq(action, "unchanged") && json_object_get(unit, "restartedBy") != NULL)
             print_line("Unit %s is restarted together with %s", name, ctl_api_text(unit, "restartedBy"));
         else if (streq(state, "loaded"))
@@ -210,7 +208,7 @@ static int sort_replies(const struct ctl *ctl, const struct apply_files *files, 
                  !(streq(state, "launched") && got_its_files(ctl, files, name)))
             good = print_unchanged(ctl, unit) && good;
         else if (streq(state, "launched") || is_repeated_job(files, unit))
-            strlist_add(started, name);
+            goals_add(goals, GOAL_STARTED, name);
         else
             print_line("Unit %s is stored", name);
     }
@@ -218,25 +216,24 @@ static int sort_replies(const struct ctl *ctl, const struct apply_files *files, 
     return good ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
 }
 
-/* For a caller who does not wait. */
-static void print_revisions(const json_t *revisions)
+/* Adds the goals that follow from the options in the files. */
+static void add_file_goals(struct goals *goals, const struct apply_files *files, const json_t *replies)
 {
-    const char *name;
-    json_t *revision;
+    _cleanup_(json_decrefp) json_t *by_name = ctl_api_index(replies, "name");
 
-    json_object_foreach ((json_t *)revisions, name, revision)
-        print_line("Unit %s gets revision %" JSON_INTEGER_FORMAT
-                   " (fleetctl list-rollouts shows the progress)",
-                   name, json_integer_value(revision));
-}
+    for (size_t i = 0; i < files->count; i++) {
+        const struct apply_file *file = &files->items[i];
+        _cleanup_(requirements_freep) struct requirements *r = requirements_new(file->local->file, NULL);
+        const json_t *unit = json_object_get(by_name, file->name);
 
-/* Replaces each template by its replicas. */
-static int expand_templates(struct ctl *ctl, struct strlist *names, struct err *err)
-{
-    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
-    const int r = cluster_units_init(&stored, ctl, names->count, err);
-
-    return r < 0 ? r : cluster_units_expand_templates(&stored, names, err);
+        if (r->prepare.needed && r->era >= REQUIREMENTS_APPLICATIONS &&
+            json_object_get(unit, "revision") == NULL && streq(ctl_api_text(unit, "desiredState"), "loaded"))
+            goals_add(goals, GOAL_PREPARED, file->name);
+        if (r->service.announces || r->quadlet != NULL)
+            goals_add(goals, GOAL_PROBED, file->name);
+        if (r->publish.count > 0)
+            goals_add(goals, GOAL_PUBLISHED, file->name);
+    }
 }
 
 /* Takes the jobs from 'started' that were removed before a repeated request got its response. */
@@ -258,78 +255,22 @@ static int report_removed(const struct ctl *ctl, const struct apply_files *files
     return code;
 }
 
-/* The services of timers and sockets have no rollout, and are not started. But their preparation can fail. */
-static int await_loaded(struct ctl *ctl, const struct apply_files *files, const json_t *replies)
-{
-    _cleanup_(strlist_done) struct strlist names = {0};
-    struct err err = {0};
-    int r;
-
-    JSON_FOREACH (unit, replies) {
-        const struct apply_file *file = apply_files_find(files, ctl_api_text(unit, "name"));
-        _cleanup_(requirements_freep) struct requirements *requirements = NULL;
-
-        if (file == NULL || json_object_get(unit, "revision") != NULL ||
-            !streq(ctl_api_text(unit, "desiredState"), "loaded"))
-            continue;
-        requirements = requirements_new(file->local->file, NULL);
-        if (requirements->prepare.needed && requirements->era >= REQUIREMENTS_APPLICATIONS)
-            strlist_add(&names, file->name);
-    }
-    r = names.count > 0 ? expand_templates(ctl, &names, &err) : 0;
-    if (r < 0)
-        return ctl_fail(&err, r, "Error waiting for units");
-    return names.count > 0 ? wait_until_prepared(ctl, &names) : CTL_EXIT_DONE;
-}
-
-/* Waits for the units that systemd has restarted together with those of the rollouts. */
-static int await_dependents(struct ctl *ctl, const json_t *replies)
-{
-    _cleanup_(strlist_done) struct strlist names = {0};
-    struct err err = {0};
-    int r;
-
-    JSON_FOREACH (unit, replies)
-        if (streq(ctl_api_text(unit, "desiredState"), "launched") &&
-            json_object_get(unit, "restartedBy") != NULL)
-            strlist_add(&names, ctl_api_text(unit, "name"));
-    if (names.count == 0)
-        return CTL_EXIT_DONE;
-    r = expand_templates(ctl, &names, &err);
-    return r < 0 ? ctl_fail(&err, r, "Error waiting for units")
-                 : wait_for_units(ctl, WAIT_START, &names, NULL, NULL);
-}
-
 static int follow(struct ctl *ctl, const struct apply_files *files, const json_t *replies)
 {
-    _cleanup_(json_decrefp) json_t *revisions = json_object();
-    _cleanup_(strlist_done) struct strlist started = {0}, destroyed = {0};
-    int code = sort_replies(ctl, files, replies, revisions, &started, &destroyed), r;
-    struct err err = {0};
-    const char *name;
-    json_t *revision;
+    _cleanup_(goals_done) struct goals goals = {0};
+    int code;
 
-    ctl->wait_begin_ms = now_ms();
-    json_object_foreach (revisions, name, revision)
-        results_note(ctl, name, RESULT_PENDING, "");
-    results_note_pending(ctl, &destroyed);
-    if (ctl->options.no_block) {
-        results_note_pending(ctl, &started);
-        print_revisions(revisions);
-        return code;
-    }
-    code = rollout_worse_status(code, report_removed(ctl, files, replies, &started));
-    r = started.count > 0 ? expand_templates(ctl, &started, &err) : 0;
-    if (r < 0) {
-        code = ctl_fail(&err, r, "Error waiting for units");
-        results_note_pending(ctl, &started);
-        strlist_done(&started);
-    }
-    code = rollout_worse_status(code, rollout_wait_with_units(ctl, revisions, &started, &destroyed));
-    if (code == CTL_EXIT_DONE)
-        code = await_dependents(ctl, replies);
-    return code == CTL_EXIT_INTERRUPTED ? code
-                                        : rollout_worse_status(code, await_loaded(ctl, files, replies));
+    goals_init(&goals, ctl, ROLLOUT_KIND_UPDATE);
+    code = sort_replies(&goals, files, replies);
+    add_file_goals(&goals, files, replies);
+    JSON_FOREACH (unit, replies)
+        if (ctl->options.no_block && json_object_get(unit, "revision") != NULL)
+            print_line("Unit %s gets revision %" JSON_INTEGER_FORMAT
+                       " (fleetctl list-rollouts shows the progress)",
+                       ctl_api_text(unit, "name"), ctl_api_number(unit, "revision"));
+    if (!ctl->options.no_block)
+        code = rollout_worse_status(code, report_removed(ctl, files, replies, &goals.units[GOAL_STARTED]));
+    return goals_wait(&goals, code);
 }
 
 /* Reads the files, and sends the request. Returns CTL_EXIT_DONE if the cluster has accepted it. */
@@ -373,10 +314,6 @@ int verb_apply(struct ctl *ctl, const struct strlist *args)
         print_command(ctl, args, request.change.version);
     } else if (is_accepted) {
         code = follow(ctl, &request.files, request.change.replies);
-        if (!ctl->options.no_block && (code == CTL_EXIT_DONE || code == CTL_EXIT_FAILED))
-            unit_warnings_print(ctl, &request.files);
-        if (code == CTL_EXIT_DONE)
-            code = delivery_wait_for_urls(ctl, &request.files);
     }
     apply_report_end(ctl, is_accepted ? &request.change : NULL, code);
     return code;

@@ -9,7 +9,6 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "base/times.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/pattern_jobs.h"
@@ -17,8 +16,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/local_names.h"
 #include "fleetctl/verbs.h"
-#include "fleetctl/wait/rollout.h"
-#include "fleetctl/wait/wait.h"
+#include "fleetctl/wait/goals.h"
 #include "units/name.h"
 
 struct restart {
@@ -252,7 +250,8 @@ static void say_paused(const struct restart *m)
     }
 }
 
-/* A pattern means only the units that can be restarted. */
+/* Names the units that the cluster has left as they are. That is no error for a unit that a pattern matches.
+ */
 static void say_failures(struct restart *m)
 {
     const char *name;
@@ -269,8 +268,11 @@ static void say_failures(struct restart *m)
 
 static int follow(struct restart *m, const json_t *generations)
 {
-    struct strlist done = {0}, at_once = {0};
+    _cleanup_(strlist_done) struct strlist done = {0}, at_once = {0};
+    _cleanup_(goals_done) struct goals goals = {0};
     int code = CTL_EXIT_DONE, later;
+    const char *name;
+    json_t *revision;
 
     for (size_t i = 0; i < m->notes.count; i++)
         print_error("%s", m->notes.items[i]);
@@ -281,7 +283,9 @@ static int follow(struct restart *m, const json_t *generations)
     fflush(stdout);
     if (m->ctl->options.no_block)
         return m->code;
-    m->ctl->wait_begin_ms = now_ms();
+    goals_init(&goals, m->ctl, ROLLOUT_KIND_RESTART);
+    json_object_foreach (m->revisions, name, revision)
+        goals_add_rollout(&goals, name, json_integer_value(revision));
     for (size_t i = 0; i < m->targets.count; i++)
         if (!is_rolled(m, m->targets.items[i]))
             strlist_add(&at_once, m->targets.items[i]);
@@ -290,12 +294,10 @@ static int follow(struct restart *m, const json_t *generations)
     for (size_t i = 0; i < done.count; i++)
         if (!strlist_has(&m->loaded, done.items[i]) && !output_is_seen_together())
             print_error("Unit(%s) was restarted.", done.items[i]);
-    strlist_done(&done);
-    strlist_done(&at_once);
     if (code == CTL_EXIT_INTERRUPTED)
         return code;
-    later = rollout_wait(m->ctl, ROLLOUT_KIND_RESTART, m->revisions);
-    code = later > code ? later : code;
+    later = goals_wait(&goals, CTL_EXIT_DONE);
+    code = later > code ? later : code; /* A unit that may run on a silent machine outranks a failure. */
     return code != CTL_EXIT_DONE ? code : m->code;
 }
 

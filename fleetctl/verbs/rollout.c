@@ -3,15 +3,13 @@
 #include <config.h>
 
 #include "base/cleanup.h"
-#include "base/times.h"
 #include "fleetctl/applications/arguments.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/labels.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
-#include "fleetctl/wait/delivery.h"
-#include "fleetctl/wait/rollout.h"
+#include "fleetctl/wait/goals.h"
 
 enum step { PAUSE, RESUME, ROLLBACK };
 
@@ -143,9 +141,12 @@ static int change(struct ctl *ctl, struct strlist *names, enum step step)
     return r == -ENOENT ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
 }
 
-/* The revisions that the units have now. */
-static int read_revisions(struct ctl *ctl, const struct strlist *names, json_t *ret)
+/* Waits for the revisions that the units have now. */
+static int follow(struct ctl *ctl, const struct strlist *names, enum rollout_kind kind)
 {
+    _cleanup_(goals_done) struct goals goals = {0};
+
+    goals_init(&goals, ctl, kind);
     for (size_t i = 0; i < names->count; i++) {
         _cleanup_(json_decrefp) json_t *rollout = NULL;
         struct err err = {0};
@@ -153,15 +154,15 @@ static int read_revisions(struct ctl *ctl, const struct strlist *names, json_t *
 
         if (r < 0)
             return ctl_fail(&err, r, "Error retrieving the rollout of %s", names->items[i]);
-        json_object_set(ret, names->items[i], json_object_get(rollout, "revision"));
+        goals_add_rollout(&goals, names->items[i], ctl_api_number(rollout, "revision"));
+        goals_add(&goals, GOAL_PUBLISHED, names->items[i]);
     }
-    return CTL_EXIT_DONE;
+    return goals_wait(&goals, CTL_EXIT_DONE);
 }
 
 static int change_and_follow(struct ctl *ctl, const struct strlist *args, enum step step)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
-    _cleanup_(json_decrefp) json_t *goals = json_object();
     int code = find_units(ctl, args, step, &names);
 
     if (code != CTL_EXIT_DONE || names.count == 0)
@@ -169,12 +170,7 @@ static int change_and_follow(struct ctl *ctl, const struct strlist *args, enum s
     code = change(ctl, &names, step);
     if (code != CTL_EXIT_DONE || ctl->options.no_block)
         return code;
-    code = read_revisions(ctl, &names, goals);
-    if (code != CTL_EXIT_DONE)
-        return code;
-    ctl->wait_begin_ms = now_ms();
-    code = rollout_wait(ctl, step == ROLLBACK ? ROLLOUT_KIND_ROLLBACK : ROLLOUT_KIND_UPDATE, goals);
-    return code == CTL_EXIT_DONE ? delivery_wait_for_routes(ctl, &names) : code;
+    return follow(ctl, &names, step == ROLLBACK ? ROLLOUT_KIND_ROLLBACK : ROLLOUT_KIND_UPDATE);
 }
 
 int verb_pause(struct ctl *ctl, const struct strlist *args)

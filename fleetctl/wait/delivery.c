@@ -13,7 +13,6 @@
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/rollout.h"
 #include "fleetctl/wait/wait.h"
-#include "units/requirements.h"
 
 #define POLL_MS 250u
 
@@ -124,18 +123,4 @@ int delivery_wait_for_routes(struct ctl *ctl, const struct strlist *units)
             code = rollout_worse_status(code, print_url(ctl, units->items[i], url));
     }
     return code;
-}
-
-int delivery_wait_for_urls(struct ctl *ctl, const struct apply_files *files)
-{
-    _cleanup_(strlist_done) struct strlist units = {0};
-
-    for (size_t i = 0; i < files->count; i++) {
-        const struct apply_file *file = &files->items[i];
-        _cleanup_(requirements_freep) struct requirements *r = requirements_new(file->local->file, NULL);
-
-        if (r->publish.count > 0)
-            strlist_add(&units, file->name);
-    }
-    return delivery_wait_for_routes(ctl, &units);
 }

@@ -2,13 +2,10 @@
 /* Waits until units run with the present value of a credential. The functions return an enum ctl_exit. */
 #pragma once
 
-#include "fleetctl/changes/apply_files.h"
 #include "fleetctl/ctl.h"
 
-/* For a caller without a role, which cannot follow rollouts. */
+/* Waits for all units of the credential. It serves a caller without a role, which cannot follow rollouts. */
 int delivery_wait(struct ctl *ctl, const char *credential);
 
 /* Waits until the proxies have the routes of these units, unless --no-block is given, and prints the URLs. */
 int delivery_wait_for_routes(struct ctl *ctl, const struct strlist *units);
-/* The same for the files that have Publish=. */
-int delivery_wait_for_urls(struct ctl *ctl, const struct apply_files *files);

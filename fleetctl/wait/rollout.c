@@ -12,25 +12,12 @@
 #include "base/times.h"
 #include "fleetctl/client/old_texts.h"
 #include "fleetctl/output/output.h"
-#include "fleetctl/wait/failure_log.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/unit_outcome.h"
 
 #define ROUND_MS 1000 /* How often progress is read. */
-
-struct follower {
-    struct ctl *ctl;
-    enum rollout_kind kind;
-    json_t *goals;      /* Name -> the revision to wait for. */
-    json_t *said;       /* Name -> the last line about its progress. */
-    json_t *taken_back; /* Name -> "revision 3 failed; rolled back to revision 2". */
-    struct failure_log log;
-    uint64_t next_look_ms;
-    bool is_interrupted;
-    int code;
-};
 
 int rollout_worse_status(int a, int b)
 {
@@ -41,14 +28,14 @@ int rollout_worse_status(int a, int b)
 }
 
 /* The unit's goal is reached, or will not be. Frees 'name', which is a key of 'goals'. */
-static void finish(struct follower *f, const char *name, int code, const char *reason)
+static void finish(struct rollout_follower *f, const char *name, int code, const char *reason)
 {
     results_note(f->ctl, name, result_of_exit(code), reason);
     json_object_del(f->goals, name);
     f->code = rollout_worse_status(f->code, code);
 }
 
-static void say_progress(struct follower *f, const char *name, const json_t *rollout)
+static void say_progress(struct rollout_follower *f, const char *name, const json_t *rollout)
 {
     static const char *const done[] = {[ROLLOUT_KIND_UPDATE] = "updated and healthy",
                                        [ROLLOUT_KIND_RESTART] = "restarted",
@@ -94,7 +81,7 @@ static size_t say_unplaced(struct ctl *ctl, json_t *names)
 
 /* Says more about an instance that has failed. Nothing about a replica that "scale" has removed since, and
  * nothing if the journal is that of the older revision. */
-static void tell_more(struct follower *f, const json_t *rollout, const json_t *instance,
+static void tell_more(struct rollout_follower *f, const json_t *rollout, const json_t *instance,
                       const char *machine_id)
 {
     const char *name = ctl_api_text(instance, "name");
@@ -107,8 +94,8 @@ static void tell_more(struct follower *f, const json_t *rollout, const json_t *i
         failure_log_print_journal(f->ctl, name, machine_id, rollout);
 }
 
-/* An older fleetd names no failed instances, except in the reason. */
-static void tell_failed(struct follower *f, const json_t *rollout)
+/* Says more about each failed instance. An older fleetd names them only in the reason. */
+static void tell_failed(struct rollout_follower *f, const json_t *rollout)
 {
     JSON_FOREACH (instance, json_object_get(rollout, "failed"))
         tell_more(f, rollout, instance, ctl_api_text(instance, "machineID"));
@@ -130,7 +117,7 @@ static bool is_failing(struct ctl *ctl, const char *name)
 
 /* Reports the failures of a rollout that goes on in spite of them. After Ctrl-C, also those that the leader
  * has not judged yet. */
-static void tell_failing(struct follower *f, const char *name, const json_t *rollout)
+static void tell_failing(struct rollout_follower *f, const char *name, const json_t *rollout)
 {
     const json_t *instances = json_object_get(rollout, "units");
     size_t asked = 0;
@@ -173,7 +160,7 @@ static json_int_t find_healthy(const json_t *history, json_int_t before, const c
 }
 
 /* Whether "rollback" has a content to go back to. */
-static bool has_earlier(struct follower *f, const char *name, const json_t *rollout)
+static bool has_earlier(struct rollout_follower *f, const char *name, const json_t *rollout)
 {
     _cleanup_(json_decrefp) json_t *history = NULL;
 
@@ -195,7 +182,7 @@ static json_t *find_homeless(const json_t *rollout)
     return names;
 }
 
-/* For a unit that has never been healthy. */
+/* Names the machines on which a unit has failed that has never been healthy. */
 static void say_failed_start(struct ctl *ctl, const json_t *rollout)
 {
     size_t count = 0;
@@ -210,7 +197,7 @@ static void say_failed_start(struct ctl *ctl, const json_t *rollout)
     }
 }
 
-static void end_paused(struct follower *f, const char *name, const json_t *rollout)
+static void end_paused(struct rollout_follower *f, const char *name, const json_t *rollout)
 {
     const char *reason = ctl_api_text(rollout, "reason");
     const bool may_go_back = has_earlier(f, name, rollout);
@@ -276,7 +263,7 @@ static json_int_t find_restored(struct ctl *ctl, const char *name, const json_t 
     return found;
 }
 
-static void say_ended(struct follower *f, const char *name, const json_t *rollout)
+static void say_ended(struct rollout_follower *f, const char *name, const json_t *rollout)
 {
     const char *reason = ctl_api_text(rollout, "reason"), *separator = reason[0] != '\0' ? "; " : "",
                *taken_back = ctl_api_text(f->taken_back, name);
@@ -296,7 +283,7 @@ static void say_ended(struct follower *f, const char *name, const json_t *rollou
     }
 }
 
-static void end_rollout(struct follower *f, const char *name, const json_t *rollout)
+static void end_rollout(struct rollout_follower *f, const char *name, const json_t *rollout)
 {
     const char *reason = ctl_api_text(rollout, "reason");
     const bool healthy = reason[0] == '\0' || ctl_api_flag(rollout, "healthy");
@@ -315,8 +302,8 @@ static void end_rollout(struct follower *f, const char *name, const json_t *roll
 }
 
 /* Follows the automatic rollback, which is the revision 'newest'. */
-static void follow_back(struct follower *f, const char *name, const json_t *history, const json_t *failed,
-                        const json_t *newest)
+static void follow_back(struct rollout_follower *f, const char *name, const json_t *history,
+                        const json_t *failed, const json_t *newest)
 {
     const json_int_t goal = ctl_api_number(failed, "revision"),
                      to = find_healthy(history, goal, ctl_api_text(newest, "hash"), true);
@@ -336,7 +323,7 @@ static void follow_back(struct follower *f, const char *name, const json_t *hist
 
 /* Whether the newest revision only restarts the awaited one, as for a new route or certificate. A restart
  * that replaces a restart may also have replaced its value. */
-static bool is_continued(const struct follower *f, const json_t *awaited, const json_t *newest)
+static bool is_continued(const struct rollout_follower *f, const json_t *awaited, const json_t *newest)
 {
     const char *hash = ctl_api_text(awaited, "hash"), *state = ctl_api_text(awaited, "state");
 
@@ -345,7 +332,7 @@ static bool is_continued(const struct follower *f, const json_t *awaited, const 
 }
 
 /* The unit has a newer revision than the one that was waited for. */
-static int explain_newer(struct follower *f, const char *name, const json_t *newest, struct err *err)
+static int explain_newer(struct rollout_follower *f, const char *name, const json_t *newest, struct err *err)
 {
     const json_int_t goal = ctl_api_number(f->goals, name);
     _cleanup_(json_decrefp) json_t *history = NULL;
@@ -371,7 +358,7 @@ static int explain_newer(struct follower *f, const char *name, const json_t *new
 }
 
 /* The rollout waits for a service or a job that will not come by itself. */
-static void end_without_need(struct follower *f, const char *name, const json_t *rollout)
+static void end_without_need(struct rollout_follower *f, const char *name, const json_t *rollout)
 {
     const json_t *need = json_object_get(rollout, "need");
     const bool is_paused = streq(ctl_api_text(rollout, "state"), "paused");
@@ -384,7 +371,7 @@ static void end_without_need(struct follower *f, const char *name, const json_t 
     finish(f, name, CTL_EXIT_FAILED, ctl_api_text(need, "reason"));
 }
 
-static void check_rollout(struct follower *f, const char *name, const json_t *rollout)
+static void check_rollout(struct rollout_follower *f, const char *name, const json_t *rollout)
 {
     const json_t *need = json_object_get(rollout, "need");
     const char *need_state = ctl_api_text(need, "state");
@@ -406,7 +393,7 @@ static void check_rollout(struct follower *f, const char *name, const json_t *ro
     }
 }
 
-static int check_unit(struct follower *f, const char *name, struct err *err)
+static int check_unit(struct rollout_follower *f, const char *name, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *rollout = NULL;
     int r = ctl_api_get(f->ctl->api, "rollouts", name, &rollout, err);
@@ -425,7 +412,7 @@ static int check_unit(struct follower *f, const char *name, struct err *err)
 }
 
 /* Waits until one of the rollouts ends, or for the next look at their progress. */
-static int wait_a_while(struct follower *f, struct err *err)
+static int wait_a_while(struct rollout_follower *f, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *body =
         json_pack("{s:[], s:s, s:i}", "units", "until", "rolled-out", "timeoutMs", ROUND_MS);
@@ -437,7 +424,7 @@ static int wait_a_while(struct follower *f, struct err *err)
     return ctl_api_call(f->ctl->api, "POST", "wait", body, ROUND_MS, NULL, err);
 }
 
-static int check_units(struct follower *f, struct err *err)
+static int check_units(struct rollout_follower *f, struct err *err)
 {
     const char *name;
     json_t *goal;
@@ -453,10 +440,10 @@ static int check_units(struct follower *f, struct err *err)
     return 0;
 }
 
-/* The companion of a wait for units. Errors are left to follow(). */
+/* The companion of a wait for units. Errors are left to rollout_follow(). */
 static int look_meanwhile(void *data)
 {
-    struct follower *f = data;
+    struct rollout_follower *f = data;
 
     if (now_ms() < f->next_look_ms)
         return 0;
@@ -465,24 +452,22 @@ static int look_meanwhile(void *data)
 }
 
 /* After Ctrl-C: reports the failures since the last look. Another Ctrl-C ends this, too. */
-static void look_a_last_time(struct follower *f)
+static void look_a_last_time(struct rollout_follower *f)
 {
     pause_ms(0); /* Receives the signal. */
     f->is_interrupted = true;
     check_units(f, &(struct err){0});
 }
 
-static void say_rest(void)
+int rollout_follow(struct rollout_follower *f)
 {
-    print_error("The rollout continues: \"fleetctl list-rollouts\" shows its progress, and \"fleetctl "
-                "pause\" pauses it.");
-}
-
-static int follow(struct follower *f, uint64_t deadline_ms)
-{
+    const uint64_t deadline_ms = wait_deadline_ms(f->ctl, UINT64_MAX);
     struct retry retry = {.limit_ms = RETRY_TIMEOUT_MS, .pause_ms = RETRY_PAUSE_MS};
+    struct interrupt interrupt;
+    int code = CTL_EXIT_DONE;
 
-    while (json_object_size(f->goals) > 0) {
+    interrupt_begin(&interrupt, f->ctl->api);
+    while (code == CTL_EXIT_DONE && json_object_size(f->goals) > 0) {
         struct err err = {0};
         int r = check_units(f, &err);
 
@@ -496,63 +481,48 @@ static int follow(struct follower *f, uint64_t deadline_ms)
             if (retry.waits == 0)
                 look_a_last_time(f);
             print_error("Interrupted: no longer waiting.");
-            say_rest();
-            return CTL_EXIT_INTERRUPTED;
-        }
-        if (r < 0) {
-            ctl_fail(&err, r, "Error waiting for rollouts");
-            say_rest();
-            return CTL_EXIT_FAILED;
-        }
-        if (json_object_size(f->goals) > 0 && now_ms() >= deadline_ms) {
-            print_error("Timed out waiting for rollouts.");
-            say_rest();
-            return CTL_EXIT_FAILED;
+            code = CTL_EXIT_INTERRUPTED;
+        } else if (r < 0) {
+            code = ctl_fail(&err, r, "Error waiting for rollouts");
+        } else if (json_object_size(f->goals) > 0 && now_ms() >= deadline_ms) {
+            code = ctl_error("Timed out waiting for rollouts.");
         }
     }
-    return f->code;
+    if (code != CTL_EXIT_DONE)
+        print_error("The rollout continues: \"fleetctl list-rollouts\" shows its progress, and \"fleetctl "
+                    "pause\" pauses it.");
+    interrupt_end(&interrupt, f->ctl->api);
+    return code != CTL_EXIT_DONE ? code : f->code;
 }
 
-static int wait_for_all(struct ctl *ctl, enum rollout_kind kind, const json_t *revisions,
-                        const struct strlist *started, const struct strlist *destroyed)
+int rollout_follow_beside(struct rollout_follower *f, enum wait_for what, const struct strlist *units)
 {
-    struct follower f = {.ctl = ctl,
-                         .kind = kind,
-                         .goals = json_copy((json_t *)revisions),
-                         .said = json_object(),
-                         .taken_back = json_object(),
-                         .log = {.ctl = ctl}};
-    const struct wait_companion companion = {.log = &f.log, .look = look_meanwhile, .data = &f};
-    const uint64_t deadline_ms = wait_deadline_ms(ctl, UINT64_MAX);
+    const int code =
+        wait_for_units_with(f->ctl, what, units, &(struct wait_companion){&f->log, look_meanwhile, f});
     struct interrupt interrupt;
-    int code = CTL_EXIT_DONE;
 
-    if (started->count > 0)
-        code = wait_for_units_with(ctl, WAIT_START, started, &companion);
-    if (destroyed->count > 0 && code != CTL_EXIT_INTERRUPTED)
-        code = rollout_worse_status(code, wait_for_units_with(ctl, WAIT_DESTROY, destroyed, &companion));
-    interrupt_begin(&interrupt, ctl->api);
-    if (code == CTL_EXIT_INTERRUPTED)
-        look_a_last_time(&f);
-    else
-        code = rollout_worse_status(code, follow(&f, deadline_ms));
-    interrupt_end(&interrupt, ctl->api);
-    json_decref(f.goals);
-    json_decref(f.said);
-    json_decref(f.taken_back);
-    failure_log_done(&f.log);
+    if (code != CTL_EXIT_INTERRUPTED)
+        return code;
+    interrupt_begin(&interrupt, f->ctl->api);
+    look_a_last_time(f);
+    interrupt_end(&interrupt, f->ctl->api);
     return code;
 }
 
-int rollout_wait(struct ctl *ctl, enum rollout_kind kind, const json_t *revisions)
+void rollout_follower_init(struct rollout_follower *f, struct ctl *ctl, enum rollout_kind kind)
 {
-    const struct strlist none = {0};
-
-    return wait_for_all(ctl, kind, revisions, &none, &none);
+    *f = (struct rollout_follower){.ctl = ctl,
+                                   .kind = kind,
+                                   .goals = json_object(),
+                                   .said = json_object(),
+                                   .taken_back = json_object(),
+                                   .log = {.ctl = ctl}};
 }
 
-int rollout_wait_with_units(struct ctl *ctl, const json_t *revisions, const struct strlist *started,
-                            const struct strlist *destroyed)
+void rollout_follower_done(struct rollout_follower *f)
 {
-    return wait_for_all(ctl, ROLLOUT_KIND_UPDATE, revisions, started, destroyed);
+    json_decref(f->goals);
+    json_decref(f->said);
+    json_decref(f->taken_back);
+    failure_log_done(&f->log);
 }

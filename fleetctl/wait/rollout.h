@@ -4,19 +4,31 @@
 
 #include <jansson.h>
 
-#include "fleetctl/ctl.h"
+#include "fleetctl/wait/wait.h"
 
 /* The command that has begun the rollouts. It chooses the words for their progress and their end. */
 enum rollout_kind { ROLLOUT_KIND_UPDATE, ROLLOUT_KIND_RESTART, ROLLOUT_KIND_ROLLBACK };
 
-/* 'revisions' is name -> the number of the revision to wait for. Returns an enum ctl_exit: CTL_EXIT_DONE if
- * all instances of all units are healthy with it. */
-int rollout_wait(struct ctl *ctl, enum rollout_kind kind, const json_t *revisions);
+struct rollout_follower {
+    struct ctl *ctl;
+    enum rollout_kind kind;
+    json_t *goals;      /* Name -> the revision to wait for. */
+    json_t *said;       /* Name -> the last line about its progress. */
+    json_t *taken_back; /* Name -> "revision 3 failed; rolled back to revision 2". */
+    struct failure_log log;
+    uint64_t next_look_ms;
+    bool is_interrupted;
+    int code;
+};
 
-/* For "apply": also waits for units that start without a rollout, and for destroyed ones. Each failure is
- * reported at once, with its journal entries. */
-int rollout_wait_with_units(struct ctl *ctl, const json_t *revisions, const struct strlist *started,
-                            const struct strlist *destroyed);
+void rollout_follower_init(struct rollout_follower *f, struct ctl *ctl, enum rollout_kind kind);
+void rollout_follower_done(struct rollout_follower *f);
+
+/* Returns an enum ctl_exit: CTL_EXIT_DONE if all instances are healthy with the revisions in 'goals'. */
+int rollout_follow(struct rollout_follower *f);
+
+/* Like wait_for_units(), but looks at the rollouts meanwhile. Reports each failure with its journal. */
+int rollout_follow_beside(struct rollout_follower *f, enum wait_for what, const struct strlist *units);
 
 /* Combines two exit statuses. The higher one counts, but a silent machine does not hide a failure. */
 int rollout_worse_status(int a, int b);

@@ -6,13 +6,13 @@
 #include <sys/param.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetctl/output/listing.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/wait.h"
-#include "units/requirements.h"
 
 #define PROBES_MS  6000u
 #define COPIES_MAX 5u /* With warnings, for one file. */
@@ -50,20 +50,15 @@ static int print_unit(struct ctl *ctl, const char *name, uint64_t deadline_ms)
     return r;
 }
 
-void unit_warnings_print(struct ctl *ctl, const struct apply_files *files)
+void unit_warnings_print(struct ctl *ctl, const struct strlist *units)
 {
     const uint64_t deadline_ms = MIN(now_ms() + PROBES_MS, wait_deadline_ms(ctl, PROBES_MS));
     struct interrupt interrupt;
 
     fflush(stdout);
     interrupt_begin(&interrupt, ctl->api);
-    for (size_t i = 0; i < files->count; i++) {
-        _cleanup_(requirements_freep) struct requirements *r =
-            requirements_new(files->items[i].local->file, NULL);
-
-        if ((r->service.announces || r->quadlet != NULL) &&
-            print_unit(ctl, files->items[i].name, deadline_ms) < 0)
+    for (size_t i = 0; i < units->count; i++)
+        if (print_unit(ctl, units->items[i], deadline_ms) < 0)
             break;
-    }
     interrupt_end(&interrupt, ctl->api);
 }

@@ -2,8 +2,8 @@
 /* Prints the machines' warnings about applied units, such as that an announced port leads nowhere. */
 #pragma once
 
-#include "fleetctl/changes/apply_files.h"
+#include "fleetctl/ctl.h"
 
 /* Waits some seconds at most for the first probes. The units have their results already, so an error or
  * Ctrl-C only ends the output. */
-void unit_warnings_print(struct ctl *ctl, const struct apply_files *files);
+void unit_warnings_print(struct ctl *ctl, const struct strlist *units);

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/wait/goals.h"
+
+#include "base/times.h"
+#include "fleetctl/changes/cluster_units.h"
+#include "fleetctl/wait/delivery.h"
+#include "fleetctl/wait/results.h"
+#include "fleetctl/wait/unit_warnings.h"
+#include "fleetctl/wait/wait.h"
+
+static const struct {
+    enum ctl_exit worst; /* The goals are skipped if the exit status is higher already. */
+    bool expands;        /* A template stands for its replicas. */
+} kinds[GOAL_KIND_COUNT] = {
+    [GOAL_STARTED] = {CTL_EXIT_UNKNOWN, true}, [GOAL_DESTROYED] = {CTL_EXIT_UNKNOWN, false},
+    [GOAL_MOVED] = {CTL_EXIT_UNKNOWN, false},  [GOAL_ROLLED_OUT] = {CTL_EXIT_UNKNOWN, false},
+    [GOAL_DEPENDENT] = {CTL_EXIT_DONE, true},  [GOAL_PREPARED] = {CTL_EXIT_UNKNOWN, true},
+    [GOAL_PROBED] = {CTL_EXIT_FAILED, false},  [GOAL_PUBLISHED] = {CTL_EXIT_DONE, false},
+};
+
+void goals_init(struct goals *goals, struct ctl *ctl, enum rollout_kind kind)
+{
+    *goals = (struct goals){.ctl = ctl};
+    rollout_follower_init(&goals->rollouts, ctl, kind);
+    ctl->wait_begin_ms = now_ms();
+}
+
+void goals_done(struct goals *goals)
+{
+    for (size_t i = 0; i < GOAL_KIND_COUNT; i++)
+        strlist_done(&goals->units[i]);
+    rollout_follower_done(&goals->rollouts);
+}
+
+void goals_add(struct goals *goals, enum goal_kind kind, const char *unit)
+{
+    strlist_add(&goals->units[kind], unit);
+}
+
+void goals_add_rollout(struct goals *goals, const char *unit, json_int_t revision)
+{
+    goals_add(goals, GOAL_ROLLED_OUT, unit);
+    json_object_set_new(goals->rollouts.goals, unit, json_integer(revision));
+}
+
+static int wait_for_kind(struct goals *goals, enum goal_kind kind)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    struct ctl *ctl = goals->ctl;
+    struct strlist *units = &goals->units[kind];
+    struct err err = {0};
+    int r = 0;
+
+    if (kinds[kind].expands && (r = cluster_units_init(&stored, ctl, units->count, &err)) >= 0)
+        r = cluster_units_expand_templates(&stored, units, &err);
+    if (r < 0) {
+        results_note_pending(ctl, units);
+        return ctl_fail(&err, r, "Error waiting for units");
+    }
+    switch (kind) {
+    case GOAL_STARTED: return rollout_follow_beside(&goals->rollouts, WAIT_START, units);
+    case GOAL_DESTROYED: return rollout_follow_beside(&goals->rollouts, WAIT_DESTROY, units);
+    case GOAL_MOVED: return wait_until_elsewhere(ctl, units, NULL);
+    case GOAL_ROLLED_OUT: return rollout_follow(&goals->rollouts);
+    case GOAL_DEPENDENT: return wait_for_units(ctl, WAIT_START, units, NULL, NULL);
+    case GOAL_PREPARED: return wait_until_prepared(ctl, units);
+    case GOAL_PROBED: unit_warnings_print(ctl, units); return CTL_EXIT_DONE;
+    default: return delivery_wait_for_routes(ctl, units);
+    }
+}
+
+int goals_wait(struct goals *goals, int code)
+{
+    const bool no_block = goals->ctl->options.no_block;
+
+    results_note_pending(goals->ctl, &goals->units[GOAL_ROLLED_OUT]);
+    results_note_pending(goals->ctl, &goals->units[GOAL_DESTROYED]);
+    if (no_block)
+        results_note_pending(goals->ctl, &goals->units[GOAL_STARTED]);
+    for (enum goal_kind kind = no_block ? GOAL_PUBLISHED : 0; kind < GOAL_KIND_COUNT; kind++)
+        if (goals->units[kind].count > 0 && code <= (int)kinds[kind].worst)
+            code = rollout_worse_status(code, wait_for_kind(goals, kind));
+    return code;
+}

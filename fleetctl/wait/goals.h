@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The goals of a command that has changed something. The command collects them, and waits once: with one
+ * --deadline, and one exit status. */
+#pragma once
+
+#include "fleetctl/wait/rollout.h"
+
+/* In the order of waiting. The cluster works on all of them at once. */
+enum goal_kind {
+    GOAL_STARTED, /* The unit starts without a rollout. */
+    GOAL_DESTROYED,
+    GOAL_MOVED,      /* The unit leaves its machine. */
+    GOAL_ROLLED_OUT, /* For goals_add_rollout(). */
+    GOAL_DEPENDENT,  /* systemd restarts the unit together with that of a rollout. */
+    GOAL_PREPARED,   /* The unit is only loaded, but its preparation can fail. */
+    GOAL_PROBED,     /* Its machines have probed its ports, and its warnings are printed. */
+    GOAL_PUBLISHED,  /* The proxies serve its URLs. */
+    GOAL_KIND_COUNT,
+};
+
+struct goals {
+    struct ctl *ctl;
+    struct strlist units[GOAL_KIND_COUNT];
+    struct rollout_follower rollouts;
+};
+
+/* Begins the command's --deadline. */
+void goals_init(struct goals *goals, struct ctl *ctl, enum rollout_kind kind);
+void goals_done(struct goals *goals);
+
+void goals_add(struct goals *goals, enum goal_kind kind, const char *unit);
+void goals_add_rollout(struct goals *goals, const char *unit, json_int_t revision);
+
+/* Waits for the goals, and reports each outcome. With --no-block it only prints the URLs. 'code' is the
+ * command's enum ctl_exit so far. Returns the worst of it and of all goals. */
+int goals_wait(struct goals *goals, int code);
