@@ -287,10 +287,9 @@ components:
         divisible:
           type: boolean
           description: >-
-            The client can send the units in several requests. If they would change more than 2000 replicas in one step, the response
-            may be 413 with the reason too-many-replicas. Its detail has each unit's number, separated by spaces.
-            While a unit has OnDisconnect=stop, an undivided request that changes more than 2500 replicas for each second of
-            agent_ttl gets 413 without that reason.
+            The client can send the units in several requests. While a unit has OnDisconnect=stop, a request gets 413 if it changes
+            more than 2500 replicas in one step for each second of agent_ttl. If its units do not depend on each other, a divisible
+            request then has the reason too-many-replicas. The detail has each unit's number of replicas, separated by spaces.
 
     UnitChange:
       type: object

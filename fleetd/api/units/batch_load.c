@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The leader handles all replicas that a command changes in one turn of its loop. A request is one
- * transaction, so only its client may divide it. This file decides when the client is asked to. */
+ * transaction, so only its client may divide it. The client is asked to do so only if the request would
+ * otherwise be refused. */
 #include <config.h>
 
 #include "fleetd/api/units/batch.h"
 
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/replicas.h"
-
-#define LOAD_MAX 2000u /* About 50 ms. */
 
 bool batch_rolls(const struct batch *batch, const struct item *item)
 {
@@ -31,7 +30,7 @@ static bool changes_kept_replicas(const struct batch *batch, const struct item *
                                        item->before->replicas.desired != UNIT_STATE_LAUNCHED);
 }
 
-/* As add_missing_or_defer() of the registry decides. */
+/* Whether the registry adds the new replicas later, in slices. It decides that in add_missing_or_defer(). */
 static bool adds_in_slices(const struct batch *batch, const struct item *item)
 {
     return registry_level(batch->registry) >= FEATURE_LEVEL_LARGE &&
@@ -79,5 +78,7 @@ int batch_check_load(const struct batch *batch, struct err *err)
     }
     for (size_t i = 0; i < batch->pruned.count; i++)
         load += registry_unit(batch->registry, batch->pruned.items[i])->replicas.number_count;
-    return is_divisible ? load > LOAD_MAX : api_check_load(batch->registry, batch->scheduler, load, err);
+    if (is_divisible)
+        return api_check_load(batch->registry, batch->scheduler, load, NULL) < 0;
+    return api_check_load(batch->registry, batch->scheduler, load, err);
 }

@@ -155,6 +155,26 @@ static void change_templates(struct world *world, unsigned count, const char *me
         add_replicas(world);
 }
 
+#define LEASED_UNIT                                                                            \
+    "{\"units\":[{\"name\":\"db.service\",\"desiredState\":\"launched\",\"options\":[" OPTION( \
+        "X-Fleet", "OnDisconnect", "stop") "]}]}"
+
+static void a_request_that_can_be_accepted_is_not_divided(void **state)
+{
+    struct world *world = *state;
+
+    world->scheduler.ttl_ms = 1200; /* With leases, the limit is 3000 replicas. */
+    change_templates(world, 4, THOUSAND("/bin/1"));
+    change_templates(world, 4, "\"stop\":true");
+    assert_int_equal(world->status, 200);
+    assert_int_equal(registry_unit(world->registry, "t3@1000.service")->desired, UNIT_STATE_LOADED);
+    applies(world, LEASED_UNIT);
+    change_templates(world, 4, "\"destroy\":true");
+    assert_has(world, "\"too-many-replicas\"");
+    change_templates(world, 3, "\"destroy\":true");
+    assert_int_equal(world->status, 200);
+}
+
 static void a_client_is_asked_to_divide_many_replicas(void **state)
 {
     static const char *const refused[] = {"\"restart\":true",
@@ -165,6 +185,8 @@ static void a_client_is_asked_to_divide_many_replicas(void **state)
                                           PLAIN};
     struct world *world = *state;
 
+    world->scheduler.ttl_ms = 4000;
+    applies(world, LEASED_UNIT);
     change_templates(world, 11, THOUSAND("/bin/1"));
     for (size_t i = 0; i < ARRAY_SIZE(refused); i++) {
         change_templates(world, 11, refused[i]);
@@ -180,6 +202,9 @@ static void a_client_is_asked_to_divide_many_replicas(void **state)
             "{\"name\":\"t2@.service\",\"stop\":true}]}");
     change_templates(world, 3, "\"options\":[" OPTION("X-Fleet", "MachineOf", "t9@%i.service") "]");
     assert_int_equal(world->status, 200);
+    world->scheduler.ttl_ms = 1000; /* Units that depend on others are refused, and not divided. */
+    change_templates(world, 3, "\"desiredState\":\"launched\"");
+    assert_has(world, "changes 3000 replicas in one transaction");
 }
 
 static void a_transaction_must_not_outlast_the_leases(void **state)
@@ -192,8 +217,7 @@ static void a_transaction_must_not_outlast_the_leases(void **state)
     change_templates(world, 2, THOUSAND("/bin/1"));
     change_templates(world, 2, THOUSAND("/bin/2"));
     applies(world, stop);
-    applies(world, "{\"units\":[{\"name\":\"db.service\",\"desiredState\":\"launched\",\"options\":[" OPTION(
-                       "X-Fleet", "OnDisconnect", "stop") "]}]}");
+    applies(world, LEASED_UNIT);
     ask(world, "POST", V1 "/units", stop);
     assert_int_equal(world->status, 413);
     assert_has(world, "changes 2000 replicas in one transaction; with more than 1500, ");
@@ -201,6 +225,8 @@ static void a_transaction_must_not_outlast_the_leases(void **state)
         "{\"action\":\"rollback\",\"units\":[\"t0@.service\",\"t1@.service\"]}");
     assert_int_equal(world->status, 413);
     change_templates(world, 2, "\"stop\":true");
+    assert_has(world, "\"too-many-replicas\"");
+    change_templates(world, 1, "\"stop\":true");
     assert_int_equal(world->status, 200);
 }
 
@@ -856,6 +882,8 @@ int main(void)
         ROLLOUT_TEST(large_requests_are_proposed_one_by_one),
         ROLLOUT_TEST(a_dry_run_may_skip_the_preview),
         ROLLOUT_TEST(a_replica_names_its_template),
+        cmocka_unit_test_setup_teardown(a_request_that_can_be_accepted_is_not_divided, world_setup_newest,
+                                        world_teardown),
         cmocka_unit_test_setup_teardown(a_client_is_asked_to_divide_many_replicas, world_setup_newest,
                                         world_teardown),
         cmocka_unit_test_setup_teardown(a_waiting_response_names_its_own_revision, world_setup_newest,
