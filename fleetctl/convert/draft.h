@@ -5,6 +5,8 @@
 
 #include "fleetctl/convert/node.h"
 
+/* Podman runs as root, on a machine that may hold all credentials of the cluster. So each value that could
+ * reach the machine gets this warning, unless it is known to be harmless. */
 #define OPENS_MACHINE "gives the container access to its machine: keep that only if you trust the image"
 
 enum draft_section { IN_OWN, IN_UNIT, IN_SERVICE, IN_FLEET, IN_COMMENT, DRAFT_SECTION_COUNT };

@@ -19,6 +19,16 @@
 #define START_MARGIN_S 90u
 #define NUMBER_MAX     1e15
 
+/* Podman's default capabilities, and two that reach no further. The star stands for "CAP_". */
+#define HARMLESS_CAPABILITIES                                                                         \
+    "*chown *dac_override *fowner *fsetid *kill *net_bind_service *setfcap *setgid *setpcap *setuid " \
+    "*sys_chroot *audit_write *ipc_lock"
+#define HARMLESS_NAMESPACES "private shareable none *:*" /* The last kind is left out. */
+/* Options of NFS and tmpfs. "bind" would mount the device as a path, whatever the type. */
+#define HARMLESS_DRIVER_OPTIONS                                                                              \
+    "ro rw noexec nosuid nodev *atime sync async soft hard intr lock nolock tcp udp addr=* *vers=* proto=* " \
+    "port=* timeo=* retrans=* ?size=* size=* uid=* gid=* mode=*"
+
 /* ---- values: each function returns the text for one item; "" adds no line ---- */
 
 static const char *as_switch(struct project *p, const struct node *node)
@@ -120,6 +130,17 @@ static void add_namespace(struct draft *d, struct node *item)
         draft_add_word(d, item->at, "PodmanArgs", project_text(d->project, "--%s=%s", item->key, mode));
 }
 
+/* Whether the image's name begins with HOST[:PORT]/. Podman would read anything else as a flag, or as a
+ * transport such as "dir:" that opens files of the machine. */
+static bool names_registry(const char *image)
+{
+    const char *end = image + strspn(image, WORD_CHARACTERS ".-");
+
+    if (end[0] == ':' && isdigit((unsigned char)end[1]))
+        end += 1 + strspn(end + 1, DIGITS);
+    return isalnum((unsigned char)image[0]) && end[0] == '/';
+}
+
 /* Docker takes an image without a registry from Docker Hub. Podman would ask registries.conf. */
 static const char *add_image(struct draft *d)
 {
@@ -140,6 +161,8 @@ static const char *add_image(struct draft *d)
         image = project_text(p, "localhost/%s", d->name);
     else if (slash == NULL || (image + strcspn(image, ".:") > slash && !str_has_prefix(image, "localhost/")))
         image = project_text(p, "docker.io/%s%s", slash == NULL ? "library/" : "", image);
+    if (!names_registry(image))
+        draft_note(d, NOTE_WARNING, d->node->at, "an image that is not in a registry " OPENS_MACHINE);
     draft_add_text(d, d->node->at, "Image", image);
     return image;
 }
@@ -209,6 +232,8 @@ struct key {
     enum draft_section section;
     const char *separator; /* The items are names with values, and this joins them. */
     void (*add)(struct draft *d, struct node *item); /* Instead of all that. */
+    /* For a key that can open the machine: the patterns of the values that do not. "": there is none. */
+    const char *harmless;
 };
 
 static const struct key service_keys[] = {
@@ -216,7 +241,7 @@ static const struct key service_keys[] = {
     {"group_add", .option = "GroupAdd"},
     {"working_dir", .option = "WorkingDir"},
     {"init", "RunInit", .value = as_switch},
-    {"network_mode", .add = add_network_mode},
+    {"network_mode", .add = add_network_mode, .harmless = "bridge default none *:*"},
     {"ports", .add = links_add_published},
     {"expose", .add = links_add_exposed},
     {"dns", .option = "DNS"},
@@ -229,32 +254,32 @@ static const struct key service_keys[] = {
     {"tmpfs", .option = "Tmpfs"},
     {"shm_size", "ShmSize", .value = as_bytes},
     {"read_only", "ReadOnly", .value = as_switch},
-    {"devices", .option = "AddDevice"},
-    {"cap_add", .option = "AddCapability"},
+    {"devices", .option = "AddDevice", .harmless = ""},
+    {"cap_add", .option = "AddCapability", .harmless = HARMLESS_CAPABILITIES},
     {"cap_drop", .option = "DropCapability"},
-    {"security_opt", .add = add_security_option},
-    {"userns_mode", .option = "UserNS"},
+    {"security_opt", .add = add_security_option, .harmless = "no-new-privileges*"},
+    {"userns_mode", .option = "UserNS", .harmless = "host private auto keep-id nomap"},
     {"sysctls", "Sysctl", .separator = "="},
     {"ulimits", .add = add_ulimit},
     {"pids_limit", .option = "PidsLimit"},
     {"deploy.resources.limits.pids", .option = "PidsLimit"},
     {"labels", "Label", .separator = "="},
-    {"annotations", "Annotation", .separator = "="},
+    {"annotations", "Annotation", .separator = "=", .harmless = ""},
     {"stop_signal", .option = "StopSignal"},
     {"stop_grace_period", "StopTimeout", .value = as_seconds},
-    {"privileged", "--privileged", .value = as_switch},
+    {"privileged", "--privileged", .value = as_switch, .harmless = "false n no off"},
     {"tty", "--tty", .value = as_switch},
     {"stdin_open", "--interactive", .value = as_switch},
     {"platform", .option = "--platform"},
-    {"cgroup", .option = "--cgroupns"},
+    {"cgroup", .option = "--cgroupns", .harmless = "private"},
     {"cpuset", .option = "--cpuset-cpus"},
     {"cpu_shares", .option = "--cpu-shares"},
     {"mac_address", .option = "--mac-address"},
     {"oom_score_adj", .option = "--oom-score-adj"},
-    {"device_cgroup_rules", .option = "--device-cgroup-rule"},
-    {"ipc", .add = add_namespace},
-    {"pid", .add = add_namespace},
-    {"uts", .add = add_namespace},
+    {"device_cgroup_rules", .option = "--device-cgroup-rule", .harmless = ""},
+    {"ipc", .add = add_namespace, .harmless = HARMLESS_NAMESPACES},
+    {"pid", .add = add_namespace, .harmless = HARMLESS_NAMESPACES},
+    {"uts", .add = add_namespace, .harmless = HARMLESS_NAMESPACES},
     {"mem_limit", "MemoryMax", as_bytes, .section = IN_SERVICE},
     {"deploy.resources.limits.memory", "MemoryMax", as_bytes, .section = IN_SERVICE},
     {"cpus", "CPUQuota", as_percent, .section = IN_SERVICE},
@@ -273,8 +298,9 @@ static const struct key health_keys[] = {
 };
 
 static const struct key volume_keys[] = {
-    {"name", .option = "VolumeName"},           {"driver_opts.type", .option = "Type"},
-    {"driver_opts.device", .option = "Device"}, {"driver_opts.o", .option = "Options"},
+    {"driver_opts.type", .option = "Type", .harmless = "nfs nfs4 tmpfs"},
+    {"driver_opts.device", .option = "Device", .harmless = "tmpfs :/* [a-z0-9[]*:/*"},
+    {"driver_opts.o", .option = "Options", .harmless = HARMLESS_DRIVER_OPTIONS},
     {"labels", "Label", .separator = "="},
 };
 
@@ -353,33 +379,15 @@ static void convert_keys(struct draft *d, const struct key *keys, size_t count)
         NODE_FOREACH (item, node) {
             if (d->project->error != NULL)
                 return;
+            if (key->harmless != NULL &&
+                (key->separator != NULL || !is_harmless(item->text ?: "", key->harmless)))
+                draft_note(d, NOTE_WARNING, item->at, "%s " OPENS_MACHINE, key->path);
             if (key->add != NULL)
                 key->add(d, item);
             else
                 convert_item(d, key, node, item);
         }
     }
-}
-
-/* Podman runs as root, on a machine that may hold all credentials of the cluster. */
-static void note_privileges(struct draft *d)
-{
-    static const struct {
-        const char *path, *patterns;
-    } privileges[] = {{"privileged", "true y yes on"},
-                      {"pid", "host"},
-                      {"ipc", "host"},
-                      {"network_mode", "host"},
-                      {"cap_add", "all *admin *sys-module *sys-rawio *sys-ptrace *dac-read-search"},
-                      {"devices", "*"},
-                      {"device_cgroup_rules", "*"},
-                      {"security_opt", "*unconfined unmask*"},
-                      {"driver_opts.o", "*bind*"}};
-
-    for (size_t i = 0; i < ARRAY_SIZE(privileges); i++)
-        NODE_FOREACH (item, node_get(d->project, d->node, privileges[i].path))
-            if (matches_any(project_label(d->project, item->text ?: ""), privileges[i].patterns))
-                draft_note(d, NOTE_WARNING, item->at, "%s " OPENS_MACHINE, privileges[i].path);
 }
 
 void keys_convert_service(struct draft *d)
@@ -389,7 +397,6 @@ void keys_convert_service(struct draft *d)
     process_add_command(d, add_image(d));
     process_add_environment(d);
     convert_keys(d, service_keys, ARRAY_SIZE(service_keys));
-    note_privileges(d);
     has_check = process_add_health_command(d);
     convert_keys(d, health_keys, ARRAY_SIZE(health_keys));
     add_supervision(d, has_check && !d->is_job);
@@ -399,21 +406,28 @@ void keys_convert_volume(struct draft *d)
 {
     struct project *p = d->project;
     struct node *external = node_get(p, d->node, "external"), *driver = node_get(p, d->node, "driver");
+    const char *name = node_get_text(p, d->node, "name");
 
     if (external != NULL && (external->kind == NODE_MAP || node_is_true(p, external))) {
         draft_note(d, NOTE_WARNING, external->at,
                    "the external volume %s starts empty unless Podman has it on the unit's machine: import "
                    "it there, and add MachineID=",
                    d->node->key);
-        if (node_get(p, d->node, "name") == NULL)
-            draft_add_text(d, external->at, "VolumeName",
-                           external->kind == NODE_MAP ? node_get_text(p, external, "name") : d->node->key);
+        if (name[0] == '\0')
+            name = external->kind == NODE_MAP ? node_get_text(p, external, "name") : d->node->key;
+    }
+    if (name[0] != '\0') {
+        draft_add_text(d, d->node->at, "VolumeName", name);
+        if (!streq(name, project_text(p, "%s_%s", p->name, d->node->key))) /* That is Compose's default. */
+            draft_note(d, NOTE_WARNING, d->node->at,
+                       "the volume name %s gives the container the data of any application with such a "
+                       "volume: keep VolumeName= only if that is meant",
+                       name);
     }
     if (driver != NULL && !streq(node_text(p, driver), "local"))
         draft_note(d, NOTE_BLOCKER, driver->at,
                    "driver names a plugin of Docker: install one for Podman, and add Driver=");
     convert_keys(d, volume_keys, ARRAY_SIZE(volume_keys));
-    note_privileges(d);
 }
 
 void keys_note_unused(struct draft *d, const struct node *node, const char *path)

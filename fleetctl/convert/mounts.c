@@ -16,6 +16,12 @@
 #define VOLUMES_MAX 1024u
 #define DATA_FILES  "*.db *.sqlite *.sqlite3 *.log *acme.json"
 
+#define HARMLESS_OPTIONS "z nocopy noexec nosuid nodev private rprivate slave rslave"
+/* Every user of a machine can read these, and they have no sockets. */
+#define PUBLIC_PATHS                                                                              \
+    "/etc/localtime /etc/timezone /usr/share/zoneinfo /etc/ssl/certs /usr/share/ca-certificates " \
+    "/lib/modules /usr/lib/modules"
+
 struct mount {
     struct position at;
     const char *source, *target;
@@ -52,6 +58,8 @@ static void add_line(struct draft *d, const struct mount *m, const char *source)
 
     if (options[0] == ',')
         options[0] = ':';
+    if (!is_harmless(m->options, HARMLESS_OPTIONS))
+        draft_note(d, NOTE_WARNING, m->at, "the mount option %s " OPENS_MACHINE, m->options + 1);
     if (strchr(source, ':') != NULL || strchr(m->target, ':') != NULL)
         draft_note(d, NOTE_BLOCKER, m->at, "Volume= cannot have a path with a colon: use Mount=");
     else
@@ -240,8 +248,10 @@ static void add_relative(struct draft *d, const struct mount *m)
 
 static void add_absolute(struct draft *d, const struct mount *m)
 {
-    static const char *const roots[] = {"", "/etc", "/root", "/usr", "/var", "/var/lib"};
     const char *path = clean_path(d->project, m->source, "..") + 1;
+    /* Behind a link, ".." leads elsewhere than in the text. An option such as "z" changes the files. */
+    const bool is_public =
+        matches_any(path, PUBLIC_PATHS) && strstr(m->source, "..") == NULL && m->options[0] == '\0';
 
     if (matches_any(m->source, "*/docker.sock /var/lib/docker")) {
         draft_note(d, NOTE_BLOCKER, m->at,
@@ -250,9 +260,11 @@ static void add_absolute(struct draft *d, const struct mount *m)
                    m->source);
         return;
     }
-    if (matches_any(path, "/.. /dev /proc /sys /run /var/run /etc/fleet /var/lib/fleet") ||
-        STR_INDEX(roots, path) >= 0)
+    if (!is_public)
         draft_note(d, NOTE_WARNING, m->at, "%s " OPENS_MACHINE, m->source);
+    else if (!m->is_read_only)
+        draft_note(d, NOTE_WARNING, m->at, "%s lets the container change files of its machine: add :ro",
+                   m->source);
     if (!matches_any(m->source, "/ /dev /proc /sys /etc/localtime /lib/modules")) {
         draft_note(d, NOTE_WARNING, m->at,
                    "%s is not copied, and must exist on the unit's machine: add MachineID= for the machine "

@@ -7,15 +7,31 @@
 #include <errno.h>
 #include <fnmatch.h>
 
-bool matches_any(const char *path, const char *patterns)
+static bool matches(const char *text, const char *patterns, int flags)
 {
     _cleanup_(strlist_done) struct strlist list = {0};
 
     strlist_add_split(&list, patterns, ' ');
     for (size_t i = 0; i < list.count; i++)
-        if (fnmatch(list.items[i], path, FNM_LEADING_DIR) == 0)
+        if (fnmatch(list.items[i], text, flags) == 0)
             return true;
     return false;
+}
+
+bool matches_any(const char *path, const char *patterns)
+{
+    return matches(path, patterns, FNM_LEADING_DIR);
+}
+
+bool is_harmless(const char *value, const char *patterns)
+{
+    _cleanup_(strlist_done) struct strlist items = {0};
+
+    strlist_add_split(&items, value, ',');
+    for (size_t i = 0; i < items.count; i++)
+        if (!matches(items.items[i], patterns, FNM_CASEFOLD))
+            return false;
+    return value[strspn(value, WORD_CHARACTERS "-+.,:=/%@[]")] == '\0';
 }
 
 void project_file_done(void *file)

@@ -67,6 +67,10 @@ struct project {
 /* Whether one of the blank-separated patterns matches the path, or a directory above it. */
 bool matches_any(const char *path, const char *patterns);
 
+/* Whether one of the patterns matches each comma-separated item of a value, in any case. False if the value
+ * has a blank or a quote, because Quadlet or Podman may split it there. */
+bool is_harmless(const char *value, const char *patterns);
+
 void project_file_done(void *file);
 
 /* These texts live as long as the project. project_keep() takes over its argument. */

@@ -213,6 +213,50 @@ def test_convert_gives_a_stranger_nothing_silently(b: Bench) -> None:
     b.expect(["convert", "shop/compose.yaml", "e"], 0, None, ["./link is outside of the project"])
 
 
+def with_volume(definition: str, options: str = "rw") -> str:
+    return f"volumes: ['d:/a:{options}']\nvolumes: {{d: {{{definition}}}}}"
+
+
+def test_convert_warns_of_all_that_is_not_known_to_be_harmless(b: Bench) -> None:
+    paths = ["/etc/cron.d:/a", "/root/.ssh:/a:ro", "/etc/systemd/system:/a", "/var/lib/containers:/a:ro", "/srv/a:/a",
+             "/etc/shadow:/a:ro", "/lib/modules/../../etc/localtime:/a:ro", "/etc/localtime:/a:ro,Z"]
+    cases = [(f"volumes: ['{path}']", f"{path.partition(':')[0]} gives the container access") for path in paths] + [
+        ("volumes: ['/lib/modules:/a']", "/lib/modules lets the container change"),
+        (with_volume("", "O,upperdir=/etc,workdir=/tmp"), "option O,upperdir=/etc,workdir=/tmp gives"),
+        (with_volume("", "z,U"), "option z,U gives"),
+        ("volumes: [{type: bind, source: ./new, target: /a, bind: {propagation: rshared}}]", "option rshared gives"),
+        (with_volume("driver_opts: {type: ext4, device: /dev/sda1}"), "driver_opts.type gives"),
+        (with_volume("driver_opts: {device: /dev/sda1}"), "driver_opts.device gives"),
+        (with_volume("driver_opts: {type: overlay, device: tmpfs, o: lowerdir=/var/lib/fleet}"), "driver_opts.o gives"),
+        (with_volume("driver_opts: {type: nfs, device: ':/a', o: 'addr=a,rbind'}"), "driver_opts.o gives"),
+        (with_volume("name: systemd-blog-data"), "systemd-blog-data gives the container the data"),
+        (with_volume("external: {name: other}"), "other gives the container the data")]
+    cases += [(line, f"{line.partition(':')[0]} gives the container access") for line in (
+        "cap_add: ['SYS_ADMIN CHOWN']", "cap_add: ['SYS_ADMIN,CHOWN']", "cap_add: [CHOWN, CAP_BPF]", "cap_add: [ALL]",
+        "annotations: {run.oci.keep_original_groups: ''}", "security_opt: ['label:disable']", "uts: host", "pid: host", "ipc: host",
+        "cgroup: host", "userns_mode: 'ns:/proc/1/ns/user'", "network_mode: host", "devices: [/dev/sda]",
+        "device_cgroup_rules: ['b 8:* rw']")]
+    silent = []
+    for line, message in cases:
+        files, output = convert(b, f"{WEB}    {line}\n")
+        if message not in output or message not in "".join(files.values()):
+            silent.append(line)
+    for image in ("--annotation=a.b/c", "oci-archive:/root/a.tar"):
+        b.clean()
+        b.file("compose.yaml", f"services: {{web: {{image: '{image}', command: [--privileged, web]}}}}")
+        if "not in a registry gives" not in b.run("convert", "compose.yaml", "d")[2]:
+            silent.append(image)
+    assert not silent, silent
+
+
+def test_convert_does_not_warn_of_harmless_values(b: Bench) -> None:
+    for line in ("cap_add: [CHOWN, cap_setuid]", "privileged: false", "ipc: shareable", "network_mode: none",
+                 "security_opt: ['no-new-privileges:true']", "volumes: ['/etc/localtime:/a:ro', '/lib/modules:/b:ro']",
+                 with_volume("name: shop_d", "ro,Z,nocopy"), with_volume("driver_opts: {type: tmpfs, device: tmpfs, o: size=1m}"),
+                 with_volume("driver_opts: {type: nfs, device: ':/a', o: 'addr=10.0.0.1,nfsvers=4,rw'}")):
+        assert "WARNING" not in convert(b, f"services:\n  web:\n    image: a.test:5000/web\n    {line}\n")[1], line
+
+
 def test_convert_hides_no_data_from_a_backup(b: Bench) -> None:
     text = WEB + "    volumes: [%s]\n  db: {image: db, volumes: [%s]}\n"
     for names in (list[str](), ["data/db/.keep"]):
