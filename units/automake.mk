@@ -32,6 +32,7 @@ units_libunits_a_SOURCES = \
 	units/prefix/names.c units/prefix/names.h \
 	units/prefix/rewrite.c units/prefix/rewrite.h \
 	units/prefix/shared.c units/prefix/shared.h \
+	units/prepare/protection.c units/prepare/protection.h \
 	units/prepare/rules.c units/prepare/rules.h \
 	units/quadlet/check.c units/quadlet/check.h \
 	units/quadlet/flags.c units/quadlet/flags.h \

@@ -30,9 +30,6 @@ enum process_kind {
 bool sandbox_inherits(enum process_kind kind, const struct unit_file *settings,
                       const struct unit_option *option);
 
-/* Whether a "+" before a command of ExecPrepare= lifts more than the user. */
-bool sandbox_confines(const struct unit_file *settings);
-
 /* Whether the service may have sockets of another control group: of its login session, or of its previous
  * run. */
 bool sandbox_has_outside_sockets(const struct unit_file *settings);

@@ -12,8 +12,8 @@
 #include "fleetd/agent/credentials/grant.h"
 #include "fleetd/agent/prepare/helper_unit.h"
 #include "fleetd/agent/prepare/settings.h"
-#include "fleetd/agent/sandbox.h"
 #include "units/exec_line.h"
+#include "units/prepare/protection.h"
 
 /* Commands with and without "+" need different services, so they run in groups. */
 struct command_state {
@@ -48,7 +48,7 @@ static enum prepare_result start_group(struct preparation *p, struct command_sta
                      service);
     state->helper = helper_start(p->agent, name, text, &p->tokens, prepare_wake, p);
     state->next += commands.count;
-    state->is_confined = !exec_line_is_privileged(commands.items[0]) && sandbox_confines(settings.file);
+    state->is_confined = !exec_line_is_privileged(commands.items[0]) && prepare_is_confined(settings.file);
     return prepare_wait(p, "running ExecPrepare=");
 }
 

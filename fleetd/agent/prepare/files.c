@@ -11,6 +11,7 @@
 #include "fleetd/agent/trees/trees.h"
 #include "units/files/manifest.h"
 #include "units/instances.h"
+#include "units/prepare/protection.h"
 
 #define FILES_STEP      "files"
 #define READ_ONLY_TOKEN "read-only" /* Follows the manifest's token. */
@@ -51,31 +52,15 @@ static bool runs_writable(const struct preparation *p, const char *hash)
            !strlist_has(revision_tokens(unit->written), FILES_STEP ":" READ_ONLY_TOKEN);
 }
 
-/* A service with Delegate= runs containers, and "ip netns" keeps a namespace in a mount. */
-static bool may_mount(const struct unit_file *file)
-{
-    UNIT_OPTION_FOREACH (option, file, "Service", NULL)
-        if (streq(option->name, "Delegate") ||
-            (str_has_prefix(option->name, "Exec") &&
-             (strstr(option->value, "mount") != NULL || strstr(option->value, "netns") != NULL)))
-            return true;
-    return false;
-}
-
-/* Whether ReadOnlyPaths= is necessary and harmless. It hides the service's mounts from the host. */
 static bool needs_read_only(const struct preparation *p)
 {
-    static const char *const root[] = {"", "0", "root"};
-    const char *private_mounts = unit_file_last(p->file, "Service", "PrivateMounts");
     const char *hash = manifest_of_unit(p->file);
 
     if (p->is_carried_out) /* Its unit file stays as it is. */
         return p->unit != NULL &&
                strlist_has(revision_tokens(p->unit->written), FILES_STEP ":" READ_ONLY_TOKEN);
-    return hash != NULL && trees_has_large(p->agent->trees, hash) && str_has_suffix(p->name, ".service") &&
-           p->requirements->quadlet == NULL && !may_mount(p->file) && !runs_writable(p, hash) &&
-           STR_INDEX(root, unit_file_last(p->file, "Service", "User")) >= 0 &&
-           (private_mounts[0] == '\0' || xfleet_is_true(private_mounts));
+    return hash != NULL && trees_has_large(p->agent->trees, hash) && !runs_writable(p, hash) &&
+           prepare_protects_files(p->name, p->file, p->requirements);
 }
 
 static enum prepare_result check_all(struct preparation *p, struct files_state *state)
