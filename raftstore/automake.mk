@@ -68,6 +68,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/reboots/reboot_changes.c \
 	raftstore/registry/reboots/reboots.c raftstore/registry/reboots/reboots.h \
 	raftstore/registry/job_state.c raftstore/registry/job_state.h \
+	raftstore/registry/legacy.c raftstore/registry/legacy.h \
 	raftstore/registry/machines.c \
 	raftstore/registry/new_history.c \
 	raftstore/registry/peers.c raftstore/registry/peers.h \

@@ -24,6 +24,7 @@ units_libunits_a_SOURCES = \
 	units/job.c units/job.h \
 	units/job_warnings.c units/job_warnings.h \
 	units/local_state/rules.c units/local_state/rules.h \
+	units/legacy.h \
 	units/name.c units/name.h \
 	units/option_warnings.h \
 	units/options.c units/options.h \

@@ -44,6 +44,7 @@ static const struct kind {
 } kinds[] = {
     [PROCESS_PREPARE] = {.inherits = prepare_inherits},
     [PROCESS_PREPARE_LIFTED] = {.inherits = prepare_lifted_inherits},
+    [PROCESS_PREPARE_LEGACY] = {.inherits = prepare_legacy_inherits},
     [PROCESS_SURGE] = {.inherits = surge_inherits},
     [PROCESS_PODMAN] = {.inherits = podman_inherits},
     [PROCESS_RECORDER] = {.is_read_only = true},

@@ -17,6 +17,7 @@
 enum process_kind {
     PROCESS_PREPARE,        /* ExecPrepare=. */
     PROCESS_PREPARE_LIFTED, /* ExecPrepare=+. */
+    PROCESS_PREPARE_LEGACY, /* ExecPrepare= under LEGACY_PREPARE (units/legacy.h). */
     PROCESS_SURGE,
     PROCESS_PODMAN, /* A task of Podman, which is root like the unit's own "podman run". */
     PROCESS_RECORDER,

@@ -91,6 +91,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/problems/conditions.c fleetd/scheduler/problems/conditions.h \
 	fleetd/scheduler/problems/findings.c fleetd/scheduler/problems/findings.h \
 	fleetd/scheduler/problems/kinds.c fleetd/scheduler/problems/kinds.h \
+	fleetd/scheduler/problems/legacy.c fleetd/scheduler/problems/legacy.h \
 	fleetd/scheduler/problems/machines.c fleetd/scheduler/problems/machines.h \
 	fleetd/scheduler/problems/missing_files.c fleetd/scheduler/problems/missing_files.h \
 	fleetd/scheduler/problems/problems.c fleetd/scheduler/problems/problems.h \

@@ -12,6 +12,8 @@
 #include "fleetd/worker/data_uses.h"
 #include "protocol/decode.h"
 #include "protocol/share_values.h"
+#include "raftstore/registry/feature_level.h"
+#include "units/legacy.h"
 
 #define SHARE_BYTES_MAX (512u * 1024 * 1024)
 
@@ -75,6 +77,17 @@ static int carry_out_share(struct worker *worker, const struct share_buffer *sha
     return r;
 }
 
+/* A leader from before the sandbox names no legacy rules, and all its revisions have them. */
+static void add_legacy_rules(const struct worker *worker, Fleet__Share *piece)
+{
+    if (worker->uplink == NULL || uplink_leader_level(worker->uplink) >= FEATURE_LEVEL_SANDBOX)
+        return;
+    for (size_t i = 0; i < piece->n_units; i++)
+        piece->units[i]->legacy = LEGACY_ALL;
+    for (size_t i = 0; i < piece->n_prepare; i++)
+        piece->prepare[i]->legacy = LEGACY_ALL;
+}
+
 int share_add(struct worker *worker, const Fleet__Share *borrowed)
 {
     struct share_buffer *share = &worker->share;
@@ -85,7 +98,8 @@ int share_add(struct worker *worker, const Fleet__Share *borrowed)
         return -E2BIG;
     GROW(share->pieces, share->capacity, share->count + 1);
     /* Keeps the piece until the last one has arrived. */
-    share->pieces[share->count++] = decode_copy(borrowed);
+    share->pieces[share->count] = decode_copy(borrowed);
+    add_legacy_rules(worker, share->pieces[share->count++]);
     if (borrowed->more)
         return 0;
     if (share_values_restore(share->pieces, share->count, SHARE_BYTES_MAX) > SHARE_BYTES_MAX)

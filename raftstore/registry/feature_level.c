@@ -74,6 +74,8 @@ static unsigned level_of_changes(const Fleet__ChangeMachines *command)
 
 static unsigned level_of_unit(const Fleet__UnitChange *change)
 {
+    if (change->legacy != 0)
+        return FEATURE_LEVEL_LEGACY;
     if (change->directory[0] != '\0')
         return FEATURE_LEVEL_APPLICATION_NAMES;
     if (change->has_names)

@@ -12,6 +12,7 @@
 #include "base/hash_free.h"
 #include "protocol/decode.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/legacy.h"
 #include "raftstore/registry/shared_ports.h"
 #include "raftstore/registry/state.h"
 #include "raftstore/registry/timer_instances.h"
@@ -95,6 +96,7 @@ static int apply_set_level(struct registry *registry, const Fleet__SetLevel *com
         registry_events_requeue(registry);
     registry_settings_keep_old_defaults(registry, before);
     review_units(registry, before);
+    registry_legacy_mark(registry, before);
     if ((before < FEATURE_LEVEL_DATA && registry->level >= FEATURE_LEVEL_DATA) ||
         (before < FEATURE_LEVEL_NEW_HOMES && registry->level >= FEATURE_LEVEL_NEW_HOMES))
         registry_homes_name_data(registry);

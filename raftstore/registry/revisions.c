@@ -406,11 +406,26 @@ static void begin_history(struct registry *registry, struct registry_unit *unit)
                                                       .reason = ""});
 }
 
+/* No machine tries a content again that it runs, and a rollback must bring back what has worked. */
+static unsigned inherited_legacy(const struct registry *registry, const struct registry_unit *unit,
+                                 const struct registry_revision *revision)
+{
+    const struct registry_revision *earlier = registry_revision_with(registry, unit, revision->content);
+
+    if (earlier == NULL || earlier->legacy == 0)
+        return 0;
+    return revision->back || revision->content == unit->content ||
+                   is_in_use(registry, unit, revision->content)
+               ? earlier->legacy
+               : 0;
+}
+
 void registry_revision_begin(struct registry *registry, struct registry_unit *unit,
                              const struct registry_revision *what, bool was_healthy)
 {
     struct registry_revision revision = *what;
 
+    revision.legacy |= inherited_legacy(registry, unit, what);
     if (unit->revision_count == 0 && unit->content != what->content)
         begin_history(registry, unit);
     registry_rollout_end(registry, unit, ROLLOUT_REPLACED, "");

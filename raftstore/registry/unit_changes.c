@@ -281,6 +281,7 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
     revision.state = change->roll && is_launched_after(unit, change) ? ROLLOUT_RUNNING : ROLLOUT_NONE;
     revision.restart = change->restart ? registry->version : 0;
     revision.file_replicas = change->file_replicas;
+    revision.legacy = change->legacy;
     now.roll =
         revision.state == ROLLOUT_RUNNING && !revision.at_once && was_launched && !unit->requirements->global;
     if (was_launched && is_new && !change->restart && is_launched_after(unit, change)) {

@@ -27,7 +27,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     helper_unit_find_commands(file, 0, &commands);
     if (commands.count > 0)
-        free(helper_unit_for_commands("a-b@1.service", file, &commands, NULL, true));
+        free(helper_unit_for_commands("a-b@1.service", file, &commands, NULL, true, false));
     free(helper_unit_for_surge("a-b@1.service", file, "A=1\n", NULL));
     port_map_of_tokens(&tokens, PORTS_STEP);
     written_unit_set_directory(&unit, "/files");

@@ -74,18 +74,37 @@ bool prepare_lifted_inherits(const struct unit_file *settings, const struct unit
     return is_for_processes(option) && is_among(identity, option->name);
 }
 
-bool prepare_is_confined(const struct unit_file *settings)
+bool prepare_legacy_inherits(const struct unit_file *settings, const struct unit_option *option)
+{
+    return streq(option->section, "Service") &&
+           (is_among(identity, option->name) || streq(option->name, "NoNewPrivileges"));
+}
+
+/* The first option that a plain command gets, but none under 'other'; NULL: there is none. */
+static const char *find_withheld(const struct unit_file *settings,
+                                 bool (*other)(const struct unit_file *, const struct unit_option *))
 {
     static const char *const harmless[] = {"NotifyAccess", "Slice"}; /* fleet adds them. */
 
     for (size_t i = 0; i < settings->count; i++) {
         const struct unit_option *option = &settings->options[i];
 
-        if (prepare_inherits(settings, option) && !prepare_lifted_inherits(settings, option) &&
+        if (prepare_inherits(settings, option) && !other(settings, option) &&
             STR_INDEX(harmless, option->name) < 0)
-            return true;
+            return option->name;
     }
-    return xfleet_is_true(unit_file_last(settings, "Service", "DynamicUser"));
+    return NULL;
+}
+
+bool prepare_is_confined(const struct unit_file *settings)
+{
+    return find_withheld(settings, prepare_lifted_inherits) != NULL ||
+           xfleet_is_true(unit_file_last(settings, "Service", "DynamicUser"));
+}
+
+const char *prepare_legacy_omits(const struct unit_file *settings)
+{
+    return find_withheld(settings, prepare_legacy_inherits);
 }
 
 /* A service with Delegate= runs containers, and "ip netns" keeps a namespace in a mount. */

@@ -13,6 +13,7 @@
 #include "fleetd/agent/prepare/helper_unit.h"
 #include "fleetd/agent/prepare/settings.h"
 #include "units/exec_line.h"
+#include "units/legacy.h"
 #include "units/prepare/protection.h"
 
 /* Commands with and without "+" need different services, so they run in groups. */
@@ -33,22 +34,25 @@ static enum prepare_result start_group(struct preparation *p, struct command_sta
     _cleanup_(freep) char *name = prepare_helper_name(HELPER_PREPARE, p->name), *text = NULL, *service = NULL;
     _cleanup_(unit_settings_done) struct unit_settings settings = {0};
     _cleanup_(strlist_done) struct strlist commands = {0};
-    const enum prepare_result result = settings_get(p, &settings);
+    const bool is_legacy = p->assignment->legacy & LEGACY_PREPARE;
+    const enum prepare_result result =
+        is_legacy ? settings_get_own(p, &settings) : settings_get(p, &settings);
 
     if (result != PREPARE_DONE)
         return result;
     helper_unit_find_commands(settings.file, state->next, &commands);
     if (commands.count == 0)
         return prepare_fail(p, "its ExecPrepare= is missing in the written unit");
-    service = helper_unit_for_commands(p->name, settings.file, &commands, p->assignment->environment,
-                                       settings.present == NULL ||
-                                           helper_unit_keeps_user(settings.present, settings.file));
+    service = helper_unit_for_commands(
+        p->name, settings.file, &commands, p->assignment->environment,
+        settings.present == NULL || helper_unit_keeps_user(settings.present, settings.file), is_legacy);
     /* Only the helper of the same revision and group is adopted. */
-    text = xasprintf("%s# revision=%s command=%zu\n%s", settings.masks, p->assignment->hash, state->next,
-                     service);
+    text = xasprintf("%s# revision=%s command=%zu\n%s", settings.masks ?: "", p->assignment->hash,
+                     state->next, service);
     state->helper = helper_start(p->agent, name, text, &p->tokens, prepare_wake, p);
     state->next += commands.count;
-    state->is_confined = !exec_line_is_privileged(commands.items[0]) && prepare_is_confined(settings.file);
+    state->is_confined =
+        !is_legacy && !exec_line_is_privileged(commands.items[0]) && prepare_is_confined(settings.file);
     return prepare_wait(p, "running ExecPrepare=");
 }
 

@@ -11,6 +11,7 @@
 #include "fleetd/agent/trees/trees.h"
 #include "units/files/manifest.h"
 #include "units/instances.h"
+#include "units/legacy.h"
 #include "units/prepare/protection.h"
 
 #define FILES_STEP      "files"
@@ -42,13 +43,16 @@ static struct files_state *request_all(struct preparation *p, const struct strli
 }
 
 /* Whether the unit has these files without ReadOnlyPaths=, as after an upgrade. Adding the option would
- * restart it outside of a rollout, even for a new Description=. */
+ * restart it outside of a rollout, even for a new Description=. But LEGACY_FILES ends only with a revision
+ * that restarts the unit, and the rollout of that revision must show whether it needs to write. */
 static bool runs_writable(const struct preparation *p, const char *hash)
 {
     const struct local_unit *unit = agent_find(p->agent, p->name);
     _cleanup_(freep) char *token = xasprintf(FILES_STEP ":%s", hash);
 
-    return unit != NULL && strlist_has(revision_tokens(unit->written), token) &&
+    if (unit == NULL || ((unit->legacy & LEGACY_FILES) && !streq(unit->hash, p->assignment->hash)))
+        return false;
+    return strlist_has(revision_tokens(unit->written), token) &&
            !strlist_has(revision_tokens(unit->written), FILES_STEP ":" READ_ONLY_TOKEN);
 }
 
@@ -59,7 +63,8 @@ static bool needs_read_only(const struct preparation *p)
     if (p->is_carried_out) /* Its unit file stays as it is. */
         return p->unit != NULL &&
                strlist_has(revision_tokens(p->unit->written), FILES_STEP ":" READ_ONLY_TOKEN);
-    return hash != NULL && trees_has_large(p->agent->trees, hash) && !runs_writable(p, hash) &&
+    return hash != NULL && !(p->assignment->legacy & LEGACY_FILES) &&
+           trees_has_large(p->agent->trees, hash) && !runs_writable(p, hash) &&
            prepare_protects_files(p->name, p->file, p->requirements);
 }
 

@@ -217,10 +217,12 @@ static void add_to_commands(struct unit_file *file, const struct unit_option *op
 }
 
 char *helper_unit_for_commands(const char *unit, const struct unit_file *settings,
-                               const struct strlist *commands, const char *needs, bool keeps_user)
+                               const struct strlist *commands, const char *needs, bool keeps_user,
+                               bool is_legacy)
 {
-    const enum process_kind kind =
-        exec_line_is_privileged(commands->items[0]) ? PROCESS_PREPARE_LIFTED : PROCESS_PREPARE;
+    const enum process_kind kind = exec_line_is_privileged(commands->items[0]) ? PROCESS_PREPARE_LIFTED
+                                   : is_legacy                                 ? PROCESS_PREPARE_LEGACY
+                                                                               : PROCESS_PREPARE;
     const bool has_directories = keeps_user && !has_other_user(unit, settings);
     _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
     _cleanup_(strlist_done) struct strlist directories = {0};

@@ -11,10 +11,11 @@
 void helper_unit_find_commands(const struct unit_file *settings, size_t first, struct strlist *ret);
 
 /* A service that runs these commands, at least one. The running revision must not notice it. So it has its
- * own runtime directories, and gets the unit's other directories only with 'keeps_user'. The caller owns the
- * text. */
+ * own runtime directories, and gets the unit's other directories only with 'keeps_user'. 'is_legacy': the
+ * revision has LEGACY_PREPARE. The caller owns the text. */
 char *helper_unit_for_commands(const char *unit, const struct unit_file *settings,
-                               const struct strlist *commands, const char *needs, bool keeps_user);
+                               const struct strlist *commands, const char *needs, bool keeps_user,
+                               bool is_legacy);
 
 /* A second service like the unit, with the further options 'variables'. It is never restarted, and starts or
  * stops no other unit except those that it requires. The caller owns the text. */

@@ -160,6 +160,7 @@ static Fleet__ShareUnit with_present_revision(const struct local_unit *unit, con
     present.hash = (char *)revision_hash(unit->written);
     present.text.len = 0;
     present.stop_ms = unit->dropin.stop_ms;
+    present.legacy = unit->legacy;
     present.job = unit->dropin.job > 0;
     return present;
 }

@@ -118,33 +118,41 @@ static char *masks_of(const char *unit, const struct host_dropins *dropins)
     return strbuf_take(&lines);
 }
 
-enum prepare_result settings_get(struct preparation *p, struct unit_settings *ret)
+enum prepare_result settings_get_own(struct preparation *p, struct unit_settings *ret)
 {
     const struct local_unit *unit = agent_find(p->agent, p->name);
-    const bool is_here = unit != NULL && unit->written != NULL;
-    _cleanup_(host_dropins_done) struct host_dropins dropins = {0};
     _cleanup_(freep) char *text = NULL;
     struct err err = {0};
-    int r;
+    int r = prepare_render(p, &text, &err);
 
-    if (is_here && !p->dropins.is_answered)
-        return ask(p);
-    r = prepare_render(p, &text, &err);
     if (r >= 0)
         r = unit_file_parse(text, strlen(text), &ret->file, &err);
     if (r < 0)
         return prepare_fail(p, "%s", err_text(&err, r));
-    r = read_dropins(p, ret->file, &dropins, &err);
-    if (r < 0)
+    if (unit != NULL && revision_file(unit->written) != NULL) {
+        ret->present = unit_file_new();
+        add_options(ret->present, revision_file(unit->written));
+    }
+    return PREPARE_DONE;
+}
+
+enum prepare_result settings_get(struct preparation *p, struct unit_settings *ret)
+{
+    const struct local_unit *unit = agent_find(p->agent, p->name);
+    _cleanup_(host_dropins_done) struct host_dropins dropins = {0};
+    struct err err = {0};
+
+    if (unit != NULL && unit->written != NULL && !p->dropins.is_answered)
+        return ask(p);
+    if (settings_get_own(p, ret) != PREPARE_DONE)
+        return PREPARE_FAILED;
+    if (read_dropins(p, ret->file, &dropins, &err) < 0)
         return prepare_fail(p, "the host's drop-ins may set its user or sandbox, but fleetd %s", err.text);
     add_options(ret->file, dropins.options);
     if (!p->agent->user)
         add_default_slice(ret->file, p->name);
-    if (is_here && revision_file(unit->written) != NULL) {
-        ret->present = unit_file_new();
-        add_options(ret->present, revision_file(unit->written));
+    if (ret->present != NULL)
         add_options(ret->present, dropins.options);
-    }
     ret->masks = masks_of(p->name, &dropins);
     return PREPARE_DONE;
 }

@@ -17,6 +17,7 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/api/units/runs.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/problems/legacy.h"
 #include "protocol/limits.h"
 
 #define STATUS_LINES  10
@@ -82,7 +83,15 @@ static json_t *warnings_json(const struct api_request *request, const char *unit
                              const struct scheduler_report *report)
 {
     json_t *warnings = credential_warnings(request, unit, machine_id);
+    const struct registry *registry = api_registry(request);
+    const struct registry_unit *stored = registry_unit(registry, unit);
+    _cleanup_(strlist_done) struct strlist legacy = {0};
 
+    if (stored != NULL && report != NULL)
+        legacy_add_warnings(registry, stored, registry_content_on(registry, stored, machine_id, report->hash),
+                            true, &legacy);
+    for (size_t i = 0; i < legacy.count; i++)
+        json_array_append_new(warnings, http_json_text(legacy.items[i]));
     if (report != NULL && report->details->warning[0] != '\0')
         json_array_append_new(warnings, http_json_text(report->details->warning));
     if (copy_serving_fault(report) != NULL)

@@ -9,6 +9,7 @@
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/legacy.h"
 #include "raftstore/registry/replicas.h"
 #include "units/check.h"
 #include "units/name.h"
@@ -128,6 +129,7 @@ void api_change_describe(const struct registry *registry, const struct requireme
                          Fleet__UnitChange *change)
 {
     api_change_describe_options(requirements, change);
+    registry_legacy_describe(registry, change);
     if (unit_name_is_template(change->name) && requirements != NULL && requirements->has_replicas &&
         registry_level(registry) >= FEATURE_LEVEL_REPLICAS)
         change->file_replicas = requirements->replicas + 1;

@@ -22,6 +22,7 @@
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "protocol/share_values.h"
+#include "raftstore/registry/legacy.h"
 #include "units/name.h"
 
 #define SHARE_PIECE_BYTES (1024u * 1024)
@@ -233,6 +234,7 @@ static void fill_share_unit(const struct leader *leader, const char *machine_id,
     ret->launch = unit->runs.launch;
     if (registry_level(store_registry(leader->store)) >= FEATURE_LEVEL_KEEP_RUNS)
         ret->stop = unit->runs.stop > 0 ? unit->runs.stop : 1;
+    ret->legacy = registry_legacy(store_registry(leader->store), unit, part.content);
     ret->calendar_wall_ms = unit->runs.calendar_wall_ms;
     fill_timer(leader, unit, ret, ret_timer);
     fill_state(leader, machine_id, unit, part.requirements, ret, needs);

@@ -18,6 +18,7 @@
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/need_cause.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/problems/legacy.h"
 #include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/reboots/instances.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
@@ -602,6 +603,7 @@ void problems_find_in_unit(const struct scheduler *scheduler, const char *name, 
         find_failed_run(scheduler, unit, out);
         scheduler_find_dispute(scheduler, unit, out);
         find_missing_value(scheduler, unit, out);
+        problems_find_legacy(scheduler->registry, unit, out);
     }
     if (unit == NULL || unit->desired == UNIT_STATE_INACTIVE)
         find_in_unwanted(scheduler, name, out);
@@ -618,7 +620,8 @@ bool problems_unit_is_plainly_well(const struct scheduler *scheduler, const char
     const struct registry_home *home = registry_recorded_home(scheduler->registry, name);
 
     if (unit == NULL || stuck_rollout(unit) != NULL || failed_run(unit) != NULL ||
-        scheduler_find_dispute(scheduler, unit, NULL) || find_missing_value(scheduler, unit, NULL))
+        scheduler_find_dispute(scheduler, unit, NULL) || find_missing_value(scheduler, unit, NULL) ||
+        problems_find_legacy(scheduler->registry, unit, NULL))
         return false;
     if (unit->desired == UNIT_STATE_INACTIVE)
         return registry_first_copy(unit) == NULL && !unit->was_global && !unit->requirements->global;

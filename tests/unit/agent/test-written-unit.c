@@ -99,7 +99,7 @@ static char *commands_of(const char *unit, const struct unit_file *file, size_t 
     _cleanup_(strlist_done) struct strlist commands = {0};
 
     helper_unit_find_commands(file, first, &commands);
-    return helper_unit_for_commands(unit, file, &commands, NULL, keeps_user);
+    return helper_unit_for_commands(unit, file, &commands, NULL, keeps_user, false);
 }
 
 static void commands_get_the_identity_and_nothing_that_the_old_revision_uses(void **state)

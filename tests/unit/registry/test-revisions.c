@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "raftstore/registry/legacy.h"
 #include "raftstore/registry/registry.h"
 #include "raftstore/registry/replicas.h"
 
@@ -114,9 +115,8 @@ static int step(struct registry *registry, Fleet__RolloutStep what, const char *
     return step_to(registry, WEB, what, instance, 0);
 }
 
-static struct registry *registry_with_level(unsigned level)
+static void set_level(struct registry *registry, unsigned level)
 {
-    struct registry *registry = registry_new();
     Fleet__SetLevel body = FLEET__SET_LEVEL__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
 
@@ -124,6 +124,13 @@ static struct registry *registry_with_level(unsigned level)
     command.body_case = FLEET__COMMAND__BODY_SET_LEVEL;
     command.set_level = &body;
     assert_int_equal(apply(registry, &command), 0);
+}
+
+static struct registry *registry_with_level(unsigned level)
+{
+    struct registry *registry = registry_new();
+
+    set_level(registry, level);
     return registry;
 }
 
@@ -444,9 +451,64 @@ static void an_older_cluster_has_none(void **state)
     assert_null(newest(registry));
 }
 
+#define PREPARED(n) TEXT(n) "[X-Fleet]\nExecPrepare=/bin/true\n"
+
+static unsigned legacy_of(const struct registry *registry, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(registry, name);
+
+    return registry_legacy(registry, unit, unit->content);
+}
+
+static void only_revisions_from_before_the_sandbox_are_legacy(void **state)
+{
+    static const struct {
+        unsigned stored, next, rules;
+    } cases[] = {{10, 10, LEGACY_PREPARE}, {10, 13, LEGACY_PREPARE}, {10, 12, 0}, {11, 13, 0}, {12, 13, 0}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(registry_freep) struct registry *registry = registry_with_level(cases[i].stored);
+
+        assert_int_equal(store(registry, WEB, PREPARED(1), false), 0);
+        assert_int_equal(store(registry, "plain.service", TEXT(1), false), 0);
+        set_level(registry, cases[i].next);
+        assert_int_equal(legacy_of(registry, "web@1.service"), cases[i].rules);
+        assert_int_equal(legacy_of(registry, "plain.service"), 0);
+        assert_null(registry_find_outdated(registry));
+    }
+}
+
+static void a_new_revision_is_legacy_only_if_no_machine_would_try_it(void **state)
+{
+    _cleanup_(registry_freep) struct registry *registry = registry_with_level(10);
+
+    assert_int_equal(store(registry, WEB, PREPARED(1), true), 0);
+    assert_int_equal(step(registry, DONE, NULL), 0);
+    set_level(registry, FEATURE_LEVEL_LEGACY);
+    assert_int_equal(store(registry, "copy.service", PREPARED(1), true), 0);
+    assert_int_equal(legacy_of(registry, "copy.service"), 0);
+
+    /* The earlier file comes again, while the replicas still run it. */
+    assert_int_equal(store(registry, WEB, PREPARED(2), true), 0);
+    assert_int_equal(legacy_of(registry, WEB), 0);
+    assert_int_equal(legacy_of(registry, "web@1.service"), LEGACY_PREPARE);
+    assert_int_equal(store(registry, WEB, PREPARED(1), true), 0);
+    assert_int_equal(legacy_of(registry, "web@1.service"), LEGACY_PREPARE);
+
+    assert_int_equal(store(registry, WEB, PREPARED(3), false), 0);
+    assert_int_equal(step_to(registry, WEB, BACK, NULL, 1), 0);
+    assert_int_equal(legacy_of(registry, WEB), LEGACY_PREPARE);
+
+    assert_int_equal(store(registry, WEB, PREPARED(4), false), 0);
+    assert_int_equal(store(registry, WEB, PREPARED(1), false), 0);
+    assert_int_equal(legacy_of(registry, WEB), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_revisions_from_before_the_sandbox_are_legacy),
+        cmocka_unit_test(a_new_revision_is_legacy_only_if_no_machine_would_try_it),
         cmocka_unit_test(instances_wait_for_their_step),
         cmocka_unit_test(the_last_healthy_content_comes_back),
         cmocka_unit_test(newer_content_wins),
