@@ -25,6 +25,11 @@
 static struct termios saved;
 static int both_fd = -1, ctrl_c_fd = -1;
 
+bool terminal_has_person(void)
+{
+    return isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) && getenv("CI") == NULL;
+}
+
 bool terminal_is_there(void)
 {
     const char *kind = getenv("TERM");

@@ -7,6 +7,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* Whether a person gives the command, and not a script. Only then may a command ask, or refuse what it would
+ * otherwise warn of. Many CI systems give scripts a terminal as their output, and set $CI. */
+bool terminal_has_person(void);
+
 /* Whether standard input and output are a terminal that can be drawn on. */
 bool terminal_is_there(void);
 

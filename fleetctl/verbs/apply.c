@@ -3,13 +3,13 @@
 #include <config.h>
 
 #include <stdio.h>
-#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "fleetctl/changes/apply_report.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/output/terminal.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/wait/goals.h"
 #include "fleetctl/wait/remaining.h"
@@ -285,7 +285,7 @@ static int send_files(struct ctl *ctl, const struct strlist *args, struct apply_
         return code;
     /* Scripts of earlier versions must keep working, and --as is newer than they are. */
     request->is_strict = !ctl->options.force && request->files.directories.count > 0 &&
-                         (ctl->options.as != NULL || isatty(STDOUT_FILENO));
+                         (ctl->options.as != NULL || terminal_has_person());
     r = apply_request_read_level(ctl, &level, &err);
     if (r == 0)
         r = apply_request_prepare(request, ctl, level, &err);

@@ -38,7 +38,7 @@ class Bench:
 
     def start(self, *args: str | bytes, env: Mapping[str, str] | None = None, stdout: int | IO[str] = subprocess.PIPE,
               stdin: int = subprocess.DEVNULL) -> subprocess.Popen[str]:
-        full = {k: v for k, v in os.environ.items() if not k.startswith("FLEETCTL_")}
+        full = {k: v for k, v in os.environ.items() if not k.startswith("FLEETCTL_") and k != "CI"}
         full.update({"FLEETCTL_ENDPOINT": "unix://" + self.socket, "LC_ALL": "C", "TZ": "UTC"}, **(env or {}))
         return subprocess.Popen([self.program, *args], cwd=self.folder, env=full, stdin=stdin,
                                 stdout=stdout, stderr=subprocess.PIPE, text=True)

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import os
+import subprocess
 import resource
 from collections.abc import Mapping
 from typing import Any
@@ -316,3 +317,18 @@ def test_the_cost_of_a_directory_is_linear(b: Bench) -> None:
 
     few, many = user_seconds(1002), user_seconds(8016)
     assert many < 24 * max(few, 0.02), (few, many)  # A quadratic cost is 64 times as much.
+
+
+def test_only_a_person_is_refused_what_scripts_are_warned_of(b: Bench) -> None:
+    ours, theirs = os.openpty()
+    try:
+        for flag in ("taken", "lacksServiceNetwork"):
+            for stdin, stdout, env, status in ((theirs, theirs, {}, 1), (theirs, theirs, {"CI": "true"}, 0),
+                                               (subprocess.DEVNULL, theirs, {}, 0), (theirs, subprocess.DEVNULL, {}, 0)):
+                make(b, {"a.service": SERVICE}, level=12, reply=[{"name": "a.service", flag: True, "warnings": ["the reason"]}])
+                process = b.start("apply", "--no-block", "d", stdin=stdin, stdout=stdout, env=env)
+                said = process.communicate(timeout=60)[1]
+                assert process.returncode == status and "a.service: the reason" in said, (flag, env, said)
+    finally:
+        os.close(ours)
+        os.close(theirs)

@@ -41,7 +41,7 @@ def test_commands_take_a_name(cluster: Cluster) -> None:
         return done.stdout + done.stderr
 
     def terminal(command: str, status: int = 0) -> str:
-        code, text = on_terminal(host, command)
+        code, text = on_terminal(host, command, as_person=True)
         assert code == status, text
         return text
 

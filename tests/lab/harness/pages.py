@@ -140,13 +140,14 @@ def essence(output: str) -> Counter[str]:
     return Counter(line.strip() for line in output.splitlines() if line.strip())
 
 
-def on_terminal(host: Host, command: str) -> tuple[int, str]:
-    """The exit status, and what the terminal shows afterwards."""
+def on_terminal(host: Host, command: str, as_person: bool = False) -> tuple[int, str]:
+    """The exit status, and what the terminal shows afterwards. For a person, the terminal is the standard input, too."""
     ours, theirs = os.openpty()
     with open(ours, "rb", buffering=0) as terminal:
         try:
             process = host.popen(["timeout", str(DEADLINE_S), "sh", "-c", f"cd {DIRECTORY} && {command}"],
-                                 stdin=subprocess.DEVNULL, stdout=theirs, stderr=theirs, env={"TERM": "dumb", "COLUMNS": "132"})
+                                 stdin=theirs if as_person else subprocess.DEVNULL, stdout=theirs, stderr=theirs,
+                                 env={"TERM": "dumb", "COLUMNS": "132"})
         finally:
             os.close(theirs)
         shown = b""
@@ -235,7 +236,8 @@ class Reader:
     def type(self, command: Command) -> str:
         if command.text == ASKS_STATUS:
             return f"{self.status}\n"
-        self.status, output = on_terminal(self.hosts.get(command.host, self.first), command.text)
+        self.status, output = on_terminal(self.hosts.get(command.host, self.first), command.text,
+                                          as_person="fleetctl apply" in command.text)
         assert self.status == 0 or command.may_fail, f"{self.path.name}: {command.text}: exit status {self.status}\n{output}"
         return shortened(output)
 
