@@ -33,7 +33,10 @@ static char *normalize(const char *path)
 
 static enum repository_match match_repository(const json_t *application, const char *marks)
 {
-    return repository_compare(ctl_api_text(application, "repository"), marks);
+    const enum repository_match match = repository_compare(ctl_api_text(application, "repository"), marks);
+
+    /* Another URL of the repository is among the marks once it was applied from there. */
+    return match == REPOSITORY_RELATED ? REPOSITORY_OTHER : match;
 }
 
 /* Appends the applications of the directory 'path' in the repository with these marks. If 'marks' is NULL,

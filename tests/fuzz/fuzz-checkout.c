@@ -54,7 +54,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     remove_directory(top);
 
     assert(strlen(marks) <= REPOSITORY_MARKS_SIZE_MAX);
-    assert(strspn(marks, "R0123456789abcdef ") == strlen(marks));
+    assert(strspn(marks, "NR0123456789abcdef ") == strlen(marks));
     assert(repository_compare(marks, marks) == (marks[0] != '\0' ? REPOSITORY_SAME : REPOSITORY_UNKNOWN));
     merged = repository_merge(marks, marks);
     assert(streq(merged, marks));

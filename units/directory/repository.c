@@ -15,8 +15,9 @@ static void add(struct strbuf *marks, const char *mark)
         strbuf_addf(marks, "%s%s", marks->size > 0 ? " " : "", mark);
 }
 
-/* "acme/shop" for git@host:acme/shop.git, and for https://user:token@host/Acme/shop/. */
-static char *remote_name(const char *url)
+/* "acme/shop" for git@host:acme/shop.git, and for https://user:token@host/Acme/shop/. Without the owner,
+ * "/shop". */
+static char *remote_name(const char *url, bool with_owner)
 {
     _cleanup_(freep) char *copy = xstrdup(url);
     const char *owner = "", *name = "";
@@ -31,12 +32,15 @@ static char *remote_name(const char *url)
             name = part;
         }
     }
-    return xasprintf("%s/%s", owner, name);
+    return xasprintf("%s/%s", with_owner ? owner : "", name);
 }
 
 void repository_add_mark(struct strbuf *marks, enum repository_mark kind, const char *value)
 {
-    _cleanup_(freep) char *text = kind == MARK_REMOTE ? remote_name(value) : xstrdup(value), *mark = NULL;
+    _cleanup_(freep) char *text = kind == MARK_REMOTE || kind == MARK_NAME
+                                      ? remote_name(value, kind == MARK_REMOTE)
+                                      : xstrdup(value),
+                          *mark = NULL;
     char hash[UNIT_HASH_SIZE];
 
     unit_hash(text, strlen(text), hash);
@@ -56,29 +60,37 @@ static enum repository_match compare_kind(const char *a, const char *b, enum rep
                                                                         : REPOSITORY_UNKNOWN;
 }
 
-/* Whether 'a' has a remote that 'b' lacks. */
-static bool has_own_remote(const char *a, const char *b)
+/* Whether 'a' has a mark of this kind that 'b' lacks. */
+static bool has_own(const char *a, const char *b, enum repository_mark kind)
 {
     _cleanup_(strlist_done) struct strlist marks = {0};
 
     strlist_add_split(&marks, a, ' ');
     for (size_t i = 0; i < marks.count; i++)
-        if (marks.items[i][0] == MARK_REMOTE && !text_has_word(b, marks.items[i]))
+        if (marks.items[i][0] == (char)kind && !text_has_word(b, marks.items[i]))
             return true;
     return false;
 }
 
 /* Projects from one template share their first commit, and may keep the template as a second remote. */
+static enum repository_match compare_remotes(const char *a, const char *b, enum repository_mark kind)
+{
+    return has_own(a, b, kind) && has_own(b, a, kind) ? REPOSITORY_OTHER : compare_kind(a, b, kind);
+}
+
 enum repository_match repository_compare(const char *a, const char *b)
 {
     const enum repository_match commit = compare_kind(a, b, MARK_COMMIT),
-                                remote = compare_kind(a, b, MARK_REMOTE),
+                                remote = compare_remotes(a, b, MARK_REMOTE),
                                 path = compare_kind(a, b, MARK_PATH);
 
-    if (has_own_remote(a, b) && has_own_remote(b, a))
-        return REPOSITORY_OTHER;
-    if (remote == REPOSITORY_SAME || path == REPOSITORY_SAME)
-        return REPOSITORY_SAME;
+    if (remote == REPOSITORY_OTHER && commit == REPOSITORY_SAME &&
+        compare_remotes(a, b, MARK_NAME) == REPOSITORY_SAME)
+        return REPOSITORY_RELATED;
+    if (remote != REPOSITORY_UNKNOWN)
+        return remote;
+    if (path == REPOSITORY_SAME) /* The first commit was amended, or the path has a new repository. */
+        return commit == REPOSITORY_OTHER ? REPOSITORY_UNKNOWN : REPOSITORY_SAME;
     if (commit == REPOSITORY_SAME)
         return streq(a, b) ? REPOSITORY_SAME : REPOSITORY_UNKNOWN;
     return commit == REPOSITORY_OTHER ? REPOSITORY_OTHER : path;
@@ -95,6 +107,7 @@ char *repository_merge(const char *stored, const char *marks)
     for (size_t i = 0; i < words.count; i++)
         is_related |= text_has_word(stored, words.items[i]);
     for (size_t i = 0; i < words.count && is_related; i++)
-        add(&merged, words.items[i]);
+        if (words.items[i][0] != MARK_PATH || strchr(stored, MARK_PATH) == NULL)
+            add(&merged, words.items[i]);
     return strbuf_take(&merged);
 }

@@ -11,15 +11,23 @@
 enum repository_mark {
     MARK_COMMIT = 'C', /* The first commit. */
     MARK_REMOTE = 'R', /* A remote's URL, of which only the owner and the name count. */
+    MARK_NAME = 'N',   /* A remote's URL, of which only the name counts. */
     MARK_PATH = 'P',   /* The path of a repository without remotes. */
 };
 
-enum repository_match { REPOSITORY_SAME, REPOSITORY_OTHER, REPOSITORY_UNKNOWN };
+enum repository_match {
+    REPOSITORY_SAME,
+    REPOSITORY_OTHER,
+    /* The first commit and the remote's name agree, but not its owner: another form of the URL, or a fork. */
+    REPOSITORY_RELATED,
+    REPOSITORY_UNKNOWN,
+};
 
 /* Adds a mark, if it is new and fits. */
 void repository_add_mark(struct strbuf *marks, enum repository_mark kind, const char *value);
 
 enum repository_match repository_compare(const char *a, const char *b);
 
-/* The stored marks, with the new ones if the two lists share a mark. The caller owns the result. */
+/* The stored marks, with the new ones if the two lists share a mark. A second path is left out, because
+ * a pipeline may have a new one in each run. The caller owns the result. */
 char *repository_merge(const char *stored, const char *marks);

@@ -2,7 +2,8 @@
 /* The units that came from one directory are a set. The upper half of a set's number is a hash of the
  * directory's name, and the lower half a hash of its origin: the computer and path from which it was applied
  * first. A copy of the directory elsewhere is recognised by its name together with a unit of the set, unless
- * it may be in another git repository. */
+ * it may be in another git repository. Outside git, a copy with a new path gets a new set, and inherits the
+ * units of the former one. */
 #include <config.h>
 
 #include "fleetd/api/units/batch.h"
@@ -59,42 +60,92 @@ static enum repository_match match_repository(const struct batch *batch, const s
 static uint64_t own_set(const struct batch *batch, const struct directory *directory)
 {
     uint32_t chance = directory->origin != NULL ? hash_name(directory->origin) : 0;
+    enum repository_match match;
     uint64_t set;
 
     while (chance == 0)
         if (getrandom(&chance, sizeof chance, 0) != sizeof chance)
             chance = 0;
     set = (uint64_t)hash_name(directory->name) << 32 | chance;
+    match = match_repository(batch, directory, set);
     /* A CI runner may check out each repository at the same path. */
-    return match_repository(batch, directory, set) == REPOSITORY_OTHER ? set ^ hash_name(directory->marks)
-                                                                       : set;
+    return match == REPOSITORY_OTHER || match == REPOSITORY_RELATED ? set ^ hash_name(directory->marks) : set;
 }
 
-/* Older clients named a directory by the last part of its path. */
-static bool has_name(uint64_t set, const char *name)
+struct overlap {
+    size_t shared;  /* Units of the set that the directory has. */
+    size_t missing; /* Units of the set that the directory lacks. */
+    size_t further; /* Units of the directory that the set lacks. */
+    size_t created; /* New units of the directory. */
+    size_t changed; /* Stored units to which the directory gives another file. */
+};
+
+static struct overlap overlap_of(const struct batch *batch, const struct directory *directory, uint64_t set)
 {
-    const char *slash = strrchr(name, '/');
+    char id[REGISTRY_SET_KEY_SIZE];
+    struct overlap overlap = {0};
 
-    return set != 0 && (set >> 32 == hash_name(name) || (slash != NULL && set >> 32 == hash_name(slash + 1)));
+    for (const struct item *item = batch->items; item < batch->items + batch->count; item++)
+        if (item->directory == directory->index) {
+            const bool is_shared = item->before != NULL && item->before->set == set;
+
+            overlap.shared += is_shared;
+            overlap.further += !is_shared;
+            overlap.created += item->created;
+            overlap.changed += item->action == APPLY_CHANGE;
+        }
+    registry_set_key(set, id);
+    overlap.missing = registry_index_count(batch->registry, INDEX_SET, id) - overlap.shared;
+    return overlap;
 }
 
-/* The set of this name that most units of the directory are in already; 0: there is none. */
-static uint64_t find_set(const struct batch *batch, const struct directory *directory)
+typedef bool set_test(const struct batch *batch, const struct directory *directory, uint64_t set);
+
+/* Whether the set has the directory's name, and may be from its repository. */
+static bool has_name(const struct batch *batch, const struct directory *directory, uint64_t set)
+{
+    /* Older clients named a directory by the last part of its path. */
+    return (set >> 32 == hash_name(directory->name) ||
+            set >> 32 == hash_name(application_name(directory->name))) &&
+           match_repository(batch, directory, set) != REPOSITORY_OTHER;
+}
+
+/* Whether a directory outside git is the set's directory at a new path. Only the last name and the units can
+ * show that, so it may either add units or lack some. */
+static bool is_copy(const struct batch *batch, const struct directory *directory, uint64_t set)
+{
+    char id[REGISTRY_SET_KEY_SIZE];
+    struct overlap overlap;
+    const char *former;
+
+    if (directory->name[0] != '/')
+        return false;
+    overlap = overlap_of(batch, directory, set);
+    if (overlap.missing > 0 && overlap.further > 0)
+        return false;
+    registry_set_key(set, id);
+    former = registry_application_directory(batch->registry, id);
+    if (former == NULL) /* An earlier version has stored no name. */
+        return overlap.shared > overlap.missing + overlap.further;
+    return streq(application_name(former), application_name(directory->name)) &&
+           (overlap.shared > overlap.missing || (overlap.shared == overlap.missing && overlap.changed == 0));
+}
+
+/* Of the sets that pass the test, the one that most units of the directory are in; 0: there is none. */
+static uint64_t find_set(const struct batch *batch, const struct directory *directory, set_test *test)
 {
     _cleanup_(freep) uint64_t *sets = xcalloc(batch->count, sizeof *sets);
     size_t count = 0, most = 0, same = 0;
     uint64_t found = 0;
 
-    for (size_t i = 0; i < batch->count; i++)
-        if (batch->items[i].directory == directory->index && batch->items[i].before != NULL &&
-            has_name(batch->items[i].before->set, directory->name))
-            sets[count++] = batch->items[i].before->set;
+    for (const struct item *item = batch->items; item < batch->items + batch->count; item++)
+        if (item->directory == directory->index && item->before != NULL && item->before->set != 0)
+            sets[count++] = item->before->set;
     if (count > 1)
         qsort(sets, count, sizeof *sets, compare_sets);
     for (size_t i = 0; i < count; i++) {
         same = i > 0 && sets[i] == sets[i - 1] ? same + 1 : 1;
-        if (same > most && (i + 1 == count || sets[i + 1] != sets[i]) &&
-            match_repository(batch, directory, sets[i]) != REPOSITORY_OTHER) {
+        if (same > most && (i + 1 == count || sets[i + 1] != sets[i]) && test(batch, directory, sets[i])) {
             most = same;
             found = sets[i];
         }
@@ -151,49 +202,20 @@ static int prune(struct batch *batch, const char *name, uint64_t set, bool at_or
     return r;
 }
 
-struct overlap {
-    size_t shared;  /* Units of the set that the directory has. */
-    size_t missing; /* Units of the set that the directory lacks. */
-    size_t created; /* New units of the directory. */
-    size_t changed; /* Stored units to which the directory gives another file. */
-};
-
-static struct overlap overlap_of(const struct batch *batch, const struct directory *directory, uint64_t set)
-{
-    char id[REGISTRY_SET_KEY_SIZE];
-    struct overlap overlap = {0};
-
-    for (const struct item *item = batch->items; item < batch->items + batch->count; item++)
-        if (item->directory == directory->index) {
-            overlap.shared += item->before != NULL && item->before->set == set;
-            overlap.created += item->created;
-            overlap.changed += item->action == APPLY_CHANGE;
-        }
-    registry_set_key(set, id);
-    overlap.missing = registry_index_count(batch->registry, INDEX_SET, id) - overlap.shared;
-    return overlap;
-}
-
-/* Whether a directory away from the set's origin may be another one with that name. */
+/* Whether a directory away from the set's origin may be another one with that name: the marks leave that
+ * open, and the directory has new units instead of half of the set. */
 static bool is_namesake(const struct batch *batch, const struct directory *directory, uint64_t set)
 {
     const struct overlap overlap = overlap_of(batch, directory, set);
-    _cleanup_(freep) char *stored = marks_of(batch, set);
 
-    if (repository_compare(stored, directory->marks) != REPOSITORY_UNKNOWN)
-        return false;
-    /* Without marks, the doubt would never end. Such a directory must also lack half of the set. */
-    if (directory->marks[0] == '\0' || registry_level(batch->registry) < FEATURE_LEVEL_APPLICATION_NAMES)
-        return overlap.created > 0 && overlap.shared <= overlap.missing;
-    /* An earlier version has stored no marks. Then equal files show that the directory is a copy. */
-    return stored[0] != '\0' || overlap.changed > 0 || (overlap.created > 0 && overlap.missing > 0);
+    return overlap.created > 0 && overlap.shared <= overlap.missing &&
+           match_repository(batch, directory, set) != REPOSITORY_SAME;
 }
 
-/* A unit that the directory lacks is either another repository's, or would run beside its renamed self. */
-static int check_doubtful_prune(const struct batch *batch, const struct directory *directory, uint64_t set,
-                                struct err *err)
+/* The units of the set that the request lacks, each after a blank. The caller owns the text. */
+static char *list_missing(const struct batch *batch, uint64_t set)
 {
-    _cleanup_(strbuf_done) struct strbuf names = {0};
+    struct strbuf names = {0};
     char key[REGISTRY_SET_KEY_SIZE];
     const struct registry_unit *unit;
 
@@ -205,12 +227,37 @@ static int check_doubtful_prune(const struct batch *batch, const struct director
         if (item == NULL)
             strbuf_addf(&names, " %s", unit->name);
     }
-    if (names.size == 0)
+    return strbuf_take(&names);
+}
+
+/* A unit that the directory lacks is either another repository's, or would run beside its renamed self. */
+static int check_doubtful_prune(const struct batch *batch, const struct directory *directory, uint64_t set,
+                                struct err *err)
+{
+    _cleanup_(freep) char *names = list_missing(batch, set);
+
+    if (names[0] == '\0')
         return 0;
     return err_set(err, -EINVAL,
                    "pruning would destroy units that may be from %s of another repository. If they are, use "
                    "--as=NAME. Otherwise run this first: fleetctl destroy%s",
-                   directory->name, names.text);
+                   directory->name, names);
+}
+
+/* The user may expect that the prune destroys the other units of the item's former set. The first item from
+ * that set gets the warning. */
+static void note_unpruned(const struct batch *batch, struct item *item)
+{
+    _cleanup_(freep) char *names = NULL;
+
+    for (const struct item *other = batch->items; other < item; other++)
+        if (other->directory == item->directory && other->before != NULL &&
+            other->before->set == item->before->set)
+            return;
+    names = list_missing(batch, item->before->set);
+    if (names[0] != '\0')
+        strlist_take(&item->warnings,
+                     xasprintf("--prune leaves the other units of its former application:%s", names));
 }
 
 static void note_taken(const struct batch *batch, const struct directory *directory, struct item *item,
@@ -233,9 +280,10 @@ static void note_taken(const struct batch *batch, const struct directory *direct
                            name, directory->name));
 }
 
-/* Puts the directory's units into the set, and warns about those that it takes from another application. */
+/* Puts the directory's units into the set, and warns about those that it takes from another application.
+ * 'former' is the set that the directory had at another path, or 0. */
 static void assign_units(struct batch *batch, const struct directory *directory, uint64_t set,
-                         bool is_doubtful)
+                         uint64_t former, bool is_doubtful)
 {
     _cleanup_(freep) char *stored = marks_of(batch, set), *marks = repository_merge(stored, directory->marks);
 
@@ -245,26 +293,37 @@ static void assign_units(struct batch *batch, const struct directory *directory,
         item->set = set;
         if (registry_level(batch->registry) >= FEATURE_LEVEL_APPLICATION_NAMES)
             item->stored_directory = application_store_directory(directory->name, marks);
-        if (item->before != NULL && item->before->set != 0 &&
-            (item->before->set != set || (is_doubtful && item->action == APPLY_CHANGE)))
+        if (item->before == NULL || item->before->set == 0 || item->before->set == former)
+            continue;
+        if (item->before->set != set || (is_doubtful && item->action == APPLY_CHANGE))
             note_taken(batch, directory, item, is_doubtful);
+        if (item->before->set != set && batch->prune)
+            note_unpruned(batch, item);
     }
 }
 
 static int assign_directory(struct batch *batch, const struct directory *directory, struct err *err)
 {
-    const uint64_t own = own_set(batch, directory);
-    uint64_t set = find_set(batch, directory) ?: own;
+    const uint64_t own = own_set(batch, directory), named = find_set(batch, directory, has_name),
+                   former = named == 0 ? find_set(batch, directory, is_copy) : 0;
+    uint64_t set = named ?: own;
     const bool is_doubtful = set != own && is_namesake(batch, directory, set);
+    int r;
 
     /* Many repositories have a "./deploy". Outside git the whole path is the same, so a warning suffices. */
     if (is_doubtful && directory->marks[0] != '\0') {
-        if (batch->prune && check_doubtful_prune(batch, directory, set, err) < 0)
+        if (batch->prune && match_repository(batch, directory, set) == REPOSITORY_UNKNOWN &&
+            check_doubtful_prune(batch, directory, set, err) < 0)
             return -EINVAL;
         set = own;
     }
-    assign_units(batch, directory, set, is_doubtful);
-    return batch->prune ? prune(batch, directory->name, set, set == own, err) : 0;
+    if (former != 0 && !batch->prune && overlap_of(batch, directory, former).missing > 0)
+        set = former; /* A later prune must find the units that the copy lacks. */
+    assign_units(batch, directory, set, former, is_doubtful);
+    if (!batch->prune)
+        return 0;
+    r = former != 0 ? prune(batch, directory->name, former, false, err) : 0;
+    return r < 0 ? r : prune(batch, directory->name, set, set == own, err);
 }
 
 int batch_assign_directories(struct batch *batch, struct err *err)

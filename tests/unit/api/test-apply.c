@@ -500,9 +500,11 @@ static void taken_units_are_named(void **state)
         bool warns, is_taken;
     } steps[] = {
         {"./shop", "db web", "/bin/a", false, false},
-        {"./shop", "db web cache", "/bin/b", false, false},   /* A clone. */
-        {"/srv/shop", "db web cache", "/bin/b", true, false}, /* It was only moved. */
-        {"/srv/staging/shop", "db web cache", "/bin/c", true, true},
+        {"./shop", "db web cache", "/bin/b", false, false},    /* A clone. */
+        {"/srv/shop", "db web cache", "/bin/b", false, false}, /* A copy outside git. */
+        {"/ci/1/shop", "db web cache", "/bin/c", false, false},
+        {"./shop", "db web cache", "/bin/c", true, false}, /* It was only moved into a repository. */
+        {"/srv/staging/shop", "db web queue", "/bin/b", true, true},
         {"./deploy", "db web", "/bin/c", true, true},  /* It was renamed. */
         {"./deploy", "db wiki", "/bin/d", true, true}, /* Another repository. */
     };
@@ -513,6 +515,17 @@ static void taken_units_are_named(void **state)
         assert_int_equal(world->status, 200);
         assert_int_equal(strstr(world->body, "takes it over") != NULL, steps[i].warns);
         assert_int_equal(strstr(world->body, "\"taken\":true") != NULL, steps[i].is_taken);
+    }
+}
+
+static void destroy_all(struct world *world)
+{
+    for (size_t count; (count = registry_unit_count(world->registry)) > 0;) {
+        _cleanup_(freep) char *path =
+            xasprintf(V1 "/units/%s", registry_units(world->registry, &count)[0]->name);
+
+        ask(world, "DELETE", path, NULL);
+        assert_int_equal(world->status, 204);
     }
 }
 
@@ -549,10 +562,7 @@ static void only_a_clone_prunes(void **state)
         version = registry_version(world->registry);
         apply_folder(world, "./deploy", cases[i].units, "/bin/true", second);
         assert_int_equal(registry_version(world->registry), version);
-        ask(world, "DELETE", V1 "/units/db.service", NULL);
-        ask(world, "DELETE", V1 "/units/web.service", NULL);
-        ask(world, "DELETE", V1 "/units/wiki.service", NULL);
-        ask(world, "DELETE", V1 "/units/www.service", NULL);
+        destroy_all(world);
     }
 }
 
@@ -560,22 +570,101 @@ static void only_a_clone_prunes(void **state)
 
 static void a_doubtful_repository_prunes_nothing(void **state)
 {
-    static const char *const firsts[] = {FROM("pc", ""), FROM("pc", "C1 P1")};
+    static const char *const firsts[] = {FROM("pc", ""), FROM("pc", "C1 P1"), FROM("pc", "C2 P2")};
     struct world *world = *state;
 
     for (size_t i = 0; i < ARRAY_SIZE(firsts); i++) {
         apply_folder(world, "./deploy", "db web", "/bin/a", firsts[i]);
-        apply_folder(world, "./deploy", "db", "/bin/b", PRUNE FROM("ci", "C1 P2"));
+        apply_folder(world, "./deploy", "db wiki", "/bin/b", PRUNE FROM("ci", "C1 P2"));
         assert_error(world, 400, "pruning would destroy units that may be from ./deploy of another");
-        apply_folder(world, "./deploy", "db", "/bin/b", FROM("ci", "C1 P2"));
+        apply_folder(world, "./deploy", "db wiki", "/bin/b", FROM("ci", "C1 P2"));
         assert_has(world, "\"taken\":true");
-        apply_folder(world, "./deploy", "db", "/bin/c", PRUNE FROM("other", "C1 P2"));
+        apply_folder(world, "./deploy", "db wiki", "/bin/c", PRUNE FROM("other", "C1 P2"));
         assert_int_equal(world->status, 200);
         assert_lacks(world, "takes it over");
-        assert_units(world, "db web");
-        ask(world, "DELETE", V1 "/units/db.service", NULL);
-        ask(world, "DELETE", V1 "/units/web.service", NULL);
+        assert_units(world, "db web wiki");
+        destroy_all(world);
     }
+}
+
+/* The first directory has "a b c". The second one is on another computer, and changes all its files. */
+static void a_pipeline_prunes_its_own_units(void **state)
+{
+    static const struct {
+        const char *first, *first_marks, *second, *second_marks, *units;
+        const char *spared; /* NULL: it prunes without a warning. */
+    } cases[] = {
+        {"./d", "", "./d", "C1 R1 N1", "a b", NULL}, /* The first run after an upgrade. */
+        {"./d", "", "./d", "C1 R1 N1", "a b x", NULL},
+        {"./d", "C1 P1", "./d", "C1 P2", "a b x", NULL}, /* No remotes. */
+        {"./d", "C1 P1", "./d", "C1 R1 N1", "a b x", NULL},
+        {"./d", "C1 R1 N1", "./d", "C1 R2 N1", "a b x", NULL},                /* Another form of the URL. */
+        {"./d", "C1 R1 N1", "./d", "C1 R2 N1", "a x", "b.service c.service"}, /* A fork. */
+        {"./d", "C1 R1 N1", "./d", "C1 R2 N2", "a b", "c.service"},           /* One template. */
+        {"./d", "C1 R1 R3 N1 N3", "./d", "C1 R2 R3 N2 N3", "a b", "c.service"},
+        {"./d", "C1 R1 N1", "./d", "C2 R2 N1", "a b", "c.service"}, /* Only the name agrees. */
+        {"./d", "R1 N1", "./d", "R2 N1", "a b", "c.service"},
+        {"/1/d", "", "/2/d", "", "a b", NULL}, /* Outside git. */
+        {"/1/d", "", "/2/d", "", "a b c x", NULL},
+        {"/1/d", "", "/2/d", "", "a b x", "c.service"},
+        {"/1/d", "", "/2/d", "", "a", "b.service c.service"},
+        {"/1/d", "", "/2/e", "", "a b", "c.service"},
+    };
+    struct world *world = *state;
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *first = xasprintf(FROM("pc", "%s"), cases[i].first_marks),
+                              *second = xasprintf(PRUNE FROM("ci", "%s"), cases[i].second_marks),
+                              *left = xasprintf("former application: %s\"", cases[i].spared ?: "");
+
+        apply_folder(world, cases[i].first, "a b c", "/bin/a", first);
+        apply_folder(world, cases[i].second, cases[i].units, "/bin/b", second);
+        if (world->status != 200 || (strstr(world->body, "warnings") != NULL) != (cases[i].spared != NULL))
+            fail_msg("case %zu: %s", i, world->body);
+        if (cases[i].spared == NULL) {
+            assert_units(world, cases[i].units);
+        } else {
+            assert_has(world, left);
+            assert_non_null(registry_unit(world->registry, "c.service"));
+        }
+        destroy_all(world);
+    }
+}
+
+static void a_fork_at_the_same_path_prunes_nothing(void **state)
+{
+    struct world *world = *state;
+
+    apply_folder(world, "./d", "a", "/bin/a", FROM("ci", "C1 R1 N1"));
+    apply_folder(world, "./d", "b", "/bin/a", PRUNE FROM("ci", "C1 R2 N1"));
+    assert_units(world, "a b");
+}
+
+static void a_later_copy_prunes_what_an_earlier_one_lacked(void **state)
+{
+    struct world *world = *state;
+
+    apply_folder(world, "/1/d", "a b", "/bin/a", FROM("ci:/1/d", ""));
+    apply_folder(world, "/2/d", "a", "/bin/a", FROM("ci:/2/d", ""));
+    assert_lacks(world, "warnings");
+    apply_folder(world, "/3/d", "a", "/bin/a", PRUNE FROM("ci:/3/d", ""));
+    assert_units(world, "a");
+    apply_folder(world, "/3/d", "renamed", "/bin/a", PRUNE FROM("ci:/3/d", ""));
+    assert_units(world, "renamed");
+}
+
+static void new_paths_displace_no_remote(void **state)
+{
+    struct world *world = *state;
+
+    for (unsigned run = 0; run < 8; run++) {
+        _cleanup_(freep) char *from = xasprintf(FROM("ci%u", "C11111111 P%08u"), run, run);
+
+        apply_folder(world, "./d", "a b", "/bin/a", from);
+    }
+    apply_folder(world, "./d", "a b", "/bin/a", FROM("pc", "C11111111 R11111111"));
+    apply_folder(world, "./d", "a", "/bin/a", PRUNE FROM("other", "C11111111 R22222222"));
+    assert_units(world, "a b");
 }
 
 static void set_level(struct world *world, unsigned level)
@@ -868,6 +957,10 @@ int main(void)
         ROLLOUT_TEST(taken_units_are_named),
         ROLLOUT_TEST(only_a_clone_prunes),
         ROLLOUT_TEST(a_doubtful_repository_prunes_nothing),
+        ROLLOUT_TEST(a_pipeline_prunes_its_own_units),
+        ROLLOUT_TEST(a_fork_at_the_same_path_prunes_nothing),
+        ROLLOUT_TEST(a_later_copy_prunes_what_an_earlier_one_lacked),
+        ROLLOUT_TEST(new_paths_displace_no_remote),
         cmocka_unit_test_setup_teardown(units_get_their_application_name_after_an_upgrade, world_setup,
                                         world_teardown),
         ROLLOUT_TEST(most_units_of_a_folder_are_never_pruned),
