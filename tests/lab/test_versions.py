@@ -29,6 +29,7 @@ BEFORE_LEVELS = "8130dfb"  # 2.0.0, which knows no feature levels and no TLS.
 LEVEL_1 = "065ffde"  # 2.1.0
 LEVEL_6 = "e162bde8"  # 2.6.0
 LEVEL_10 = "efdbcc76"  # 2.10.2
+LEVEL_12 = "4a1052d6"  # 3.0.0
 CONF = {"insecure": "true", "agent_ttl": "3s"}
 NAMES = [f"job@{number}.service" for number in range(10)]
 
@@ -266,6 +267,37 @@ def test_upgrade_from_level_10(lab: Lab) -> None:
     check_alike(cluster)
     check_ledger(cluster)
     cluster.ctl(one, "set", "private_ports=yes")
+    check_units(cluster, running)
+
+
+@lab_test(tier="long", hosts=3, deadline_s=900)
+def test_upgrade_from_level_12(lab: Lab) -> None:
+    """Both versions lead the mixed cluster. An application keeps its ID, and a clone still prunes it."""
+    cluster, running = start_old(lab, LEVEL_12, {"agent_ttl": "10s"})
+    one, two, three = cluster.hosts
+    for name in ("web", "old"):
+        one.write(f"/root/shop/deploy/{name}.service", "[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nUpdateWatchSec=100ms\n")
+    one.run(["sh", "-ec", "cd /root/shop; git init -q; git add .; git -c user.name=test -c user.email=test@fleet.invalid commit -qm first;"
+                          "git clone -q . ../first; git clone -q . ../second; rm ../second/deploy/old.service"])
+    cluster.ctl(one, "apply", "/root/first/deploy")
+    listing = ("list-applications", "--no-legend", "--fields=name,id")
+    applications, web = cluster.ctl(one, *listing).stdout, lives(cluster.hosts, "web.service")
+    start_clients(cluster)
+    for upgraded in (one, two):
+        switch(cluster, upgraded, cluster.build)
+        for leader in (three, upgraded):
+            lead_from(cluster, leader)
+            cluster.ctl(one, "apply", "--prune", "/root/first/deploy")
+            check_units(cluster, running)
+        assert "The features of fleet 3.1.0 are unavailable until" in waits_for(cluster, one)
+    switch(cluster, three, cluster.build)
+    stop_clients(cluster)
+    wait_newest_level(cluster, one)
+    check_alike(cluster)
+    check_ledger(cluster)
+    cluster.ctl(one, "apply", "--prune", "/root/second/deploy")
+    wait_until(lambda: cluster.where_truly("old.service"), 20, "the pruned unit to stop", accept=lambda hosts: not hosts)
+    assert cluster.ctl(one, *listing).stdout == applications and lives(cluster.hosts, "web.service") == web
     check_units(cluster, running)
 
 

@@ -24,6 +24,7 @@
 #include "base/log.h"
 #include "base/times.h"
 #include "pki/pki.h"
+#include "protocol/backup_file.h"
 #include "raftstore/log_view.h"
 #include "raftstore/offline.h"
 #include "raftstore/registry/addresses.h"
@@ -39,6 +40,7 @@
 #include "raftstore/registry/move/moves.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/state.h"
 #include "tests/unit/support/deadline.h"
 #include "tests/unit/support/store-node.h"
 #include "tests/unit/support/under-valgrind.h"
@@ -1023,6 +1025,61 @@ static void test_a_store_with_moves_and_routes(void **state)
     offline_log_done(&log);
 }
 
+/* Writes the registry as a backup, and compares the records behind the header, which names fleet's version.
+ * All those of 'data' must be there. Returns how many more there are. */
+static size_t count_further_records(struct registry *registry, const uint8_t *data, size_t size)
+{
+    struct registry_snapshot *snapshot = registry_snapshot_for_backup_with_credentials(registry);
+    size_t at = 4 + get_be32(data), further = 0;
+
+    for (size_t i = 1; i < snapshot->count; i++)
+        for (size_t offset = 0, record_size; offset < snapshot->pieces[i].size; offset += record_size) {
+            const uint8_t *record = (const uint8_t *)snapshot->pieces[i].base + offset;
+
+            record_size = 4 + get_be32(record);
+            if (record_size <= size - at && memcmp(record, data + at, record_size) == 0)
+                at += record_size;
+            else
+                further++;
+        }
+    assert_int_equal(at, size);
+    registry_snapshot_free(registry, snapshot);
+    return further;
+}
+
+/* The snapshot with the log behind it, and the backup, each give all that 3.0.0 has had. */
+static void test_a_store_with_its_log_and_its_backup(void **state)
+{
+    static const uint8_t cluster[CLUSTER_ID_SIZE] = {0xa6, 0xa8, 0x65, 0x27, 0x98, 0x28, 0xdb, 0x95,
+                                                     0x74, 0xfd, 0x5c, 0x02, 0x38, 0x5f, 0x89, 0x36};
+    struct registry *restored = registry_new();
+    _cleanup_(freep) uint8_t *data = NULL;
+    struct backup_header header;
+    struct offline_log log;
+    struct err err = {0};
+
+    if (offline_read(SOURCE_DIR "/tests/data/store-12-log", cluster, 0x4885eba815facf57, &log, &err) < 0)
+        fail_msg("%s", err.text);
+    if (backup_read(SOURCE_DIR "/tests/data/store-12-log/fleet.backup", &header, &data, &err) < 0 ||
+        registry_restore(restored, data, header.size, &err) < 0)
+        fail_msg("%s", err.text);
+    assert_int_equal(count_further_records(restored, data, header.size), 0);
+    assert_int_equal(count_further_records(log.registry, data, header.size), 1); /* The backup's event. */
+
+    assert_int_equal(registry_version(log.registry), header.changes + 1);
+    assert_int_equal(registry_level(restored), 12);
+    assert_true(registry_is_secure(log.registry));
+    assert_string_equal(registry_unit(log.registry, "web@.service")->directory,
+                        "C53afdbb8 R4caf5f5f\n./shop");
+    assert_string_equal(registry_unit(log.registry, "qa-wiki.service")->directory, "/root/wiki/qa");
+    assert_non_null(registry_unit(log.registry, "web@3.service"));
+    assert_string_equal(registry_recorded_home(log.registry, "db.service")->machine_id,
+                        "583834dc53e344c687b3a5dce2eb44cf");
+    assert_non_null(registry_credential(restored, "fleet.routes"));
+    registry_free(restored);
+    offline_log_done(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1048,6 +1105,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_power_cut_in_between, setup, teardown),
         cmocka_unit_test(test_a_store_with_names_of_data),
         cmocka_unit_test(test_a_store_with_moves_and_routes),
+        cmocka_unit_test(test_a_store_with_its_log_and_its_backup),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
