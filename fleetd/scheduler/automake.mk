@@ -89,6 +89,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/prepare/successor.c fleetd/scheduler/prepare/successor.h \
 	fleetd/scheduler/problems/cluster_ports.c fleetd/scheduler/problems/cluster_ports.h \
 	fleetd/scheduler/problems/conditions.c fleetd/scheduler/problems/conditions.h \
+	fleetd/scheduler/problems/conflicts.c fleetd/scheduler/problems/conflicts.h \
 	fleetd/scheduler/problems/findings.c fleetd/scheduler/problems/findings.h \
 	fleetd/scheduler/problems/kinds.c fleetd/scheduler/problems/kinds.h \
 	fleetd/scheduler/problems/legacy.c fleetd/scheduler/problems/legacy.h \

@@ -529,8 +529,11 @@ static int check_rollbacks(struct api_request *request, const struct wish *wish,
     request->work = json_array();
     request->work_free = free_list;
     CHANGES_FOREACH (change, &changes)
-        for (size_t i = 0; i < change->warnings.count && wish->warns; i++)
-            json_array_append_new(request->work, http_json_text(change->warnings.items[i]));
+        for (size_t i = 0; i < change->warnings.count && wish->warns; i++) {
+            _cleanup_(freep) char *text = xasprintf("unit %s: %s", change->name, change->warnings.items[i]);
+
+            json_array_append_new(request->work, http_json_text(text));
+        }
     /* A revision that came without steps goes back without them, and so does that of a stopped template. */
     for (size_t i = 0; i < body->n_changes; i++) {
         const struct registry_unit *unit = registry_unit(api_registry(request), body->changes[i]->unit);
@@ -568,7 +571,7 @@ static int propose(struct api_request *request, const struct wish *wish, const j
 int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(wish_done) struct wish wish = {0};
-    char *turn = (char *)API_LARGE_TURN;
+    char *turns[] = {(char *)API_LARGE_TURN, (char *)API_CYCLE_TURN};
     const json_t *units;
     int r = read_wish(message, &wish, &units, err);
 
@@ -577,7 +580,8 @@ int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *mess
     if (api_earlier(request) != NULL)
         return api_answer_earlier(request, api_answer_done);
     if (wish.step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK &&
-        !api_request_take_turn(request, message, &(struct strlist){.items = &turn, .count = 1}))
+        !api_request_take_turn(request, message,
+                               &(struct strlist){.items = turns, .count = ARRAY_SIZE(turns)}))
         return 0;
     wish.reason = make_reason(request, &wish);
     if (wish.resumes_group) {

@@ -22,6 +22,11 @@ void changes_init(struct unit_changes *changes, enum change_way way, const struc
     changes->items = xcalloc(capacity + 1, sizeof *changes->items);
 }
 
+static void list_done(void *list)
+{
+    strlist_done(list);
+}
+
 void changes_done(struct unit_changes *changes)
 {
     HASH_CLEAR(hh, changes->by_name);
@@ -29,6 +34,8 @@ void changes_done(struct unit_changes *changes)
         strlist_done(&changes->items[i].warnings);
         unit_file_free(changes->items[i].file);
     }
+    name_map_done(&changes->peers, list_done);
+    name_map_done(&changes->needs, list_done);
     free(changes->items);
     *changes = (struct unit_changes){0};
 }
@@ -42,23 +49,34 @@ void changes_add(struct unit_changes *changes, struct unit_change change)
     HASH_ADD_KEYPTR(hh, changes->by_name, added->name, strlen(added->name), added);
 }
 
+static void add_content(struct unit_changes *changes, const struct registry_unit *unit,
+                        const struct registry_content *content, const struct registry_revision *back_to)
+{
+    changes_add(changes, (struct unit_change){
+                             .name = unit->name,
+                             .before = unit,
+                             .replicas = registry_replicas_goal(unit),
+                             .requirements = registry_requirements(unit, content),
+                             .text = content->text,
+                             .hash = content->hash,
+                             .text_size = content->text_size,
+                             .applies = true,
+                             .back_to = back_to,
+                         });
+}
+
+void changes_add_stored(struct unit_changes *changes, const struct registry_unit *unit)
+{
+    add_content(changes, unit, registry_wanted_content(unit), NULL);
+}
+
 void changes_add_rollback(struct unit_changes *changes, const char *name, unsigned number)
 {
     const struct registry_unit *unit = registry_unit(changes->registry, name);
     const struct registry_revision *to = registry_rollback_target(unit, number);
 
     if (to != NULL && changes_find(changes, name) == NULL)
-        changes_add(changes, (struct unit_change){
-                                 .name = unit->name,
-                                 .before = unit,
-                                 .replicas = registry_replicas_goal(unit),
-                                 .requirements = registry_requirements(unit, to->content),
-                                 .text = to->content->text,
-                                 .hash = to->content->hash,
-                                 .text_size = to->content->text_size,
-                                 .applies = true,
-                                 .back_to = to,
-                             });
+        add_content(changes, unit, to->content, to);
 }
 
 void changes_add_rollbacks(struct unit_changes *changes, const Fleet__ChangeRollouts *steps)

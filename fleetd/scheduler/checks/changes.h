@@ -14,6 +14,7 @@ enum change_way {
     WAY_PUT,       /* PUT /units/NAME, the first fleet's route. */
     WAY_ROLLBACK,  /* A user's rollback. */
     WAY_AUTOMATIC, /* UpdateOnFailure=rollback. */
+    WAY_STORED,    /* Nothing changes: the leader looks for the problem "unit-conflict" in what is stored. */
     WAY_COUNT,
 };
 
@@ -64,6 +65,7 @@ struct unit_changes {
 
     struct unit_change *items, *by_name;
     size_t count, capacity;
+    struct name_map peers, needs; /* Caches of cycles.c: a struct strlist for each name. */
 };
 
 #define CHANGES_FOREACH(change, changes)                                                                \
@@ -76,10 +78,13 @@ void changes_init(struct unit_changes *changes, enum change_way way, const struc
 void changes_done(struct unit_changes *changes);
 
 void changes_add(struct unit_changes *changes, struct unit_change change);
-/* Adds the rollbacks among the steps. Those that the registry will refuse are left out. */
-void changes_add_rollbacks(struct unit_changes *changes, const Fleet__ChangeRollouts *steps);
-/* Adds a rollback to the revision 'number', as in registry_rollback_target(). */
+/* Adds a rollback to the revision 'number', as in registry_rollback_target(). One that the registry will
+ * refuse is left out. */
 void changes_add_rollback(struct unit_changes *changes, const char *name, unsigned number);
+/* The same for each rollback among the steps. */
+void changes_add_rollbacks(struct unit_changes *changes, const Fleet__ChangeRollouts *steps);
+/* Adds the unit with the newest file that it has. */
+void changes_add_stored(struct unit_changes *changes, const struct registry_unit *unit);
 
 /* NULL: the transaction does not name the unit. */
 struct unit_change *changes_find(const struct unit_changes *changes, const char *name);

@@ -10,37 +10,46 @@
 #define WARN   CHECK_WARN
 #define REFUSE CHECK_REFUSE
 
+/* A new file is refused where it would stop, double or lose something. PUT has no place for warnings, and no
+ * user reads those of an automatic rollback, so both skip what others only warn of. A stored unit is checked
+ * only for what other units can bring about. Every other SKIP has its reason above its row. */
 /* clang-format off */
 static const struct check checks[] = {
-    /* name              each                    all                       POST    PUT     rollback automatic */
-    {"open-move",        check_open_move,        NULL,                    {REFUSE, REFUSE, REFUSE, SKIP}},
-    {"moved-data",       check_moved_data,       NULL,                    {SKIP,   SKIP,   REFUSE, SKIP}},
-    {"absent-data",      check_absent_data,      NULL,                    {SKIP,   SKIP,   WARN,   REFUSE}},
-    {"sticky-order",     check_sticky_order,     NULL,                    {REFUSE, REFUSE, REFUSE, SKIP}},
-    {"stays-sticky",     check_stays_sticky,     NULL,                    {SKIP,   SKIP,   WARN,   SKIP}},
-    {"global-template",  check_global_template,  NULL,                    {REFUSE, REFUSE, SKIP,   SKIP}},
-    {"spare-machine",    check_spare_machine,    NULL,                    {REFUSE, SKIP,   SKIP,   SKIP}},
-    {"machines",         check_machines,         NULL,                    {REFUSE, REFUSE, SKIP,   SKIP}},
-    {"instances",        NULL,                   check_instances,         {REFUSE, SKIP,   SKIP,   SKIP}},
-    {"machine-of-cycle", NULL,                   check_machine_of_cycles, {REFUSE, REFUSE, SKIP,   SKIP}},
-    {"lost-data",        check_lost_data,        NULL,                    {REFUSE, SKIP,   SKIP,   SKIP}},
-    {"needs",            check_needs,            NULL,                    {REFUSE, REFUSE, SKIP,   SKIP}},
-    {"needs-cycle",      NULL,                   check_needs_cycles,      {REFUSE, REFUSE, SKIP,   SKIP}},
-    {"urls",             NULL,                   check_urls,              {REFUSE, REFUSE, REFUSE, SKIP}},
-    {"schedule",         check_schedule,         NULL,                    {REFUSE, SKIP,   SKIP,   SKIP}},
-    {"in-place",         check_in_place,         NULL,                    {WARN,   SKIP,   SKIP,   SKIP}},
-    {"capacity",         NULL,                   check_capacity,          {REFUSE, REFUSE, SKIP,   SKIP}},
-    {"shared-port",      check_shared_port,      NULL,                    {WARN,   SKIP,   SKIP,   SKIP}},
-    {"global-ports",     NULL,                   check_global_ports,      {WARN,   SKIP,   SKIP,   SKIP}},
-    {"overfills",        NULL,                   check_overfills,         {WARN,   SKIP,   WARN,   SKIP}},
-    {"foreign-data",     check_foreign_data,     NULL,                    {WARN,   SKIP,   SKIP,   SKIP}},
-    {"second-writers",   NULL,                   check_second_writers,    {WARN,   SKIP,   SKIP,   SKIP}},
-    {"renamed-data",     check_renamed_data,     NULL,                    {WARN,   SKIP,   SKIP,   SKIP}},
-    {"container-names",  NULL,                   check_container_names,   {WARN,   SKIP,   SKIP,   SKIP}},
-    {"credentials",      NULL,                   check_credentials,       {REFUSE, SKIP,   SKIP,   SKIP}},
-    {"missing-needs",    NULL,                   check_missing_needs,     {WARN,   SKIP,   SKIP,   SKIP}},
-    {"service-network",  check_service_network,  NULL,                    {WARN,   SKIP,   SKIP,   SKIP}},
-    {"state-advice",     check_state_advice,     NULL,                    {WARN,   SKIP,   SKIP,   SKIP}},
+    /* name              each                    all                     POST    PUT     rollback automatic stored */
+    {"open-move",        check_open_move,        NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
+    /* These three compare a revision with what has happened since, and a new file has no past.
+     * "absent-data" includes "moved-data". */
+    {"moved-data",       check_moved_data,       NULL,                  {SKIP,   SKIP,   REFUSE, SKIP,   SKIP}},
+    {"absent-data",      check_absent_data,      NULL,                  {SKIP,   SKIP,   WARN,   REFUSE, SKIP}},
+    {"stays-sticky",     check_stays_sticky,     NULL,                  {SKIP,   SKIP,   WARN,   SKIP,   SKIP}},
+    {"sticky-order",     check_sticky_order,     NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
+    {"global-template",  check_global_template,  NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
+    /* "spare-machine", "instances", "needs" and "schedule" find mistakes in a file that stop no running unit. */
+    {"spare-machine",    check_spare_machine,    NULL,                  {REFUSE, SKIP,   WARN,   SKIP,   SKIP}},
+    {"machines",         check_machines,         NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
+    {"instances",        NULL,                   check_instances,       {REFUSE, SKIP,   WARN,   SKIP,   SKIP}},
+    {"machine-of-cycle", check_machine_of_cycle, NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, WARN}},
+    {"lost-data",        check_lost_data,        NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
+    {"needs",            check_needs,            NULL,                  {REFUSE, REFUSE, WARN,   SKIP,   SKIP}},
+    {"needs-cycle",      check_needs_cycle,      NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, WARN}},
+    {"urls",             NULL,                   check_urls,            {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
+    {"schedule",         check_schedule,         NULL,                  {REFUSE, SKIP,   WARN,   SKIP,   SKIP}},
+    {"in-place",         check_in_place,         NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    /* A rollback is planned without its reservations, so it works in a full cluster. See "overfills". */
+    {"capacity",         NULL,                   check_capacity,        {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
+    {"shared-port",      check_shared_port,      NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    {"global-ports",     NULL,                   check_global_ports,    {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    {"overfills",        NULL,                   check_overfills,       {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    {"foreign-data",     check_foreign_data,     NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    {"second-writers",   NULL,                   check_second_writers,  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    {"renamed-data",     check_renamed_data,     NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    {"container-names",  NULL,                   check_container_names, {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    /* Clients of the first fleet may store a unit before its credentials. The unit then waits for them. */
+    {"credentials",      NULL,                   check_credentials,     {REFUSE, SKIP,   REFUSE, REFUSE, SKIP}},
+    {"missing-needs",    NULL,                   check_missing_needs,   {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    /* These two advise the author of a file, who has seen the advice for an earlier revision. */
+    {"service-network",  check_service_network,  NULL,                  {WARN,   SKIP,   SKIP,   SKIP,   SKIP}},
+    {"state-advice",     check_state_advice,     NULL,                  {WARN,   SKIP,   SKIP,   SKIP,   SKIP}},
 };
 /* clang-format on */
 

@@ -7,45 +7,70 @@
 #include "units/cycle.h"
 #include "units/name.h"
 
-/* ---- MachineOf= ---- */
-
-static const struct strlist *peers_of(const char *name, void *data)
+/* A cycle that is stored already refuses only new files, so that its units can be stopped and restarted. */
+static bool is_checked(const struct unit_changes *changes, const struct unit_change *change)
 {
-    const struct unit_changes *changes = data;
-    const struct unit_change *change = changes_find(changes, name);
-    const struct registry_unit *unit = registry_unit(changes->registry, name);
-
-    if (change != NULL)
-        return change->destroy ? NULL : &change_requirements(change)->machine_of;
-    return unit != NULL ? &unit->requirements->machine_of : NULL;
+    return changes->way == WAY_STORED || change_is_new(change);
 }
 
-int check_machine_of_cycles(struct unit_changes *changes, struct unit_change **culprit, struct err *err)
+static void add_missing(struct strlist *list, const struct strlist *names)
 {
-    CHANGES_FOREACH (change, changes) {
-        const bool has_peers = change->requirements != NULL && change->requirements->machine_of.count > 0 &&
-                               !unit_name_is_template(change->name);
-        const int r = has_peers ? cycle_check("MachineOf", change->name, peers_of, changes, err) : 0;
+    for (size_t i = 0; i < names->count; i++)
+        if (!strlist_has(list, names->items[i]))
+            strlist_add(list, names->items[i]);
+}
 
-        *culprit = change;
-        if (r < 0)
-            return r;
+/* ---- MachineOf= ---- */
+
+/* The change that gives the unit its file: its own, or that of its template if it is or may become a replica.
+ */
+static struct unit_change *find_source(const struct unit_changes *changes, const char *name,
+                                       const struct registry_unit *unit)
+{
+    _cleanup_(freep) char *template = unit == NULL
+                                          ? unit_name_template(name)
+                                          : xstrdup(registry_history_owner(changes->registry, unit)->name);
+
+    return changes_find(changes, name) ?: changes_find(changes, template ?: name);
+}
+
+/* A stored unit counts with its present file, and with the one that its rollout brings. */
+static const struct strlist *peers_of(const char *name, void *data)
+{
+    struct unit_changes *changes = data;
+    const struct registry_unit *unit = registry_unit(changes->registry, name);
+    struct unit_change *change = find_source(changes, name, unit);
+    struct strlist *peers = name_map_get(&changes->peers, name);
+
+    if (peers != NULL)
+        return peers;
+    peers = NAME_MAP_ENSURE(&changes->peers, name, struct strlist);
+    if (change != NULL && change_is_new(change)) {
+        _cleanup_(requirements_freep) struct requirements *own =
+            streq(change->name, name) ? requirements_ref(change->requirements)
+                                      : requirements_new(change_file(change), name);
+
+        add_missing(peers, &own->machine_of);
+    } else if (unit != NULL && (change == NULL || !change->destroy)) {
+        add_missing(peers, &unit->requirements->machine_of);
+        add_missing(peers, &registry_requirements(unit, registry_wanted_content(
+                                                            registry_history_owner(changes->registry, unit)))
+                                ->machine_of);
     }
-    return 0;
+    return peers;
+}
+
+/* The first replica stands for all. */
+int check_machine_of_cycle(struct unit_changes *changes, struct unit_change *change, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    if (change->requirements->machine_of.count > 0 && is_checked(changes, change))
+        change_add_instances(changes, change, &names);
+    return names.count > 0 ? cycle_check("MachineOf", names.items[0], peers_of, changes, err) : 0;
 }
 
 /* ---- Needs= ---- */
-
-/* 'nodes' has a struct strlist with the needs of each job, and one for all units that announce a service.
- * Other units are in no cycle. */
-static void add_needs(struct name_map *nodes, const char *service, const struct strlist *needs)
-{
-    struct strlist *node = NAME_MAP_ENSURE(nodes, service, struct strlist);
-
-    for (size_t i = 0; i < needs->count; i++)
-        if (!strlist_has(node, needs->items[i]))
-            strlist_add(node, needs->items[i]);
-}
 
 static bool may_close_cycle(const struct requirements *r)
 {
@@ -61,6 +86,8 @@ static void add_names(const char *unit, const struct requirements *r, struct str
         strlist_add(names, unit);
 }
 
+/* 'nodes' has the needs of each job, and those of all units that announce a service. Other units are in no
+ * cycle. */
 static void add_unit(struct name_map *nodes, const char *unit, const struct requirements *r)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
@@ -68,8 +95,10 @@ static void add_unit(struct name_map *nodes, const char *unit, const struct requ
     if (may_close_cycle(r))
         add_names(unit, r, &names);
     for (size_t i = 0; i < names.count; i++) {
-        add_needs(nodes, names.items[i], &r->service.needs);
-        add_needs(nodes, names.items[i], &r->service.jobs);
+        struct strlist *node = NAME_MAP_ENSURE(nodes, names.items[i], struct strlist);
+
+        add_missing(node, &r->service.needs);
+        add_missing(node, &r->service.jobs);
     }
 }
 
@@ -77,7 +106,10 @@ static void add_unit(struct name_map *nodes, const char *unit, const struct requ
 static void add_stored(struct name_map *nodes, const struct unit_changes *changes,
                        const struct registry_unit *unit)
 {
-    if (changes_find(changes, unit->name) == NULL)
+    const struct registry_unit *owner = registry_history_owner(changes->registry, unit);
+    const struct unit_change *change = changes_find(changes, owner->name);
+
+    if (change == NULL || !(change->destroy || change_is_new(change)))
         add_unit(nodes, unit->name, registry_requirements(unit, registry_wanted_content(unit)));
 }
 
@@ -91,7 +123,8 @@ static void add_units(struct name_map *nodes, const struct unit_changes *changes
     for (unit = registry_first_rollout(changes->registry); unit != NULL; unit = registry_next_rollout(unit))
         add_stored(nodes, changes, unit);
     CHANGES_FOREACH (change, changes)
-        add_unit(nodes, change->name, change_requirements(change));
+        if (change_is_new(change))
+            add_unit(nodes, change->name, change->requirements);
 }
 
 static const struct strlist *needs_of(const char *service, void *nodes)
@@ -99,29 +132,16 @@ static const struct strlist *needs_of(const char *service, void *nodes)
     return name_map_get(nodes, service);
 }
 
-static void node_done(void *node)
+int check_needs_cycle(struct unit_changes *changes, struct unit_change *change, struct err *err)
 {
-    strlist_done(node);
-}
+    _cleanup_(strlist_done) struct strlist names = {0};
 
-int check_needs_cycles(struct unit_changes *changes, struct unit_change **culprit, struct err *err)
-{
-    struct name_map nodes = {0};
-    int r = 0;
-
-    CHANGES_FOREACH (change, changes) {
-        _cleanup_(strlist_done) struct strlist names = {0};
-
-        if (r == 0 && may_close_cycle(change_requirements(change)))
-            add_names(change->name, change_requirements(change), &names);
-        if (names.count == 0)
-            continue;
-        if (name_map_count(&nodes) == 0)
-            add_units(&nodes, changes);
-        /* All names of a unit need the same, so the first one leads to each cycle that the unit closes. */
-        r = cycle_check("Needs", names.items[0], needs_of, &nodes, err);
-        *culprit = change;
-    }
-    name_map_done(&nodes, node_done);
-    return r;
+    if (may_close_cycle(change->requirements) && is_checked(changes, change))
+        add_names(change->name, change->requirements, &names);
+    if (names.count == 0)
+        return 0;
+    if (name_map_count(&changes->needs) == 0)
+        add_units(&changes->needs, changes);
+    /* All names of a unit need the same, so the first one leads to each cycle that the unit closes. */
+    return cycle_check("Needs", names.items[0], needs_of, &changes->needs, err);
 }

@@ -7,7 +7,7 @@
 /* credentials.c */
 check_all check_credentials;
 /* cycles.c */
-check_all check_machine_of_cycles, check_needs_cycles;
+check_each check_machine_of_cycle, check_needs_cycle;
 /* data.c */
 check_each check_lost_data, check_foreign_data, check_renamed_data;
 check_all check_second_writers;

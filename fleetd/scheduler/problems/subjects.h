@@ -8,6 +8,7 @@
 #include "base/budget.h"
 #include "base/name_map.h"
 #include "base/name_set.h"
+#include "fleetd/scheduler/problems/conflicts.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "fleetd/scheduler/problems/spare_room.h"
 #include "raftstore/registry/registry.h"
@@ -84,6 +85,7 @@ struct problems {
     uint64_t lead_ms; /* When this leader began. */
     struct cluster_health cluster_health;
     struct spare_room spare_room;
+    struct conflicts conflicts;
     struct name_set missing_files; /* By hash. */
     bool knows_files;              /* The file store has said which files it lacks. */
 };

@@ -159,6 +159,7 @@ static void find(const struct scheduler *scheduler, struct subject *subject, str
     case SUBJECT_UNIT:
         restarts_expire(scheduler, subject);
         problems_find_missing_file(scheduler, subject->name, out);
+        conflicts_find(scheduler, subject->name, out);
         problems_find_in_unit(scheduler, subject->name, out);
         break;
     case SUBJECT_MACHINE: problems_find_in_machine(scheduler, subject->name, out); break;
@@ -243,7 +244,7 @@ static void note_unit(struct scheduler *scheduler, const char *name)
         subject == NULL || (subject->tracked == NULL && name_map_count(&subject->restarts) == 0 &&
                             subject->absent_machine == NULL);
 
-    if (was_well && scheduler_missing_file(scheduler, name) == NULL &&
+    if (was_well && !conflicts_has(scheduler, name) && scheduler_missing_file(scheduler, name) == NULL &&
         problems_unit_is_plainly_well(scheduler, name)) {
         if (subject != NULL) {
             subject_dequeue(problems, subject);
@@ -275,6 +276,7 @@ void scheduler_review_problems(struct scheduler *scheduler, struct effects *out)
     if (problems->level != registry_level(scheduler->registry))
         store_all(scheduler);
     spare_room_review(scheduler);
+    conflicts_review(scheduler);
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         note_unit(scheduler, mark->unit);
     while ((subject = subject_next_due(problems)) != NULL && subject->due_ms <= scheduler->now_ms &&

@@ -349,8 +349,9 @@ static void take_pod_back(const struct review *r, const char *reason, struct ste
     }
 }
 
-/* Why a failed rollout pauses instead of going back; NULL: it goes back. The caller owns the text. */
-static char *rollback_obstacle(const struct review *r)
+/* Why a failed rollout pauses instead of going back; NULL: it goes back. The other rollbacks of the command
+ * are checked with it. The caller owns the text. */
+static char *rollback_obstacle(const struct review *r, const struct steps *steps)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
     _cleanup_(changes_done) struct unit_changes changes = {0};
@@ -362,7 +363,9 @@ static char *rollback_obstacle(const struct review *r)
         return xstrdup("not rolling back: this is a restart of a revision that was healthy");
     strlist_add(&names, r->unit->name);
     find_pod_units(r->scheduler->registry, r->unit, &names);
-    changes_init(&changes, WAY_AUTOMATIC, r->scheduler->registry, r->scheduler, names.count);
+    changes_init(&changes, WAY_AUTOMATIC, r->scheduler->registry, r->scheduler,
+                 names.count + steps->body.n_changes);
+    changes_add_rollbacks(&changes, &steps->body);
     for (size_t i = 0; i < names.count; i++)
         changes_add_rollback(&changes, names.items[i], 0);
     return changes_check(&changes, &err) < 0 ? xasprintf("not rolling back: %s", err.text) : NULL;
@@ -396,7 +399,7 @@ static void carry_out(const struct review *r, const struct rollout_step *step, s
             pause_rollout(r, steps, step->reason);
         break;
     case ROLLOUT_GOES_BACK:
-        obstacle = rollback_obstacle(r);
+        obstacle = rollback_obstacle(r, steps);
         if (obstacle != NULL) {
             _cleanup_(freep) char *reason = xasprintf("%s; %s", step->reason, obstacle);
 

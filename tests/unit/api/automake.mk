@@ -3,6 +3,7 @@ API_TESTS = \
 	tests/unit/api/test-access \
 	tests/unit/api/test-api \
 	tests/unit/api/test-apply \
+	tests/unit/api/test-checks \
 	tests/unit/api/test-cluster \
 	tests/unit/api/test-credentials \
 	tests/unit/api/test-events \

@@ -25,23 +25,6 @@
 #define HAS(data)            "{\"stateDirectories\":{\"/var/lib/db\":" data "}}"
 #define HAS_NOTHING          "{\"stateDirectories\":{}}"
 
-static void has_started(struct world *world, const char *name)
-{
-    Fleet__HomeChange change = FLEET__HOME_CHANGE__INIT, *list[] = {&change};
-    Fleet__ChangeHomes body = FLEET__CHANGE_HOMES__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
-
-    place(world, name, ID_A);
-    change.unit = (char *)name;
-    change.from = (char *)ID_A;
-    change.since = registry_unit(world->registry, name)->generation;
-    body.changes = list;
-    body.n_changes = 1;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_HOMES;
-    command.change_homes = &body;
-    world_apply(world, &command);
-}
-
 static struct world *begin(void **state)
 {
     struct world *world = *state;
@@ -226,23 +209,6 @@ static void test_apply_refuses_a_revision_that_does_not_fit_the_home(void **stat
     assert_has(world, "its home, alpha, does not have MachineID=beta");
 }
 
-/* Takes a move as far as this phase. Returns its id. */
-static uint64_t move_reaches(struct world *world, const char *unit, const char *to, enum move_phase phase)
-{
-    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
-
-    body.unit = (char *)unit;
-    body.to = (char *)to;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_MOVE;
-    command.change_move = &body;
-    for (; body.phase <= phase; body.phase = body.phase == MOVE_RETIRING ? MOVE_DONE : body.phase + 1) {
-        world_apply(world, &command);
-        body.id = body.id ?: registry_version(world->registry);
-    }
-    return body.id;
-}
-
 static void rename_on_beta(struct world *world)
 {
     ask(world, "DELETE", V1 "/units/" DB, NULL);
@@ -335,7 +301,8 @@ static void test_a_rollback_names_data_that_has_not_moved(void **state)
     assert_true(check_rollback(world, &err) < 0);
     assert_non_null(strstr(err.text, "given, which has not moved"));
     move_reaches(world, DB, ID_A, MOVE_DONE);
-    assert_int_equal(check_rollback(world, NULL), 1);
+    assert_int_equal(check_rollback(world, NULL),
+                     2); /* The data may be outdated, and heir.service writes it. */
 }
 
 #define JOB_WITH(directory, more) \

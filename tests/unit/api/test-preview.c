@@ -132,7 +132,8 @@ static void a_rollback_warns_of_an_overfilled_machine(void **state)
     ask(world, "POST", V1 "/rollouts",
         "{\"action\":\"rollback\",\"toRevision\":1,\"warnings\":true,\"units\":[\"big.service\"]}");
     assert_int_equal(world->status, 200);
-    assert_has(world, "[\"the rollback overfills host-a: 1.3G of 1G memory are reserved there; ");
+    assert_has(world,
+               "[\"unit big.service: the rollback overfills host-a: 1.3G of 1G memory are reserved there; ");
 }
 
 static void a_loaded_unit_warns_of_an_overfilled_machine(void **state)

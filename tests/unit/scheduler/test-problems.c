@@ -976,9 +976,54 @@ static void test_advice_can_be_pasted(void **state)
     assert_string_equal(advice, "fleetctl status 'a\\x2db.service'");
 }
 
+#define FOLLOWS(unit) PLAIN "[X-Fleet]\nUpdateWatchSec=1\nMachineOf=" unit "\n"
+
+static void test_a_stored_cycle_is_a_problem_until_it_ends(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_applies(&w, X, PLAIN);
+    user_applies(&w, "y.service", FOLLOWS(X));
+    all_report(&w, "active");
+    assert_problems_for(&w, 2000, "");
+    user_submits(&w, X, FOLLOWS("y.service"), LAUNCHED); /* As an earlier version's rollback has done. */
+    all_report(&w, "active");
+    advance(&w, 2000);
+    assert_problems(&w, "unit-conflict x.service");
+    assert_non_null(
+        strstr(first(&w, PROBLEM_UNIT_CONFLICT)->reason, "x.service waits for y.service for x.service"));
+    user_submits(&w, "y.service", PLAIN, LAUNCHED);
+    all_report(&w, "active");
+    assert_problems_for(&w, 2000, "");
+    world_done(&w);
+}
+
+static void test_an_automatic_rollback_closes_no_cycle(void **state)
+{
+    struct world w;
+    const struct registry_unit *x;
+
+    begin(&w);
+    user_applies(&w, "y.service", PLAIN);
+    user_applies(&w, X, FOLLOWS("y.service"));
+    all_report(&w, "active");
+    advance(&w, TTL_MS);
+    user_applies_both(&w, X, OTHER "[X-Fleet]\nUpdateOnFailure=rollback\n", "y.service", FOLLOWS(X));
+    x = registry_unit(w.registry, X);
+    start_fails(&w, (char[]){x->target[0], '\0'}, X);
+    advance(&w, 2000);
+    assert_int_equal(registry_newest_revision(x)->state, ROLLOUT_PAUSED);
+    assert_non_null(strstr(registry_newest_revision(x)->reason,
+                           "not rolling back: unresolvable requirements: MachineOf forms a cycle"));
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_stored_cycle_is_a_problem_until_it_ends),
+        cmocka_unit_test(test_an_automatic_rollback_closes_no_cycle),
         cmocka_unit_test(test_failed_unit),
         cmocka_unit_test(test_condition_agrees_with_the_problems),
         cmocka_unit_test(test_service_that_has_exited_is_down),

@@ -122,6 +122,12 @@ static void world_propose(const Fleet__Command *command, store_done *done, void 
     uint8_t *bytes;
     size_t size;
 
+    if (world->checks_level && level_of_command(command) > registry_level(world->registry)) {
+        _cleanup_(freep) char *refusal = level_refusal(command);
+
+        done(STORE_APPLIED, &(struct registry_result){.status = -EPROTO, .text = refusal}, "", done_data);
+        return;
+    }
     world->proposals++;
     assert_int_equal(command->wall_ms, 0);
     stamped.wall_ms = world_wall_ms(world);
@@ -552,4 +558,58 @@ void record_run(struct world *world, const char *unit, const char *invocation, F
     command.body_case = FLEET__COMMAND__BODY_RECORD_RUNS;
     command.record_runs = &body;
     world_apply(world, &command);
+}
+
+void has_started(struct world *world, const char *name)
+{
+    Fleet__HomeChange change = FLEET__HOME_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeHomes body = FLEET__CHANGE_HOMES__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    place(world, name, ID_A);
+    change.unit = (char *)name;
+    change.from = (char *)ID_A;
+    change.since = registry_unit(world->registry, name)->generation;
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_HOMES;
+    command.change_homes = &body;
+    world_apply(world, &command);
+}
+
+uint64_t move_reaches(struct world *world, const char *unit, const char *to, enum move_phase phase)
+{
+    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.unit = (char *)unit;
+    body.to = (char *)to;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_MOVE;
+    command.change_move = &body;
+    for (; body.phase <= phase; body.phase = body.phase == MOVE_RETIRING ? MOVE_DONE : body.phase + 1) {
+        world_apply(world, &command);
+        body.id = body.id ?: registry_version(world->registry);
+    }
+    return body.id;
+}
+
+json_t *options_of(const char *text)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    json_t *options = json_array();
+
+    assert_int_equal(unit_file_parse(text, strlen(text), &file, NULL), 0);
+    for (size_t i = 0; i < file->count; i++)
+        json_array_append_new(options,
+                              json_pack("{s:s, s:s, s:s}", "section", file->options[i].section, "name",
+                                        file->options[i].name, "value", file->options[i].value));
+    return options;
+}
+
+void ask_json(struct world *world, const char *method, const char *path, json_t *body)
+{
+    _cleanup_(freep) char *text = json_dumps(body, 0);
+
+    json_decref(body);
+    ask(world, method, path, text);
 }

@@ -10,10 +10,12 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <jansson.h>
 
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/api/api.h"
+#include "raftstore/registry/move/moves.h"
 #include "tests/unit/support/fake-scheduler.h"
 
 #define ID_A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
@@ -56,6 +58,7 @@ struct world {
     uint64_t now_ms, booted_wall_ms; /* The wall clock when 'now_ms' was 0. */
     uint64_t step_ms;                /* Passes with each reading of the clock. */
     bool secure;
+    bool checks_level; /* The store refuses commands above the cluster's feature level. */
     unsigned barriers, proposals;
     struct kept kept[8];
     size_t kept_count;
@@ -124,6 +127,10 @@ void assert_has(struct world *world, const char *piece);
 void assert_lacks(struct world *world, const char *piece);
 /* Sends a PUT of a unit, and compares the status. */
 void put(struct world *world, const char *name, const char *body, unsigned status);
+/* The member "options" for this unit file. The caller owns it. */
+json_t *options_of(const char *text);
+/* Sends a request that must be answered at once, and takes over 'body'. */
+void ask_json(struct world *world, const char *method, const char *path, json_t *body);
 /* What hosts and the leader do meanwhile. */
 void world_apply(struct world *world, Fleet__Command *command);
 void add_machine(struct world *world, const char *id, const char *hostname, const char *ip,
@@ -132,6 +139,9 @@ void remove_machine(struct world *world, const char *id);
 void set_setting(struct world *world, const char *name, const char *value);
 void change_something(struct world *world, unsigned times); /* Each a request of its own. */
 void place(struct world *world, const char *unit, const char *machine_id);
+void has_started(struct world *world, const char *name); /* On machine A, which becomes its home. */
+/* Takes a move as far as this phase. Returns its id. */
+uint64_t move_reaches(struct world *world, const char *unit, const char *to, enum move_phase phase);
 /* Machine A reports that the present content of the unit has run. A success is final. 'invocation': 16 bytes.
  */
 void record_run(struct world *world, const char *unit, const char *invocation, Fleet__RunResult result,

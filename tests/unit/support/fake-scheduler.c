@@ -263,13 +263,13 @@ struct machine_reason *scheduler_explain(const struct scheduler *scheduler, cons
 
 char *scheduler_try_changes(const struct scheduler *scheduler, struct forecast *forecast)
 {
-    return NULL;
+    return forecast->count > 0 ? xstrdup(scheduler->no_machine) : NULL;
 }
 
 char *scheduler_in_place_reason(const struct scheduler *scheduler, const struct registry_unit *unit,
                                 const struct requirements *after)
 {
-    return NULL;
+    return xstrdup(scheduler->no_other_machine);
 }
 
 /* Every machine is available, and has 1G of memory. */

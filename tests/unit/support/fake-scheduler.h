@@ -41,7 +41,9 @@ struct scheduler {
     unsigned questions;                    /* How often a status was read. */
     struct scheduler_move moves[4];        /* For rebalancing. */
     size_t move_count;
-    const char *obstacle;           /* NULL: none. */
+    const char *obstacle; /* NULL: none. */
+    const char *no_machine,
+        *no_other_machine;          /* Why a changed unit fits nowhere, or only in place; NULL: it fits. */
     struct registry_run global_run; /* The last run of every global unit on this machine. */
     struct plan_pending queue[4];   /* Jobs that wait. */
     size_t queue_count;

@@ -1,0 +1,340 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Walks the table of checks: each check meets its fault on every way that gives a unit a new file. */
+#include <config.h>
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "fleetd/api/units/rules.h"
+#include "fleetd/scheduler/checks/checks.h"
+#include "tests/unit/support/api-world.h"
+#include "units/name.h"
+
+#define X           "x.service"
+#define XS          "x@.service"
+#define RUNS        "[Service]\nExecStart=/bin/true\n"
+#define FLEET       "[X-Fleet]\n"
+#define STATE(name) RUNS "StateDirectory=" name "\n"
+#define CONTAINER(file, name) \
+    "[Container]\nImage=localhost/i\nContainerName=" name "\n[X-Fleet-Quadlet]\nFile=" file ".container\n"
+#define REPLICAS RUNS FLEET "Replicas=2\n"
+
+struct fault {
+    const char *check;
+    const char *verdicts; /* For each way: R refuses, W warns, and "-" says nothing. */
+    const char *unit;
+    const char *good, *bad; /* The present file, and the one that each way brings. */
+    const char *said;
+    void (*prepare)(struct world *world); /* Called when the unit runs with its present file. */
+    const char *other;                    /* The file of other.service, which is of another application. */
+};
+
+/* Stores a file past all checks. The unit has been healthy with its present one. */
+static void store(struct world *world, const char *name, const char *text)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
+    _cleanup_(requirements_freep) struct requirements *requirements = NULL;
+    _cleanup_(api_text_done) struct api_text stored = {0};
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    assert_int_equal(unit_file_parse(text, strlen(text), &file, NULL), 0);
+    api_text_set(&stored, file);
+    requirements = requirements_new(file, name);
+    change.name = (char *)name;
+    change.has_text = change.was_healthy = true;
+    change.text = (ProtobufCBinaryData){.len = stored.size, .data = (uint8_t *)stored.text};
+    if (!requirements->global || !unit_name_is_template(name))
+        change.desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
+    change.set = name[0] == 'x' ? 1 : 2;
+    api_change_describe(world->registry, requirements, &change);
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    world_apply(world, &command);
+}
+
+static void is_moving(struct world *world)
+{
+    move_reaches(world, X, ID_B, MOVE_COPYING);
+}
+
+static void has_moved(struct world *world)
+{
+    move_reaches(world, X, ID_B, MOVE_DONE);
+}
+
+static void has_moved_back(struct world *world)
+{
+    has_moved(world);
+    move_reaches(world, X, ID_A, MOVE_DONE);
+}
+
+static void is_restored(struct world *world)
+{
+    registry_renew(world->registry,
+                   &(struct registry_renewal){.machine_id = ID_A,
+                                              .server_id = 1,
+                                              .cluster_id = (const uint8_t *)"restored cluster"});
+}
+
+static void is_full(struct world *world)
+{
+    world->scheduler.no_machine = "x.service would be stopped, because all is full";
+    world->scheduler.no_other_machine = "all is full";
+}
+
+static void has_only_its_machine(struct world *world)
+{
+    world->scheduler.no_other_machine = "all is full";
+}
+
+static void shares_its_port(struct world *world)
+{
+    ((struct registry_unit *)registry_unit(world->registry, XS))->shares_ports = true;
+    place(world, "x@2.service", ID_A);
+}
+
+static void is_scaled_up(struct world *world)
+{
+    ask(world, "POST", V1 "/units", "{\"units\":[{\"name\":\"" XS "\",\"replicas\":6}]}");
+}
+
+static void has_no_network(struct world *world)
+{
+    set_setting(world, "service_network", "");
+}
+
+static void has_removed_key(struct world *world)
+{
+    Fleet__SetCredential set = FLEET__SET_CREDENTIAL__INIT;
+    Fleet__RemoveCredential remove = FLEET__REMOVE_CREDENTIAL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    set.name = remove.name = (char *)"key";
+    set.value = (ProtobufCBinaryData){.len = 1, .data = (uint8_t *)"v"};
+    command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
+    command.set_credential = &set;
+    world_apply(world, &command);
+    command.body_case = FLEET__COMMAND__BODY_REMOVE_CREDENTIAL;
+    command.remove_credential = &remove;
+    world_apply(world, &command);
+}
+
+/* clang-format off */
+static const struct fault faults[] = {
+    {"open-move", "RRRR-", X, STATE("x"), STATE("x") "Nice=1\n", .said = "is being moved", .prepare = is_moving},
+    {"moved-data", "--R--", X, STATE("x"), STATE("x old"), .said = "which has not moved to beta", .prepare = has_moved},
+    {"absent-data", "--WR-", X, STATE("x"), STATE("x old"), .said = "/var/lib/old", .prepare = has_moved_back},
+    {"stays-sticky", "--W--", X, STATE("x"), RUNS, .said = "is not sticky"},
+    {"sticky-order", "RRRR-", X, STATE("x"), STATE("x") FLEET "UpdateOrder=start-first\n", .said = "stop-first"},
+    {"global-template", "RRRR-", XS, REPLICAS, RUNS FLEET "Global=yes\n", .said = "cannot become global"},
+    {"spare-machine", "R-W--", XS, REPLICAS, REPLICAS "UpdateOrder=start-first\nConflicts=x@*\n", .said = "needs a machine without a replica"},
+    {"machines", "RRRR-", X, RUNS, RUNS FLEET "MachineMetadata=role=none\n", .said = "no machine has"},
+    {"instances", "R-W--", XS, REPLICAS, REPLICAS "Announce=6553%i\n", .said = "65536", .prepare = is_scaled_up},
+    {"machine-of-cycle", "RRRRW", X, RUNS, RUNS FLEET "MachineOf=other.service\n", .said = "MachineOf forms a cycle",
+     .other = RUNS FLEET "MachineOf=x.service\n"},
+    {"lost-data", "RRRR-", X, RUNS, STATE("rows") "Type=oneshot\n", .said = "may have been on beta", .prepare = is_restored},
+    {"needs", "RRW--", X, RUNS, RUNS FLEET "Needs=other.service\n", .said = "is not a job", .other = RUNS},
+    {"needs-cycle", "RRRRW", X, RUNS FLEET "Announce=80\n", RUNS FLEET "Announce=80\nNeeds=other\n", .said = "Needs forms a cycle",
+     .other = RUNS FLEET "Announce=81\nNeeds=x\n"},
+    {"urls", "RRRR-", X, RUNS, RUNS FLEET "Announce=80\nPublish=http://a.test\n", .said = "is taken by other.service",
+     .other = RUNS FLEET "Announce=81\nPublish=http://a.test\n"},
+    {"schedule", "R-W--", "x.timer", "[Timer]\nOnCalendar=daily\n", "[Timer]\nOnCalendar=2001-01-01\n", .said = "2001"},
+    {"in-place", "W-W--", X, RUNS, RUNS "Nice=1\n" FLEET "UpdateOrder=start-first\n", .said = "is updated in place", .prepare = has_only_its_machine},
+    {"capacity", "RRRR-", X, RUNS, RUNS "Nice=1\n", .said = "all is full", .prepare = is_full},
+    {"shared-port", "W-W--", XS, REPLICAS "Announce=80\n", REPLICAS "Announce=80\nLabels=a=b\n", .said = "share port 80", .prepare = shares_its_port},
+    {"global-ports", "W-W--", X, RUNS FLEET "Global=yes\n", RUNS FLEET "Global=yes\nAnnounce=80\n", .said = "starts there anyway",
+     .other = RUNS FLEET "Announce=80\n"},
+    {"overfills", "W-W--", X, RUNS, RUNS "MemoryMax=2G\n", .said = "overfills alpha"},
+    {"foreign-data", "W-W--", X, RUNS, STATE("rows") "Type=oneshot\n" FLEET "MachineID=beta\n", .said = "has the data of other.service",
+     .other = STATE("rows")},
+    {"second-writers", "W-W--", X, RUNS, STATE("rows"), .said = "also writes to /var/lib/rows"},
+    {"renamed-data", "W-W--", X, STATE("x"), STATE("old"), .said = "uses /var/lib/old instead of /var/lib/x"},
+    {"container-names", "W-W--", X, CONTAINER("x", "two"), CONTAINER("x", "one"), .said = "the same ContainerName= as other.service",
+     .other = CONTAINER("other", "one")},
+    {"credentials", "R-RR-", X, RUNS, RUNS "LoadCredential=key\n", .said = "credential key", .prepare = has_removed_key},
+    {"missing-needs", "W-W--", X, RUNS, RUNS FLEET "Needs=nothing\n", .said = "no stored unit"},
+    {"service-network", "W----", X, RUNS, RUNS FLEET "Announce=80\nDynamicPort=yes\n", .said = "only in SRV records", .prepare = has_no_network},
+    {"state-advice", "W----", XS, REPLICAS, STATE("x") FLEET "Replicas=2\n", .said = "instances on one machine share"},
+};
+/* clang-format on */
+
+/* These checks need two changes at once, or a change without a rollout. */
+static bool has_twin(const struct fault *fault)
+{
+    return streq(fault->check, "second-writers");
+}
+
+static bool is_at_once(const struct fault *fault)
+{
+    return streq(fault->check, "overfills");
+}
+
+static void prepare(struct world *world, const struct fault *fault, enum change_way way)
+{
+    const char *first = unit_name_is_template(fault->unit) ? "x@1.service" : fault->unit;
+
+    world->booted_wall_ms = UINT64_C(1700000000000);
+    add_machine(world, ID_A, "alpha", "10.0.0.1", 1);
+    add_machine(world, ID_B, "beta", "10.0.0.2", 2);
+    set_setting(world, "sticky_state", "yes");
+    set_setting(world, "service_network", "10.96.0.0/16");
+    if (fault->other != NULL) {
+        store(world, "other.service", fault->other);
+        has_started(world, "other.service");
+    }
+    for (size_t i = 0; i < 1u + has_twin(fault); i++) {
+        store(world, i == 0 ? fault->unit : "x2.service", fault->bad);
+        store(world, i == 0 ? fault->unit : "x2.service", fault->good);
+    }
+    if (!registry_unit(world->registry, first)->requirements->global)
+        has_started(world, first);
+    if (fault->prepare != NULL)
+        fault->prepare(world);
+    if (way == WAY_STORED)
+        store(world, fault->unit, fault->bad);
+}
+
+/* The ways without a request. Returns whether the change is refused, and sets what was said. */
+static bool check_in_leader(struct world *world, const struct fault *fault, enum change_way way, char **ret)
+{
+    _cleanup_(changes_done) struct unit_changes changes;
+    struct err err = {0};
+    int r;
+
+    changes_init(&changes, way, world->registry, &world->scheduler, 1);
+    if (way == WAY_STORED)
+        changes_add_stored(&changes, registry_unit(world->registry, fault->unit));
+    else
+        changes_add_rollback(&changes, fault->unit, 0);
+    assert_int_equal(changes.count, 1);
+    r = changes_check(&changes, &err);
+    *ret = r < 0 ? xstrdup(err.text) : strlist_join(&changes.items[0].warnings, "\n");
+    return r < 0;
+}
+
+static bool check_by_request(struct world *world, const struct fault *fault, enum change_way way, char **ret)
+{
+    _cleanup_(freep) char *path = xasprintf(V1 "/units/%s", fault->unit);
+    json_t *units = json_array();
+
+    for (size_t i = 0; i < 1u + has_twin(fault); i++) {
+        const char *name = i == 0 ? fault->unit : "x2.service";
+
+        json_array_append_new(units, way == WAY_ROLLBACK ? json_string(name)
+                                                         : json_pack("{s:s, s:b, s:o}", "name", name, "apply",
+                                                                     1, "options", options_of(fault->bad)));
+    }
+    if (way == WAY_POST)
+        ask_json(world, "POST", V1 "/units",
+                 json_pack("{s:O, s:b}", "units", units, "allAtOnce", is_at_once(fault)));
+    else if (way == WAY_ROLLBACK)
+        ask_json(world, "POST", V1 "/rollouts",
+                 json_pack("{s:s, s:b, s:O}", "action", "rollback", "warnings", 1, "units", units));
+    else
+        ask_json(world, "PUT", path,
+                 json_pack("{s:s, s:o}", "desiredState",
+                           strstr(fault->bad, "Global") != NULL ? "" : "launched", "options",
+                           options_of(fault->bad)));
+    json_decref(units);
+    *ret = xstrdup(world->body ?: "");
+    return world->status >= 300;
+}
+
+/* Returns whether the way has the expected verdict. */
+static bool walk(const struct fault *fault, enum change_way way)
+{
+    _cleanup_(freep) char *said = NULL;
+    void *world;
+    uint64_t version;
+    bool is_refused;
+    char verdict;
+
+    world_setup_newest(&world);
+    prepare(world, fault, way);
+    version = registry_version(((struct world *)world)->registry);
+    is_refused = (way < WAY_AUTOMATIC ? check_by_request : check_in_leader)(world, fault, way, &said);
+    if (way < WAY_AUTOMATIC)
+        assert_int_equal(registry_version(((struct world *)world)->registry) == version, is_refused);
+    world_teardown(&world);
+    verdict = (char)(strstr(said, fault->said) == NULL ? '-' : is_refused ? 'R' : 'W');
+    if (verdict != fault->verdicts[way])
+        print_error("%s, way %d: %c instead of %c: %s\n", fault->check, way, verdict, fault->verdicts[way],
+                    said);
+    return verdict == fault->verdicts[way];
+}
+
+static void every_check_meets_its_fault_on_every_way(void **state)
+{
+    unsigned wrong = 0;
+
+    assert_null(check_row(ARRAY_SIZE(faults)));
+    for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
+        assert_non_null(check_row(i));
+        assert_string_equal(check_row(i)->name, faults[i].check);
+        for (enum change_way way = 0; way < WAY_COUNT; way++)
+            wrong += !walk(&faults[i], way);
+    }
+    assert_int_equal(wrong, 0);
+}
+
+static void applies(struct world *world, const char *name, const char *text, unsigned status)
+{
+    ask_json(world, "POST", V1 "/units",
+             json_pack("{s:[{s:s, s:b, s:s, s:o}]}", "units", "name", name, "apply", 1, "desiredState",
+                       "launched", "options", options_of(text)));
+    assert_int_equal(world->status, status);
+}
+
+static void a_stored_cycle_refuses_no_stop(void **state)
+{
+    static const char *const members[] = {"\"restart\":true", "\"stop\":true",
+                                          "\"desiredState\":\"launched\"", "\"desiredState\":\"inactive\""};
+    struct world *world = *state;
+
+    store(world, X, RUNS FLEET "Announce=80\nNeeds=other\nMachineOf=other.service\n");
+    store(world, "other.service", RUNS FLEET "Announce=81\nNeeds=x\nMachineOf=x.service\n");
+    applies(world, X, RUNS FLEET "Announce=80\nNeeds=other\nMachineOf=other.service\n", 200);
+    for (size_t i = 0; i < ARRAY_SIZE(members); i++) {
+        _cleanup_(freep) char *body = xasprintf("{\"units\":[{\"name\":\"" X "\",%s}]}", members[i]);
+
+        ask(world, "POST", V1 "/units", body);
+        assert_int_equal(world->status, 200);
+    }
+}
+
+static void a_revision_that_waits_for_its_rollout_counts_in_a_cycle(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, X, RUNS, 200);
+    applies(world, X, RUNS FLEET "MachineOf=other.service\n", 200);
+    assert_int_equal(registry_unit(world->registry, X)->requirements->machine_of.count, 0);
+    applies(world, "other.service", RUNS FLEET "MachineOf=x.service\n", 400);
+}
+
+static void replicas_form_no_cycle(void **state)
+{
+    struct world *world = *state;
+
+    applies(world, XS, REPLICAS "MachineOf=y@%i.service\n", 200);
+    applies(world, "y@.service", REPLICAS "MachineOf=x@%i.service\n", 400);
+    assert_has(world, "y@1.service waits for x@1.service for y@1.service");
+}
+
+#define NEWEST(name) cmocka_unit_test_setup_teardown(name, world_setup_newest, world_teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_check_meets_its_fault_on_every_way),
+        NEWEST(a_stored_cycle_refuses_no_stop),
+        NEWEST(a_revision_that_waits_for_its_rollout_counts_in_a_cycle),
+        NEWEST(replicas_form_no_cycle),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
