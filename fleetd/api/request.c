@@ -565,7 +565,19 @@ static Fleet__Command command_with(ProtobufCMessage *body)
     return command;
 }
 
-int api_propose(struct api_request *request, ProtobufCMessage *body, api_step *applied)
+/* Refuses the command as the store would, if the cluster's feature level is too low. */
+static int answer_dry_run(struct api_request *request, const Fleet__Command *command, api_step *passed)
+{
+    _cleanup_(freep) char *refusal =
+        level_of_command(command) > registry_level(api_registry(request)) ? level_refusal(command) : NULL;
+
+    request->version = registry_version(api_registry(request));
+    return refusal != NULL
+               ? api_answer_refused(request, &(struct registry_result){-EPROTO, request->version, refusal})
+               : passed(request, NULL);
+}
+
+static int propose(struct api_request *request, ProtobufCMessage *body, api_step *applied, bool is_dry_run)
 {
     Fleet__Command command = command_with(body);
     _cleanup_(freep) char *user = NULL;
@@ -590,6 +602,8 @@ int api_propose(struct api_request *request, ProtobufCMessage *body, api_step *a
             request, 413,
             "the change is %zu bytes, the limit for one request is %u: split it into smaller requests", size,
             COMMAND_MAX);
+    if (is_dry_run) /* Its client uploads no files. */
+        return answer_dry_run(request, &command, applied);
     if (!has_its_files(request, &command))
         return 0;
     request->applied = applied;
@@ -598,6 +612,16 @@ int api_propose(struct api_request *request, ProtobufCMessage *body, api_step *a
     ticket->turn = TAKE_PTR(request->turn);
     request->api->backend.propose(&command, on_proposed, ticket, request->api->data);
     return 0;
+}
+
+int api_propose(struct api_request *request, ProtobufCMessage *body, api_step *applied)
+{
+    return propose(request, body, applied, false);
+}
+
+int api_propose_dry_run(struct api_request *request, ProtobufCMessage *body, api_step *passed)
+{
+    return propose(request, body, passed, true);
 }
 
 void api_note_event(const struct api_request *request, enum registry_event_kind kind, const char *unit,

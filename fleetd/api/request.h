@@ -246,6 +246,8 @@ void api_request_ensure_id(struct api_request *request);
 /* Proposes a command with this body as the request's change, and returns 0. 'applied' is called only if the
  * registry has made the change, and answers. A refusal or an unknown outcome is answered here. */
 int api_propose(struct api_request *request, ProtobufCMessage *body, api_step *applied);
+/* The same without the commit: refuses the command for its size or its feature level, or calls 'passed'. */
+int api_propose_dry_run(struct api_request *request, ProtobufCMessage *body, api_step *passed);
 
 /* Answers in the same way with the result in api_earlier(). */
 int api_answer_earlier(struct api_request *request, api_step *applied);

@@ -206,7 +206,7 @@ static void fill_rollout(const struct batch *batch, const struct item *item, Fle
     change->at_once = batch->at_once;
     change->canary = batch_requirements(item)->update.canary > 0;
     /* A revision that has been healthy stays so, and its instances need no check. */
-    change->was_healthy = item->before != NULL && (newest == NULL || !newest->healthy) &&
+    change->was_healthy = !batch->dry_run && item->before != NULL && (newest == NULL || !newest->healthy) &&
                           apply_is_healthy(batch->registry, batch->scheduler, item->before);
 }
 
@@ -310,7 +310,8 @@ static int batch_propose(struct batch *batch, struct api_request *request)
         fill_scaling(batch, item, &changes[count - 1]);
         if (batch_rolls(batch, item))
             fill_rollout(batch, item, &changes[count - 1]);
-        item->before = NULL;
+        if (!batch->dry_run)
+            item->before = NULL;
     }
     for (size_t i = 0; i < batch->pruned.count; i++) {
         fleet__unit_change__init(&changes[count]);
@@ -325,7 +326,7 @@ static int batch_propose(struct batch *batch, struct api_request *request)
     body.changes = list;
     if (registry_level(batch->registry) >= FEATURE_LEVEL_ROLLOUTS)
         body.message = (char *)batch->message;
-    return api_propose(request, &body.base, batch_applied);
+    return (batch->dry_run ? api_propose_dry_run : api_propose)(request, &body.base, batch_applied);
 }
 
 static int answer_repeated(struct api_request *request, struct err *err)
@@ -419,7 +420,7 @@ static int decide(struct api_request *request, const Fleet__ApiRequest *message,
         r = batch_check_load(batch, err);
     if (r < 0)
         return r;
-    if (batch->dry_run)
+    if (batch->dry_run && r > 0) /* Each part becomes a command of its own. */
         return respond(request, registry_version(batch->registry), false);
     return r > 0 ? ask_for_parts(request, batch) : batch_propose(batch, request);
 }
