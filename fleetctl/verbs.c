@@ -295,7 +295,8 @@ const struct verb verbs[] = {
     {"set-credential", VERBS_CREDENTIALS, "NAME", "Store a password or key for units",
      "Reads the value from standard input or --file, and stores its bytes unchanged. On a terminal it reads "
      "one line without showing it. Units get it with LoadCredential=NAME or ImportCredential=. A new value "
-     "restarts them in a rolling update; exits with 1 if they do not become healthy.",
+     "restarts them in a rolling update; exits with 1 if they do not become healthy. 'PREFIX*' with "
+     "--only-on takes no value, and limits all present and future names with that prefix.",
      1, ANY, "One name must be provided",
      "file:credential only-on readmit new no-restart force message no-block deadline full",
      .run = verb_set_credential},

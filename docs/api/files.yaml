@@ -181,7 +181,9 @@ paths:
     put:
       operationId: setCredential
       summary: Set a credential, and restart the units that use it
-      description: A retry is recognized by its key alone, not by its body.
+      description: >-
+        A retry is recognized by its key alone, not by its body. A name that ends in * is a prefix: the body has onlyOn or readmit,
+        and no value. Its limit applies to all credentials with that prefix, also to later ones. That needs feature level 13.
       x-role: operator
       x-retries: true
       requestBody:
@@ -229,6 +231,8 @@ paths:
                     unreachable: {$ref: Strings, description: "The host names of machines that still start the unit with the old value."}
         400: {$ref: Failure, description: "Also over plain HTTP, and in an insecure cluster."}
         409: {$ref: Failure, description: "The restart would continue a paused rollout, or a retry or onlyNew meets another value."}
+        429: {$ref: Failure, description: "A unit with MaySetCredential= has made too many changes."}
+        507: {$ref: Failure, description: "The space for credentials, or the unit's share of it, is used up."}
     delete:
       operationId: removeCredential
       summary: Remove a credential
@@ -292,11 +296,12 @@ components:
       required: [name, state]
       properties:
         name: {type: string}
-        state: {type: string, enum: [set, missing, removed]}
+        state: {type: string, enum: [set, missing, removed, prefix]}
         version: {$ref: Count}
         changed: {$ref: Time}
         user: {type: string}
         onlyOn: {$ref: Strings, description: "The IDs of the only machines that may get the value, unless they have lapsed."}
+        limitedBy: {$ref: Strings, description: "The prefixes whose limits apply, too."}
         lapsed: {$ref: Strings, description: "Those of onlyOn that have joined with a new key or were removed, and do not get the value."}
         units: {$ref: Strings, description: "The first 1000 units that use the credential."}
         unitCount: {$ref: Count}

@@ -26,6 +26,9 @@ static char *cell_only_on(struct ctl *ctl, const json_t *entity)
         else if (whole != NULL)
             strbuf_addf(&text, "%s%s", comma, ctl->options.full ? whole : ctl_hostname(ctl, whole));
     }
+    JSON_FOREACH (prefix, json_object_get(entity, "limitedBy"))
+        if (json_is_string(prefix))
+            strbuf_addf(&text, "%s%s", text.size > 0 ? "&" : "", json_string_value(prefix));
     return strbuf_take(&text);
 }
 

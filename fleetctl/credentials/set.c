@@ -23,6 +23,7 @@
 
 #define ALL_MACHINES "*"
 #define LEVEL_NEW    12
+#define LEVEL_PREFIX 13
 #define TOO_OLD      "the leader's fleetd is too old for credentials; upgrade all hosts"
 
 /* Adds "onlyOn" to the body if --only-on is given. Returns an enum ctl_exit. */
@@ -86,7 +87,10 @@ static void print_outcome(const json_t *answer)
     JSON_FOREACH (warning, json_object_get(answer, "warnings"))
         if (json_is_string(warning))
             print_warning("%s", json_string_value(warning));
-    if (ctl_api_flag(answer, "valueChanged"))
+    if (credential_is_pattern(name))
+        print_line("The limit of credentials %s is %s", name,
+                   ctl_api_flag(answer, "machinesChanged") ? "changed" : "unchanged");
+    else if (ctl_api_flag(answer, "valueChanged"))
         print_line("Credential %s is set (version %" JSON_INTEGER_FORMAT ")", name, version);
     else if (ctl_api_flag(answer, "machinesChanged"))
         print_line("Credential %s keeps its value (version %" JSON_INTEGER_FORMAT
@@ -144,7 +148,7 @@ static bool check_name(const char *verb, const char *name)
 {
     struct err err = {0};
 
-    if (credential_name_check(name, &err) >= 0)
+    if (credential_name_or_prefix_check(name, &err) >= 0)
         return true;
     print_error("fleetctl %s: %s", verb, err.text);
     return false;
@@ -179,22 +183,18 @@ static int set_as_unit(struct ctl *ctl, const char *name, const char *path, cons
     return ctl->options.no_block || ctl->options.no_restart ? CTL_EXIT_DONE : delivery_wait(ctl, name);
 }
 
-/* An older leader would ignore --new, and replace the value. */
-static int check_level(struct ctl *ctl, struct err *err)
+static int check_level(struct ctl *ctl, json_int_t needed, const char *refusal, struct err *err)
 {
     json_int_t level = 0;
     const int r = apply_request_read_level(ctl, &level, err);
 
-    if (r < 0 || level >= LEVEL_NEW)
-        return r;
-    return err_set(err, -EPROTO,
-                   "--new requires fleet 3.0.0 or newer on all machines: upgrade them, or omit it");
+    return r < 0 || level >= needed ? r : err_set(err, -EPROTO, "%s", refusal);
 }
 
 int verb_set_credential(struct ctl *ctl, const struct strlist *args)
 {
     const char *name = args->items[0];
-    const bool readmits = ctl->options.readmit.count > 0;
+    const bool readmits = ctl->options.readmit.count > 0, is_prefix = credential_is_pattern(name);
     _cleanup_(json_decrefp) json_t *body = json_object(), *answer = NULL;
     _cleanup_(freep) char *escaped = ctl_api_escape(name), *path = xasprintf("credentials/%s", escaped);
     struct err err = {0};
@@ -206,9 +206,19 @@ int verb_set_credential(struct ctl *ctl, const struct strlist *args)
             "the command line: use standard input or --file");
     if (!check_name("set-credential", name))
         return CTL_EXIT_USAGE;
+    if (is_prefix && (ctl->options.file != NULL || (!readmits && ctl->options.only_on.count == 0)))
+        return ctl_usage("fleetctl set-credential: a name that ends in \"*\" is a prefix, which takes "
+                         "--only-on or --readmit, and no value");
     r = ctl_api_check_private(ctl->api, &err);
-    if (r >= 0 && ctl->options.only_new)
-        r = check_level(ctl, &err);
+    if (r >= 0 && ctl->options.only_new) /* An older leader would ignore it, and replace the value. */
+        r = check_level(ctl, LEVEL_NEW,
+                        "--new requires fleet 3.0.0 or newer on all machines: upgrade them, or omit it",
+                        &err);
+    if (r >= 0 && is_prefix)
+        r = check_level(ctl, LEVEL_PREFIX,
+                        "a limit for a prefix requires fleet 3.1.0 or newer on all machines: upgrade them, "
+                        "or limit each name",
+                        &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error setting credential %s", name);
     r = readmits ? add_readmitted(ctl, body) : add_scope(ctl, body);
@@ -219,7 +229,7 @@ int verb_set_credential(struct ctl *ctl, const struct strlist *args)
         json_object_set_new(body, "onlyNew", json_true());
     if (ctl->options.message != NULL)
         json_object_set_new(body, "message", json_string(ctl->options.message));
-    r = readmits ? 0 : add_value(ctl, name, body, &err);
+    r = readmits || is_prefix ? 0 : add_value(ctl, name, body, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error setting credential %s", name);
     r = ctl_api_call(ctl->api, "PUT", path, body, 0, &answer, &err);
@@ -242,7 +252,8 @@ static int remove_one(struct ctl *ctl, const char *name)
         r = err_set(&err, -ENOTSUP, TOO_OLD);
     if (r < 0)
         return ctl_fail(&err, r, "Error removing credential %s", name);
-    print_line("Credential %s is removed", name);
+    print_line("%s %s is removed", credential_is_pattern(name) ? "The limit of credentials" : "Credential",
+               name);
     return CTL_EXIT_DONE;
 }
 

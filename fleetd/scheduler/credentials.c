@@ -39,6 +39,8 @@ static void fill(const struct registry *registry, const char *machine_id, const 
     ret->list = xcalloc(needed.count, sizeof(Fleet__ShareCredential *));
     for (; ret->count < needed.count; ret->count++) {
         const struct registry_credential *credential = needed.items[ret->count];
+        const struct registry_credential *withholder =
+            registry_credential_withholder(registry, credential, machine_id);
         Fleet__ShareCredential *message = ret->list[ret->count] = &ret->messages[ret->count];
 
         fleet__share_credential__init(message);
@@ -47,9 +49,9 @@ static void fill(const struct registry *registry, const char *machine_id, const 
         if (!registry_credential_is_set(credential))
             continue;
         bytes += credential->size;
-        if (!registry_credential_allows(credential, machine_id)) {
+        if (withholder != NULL) {
             /* NOT_ALLOWED also revokes the value that the host has. */
-            message->state = scope_is_lapsed(scope_state_of(&credential->only_on, machine_id))
+            message->state = scope_is_lapsed(scope_state_of(&withholder->only_on, machine_id))
                                  ? FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_LAPSED
                                  : FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_NOT_ALLOWED;
         } else if (bytes > CREDENTIALS_UNIT_MAX || /* The share must fit into a frame. */

@@ -840,7 +840,7 @@ static void note_lapsed_credential(struct scheduler_status *status, const struct
         return;
     hostname = scheduler_hostname(scheduler, host->id);
     status->blocked = true;
-    status->advice = xasprintf("fleetctl set-credential %s --readmit=%s", denied->name, hostname);
+    status->advice = credential_readmit_command(denied->name, hostname);
     set_outcome(status, OUTCOME_WAITING, credential_lapsed_text(denied->name, hostname));
 }
 

@@ -45,6 +45,11 @@ static bool is_removed(const struct registry_credential *credential)
     return credential->state == FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_REMOVED;
 }
 
+static bool is_prefix(const struct registry_credential *credential)
+{
+    return credential->state == FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_PREFIX;
+}
+
 bool registry_credential_has_value(const struct registry_credential *credential, const void *value,
                                    size_t size)
 {
@@ -62,16 +67,33 @@ bool registry_credential_has_scope(const struct registry_credential *credential,
     return true;
 }
 
-bool registry_credential_allows(const struct registry_credential *credential, const char *machine_id)
-{
-    return scope_state_of(&credential->only_on, machine_id) == SCOPE_INSIDE;
-}
-
 /* The order of the scoped credentials differs after a snapshot, so an answer must not depend on it. */
 static const struct registry_credential *first_by_name(const struct registry_credential *first,
                                                        const struct registry_credential *other)
 {
     return first == NULL || strcmp(other->name, first->name) < 0 ? other : first;
+}
+
+const struct registry_credential *registry_credential_withholder(const struct registry *registry,
+                                                                 const struct registry_credential *credential,
+                                                                 const char *machine_id)
+{
+    const struct registry_credential *outside = NULL, *lapsed = NULL;
+
+    for (const struct registry_credential *scoped = registry->credentials.scoped; scoped != NULL;
+         scoped = scoped->scoped_next) {
+        enum scope_state state;
+
+        if (scoped != credential &&
+            !(is_prefix(scoped) && credential_matches(scoped->name, credential->name)))
+            continue;
+        state = scope_state_of(&scoped->only_on, machine_id);
+        if (state == SCOPE_OUTSIDE)
+            outside = first_by_name(outside, scoped);
+        else if (scope_is_lapsed(state))
+            lapsed = first_by_name(lapsed, scoped);
+    }
+    return outside ?: lapsed;
 }
 
 const struct registry_credential *registry_denied_credential(const struct registry *registry,
@@ -182,6 +204,15 @@ void registry_list_credentials(const struct registry *registry, struct credentia
     list_sort_unique(ret);
 }
 
+void registry_list_prefixes(const struct registry *registry, struct credential_list *ret)
+{
+    for (const struct registry_credential *scoped = registry->credentials.scoped; scoped != NULL;
+         scoped = scoped->scoped_next)
+        if (is_prefix(scoped))
+            list_add(ret, scoped);
+    list_sort_unique(ret);
+}
+
 static bool is_given(const struct credential_uses *uses, const struct credential_use *use,
                      const struct registry_credential *credential)
 {
@@ -198,7 +229,7 @@ static bool add_matches(const struct registry *registry, const struct credential
 
     for (const struct registry_credential *credential = registry->credentials.by_name; credential != NULL;
          credential = credential->hh.next)
-        if (is_removed(credential) == removed && !route_is_table(credential) &&
+        if (is_removed(credential) == removed && !is_prefix(credential) && !route_is_table(credential) &&
             is_given(uses, use, credential))
             list_add(ret, credential);
     return ret->count > before;
@@ -298,7 +329,7 @@ static struct registry_credential *find_removed(const struct registry *registry)
 static bool may_need(const struct registry_unit *unit, const char *name)
 {
     return registry_rollout(unit) != NULL || credential_uses_have(&unit->requirements->credentials, name) ||
-           (quadlet_pulls(unit->requirements->quadlet) && streq(name, QUADLET_REGISTRY_AUTH));
+           (quadlet_pulls(unit->requirements->quadlet) && credential_matches(name, QUADLET_REGISTRY_AUTH));
 }
 
 /* Called before the change. The machines of the credential's units must hear of it. */
@@ -363,7 +394,7 @@ int registry_check_credential(const struct registry *registry, const char *name,
                               struct err *err)
 {
     const struct registry_credential *old = find(registry, name);
-    const int r = credential_name_check(name, err);
+    const int r = size > 0 ? credential_name_check(name, err) : credential_name_or_prefix_check(name, err);
 
     if (r < 0)
         return r;
@@ -381,6 +412,16 @@ int registry_check_credential(const struct registry *registry, const char *name,
         return err_set(err, -ENOSPC, "all credentials together would exceed the limit of %u MiB: remove some",
                        CREDENTIALS_BYTES_MAX / 1024 / 1024);
     return 0;
+}
+
+/* A prefix exists only while it has a scope. */
+static void settle_prefix(struct registry *registry, struct registry_credential *prefix)
+{
+    prefix->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_PREFIX;
+    registry_note(registry, prefix->only_on.count > 0 ? EVENT_CREDENTIAL_SET : EVENT_CREDENTIAL_REMOVED, "",
+                  "", "the limit of %s", prefix->name);
+    if (prefix->only_on.count == 0)
+        forget(registry, prefix);
 }
 
 int registry_apply_set_credential(struct registry *registry, const Fleet__SetCredential *command)
@@ -404,6 +445,10 @@ int registry_apply_set_credential(struct registry *registry, const Fleet__SetCre
         credential = add(registry, command->name);
     begin_change(registry, credential, command->user, is_new);
     change_scope(registry, credential, command);
+    if (credential_is_pattern(credential->name)) {
+        settle_prefix(registry, credential);
+        return 0;
+    }
     if (is_new) {
         set_value(registry, credential, &command->value);
         credential->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_SET;
@@ -456,6 +501,10 @@ int registry_apply_remove_credential(struct registry *registry, const Fleet__Rem
     registry->version++;
     begin_change(registry, credential, command->user, true);
     change_scope(registry, credential, NULL);
+    if (is_prefix(credential)) {
+        settle_prefix(registry, credential);
+        return 0;
+    }
     set_value(registry, credential, NULL);
     credential->state = FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_REMOVED;
     registry_note(registry, EVENT_CREDENTIAL_REMOVED, "", "", "%s", credential->name);
@@ -510,6 +559,13 @@ void registry_write_credentials(const struct registry *registry, struct snapshot
     }
 }
 
+static bool has_valid_state(const Fleet__SnapshotCredential *message)
+{
+    if (credential_is_pattern(message->name))
+        return message->state == FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_PREFIX && message->n_only_on > 0;
+    return (unsigned)message->state <= FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_NOT_RESTORED;
+}
+
 int registry_restore_credential(struct registry *registry, const Fleet__SnapshotRecord *record,
                                 struct err *err)
 {
@@ -517,8 +573,7 @@ int registry_restore_credential(struct registry *registry, const Fleet__Snapshot
     struct registry_credential *credential;
 
     if (find(registry, message->name) != NULL ||
-        HASH_COUNT(registry->credentials.by_name) >= CREDENTIALS_MAX ||
-        (unsigned)message->state > FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_NOT_RESTORED ||
+        HASH_COUNT(registry->credentials.by_name) >= CREDENTIALS_MAX || !has_valid_state(message) ||
         registry_check_credential(registry, message->name, message->value.len, message->n_only_on, NULL) < 0)
         return err_set(err, -EBADMSG, "the snapshot has an invalid credential");
     credential = add(registry, message->name);

@@ -3,7 +3,10 @@
  *
  * The registry has only the current value of each. It remembers the name of a credential that was removed, or
  * restored without its value, so that no unit starts without it. Credentials are borrowed until the next
- * command. */
+ * command.
+ *
+ * A record with a name such as "publish.*" is a prefix: it has a scope, and no value. A machine gets a value
+ * only if the credential's own scope and those of all its prefixes allow it. */
 #pragma once
 
 #include <stdbool.h>
@@ -31,7 +34,7 @@ struct registry_unit;
 
 struct registry_credential {
     char *name;
-    Fleet__CredentialState state; /* SET, REMOVED or NOT_RESTORED. */
+    Fleet__CredentialState state; /* SET, REMOVED, NOT_RESTORED or PREFIX. */
     uint8_t *value;               /* NULL unless it is set. */
     size_t size;
     struct strlist only_on; /* Its scope (scopes.h). */
@@ -54,6 +57,7 @@ void credential_list_done(struct credential_list *list);
 const struct registry_credential *registry_credential(const struct registry *registry, const char *name);
 /* All of them, by name. */
 void registry_list_credentials(const struct registry *registry, struct credential_list *ret);
+void registry_list_prefixes(const struct registry *registry, struct credential_list *ret);
 bool registry_has_credentials(const struct registry *registry);
 
 /* The credentials that a unit needs from the cluster, each once, by name. A pattern does not need a removed
@@ -67,10 +71,14 @@ bool registry_credential_has_value(const struct registry_credential *credential,
                                    size_t size);
 bool registry_credential_has_scope(const struct registry_credential *credential, const struct strlist *scope);
 
-bool registry_credential_allows(const struct registry_credential *credential, const char *machine_id);
+/* The record whose scope keeps the value from the machine: the credential itself, or a prefix. One that never
+ * had the machine comes before one whose entry has lapsed. NULL: the machine may get the value. */
+const struct registry_credential *registry_credential_withholder(const struct registry *registry,
+                                                                 const struct registry_credential *credential,
+                                                                 const char *machine_id);
 
-/* A credential that the unit needs and that the machine may not get; or NULL. 'stays': the unit is on the
- * machine already, so SCOPE_LAPSED_IN_USE is enough. */
+/* A credential or prefix that the unit needs and that the machine may not get; or NULL. 'stays': the unit is
+ * on the machine already, so SCOPE_LAPSED_IN_USE is enough. */
 const struct registry_credential *registry_denied_credential(const struct registry *registry,
                                                              const struct credential_uses *uses,
                                                              const char *machine_id, bool stays);

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/clients.h"
+#include "units/credentials/uses.h"
 #include "units/file.h"
 #include "units/name.h"
 
@@ -196,6 +197,8 @@ unsigned level_of_command(const Fleet__Command *command)
     case FLEET__COMMAND__BODY_STORE_FILES: return FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_CHANGE_ROLLOUTS: return level_of_rollouts(command->change_rollouts);
     case FLEET__COMMAND__BODY_SET_CREDENTIAL:
+        return credential_is_pattern(command->set_credential->name) ? FEATURE_LEVEL_PREFIX_SCOPES
+                                                                    : FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_REMOVE_CREDENTIAL:
     case FLEET__COMMAND__BODY_COMPACT_LOG: return FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_NOTE_EVENTS: return FEATURE_LEVEL_EVENTS;

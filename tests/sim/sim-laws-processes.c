@@ -277,6 +277,7 @@ static bool brings_new_value(const struct version *version, const struct sim_uni
     registry_list_credentials(laws.truth, &all);
     for (size_t i = 0; i < all.count && !streq(version->hash, unit->running_hash); i++)
         if (credential_uses_have(&version->rules->credentials, all.items[i]->name) &&
+            !credential_is_pattern(all.items[i]->name) &&
             (all.items[i]->since > unit->since_generation || !registry_credential_is_set(all.items[i])))
             return true;
     return false;

@@ -4,13 +4,24 @@
 #include "units/credentials/missing.h"
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
+#include "units/credentials/uses.h"
+
+char *credential_readmit_command(const char *name, const char *machine)
+{
+    const char *quote = credential_is_pattern(name) ? "'" : "";
+
+    return xasprintf("fleetctl set-credential %s%s%s --readmit=%s", quote, name, quote, machine);
+}
 
 char *credential_lapsed_text(const char *name, const char *machine)
 {
+    _cleanup_(freep) char *command = credential_readmit_command(name, machine);
+
     return xasprintf(
         "credential %s is limited to an earlier installation of %s, which has joined with a new key "
-        "(if you trust this host: fleetctl set-credential %s --readmit=%s)",
-        name, machine, name, machine);
+        "(if you trust this host: %s)",
+        name, machine, command);
 }
 
 char *credential_missing_text(const char *name, enum credential_state state)

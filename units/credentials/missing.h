@@ -17,3 +17,5 @@ enum credential_state {
 char *credential_missing_text(const char *name, enum credential_state state);
 /* The same for CREDENTIAL_LAPSED, with the machine's name. */
 char *credential_lapsed_text(const char *name, const char *machine);
+/* The remedy for that, as a line for the shell. */
+char *credential_readmit_command(const char *name, const char *machine);

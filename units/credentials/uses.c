@@ -28,6 +28,13 @@ int credential_name_check(const char *name, struct err *err)
     return 0;
 }
 
+int credential_name_or_prefix_check(const char *name, struct err *err)
+{
+    _cleanup_(freep) char *stem = xstrndup(name, strlen(name) - credential_is_pattern(name));
+
+    return credential_name_check(stem, err);
+}
+
 bool credential_is_pattern(const char *name)
 {
     return str_has_suffix(name, "*");
@@ -38,6 +45,11 @@ bool credential_matches(const char *name_or_pattern, const char *name)
     if (credential_is_pattern(name_or_pattern))
         return strncmp(name_or_pattern, name, strlen(name_or_pattern) - 1) == 0;
     return streq(name_or_pattern, name);
+}
+
+bool credential_names_overlap(const char *a, const char *b)
+{
+    return credential_matches(a, b) || credential_matches(b, a);
 }
 
 char *credential_use_id(const struct credential_uses *uses, const struct credential_use *use,
@@ -58,7 +70,8 @@ bool credential_uses_have(const struct credential_uses *uses, const char *name)
     for (size_t i = 0; i < uses->count; i++) {
         _cleanup_(freep) char *id = credential_use_id(uses, &uses->items[i], name);
 
-        if (id != NULL)
+        if (id != NULL ||
+            (credential_is_pattern(name) && credential_names_overlap(name, uses->items[i].name)))
             return true;
     }
     return false;
@@ -233,9 +246,7 @@ void credential_uses_add_secret(struct credential_uses *uses, const char *name)
 
 const char *credential_uses_add_settable(struct credential_uses *uses, const char *word)
 {
-    _cleanup_(freep) char *stem = xstrndup(word, strlen(word) - credential_is_pattern(word));
-
-    if (credential_name_check(stem, NULL) < 0)
+    if (credential_name_or_prefix_check(word, NULL) < 0)
         return "expected the name of a credential, or its beginning and \"*\", as in MaySetCredential=shop.*";
     if (streq(word, CREDENTIAL_ROUTES))
         return "only the leader writes the route table";

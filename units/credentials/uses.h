@@ -53,15 +53,18 @@ void credential_uses_done(struct credential_uses *uses);
 
 bool credential_is_pattern(const char *name); /* It ends in '*'. */
 bool credential_matches(const char *name_or_pattern, const char *name);
+/* Whether a name exists that both match. Each may be a pattern. */
+bool credential_names_overlap(const char *a, const char *b);
 
 /* The file name under which this use gives the credential 'name' to the unit; NULL: it does not. The caller
  * owns it. */
 char *credential_use_id(const struct credential_uses *uses, const struct credential_use *use,
                         const char *name);
 
-/* Whether the unit gets the credential 'name' if there is one. */
+/* Whether the unit gets the credential 'name' if there is one. For a pattern: any that matches it. */
 bool credential_uses_have(const struct credential_uses *uses, const char *name);
 
 /* Refuses a name that the cluster cannot store, with -EINVAL. The text does not repeat the name, which may be
  * a value in the wrong place. */
 int credential_name_check(const char *name, struct err *err);
+int credential_name_or_prefix_check(const char *name, struct err *err); /* Also accepts "PREFIX*". */

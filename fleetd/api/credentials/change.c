@@ -107,14 +107,14 @@ static void add_scope_warnings(const struct registry *registry, const struct cre
     for (size_t i = 0; credential != NULL && i < credential->only_on.count; i++) {
         const bool is_lapsed = scope_is_lapsed(scope_read_entry(credential->only_on.items[i], id));
         const struct registry_machine *machine = registry_machine(registry, id);
-        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *text = NULL, *command = NULL;
 
         if (machine == NULL || !machine->registered || scope_is_twin(&credential->only_on, i))
             continue;
+        command = credential_readmit_command(change->name, machine->hostname);
         if (machine->awaited)
-            text = xasprintf("%s has not joined the restored cluster (after that: fleetctl set-credential %s "
-                             "--readmit=%s)",
-                             machine->hostname, change->name, machine->hostname);
+            text = xasprintf("%s has not joined the restored cluster (after that: %s)", machine->hostname,
+                             command);
         else if (is_lapsed)
             text = credential_lapsed_text(change->name, machine->hostname);
         else if (change->has_scope && strlist_has(&change->readmitted, id))
@@ -158,7 +158,7 @@ static int answer_set(struct api_request *request, const struct credential_chang
     for (size_t i = 0; i < change->users.count && credential != NULL; i++) {
         const struct registry_unit *unit = registry_unit(registry, change->users.items[i]);
 
-        if (unit == NULL)
+        if (unit == NULL || change->is_prefix)
             continue;
         json_array_append_new(units, user_json(request, credential, unit, change->is_new_value));
         add_job_warning(change, unit, warnings);
@@ -256,8 +256,9 @@ int api_credential_put(struct api_request *request, const Fleet__ApiRequest *mes
     int r = credential_change_check_access(request, err);
 
     change->name = request->name;
+    change->is_prefix = credential_is_pattern(change->name);
     if (r >= 0)
-        r = credential_name_check(change->name, err);
+        r = credential_name_or_prefix_check(change->name, err);
     if (r >= 0)
         r = check_writable(request, err);
     if (r >= 0)
@@ -354,7 +355,9 @@ static int check_removal(const struct api_request *request, const struct strlist
     r = credential->only_on.count > 0 ? api_admit(request, PKI_ROLE_ADMIN, err) : 0;
     if (r < 0)
         return err_prefix(err, r, "it is limited to some machines");
-    return streq(api_query(request, "force"), "yes") ? 0 : check_unused(request, users, err);
+    return credential_is_pattern(request->name) || streq(api_query(request, "force"), "yes")
+               ? 0
+               : check_unused(request, users, err);
 }
 
 int api_credential_delete(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)

@@ -7,6 +7,7 @@
 
 struct credential_change {
     const char *name; /* Borrowed from the request. */
+    bool is_prefix;   /* The name is "PREFIX*": the change has a scope, and no value. */
     uint8_t *value;   /* NULL until the check: the value stays. */
     size_t size;
     bool has_scope;         /* The body has "onlyOn". */

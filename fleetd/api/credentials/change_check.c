@@ -31,14 +31,18 @@ static int readmit(const struct registry *registry, const struct registry_creden
 {
     if (old == NULL || old->state == FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_REMOVED)
         return err_set(err, -EINVAL, "it does not exist");
-    if (!registry_credential_is_set(old))
+    if (!registry_credential_is_set(old) && !change->is_prefix)
         return err_set(err, -EINVAL, "it has no value since the restore: set the value, with --only-on");
     for (size_t i = 0; i < change->readmitted.count; i++) {
         const char *id = change->readmitted.items[i];
         const struct registry_machine *machine = registry_machine(registry, id);
+        const struct registry_credential *withholder = registry_credential_withholder(registry, old, id);
 
         if (machine == NULL || !machine->registered)
             return err_set(err, -EINVAL, "machine %zu of \"readmit\" is not in the cluster", i + 1);
+        if (withholder != NULL && scope_state_of(&old->only_on, id) == SCOPE_INSIDE)
+            return err_set(err, -EINVAL, "the limit of '%s' keeps it from %s: change that one",
+                           withholder->name, machine->hostname);
         if (scope_state_of(&old->only_on, id) == SCOPE_OUTSIDE)
             return err_set(err, -EINVAL, "its limit never had %s: set it again, with --only-on",
                            machine->hostname);
@@ -47,7 +51,7 @@ static int readmit(const struct registry *registry, const struct registry_creden
                            machine->hostname);
         scope_set(&change->only_on, id, SCOPE_INSIDE);
     }
-    change->value = xmemdup(old->value, old->size);
+    change->value = change->is_prefix ? NULL : xmemdup(old->value, old->size);
     change->size = old->size;
     return 0;
 }
@@ -79,6 +83,37 @@ static void find_readmitted(const struct registry_credential *old, struct creden
             strlist_add(&change->readmitted, id);
 }
 
+static bool share_a_machine(const struct strlist *a, const struct strlist *b)
+{
+    char id[MACHINE_ID_SIZE];
+
+    for (size_t i = 0; i < a->count; i++) {
+        scope_read_entry(a->items[i], id);
+        if (scope_state_of(b, id) != SCOPE_OUTSIDE)
+            return true;
+    }
+    return false;
+}
+
+/* All limits of a name apply together, so two without a common machine would give its value to none. */
+static int check_other_scopes(const struct registry *registry, const struct credential_change *change,
+                              struct err *err)
+{
+    _cleanup_(credential_list_done) struct credential_list all = {0};
+
+    if (change->only_on.count > 0)
+        registry_list_credentials(registry, &all);
+    for (size_t i = 0; i < all.count; i++)
+        if (!streq(all.items[i]->name, change->name) &&
+            credential_names_overlap(all.items[i]->name, change->name) &&
+            !share_a_machine(&change->only_on, &all.items[i]->only_on))
+            return err_set(
+                err, -EINVAL,
+                "the limit of '%s' applies, too, and has none of these machines: change that one first",
+                all.items[i]->name);
+    return 0;
+}
+
 /* Makes the new scope. Machines choose their own names and metadata, so only an administrator may say which
  * of them are trusted. */
 static int make_scope(const struct api_request *request, const struct registry_credential *old,
@@ -97,6 +132,8 @@ static int make_scope(const struct api_request *request, const struct registry_c
     find_readmitted(old, change);
     change->is_new_scope = !registry_credential_has_scope(old, &change->only_on);
     r = change->is_new_scope ? api_admit(request, PKI_ROLE_ADMIN, err) : 0;
+    if (r >= 0 && change->is_new_scope && change->has_scope)
+        r = check_other_scopes(api_registry(request), change, err);
     return r < 0 ? err_prefix(err, r, "cannot change the machines of credential %s", change->name) : 0;
 }
 
@@ -276,7 +313,8 @@ int credential_change_check(const struct api_request *request, struct credential
     if (r < 0)
         return r;
     change->is_first = !registry_has_credentials(registry);
-    change->is_new_value = !registry_credential_has_value(old, change->value, change->size);
+    change->is_new_value =
+        !change->is_prefix && !registry_credential_has_value(old, change->value, change->size);
     if (change->only_new && change->is_new_value && old != NULL && registry_credential_is_set(old))
         return err_set(err, -EEXIST,
                        "it exists with another value, perhaps for another application: use another name (for "

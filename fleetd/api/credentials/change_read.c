@@ -90,6 +90,11 @@ int credential_change_read(struct credential_change *change, const Fleet__ApiReq
         r = read_ids(body, "readmit", &change->readmitted, err);
     if (r < 0)
         return r;
+    if (change->readmitted.count == 0 && change->is_prefix)
+        return change->has_scope && http_json_get(body, "value") == NULL
+                   ? 0
+                   : err_set(err, -EINVAL,
+                             "a prefix has a limit, but no value: send only \"onlyOn\" or \"readmit\"");
     if (change->readmitted.count == 0)
         return read_value(change, http_json_get(body, "value"), err);
     if (change->has_scope || http_json_get(body, "value") != NULL)

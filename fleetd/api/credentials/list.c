@@ -17,8 +17,8 @@ static json_t *users_of(json_t *all, const char *name)
     return json_object_get(all, name);
 }
 
-static void add_user(const struct api_request *request, const struct registry_unit *unit,
-                     const struct requirements *requirements, json_t *all)
+static void add_user(const struct api_request *request, const struct credential_list *prefixes,
+                     const struct registry_unit *unit, const struct requirements *requirements, json_t *all)
 {
     const struct registry *registry = api_registry(request);
     _cleanup_(credential_list_done) struct credential_list used = {0};
@@ -27,6 +27,10 @@ static void add_user(const struct api_request *request, const struct registry_un
         registry_credential_is_set(registry_credential(registry, QUADLET_REGISTRY_AUTH)))
         json_object_set_new(json_object_get(users_of(all, QUADLET_REGISTRY_AUTH), "units"),
                             registry_history_owner(registry, unit)->name, json_true());
+    for (size_t i = 0; i < prefixes->count; i++)
+        if (credential_uses_have(&requirements->credentials, prefixes->items[i]->name))
+            json_object_set_new(json_object_get(users_of(all, prefixes->items[i]->name), "units"),
+                                registry_history_owner(registry, unit)->name, json_true());
     registry_credentials_for(registry, &requirements->credentials, &used);
     for (size_t i = 0; i < used.count; i++) {
         const json_t *users = users_of(all, used.items[i]->name);
@@ -38,17 +42,17 @@ static void add_user(const struct api_request *request, const struct registry_un
     }
 }
 
-static json_t *find_users(const struct api_request *request)
+static json_t *find_users(const struct api_request *request, const struct credential_list *prefixes)
 {
     size_t count;
     const struct registry_unit *const *units = registry_units(api_registry(request), &count);
     json_t *all = json_object();
 
     for (size_t i = 0; i < count; i++) {
-        add_user(request, units[i], units[i]->requirements, all);
+        add_user(request, prefixes, units[i], units[i]->requirements, all);
         if (registry_wanted_content(units[i]) != units[i]->content)
-            add_user(request, units[i], registry_requirements(units[i], registry_wanted_content(units[i])),
-                     all);
+            add_user(request, prefixes, units[i],
+                     registry_requirements(units[i], registry_wanted_content(units[i])), all);
     }
     return all;
 }
@@ -70,13 +74,15 @@ static const char *state_word(const struct registry_credential *credential)
     switch (credential->state) {
     case FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_SET: return "set";
     case FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_REMOVED: return "removed";
+    case FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_PREFIX: return "prefix";
     default: return "missing";
     }
 }
 
-static json_t *credential_json(const struct registry_credential *credential, const json_t *users)
+static json_t *credential_json(const struct registry_credential *credential,
+                               const struct credential_list *prefixes, const json_t *users)
 {
-    json_t *json = json_object(), *only_on = json_array(), *lapsed = json_array();
+    json_t *json = json_object(), *only_on = json_array(), *lapsed = json_array(), *limited_by = json_array();
     char id[MACHINE_ID_SIZE];
 
     http_json_set_text(json, "name", credential->name);
@@ -91,6 +97,11 @@ static json_t *credential_json(const struct registry_credential *credential, con
             json_array_append_new(lapsed, http_json_text(id));
         json_array_append_new(only_on, http_json_text(id));
     }
+    for (size_t i = 0; i < prefixes->count; i++)
+        if (prefixes->items[i] != credential &&
+            credential_matches(prefixes->items[i]->name, credential->name))
+            json_array_append_new(limited_by, json_string(prefixes->items[i]->name));
+    http_json_set_array(json, "limitedBy", limited_by);
     http_json_set_array(json, "onlyOn", only_on);
     http_json_set_array(json, "lapsed", lapsed);
     set_names(json, users, "units", "unitCount");
@@ -100,14 +111,15 @@ static json_t *credential_json(const struct registry_credential *credential, con
 
 int api_credentials_get(struct api_request *request, struct err *err)
 {
-    _cleanup_(credential_list_done) struct credential_list all = {0};
+    _cleanup_(credential_list_done) struct credential_list all = {0}, prefixes = {0};
     _cleanup_(http_json_decrefp) json_t *users = NULL;
     struct api_page page;
 
     if (api_request_page(request, &page, err) < 0)
         return -EINVAL;
     registry_list_credentials(api_registry(request), &all);
-    users = all.count > 0 ? find_users(request) : NULL;
+    registry_list_prefixes(api_registry(request), &prefixes);
+    users = all.count > 0 ? find_users(request, &prefixes) : NULL;
     for (size_t i = 0; i < all.count; i++) {
         const struct registry_credential *credential = all.items[i];
         const json_t *own = json_object_get(users, credential->name);
@@ -115,7 +127,7 @@ int api_credentials_get(struct api_request *request, struct err *err)
         /* A removed credential matters only to the units that still need it. */
         if ((credential->state != FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_REMOVED || own != NULL) &&
             api_page_wants(&page, credential->name))
-            api_page_add(&page, credential_json(credential, own));
+            api_page_add(&page, credential_json(credential, &prefixes, own));
     }
     return api_answer_json(request, api_page_end(&page, "credentials"));
 }

@@ -112,13 +112,16 @@ json_t *credential_warnings(const struct api_request *request, const char *unit,
         add_warning(warnings, xstrdup(LOST_VALUE_TEXT));
     registry_credentials_for(api_registry(request), &stored->requirements->credentials, &needed);
     for (size_t i = 0; i < needed.count && copy_is_up(report); i++) {
-        const struct registry_credential *credential = needed.items[i];
+        const struct registry_credential *credential = needed.items[i],
+                                         *withholder = registry_credential_withholder(api_registry(request),
+                                                                                      credential, machine_id);
 
         if (!registry_credential_is_set(credential))
             add_warning(warnings,
                         credential_missing_text(credential->name, (enum credential_state)credential->state));
-        else if (machine != NULL && scope_is_lapsed(scope_state_of(&credential->only_on, machine_id)))
-            add_warning(warnings, credential_lapsed_text(credential->name, machine->hostname));
+        else if (machine != NULL && withholder != NULL &&
+                 scope_is_lapsed(scope_state_of(&withholder->only_on, machine_id)))
+            add_warning(warnings, credential_lapsed_text(withholder->name, machine->hostname));
         else if (report_lacks_value(report, credential))
             add_warning(warnings, xasprintf("it is outdated: it gets version %u of credential %s at its next "
                                             "restart (fleetctl restart)",

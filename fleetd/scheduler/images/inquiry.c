@@ -157,7 +157,8 @@ static unsigned rank(const struct inquiry_subject *subject, const struct registr
     return 1 + 16 * (scheduler_machine_state(subject->scheduler, machine->id) == MACHINE_READY) +
            8 * (subject->preferred != NULL && streq(subject->preferred, machine->id)) +
            4 * has_unit(subject, machine->id) +
-           2 * (registry_credential_is_set(auth) && registry_credential_allows(auth, machine->id)) +
+           2 * (registry_credential_is_set(auth) &&
+                registry_credential_withholder(subject->registry, auth, machine->id) == NULL) +
            (machine->availability == MACHINE_ACTIVE);
 }
 

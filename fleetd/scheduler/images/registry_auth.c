@@ -92,7 +92,8 @@ char *registry_auth_for(const struct registry *registry, const char *machine_id,
 {
     const struct registry_credential *credential = registry_credential(registry, QUADLET_REGISTRY_AUTH);
 
-    if (!registry_credential_is_set(credential) || !registry_credential_allows(credential, machine_id))
+    if (!registry_credential_is_set(credential) ||
+        registry_credential_withholder(registry, credential, machine_id) != NULL)
         return NULL;
     return registry_auth_select(credential->value, credential->size, image);
 }

@@ -65,7 +65,11 @@ void swarm_set_credential(const struct sim_deed *deed)
 
     if (swarm_draw(&chance, 4) == 0)
         json_object_set_new(body, "onlyOn", draw_scope(deed, &chance));
-    sim_note(host_a(deed), "client: sets %s", value);
+    if (json_object_get(body, "onlyOn") != NULL && swarm_draw(&chance, 3) == 0) {
+        json_object_del(body, "value");
+        path = "credentials/work.*";
+    }
+    sim_note(host_a(deed), "client: sets %s", credential_is_pattern(path) ? "the limit of work.*" : value);
     send_change(deed, "PUT", path, body);
 }
 
@@ -92,6 +96,12 @@ static bool has_exec_prepare(const Fleet__ShareUnit *message)
     return message->text.len > 0 && memmem(message->text.data, message->text.len, line, strlen(line)) != NULL;
 }
 
+static bool leaves_out(const struct registry_credential *credential, const struct sim_host *host)
+{
+    return credential != NULL && credential->only_on.count > 0 &&
+           !strlist_has(&credential->only_on, host->machine_id);
+}
+
 /* Returns the number of values. 'prepares': the machine is to run the unit's ExecPrepare= ahead. */
 static size_t check_unit(const struct registry *registry, const struct sim_host *host,
                          const Fleet__ShareUnit *message, bool prepares)
@@ -107,7 +117,8 @@ static size_t check_unit(const struct registry *registry, const struct sim_host 
         if (!prepares && !is_assigned(registry_unit(registry, message->name), host))
             sim_fail("law 29: %s gets credential %s for %s, which it is not assigned", host->name,
                      credential->name, message->name);
-        if (credential->only_on.count > 0 && !strlist_has(&credential->only_on, host->machine_id))
+        if (leaves_out(credential, host) || (str_has_prefix(credential->name, "work.") &&
+                                             leaves_out(registry_credential(registry, "work.*"), host)))
             sim_fail("law 29: %s gets credential %s, which is only for other machines", host->name,
                      credential->name);
         count += !streq(credential->name, CREDENTIAL_ROUTES); /* The table has no VALUE_PREFIX. */

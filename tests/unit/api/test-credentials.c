@@ -99,6 +99,12 @@ static void rollout_step(struct world *world, const char *name, Fleet__RolloutSt
     world_apply(world, &command);
 }
 
+static bool allows(const struct world *world, const char *machine_id)
+{
+    return registry_credential_withholder(world->registry, registry_credential(world->registry, "db"),
+                                          machine_id) == NULL;
+}
+
 /* ---- values ---- */
 
 static void test_set_and_list(void **state)
@@ -372,7 +378,7 @@ static void test_only_an_administrator_chooses_the_machines(void **state)
     set(world, "db", "one", ONLY_ON(ID_A));
     set_as(world, PKI_ROLE_OPERATOR, "db", "two", "");
     assert_int_equal(world->status, 200);
-    assert_false(registry_credential_allows(registry_credential(world->registry, "db"), ID_B));
+    assert_false(allows(world, ID_B));
     set_as(world, PKI_ROLE_OPERATOR, "db", "two", ",\"onlyOn\":[]");
     assert_int_equal(world->status, 403);
     ask_as(world, PKI_ROLE_OPERATOR, (struct ask){.method = "DELETE", .path = V1 "/credentials/db"});
@@ -458,7 +464,7 @@ static void test_snapshots_and_backups(void **state)
     assert_has(world, "\"onlyOn\":[\"" ID_A "\"],\"outdatedCount\":0,\"state\":\"missing\"");
     set(world, "db", SECRET, "");
     assert_has(world, "\"version\":3");
-    assert_false(registry_credential_allows(registry_credential(world->registry, "db"), ID_B));
+    assert_false(allows(world, ID_B));
 }
 
 static void test_an_insecure_cluster_restores_no_values(void **state)
@@ -498,11 +504,6 @@ static void joins(struct world *world, const char *hostname, uint64_t server_id,
     command.body_case = FLEET__COMMAND__BODY_REGISTER_MACHINE;
     command.register_machine = &body;
     world_apply(world, &command);
-}
-
-static bool allows(const struct world *world, const char *machine_id)
-{
-    return registry_credential_allows(registry_credential(world->registry, "db"), machine_id);
 }
 
 static void readmit_as(struct world *world, enum pki_role role, const char *body)
@@ -659,6 +660,140 @@ static void test_a_refused_value_is_not_proposed(void **state)
     set(world, "db", SECRET, "");
 }
 
+/* ---- prefixes ---- */
+
+#define SCOPE(id) "{\"onlyOn\":[\"" id "\"]}"
+
+static unsigned limit_as(struct world *world, enum pki_role role, const char *prefix, const char *body)
+{
+    _cleanup_(freep) char *path = xasprintf(V1 "/credentials/%s", prefix);
+
+    ask_as(world, role, (struct ask){.method = body != NULL ? "PUT" : "DELETE", .path = path, .body = body});
+    return world->status;
+}
+
+static unsigned limit(struct world *world, const char *prefix, const char *body)
+{
+    return limit_as(world, PKI_ROLE_ADMIN, prefix, body);
+}
+
+static void test_a_prefix_limits_later_names(void **state)
+{
+    struct world *world = *state;
+
+    assert_int_equal(limit(world, "d*", SCOPE(ID_A)), 200);
+    assert_has(world, "\"machinesChanged\":true");
+    set_as(world, PKI_ROLE_OPERATOR, "db", SECRET, "");
+    apply(world, "global.service", SERVICE("ImportCredential", "*") FLEET("Global", "yes"));
+    assert_true(restore(world, registry_snapshot_new(world->registry)));
+    assert_int_equal(state_in_share(world, ID_A, "global.service", "global.service"),
+                     FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_SET);
+    assert_int_equal(state_in_share(world, ID_B, "global.service", "global.service"),
+                     FLEET__CREDENTIAL_STATE__CREDENTIAL_STATE_NOT_ALLOWED);
+    call(world, "GET", V1 "/credentials", NULL, NULL);
+    assert_has(world, "\"state\":\"prefix\",\"unitCount\":1");
+    assert_has(world, "\"limitedBy\":[\"d*\"],\"name\":\"db\"");
+
+    /* Neither a wider limit of its own nor a new life of the name gets past the prefix. */
+    set(world, "db", SECRET, BOTH);
+    assert_false(allows(world, ID_B));
+    call(world, "DELETE", V1 "/credentials/db", "force=yes", NULL);
+    assert_false(restore(world, registry_snapshot_for_backup(world->registry)));
+    set(world, "db", SECRET, "");
+    assert_false(allows(world, ID_B));
+
+    assert_int_equal(limit(world, "d*", NULL), 204);
+    assert_true(allows(world, ID_B));
+    assert_int_equal(limit(world, "d*", SCOPE(ID_A)), 200);
+    assert_int_equal(limit(world, "d*", "{\"onlyOn\":[]}"), 200);
+    assert_null(registry_credential(world->registry, "d*"));
+}
+
+static void test_a_prefix_binds_units_before_there_is_a_value(void **state)
+{
+    static const struct {
+        const char *options;
+        bool is_bound;
+    } cases[] = {
+        {SERVICE("ImportCredential", "shop.*"), true},
+        {SERVICE("ImportCredential", "sh*"), true},
+        {SERVICE("ImportCredential", "shop.a.*"), true},
+        {SERVICE("ImportCredential", "shops.*"), false},
+        {SERVICE("ImportCredential", "shop.a") SERVICE("SetCredential", "shop.a:x"), true},
+        {SERVICE("ImportCredential", "shop") SERVICE("SetCredential", "shop:x"), false},
+    };
+    struct world *world = *state;
+
+    assert_int_equal(limit(world, "shop.*", SCOPE(ID_A)), 200);
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *name = xasprintf("u%zu.service", i),
+                              *options = xasprintf("%s" SERVICE("SetCredential", "shop.:x")
+                                                       SERVICE("SetCredential", "sh:x")
+                                                           SERVICE("SetCredential", "shop.a.:x")
+                                                               SERVICE("SetCredential", "shops.:x"),
+                                                   cases[i].options);
+        const struct credential_uses *uses;
+
+        apply(world, name, options);
+        uses = &unit(world, name)->requirements->credentials;
+        assert_null(registry_denied_credential(world->registry, uses, ID_A, false));
+        assert_int_equal(registry_denied_credential(world->registry, uses, ID_B, false) != NULL,
+                         cases[i].is_bound);
+    }
+}
+
+static void test_refused_prefixes(void **state)
+{
+    struct world *world = *state;
+
+    assert_int_equal(limit(world, "*", SCOPE(ID_A)), 400);
+    assert_int_equal(limit(world, "d**", SCOPE(ID_A)), 400);
+    assert_int_equal(limit(world, "d*", "{}"), 400);
+    assert_int_equal(limit(world, "d*", "{\"value\":\"\"" ONLY_ON(ID_A) "}"), 400);
+    assert_int_equal(limit(world, "d*", NULL), 404);
+    assert_int_equal(limit_as(world, PKI_ROLE_OPERATOR, "d*", SCOPE(ID_A)), 403);
+    assert_int_equal(limit(world, "d*", SCOPE(ID_A)), 200);
+    assert_int_equal(limit_as(world, PKI_ROLE_OPERATOR, "d*", "{\"onlyOn\":[]}"), 403);
+    assert_int_equal(limit_as(world, PKI_ROLE_OPERATOR, "d*", NULL), 403);
+    assert_int_equal(limit(world, "db*", SCOPE(ID_B)), 400);
+    set_as(world, PKI_ROLE_ADMIN, "db", SECRET, ONLY_ON(ID_B));
+    assert_has(world, "the limit of 'd*' applies, too");
+
+    set(world, "db", SECRET, "");
+    apply(world, "web.service", USES("db") FLEET("MachineID", ID_A));
+    place(world, "web.service", ID_A);
+    assert_int_equal(limit(world, "d*", SCOPE(ID_B)), 400);
+    assert_has(world, "web.service would be stopped");
+}
+
+static void test_the_entries_of_a_prefix_lapse(void **state)
+{
+    struct world *world = *state;
+
+    joins(world, "host-a", 1, 'k', "boot");
+    assert_int_equal(limit(world, "d*", SCOPE(ID_A)), 200);
+    set(world, "db", SECRET, "");
+    joins(world, "copy", 7, 'x', "other boot");
+    assert_false(allows(world, ID_A));
+    readmit_as(world, PKI_ROLE_ADMIN, READMIT(ID_A));
+    assert_error(world, 400, "the limit of 'd*' keeps it from copy");
+    assert_int_equal(limit(world, "d*", READMIT(ID_A)), 200);
+    assert_true(allows(world, ID_A) && !allows(world, ID_B));
+}
+
+static void test_a_prefix_needs_its_level(void **state)
+{
+    Fleet__SetCredential body = FLEET__SET_CREDENTIAL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
+    command.set_credential = &body;
+    body.name = (char *)"db";
+    assert_int_equal(level_of_command(&command), 9);
+    body.name = (char *)"db*";
+    assert_int_equal(level_of_command(&command), 13);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -688,6 +823,11 @@ int main(void)
         CASE(test_a_concurrent_change_readmits_nobody),
         CASE(test_events_keep_the_host_name),
         CASE(test_a_refused_value_is_not_proposed),
+        CASE(test_a_prefix_limits_later_names),
+        CASE(test_a_prefix_binds_units_before_there_is_a_value),
+        CASE(test_refused_prefixes),
+        CASE(test_the_entries_of_a_prefix_lapse),
+        CASE(test_a_prefix_needs_its_level),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

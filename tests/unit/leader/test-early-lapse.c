@@ -76,7 +76,8 @@ static int check_join(char *machine_id)
 
 static bool gets_value(const char *machine_id)
 {
-    return registry_credential_allows(registry_credential(w.registry, "dbroot"), machine_id);
+    return registry_credential_withholder(w.registry, registry_credential(w.registry, "dbroot"),
+                                          machine_id) == NULL;
 }
 
 static int setup(void **state)
