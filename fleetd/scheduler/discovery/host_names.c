@@ -96,26 +96,15 @@ static bool has_unknown_names(const struct client *c)
     return unit_file_get(c->file, NULL, "DNS") != NULL || unit_file_get(c->file, NULL, "DNSSearch") != NULL;
 }
 
-static bool is_machine(const struct registry *registry, const char *name)
-{
-    size_t count;
-    const struct registry_machine *const *machines = registry_machines(registry, &count);
-
-    for (size_t i = 0; i < count; i++)
-        if (strncasecmp(machines[i]->hostname, name, strlen(name)) == 0 &&
-            strcspn(machines[i]->hostname, ".") == strlen(name))
-            return true;
-    return false;
-}
-
-/* The user has asked for an alias, so it yields only to a container that is surely on the same machine. */
+/* The user has asked for an alias, so it yields only to a container that is surely on the same machine.
+ * No name yields to a machine's, because each machine chooses its own. */
 static bool is_taken(const struct client *c, const char *service, const char *name)
 {
     _cleanup_(freep) char *pair = xasprintf("%s:%s", service, name);
 
     if (strlist_has(&c->requirements->service.aliases, pair))
         return is_in_network(c, service, name, true);
-    return has_word(c->unit->name, c->file, name) || has_unknown_names(c) || is_machine(c->registry, name) ||
+    return has_word(c->unit->name, c->file, name) || has_unknown_names(c) ||
            is_in_network(c, service, name, false);
 }
 

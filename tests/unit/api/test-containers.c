@@ -4,6 +4,7 @@
 
 #include "base/alloc.h"
 #include "fleetd/api/units/rules.h"
+#include "fleetd/scheduler/discovery/host_names.h"
 #include "raftstore/registry/images/digests.h"
 #include "tests/unit/support/api-world.h"
 
@@ -293,6 +294,31 @@ static void test_a_container_name_of_another_unit_is_named(void **state)
 
 #define NEWEST(name) cmocka_unit_test_setup_teardown(name, world_setup_newest, world_teardown)
 
+/* A machine chooses its own host name. */
+static void test_no_host_name_hides_a_needed_service(void **state)
+{
+    Fleet__ServiceAddress item = FLEET__SERVICE_ADDRESS__INIT, *items[] = {&item};
+    Fleet__AssignAddresses body = FLEET__ASSIGN_ADDRESSES__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    _cleanup_(strlist_done) struct strlist lines = {0};
+    struct world *world = *state;
+    const struct registry_unit *unit;
+
+    set_setting(world, "service_network", "10.96.0.0/16");
+    item.service = (char *)"pg";
+    item.address = (char *)"10.96.0.2";
+    body.addresses = items;
+    body.n_addresses = 1;
+    command.body_case = FLEET__COMMAND__BODY_ASSIGN_ADDRESSES;
+    command.assign_addresses = &body;
+    world_apply(world, &command);
+    applies(world, APPLY("1", AND("X-Fleet", "Needs", "-pg")), "created", "");
+    add_machine(world, ID_B, "PG.example.org", "10.0.0.2", 2);
+    unit = registry_unit(world->registry, WEB);
+    host_names_list(world->registry, unit, unit->content, &lines);
+    assert_true(strlist_has(&lines, "pg:10.96.0.2"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -306,6 +332,8 @@ int main(void)
         NEWEST(test_only_a_machine_that_fits_pulls),
         NEWEST(test_workers_confirm_a_pull),
         NEWEST(test_the_pull_of_one_worker_binds_only_that_worker),
+        cmocka_unit_test_setup_teardown(test_no_host_name_hides_a_needed_service, world_setup_newest,
+                                        world_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
