@@ -87,9 +87,36 @@ int api_streams_begin(struct api_request *request, const Fleet__ApiRequest *mess
 /* ---- choosing the far end ---- */
 
 struct choice {
+    const struct registry_machine *named;   /* What the client's "machine" means; NULL: nothing. */
     const struct registry_machine *machine; /* NULL: there is no candidate. */
     unsigned rank;
 };
+
+/* As in fleetctl, a host name or a whole id comes before the beginning of an id. A new host chooses its id,
+ * so a word that fits two machines is refused, whichever of them has the unit. *ret is NULL if none fits. */
+static int find_named_machine(const struct api_stream *stream, const struct registry_machine **ret,
+                              struct err *err)
+{
+    const char *word = stream->named_machine;
+    size_t count, whole_count = 0, prefix_count = 0;
+    const struct registry_machine *const *machines = registry_machines(api_registry(stream->request), &count);
+    const struct registry_machine *whole = NULL, *prefix = NULL;
+
+    for (size_t i = 0; i < count; i++)
+        if (streq(machines[i]->hostname, word) || streq(machines[i]->id, word)) {
+            whole = machines[i];
+            whole_count++;
+        } else if (strlen(word) >= ID_PREFIX_MIN && str_has_prefix(machines[i]->id, word)) {
+            prefix = machines[i];
+            prefix_count++;
+        }
+    if ((whole_count ?: prefix_count) > 1)
+        return err_set(
+            err, -EINVAL,
+            "\"%s\" matches more than one machine; use the whole id (fleetctl list-machines --full)", word);
+    *ret = whole ?: prefix;
+    return 0;
+}
 
 /* Returns whether this copy is the best so far: its machine responds, and it serves. */
 static bool consider(struct api_stream *stream, const char *unit, const char *machine_id, bool serves,
@@ -99,13 +126,10 @@ static bool consider(struct api_stream *stream, const char *unit, const char *ma
     _cleanup_(freep) char *silence = api_machine_silence(stream->request, machine_id);
     const unsigned rank = 1 + serves + 2 * (silence == NULL);
 
-    if (machine == NULL || rank <= best->rank ||
-        !(streq(machine->hostname, stream->named_machine) ||
-          (strlen(stream->named_machine) >= ID_PREFIX_MIN &&
-           str_has_prefix(machine->id, stream->named_machine)) ||
-          stream->named_machine[0] == '\0'))
+    if (machine == NULL || rank <= best->rank || (stream->named_machine[0] != '\0' && machine != best->named))
         return false;
-    *best = (struct choice){machine, rank};
+    best->machine = machine;
+    best->rank = rank;
     free(stream->unit);
     stream->unit = xstrdup(unit);
     return true;
@@ -117,7 +141,7 @@ static void consider_copy(struct api_stream *stream, const char *unit, const cha
     const struct scheduler_report *report =
         scheduler_report(api_scheduler(stream->request), machine_id, unit);
 
-    if (copy_is_up(report))
+    if (copy_is_up(report) && scheduler_machine_has(api_scheduler(stream->request), machine_id, unit))
         consider(stream, unit, machine_id, copy_serves(report), best);
 }
 
@@ -236,8 +260,10 @@ static bool is_a_machine_expected(const struct api_request *request)
 
 static int choose(struct api_stream *stream, struct choice *best, struct err *err)
 {
-    int r = 0;
+    int r = stream->named_machine[0] != '\0' ? find_named_machine(stream, &best->named, err) : 0;
 
+    if (r < 0)
+        return r;
     if (stream->port != 0)
         r = choose_instance(stream, best, err);
     else if (stream->pipe_id[0] != '\0') /* A relay outlasts its job, and checks the key itself. */

@@ -4,6 +4,7 @@
 
 #include "tests/unit/support/api-world.h"
 
+#include "base/alloc.h"
 #include "fleetd/security/quota.h"
 
 static void test_older_machines_are_named(void **state)
@@ -56,12 +57,66 @@ static void test_a_pipe_waits_for_a_free_query(void **state)
     assert_has(world, "too many open queries"); /* The last request's turn has not come. */
 }
 
+#define ID_TWIN "aaaaaaaa000000000000000000000000" /* Any holder of a token can choose its id. */
+
+static int setup_global_unit(void **state)
+{
+    const int r = world_setup_newest(state);
+    struct world *world = *state;
+
+    add_machine(world, ID_A, "node1", "10.0.0.1", 1);
+    add_machine(world, ID_TWIN, "twin", "10.0.0.2", 2);
+    put(world, "a.service",
+        "{\"desiredState\":\"launched\",\"options\":[" OPTION("Service", "ExecStart", "/bin/work") "," OPTION(
+            "X-Fleet", "Global", "yes") "]}",
+        201);
+    fake_scheduler_report(&world->scheduler, "a.service", ID_TWIN, "active", true);
+    fake_scheduler_report(&world->scheduler, "a.service", ID_A, "active", true);
+    return r;
+}
+
+/* Returns the machine that is asked; "": none. */
+static const char *exec_on(struct world *world, const char *machine)
+{
+    _cleanup_(freep) char *body = xasprintf("{\"unit\":\"a.service\",\"machine\":\"%s\"}", machine);
+    const size_t before = world->asked_count;
+
+    ask_raw(world, &(struct ask){"POST", V1 "/streams", .body = body, .via = ID_A});
+    return world->asked_count > before ? world->asked[before].machine_id : "";
+}
+
+static void test_an_ambiguous_machine_is_refused(void **state)
+{
+    struct world *world = *state;
+
+    assert_string_equal(exec_on(world, "aaaaaaaa"), "");
+    assert_error(world, 400, "\\\"aaaaaaaa\\\" matches more than one machine");
+    assert_string_equal(exec_on(world, "aaaaaaaaa"), ID_A);
+    assert_string_equal(exec_on(world, ID_TWIN), ID_TWIN);
+    assert_string_equal(exec_on(world, "node1"), ID_A);
+    assert_string_equal(exec_on(world, "node2"), "");
+    assert_has(world, "not active on node2");
+}
+
+static void test_a_stray_report_attracts_no_command(void **state)
+{
+    struct world *world = *state;
+
+    world->scheduler.stray = ID_TWIN;
+    assert_string_equal(exec_on(world, ""), ID_A);
+    assert_string_equal(exec_on(world, "twin"), "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_older_machines_are_named),
         TEST(test_a_pipe_waits_for_a_free_query),
         cmocka_unit_test_setup_teardown(test_bad_requests_reach_no_machine, world_setup_newest,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(test_an_ambiguous_machine_is_refused, setup_global_unit,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_stray_report_attracts_no_command, setup_global_unit,
                                         world_teardown),
     };
 

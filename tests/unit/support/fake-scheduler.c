@@ -123,7 +123,8 @@ bool scheduler_old_copy_reserves(const struct scheduler *scheduler, const struct
 
 bool scheduler_machine_has(const struct scheduler *scheduler, const char *machine_id, const char *unit)
 {
-    return scheduler_report(scheduler, machine_id, unit) != NULL;
+    return scheduler_report(scheduler, machine_id, unit) != NULL &&
+           !streq(machine_id, scheduler->stray ?: "");
 }
 
 bool scheduler_machine_had(const struct scheduler *scheduler, const char *machine_id, const char *unit)

@@ -33,13 +33,14 @@ struct scheduler {
         statuses[FAKE_ITEMS_MAX]; /* Any other unit is waiting, or gone if the registry does not have it. */
     size_t status_count;
     const char *lost, *expected, *missing; /* One machine each; all others are ready. */
-    const char *going;                     /* A machine that is being shut down. */
-    const char *leaving;                   /* A machine that was removed, and still has units to stop. */
-    const char *lost_had;                  /* A unit that the lost machine had. */
-    const char *lost_owner;                /* It has had all data without a home before a restore. */
-    struct machine_capacity capacity;      /* Of every machine. */
-    unsigned questions;                    /* How often a status was read. */
-    struct scheduler_move moves[4];        /* For rebalancing. */
+    const char *stray;                /* A machine whose reports are of units that it was never assigned. */
+    const char *going;                /* A machine that is being shut down. */
+    const char *leaving;              /* A machine that was removed, and still has units to stop. */
+    const char *lost_had;             /* A unit that the lost machine had. */
+    const char *lost_owner;           /* It has had all data without a home before a restore. */
+    struct machine_capacity capacity; /* Of every machine. */
+    unsigned questions;               /* How often a status was read. */
+    struct scheduler_move moves[4];   /* For rebalancing. */
     size_t move_count;
     const char *obstacle; /* NULL: none. */
     const char *no_machine,
