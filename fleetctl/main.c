@@ -60,8 +60,8 @@ static int resolve_applications(struct ctl *ctl, const struct verb *verb, const 
 {
     if (strstr(verb->args, "UNIT|PATTERN") == NULL)
         return CTL_EXIT_DONE;
-    return applications_resolve(ctl, args, verb->run == verb_destroy)
-               ?: applications_resolve(ctl, &ctl->options.units, false);
+    return applications_resolve(ctl, args, verb->use)
+               ?: applications_resolve(ctl, &ctl->options.units, verb->use);
 }
 
 static int run_verb(struct ctl *ctl, const struct verb *verb, const struct strlist *args)

@@ -82,7 +82,7 @@ const struct verb verbs[] = {
      1, ANY, "No machines given", "automatic no-block deadline full", .run = verb_demote},
     {"destroy", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from the cluster",
      "Deletes no data. For an application, such as shop/, names the data and credentials that remain.", 1,
-     ANY, "No units given", WAIT "label", .run = verb_destroy},
+     ANY, "No units given", WAIT "label", .run = verb_destroy, .use = APPLICATION_DESTROY},
     {"diff", VERBS_UPDATES, "FILE|DIR...", "Compare local unit files with the stored ones",
      "Changes nothing. Also prints the warnings of \"apply\" with the same options, and the units that it "
      "would restart. Exit status: 0 if there are no differences, 1 if there are, 2 on error. With "
@@ -151,7 +151,7 @@ const struct verb verbs[] = {
     {"kill", VERBS_UNITS, "UNIT|PATTERN...", "Send a signal to the processes of units",
      "Acts on every machine that has the units. Their desired state does not change, so Restart= still "
      "applies.",
-     1, ANY, "No units given", "signal kill-whom full label", .run = verb_kill},
+     1, ANY, "No units given", "signal kill-whom full label", .run = verb_kill, .use = APPLICATION_STOP},
     {"leave", VERBS_CLUSTER, "", "Remove this host from its cluster",
      "Drains the machine, removes it from the cluster, and waits until it has deleted its membership data. "
      "It needs a new token to join again.",
@@ -195,7 +195,7 @@ const struct verb verbs[] = {
      "Fields: {fields}.", 0, ANY, NULL, LIST "state failed all label", .run = verb_list_units,
      .listing = &units_listing},
     {"load", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines without starting them", CREATE_DETAIL,
-     1, ANY, "No units given", CREATE WAIT "label", .run = verb_load},
+     1, ANY, "No units given", CREATE WAIT "label", .run = verb_load, .use = APPLICATION_CHANGE},
     {"move", VERBS_UNITS, "UNIT [MACHINE]", "Move a unit with local state to another machine",
      "A unit with local state (Sticky=, StateDirectory=) runs only on the machine that has its data. This "
      "command copies its state directories and volumes to MACHINE, or to a machine that fits, while the "
@@ -205,7 +205,7 @@ const struct verb verbs[] = {
      .run = verb_move},
     {"pause", VERBS_UPDATES, "UNIT|PATTERN...", "Pause rolling updates",
      "Instances that are already updated keep the new revision. \"resume\" continues the update.", 1, ANY,
-     "No units given", "message label", .run = verb_pause},
+     "No units given", "message label", .run = verb_pause, .use = APPLICATION_CHANGE},
     {"plan", VERBS_MACHINES, "[FILE|DIR...]", "Simulate a machine loss, a drain or an apply",
      "Changes nothing. Lists the units that would move, be down meanwhile, or have no machine. Exits with 1 "
      "if a unit would have no machine, or if the cluster would lose its quorum.",
@@ -234,7 +234,7 @@ const struct verb verbs[] = {
      .run = verb_reboot},
     {"reload", VERBS_UNITS, "UNIT|PATTERN...", "Reload the configuration of units",
      "Runs ExecReload= on every machine that has the units.", 1, ANY, "No units given", "no-block full label",
-     .run = verb_reload},
+     .run = verb_reload, .use = APPLICATION_CHANGE},
     {"remove-credential", VERBS_CREDENTIALS, "NAME...", "Remove credentials",
      "The command is refused while a loaded or started unit uses the credential, unless --force is given. "
      "Running units then keep it, but wait for it at their next start.",
@@ -247,7 +247,7 @@ const struct verb verbs[] = {
     {"reset-failed", VERBS_UNITS, "[UNIT|PATTERN...]", "Reset the failed state of units",
      "Also resets their start rate limit counters. Acts on every machine that has the units, and on all "
      "units if none is named.",
-     0, ANY, NULL, "full label", .run = verb_reset_failed},
+     0, ANY, NULL, "full label", .run = verb_reset_failed, .use = APPLICATION_CHANGE},
     {"resolve", VERBS_SERVICES, "NAME", "Look up the DNS name of a service on this host",
      "Prints the service's addresses and how programs on this host resolve its name, or why they cannot. "
      "\"web\" is short for web.fleet.internal.",
@@ -255,17 +255,19 @@ const struct verb verbs[] = {
     {"restart", VERBS_UNITS, "UNIT|PATTERN...", "Restart units on all their machines",
      "Starts a unit that is loaded, finished or failed. A unit with Update* options (fleet.unit(5)) gets a "
      "rolling restart, unless --all-at-once is given.",
-     1, ANY, "No units given", WAIT "ssh-port:unlisted all-at-once label", .run = verb_restart},
+     1, ANY, "No units given", WAIT "ssh-port:unlisted all-at-once label", .run = verb_restart,
+     .use = APPLICATION_STOP},
     {"resume", VERBS_UPDATES, "UNIT|PATTERN...", "Resume paused rolling updates",
      "Failed instances are retried.", 1, ANY, "No units given", "message label no-block deadline full",
-     .run = verb_resume},
+     .run = verb_resume, .use = APPLICATION_STOP},
     {"revoke-client-cert", VERBS_CLUSTER, "NAME|SERIAL...", "Revoke client certificates",
      "A NAME revokes all certificates with that name.", 1, ANY, "No certificates given", "",
      .run = verb_revoke_client_cert},
     {"rollback", VERBS_UPDATES, "UNIT|PATTERN...", "Roll units back to an earlier revision",
      "Restores the last healthy revision, or the one given with --to, as a rolling update that follows the "
      "unit's Update* options. \"history\" lists the revisions.",
-     1, ANY, "No units given", "to message label no-block deadline full", .run = verb_rollback},
+     1, ANY, "No units given", "to message label no-block deadline full", .run = verb_rollback,
+     .use = APPLICATION_STOP},
     {"rotate-authority", VERBS_CLUSTER, "", "Replace the cluster's certificate authority",
      "All machines first trust the new certificate authority (CA), then get certificates from it, and then "
      "stop trusting the old CA. Members stay connected. Connections with a certificate that was forged with "
@@ -308,14 +310,14 @@ const struct verb verbs[] = {
      "before a command that has options: fleetctl ssh web@1 -- ls -l",
      0, ANY, NULL, "machine unit forward-agent ssh-port", .run = verb_ssh},
     {"start", VERBS_UNITS, "UNIT|PATTERN...", "Place units on machines and start them", CREATE_DETAIL, 1, ANY,
-     "No units given", CREATE WAIT "label", .run = verb_start},
+     "No units given", CREATE WAIT "label", .run = verb_start, .use = APPLICATION_CHANGE},
     {"status", VERBS_UNITS, "[UNIT|PATTERN...]", "Show the status of units or of the cluster",
      "Like \"systemctl status -l\", for every machine that has the units, with 10 journal entries by "
      "default. Exits with 3 if a unit is not active on all its machines. Without a unit, shows the status of "
      "the cluster and its problems.",
      0, ANY, NULL, "full output lines ssh-port:unlisted label", .run = verb_status},
     {"stop", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and keep them on their machines", NULL, 1, ANY,
-     "No units given", WAIT "label", .run = verb_stop},
+     "No units given", WAIT "label", .run = verb_stop, .use = APPLICATION_STOP},
     {"submit", VERBS_UNITS, "UNIT...", "Store unit files without placing the units", CREATE_DETAIL, 1, ANY,
      "No units given", CREATE, .run = verb_submit},
     {"top", VERBS_MACHINES, "[UNIT|PATTERN...]", "Show the resource usage of machines and units",
@@ -328,13 +330,13 @@ const struct verb verbs[] = {
      "no-block deadline full", .run = verb_transfer_leadership},
     {"try-restart", VERBS_UNITS, "UNIT|PATTERN...", "Restart units where they are active",
      "Acts on every machine that has the units. Inactive units are not started.", 1, ANY, "No units given",
-     "no-block full label", .run = verb_try_restart},
+     "no-block full label", .run = verb_try_restart, .use = APPLICATION_STOP},
     {"uncordon", VERBS_MACHINES, "MACHINE...", "Allow new units on cordoned machines", NULL, 1, ANY,
      "No machines given", "full", .run = verb_uncordon},
     {"undrain", VERBS_MACHINES, "MACHINE...", "Allow new units on drained machines (like uncordon)", NULL, 1,
      ANY, "No machines given", "full", .run = verb_uncordon},
     {"unload", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from their machines", NULL, 1, ANY,
-     "No units given", WAIT "label", .run = verb_unload},
+     "No units given", WAIT "label", .run = verb_unload, .use = APPLICATION_STOP},
     {"verify", VERBS_UNITS, "FILE|DIR...", "Check unit files",
      "Changes nothing. Prints the errors and warnings of \"apply\" with the same options. Exits with 1 if a "
      "file has an error. Needs no cluster; if one responds, also lists the units that \"apply\" would "

@@ -7,6 +7,7 @@
 #include <stddef.h>
 
 #include "base/err.h"
+#include "fleetctl/applications/arguments.h"
 #include "fleetctl/ctl.h"
 #include "fleetctl/output/listing.h"
 
@@ -40,6 +41,7 @@ struct verb {
     const char *missing;
     const char *options;           /* A set (options.h), without the global ones. */
     bool offline;                  /* The verb needs no fleetd. */
+    enum application_use use;      /* Of a verb that takes patterns of units. */
     verb_run *run;                 /* NULL: the verb is help, or only shows its 'listing'. */
     const struct listing *listing; /* Its fields replace VERB_FIELDS in 'detail'; NULL: it prints no list. */
 };

@@ -11,6 +11,7 @@
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/unit_directory.h"
 #include "fleetctl/output/output.h"
+#include "fleetctl/output/terminal.h"
 #include "fleetctl/quadlet/local_names.h"
 #include "units/directory/repository.h"
 
@@ -86,8 +87,11 @@ static void index_names(json_t *application, const char *key)
     json_object_set_new(application, key, set);
 }
 
-/* Whether the application has most units of a local directory, or of the overlay of a copy. */
-static bool has_most_units(const json_t *application, const char *directory)
+enum local_units { LOCAL_NONE, LOCAL_SAME, LOCAL_OTHER };
+
+/* Compares the units of a local directory, or of the overlay of a copy, with the application's. They count as
+ * the same if it has most of them. */
+static enum local_units compare_units(const json_t *application, const char *directory)
 {
     const json_t *units = json_object_get(application, "units");
     _cleanup_(strlist_done) struct strlist entries = {0};
@@ -105,30 +109,46 @@ static bool has_most_units(const json_t *application, const char *directory)
         known += ctl_api_flag(units, unit) || ctl_api_flag(units, copy);
         count++;
     }
-    return count == 0 || 2 * known > count;
+    return count == 0 ? LOCAL_NONE : 2 * known > count ? LOCAL_SAME : LOCAL_OTHER;
 }
 
-/* The argument of "destroy" is a directory here, with the name 'local'. A path in a git repository, such as
- * "./deploy", may be that of another repository. */
-static int check_directory(const json_t *application, const char *arg, const char *local, const char *marks)
+/* Says why the local directory with the name 'local' is not the application's; NULL: it is. A path in a git
+ * repository, such as "./deploy", may be that of another repository. The caller owns the text. */
+static char *find_mismatch(const json_t *application, const char *local, const char *marks,
+                           enum local_units units)
 {
     const enum repository_match match = match_repository(application, marks);
-    const char *stored = ctl_api_text(application, "directory"), *id = ctl_api_text(application, "id");
+    const char *stored = ctl_api_text(application, "directory");
     _cleanup_(freep) char *as_itself = xasprintf("%s/%s", local, ctl_api_text(application, "name"));
 
     if (!streq(stored, local) && !streq(stored, as_itself))
-        return ctl_error(
-            "Application %s was applied from %s, not from %s; to destroy it anyway: fleetctl destroy %s/",
-            arg, stored, local, id);
-    if (match == REPOSITORY_OTHER ||
-        (match == REPOSITORY_UNKNOWN && local[0] == '.' && !has_most_units(application, arg)))
-        return ctl_error(
-            "Application %s seems to be from another repository; to destroy it anyway: fleetctl destroy %s/",
-            arg, id);
+        return xasprintf("was applied from %s, not from %s", stored, local);
+    if (match == REPOSITORY_OTHER || (match == REPOSITORY_UNKNOWN && local[0] == '.' && units == LOCAL_OTHER))
+        return xstrdup("seems to be from another repository");
+    return NULL;
+}
+
+/* Checks an argument that is also a local directory. "shop/" may be meant as a name, but "./shop/" is a path.
+ * A script is refused only if it would stop units that it hardly means. */
+static int check_directory(const json_t *application, const char *arg, const char *local, const char *marks,
+                           enum application_use use)
+{
+    const enum local_units units = compare_units(application, arg);
+    const bool is_path = arg[0] == '.' || arg[0] == '/';
+    const char *id = ctl_api_text(application, "id");
+    _cleanup_(freep) char *why = find_mismatch(application, local, marks, units);
+
+    if (why == NULL || (use != APPLICATION_DESTROY && !is_path && units == LOCAL_NONE))
+        return CTL_EXIT_DONE;
+    if (use == APPLICATION_DESTROY || (use == APPLICATION_STOP && (is_path || units == LOCAL_OTHER)) ||
+        (use != APPLICATION_READ && terminal_has_person()))
+        return ctl_error("Application %s %s; if you mean that application, name it by its ID: %s/", arg, why,
+                         id);
+    print_warning("application %s %s; its ID is %s/", arg, why, id);
     return CTL_EXIT_DONE;
 }
 
-static int resolve(struct ctl *ctl, const char *arg, bool destroys)
+static int resolve(struct ctl *ctl, const char *arg, enum application_use use)
 {
     _cleanup_(freep) char *real = realpath(arg, NULL),
                           *local = real != NULL ? checkout_directory_name(real) : NULL,
@@ -155,16 +175,16 @@ static int resolve(struct ctl *ctl, const char *arg, bool destroys)
     if (ctl->applications == NULL)
         ctl->applications = json_object();
     json_object_set_nocheck(ctl->applications, arg, application);
-    return destroys && local != NULL ? check_directory(application, arg, local, marks) : CTL_EXIT_DONE;
+    return local != NULL ? check_directory(application, arg, local, marks, use) : CTL_EXIT_DONE;
 }
 
-int applications_resolve(struct ctl *ctl, const struct strlist *args, bool destroys)
+int applications_resolve(struct ctl *ctl, const struct strlist *args, enum application_use use)
 {
     int code = CTL_EXIT_DONE;
 
     for (size_t i = 0; i < args->count && code == CTL_EXIT_DONE; i++)
         if (application_is_argument(args->items[i]))
-            code = resolve(ctl, args->items[i], destroys);
+            code = resolve(ctl, args->items[i], use);
     return code;
 }
 

@@ -8,12 +8,16 @@
 #define APPLICATIONS_TOO_OLD \
     "the leader's fleetd is too old for names of applications; upgrade all hosts to 3.0.0 or newer"
 
+/* What a verb does to the applications that it is given. */
+enum application_use { APPLICATION_READ, APPLICATION_CHANGE, APPLICATION_STOP, APPLICATION_DESTROY };
+
 bool application_is_argument(const char *arg);
 
 /* Reads the applications among 'args' into ctl->applications: the members of GET /applications and of
  * /applications/ID, with "units" and "triggered" as objects by name. Prints errors, and returns an enum
- * ctl_exit. With 'destroys', a local directory does not stand for another directory of its name. */
-int applications_resolve(struct ctl *ctl, const struct strlist *args, bool destroys);
+ * ctl_exit. A local directory that only has the application's name gets a warning, or is refused if 'use'
+ * could do harm. */
+int applications_resolve(struct ctl *ctl, const struct strlist *args, enum application_use use);
 
 /* Whether one of the resolved applications has the unit. */
 bool applications_have(const struct ctl *ctl, const char *unit);
