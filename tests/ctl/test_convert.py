@@ -233,9 +233,9 @@ def test_convert_warns_of_all_that_is_not_known_to_be_harmless(b: Bench) -> None
         (with_volume("external: {name: other}"), "other gives the container the data")]
     cases += [(line, f"{line.partition(':')[0]} gives the container access") for line in (
         "cap_add: ['SYS_ADMIN CHOWN']", "cap_add: ['SYS_ADMIN,CHOWN']", "cap_add: [CHOWN, CAP_BPF]", "cap_add: [ALL]",
-        "annotations: {run.oci.keep_original_groups: ''}", "security_opt: ['label:disable']", "uts: host", "pid: host", "ipc: host",
+        "annotations: {run.oci.keep_original_groups: ''}", "security_opt: ['label:disable']", "uts: host", "pid: host",
         "cgroup: host", "userns_mode: 'ns:/proc/1/ns/user'", "network_mode: host", "devices: [/dev/sda]",
-        "device_cgroup_rules: ['b 8:* rw']")]
+        "ipc: host", "device_cgroup_rules: ['b 8:* rw']")]
     silent = []
     for line, message in cases:
         files, output = convert(b, f"{WEB}    {line}\n")
