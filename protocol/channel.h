@@ -12,7 +12,9 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define CHANNEL_PROTOCOL    "fleet-stream/1" /* For the header "Upgrade". */
+#define CHANNEL_PROTOCOL "fleet-stream/1" /* For the header "Upgrade". */
+
+#define STREAM_CHECKS_MAX   64u /* In one StreamChecks message. */
 #define CHANNEL_WINDOW      ((size_t)2 * 1024 * 1024)
 #define CHANNEL_WINDOW_MIN  ((size_t)64 * 1024)
 #define CHANNEL_HEADER_SIZE 10u /* A frame's type, its flow or note, and 64 bits in big-endian order. */

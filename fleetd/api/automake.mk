@@ -83,7 +83,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/queries/pipe.c fleetd/api/queries/pipe.h \
 	fleetd/api/queries/past_machines.c fleetd/api/queries/past_machines.h \
 	fleetd/api/queries/run_journals.c fleetd/api/queries/run_journals.h \
-	fleetd/api/queries/streams.c \
+	fleetd/api/queries/streams.c fleetd/api/queries/streams.h \
 	fleetd/api/queries/usage.c \
 	fleetd/api/units/apply.c fleetd/api/units/apply.h \
 	fleetd/api/units/batch.c fleetd/api/units/batch.h \

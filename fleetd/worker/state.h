@@ -14,7 +14,7 @@
 #include "fleetd/worker/queries/unit_queries.h"
 #include "fleetd/worker/shutdown/delay.h"
 #include "fleetd/worker/shutdown/stop_notice.h"
-#include "fleetd/worker/streams/streams.h"
+#include "fleetd/worker/streams/requests.h"
 #include "fleetd/worker/uplink.h"
 #include "fleetd/worker/usage/usage.h"
 #include "fleetd/worker/worker.h"
@@ -37,6 +37,7 @@ struct worker {
     struct unit_queries *queries;
     struct move_stream *move_streams; /* move/tasks.h */
     struct streams streams;
+    struct stream_requests stream_requests;
     struct usage *usage;
     struct names *names;
     struct shutdown_delay *shutdown_delay;

@@ -207,7 +207,7 @@ static void on_stream_request(struct worker *worker, const Fleet__HostRequest *r
         (stream->pipe == NULL && !agent_owns(worker->agent, stream->unit)))
         reply.error = (char *)"it does not have that unit from the cluster";
     else
-        stream_request_expect(&worker->streams, stream);
+        stream_request_expect(&worker->stream_requests, &worker->streams, stream);
     uplink_send(worker->uplink, SESSION_UP(HOST_REPLY, .host_reply = &reply));
 }
 
@@ -364,6 +364,9 @@ static void on_message(const Fleet__SessionDown *message, void *data)
         break;
     case FLEET__SESSION_DOWN__MESSAGE_DATA_LEFT:
         data_uses_leave(worker->loop, worker->config->files_directory, message->data_left);
+        break;
+    case FLEET__SESSION_DOWN__MESSAGE_STREAM_END:
+        stream_requests_end(&worker->stream_requests, message->stream_end);
         break;
     case FLEET__SESSION_DOWN__MESSAGE_RUNS_NOTED: on_runs_noted(worker, message->runs_noted); break;
     case FLEET__SESSION_DOWN__MESSAGE_GOODBYE_NOTED: stop_notice_answered(worker); break;
@@ -604,6 +607,13 @@ Fleet__UnitReport *const *worker_reports(const struct worker *worker, size_t *re
 {
     *ret_count = worker->reports.count;
     return worker->reports.items;
+}
+
+void worker_tick_streams(struct worker *worker, uint64_t now_ms)
+{
+    streams_expire(&worker->streams, now_ms);
+    if (worker->uplink != NULL)
+        stream_requests_check(&worker->stream_requests, worker->uplink, now_ms);
 }
 
 struct streams *worker_streams(struct worker *worker)

@@ -37,7 +37,7 @@ static const struct feature_level levels[] = {
     [12] = {"3.0.0", "names of applications; aliases in Needs=; exec and port-forward; moves that copy data; "
                      "Publish= and MaySetCredential="},
     [13] = {"3.1.0", "--only-on for a prefix of credentials; keeping the events of units apart from those of "
-                     "users; ending the streams of removed machines"},
+                     "users"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");

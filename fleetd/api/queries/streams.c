@@ -3,6 +3,8 @@
  * is for the client's fleetd, which then dials (docs/design/streams.md). */
 #include <config.h>
 
+#include "fleetd/api/queries/streams.h"
+
 #include <errno.h>
 #include <sys/random.h>
 
@@ -10,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/hex.h"
 #include "base/utf8.h"
+#include "fleetd/api/authorize.h"
 #include "fleetd/api/machines/machines.h"
 #include "fleetd/api/queries/ask.h"
 #include "fleetd/api/routes.h"
@@ -339,7 +342,10 @@ static int ask_machine(struct api_stream *stream, const char *machine_id, Fleet_
     Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
     Fleet__StreamRequest far = FLEET__STREAM_REQUEST__INIT;
     Fleet__PipeRequest pipe = FLEET__PIPE_REQUEST__INIT;
+    Fleet__Caller caller;
 
+    access_to_wire(&stream->request->caller, &caller);
+    far.caller = &caller;
     pipe.id = (char *)stream->pipe_id;
     pipe.key = (char *)stream->pipe_key;
     pipe.stream = true;
@@ -406,4 +412,19 @@ int api_streams_open(struct api_request *request, struct err *err)
     api_answer_error(request, 502, "not all machines have connected to the leader yet, and %s",
                      err_text(err, r));
     return 0;
+}
+
+/* ---- open streams ---- */
+
+const char *api_stream_refusal(struct api *api, const Fleet__StreamCheck *check)
+{
+    struct api_request request = {.api = api, .via = check->machine_id};
+    const struct registry_machine *near = registry_machine(api_registry(&request), check->machine_id);
+    char key[2 * FINGERPRINT_SIZE + 1];
+
+    if (near == NULL || !near->registered ||
+        (check->key[0] != '\0' && !streq(check->key, format_key(near, key))))
+        return "the client's machine was removed or replaced";
+    access_from_wire(check->caller, &request.caller);
+    return api_admit(&request, PKI_ROLE_OPERATOR, NULL) < 0 ? "the client has lost its role" : NULL;
 }

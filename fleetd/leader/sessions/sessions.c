@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/log.h"
 #include "base/times.h"
+#include "fleetd/api/queries/streams.h"
 #include "fleetd/journal/message_ids.h"
 #include "fleetd/leader/commands.h"
 #include "fleetd/leader/effects/effects.h"
@@ -21,6 +22,7 @@
 #include "fleetd/scheduler/machine_budget.h"
 #include "fleetd/scheduler/own_files.h"
 #include "fleetd/scheduler/problems/problems.h"
+#include "protocol/channel.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/peers.h"
@@ -212,6 +214,21 @@ static void on_goodbye(struct leader *leader, const char *machine_id, uint64_t s
     registrations_stopped(leader, machine_id);
 }
 
+static void on_stream_checks(struct leader *leader, const char *machine_id, const Fleet__StreamChecks *checks)
+{
+    for (size_t i = 0; i < checks->n_checks && i < STREAM_CHECKS_MAX; i++) {
+        Fleet__SessionDown message = FLEET__SESSION_DOWN__INIT;
+        Fleet__StreamEnd end = FLEET__STREAM_END__INIT;
+
+        end.id = checks->checks[i]->id;
+        end.reason = (char *)api_stream_refusal(leader->api, checks->checks[i]);
+        message.message_case = FLEET__SESSION_DOWN__MESSAGE_STREAM_END;
+        message.stream_end = &end;
+        if (end.reason != NULL && strlen(end.id) == (size_t)2 * REQUEST_ID_SIZE)
+            downlink_send(leader->downlink, machine_id, &message);
+    }
+}
+
 static void on_message(const char *machine_id, uint64_t session_id, const Fleet__SessionUp *message,
                        void *data)
 {
@@ -240,6 +257,9 @@ static void on_message(const char *machine_id, uint64_t session_id, const Fleet_
     case FLEET__SESSION_UP__MESSAGE_SHUTDOWN:
         scheduler_session_shutdown(scheduler, machine_id, session_id, message->shutdown->begins,
                                    message->shutdown->wait_ms, now_ms(), &effects);
+        break;
+    case FLEET__SESSION_UP__MESSAGE_STREAM_CHECKS:
+        on_stream_checks(leader, machine_id, message->stream_checks);
         break;
     case FLEET__SESSION_UP__MESSAGE_GOODBYE: on_goodbye(leader, machine_id, session_id); break;
     case FLEET__SESSION_UP__MESSAGE_MACHINE:

@@ -5,6 +5,7 @@
 #include "tests/unit/support/api-world.h"
 
 #include "base/alloc.h"
+#include "fleetd/api/queries/streams.h"
 #include "fleetd/security/quota.h"
 
 static void test_older_machines_are_named(void **state)
@@ -107,6 +108,31 @@ static void test_a_stray_report_attracts_no_command(void **state)
     assert_string_equal(exec_on(world, "twin"), "");
 }
 
+static void test_the_far_end_learns_of_a_lost_right(void **state)
+{
+    static const struct access_caller root = {.kind = ACCESS_LOCAL, .role = PKI_ROLE_ADMIN};
+    Fleet__StreamCheck check = FLEET__STREAM_CHECK__INIT;
+    struct world *world = *state;
+    Fleet__Caller caller;
+
+    world->secure = true;
+    access_to_wire(&root, &caller);
+    check.machine_id = (char *)ID_TWIN;
+    assert_non_null(api_stream_refusal(world->api, &check));
+    check.caller = &caller;
+    assert_null(api_stream_refusal(world->api, &check));
+    check.key = (char *)ID_A ID_A;
+    assert_string_equal(api_stream_refusal(world->api, &check),
+                        "the client's machine was removed or replaced");
+    check.key = (char *)"";
+    set_setting(world, "host_role", "viewer");
+    assert_string_equal(api_stream_refusal(world->api, &check), "the client has lost its role");
+    set_setting(world, "host_role", "admin");
+    remove_machine(world, ID_TWIN);
+    assert_string_equal(api_stream_refusal(world->api, &check),
+                        "the client's machine was removed or replaced");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -117,6 +143,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_an_ambiguous_machine_is_refused, setup_global_unit,
                                         world_teardown),
         cmocka_unit_test_setup_teardown(test_a_stray_report_attracts_no_command, setup_global_unit,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(test_the_far_end_learns_of_a_lost_right, setup_global_unit,
                                         world_teardown),
     };
 
