@@ -323,8 +323,8 @@ def test_only_a_person_is_refused_what_scripts_are_warned_of(b: Bench) -> None:
     ours, theirs = os.openpty()
     try:
         for flag in ("taken", "lacksServiceNetwork"):
-            for stdin, stdout, env, status in ((theirs, theirs, {}, 1), (theirs, theirs, {"CI": "true"}, 0),
-                                               (subprocess.DEVNULL, theirs, {}, 0), (theirs, subprocess.DEVNULL, {}, 0)):
+            for stdin, stdout, env, status in ((theirs, theirs, None, 1), (theirs, theirs, {"CI": "true"}, 0),
+                                               (subprocess.DEVNULL, theirs, None, 0), (theirs, subprocess.DEVNULL, None, 0)):
                 make(b, {"a.service": SERVICE}, level=12, reply=[{"name": "a.service", flag: True, "warnings": ["the reason"]}])
                 process = b.start("apply", "--no-block", "d", stdin=stdin, stdout=stdout, env=env)
                 said = process.communicate(timeout=60)[1]

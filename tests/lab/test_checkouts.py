@@ -51,7 +51,8 @@ class Pipeline:
         host = self.cluster.hosts[0]
         self.runs += 1
         path = f"/root/ci/{self.name}/{0 if self.keeps_path else self.runs}"
-        host.run(["sh", "-ec", f"ORIGIN={self.origin} RUN={self.runs}; rm -rf {path}; mkdir -p {path}; cd {path}; {WAYS[self.way]}"])
+        host.run(["env", f"ORIGIN={self.origin}", f"RUN={self.runs}",
+                  "sh", "-ec", f"rm -rf {path}; mkdir -p {path}; cd {path}; {WAYS[self.way]}"])
         steps = [f"hostname runner{self.runs if self.keeps_path else 0}", f"cd {path}/src",
                  *(f"fleetctl {command} deploy" for command in commands)]
         status, shown = on_terminal(host, f"unshare --uts sh -ec '{'; '.join(steps)}'")
@@ -59,7 +60,8 @@ class Pipeline:
         return shown
 
     def units(self) -> str:
-        listed = self.cluster.ctl(self.cluster.hosts[0], "list-unit-files", "--no-legend", "--fields=unit", f"{self.name}-*").stdout
+        host = self.cluster.hosts[0]
+        listed = self.cluster.ctl(host, "list-unit-files", "--no-legend", "--fields=unit", f"{self.name}-*").stdout
         return "".join(name.removesuffix(".service")[-1] for name in listed.split())
 
     def release(self, units: str) -> None:
