@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Any bytes as the configuration of a shallow git clone. Its marks are bounded, have no text of a URL, and
- * match themselves. */
+/* Any bytes as the configuration, HEAD and FETCH_HEAD of a shallow git clone. Its marks are bounded, have no
+ * text of a URL, and match themselves. */
 #include <config.h>
 
 #include <assert.h>
@@ -50,6 +50,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         abort();
     put(git, "shallow", "", 0);
     put(git, "config", data, size);
+    put(git, "HEAD", data, size);
+    put(git, "FETCH_HEAD", data, size);
     marks = checkout_marks(top);
     remove_directory(top);
 
