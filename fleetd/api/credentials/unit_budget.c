@@ -10,8 +10,9 @@
 #include "fleetd/api/authorize.h"
 #include "raftstore/registry/credentials.h"
 
-#define SHARE_NAMES 1024u
-#define SHARE_MIB   8u
+#define SHARE_NAMES       1024u
+#define SHARE_MIB         8u
+#define REGISTRY_AUTH_KIB 16u /* The leader parses this credential for each assignment of a container. */
 
 /* A credential's first change in an hour is cheap, so that an issuer can order all certificates in a row. */
 #define REPEAT_MS      3600000u
@@ -93,6 +94,11 @@ int unit_budget_take(const struct api_request *request, const struct credential_
 
     if (request->caller.unit[0] == '\0')
         return 0;
+    if (streq(change->name, QUADLET_REGISTRY_AUTH) && change->size > (size_t)REGISTRY_AUTH_KIB * 1024)
+        return err_set(err, -E2BIG,
+                       "a unit may store at most %u KiB in " QUADLET_REGISTRY_AUTH
+                       ": leave out unused logins",
+                       REGISTRY_AUTH_KIB);
     /* The unit may have left the machine while the request has waited for its turn. */
     r = api_admit(request, PKI_ROLE_NONE, err);
     if (r >= 0)

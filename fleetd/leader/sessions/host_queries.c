@@ -128,6 +128,13 @@ void host_queries_reply(struct host_queries *host_queries, void *session, const 
     /* The question was cancelled or has timed out, or the host has invented it. */
     if (query == NULL || query->session != session)
         return;
+    if (reply->json.len > UNIT_ANSWER_MAX) {
+        _cleanup_(freep) char *why =
+            xasprintf("its response is larger than the limit of %u KiB", UNIT_ANSWER_MAX / 1024);
+
+        end(host_queries, query, NULL, why);
+        return;
+    }
     end(host_queries, query, reply->error[0] == '\0' || query->takes_error ? reply : NULL, reply->error);
 }
 

@@ -209,6 +209,22 @@ static void test_a_unit_has_a_share_of_the_bytes(void **state)
     assert_int_equal(set(world, &job, "own", 0, large), 200);
 }
 
+/* The leader parses this value for each assignment of a container. */
+static void test_a_unit_sets_only_a_small_registry_auth(void **state)
+{
+    static const struct access_caller login = {.kind = ACCESS_LOCAL, .unit = "login.service"};
+    _cleanup_(freep) char *value = xasprintf("{%*s}", 16 * 1024, ""),
+                          *text = base64_from_bytes(value, strlen(value)),
+                          *body = xasprintf("{\"value\":\"%s\"}", text);
+    struct world *world = *state;
+
+    add_unit(world, "login.service", OPTION("X-Fleet", "MaySetCredential", "registry-auth"));
+    assert_int_equal(call(world, &login, "PUT", V1 "/credentials/registry-auth", "{\"value\":\"e30=\"}"),
+                     200);
+    assert_int_equal(call(world, &login, "PUT", V1 "/credentials/registry-auth", body), 413);
+    assert_int_equal(call(world, &root, "PUT", V1 "/credentials/registry-auth", body), 200);
+}
+
 /* A new leader finds many values, and each takes long. */
 static void test_certificates_get_a_part_of_the_leaders_time(void **state)
 {
@@ -245,6 +261,7 @@ int main(void)
         CASE(test_requests_without_an_effect_flood_no_journal),
         CASE(test_a_unit_has_a_share_of_the_names),
         CASE(test_a_unit_has_a_share_of_the_bytes),
+        CASE(test_a_unit_sets_only_a_small_registry_auth),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

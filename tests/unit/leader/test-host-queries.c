@@ -100,6 +100,19 @@ static void test_answers(void **state)
     host_queries_free(host_queries);
 }
 
+static void test_an_oversized_answer_reaches_no_parser(void **state)
+{
+    struct host_queries *host_queries = host_queries_new(on_send);
+    char *json = xasprintf("[%*s]", UNIT_ANSWER_MAX - 1, "");
+    struct session session = {0};
+    struct answer answer = {0};
+
+    reply(host_queries, &session, ask(host_queries, &session, &answer), json, "");
+    assert_string_equal(answer.why, "its response is larger than the limit of 256 KiB");
+    free(json);
+    host_queries_free(host_queries);
+}
+
 static void test_the_refusal_of_a_change_is_not_silence(void **state)
 {
     static const Fleet__HostQuestion changes[] = {FLEET__HOST_QUESTION__HOST_QUESTION_REBOOT,
@@ -200,6 +213,7 @@ int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_answers),
+        cmocka_unit_test(test_an_oversized_answer_reaches_no_parser),
         cmocka_unit_test(test_the_refusal_of_a_change_is_not_silence),
         cmocka_unit_test(test_ends_without_an_answer),
         cmocka_unit_test(test_cancels_from_inside),
