@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A machine's word binds only that machine. So each field that a machine without a vote can send has a row in
- * the list of promises, which says what the field can do and names its test. */
+ * the list of promises, which says what the field can do and who reads it at what cost, and names its test.
+ */
 #include <config.h>
 
 #include <setjmp.h>
@@ -18,6 +19,18 @@
 #define PAGE    "tests/promises.md"
 #define HEADING "### The fields of a machine's messages"
 
+static void check_cells(const char *line)
+{
+    unsigned bars = 0;
+
+    for (const char *c = line; *c != '\0'; c++)
+        bars += *c == '|';
+    if (bars != 5 || strstr(line, "| |") != NULL)
+        fail_msg("This row in " PAGE
+                 " needs four cells: fields, effect, readers with their cost, and test: %.60s",
+                 line);
+}
+
 /* Reads the first cell of a row: "| `Hello`: version, level; `Welcome`: version |". */
 static void read_row(const char *line, struct strlist *ret)
 {
@@ -25,6 +38,7 @@ static void read_row(const char *line, struct strlist *ret)
     const char *message = NULL;
     char *rest = cell, *word;
 
+    check_cells(line);
     while ((word = strsep(&rest, " ,;:")) != NULL)
         if (word[0] == '`')
             message = strsep(&(char *){word + 1}, "`");
@@ -86,7 +100,8 @@ static void test_each_field_has_a_row(void **state)
             "Add these fields to the table under \"" HEADING "\" in " PAGE ": %s\n"
             "Find out what a false value does to other machines. Then name each field in a row that is true "
             "of it, or add one:\n"
-            "| `Message`: field, field | what a false value can and cannot do | `tests/FILE:FUNCTION` |",
+            "| `Message`: field, field | what a false value can and cannot do | who reads it, and at what "
+            "cost | `tests/FILE:FUNCTION` |",
             missing);
     if (outdated[0] != '\0')
         fail_msg("Remove these fields from the table under \"" HEADING "\" in " PAGE
