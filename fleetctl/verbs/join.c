@@ -19,6 +19,8 @@
 #define DEADLINE_MS    30000u
 #define GRACE_MS       5000u /* For fleetd's own answer at the deadline, which has the reason. */
 #define TOKEN_FILE_MAX 4096u
+#define STANDBYS       1 /* These two are as in raftstore/voters.h. */
+#define VOTERS_MAX     7
 
 static uint64_t deadline_of(const struct ctl *ctl)
 {
@@ -82,6 +84,21 @@ static bool is_token_shown(const struct ctl *ctl, const struct strlist *args)
     return ctl->options.token_file != NULL && str_has_prefix(ctl->options.token_file, JOIN_TOKEN_PREFIX);
 }
 
+/* Root on a voter or standby has the CA's key in any case. So host_role begins to matter with the next
+ * machine. */
+static void hint_at_host_role(struct ctl *ctl, json_int_t machines)
+{
+    _cleanup_(json_decrefp) json_t *members = NULL;
+
+    if (machines > VOTERS_MAX + STANDBYS + 1 ||
+        ctl_api_call(ctl->api, "GET", "members", NULL, 0, &members, NULL) < 0)
+        return;
+    if (machines == ctl_api_number(members, "voters") + STANDBYS + 1 &&
+        json_object_get(members, "trusted") == NULL)
+        print_error("The cluster now has a machine that keeps no data, but root on every machine is an "
+                    "administrator. To limit that, run on a voter: fleetctl set host_role=none");
+}
+
 int verb_join(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *body = json_object(), *addresses = json_array(), *reply = NULL;
@@ -117,6 +134,8 @@ int verb_join(struct ctl *ctl, const struct strlist *args)
                short_of(ctl, ctl_api_text(reply, "cluster"), shortened), ctl_api_text(reply, "machineID"),
                (int)machines, machines == 1 ? "" : "s");
     fflush(stdout);
+    if (ctl->options.token_file != NULL) /* An insecure cluster has neither tokens nor roles. */
+        hint_at_host_role(ctl, machines);
     rebalance_hint(ctl);
     return CTL_EXIT_DONE;
 }

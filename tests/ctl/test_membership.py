@@ -56,6 +56,16 @@ def test_join(b: Bench) -> None:
         {"addresses": ["10.0.0.1:7390"], "timeoutMS": 30000}], b.fake.log
 
 
+def test_join_names_host_role_for_the_first_machine_without_data(b: Bench) -> None:
+    b.file("token", TOKEN)
+    for machines, members, says in ((4, {"voters": 3}, False), (5, {"voters": 3}, True), (6, {"voters": 3}, False),
+                                    (3, {"voters": 1}, True), (5, {"voters": 3, "trusted": "promoted"}, False)):
+        b.fake.rules = []
+        b.fake.on("POST", "/join", json={"cluster": CLUSTER, "machineID": MACHINE, "machines": machines})
+        b.fake.on("GET", "/members", json=members)
+        b.expect(["join", "h", "--token-file=token"], 0, ["Joined cluster"], ["fleetctl set host_role=none"] if says else "")
+
+
 def test_join_with_a_token_that_is_none(b: Bench) -> None:
     b.file("empty", "\n" + TOKEN)
     b.file("binary", b"\xff\xfe\n")
