@@ -63,7 +63,7 @@ def entries(host: Host, *matches: str) -> list[dict[str, str]]:
     return [json.loads(line) for line in text.splitlines()]
 
 
-@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="story", pages=["security.md"], hosts=3, conf=CONF, deadline_s=120)
 def test_roles_of_clients(cluster: Cluster) -> None:
     """Every role, with every kind of verb, at each host."""
     one, two, three = cluster.hosts

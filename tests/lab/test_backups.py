@@ -93,7 +93,7 @@ def back_up_and_lose(cluster: Cluster, query: Query, volume: str = "") -> None:
     assert "already" in restore().stderr
 
 
-@lab_test(tier="long", deadline_s=400, conf={"agent_ttl": "5s"})
+@lab_test(tier="story", pages=["backups.md"], deadline_s=400, conf={"agent_ttl": "5s"})
 def test_a_service(cluster: Cluster) -> None:
     first = cluster.hosts[0]
     for host in cluster.hosts:

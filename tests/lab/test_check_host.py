@@ -42,7 +42,7 @@ def closed_ports(cluster: Cluster) -> list[str]:
     return [problem["reason"] for problem in status["problems"] if problem["kind"] == "port-unreachable"]
 
 
-@lab_test(tier="ci", hosts=2, deadline_s=120)
+@lab_test(tier="story", pages=["network.md"], hosts=2, deadline_s=120)
 def test_before_and_after_a_join(lab: Lab) -> None:
     one, two = lab.hosts
     cluster = Cluster(lab, hosts=[one])

@@ -8,9 +8,9 @@ import subprocess
 from pathlib import Path
 
 from containers import Image, inside, page, podman
-from fleet import Cluster
+from fleet import TOP, Cluster
 from lab import wait_until
-from pages import example, run_script
+from pages import Reader, example, run_script
 from test_container_cluster import ctl, with_addresses
 from testing import NotHere, lab_test
 
@@ -196,3 +196,17 @@ def test_the_wiki_of_the_guide(cluster: Cluster) -> None:
     assert r"-U wiki -c \password" in run_script(host, in_database)
     run_script(host, in_cluster, input="changed")
     assert inside(host, "wiki-web.service", "echo $DB_PASS") == "changed"
+
+
+@lab_test(tier="story", pages=["compose.md"], hosts=1)
+def test_the_wiki_of_the_guide_on_a_host_without_podman(cluster: Cluster) -> None:
+    """The page's commands, up to the start of a container. Debian 12 can run that much."""
+    [host] = cluster.hosts
+    host.write("/root/compose.yaml", example("compose.md", "# compose.yaml"))
+    Reader(cluster, TOP / "docs/guide/compose.md").follow()
+    run_script(host, "fleetctl verify wiki/; fleetctl set service_network=10.96.0.0/16")
+    run_script(host, "fleetctl set-credential wiki-db-pass --new", input="sesame")
+    applied = cluster.ctl(host, "apply", "/root/wiki/", check=False)
+    assert applied.returncode == 1, applied
+    for unit in ("wiki-db.service", "wiki-web.service"):
+        assert f"{unit} fits on no machine: the only machine does not fit: no Podman" in applied.stderr, applied

@@ -71,7 +71,7 @@ def restart_fleetd(cluster: Cluster, host: Host) -> None:
     wait_idle(host)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="story", pages=["containers.md"])
 def test_a_container_runs_and_a_wrong_tag_stops_nothing(cluster: Cluster) -> None:
     one, two = cluster.hosts
     registry, first = registry_of(cluster), Image("first")

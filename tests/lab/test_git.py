@@ -61,7 +61,7 @@ def install(host: Host, repository: str = f"file://{REPOSITORY}", with_timer: bo
     run_script(host, script if with_timer else script.partition("systemctl enable")[0])
 
 
-@lab_test(tier="long", hosts=3, deadline_s=600)
+@lab_test(tier="story", pages=["automation.md"], hosts=3, deadline_s=600)
 def test_a_timer_applies_a_repository(cluster: Cluster) -> None:
     host = cluster.hosts[0]
     cluster.wait_voters(3)

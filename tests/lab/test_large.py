@@ -129,7 +129,7 @@ def test_a_voter_stops_when_the_others_have_spare_connections(cluster: Cluster) 
         wait_until(lambda: running() == 0, 3 * AGENT_TTL_S, "the stop without a leader")
 
 
-@lab_test(tier="long", hosts=3, conf={"agent_ttl": f"{AGENT_TTL_S}s"}, deadline_s=300)
+@lab_test(tier="story", pages=["large-clusters.md"], hosts=3, conf={"agent_ttl": f"{AGENT_TTL_S}s"}, deadline_s=300)
 def test_the_leader_does_not_wait_for_missing_machines(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     leader = cluster.wait_leader()

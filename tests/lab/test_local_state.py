@@ -35,7 +35,7 @@ def said(cluster: Cluster, host: Host, *arguments: str) -> str:
     return f"{result.returncode}: {result.stdout}{result.stderr}"
 
 
-@lab_test(tier="ci", deadline_s=180)
+@lab_test(tier="story", pages=["local-state.md"], deadline_s=180)
 def test_a_unit_moves_only_with_move_and_clean_deletes_its_state(cluster: Cluster) -> None:
     home, other = start(cluster, "db")
     drained = said(cluster, other, "drain", home.name)

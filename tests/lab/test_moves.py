@@ -416,7 +416,7 @@ def test_a_backup_from_each_phase_is_restored_after_a_move_back(cluster: Cluster
         assert settle(cluster) is source
 
 
-@lab_test(tier="long", hosts=2)
+@lab_test(tier="story", pages=["moving.md"], hosts=2)
 def test_the_guide(cluster: Cluster) -> None:
     Reader(cluster, TOP / "docs/guide/moving.md").follow()
 

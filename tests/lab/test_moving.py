@@ -52,7 +52,7 @@ def test_plain_http_for_old_clients(cluster: Cluster) -> None:
     assert put(two, "127.0.0.1") == "403"
 
 
-@lab_test(tier="ci", hosts=2, deadline_s=60)
+@lab_test(tier="story", pages=["migration.md"], hosts=2, deadline_s=60)
 def test_units_move_as_the_page_says(cluster: Cluster) -> None:
     """Out of one cluster and into another: here into the same one, after all was destroyed there."""
     one = cluster.hosts[0]

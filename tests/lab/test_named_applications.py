@@ -148,6 +148,6 @@ def test_a_pod_with_a_volume_and_a_url(cluster: Cluster) -> None:
     assert "rows" not in podman(host, "volume", "ls")
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["applications.md"])
 def test_guide_applications(lab: Lab) -> None:
     Reader(form(lab), TOP / "docs/guide/applications.md").follow()

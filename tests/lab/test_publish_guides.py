@@ -16,7 +16,7 @@ from witness import lives
 TOPIC = "publishing"
 
 
-@lab_test(tier="long", hosts=4, deadline_s=400)
+@lab_test(tier="story", pages=["first-site.md"], hosts=4, deadline_s=400)
 def test_guide_first_site(lab: Lab) -> None:
     *servers, outside = lab.hosts
     ca = Pebble(outside)
@@ -42,7 +42,7 @@ def test_guide_first_site(lab: Lab) -> None:
     assert outside.run(["ls", "/srv/restic/snapshots"]).stdout
 
 
-@lab_test(tier="long", hosts=1, deadline_s=180)
+@lab_test(tier="story", pages=["own-proxy.md"], hosts=1, deadline_s=180)
 def test_guide_own_proxy(cluster: Cluster) -> None:
     def apply(directive: str, status: int, page: str) -> None:
         host.write("/root/edge/proxy.conf", "error_log stderr; events {} http { access_log off; server { listen 443 ssl; "
@@ -66,7 +66,7 @@ def test_guide_own_proxy(cluster: Cluster) -> None:
     assert lives([host], "edge.service") == proxy
 
 
-@lab_test(tier="long", hosts=1, deadline_s=180)
+@lab_test(tier="story", pages=["publishing.md"], hosts=1, deadline_s=180)
 def test_guide_publishing(cluster: Cluster) -> None:
     [host] = cluster.hosts
     prepare(host)

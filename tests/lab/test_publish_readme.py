@@ -13,7 +13,7 @@ TOPIC = "publishing"
 NAME = "www.example.com"
 
 
-@lab_test(tier="long", deadline_s=300)
+@lab_test(tier="story", deadline_s=300)
 def test_the_readme_with_https(lab: Lab) -> None:
     first = lab.hosts[0]
     ca = Pebble(first)

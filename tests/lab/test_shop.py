@@ -192,7 +192,7 @@ def test_the_shop(cluster: Cluster) -> None:
     lose_database(shop, home)
 
 
-@lab_test(tier="long", deadline_s=240)
+@lab_test(tier="story", pages=["shop.md"], deadline_s=240)
 def test_guide_shop(lab: Lab) -> None:
     for host in lab.hosts:
         set_up(host)

@@ -248,6 +248,6 @@ def test_only_clones_are_one_application(cluster: Cluster) -> None:
     assert shell("mv shop moved; fleetctl destroy moved/deploy/").split() == ["Destroyed", "c.service"]
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["staging.md"])
 def test_guide_staging(lab: Lab) -> None:
     Reader(form(lab), TOP / "docs/guide/staging.md").follow()

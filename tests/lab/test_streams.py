@@ -348,7 +348,7 @@ def test_idle_and_blocked_streams_outlast_all_timeouts(cluster: Cluster) -> None
     assert (done.returncode, done.stdout) == (0, f"{20 * MIB}\n"), done
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["exec.md"])
 def test_the_guide(cluster: Cluster) -> None:
     Reader(cluster, TOP / "docs/guide/exec.md").follow()
 

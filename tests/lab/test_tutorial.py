@@ -14,7 +14,7 @@ TOPIC = "features"
 GUIDE = TOP / "docs/guide"
 
 
-@lab_test(tier="ci", deadline_s=180)
+@lab_test(tier="story", deadline_s=180)
 def test_the_tutorial(lab: Lab) -> None:
     Reader(install(lab), TOP / "docs/tutorial.md").follow()
 
@@ -24,52 +24,52 @@ def test_the_readme(lab: Lab) -> None:
     apply_readme_example(form(lab))
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["placement.md"])
 def test_guide_placement(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "placement.md").follow()
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["updates.md"])
 def test_guide_updates(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "updates.md").follow()
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["files.md"])
 def test_guide_files(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "files.md").follow()
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["jobs.md"])
 def test_guide_jobs(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "jobs.md").follow()
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["service-discovery.md"])
 def test_guide_service_discovery(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "service-discovery.md").follow()
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["machines.md"])
 def test_guide_machines(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "machines.md").follow()
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["reboots.md"])
 def test_guide_reboots(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "reboots.md").follow()
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["troubleshooting.md"])
 def test_guide_troubleshooting(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "troubleshooting.md").follow()
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["monitoring.md"])
 def test_guide_monitoring(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "monitoring.md").follow()
 
 
-@lab_test(tier="long", deadline_s=300)
+@lab_test(tier="story", pages=["recovery.md"], deadline_s=300)
 def test_guide_recovery(lab: Lab) -> None:
     def join_again() -> None:
         cluster.wait_leader()
@@ -96,12 +96,12 @@ def test_guide_recovery(lab: Lab) -> None:
     assert lives([one, two], "web.service") == running
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["upgrade.md"])
 def test_guide_upgrade(lab: Lab) -> None:
     Reader(form(lab), GUIDE / "upgrade.md").follow()
 
 
-@lab_test(tier="long")
+@lab_test(tier="story", pages=["install.md"])
 def test_guide_install(lab: Lab) -> None:
     cluster = install(lab)
     for host in lab.hosts:
@@ -112,7 +112,7 @@ def test_guide_install(lab: Lab) -> None:
     Reader(cluster, GUIDE / "install.md").follow()
 
 
-@lab_test(tier="long", hosts=1, conf={"metadata": "zone=b"})
+@lab_test(tier="story", pages=["directories.md"], hosts=1, conf={"metadata": "zone=b"})
 def test_guide_directories(cluster: Cluster) -> None:
     [host] = cluster.hosts
     host.write("/root/shop/web@.service", "[Service]\nExecStart=/bin/sleep 1d\n[X-Fleet]\nReplicas=1\nMachineMetadata=disk=ssd\n")
@@ -121,7 +121,7 @@ def test_guide_directories(cluster: Cluster) -> None:
     assert len(lives([host], "web@*")) == 6 and host.show("web@6.service", "User") == "www-data"
 
 
-@lab_test(tier="long", hosts=1)
+@lab_test(tier="story", pages=["health.md"], hosts=1)
 def test_guide_health(cluster: Cluster) -> None:
     [host] = cluster.hosts
     host.write("/srv/health", "")
@@ -131,7 +131,7 @@ def test_guide_health(cluster: Cluster) -> None:
     wait_until(lambda: '"GET /health' in host.journal("web@4.service"), 30, "a check")
 
 
-@lab_test(tier="long", hosts=1)
+@lab_test(tier="story", pages=["credentials.md"], hosts=1)
 def test_guide_credentials(cluster: Cluster) -> None:
     [host] = cluster.hosts
     host.run(["mount", "--make-rshared", "/"])
@@ -142,7 +142,7 @@ def test_guide_credentials(cluster: Cluster) -> None:
     wait_until(lambda: host.read("/run/got") == "sesame", 30, "the password")
 
 
-@lab_test(tier="long", hosts=1)
+@lab_test(tier="story", pages=["dashboard.md"], hosts=1)
 def test_guide_dashboard(cluster: Cluster) -> None:
     [host] = cluster.hosts
     start_script(host, example("dashboard.md", "--listen=unix:"))
