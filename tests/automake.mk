@@ -142,11 +142,10 @@ EXTRA_DIST += $(srcdir)/tests/bench/*.py
 check_PROGRAMS += tests/lab/harness/agent-probe tests/lab/harness/forger
 tests_lab_harness_agent_probe_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=sd_bus_call_async
 
-# tools/check runs most programs only with sanitizers. A program that then samples its cases or cannot measure memory also runs in the
-# plain build. One that counts steps runs only there.
-tests_with = $(basename $(shell cd $(srcdir) && grep -lE '$1' $(UNIT_TESTS:=.c)))
-PLAIN_TESTS = tests/sim/test-sim $(call tests_with,support/steps.h|effort_|mallinfo2|getrusage)
-SANITIZED_TESTS = tests/sim/test-sim $(filter-out $(call tests_with,support/steps.h),$(UNIT_TESTS)) $(FUZZ_TARGETS)
+# For the steps of tools/check. SHORT_TESTS lacks the programs that do nothing but count steps.
+STEP_TESTS = $(basename $(shell cd $(srcdir) && grep -l support/steps.h $(UNIT_TESTS:=.c)))
+SHORT_TESTS = tests/sim/test-sim $(filter-out %/test-costs %/test-scale,$(UNIT_TESTS)) $(FUZZ_TARGETS)
+SANITIZED_TESTS = tests/sim/test-sim $(filter-out $(STEP_TESTS),$(UNIT_TESTS)) $(FUZZ_TARGETS)
 
 EXTRA_DIST += tests/valgrind.supp tests/valgrind-store.supp
 EXTRA_DIST += tests/promises.md tests/sim/README.md tests/data

@@ -40,7 +40,7 @@ chosen-directories: $(BUILT_SOURCES)
 # Worlds and helpers that several of them share. The linker takes what a test uses.
 WORLDS = tests/unit/libworlds.a
 if HAVE_CMOCKA
-check_LIBRARIES += $(WORLDS) $(API_WORLD) tests/unit/libsteps.a
+check_LIBRARIES += $(WORLDS) $(API_WORLD) $(STEPS_LIBRARY)
 endif
 tests_unit_libworlds_a_SOURCES = \
 	tests/unit/support/cluster-world.c tests/unit/support/cluster-world.h \
@@ -69,6 +69,8 @@ tests_unit_libapiworld_a_SOURCES = \
 	tests/unit/support/wire-world.c tests/unit/support/wire-world.h
 
 # For tests that count steps of the pure code instead of time: libsteps.a has that code with the compiler's calls.
+# ./tools/check without --ci saves that compilation: it empties STEPS_LIBRARY, and the tests that count steps are skipped.
+STEPS_LIBRARY = tests/unit/libsteps.a
 STEPS = tests/unit/support/steps.c tests/unit/support/steps.h
 tests_unit_libsteps_a_SOURCES = $(constraints_libconstraints_a_SOURCES) $(fleetd_scheduler_libscheduler_a_SOURCES) \
 	$(raftstore_registry_libregistry_a_SOURCES) fleetd/agent/jobs/runs.c

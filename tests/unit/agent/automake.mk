@@ -16,4 +16,4 @@ UNIT_TESTS += \
 	tests/unit/agent/test-written-unit
 
 tests_unit_agent_test_runs_SOURCES = tests/unit/agent/test-runs.c $(STEPS)
-tests_unit_agent_test_runs_LDADD = tests/unit/libsteps.a $(LDADD)
+tests_unit_agent_test_runs_LDADD = $(STEPS_LIBRARY) $(LDADD)

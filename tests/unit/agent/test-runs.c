@@ -512,6 +512,8 @@ static void test_other_units_do_not_make_it_slower(void **state)
 {
     const uint64_t few = steps_to_note(20), many = steps_to_note(2000);
 
+    if (steps_are_left_out())
+        skip();
     assert_true(few > 0);
     if (many > 2 * few)
         fail_msg("a run among 2000 takes %llu steps, one among 20 takes %llu", (unsigned long long)many,

@@ -8,4 +8,4 @@ UNIT_TESTS += \
 	tests/unit/constraints/test-rebalance
 
 tests_unit_constraints_test_plan_SOURCES = tests/unit/constraints/test-plan.c $(STEPS)
-tests_unit_constraints_test_plan_LDADD = tests/unit/libsteps.a $(LDADD)
+tests_unit_constraints_test_plan_LDADD = $(STEPS_LIBRARY) $(LDADD)

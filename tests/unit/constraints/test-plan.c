@@ -704,6 +704,8 @@ static uint64_t chain_steps(size_t count, bool placed, bool backwards)
 /* Four times as many units may take a little more than four times as many steps, but not sixteen times. */
 static void test_long_chains(void **state)
 {
+    if (steps_are_left_out())
+        skip();
     for (int i = 0; i < 4; i++) {
         size_t size = effort_size(5000);
         uint64_t one = chain_steps(size, i & 1, i & 2), four = chain_steps(4 * size, i & 1, i & 2);

@@ -44,8 +44,8 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-unheard
 
 tests_unit_scheduler_test_costs_SOURCES = tests/unit/scheduler/test-costs.c $(STEPS)
-tests_unit_scheduler_test_costs_LDADD = $(WORLDS) tests/unit/libsteps.a $(LDADD)
+tests_unit_scheduler_test_costs_LDADD = $(WORLDS) $(STEPS_LIBRARY) $(LDADD)
 tests_unit_scheduler_test_queue_SOURCES = tests/unit/scheduler/test-queue.c $(STEPS)
-tests_unit_scheduler_test_queue_LDADD = $(WORLDS) tests/unit/libsteps.a $(LDADD)
+tests_unit_scheduler_test_queue_LDADD = $(WORLDS) $(STEPS_LIBRARY) $(LDADD)
 tests_unit_scheduler_test_scale_SOURCES = tests/unit/scheduler/test-scale.c $(STEPS)
-tests_unit_scheduler_test_scale_LDADD = tests/unit/libsteps.a $(LDADD)
+tests_unit_scheduler_test_scale_LDADD = $(STEPS_LIBRARY) $(LDADD)

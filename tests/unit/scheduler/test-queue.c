@@ -161,6 +161,8 @@ static void test_what_the_end_of_a_job_costs(void **state)
     const size_t waiting = effort_size(1500);
     const uint64_t few = costs_of_an_end(10, waiting), many = costs_of_an_end(100, waiting);
 
+    if (steps_are_left_out())
+        skip();
     print_message("%zu jobs wait: %ju steps with 10 machines, %ju with 100\n", waiting, (uintmax_t)few,
                   (uintmax_t)many);
     assert_in_range(many, 1, 3 * few);

@@ -5,7 +5,15 @@
  * library is not counted. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
+#include <stdlib.h>
 
 /* Since the program began. */
 extern uint64_t steps;
+
+/* Whether tools/check has linked the program without libsteps.a. A test that counts steps then skips. */
+static inline bool steps_are_left_out(void)
+{
+    return getenv("FLEET_TEST_WITHOUT_STEPS") != NULL;
+}
