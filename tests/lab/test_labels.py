@@ -19,7 +19,7 @@ def running(cluster: Cluster) -> list[str]:
     return sorted(name.removesuffix(".service") for name in homes(cluster.hosts, "shop-*"))
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_units_stop_and_start_by_label(cluster: Cluster) -> None:
     one, two = cluster.hosts
     files = [write_service(one, "shop-db.service", {"Labels": "app=shop tier=back"}),

@@ -27,7 +27,7 @@ def states(cluster: Cluster, asked: Host) -> dict[str, str]:
     return {cluster.host_of(machine.id).name: machine.state for machine in cluster.machines(asked)}
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_cordoned_host_gets_nothing_new(cluster: Cluster) -> None:
     start_jobs(cluster)
     before = wait_once_each(cluster.hosts, NAMES, 10)
@@ -51,7 +51,7 @@ def test_a_cordoned_host_gets_nothing_new(cluster: Cluster) -> None:
 WATCHED = "/bin/sh -c 'echo up $(date +%%s%%N) >>/var/log-%n; sleep 0.5; systemd-notify --ready; exec sleep infinity'"
 
 
-@lab_test(tier="ci", deadline_s=90)
+@lab_test(tier="slow", deadline_s=90)
 def test_drain_starts_the_new_copy_first(cluster: Cluster) -> None:
     start_jobs(cluster)
     one, drained = cluster.hosts[0], cluster.hosts[4]
@@ -95,7 +95,7 @@ def test_drain_starts_the_new_copy_first(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "*")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_unit_that_cannot_run_elsewhere_runs_on(cluster: Cluster) -> None:
     """systemd calls a simple service active before it has found the program."""
     cluster.wait_ready(len(cluster.hosts))

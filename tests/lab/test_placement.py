@@ -32,7 +32,7 @@ def destroy_all(cluster: Cluster) -> None:
     assert all(host.run(["ls", "/run/fleet/units"]).stdout == "" for host in cluster.hosts)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_metadata_takes_effect_with_a_reload(cluster: Cluster) -> None:
     for host in cluster.hosts:
         cluster.configure(host, {"metadata": f"rack={RACKS[host.number]},number={host.number}"})
@@ -43,7 +43,7 @@ def test_metadata_takes_effect_with_a_reload(cluster: Cluster) -> None:
                    f"{host.name} to list the new metadata", accept=lambda seen: seen == wanted)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_machine_id_full_short_and_host_name(cluster: Cluster) -> None:
     # All on one host: were the option ignored, the second and third would go to the others.
     for host in (cluster.hosts[2], cluster.hosts[1]):
@@ -53,7 +53,7 @@ def test_machine_id_full_short_and_host_name(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_machine_of_follows(cluster: Cluster) -> None:
     home = cluster.hosts[1]
     start(cluster, "db", MachineID=home.machine_id)
@@ -63,7 +63,7 @@ def test_machine_of_follows(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_machine_metadata_restricts(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     for number in range(3):
@@ -76,7 +76,7 @@ def test_machine_metadata_restricts(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_conflicts_keep_apart(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     start(cluster, "alone", MachineMetadata="number=1", Conflicts="noisy-*.service")
@@ -89,7 +89,7 @@ def test_conflicts_keep_apart(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_global_runs_everywhere(cluster: Cluster) -> None:
     start(cluster, "everywhere", Global="true")
     assert where(cluster, "everywhere") == names(*cluster.hosts)
@@ -100,7 +100,7 @@ def test_global_runs_everywhere(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_load_is_spread_evenly(cluster: Cluster) -> None:
     write_service(cluster.hosts[0], "even@.service")
     cluster.ctl(cluster.hosts[0], "start", *(f"/root/units/even@{number}" for number in range(30)))

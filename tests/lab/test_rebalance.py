@@ -62,7 +62,7 @@ def test_even_again_after_a_drain(cluster: Cluster) -> None:
     assert again.stdout == "No unit moved: no move would improve the balance\n" and again.stderr == "", again
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_move_that_fails_leaves_the_old_copy(cluster: Cluster) -> None:
     one, _, three = cluster.hosts
     start_web(cluster, 6)

@@ -23,7 +23,7 @@ def stored(cluster: Cluster) -> list[str]:
     return cluster.ctl(cluster.hosts[1], "list-unit-files", "--no-legend", "--fields=unit", "web@*").stdout.split()
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_template_is_scaled(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     own = write_service(one, "web@blue.service")
@@ -54,7 +54,7 @@ def test_a_template_is_scaled(cluster: Cluster) -> None:
     assert stored(cluster) == [] and numbers(cluster) == []
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_commands_mean_all_replicas(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     path = write_service(one, "web@.service", {"Replicas": "2"})
@@ -78,7 +78,7 @@ def test_commands_mean_all_replicas(cluster: Cluster) -> None:
     assert stored(cluster) == [] and numbers(cluster) == []
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_the_template_remembers(cluster: Cluster) -> None:
     """What commands do to all replicas holds for new ones, too."""
     one = cluster.hosts[0]
@@ -107,7 +107,7 @@ def test_the_template_remembers(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_scale_takes_patterns_and_repeats_its_result(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.ctl(one, "start", write_service(one, "web@.service", {"Replicas": "2", "Conflicts": "web@*"}))
@@ -124,7 +124,7 @@ def test_scale_takes_patterns_and_repeats_its_result(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@", "west@", "db@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_replicas_of_a_lost_host_move(cluster: Cluster) -> None:
     one, _, three = cluster.hosts
     cluster.ctl(one, "start", write_service(one, "web@.service", {"Replicas": "6"}))

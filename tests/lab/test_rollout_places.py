@@ -23,7 +23,7 @@ def per_host(cluster: Cluster, pattern: str) -> list[int]:
     return sorted(Counter(host for hosts in homes(cluster.hosts, pattern).values() for host in hosts).values())
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_content_without_enough_machines_is_refused(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.ctl(one, "apply", write(cluster, "web@.service", Replicas="6"))
@@ -39,7 +39,7 @@ def test_content_without_enough_machines_is_refused(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_only_the_updated_instance_moves(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     for option, value in (("Conflicts", "web@*"), ("MaxPer", "machine=1"), ("ReserveMemory", "900M")):
@@ -55,7 +55,7 @@ def test_only_the_updated_instance_moves(cluster: Cluster) -> None:
         cluster.ctl(one, "destroy", "web@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_nothing_is_stopped_for_lack_of_room(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     here = f"hostname={one.name}"
@@ -80,7 +80,7 @@ def test_nothing_is_stopped_for_lack_of_room(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "n-*")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_rollout_waits_for_the_room_that_another_one_makes(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     for sizes in (("300M", "600M"), ("600M", "300M")):
@@ -91,7 +91,7 @@ def test_a_rollout_waits_for_the_room_that_another_one_makes(cluster: Cluster) -
     cluster.ctl(one, "destroy", "swap-*")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_start_first_keeps_the_spread(cluster: Cluster) -> None:
     """Each value has one machine, so every instance must change its value."""
     for number in range(3):
@@ -102,7 +102,7 @@ def test_start_first_keeps_the_spread(cluster: Cluster) -> None:
     cluster.ctl(cluster.hosts[0], "destroy", "web@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_drain_keeps_a_unit_that_other_machines_skip(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     one.write("/run/disk", "")

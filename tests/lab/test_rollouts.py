@@ -82,7 +82,7 @@ def test_new_content_reaches_all_replicas(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_options_of_fleet_alone_restart_nothing(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path = write(cluster, {"Replicas": "3"})
@@ -94,7 +94,7 @@ def test_options_of_fleet_alone_restart_nothing(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_apply_keeps_the_scaled_number_and_says_so(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path = write(cluster, {"Replicas": "2"})
@@ -106,7 +106,7 @@ def test_apply_keeps_the_scaled_number_and_says_so(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_failure_pauses(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path = write(cluster, {"Replicas": "4"})
@@ -211,7 +211,7 @@ def test_an_unchanged_unit_that_was_skipped_is_reported(cluster: Cluster) -> Non
         cluster.ctl(one, "destroy", "skip")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_replica_that_was_removed_is_no_error(cluster: Cluster) -> None:
     """The fourth replica fails, and then "scale" removes it."""
     one = cluster.hosts[0]
@@ -236,7 +236,7 @@ def test_a_new_unit_that_fits_nowhere_says_why(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "db")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_pause_says_who_and_why(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     path = write(cluster, {"Replicas": "2", "UpdateWatchSec": "1h"})
@@ -249,7 +249,7 @@ def test_a_pause_says_who_and_why(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_the_first_ones_are_seen_before_the_others(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     options = {"Replicas": "4", "UpdateCanary": "1", "UpdateParallel": "50%"}
@@ -267,7 +267,7 @@ def test_the_first_ones_are_seen_before_the_others(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_new_instance_runs_before_the_old_one_stops(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     options = {"Replicas": "2", "UpdateOrder": "start-first"}
@@ -291,7 +291,7 @@ def test_a_new_instance_runs_before_the_old_one_stops(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_single_unit_is_watched_too(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     options = {"UpdateOnFailure": "rollback"}
@@ -307,7 +307,7 @@ def test_a_single_unit_is_watched_too(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "db")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_restart_goes_step_by_step(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     path = write(cluster, {"Replicas": "3", "UpdateParallel": "1"})
@@ -330,7 +330,7 @@ def test_a_restart_goes_step_by_step(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_restart_by_pattern_or_label_goes_step_by_step(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     for chosen in (["web@*"], ["--label=app=shop"], ["web@3", "web@"]):
@@ -446,7 +446,7 @@ def test_a_folder_is_told_from_its_namesakes(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "f-*")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_history_says_who_did_what(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     path = write(cluster, {"Replicas": "2", "UpdateCanary": "1"}, name="told@.service")
@@ -466,7 +466,7 @@ def test_history_says_who_did_what(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "told@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_stop_during_a_rollout_spreads_nothing(cluster: Cluster) -> None:
     """What is stopped cannot show that it is healthy. So only what had the new content starts with it."""
     one = cluster.hosts[0]
@@ -657,7 +657,7 @@ def lose_leaders(cluster: Cluster, faults: Sequence[str]) -> None:
     cluster.ctl(one, "destroy", "web@")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_another_leader_goes_on(cluster: Cluster) -> None:
     lose_leaders(cluster, ("killed", "frozen", "cut off"))
 
@@ -668,7 +668,7 @@ def test_each_fault_of_the_leader_in_each_step(cluster: Cluster) -> None:
     lose_leaders(cluster, ("cut off", "killed", "frozen"))
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_global_unit_is_updated_host_by_host(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     options = {"Global": "true"}
@@ -696,7 +696,7 @@ def test_a_global_unit_is_updated_host_by_host(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "agent")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_units_of_one_machine_are_updated_together(cluster: Cluster) -> None:
     """The companion's new content fails, so only the first pair has changed."""
     one = cluster.hosts[0]

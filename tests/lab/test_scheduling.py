@@ -72,7 +72,7 @@ def destroy_all(cluster: Cluster) -> None:
     assert all(host.run(["ls", "/run/fleet/units"]).stdout == "" for host in cluster.hosts)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_chain_of_three_follows_its_moved_target(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     set_metadata(cluster, "role", {two: "db"})
@@ -107,7 +107,7 @@ def test_a_chain_of_three_follows_its_moved_target(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_five_that_conflict_run_on_three_hosts_as_three(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     names = [f"alone@{number}" for number in range(1, 6)]
@@ -130,7 +130,7 @@ def test_five_that_conflict_run_on_three_hosts_as_three(cluster: Cluster) -> Non
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_what_conflicts_is_stopped_before_the_next_starts(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     only_one = "/usr/bin/flock --nonblock /run/only-one /bin/sleep infinity"  # Fails while another one has the lock.
@@ -143,7 +143,7 @@ def test_what_conflicts_is_stopped_before_the_next_starts(cluster: Cluster) -> N
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_one_way_conflict_is_released_by_destroy(cluster: Cluster) -> None:
     one, two, _ = cluster.hosts
     start(cluster, "picky", MachineMetadata=f"hostname={two.name}", Conflicts="noisy-*.service")
@@ -161,7 +161,7 @@ def test_one_way_conflict_is_released_by_destroy(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_replaces_moves_the_replaced_one(cluster: Cluster) -> None:
     start(cluster, "old")
     [home] = where(cluster, "old")["old"]
@@ -183,7 +183,7 @@ def test_replaces_moves_the_replaced_one(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_an_instance_for_each_host(cluster: Cluster) -> None:
     write_service(cluster.hosts[0], "each@.service", {"MachineMetadata": "hostname=%i"})
     cluster.ctl(cluster.hosts[0], "start", *(f"/root/units/each@{host.name}" for host in cluster.hosts))
@@ -192,7 +192,7 @@ def test_an_instance_for_each_host(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_machine_id_by_any_unique_prefix(cluster: Cluster) -> None:
     ids = [host.machine_id for host in cluster.hosts]
     for host in cluster.hosts:
@@ -204,7 +204,7 @@ def test_machine_id_by_any_unique_prefix(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_circle_of_peers_is_refused(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     paths = [write_service(one, "hen.service", {"MachineOf": "egg.service"}),
@@ -223,7 +223,7 @@ def test_a_circle_of_peers_is_refused(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_peer_that_is_global(cluster: Cluster) -> None:
     _, two, three = cluster.hosts
     start(cluster, "base", Global="yes", MachineMetadata=[f"hostname={two.name}", f"hostname={three.name}"])
@@ -234,7 +234,7 @@ def test_a_peer_that_is_global(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_units_follow_metadata_that_changes(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     # By the API...
@@ -262,7 +262,7 @@ def test_units_follow_metadata_that_changes(cluster: Cluster) -> None:
     destroy_all(cluster)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_host_that_joins_later(cluster: Cluster) -> None:
     four = cluster.lab.hosts[3]
     start(cluster, "everywhere", Global="yes")

@@ -51,7 +51,7 @@ def wait_state(host: Host, unit: str, state: str) -> None:
                accept=lambda found: found == state)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_without_a_limit_nothing_moves_and_with_one_it_does(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.ctl(one, "submit", write_service(one, "other@.service"))
@@ -84,7 +84,7 @@ def test_without_a_limit_nothing_moves_and_with_one_it_does(cluster: Cluster) ->
     assert lives(cluster.hosts, "other@*") == others
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_unit_that_fails_on_one_host_only_is_moved(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.ctl(one, "set", "failure_limit_burst=3", "failure_limit_interval=1min")
@@ -105,7 +105,7 @@ def test_a_unit_that_fails_on_one_host_only_is_moved(cluster: Cluster) -> None:
     assert f"often.service has failed 3 times within 1min on {before.name}" in leader.journal("fleetd", 200)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_unit_that_fails_everywhere_comes_to_rest(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.ctl(one, "set", "failure_limit_burst=1", "failure_limit_interval=10min")
@@ -118,7 +118,7 @@ def test_a_unit_that_fails_everywhere_comes_to_rest(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "never.service")
 
 
-@lab_test(tier="ci", deadline_s=90)
+@lab_test(tier="slow", deadline_s=90)
 def test_settings_are_the_clusters_whoever_leads(cluster: Cluster) -> None:
     one, two = cluster.hosts[:2]
     cluster.wait_voters(3)

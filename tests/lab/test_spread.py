@@ -15,7 +15,7 @@ TOPIC = "features"
 ZONES = ("a", "b", "b", "c")
 
 
-@lab_test(tier="ci", hosts=3, conf={"memory": "1G"})
+@lab_test(tier="slow", hosts=3, conf={"memory": "1G"})
 def test_units_fill_the_cluster(cluster: Cluster) -> None:
     """Three of them fit on each host. The next one is told why it does not, and starts when there is room."""
     one = cluster.hosts[0]
@@ -57,7 +57,7 @@ def test_a_zone_fails(cluster: Cluster) -> None:
                accept=lambda found: sorted(found.values()) == [4, 5])
 
 
-@lab_test(tier="ci", hosts=3, conf={"memory": "1G"})
+@lab_test(tier="slow", hosts=3, conf={"memory": "1G"})
 def test_restarts_in_a_full_cluster(cluster: Cluster) -> None:
     """No other host has room for a second copy, so each unit restarts where it is; and nothing else moves."""
     one = cluster.hosts[0]
@@ -72,7 +72,7 @@ def test_restarts_in_a_full_cluster(cluster: Cluster) -> None:
     assert {name for name in names if lived[name] != after[name]} == {"one.service"}
 
 
-@lab_test(tier="ci", hosts=3, conf={"memory": "1G"})
+@lab_test(tier="slow", hosts=3, conf={"memory": "1G"})
 def test_rebalance_moves_what_it_said(cluster: Cluster) -> None:
     """Of two units on one host, one moves to an empty host, and the other stays."""
     one, two, three = cluster.hosts

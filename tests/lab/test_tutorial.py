@@ -19,7 +19,7 @@ def test_the_tutorial(lab: Lab) -> None:
     Reader(install(lab), TOP / "docs/tutorial.md").follow()
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_the_readme(lab: Lab) -> None:
     apply_readme_example(form(lab))
 

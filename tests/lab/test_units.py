@@ -98,7 +98,7 @@ def test_a_timer_and_a_path_trigger_their_services(cluster: Cluster) -> None:
     assert home.show("bell.path", "LoadState") == "not-found"
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_timer_and_its_service_move_together(cluster: Cluster) -> None:
     """systemd starts no timer whose service it does not know."""
     one = cluster.hosts[0]
@@ -301,7 +301,7 @@ def test_replacing_happens_in_place_and_once(cluster: Cluster) -> None:
         host.run(["rm", "-r", "/etc/systemd/system/plain.service.d"])
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_finished_job_is_not_run_again_for_its_placement(cluster: Cluster) -> None:
     job = "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo x >>/run/starts.%n'\n"
     [path] = write(cluster, {"job.service": job})
@@ -317,7 +317,7 @@ def test_a_finished_job_is_not_run_again_for_its_placement(cluster: Cluster) -> 
     destroy(cluster, "job.service")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_instances_follow_their_template(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     names = [f"cell@{number}.service" for number in range(3)]
@@ -333,7 +333,7 @@ def test_instances_follow_their_template(cluster: Cluster) -> None:
     destroy(cluster, *names)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_global_unit_is_replaced_on_every_host(cluster: Cluster) -> None:
     texts = [f"[Service]\nEnvironment=A={number}\n{RUN}[X-Fleet]\nGlobal=yes\n" for number in (1, 2)]
     start(cluster, {"everywhere.service": texts[0]})
