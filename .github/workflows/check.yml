@@ -1,4 +1,4 @@
-# Builds fleet, and runs the unit tests and lint. This workflow has not run on GitHub Actions yet.
+# Builds fleet, and runs the unit tests, lint, the sanitizers and clang-tidy. This workflow has not run on GitHub Actions yet.
 # The lab needs privileges that these containers lack: .ci/run is the complete check.
 name: check
 
@@ -25,6 +25,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          fetch-depth: 0 # clang-tidy checks what has changed since the last release.
       - run: ./tools/setup check
       - run: ./tools/setup-web
-      - run: ./tools/check --quick
+      - run: ./tools/check --ci --quick
