@@ -62,7 +62,7 @@ def test_containers_get_only_the_labs_name_server(lab: Lab) -> None:
     podman(host, "network", "create", "named")
     for network in ("podman", "named"):
         podman(host, "run", "--detach", f"--name={network}", f"--network={network}", image)
-    for prefix in ([], ["podman", "exec", "podman"], ["podman", "exec", "named"]):
+    for prefix in (["env"], ["podman", "exec", "podman"], ["podman", "exec", "named"]):
         begin = patience.now()
         assert "bad address" in host.run([*prefix, "busybox", "nc", "nothing.test", "1"], check=False).stderr
         assert patience.now() - begin < 4, prefix
