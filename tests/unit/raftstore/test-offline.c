@@ -1025,6 +1025,32 @@ static void test_a_store_with_moves_and_routes(void **state)
     offline_log_done(&log);
 }
 
+static void test_a_store_with_a_prefix_and_events_of_units(void **state)
+{
+    static const uint8_t cluster[CLUSTER_ID_SIZE] = {0x30, 0x9a, 0xdc, 0xea, 0x37, 0x80, 0xca, 0x7f,
+                                                     0x5e, 0x21, 0xb4, 0x71, 0xdd, 0xd4, 0x0c, 0x1a};
+    const struct registry_credential *token;
+    const struct registry_event *event;
+    struct event_reader reader;
+    struct offline_log log;
+    struct err err = {0};
+    unsigned by_unit = 0;
+
+    if (offline_read(SOURCE_DIR "/tests/data/store-13", cluster, 0x29ef565231ce4f18, &log, &err) < 0)
+        fail_msg("%s", err.text);
+    token = registry_credential(log.registry, "shop.token");
+    assert_true(registry_credential_has_value(token, "two", 3));
+    assert_null(registry_credential_withholder(log.registry, token, "f1a80b6b93474c2db885e82a09529f9a"));
+    assert_string_equal(
+        registry_credential_withholder(log.registry, token, "986dd828ea8b4788be4cec55536fc0de")->name,
+        "shop.*");
+    event_reader_init(&reader, log.registry, 0);
+    while ((event = event_reader_next(&reader)) != NULL)
+        by_unit += event->by_unit;
+    assert_int_equal(by_unit, 4); /* The value, the restart, and the beginning and end of its rollout. */
+    offline_log_done(&log);
+}
+
 /* Writes the registry as a backup, and compares the records behind the header, which names fleet's version.
  * All those of 'data' must be there. Returns how many more there are. */
 static size_t count_further_records(struct registry *registry, const uint8_t *data, size_t size)
@@ -1105,6 +1131,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_power_cut_in_between, setup, teardown),
         cmocka_unit_test(test_a_store_with_names_of_data),
         cmocka_unit_test(test_a_store_with_moves_and_routes),
+        cmocka_unit_test(test_a_store_with_a_prefix_and_events_of_units),
         cmocka_unit_test(test_a_store_with_its_log_and_its_backup),
     };
 
