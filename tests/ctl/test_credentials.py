@@ -44,7 +44,7 @@ def test_a_bad_credential_is_not_sent(b: Bench) -> None:
     b.expect(["set-credential", "db", "--only-on="], 2, "", ["--only-on needs machines"], stdin="x")
     for others in (["--readmit="], ["--readmit=a", "--only-on=a"], ["--readmit=a", "--file=large"]):
         b.expect(["set-credential", "db", *others], 2, "", ["--readmit needs machines"])
-    for others in ([], ["--only-on=a", "--file=large"]):
+    for others in (["--no-restart"], ["--only-on=a", "--file=large"]):
         b.expect(["set-credential", "db*", *others], 2, "", ["is a prefix"], stdin="x")
     for words in (["db", "hunter2"], ["db=hunter2"]):
         assert "hunter2" not in b.expect(["set-credential", *words], 2, "", None)[2]
