@@ -342,6 +342,13 @@ bool service_has_port(const char *name, const char *unit, const struct announced
     return streq(service_of_port(port), name) || (own != NULL && streq(own, name));
 }
 
+bool service_is_named_after(const char *service, const char *unit)
+{
+    const size_t size = strlen(service);
+
+    return strncasecmp(unit, service, size) == 0 && (unit[size] == '@' || unit + size == strrchr(unit, '.'));
+}
+
 int service_check_unit(const struct service_rules *service, const char *unit, struct err *err)
 {
     _cleanup_(freep) char *name = service_name_of(unit);

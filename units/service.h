@@ -88,7 +88,10 @@ void service_done(struct service_rules *service);
  * The caller owns it. */
 char *service_name_of(const char *unit);
 
-/* The same, but -EINVAL with a text if there is none. 'service': read for this unit. */
+/* Whether service_name_of() the unit is this valid name. */
+bool service_is_named_after(const char *service, const char *unit);
+
+/* service_name_of(), but -EINVAL with a text if there is none. 'service': read for this unit. */
 int service_check_unit(const struct service_rules *service, const char *unit, struct err *err);
 
 /* Adds the names of all services that the unit announces, each once, and its own name first. */

@@ -21,6 +21,7 @@ paths:
             folders: {$ref: Strings, description: "As in POST /units."}
             repositories: {$ref: Strings, description: "As in POST /units."}
             origins: {$ref: Strings, description: "As in POST /units."}
+            allowSharing: {type: boolean, description: "As in POST /units."}
             prune: {type: boolean, description: "As in POST /units."}
             allAtOnce: {type: boolean, description: "As in POST /units."}
       responses:

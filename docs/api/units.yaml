@@ -276,6 +276,11 @@ components:
             Scales a template down even if replicas that remain are not active. Otherwise that is refused (409) if an active replica
             would be removed, unless the new number is 0 or allAtOnce is set. The error then has the reason replicas-down, and its
             detail has the names of those replicas, separated by spaces.
+        allowSharing:
+          type: boolean
+          description: >-
+            Allows a unit to join a service that another application publishes or needs, to write its data, or to replace its unit
+            that has a URL or data. Otherwise that is refused (400).
         message: {type: string, description: "A message for the history."}
         ifVersion:
           $ref: Count
@@ -373,6 +378,7 @@ components:
         replicasBefore: {$ref: Count, description: "With apply, if the template had replicas."}
         failure: {type: string, description: "For an unchanged unit: an instance that has failed, has no machine or was skipped, and why.
           For a restart: why the unit is left as it is."}
+        affectsOthers: {type: boolean, description: "One of the warnings is about a unit of another application."}
         restartedBy: {type: string, description: "With apply: systemd restarts the unit together with this one."}
         waiting: {type: string, description: "For an unchanged unit: an instance that has not settled, and why."}
         waitsForNeeds: {type: boolean, description: "An instance waits for a service or a job."}

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/str.h"
+#include "fleetctl/output/output.h"
 #include "protocol/api_reasons.h"
 #include "units/name.h"
 
@@ -147,12 +148,21 @@ void change_collect(const json_t *replies, const char *key, json_t *ret)
             json_object_set(ret, ctl_api_text(unit, "name"), json_object_get(unit, key));
 }
 
+void change_warn_of_others(const json_t *replies)
+{
+    JSON_FOREACH (unit, replies)
+        JSON_FOREACH (warning, json_object_get(unit, "warnings"))
+            if (ctl_api_flag(unit, "affectsOthers") && json_is_string(warning))
+                print_warning("%s: %s", ctl_api_text(unit, "name"), json_string_value(warning));
+}
+
 int change_post(struct ctl_api *api, const json_t *units, json_t *generations, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *replies = json_array();
     struct change_request c = {.units = units, .replies = replies};
     const int r = change_send(api, &c, err);
 
+    change_warn_of_others(replies);
     change_collect(replies, "generation", generations);
     return r;
 }

@@ -32,6 +32,9 @@ int change_send(struct ctl_api *api, struct change_request *c, struct err *err);
 /* Adds name -> the number at 'key' to 'ret', for the answer's items that have one. */
 void change_collect(const json_t *replies, const char *key, json_t *ret);
 
+/* Prints the warnings of the units whose change affects another application. */
+void change_warn_of_others(const json_t *replies);
+
 /* 'units' is the array of changes for the API; it may be empty. Adds name -> generation to the object
  * 'generations'. Fails like ctl_api_call(). */
 int change_post(struct ctl_api *api, const json_t *units, json_t *generations, struct err *err);

@@ -204,6 +204,7 @@ static int commit(struct restart *m, json_t *generations, struct err *err)
             struct change_request c = {.units = m->changes, .more = more, .replies = replies};
 
             r = change_send(m->ctl->api, &c, err);
+            change_warn_of_others(replies);
             change_collect(replies, "generation", generations);
             change_collect(replies, "revision", m->revisions);
             change_collect(replies, "pausedRevision", m->paused);

@@ -4,6 +4,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/assignments.c fleetd/scheduler/assignments.h \
 	fleetd/scheduler/checked_report.c fleetd/scheduler/checked_report.h \
 	fleetd/scheduler/checked_report_fields.h \
+	fleetd/scheduler/checks/applications.c \
 	fleetd/scheduler/checks/changes.c fleetd/scheduler/checks/changes.h \
 	fleetd/scheduler/checks/checks.c fleetd/scheduler/checks/checks.h fleetd/scheduler/checks/rows.h \
 	fleetd/scheduler/checks/credentials.c \
@@ -13,6 +14,8 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/checks/instances.c \
 	fleetd/scheduler/checks/needs.c \
 	fleetd/scheduler/checks/places.c \
+	fleetd/scheduler/checks/shared_names.c fleetd/scheduler/checks/shared_names.h \
+	fleetd/scheduler/checks/ties.c \
 	fleetd/scheduler/checks/urls.c \
 	fleetd/scheduler/containers.c fleetd/scheduler/containers.h \
 	fleetd/scheduler/copies.c fleetd/scheduler/copies.h \

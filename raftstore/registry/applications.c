@@ -38,17 +38,33 @@ const char *application_name(const char *directory)
     return slash != NULL ? slash + 1 : directory;
 }
 
+bool application_may_be_same(const char *stored, const char *other)
+{
+    const char *a = application_directory(stored), *b = application_directory(other);
+    _cleanup_(freep) char *marks = xstrndup(stored, (size_t)(a - stored) - (a != stored)),
+                          *other_marks = xstrndup(other, (size_t)(b - other) - (b != other));
+
+    if (a[0] == '/' && b[0] == '/')
+        return streq(application_name(a), application_name(b));
+    return streq(a, b) && repository_compare(marks, other_marks) != REPOSITORY_OTHER;
+}
+
+const struct registry_unit *registry_application_member(const struct registry *registry, const char *unit)
+{
+    const struct registry_unit *own = registry_unit(registry, unit);
+    _cleanup_(freep) char *template = own == NULL || own->set == 0 ? unit_name_template(unit) : NULL;
+
+    return (template != NULL ? registry_unit(registry, template) : NULL) ?: own;
+}
+
 void registry_application_of(const struct registry *registry, const char *unit,
                              char ret[REGISTRY_SET_KEY_SIZE])
 {
-    const struct registry_unit *owner = registry_unit(registry, unit);
-    _cleanup_(freep) char *template = owner == NULL || owner->set == 0 ? unit_name_template(unit) : NULL;
+    const struct registry_unit *member = registry_application_member(registry, unit);
 
-    if (template != NULL)
-        owner = registry_unit(registry, template);
     ret[0] = '\0';
-    if (owner != NULL && owner->set != 0)
-        registry_set_key(owner->set, ret);
+    if (member != NULL && member->set != 0)
+        registry_set_key(member->set, ret);
 }
 
 bool registry_application_has(const struct registry *registry, const char *id, const char *unit)

@@ -14,7 +14,12 @@
 char *application_store_directory(const char *directory, const char *marks);
 const char *application_directory(const char *stored); /* NULL for NULL. */
 const char *application_name(const char *directory);
+/* Whether two stored directories may be checkouts of one application. */
+bool application_may_be_same(const char *stored, const char *other);
 
+/* The unit whose 'set' and 'directory' count for this name: the unit itself, or the template of an instance
+ * that was not applied by itself. NULL: neither exists. */
+const struct registry_unit *registry_application_member(const struct registry *registry, const char *unit);
 /* Writes the ID of the unit's application; "": it has none. An instance need not exist. */
 void registry_application_of(const struct registry *registry, const char *unit,
                              char ret[REGISTRY_SET_KEY_SIZE]);

@@ -106,6 +106,8 @@
 #define FEATURE_LEVEL_SANDBOX 11u
 /* Revisions from before FEATURE_LEVEL_SANDBOX are marked (legacy.h). */
 #define FEATURE_LEVEL_LEGACY 13u
+/* The home of a destroyed unit records its application (homes/homes.h). */
+#define FEATURE_LEVEL_LEFT_DATA 13u
 /* A prefix of credentials' names can have a scope (credentials.h). */
 #define FEATURE_LEVEL_PREFIX_SCOPES 13u
 /* The events that a unit causes have the origin of its machine. */

@@ -343,6 +343,8 @@ void registry_homes_name_data(struct registry *registry);
 void registry_home_changed(struct registry *registry, const char *name);
 /* Destroyed units on the home's machine give up the data that they share with it. */
 void registry_home_supersede(struct registry *registry, const struct registry_home *home);
+/* The unit is about to be destroyed, so its home records its application. */
+void registry_home_note_destroy(struct registry *registry, const struct registry_unit *unit);
 /* A unit of this name was created or destroyed. */
 void registry_home_refile(struct registry *registry, const char *name);
 struct registry_home *registry_home_set(struct registry *registry, const char *name, const char *machine_id);

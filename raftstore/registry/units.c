@@ -364,6 +364,7 @@ void registry_unit_change(struct registry *registry, const Fleet__UnitChange *ch
         registry_home_touch_peers(registry, unit);
     if (change->destroy) {
         strlist_add(&registry->changes.units, unit->name);
+        registry_home_note_destroy(registry, unit);
         unit_destroy(registry, unit);
         registry_home_refile(registry, change->name);
         return;

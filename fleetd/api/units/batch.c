@@ -55,6 +55,14 @@ static void add_warnings(json_t *json, const struct strlist *warnings)
         http_json_add_text(json, "warnings", warnings->items[i]);
 }
 
+static json_t *add_findings(json_t *json, const struct unit_change *change)
+{
+    add_warnings(json, &change->warnings);
+    http_json_set_if_true(json, "affectsOthers", change->affects_others);
+    http_json_set_if_true(json, "lacksServiceNetwork", change->lacks_service_network);
+    return json;
+}
+
 static void set_diagnosis(json_t *json, const struct item *item)
 {
     http_json_set_text(json, "failure", item->failure);
@@ -71,6 +79,8 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
     http_json_set_text(json, "name", item->name);
     if (item->destroy) {
         json_object_set_new(json, "destroyed", json_true());
+        if (!repeated)
+            add_findings(json, &batch->changes.items[item - batch->items]);
         return json;
     }
     if (item->text.text != NULL)
@@ -96,12 +106,8 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
     if (rollout != NULL && item->restart && batch->at_once && rollout->state == ROLLOUT_PAUSED)
         http_json_set_count(json, "pausedRevision", rollout->number);
     add_warnings(json, &item->warnings);
-    if (!repeated) {
-        const struct unit_change *change = &batch->changes.items[item - batch->items];
-
-        add_warnings(json, &change->warnings);
-        http_json_set_if_true(json, "lacksServiceNetwork", change->lacks_service_network);
-    }
+    if (!repeated)
+        add_findings(json, &batch->changes.items[item - batch->items]);
     return json;
 }
 
@@ -112,7 +118,9 @@ static json_t *units_json(struct batch *batch, uint64_t version, bool repeated)
     for (size_t i = 0; i < batch->count; i++)
         json_array_append_new(units, item_json(batch, &batch->items[i], version, repeated));
     for (size_t i = 0; i < batch->pruned.count; i++)
-        json_array_append_new(units, json_pack("{s:s, s:b}", "name", batch->pruned.items[i], "destroyed", 1));
+        json_array_append_new(
+            units, add_findings(json_pack("{s:s, s:b}", "name", batch->pruned.items[i], "destroyed", 1),
+                                &batch->changes.items[batch->count + i]));
     if (batch->dry_run && !repeated && !batch->skips_preview)
         batch_preview(batch, units);
     return units;

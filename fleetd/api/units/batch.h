@@ -26,6 +26,7 @@ struct item {
     uint64_t set;             /* Of the units of that directory; 0: no change. */
     char *stored_directory;   /* To store with 'set'; NULL: none. */
     bool is_taken;            /* It belongs to another application, so a user should confirm the request. */
+    bool is_from_copy;        /* Its directory is that of its application at a new path. */
     uint64_t replicas;        /* Of a template, from now on; UINT64_MAX: not given. */
     unsigned replicas_before; /* With 'apply': how many it had; 0: none. */
     const struct registry_unit *before; /* Borrowed; valid until the change is proposed. */
@@ -57,6 +58,7 @@ struct batch {
     const json_t *origins;      /* Their computers and paths; may be NULL. Borrowed from the body. */
     const json_t *repositories; /* Their marks; may be NULL. Borrowed from the body. */
     bool dry_run, skips_preview, at_once, prune, force;
+    bool allows_sharing;         /* "apply --force" */
     bool is_divisible;           /* The client can send the items in several requests. */
     size_t diagnoses_left;       /* How many more replicas batch_diagnose() visits in this turn. */
     uint64_t resume_ms;          /* When the next such turn is due. */

@@ -102,6 +102,7 @@ int batch_read(struct batch *batch, const Fleet__ApiRequest *message, struct err
         {"allAtOnce", .flag = &batch->at_once},
         {"prune", .flag = &batch->prune},
         {"force", .flag = &batch->force},
+        {"allowSharing", .flag = &batch->allows_sharing},
         {"message", .text = &batch->message},
         {"ifVersion", .count = &batch->if_version, .otherwise = UINT64_MAX},
         {"folders", .array = &batch->directories},
@@ -112,32 +113,6 @@ int batch_read(struct batch *batch, const Fleet__ApiRequest *message, struct err
     int r = api_read_body(message, members, ARRAY_SIZE(members), &batch->body, err);
 
     return r < 0 ? r : read_items(batch, units, err);
-}
-
-/* ---- the result ---- */
-
-const struct requirements *batch_requirements(const struct item *item)
-{
-    if (item->requirements != NULL)
-        return item->requirements;
-    return item->before != NULL ? item->before->requirements : NULL;
-}
-
-size_t batch_replica_count(const struct item *item)
-{
-    if (item->replicas != UINT64_MAX)
-        return item->replicas;
-    return batch_requirements(item) != NULL ? change_replicas(item->before, batch_requirements(item)) : 0;
-}
-
-size_t batch_replicas_wanted(const struct item *item)
-{
-    const bool is_started =
-        item->desired == FLEET__DESIRED_STATE__DESIRED_UNCHANGED
-            ? item->before != NULL && item->before->replicas.desired != UNIT_STATE_INACTIVE
-            : item->desired != FLEET__DESIRED_STATE__DESIRED_INACTIVE;
-
-    return is_started && !item->destroy && unit_name_is_template(item->name) ? batch_replica_count(item) : 0;
 }
 
 /* ---- checking ---- */
@@ -404,6 +379,7 @@ static void list_changes(struct batch *batch)
     changes->wall_ms = batch->wall_ms;
     changes->ask_hosts = batch->may_survey ? ask_hosts : NULL;
     changes->data = batch;
+    changes->is_forced = batch->allows_sharing;
     for (const struct item *item = batch->items; item < batch->items + batch->count; item++)
         changes_add(changes, (struct unit_change){
                                  .name = item->name,
@@ -412,6 +388,10 @@ static void list_changes(struct batch *batch)
                                  .desired = item->desired,
                                  .replicas = (unsigned)batch_replica_count(item),
                                  .scales = item->replicas != UINT64_MAX,
+                                 .restarts = item->restart,
+                                 .set = item->set,
+                                 .directory = item->stored_directory,
+                                 .is_from_copy = item->is_from_copy,
                                  .requirements = item->requirements,
                                  .text = item->text.text,
                                  .hash = item->text.hash,

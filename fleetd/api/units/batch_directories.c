@@ -293,7 +293,8 @@ static void assign_units(struct batch *batch, const struct directory *directory,
         item->set = set;
         if (registry_level(batch->registry) >= FEATURE_LEVEL_APPLICATION_NAMES)
             item->stored_directory = application_store_directory(directory->name, marks);
-        if (item->before == NULL || item->before->set == 0 || item->before->set == former)
+        item->is_from_copy = former != 0 && item->before != NULL && item->before->set == former;
+        if (item->before == NULL || item->before->set == 0 || item->is_from_copy)
             continue;
         if (item->before->set != set || (is_doubtful && item->action == APPLY_CHANGE))
             note_taken(batch, directory, item, is_doubtful);

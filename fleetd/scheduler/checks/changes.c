@@ -27,15 +27,22 @@ static void list_done(void *list)
     strlist_done(list);
 }
 
+static void users_done(void *users)
+{
+    free(((struct name_users *)users)->items);
+}
+
 void changes_done(struct unit_changes *changes)
 {
     HASH_CLEAR(hh, changes->by_name);
     for (size_t i = 0; i < changes->count; i++) {
         strlist_done(&changes->items[i].warnings);
         unit_file_free(changes->items[i].file);
+        requirements_free(changes->items[i].first_instance);
     }
     name_map_done(&changes->peers, list_done);
     name_map_done(&changes->needs, list_done);
+    name_map_done(&changes->users, users_done);
     free(changes->items);
     *changes = (struct unit_changes){0};
 }
@@ -144,6 +151,16 @@ const struct unit_file *change_file(struct unit_change *change)
     if (change->file == NULL && unit_file_parse(change->text, change->text_size, &change->file, NULL) < 0)
         change->file = unit_file_new();
     return change->file;
+}
+
+const struct requirements *change_first_instance(struct unit_change *change)
+{
+    if (change->first_instance == NULL && unit_name_is_template(change->name)) {
+        _cleanup_(freep) char *name = registry_replica_name(change->name, 1);
+
+        change->first_instance = requirements_new(change_file(change), name);
+    }
+    return change->first_instance ?: change->requirements;
 }
 
 enum unit_state change_state(const struct unit_change *change, const struct registry_unit *now)

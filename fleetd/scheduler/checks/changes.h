@@ -26,6 +26,13 @@ struct unit_change {
     Fleet__DesiredState desired;
     unsigned replicas; /* Of a template, afterwards. */
     bool scales;       /* A command sets 'replicas'. */
+    bool restarts;
+
+    /* The application that the unit joins (raftstore/registry/applications.h); 0: it keeps the one that it
+     * has. */
+    uint64_t set;
+    const char *directory;
+    bool is_from_copy; /* Its application only gets another ID, because its directory has a new path. */
 
     /* The unit file that comes with the change, which may be the present one. */
     const struct requirements *requirements; /* NULL: there is none. */
@@ -39,11 +46,20 @@ struct unit_change {
 
     /* What the checks have found. */
     struct strlist warnings;
+    bool affects_others;        /* A warning is about a unit of another application. */
     bool lacks_service_network; /* The names of its Needs= cannot resolve in its container. */
 
     size_t first, end;      /* Its instances among the units of the last changes_fill_forecast(). */
     struct unit_file *file; /* The cache of change_file(). */
+    struct requirements *first_instance; /* The cache of change_first_instance(). */
     UT_hash_handle hh;
+};
+
+/* The units that use one name (shared_names.h). */
+struct name_users {
+    struct name_user *items;
+    size_t count, capacity;
+    bool has_stored; /* It includes the stored units. */
 };
 
 /* What the machines have said about a credential in their hosts' own stores. */
@@ -58,6 +74,7 @@ struct unit_changes {
     const struct registry *registry;
     const struct scheduler *scheduler;
     uint64_t wall_ms;
+    bool is_forced; /* The user has given --force. */
     /* Returns false if the machines have not been asked for the credential yet. NULL: they are never asked.
      */
     bool (*ask_hosts)(void *data, const char *credential, struct survey_result *ret);
@@ -66,6 +83,7 @@ struct unit_changes {
     struct unit_change *items, *by_name;
     size_t count, capacity;
     struct name_map peers, needs; /* Caches of cycles.c: a struct strlist for each name. */
+    struct name_map users;        /* The cache of shared_names.c. */
 };
 
 #define CHANGES_FOREACH(change, changes)                                                                \
@@ -102,6 +120,9 @@ void change_add_instances(const struct unit_changes *changes, const struct unit_
 const struct requirements *change_requirements(const struct unit_change *change);
 /* The parsed file that comes with the change, or else the stored one. Borrowed from the change. */
 const struct unit_file *change_file(struct unit_change *change);
+/* The requirements of the file that comes with the change; of a template, as its first replica has them.
+ * Borrowed from the change. */
+const struct requirements *change_first_instance(struct unit_change *change);
 /* The desired state afterwards. 'now' is one of the unit's instances if that is stored, or NULL. */
 enum unit_state change_state(const struct unit_change *change, const struct registry_unit *now);
 /* Whether the change creates the unit, or adds a revision. */

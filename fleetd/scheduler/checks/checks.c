@@ -9,6 +9,7 @@
 #define SKIP   CHECK_SKIP
 #define WARN   CHECK_WARN
 #define REFUSE CHECK_REFUSE
+#define FORCE  CHECK_FORCE
 
 /* A new file is refused where it would stop, double or lose something. PUT has no place for warnings, and no
  * user reads those of an automatic rollback, so both skip what others only warn of. A stored unit is checked
@@ -33,6 +34,15 @@ static const struct check checks[] = {
     {"needs",            check_needs,            NULL,                  {REFUSE, REFUSE, WARN,   SKIP,   SKIP}},
     {"needs-cycle",      check_needs_cycle,      NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, WARN}},
     {"urls",             NULL,                   check_urls,            {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
+    /* Only "apply" of a directory takes units over. */
+    {"takeover",         check_takeover,         NULL,                  {FORCE,  SKIP,   SKIP,   SKIP,   SKIP}},
+    {"guarded-services", check_guarded_services, NULL,                  {FORCE,  FORCE,  FORCE,  FORCE,  WARN}},
+    {"shared-data",      check_shared_data,      NULL,                  {FORCE,  FORCE,  FORCE,  FORCE,  WARN}},
+    {"other-services",   check_other_services,   NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    {"left-data",        check_left_data,        NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    {"shared-networks",  check_shared_networks,  NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    {"same-credential",  check_same_credential,  NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    {"ties",             NULL,                   check_ties,            {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
     {"schedule",         check_schedule,         NULL,                  {REFUSE, SKIP,   WARN,   SKIP,   SKIP}},
     {"in-place",         check_in_place,         NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
     /* A rollback is planned without its reservations, so it works in a full cluster. See "overfills". */
@@ -62,15 +72,18 @@ const struct check *check_row(size_t index)
 static int judge(const struct unit_changes *changes, const struct check *check, struct unit_change *culprit,
                  int r, const struct err *why, struct err *err)
 {
+    const enum check_verdict verdict = check->verdicts[changes->way];
+    const char *advice = verdict == CHECK_FORCE ? "; to allow it, use fleetctl apply --force" : "";
+
     if (r >= 0)
         return 0;
-    if (check->verdicts[changes->way] == CHECK_WARN) {
+    if (verdict == CHECK_WARN || (verdict == CHECK_FORCE && changes->is_forced)) {
         change_warn(culprit ?: changes->items, "%s", why->text);
         return 0;
     }
     if (culprit == NULL || changes->way == WAY_AUTOMATIC)
-        return err_set(err, r, "%s", why->text);
-    return err_set(err, r, "unit %s: %s", culprit->name, why->text);
+        return err_set(err, r, "%s%s", why->text, advice);
+    return err_set(err, r, "unit %s: %s%s", culprit->name, why->text, advice);
 }
 
 static int run(struct unit_changes *changes, const struct check *check, struct err *err)

@@ -11,6 +11,7 @@ enum check_verdict {
     CHECK_SKIP,
     CHECK_WARN,   /* A failure becomes a warning of the change. */
     CHECK_REFUSE, /* An automatic rollback pauses its rollout instead. */
+    CHECK_FORCE,  /* The same, but with --force a failure is only a warning. */
 };
 
 /* A check returns a negative errno with a text, or calls change_warn() for what is never refused. */

@@ -84,7 +84,7 @@ int check_foreign_data(struct unit_changes *changes, struct unit_change *change,
 {
     const bool is_template = unit_name_is_template(change->name);
     _cleanup_(freep) char *name = NULL;
-    _cleanup_(requirements_freep) struct requirements *r = NULL;
+    const struct requirements *r;
     const struct registry_unit *unit;
     const struct registry_home *home;
 
@@ -93,7 +93,7 @@ int check_foreign_data(struct unit_changes *changes, struct unit_change *change,
     name = is_template ? registry_replica_name(change->name, 1) : xstrdup(change->name);
     unit = registry_unit(changes->registry, name);
     home = registry_recorded_home(changes->registry, name);
-    r = requirements_new(change_file(change), name);
+    r = change_first_instance(change);
     for (size_t i = 0; i < r->state.used.count; i++)
         check_data(changes, change,
                    &(struct data_user){name, r,

@@ -140,12 +140,11 @@ int check_needs(struct unit_changes *changes, struct unit_change *change, struct
 static void add_announced(struct unit_change *change, struct name_set *services)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
-    _cleanup_(requirements_freep) struct requirements *first = NULL;
-    _cleanup_(freep) char *name = unit_name_instance(change->name, "1");
 
-    if (change->requirements != NULL && unit_name_is_template(change->name))
-        first = requirements_new(change_file(change), name);
-    service_add_names(&(first ?: change_requirements(change))->service, change->name, &names);
+    service_add_names(
+        &(change->requirements != NULL ? change_first_instance(change) : change->before->requirements)
+             ->service,
+        change->name, &names);
     for (size_t i = 0; i < names.count; i++)
         name_set_add(services, names.items[i]);
 }

@@ -31,7 +31,10 @@ static bool can_conflict(const struct registry *registry, const struct registry_
     const struct requirements *r =
         unit != NULL ? registry_requirements(unit, registry_wanted_content(unit)) : NULL;
 
-    return r != NULL && (r->machine_of.count + r->service.needs.count + r->service.jobs.count > 0) &&
+    return r != NULL &&
+           (r->machine_of.count + r->service.known.count + r->service.jobs.count + r->state.written.count >
+                0 ||
+            r->service.announces) &&
            registry_history_owner(registry, unit) == unit;
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "raftstore/registry/applications.h"
 #include "raftstore/registry/state.h"
 
 /* ---- questions ---- */
@@ -130,6 +131,7 @@ static void home_free(struct registry *registry, struct registry_home *home)
     strlist_done(&home->data);
     free(home->unit);
     free(home->hostname);
+    free(home->left_by);
     strlist_done(&home->directories);
     free(home);
 }
@@ -157,6 +159,16 @@ static void put_in(struct registry *registry, struct registry_home *home)
     HASH_ADD_KEYPTR(hh, registry->orphan_homes, home->unit, strlen(home->unit), home);
     if (HASH_COUNT(registry->orphan_homes) > ORPHAN_HOMES_MAX)
         registry_home_forget(registry, registry->orphan_homes->unit);
+}
+
+void registry_home_note_destroy(struct registry *registry, const struct registry_unit *unit)
+{
+    struct registry_home *home = find_in(registry->homes, unit->name);
+
+    if (home == NULL || registry->level < FEATURE_LEVEL_LEFT_DATA)
+        return;
+    free(home->left_by);
+    home->left_by = xstrdup(registry_application_member(registry, unit->name)->directory);
 }
 
 void registry_home_refile(struct registry *registry, const char *name)
@@ -448,6 +460,7 @@ void registry_write_homes(const struct registry *registry, struct snapshot_write
         message.stage = home->stage;
         message.backup_version = home->backup_version;
         message.rival_id = (char *)home->rival_id;
+        message.left_by = home->left_by ?: message.left_by;
         snapshot_write(writer, &message.base);
     }
 }
@@ -465,6 +478,7 @@ int registry_restore_home(struct registry *registry, const Fleet__SnapshotRecord
     home->unit = xstrdup(message->unit);
     registry_copy_id(home->machine_id, message->machine_id);
     home->hostname = xstrdup(message->hostname);
+    home->left_by = message->left_by[0] != '\0' ? xstrdup(message->left_by) : NULL;
     home->since = message->since;
     home->stage = (enum home_stage)message->stage;
     home->backup_version = message->backup_version;

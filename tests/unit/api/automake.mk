@@ -2,6 +2,7 @@ UNIT_TESTS += $(API_TESTS)
 API_TESTS = \
 	tests/unit/api/test-access \
 	tests/unit/api/test-api \
+	tests/unit/api/test-applications \
 	tests/unit/api/test-apply \
 	tests/unit/api/test-checks \
 	tests/unit/api/test-cluster \

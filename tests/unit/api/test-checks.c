@@ -48,6 +48,7 @@ static void store(struct world *world, const char *name, const char *text)
     if (!requirements->global || !unit_name_is_template(name))
         change.desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
     change.set = name[0] == 'x' ? 1 : 2;
+    change.directory = (char *)(name[0] == 'x' ? "/x" : "/other");
     api_change_describe(world->registry, requirements, &change);
     body.changes = list;
     body.n_changes = 1;
@@ -102,6 +103,11 @@ static void is_scaled_up(struct world *world)
     ask(world, "POST", V1 "/units", "{\"units\":[{\"name\":\"" XS "\",\"replicas\":6}]}");
 }
 
+static void has_destroyed_other(struct world *world)
+{
+    ask(world, "DELETE", V1 "/units/other.service", NULL);
+}
+
 static void has_no_network(struct world *world)
 {
     set_setting(world, "service_network", "");
@@ -142,6 +148,20 @@ static const struct fault faults[] = {
      .other = RUNS FLEET "Announce=81\nNeeds=x\n"},
     {"urls", "RRRR-", X, RUNS, RUNS FLEET "Announce=80\nPublish=http://a.test\n", .said = "is taken by other.service",
      .other = RUNS FLEET "Announce=81\nPublish=http://a.test\n"},
+    {"takeover", "R----", X, STATE("x"), STATE("x") "Nice=1\n", .said = "write to its data in /var/lib/x"},
+    {"guarded-services", "RRRRW", X, RUNS, RUNS FLEET "Announce=other:80\n", .said = "visitors of its URL would reach both",
+     .other = RUNS FLEET "Announce=81\nPublish=http://a.test\n"},
+    {"shared-data", "RRRRW", X, RUNS, STATE("rows"), .said = "and both write to it", .other = STATE("rows")},
+    {"other-services", "W-W--", X, RUNS, RUNS FLEET "Announce=other:80\n", .said = "clients of that name reach both",
+     .other = RUNS FLEET "Announce=81\n"},
+    {"left-data", "W-W--", X, RUNS, STATE("rows"), .said = "the destroyed other.service of application other",
+     .prepare = has_destroyed_other, .other = STATE("rows")},
+    {"shared-networks", "W-W--", X, CONTAINER("x", "x"), CONTAINER("x", "x\nNetwork=app.network"),
+     .said = "shares the network app.network", .other = CONTAINER("other", "other\nNetwork=app.network")},
+    {"same-credential", "W-W--", X, RUNS, RUNS "LoadCredential=key\n", .said = "shares the credential key",
+     .other = RUNS "LoadCredential=key\n"},
+    {"ties", "W-W--", X, RUNS, RUNS "Nice=1\n", .said = "other.service of application other (/other) restarts with it",
+     .other = "[Unit]\nRequires=x.service\n" RUNS},
     {"schedule", "R-W--", "x.timer", "[Timer]\nOnCalendar=daily\n", "[Timer]\nOnCalendar=2001-01-01\n", .said = "2001"},
     {"in-place", "W-W--", X, RUNS, RUNS "Nice=1\n" FLEET "UpdateOrder=start-first\n", .said = "is updated in place", .prepare = has_only_its_machine},
     {"capacity", "RRRR-", X, RUNS, RUNS "Nice=1\n", .said = "all is full", .prepare = is_full},
@@ -211,6 +231,8 @@ static bool check_in_leader(struct world *world, const struct fault *fault, enum
     else
         changes_add_rollback(&changes, fault->unit, 0);
     assert_int_equal(changes.count, 1);
+    if (way < WAY_ROLLBACK)
+        changes.items[0].back_to = NULL;
     r = changes_check(&changes, &err);
     *ret = r < 0 ? xstrdup(err.text) : strlist_join(&changes.items[0].warnings, "\n");
     return r < 0;
@@ -228,9 +250,12 @@ static bool check_by_request(struct world *world, const struct fault *fault, enu
                                                          : json_pack("{s:s, s:b, s:o}", "name", name, "apply",
                                                                      1, "options", options_of(fault->bad)));
     }
+    if (way == WAY_POST && streq(fault->check, "takeover"))
+        json_object_set_new(json_array_get(units, 0), "folder", json_integer(0));
     if (way == WAY_POST)
         ask_json(world, "POST", V1 "/units",
-                 json_pack("{s:O, s:b}", "units", units, "allAtOnce", is_at_once(fault)));
+                 json_pack("{s:O, s:[s], s:b}", "units", units, "folders", "/new", "allAtOnce",
+                           is_at_once(fault)));
     else if (way == WAY_ROLLBACK)
         ask_json(world, "POST", V1 "/rollouts",
                  json_pack("{s:s, s:b, s:O}", "action", "rollback", "warnings", 1, "units", units));
@@ -248,6 +273,8 @@ static bool check_by_request(struct world *world, const struct fault *fault, enu
 static bool walk(const struct fault *fault, enum change_way way)
 {
     _cleanup_(freep) char *said = NULL;
+    /* A request would have to upload the file of the network. */
+    const bool is_request = way < WAY_AUTOMATIC && !streq(fault->check, "shared-networks");
     void *world;
     uint64_t version;
     bool is_refused;
@@ -256,8 +283,8 @@ static bool walk(const struct fault *fault, enum change_way way)
     world_setup_newest(&world);
     prepare(world, fault, way);
     version = registry_version(((struct world *)world)->registry);
-    is_refused = (way < WAY_AUTOMATIC ? check_by_request : check_in_leader)(world, fault, way, &said);
-    if (way < WAY_AUTOMATIC)
+    is_refused = (is_request ? check_by_request : check_in_leader)(world, fault, way, &said);
+    if (is_request)
         assert_int_equal(registry_version(((struct world *)world)->registry) == version, is_refused);
     world_teardown(&world);
     verdict = (char)(strstr(said, fault->said) == NULL ? '-' : is_refused ? 'R' : 'W');

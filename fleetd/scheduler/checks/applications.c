@@ -1,0 +1,333 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks that an application keeps its visitors and its data: no unit of another application joins its
+ * services, writes its data or replaces its units by accident. docs/design/rollouts.md lists the names that
+ * applications can share. */
+#include <config.h>
+
+#include <errno.h>
+
+#include "base/alloc.h"
+#include "fleetd/scheduler/checks/rows.h"
+#include "fleetd/scheduler/checks/shared_names.h"
+#include "raftstore/registry/applications.h"
+#include "raftstore/registry/homes/data.h"
+#include "units/name.h"
+
+/* The names that the check looks at: those that are new to the unit, or all of a stored one. */
+static void find_names(struct unit_changes *changes, enum name_kind kind, struct unit_change *change,
+                       struct strlist *ret)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    if (changes->way == WAY_STORED || change_is_new(change))
+        shared_names_add(changes, kind, change->name, change_first_instance(change), &names);
+    for (size_t i = 0; i < names.count; i++)
+        if (changes->way == WAY_STORED || !shared_name_was_used(changes, kind, change, names.items[i]))
+            strlist_add(ret, names.items[i]);
+}
+
+/* ---- services ---- */
+
+static bool publishes(const char *unit, const struct requirements *requirements, const char *service)
+{
+    return requirements->publish.count > 0 && service_is_named_after(service, unit);
+}
+
+/* A unit of the application with the service in its Needs=; NULL: there is none. */
+static const char *find_client(struct unit_changes *changes, uint64_t set, const char *service)
+{
+    const struct name_users *clients = shared_name_users(changes, NAME_NEED, service);
+
+    for (size_t i = 0; i < clients->count; i++)
+        if (clients->items[i].application.set == set)
+            return clients->items[i].unit;
+    return NULL;
+}
+
+/* Refuses that two applications have a service that one of them publishes, or uses itself. */
+static int compare_service(struct unit_changes *changes, struct unit_change *change, uint64_t set,
+                           const char *service, const struct name_user *other, struct err *err)
+{
+    const bool is_published = publishes(other->unit, other->requirements, service);
+    const char *client =
+        set != 0 && other->application.set != 0
+            ? find_client(changes, other->application.set, service) ?: find_client(changes, set, service)
+            : NULL;
+    _cleanup_(freep) char *who = NULL;
+
+    if (!is_published && client == NULL && !publishes(change->name, change->requirements, service))
+        return 0;
+    who = application_describe_unit(other->unit, other->application);
+    return err_set(err, -EINVAL, "it shares the service %s with %s, so %s%s would reach both; rename one of the units or ports",
+                   service, who, is_published || client == NULL ? "the visitors of its URL" : "the requests of ", is_published ? "" : client ?: "");
+}
+
+static bool begins_to_publish(const struct unit_change *change)
+{
+    return change_is_new(change) && change->requirements->publish.count > 0 && change->before != NULL &&
+           registry_requirements(change->before, registry_wanted_content(change->before))->publish.count == 0;
+}
+
+int check_guarded_services(struct unit_changes *changes, struct unit_change *change, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    const uint64_t set = application_after(changes, change->name).set;
+    int r = 0;
+
+    find_names(changes, NAME_SERVICE, change, &names);
+    if (begins_to_publish(change))
+        strlist_take(&names, service_name_of(change->name) ?: xstrdup(change->name));
+    for (size_t i = 0; i < names.count && r == 0; i++) {
+        const struct name_users *users = shared_name_users(changes, NAME_SERVICE, names.items[i]);
+
+        for (size_t j = 0; j < users->count && r == 0; j++)
+            if (users->items[j].application.set != set)
+                r = compare_service(changes, change, set, names.items[i], &users->items[j], err);
+    }
+    return r;
+}
+
+/* Warns of the shared services that check_guarded_services() allows. */
+int check_other_services(struct unit_changes *changes, struct unit_change *change, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    const uint64_t set = application_after(changes, change->name).set;
+
+    find_names(changes, NAME_SERVICE, change, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const char *service = names.items[i];
+        const struct name_users *users = shared_name_users(changes, NAME_SERVICE, service);
+
+        for (const struct name_user *other = users->items; other < users->items + users->count; other++) {
+            _cleanup_(freep) char *who = NULL;
+
+            if (other->application.set == set ||
+                compare_service(changes, change, set, service, other, NULL) < 0)
+                continue;
+            who = application_describe_unit(other->unit, other->application);
+            change_warn(change,
+                        "it shares the service %s with %s, so the clients of that name reach both; if that "
+                        "is not meant, rename one of the units or ports",
+                        service, who);
+            change->affects_others = true;
+            break;
+        }
+    }
+    return 0;
+}
+
+/* ---- data ---- */
+
+/* Whether MachineOf= names the unit, or an instance of it. */
+static bool follows(const struct requirements *requirements, const char *unit)
+{
+    for (size_t i = 0; i < requirements->machine_of.count; i++) {
+        _cleanup_(freep) char *template = unit_name_template(requirements->machine_of.items[i]);
+
+        if (streq(requirements->machine_of.items[i], unit) || streq(template ?: "", unit))
+            return true;
+    }
+    return false;
+}
+
+static bool are_tied(struct unit_change *change, const struct name_user *other)
+{
+    return follows(change_first_instance(change), other->unit) || follows(other->requirements, change->name);
+}
+
+/* Whether the rules keep the units on different machines, as for the members of a replicated database. */
+static bool stay_apart(struct unit_change *change, const struct name_user *other)
+{
+    const struct requirements *a = change_first_instance(change), *b = other->requirements;
+
+    return (a->has_machine_id && b->has_machine_id && !streq(a->machine_id, b->machine_id)) ||
+           requirements_glob_any(&a->conflicts, other->unit) ||
+           requirements_glob_any(&b->conflicts, change->name);
+}
+
+/* Appends the names of data that overlap with this one. A path of the host overlaps only with itself, because
+ * many containers mount a whole tree. */
+static void add_overlapping(const struct unit_changes *changes, const char *name, struct strlist *stored,
+                            struct strlist *ret)
+{
+    _cleanup_(freep) char *prefix = xasprintf("%s/", name);
+
+    strlist_add(ret, name);
+    if (name[0] == '/')
+        return;
+    for (const char *slash = strchr(name, '/'); slash != NULL; slash = strchr(slash + 1, '/'))
+        strlist_take(ret, xstrndup(name, (size_t)(slash - name)));
+    if (stored->count == 0 && changes->way != WAY_STORED) /* The stored unit further down has the problem. */
+        registry_index_add_keys(changes->registry, INDEX_DATA, stored);
+    for (size_t i = 0; i < stored->count; i++)
+        if (str_has_prefix(stored->items[i], prefix))
+            strlist_add(ret, stored->items[i]);
+}
+
+/* Refuses a second writer from another application. */
+int check_shared_data(struct unit_changes *changes, struct unit_change *change, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist own = {0}, stored = {0}, names = {0};
+    const uint64_t set = application_after(changes, change->name).set;
+
+    if (set != 0)
+        find_names(changes, NAME_DATA, change, &own);
+    for (size_t i = 0; i < own.count; i++)
+        add_overlapping(changes, own.items[i], &stored, &names);
+    strlist_sort(&names);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct name_users *users = shared_name_users(changes, NAME_DATA, names.items[i]);
+
+        for (const struct name_user *other = users->items; other < users->items + users->count; other++) {
+            _cleanup_(freep) char *who = NULL, *what = NULL;
+
+            if (other->application.set == set || other->application.set == 0 || are_tied(change, other) ||
+                stay_apart(change, other))
+                continue;
+            who = application_describe_unit(other->unit, other->application);
+            what = state_describe_data(names.items[i]);
+            return err_set(err, -EINVAL,
+                           "it shares %s with %s, and both write to it; choose another name, or confirm that "
+                           "with MachineOf=%s",
+                           what, who, other->unit);
+        }
+    }
+    return 0;
+}
+
+/* Warns if a unit continues with the data of a destroyed application. */
+int check_left_data(struct unit_changes *changes, struct unit_change *change, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    const struct application own = application_after(changes, change->name);
+
+    if (own.directory != NULL)
+        find_names(changes, NAME_DATA, change, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct strlist *owners = registry_data_owners(changes->registry, names.items[i]);
+        const struct registry_home *home =
+            owners->count > 0 ? registry_recorded_home(changes->registry, owners->items[owners->count - 1])
+                              : NULL;
+        _cleanup_(freep) char *who = NULL, *what = NULL;
+
+        if (home == NULL || home->left_by == NULL || registry_unit(changes->registry, home->unit) != NULL ||
+            application_may_be_same(home->left_by, own.directory))
+            continue;
+        who = application_describe_unit(home->unit, (struct application){.directory = home->left_by});
+        what = state_describe_data(names.items[i]);
+        change_warn(change,
+                    "%s on %s has the data that the destroyed %s has left; to start empty, choose another "
+                    "name, or first run: fleetctl clean --what=state %s",
+                    what, registry_home_name(changes->registry, home), who, home->unit);
+    }
+    return 0;
+}
+
+/* ---- networks and credentials ---- */
+
+static void warn_of_sharing(struct unit_changes *changes, struct unit_change *change, enum name_kind kind,
+                            const char *noun, const char *effect)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    const uint64_t set = application_after(changes, change->name).set;
+
+    if (set != 0)
+        find_names(changes, kind, change, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct name_users *users = shared_name_users(changes, kind, names.items[i]);
+
+        for (const struct name_user *other = users->items; other < users->items + users->count; other++) {
+            _cleanup_(freep) char *who = NULL;
+
+            if (other->application.set == set || other->application.set == 0 || are_tied(change, other))
+                continue;
+            who = application_describe_unit(other->unit, other->application);
+            change_warn(change,
+                        "it shares the %s %s with %s, so %s; if that is not meant, choose another name", noun,
+                        names.items[i], who, effect);
+            break;
+        }
+    }
+}
+
+int check_shared_networks(struct unit_changes *changes, struct unit_change *change, struct err *err)
+{
+    warn_of_sharing(changes, change, NAME_NETWORK, "network",
+                    "their containers reach each other by name on one machine");
+    return 0;
+}
+
+int check_same_credential(struct unit_changes *changes, struct unit_change *change, struct err *err)
+{
+    warn_of_sharing(changes, change, NAME_CREDENTIAL, "credential", "both get the same value");
+    return 0;
+}
+
+/* ---- units that change their application ---- */
+
+static bool is_taken_over(const struct unit_change *change)
+{
+    return change->set != 0 && change->before != NULL && change->before->set != 0 &&
+           change->before->set != change->set && !change->is_from_copy;
+}
+
+static const struct requirements *former_of(const struct unit_change *change)
+{
+    return registry_requirements(change->before, registry_wanted_content(change->before));
+}
+
+static bool keeps_a_url(const struct unit_change *change)
+{
+    const struct publish_rules *before = &former_of(change)->publish, *after = &change->requirements->publish;
+
+    for (size_t i = 0; i < before->count; i++)
+        for (size_t j = 0; j < after->count; j++)
+            if (streq(before->urls[i].name, after->urls[j].name) &&
+                streq(before->urls[i].path, after->urls[j].path))
+                return true;
+    return false;
+}
+
+/* Whether the directory is the former application under a new name: it keeps a URL, or most files. */
+static bool is_renamed(const struct unit_changes *changes, const struct unit_change *taken)
+{
+    size_t changed = 0, unchanged = 0;
+
+    CHANGES_FOREACH (change, changes) {
+        if (change->set != taken->set || change->requirements == NULL)
+            continue;
+        if (is_taken_over(change) && change->before->set == taken->before->set && keeps_a_url(change))
+            return true;
+        changed += change_is_new(change);
+        unchanged += !change_is_new(change);
+    }
+    return unchanged > changed;
+}
+
+/* Refuses that a unit with a usual name, such as web or db, takes the URL or the data of another application.
+ */
+int check_takeover(struct unit_changes *changes, struct unit_change *change, struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist data = {0};
+    _cleanup_(freep) char *who = NULL, *what = NULL;
+
+    if (!is_taken_over(change))
+        return 0;
+    who = application_describe_unit(change->name,
+                                    (struct application){change->before->set, change->before->directory});
+    if (former_of(change)->publish.count > 0 && !keeps_a_url(change)) {
+        what = published_url_text(&former_of(change)->publish.urls[0]);
+        return err_set(err, -EINVAL,
+                       "it would replace %s, which serves %s; rename the unit, or use --as=NAME", who, what);
+    }
+    shared_names_add(changes, NAME_DATA, change->name, change_first_instance(change), &data);
+    for (size_t i = 0; i < data.count && what == NULL; i++)
+        if (shared_name_was_used(changes, NAME_DATA, change, data.items[i]))
+            what = state_describe_data(data.items[i]);
+    if (what == NULL || is_renamed(changes, change))
+        return 0;
+    return err_set(
+        err, -EINVAL,
+        "it would replace %s, and write to its data in %s; rename the unit and its data, or use --as=NAME",
+        who, what);
+}

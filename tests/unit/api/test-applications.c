@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Two applications with the usual names: what is refused, what gets a warning, and what keeps working. */
+#include <config.h>
+
+#include <stdarg.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "tests/unit/support/api-world.h"
+
+#define RUNS        "[Service]\nExecStart=/bin/true\n"
+#define FLEET       "[X-Fleet]\n"
+#define WEB         RUNS FLEET "Announce=http:8080\n"
+#define SITE(name)  WEB "Publish=http://" name "\n"
+#define STATE(name) RUNS "StateDirectory=" name "\n"
+#define NEWER       "[Service]\nNice=1\n"
+
+enum { FORCE = 1, PRUNE = 2 };
+
+/* Applies a directory. The further arguments are pairs of a name and a unit file, up to a NULL. */
+static void apply(struct world *world, unsigned status, const char *directory, unsigned flags, ...)
+{
+    json_t *units = json_array();
+    const char *name;
+    va_list ap;
+
+    va_start(ap, flags);
+    while ((name = va_arg(ap, const char *)) != NULL) {
+        _cleanup_(freep) char *text = xasprintf("%s%s", va_arg(ap, const char *),
+                                                strstr(name, "@.") != NULL ? FLEET "Replicas=2\n" : "");
+
+        json_array_append_new(units,
+                              json_pack("{s:s, s:b, s:i, s:s, s:o}", "name", name, "apply", 1, "folder", 0,
+                                        "desiredState", "launched", "options", options_of(text)));
+    }
+    va_end(ap);
+    ask_json(world, "POST", V1 "/units",
+             json_pack("{s:o, s:[s], s:[s], s:b, s:b}", "units", units, "folders", directory, "origins",
+                       directory, "allowSharing", flags & FORCE, "prune", flags & PRUNE));
+    if (world->status != status)
+        fail_msg("%s: %u %s", directory, world->status, world->body);
+}
+
+static void command(struct world *world, const char *unit, const char *member)
+{
+    _cleanup_(freep) char *body = xasprintf("{\"units\":[{\"name\":\"%s\",%s}]}", unit, member);
+
+    ask(world, "POST", V1 "/units", body);
+    assert_int_equal(world->status, 200);
+}
+
+static int setup(void **state)
+{
+    const int r = world_setup_newest(state);
+
+    add_machine(*state, ID_A, "alpha", "10.0.0.1", 1);
+    add_machine(*state, ID_B, "beta", "10.0.0.2", 2);
+    set_setting(*state, "service_network", "10.96.0.0/16");
+    set_setting(*state, "sticky_state", "yes");
+    return r;
+}
+
+static void no_unit_joins_a_published_service(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", 0, "web@.service", SITE("shop.test"), NULL);
+    apply(world, 400, "/blog", 0, "web.service", WEB, NULL);
+    assert_has(world,
+               "unit web.service: it shares the service web with web@.service of application shop (/shop)");
+    apply(world, 400, "/blog", 0, "Web.service", WEB, NULL);
+    apply(world, 400, "/blog", 0, "blog.service", RUNS FLEET "Announce=web:80\n", NULL);
+    command(world, "web@.service", "\"desiredState\":\"inactive\"");
+    apply(world, 400, "/blog", 0, "web.service", WEB, NULL);
+    apply(world, 200, "/blog", 0, "blog.service", SITE("blog.test"), NULL);
+    assert_lacks(world, "warnings"); /* Both have a port with the name "http". */
+}
+
+static void a_shared_service_is_not_published(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/blog", 0, "web.service", WEB, NULL);
+    apply(world, 400, "/shop", 0, "web@.service", SITE("shop.test"), NULL);
+    apply(world, 200, "/shop", 0, "web@.service", WEB, NULL);
+    assert_has(world, "so the clients of that name reach both");
+    apply(world, 400, "/shop", 0, "web@.service", SITE("shop.test"), NULL);
+}
+
+static void a_revision_that_waits_for_its_rollout_has_its_names(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", 0, "web.service", RUNS, NULL);
+    apply(world, 200, "/shop", 0, "web.service", STATE("pg") FLEET "Announce=80\nPublish=http://shop.test\n",
+          NULL);
+    assert_false(registry_unit(world->registry, "web.service")->requirements->service.announces);
+    apply(world, 400, "/blog", 0, "web@.service", WEB, NULL);
+    apply(world, 400, "/blog", 0, "db.service", STATE("pg"), NULL);
+}
+
+static void a_service_that_is_shared_already_keeps_working(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", 0, "web@.service", SITE("shop.test"), NULL);
+    apply(world, 200, "/blog", FORCE, "web.service", WEB, NULL);
+    assert_has(world, "would reach both");
+    apply(world, 200, "/blog", 0, "web.service", WEB NEWER, NULL);
+    assert_lacks(world, "warnings");
+    apply(world, 200, "/shop", 0, "web@.service", SITE("shop.test") NEWER, NULL);
+    assert_lacks(world, "warnings");
+    command(world, "web@7.service", "\"desiredState\":\"launched\"");
+}
+
+static void an_application_keeps_the_service_that_it_needs(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", 0, "shop-db.service", RUNS FLEET "Announce=db:5432\n", "shop.service",
+          RUNS FLEET "Needs=db\n", NULL);
+    apply(world, 400, "/blog", 0, "blog-db.service", RUNS FLEET "Announce=db:5432\n", NULL);
+    assert_has(world, "the requests of shop.service would reach both");
+    apply(world, 200, "/report", 0, "report.service", RUNS FLEET "Needs=db\n", NULL);
+    assert_lacks(world, "warnings");
+}
+
+static void data_has_writers_of_one_application(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", 0, "shop-db.service", STATE("pg"), "files@.service", STATE("files/%i"), NULL);
+    apply(world, 400, "/wiki", 0, "wiki-db.service", STATE("pg"), NULL);
+    assert_has(world, "confirm that with MachineOf=shop-db.service");
+    apply(world, 400, "/wiki", 0, "wiki-db.service", STATE("pg/wiki"), NULL);
+    apply(world, 400, "/wiki", 0, "wiki-db.service", STATE("files"), NULL);
+    apply(world, 400, "/wiki", 0, "wiki@.service", STATE("files/%i"), NULL);
+    apply(world, 200, "/wiki", 0, "wiki-db.service", STATE("pg-wiki"), NULL);
+    apply(world, 200, "/backup", 0, "dump.service", STATE("pg") "Type=oneshot\n", NULL);
+    apply(world, 200, "/side", 0, "side.service", STATE("pg") FLEET "MachineOf=shop-db.service\n", NULL);
+    apply(world, 200, "/one", 0, "one.service", STATE("etcd") FLEET "MachineID=alpha\n", NULL);
+    apply(world, 200, "/two", 0, "two.service", STATE("etcd") FLEET "MachineID=beta\n", NULL);
+}
+
+static void the_usual_names_replace_no_application(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", 0, "web.service", SITE("shop.test"), "db.service", STATE("data"), NULL);
+    apply(world, 400, "/blog", 0, "web.service", SITE("blog.test"), "db.service", STATE("data"), NULL);
+    assert_has(world,
+               "it would replace web.service of application shop (/shop), which serves http://shop.test");
+    apply(world, 400, "/wiki", 0, "wiki.service", WEB, "db.service", STATE("data"), NULL);
+    assert_has(world, "write to its data in /var/lib/data");
+    apply(world, 200, "/blog", FORCE, "web.service", SITE("blog.test"), "db.service", STATE("data"), NULL);
+}
+
+static void a_renamed_directory_keeps_working(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", 0, "web.service", SITE("shop.test"), "db.service", STATE("data"), NULL);
+    apply(world, 200, "/store", 0, "web.service", SITE("shop.test") NEWER, "db.service", STATE("data") NEWER,
+          NULL);
+    apply(world, 200, "/queue", 0, "queue.service", STATE("queue"), NULL);
+    apply(world, 200, "/broker", 0, "queue.service", STATE("queue"), NULL);
+    apply(world, 200, "/run/2/broker", 0, "queue.service", STATE("queue") NEWER, NULL);
+    apply(world, 200, "/run/2/broker", PRUNE, "mq.service", STATE("queue"), NULL);
+}
+
+static void the_data_of_a_destroyed_application_gets_a_warning(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", 0, "db@.service", STATE("data-%i"), NULL);
+    has_started(world, "db@1.service");
+    command(world, "db@.service", "\"destroy\":true");
+    apply(world, 200, "/ci/shop", 0, "db@.service", STATE("data-%i"), NULL);
+    assert_lacks(world, "has left");
+    command(world, "db@.service", "\"destroy\":true");
+    apply(world, 200, "/blog", 0, "db@.service", STATE("data-%i"), NULL);
+    assert_has(world,
+               "/var/lib/data-1 on alpha has the data that the destroyed db@1.service of application shop");
+}
+
+static void a_command_names_what_it_does_to_another_application(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/base", 0, "cache.service", RUNS FLEET "Announce=80\n", "own.service",
+          RUNS FLEET "MachineOf=cache.service\n", "rest.service", RUNS, NULL);
+    apply(world, 200, "/user", 0, "side.service", RUNS FLEET "MachineOf=own.service\n", "client.service",
+          RUNS FLEET "Needs=cache\n", NULL);
+    command(world, "cache.service", "\"stop\":true");
+    assert_lacks(world, "side.service");
+    assert_has(world, "client.service of application user (/user) needs the service cache");
+    command(world, "cache.service", "\"desiredState\":\"inactive\"");
+    assert_has(world, "\"affectsOthers\":true");
+    assert_has(world, "side.service of application user (/user) stops with it (MachineOf=)");
+    assert_lacks(world, "own.service");
+    apply(world, 200, "/base", PRUNE, "cache.service", RUNS FLEET "Announce=80\n", "rest.service", RUNS,
+          NULL);
+    assert_has(world, "side.service of application user (/user) stops with it");
+}
+
+#define TWO(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TWO(no_unit_joins_a_published_service),
+        TWO(a_shared_service_is_not_published),
+        TWO(a_revision_that_waits_for_its_rollout_has_its_names),
+        TWO(a_service_that_is_shared_already_keeps_working),
+        TWO(an_application_keeps_the_service_that_it_needs),
+        TWO(data_has_writers_of_one_application),
+        TWO(the_usual_names_replace_no_application),
+        TWO(a_renamed_directory_keeps_working),
+        TWO(the_data_of_a_destroyed_application_gets_a_warning),
+        TWO(a_command_names_what_it_does_to_another_application),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
