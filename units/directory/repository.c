@@ -96,6 +96,11 @@ enum repository_match repository_compare(const char *a, const char *b)
     return commit == REPOSITORY_OTHER ? REPOSITORY_OTHER : path;
 }
 
+bool repository_lacks_remote(const char *stored, const char *marks)
+{
+    return marks[0] != '\0' && strchr(stored, MARK_REMOTE) != NULL && strchr(marks, MARK_REMOTE) == NULL;
+}
+
 char *repository_merge(const char *stored, const char *marks)
 {
     _cleanup_(strlist_done) struct strlist words = {0};

@@ -28,6 +28,9 @@ void repository_add_mark(struct strbuf *marks, enum repository_mark kind, const 
 
 enum repository_match repository_compare(const char *a, const char *b);
 
+/* Whether the stored marks have a remote, and those of a checkout have none. */
+bool repository_lacks_remote(const char *stored, const char *marks);
+
 /* The stored marks, with the new ones if the two lists share a mark. A second path is left out, because
  * a pipeline may have a new one in each run. The caller owns the result. */
 char *repository_merge(const char *stored, const char *marks);

@@ -203,13 +203,15 @@ static int prune(struct batch *batch, const char *name, uint64_t set, bool at_or
 }
 
 /* Whether a directory away from the set's origin may be another one with that name: the marks leave that
- * open, and the directory has new units instead of half of the set. */
+ * open, and the directory lacks the set's remote, or has new units instead of half of the set. */
 static bool is_namesake(const struct batch *batch, const struct directory *directory, uint64_t set)
 {
     const struct overlap overlap = overlap_of(batch, directory, set);
+    _cleanup_(freep) char *stored = marks_of(batch, set);
 
-    return overlap.created > 0 && overlap.shared <= overlap.missing &&
-           match_repository(batch, directory, set) != REPOSITORY_SAME;
+    return repository_compare(stored, directory->marks) != REPOSITORY_SAME &&
+           (repository_lacks_remote(stored, directory->marks) ||
+            (overlap.created > 0 && overlap.shared <= overlap.missing));
 }
 
 /* The units of the set that the request lacks, each after a blank. The caller owns the text. */
