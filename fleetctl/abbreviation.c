@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 
-enum era { ERA_EXACT = 1, ERA_FIRST_FLEET, ERA_UNLISTED, ERA_2_11, ERA_2_12, ERA_COUNT };
+enum era { ERA_EXACT = 1, ERA_FIRST_FLEET, ERA_UNLISTED, ERA_2_11, ERA_2_12, ERA_3_1, ERA_COUNT };
 
 /* Each name is between spaces. The first fleet also had "destroy", but an abbreviation that could mean
  * something else destroys nothing. */
@@ -20,6 +20,7 @@ static const char *const names[ERA_COUNT] = {
                  " scale set-credential show top try-restart --copied --fatal-warnings --listen --only-on"
                  " --required --revision --user --what --with-credentials --working-directory ",
     [ERA_2_12] = " convert list-applications port-forward --as --interactive --new --tty --with-state ",
+    [ERA_3_1] = " --allow-setuid ",
 };
 
 static enum era era_of(const char *name)

@@ -201,8 +201,8 @@ const struct verb verbs[] = {
      "command copies its state directories and volumes to MACHINE, or to a machine that fits, while the "
      "unit runs. Then it stops the unit, copies the rest, and starts it there. Both hosts need rsync. "
      "With --copied or --empty, it copies nothing. Ctrl-C stops only the waiting.",
-     1, 2, "One unit must be provided", "empty copied cancel:move dry-run no-block deadline full",
-     .run = verb_move},
+     1, 2, "One unit must be provided",
+     "empty copied allow-setuid cancel:move dry-run no-block deadline full", .run = verb_move},
     {"pause", VERBS_UPDATES, "UNIT|PATTERN...", "Pause rolling updates",
      "Instances that are already updated keep the new revision. \"resume\" continues the update.", 1, ANY,
      "No units given", "message label", .run = verb_pause, .use = APPLICATION_CHANGE},

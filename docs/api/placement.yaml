@@ -146,6 +146,7 @@ paths:
             machineID: {type: string, description: "Without it, the leader chooses."}
             cancel: {type: boolean}
             dryRun: {type: boolean}
+            allowSetuid: {type: boolean, description: "Accept set-uid and set-gid files and file capabilities from a machine that is not trusted. Needs feature level 13."}
       responses:
         200:
           description: The move has begun.

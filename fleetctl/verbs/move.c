@@ -80,6 +80,8 @@ int verb_move(struct ctl *ctl, const struct strlist *args)
         return refuse_application(args->items[0]);
     if (o->empty + o->copied + o->cancel + o->dry_run > 1)
         return ctl_usage("use either --copied, --empty, --cancel or --dry-run");
+    if (o->allow_setuid && (o->empty || o->copied || o->cancel))
+        return ctl_usage("--allow-setuid is only for a move that copies the data");
     if (o->cancel)
         return args->count == 1 ? move_state_cancel(ctl, name) : ctl_usage("--cancel takes only a unit");
     if (o->copied && args->count == 1)

@@ -176,8 +176,11 @@ static int run_move(struct ctl *ctl, const char *unit, const char *machine_id, b
                                                      machine_id, "dryRun", only_check);
     _cleanup_(freep) char *from = NULL, *to = NULL, *data = NULL;
     struct err err = {0};
-    const int r = ctl_api_call(ctl->api, "POST", "moves", body, 0, &move, &err);
+    int r;
 
+    if (ctl->options.allow_setuid)
+        json_object_set_new(body, "allowSetuid", json_true());
+    r = ctl_api_call(ctl->api, "POST", "moves", body, 0, &move, &err);
     if (r < 0)
         return move_fail(ctl, &err, r, "moving", unit);
     json_object_update(moved, json_object_get(move, "units"));

@@ -37,7 +37,7 @@ static const struct feature_level levels[] = {
     [12] = {"3.0.0", "names of applications; aliases in Needs=; exec and port-forward; moves that copy data; "
                      "Publish= and MaySetCredential="},
     [13] = {"3.1.0", "--only-on for a prefix of credentials; keeping the events of units apart from those of "
-                     "users"},
+                     "users; move --allow-setuid"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");
@@ -203,7 +203,8 @@ unsigned level_of_command(const Fleet__Command *command)
     case FLEET__COMMAND__BODY_COMPACT_LOG: return FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_NOTE_EVENTS: return FEATURE_LEVEL_EVENTS;
     case FLEET__COMMAND__BODY_CHANGE_HOMES: return FEATURE_LEVEL_APPLICATIONS;
-    case FLEET__COMMAND__BODY_CHANGE_MOVE: return FEATURE_LEVEL_MOVES;
+    case FLEET__COMMAND__BODY_CHANGE_MOVE:
+        return command->change_move->allows_setuid ? FEATURE_LEVEL_ALLOW_SETUID : FEATURE_LEVEL_MOVES;
     case FLEET__COMMAND__BODY_CHANGE_REBOOTS:
         return command->change_reboots->action == FLEET__REBOOT_ACTION__REBOOT_ACTION_CANCEL &&
                        command->change_reboots->n_steps > 0

@@ -323,6 +323,80 @@ exit 1
     ctl(cluster, "move", DB, status=1, says="sees /data 0 CapEff: 000000008000001b")
 
 
+def start_on_worker(cluster: Cluster, start: Callable[[], object]) -> tuple[Host, Host]:
+    """Returns the voter, and the untrusted worker on which 'start' has placed its unit."""
+    voter, worker = cluster.hosts
+    for arguments in (["promote", voter.name], ["demote", worker.name], ["set", "host_role=none"], ["cordon", voter.name]):
+        ctl(cluster, *arguments)
+    start()
+    ctl(cluster, "uncordon", voter.name)
+    return voter, worker
+
+
+@lab_test(tier="long", hosts=2, deadline_s=400)
+def test_privileged_files_of_a_worker_stay_there(cluster: Cluster) -> None:
+    for host in cluster.hosts:
+        host.write("/run/at-stop", "")
+    voter, worker = start_on_worker(cluster, lambda: start_counter(
+        cluster, "StateDirectory=db other", "ExecStopPost=/bin/sh /run/at-stop",
+        "[X-Fleet]", "ExecPrepare=/usr/local/bin/hold prepare"))
+    pid = worker.main_pid(DB)
+    for harm, reason in (("install -m 4755 /dev/null $0", "x (set-uid)"), ("install -m 2750 /dev/null $0", "x (set-gid)"),
+                         ("touch $0; setcap cap_setuid=ep $0", "x (capabilities)")):
+        sh(worker, harm, "/var/lib/db/x")
+        for command in (["move", DB], ["move", "--dry-run", DB], ["drain", "--with-state", worker.name]):
+            assert "--allow-setuid" in ctl(cluster, *command, status=1, says=reason)
+        sh(worker, "rm /var/lib/db/x")
+    sh(worker, "mknod /var/lib/db/x c 1 3")
+    ctl(cluster, "move", DB, status=1, says="mknod")
+    sh(worker, "rm /var/lib/db/x")
+
+    # The source's own check has passed, so only the target can find these files: during the first copy, and at the stop.
+    for directory in ("db", "other"):
+        sh(voter, "touch /run/hold-prepare")
+        ctl(cluster, "move", "--no-block", DB)
+        sh(worker, "install -D -m 4755 /dev/null $0/deep/early", f"/var/lib/{directory}")
+        release(cluster)
+        assert settle(cluster) is worker and "deep/early (set-uid)" in get(cluster, "moves")[-1]["reason"], get(cluster, "moves")
+        sh(worker, "rm $0/deep/early", f"/var/lib/{directory}")
+    assert worker.main_pid(DB) == pid
+    worker.write("/run/at-stop", "install -m 4755 /dev/null /var/lib/db/late")
+    ctl(cluster, "move", DB, status=1, says=f"{voter.name}: /var/lib/db: its home is not a trusted machine")
+    assert settle(cluster) is worker and not leftovers(cluster) and not (voter.root / "var/lib/db/late").exists()
+
+    # An administrator's word, and a trusted source.
+    ctl(cluster, "move", "--allow-setuid", DB)
+    assert settle(cluster) is voter and sh(voter, "stat -c %a /var/lib/db/late") == "4755\n"
+    assert "with --allow-setuid" in ctl(cluster, "events")
+    ctl(cluster, "move", DB)
+    assert settle(cluster) is worker
+
+    sh(worker, "cd /var/lib/db; rm late; : >/run/at-stop; ln -s /bin/su; "
+               "mkdir -m 3775 shared; install -m 2664 /dev/null shared/text")
+    ctl(cluster, "drain", "--with-state", worker.name)
+    assert settle(cluster) is voter and sh(voter, "cd /var/lib/db; stat -c %a shared shared/text") == "3775\n2664\n"
+
+
+@lab_test(tier="long", hosts=2, deadline_s=200, conf={"feature_level": "12"})
+def test_privileged_files_are_refused_during_an_upgrade(cluster: Cluster) -> None:
+    _, worker = start_on_worker(cluster, lambda: start_counter(cluster, "StateDirectory=db"))
+    sh(worker, "install -m 4755 /dev/null /var/lib/db/x")
+    ctl(cluster, "move", DB, status=1, says="x (set-uid)")
+    ctl(cluster, "move", "--allow-setuid", "--dry-run", DB, status=1, says="3.1.0 or newer")
+
+
+@lab_test(tier="long", hosts=2, deadline_s=300)
+def test_privileged_files_in_a_volume_stay_on_a_worker(cluster: Cluster) -> None:
+    image = give_podman(cluster).push("db:1", Image("db"))
+    unit = write(cluster, "db.container", "[Container]", f"Image={image}", "Volume=data:/data")
+    voter, worker = start_on_worker(cluster, lambda: ctl(cluster, "start", unit))
+    podman(worker, "exec", "systemd-db", "sh", "-c", "touch /data/x; chmod 4755 /data/x")
+    ctl(cluster, "move", DB, status=1, says="x (set-uid)")
+    assert cluster.where_truly(DB) == [worker]
+    ctl(cluster, "move", "--allow-setuid", DB)
+    assert podman(voter, "exec", "systemd-db", "stat", "-c", "%a", "/data/x") == "4755"
+
+
 def in_each_phase(cluster: Cluster, fault: Callable[[Host, Host], None], directory: str = "db") -> list[str]:
     """Causes the fault in one move for each phase. Returns the phases whose moves have succeeded all the same."""
     source = start_counter(cluster, f"StateDirectory={directory}")

@@ -18,7 +18,7 @@ struct home_request {
     uint64_t move_id;
     struct move_group group;
     struct ask_group asked;
-    bool is_dry_run;
+    bool is_dry_run, allows_setuid;
 };
 
 /* Reads "unit" of the body, and makes the request's work. *ret_body is the caller's. Fails if the body is

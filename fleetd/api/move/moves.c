@@ -74,18 +74,18 @@ static int propose(struct home_request *work, enum move_phase phase, api_step *a
     body.unit = work->unit;
     body.to = work->to;
     body.phase = phase;
+    body.allows_setuid = phase == MOVE_COPYING && work->allows_setuid;
     return api_propose(work->request, &body.base, applied);
 }
 
-static void ask(struct home_request *work, const char *machine_id, const struct move_group *group,
+static void ask(struct home_request *work, const char *machine_id, const struct registry_move *move,
                 enum move_task kind, uint64_t timeout_ms)
 {
     Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
     Fleet__MoveTask task = FLEET__MOVE_TASK__INIT;
 
     task.kind = kind;
-    task.move_id = work->move_id;
-    move_group_fill_query(group, &task, &query);
+    registry_fill_move_query(api_registry(work->request), move, &task, &query);
     work->asked.request = work->request;
     work->asked.parse = ask_parse_object;
     ask_group_add(&work->asked, machine_id, query, timeout_ms);
@@ -152,15 +152,24 @@ static int answer_begun(struct api_request *request, struct err *err)
                         : err_set(err, -ESTALE, "the move has ended long ago: see fleetctl events");
 }
 
+/* The move that the request would begin. It borrows from 'work'. */
+static struct registry_move preview_of(const struct home_request *work)
+{
+    struct registry_move move = {
+        .group = work->group, .reason = (char *)"", .allows_setuid = work->allows_setuid};
+
+    memcpy(move.from, work->from, sizeof move.from);
+    memcpy(move.to, work->to, sizeof move.to);
+    return move;
+}
+
 static void on_checked(struct api_request *request)
 {
     struct home_request *work = request->work;
-    struct registry_move preview = {.group = work->group, .reason = (char *)""};
+    const struct registry_move preview = preview_of(work);
 
     if (refuse_failure(work))
         return;
-    memcpy(preview.from, work->from, sizeof preview.from);
-    memcpy(preview.to, work->to, sizeof preview.to);
     if (work->is_dry_run)
         answer_move(request, &preview);
     else
@@ -233,6 +242,7 @@ static int choose_target(struct home_request *work, struct err *err)
 static int begin(struct home_request *work, const char *to, struct err *err)
 {
     const struct registry_move *move = registry_move_of(api_registry(work->request), work->unit);
+    struct registry_move preview;
     int r;
 
     if (move != NULL && (to[0] == '\0' || streq(to, move->to)))
@@ -242,9 +252,10 @@ static int begin(struct home_request *work, const char *to, struct err *err)
         r = to[0] != '\0' ? try_target(work, to, err) : choose_target(work, err);
     if (r < 0)
         return r;
+    preview = preview_of(work);
     work->asked.done = on_checked;
-    ask(work, work->from, &work->group, MOVE_TASK_CHECK_SOURCE, CHECK_MS);
-    ask(work, work->to, &work->group, MOVE_TASK_CHECK_TARGET, CHECK_MS);
+    ask(work, work->from, &preview, MOVE_TASK_CHECK_SOURCE, CHECK_MS);
+    ask(work, work->to, &preview, MOVE_TASK_CHECK_TARGET, CHECK_MS);
     if (work->asked.pending == 0)
         refuse_failure(work);
     return 0;
@@ -269,9 +280,11 @@ int api_moves_post(struct api_request *request, const Fleet__ApiRequest *message
 {
     _cleanup_(http_json_decrefp) json_t *body = NULL;
     const char *to = "";
-    bool cancels = false, is_dry_run = false;
-    const struct http_json_member members[] = {
-        {"machineID", .text = &to}, {"cancel", .flag = &cancels}, {"dryRun", .flag = &is_dry_run}};
+    bool cancels = false, is_dry_run = false, allows_setuid = false;
+    const struct http_json_member members[] = {{"machineID", .text = &to},
+                                               {"cancel", .flag = &cancels},
+                                               {"dryRun", .flag = &is_dry_run},
+                                               {"allowSetuid", .flag = &allows_setuid}};
     int r = home_request_begin(request, message, &body, err);
     struct home_request *work = request->work;
 
@@ -285,9 +298,15 @@ int api_moves_post(struct api_request *request, const Fleet__ApiRequest *message
             "fleet copies data when all hosts run fleet %s or newer (fleetctl list-machines says which "
             "do not); until then, use --copied or --empty",
             level_row(FEATURE_LEVEL_MOVES)->version);
+    if (allows_setuid && registry_level(api_registry(request)) < FEATURE_LEVEL_ALLOW_SETUID)
+        return err_set(err, -EPROTO,
+                       "--allow-setuid waits until all hosts run fleet %s or newer (fleetctl list-machines "
+                       "says which do not)",
+                       level_row(FEATURE_LEVEL_ALLOW_SETUID)->version);
     if (api_earlier(request) != NULL)
         return api_answer_earlier(request, cancels ? api_answer_done : answer_begun);
     work->is_dry_run = is_dry_run;
+    work->allows_setuid = allows_setuid;
     return cancels ? cancel(work, err) : begin(work, to, err);
 }
 
@@ -367,7 +386,7 @@ int api_clean_moved_ask(struct api_request *request, struct err *err)
         return propose(work, MOVE_FORGOTTEN, answer_purged);
     request->proposed = true; /* From now on the machine may delete the copy. */
     work->asked.done = on_purged;
-    ask(work, move->from, &move->group, MOVE_TASK_PURGE, API_ORDER_WAIT_MS_MAX);
+    ask(work, move->from, move, MOVE_TASK_PURGE, API_ORDER_WAIT_MS_MAX);
     if (work->asked.pending == 0)
         refuse_failure(work);
     return 0;

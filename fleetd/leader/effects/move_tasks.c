@@ -53,9 +53,8 @@ static int ask(struct asked *asked, const struct effect *effect, struct err *err
 
     if (move == NULL)
         return err_set(err, -ENOENT, "the move has ended");
-    move_group_fill_query(&move->group, &task, &query);
+    registry_fill_move_query(registry, move, &task, &query);
     task.kind = effect->move_task;
-    task.move_id = move->id;
     if (move_task_has_stream(effect->move_task)) {
         const struct registry_machine *other =
             registry_machine(registry, effect->move_task == MOVE_TASK_RECEIVE ? move->from : move->to);

@@ -9,15 +9,20 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/parse.h"
+#include "base/times.h"
+#include "fleetd/worker/move/privileges.h"
 #include "fleetd/worker/move/programs.h"
 #include "fleetd/worker/move/transfer.h"
 #include "protocol/move_task.h"
 #include "units/local_state/rules.h"
 
 #define FIRST_NAME 4
+#define SEARCH_MS  2000u /* A user's request waits for the checks. */
 
+/* The search for privileged files only spares the user a copy in vain: the target's own search counts. */
 static int check_source(struct site *sites, size_t count, struct err *err)
 {
+    const uint64_t until_ms = now_ms() + SEARCH_MS;
     size_t found = 0;
 
     for (size_t i = 0; i < count; i++) {
@@ -25,6 +30,8 @@ static int check_source(struct site *sites, size_t count, struct err *err)
 
         if (fd < 0 && fd != -ENOENT)
             return site_blame(&sites[i], fd, err);
+        if (fd >= 0 && sites[i].refuses_setuid && privileges_check(fd, until_ms, err) < 0)
+            return site_blame(&sites[i], -EPERM, err);
         found += fd >= 0;
     }
     return found > 0 ? 0 : err_set(err, -ENOENT, "the unit has no state there; --empty moves it without");
@@ -79,20 +86,23 @@ static int run(enum move_task task, struct site *sites, size_t count, struct err
 
 int main(int argc, char **argv)
 {
-    const size_t count = argc > FIRST_NAME ? (size_t)argc - FIRST_NAME : 0;
+    const bool refuses_setuid = argc > 1 && streq(argv[1], MOVE_REFUSE_SETUID);
+    char *const *const words = argv + refuses_setuid;
+    const size_t count = argc - refuses_setuid > FIRST_NAME ? (size_t)argc - refuses_setuid - FIRST_NAME : 0;
     _cleanup_(freep) struct site *sites = xcalloc(count, sizeof *sites);
     uint64_t task, id, required;
     struct err err = {0};
     struct rlimit files;
     int r = 0;
 
-    if (count == 0 || parse_uint64(argv[1], 0, MOVE_TASK_COUNT, &task) < 0 ||
-        parse_uint64(argv[2], 0, UINT64_MAX, &id) < 0 || parse_uint64(argv[3], 0, count, &required) < 0) {
-        (void)fprintf(stderr, "usage: %s TASK MOVE-ID REQUIRED-COUNT NAME...\n", argv[0]);
+    if (count == 0 || parse_uint64(words[1], 0, MOVE_TASK_COUNT, &task) < 0 ||
+        parse_uint64(words[2], 0, UINT64_MAX, &id) < 0 || parse_uint64(words[3], 0, count, &required) < 0) {
+        (void)fprintf(stderr, "usage: %s [" MOVE_REFUSE_SETUID "] TASK MOVE-ID REQUIRED-COUNT NAME...\n",
+                      argv[0]);
         return 2;
     }
     for (size_t i = 0; i < count; i++) {
-        sites[i] = (struct site){argv[FIRST_NAME + i], id, i < required, .parent = -1};
+        sites[i] = (struct site){words[FIRST_NAME + i], id, i < required, refuses_setuid, .parent = -1};
         if (!state_directory_is_valid(sites[i].name))
             r = err_set(&err, -EINVAL, "\"%.64s\" is not a state directory", sites[i].name);
     }

@@ -69,6 +69,8 @@ static int run_task(const Fleet__HostRequest *request, int file, int stream_fd, 
     int r = lock(file, cancel_fd, err);
 
     strlist_take(&argv, xasprintf("%s/fleet-move", libexec_directory()));
+    if (request->move->refuses_setuid)
+        strlist_add(&argv, MOVE_REFUSE_SETUID);
     strlist_take(&argv, xasprintf("%u", request->move->kind));
     strlist_take(&argv, xasprintf("%" PRIu64, request->move->move_id));
     strlist_take(&argv, xasprintf("%u", request->move->required_count));

@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
 #include <time.h>
 
 #include <nettle/sha2.h>
@@ -66,31 +65,45 @@ static int fail_unless_gone(const char *path, struct err *err)
                : err_set(err, -EIO, "cannot read %.200s: %s", path, strerror(errno));
 }
 
-static int add_directory(struct scan *scan, int parent, const char *name, const char *path, struct err *err)
+/* Returns 1 if the visitor has ended the walk. */
+static int walk(int parent, const char *name, const char *path, scan_visitor *visit, void *data,
+                struct err *err)
 {
     _cleanup_(closedirp) DIR *dir = directory_open_at(parent, name, O_NOFOLLOW);
 
-    DIRECTORY_FOREACH (entry, dir) {
-        _cleanup_(freep) char *child = xasprintf("%s/%s", path, entry->d_name);
-        struct stat st;
+    DIRECTORY_FOREACH (found, dir) {
+        _cleanup_(freep) char *child = xasprintf("%s/%s", path, found->d_name);
+        struct scan_entry entry = {.directory = dirfd(dir), .name = found->d_name, .path = child};
+        int r = 0;
 
         if (strlen(child) >= PATH_MAX - NAME_MAX)
             return err_set(err, -ENAMETOOLONG, "the path %.100s... is too long for rsync", child);
-        if (fstatat(dirfd(dir), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0) {
-            if (fail_unless_gone(child, err) < 0)
-                return -EIO;
-            continue;
-        }
-        add_entry(scan, child, &st);
-        if (S_ISDIR(st.st_mode) && add_directory(scan, dirfd(dir), entry->d_name, child, err) < 0)
-            return -EIO;
+        if (fstatat(entry.directory, entry.name, &entry.st, AT_SYMLINK_NOFOLLOW) < 0)
+            r = fail_unless_gone(child, err);
+        else if (!visit(&entry, data))
+            r = 1;
+        else if (S_ISDIR(entry.st.st_mode))
+            r = walk(entry.directory, entry.name, child, visit, data, err);
+        if (r != 0)
+            return r;
     }
     return fail_unless_gone(path, err);
 }
 
+int scan_walk(int directory, scan_visitor *visit, void *data, struct err *err)
+{
+    return walk(directory, ".", ".", visit, data, err) < 0 ? -EIO : 0;
+}
+
+static bool on_entry(const struct scan_entry *entry, void *scan)
+{
+    add_entry(scan, entry->path, &entry->st);
+    return true;
+}
+
 int scan_tree(struct scan *scan, int directory, struct err *err)
 {
-    const int r = add_directory(scan, directory, ".", ".", err);
+    const int r = scan_walk(directory, on_entry, scan, err);
 
     if (scan->stamps.count > 0)
         qsort(scan->stamps.items, scan->stamps.count, sizeof(uint64_t), compare);

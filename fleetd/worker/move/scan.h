@@ -6,6 +6,7 @@
 #pragma once
 
 #include <stdint.h>
+#include <sys/stat.h>
 
 #include "base/err.h"
 #include "base/str.h"
@@ -27,7 +28,18 @@ struct scan {
     bool has_links; /* Some file has several names. */
 };
 
-/* Follows no link. Entries may vanish meanwhile. */
+struct scan_entry {
+    int directory; /* It has 'name'. */
+    const char *name;
+    const char *path; /* From the top of the tree, with "./" before it. */
+    struct stat st;
+};
+
+/* Returns whether the walk goes on. */
+typedef bool scan_visitor(const struct scan_entry *entry, void *data);
+
+/* Both follow no link. Entries may vanish meanwhile. */
+int scan_walk(int directory, scan_visitor *visit, void *data, struct err *err);
 int scan_tree(struct scan *scan, int directory, struct err *err);
 void scan_done(struct scan *scan);
 

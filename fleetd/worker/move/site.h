@@ -18,6 +18,7 @@ struct site {
     const char *name; /* As in struct state_rules. */
     uint64_t move_id;
     bool is_required;
+    bool refuses_setuid; /* Its data must not have privileged files (privileges.h). */
 
     bool is_private;   /* It is the directory of DynamicUser=. */
     bool has_volume;   /* Podman knows the volume. */

@@ -17,6 +17,7 @@
 #include "base/file.h"
 #include "base/size.h"
 #include "base/times.h"
+#include "fleetd/worker/move/privileges.h"
 #include "fleetd/worker/move/programs.h"
 #include "fleetd/worker/move/scan.h"
 
@@ -268,8 +269,17 @@ static int disk_error(struct err *err)
     return err_set(err, -EIO, "cannot write its copy: %s", strerror(errno));
 }
 
+/* Only a copy that has passed this check becomes SITE_COMPLETE. An unfinished copy is checked, too, when the
+ * sender leaves it, so that a move fails before its units stop. */
+static int check_copy(const struct receiver *r, struct err *err)
+{
+    return r->copy >= 0 && r->site->refuses_setuid ? privileges_check(r->copy, UINT64_MAX, err) : 0;
+}
+
 static int open_copy(struct receiver *r, struct site *site, bool is_private, struct err *err)
 {
+    if (check_copy(r, err) < 0)
+        return -EPERM;
     receiver_done(r);
     r->site = site;
     r->work = site_open_target(site, is_private, err);
@@ -323,6 +333,8 @@ static bool rename_like(int parent, char *path, uint64_t wanted)
 
 static int complete(struct receiver *r, struct err *err)
 {
+    if (check_copy(r, err) < 0)
+        return -EPERM;
     if (syncfs(r->copy) < 0 || renameat(r->work, SITE_PARTIAL, r->work, SITE_COMPLETE) < 0 ||
         fsync(r->work) < 0)
         return disk_error(err);
@@ -336,7 +348,7 @@ static int obey(struct receiver *r, uint64_t kind, uint64_t value, struct err *e
     char path[PATH_MAX + 1] = "";
 
     if (kind == ORDER_END)
-        return 0;
+        return check_copy(r, err);
     if ((kind == ORDER_OPEN || kind == ORDER_OPEN_PRIVATE) && value < r->count)
         return open_copy(r, &r->sites[value], kind == ORDER_OPEN_PRIVATE, err);
     if (r->copy >= 0 && kind == ORDER_MEASURE)

@@ -78,12 +78,14 @@ static int begin(struct registry *registry, const Fleet__ChangeMove *command)
             registry_move_forget(registry, move);
     move = NEW0(struct registry_move);
     *move = (struct registry_move){.id = ++registry->version, .group = group, .reason = xstrdup("")};
+    move->allows_setuid = command->allows_setuid;
     registry_copy_id(move->from, source_of(registry, &group));
     registry_copy_id(move->to, command->to);
     registry_move_add(registry, move);
     registry_move_set_phase(registry, move, MOVE_COPYING, "");
-    registry_note(registry, EVENT_MOVE_STARTED, command->unit, move->to, "from %s",
-                  registry_home_name(registry, registry_recorded_home(registry, command->unit)));
+    registry_note(registry, EVENT_MOVE_STARTED, command->unit, move->to, "from %s%s",
+                  registry_home_name(registry, registry_recorded_home(registry, command->unit)),
+                  move->allows_setuid ? ", with --allow-setuid" : "");
     return 0;
 }
 

@@ -15,17 +15,6 @@ void move_group_done(struct move_group *group)
     strlist_done(&group->directories);
 }
 
-void move_group_fill_query(const struct move_group *group, Fleet__MoveTask *task, Fleet__HostRequest *query)
-{
-    task->required_count = group->required_count;
-    query->question = FLEET__HOST_QUESTION__HOST_QUESTION_MOVE;
-    query->move = task;
-    query->units = group->units.items;
-    query->n_units = group->units.count;
-    query->state_directories = group->directories.items;
-    query->n_state_directories = group->directories.count;
-}
-
 bool move_group_is_used_by(const struct move_group *group, const struct registry_unit *unit)
 {
     const struct state_rules *state = &unit->requirements->state;

@@ -68,6 +68,20 @@ const struct registry_move *registry_holding_move(const struct registry *registr
     return NULL;
 }
 
+void registry_fill_move_query(const struct registry *registry, const struct registry_move *move,
+                              Fleet__MoveTask *task, Fleet__HostRequest *query)
+{
+    task->move_id = move->id;
+    task->required_count = move->group.required_count;
+    task->refuses_setuid = !move->allows_setuid && !registry_trusts_machine(registry, move->from);
+    query->question = FLEET__HOST_QUESTION__HOST_QUESTION_MOVE;
+    query->move = task;
+    query->units = move->group.units.items;
+    query->n_units = move->group.units.count;
+    query->state_directories = move->group.directories.items;
+    query->n_state_directories = move->group.directories.count;
+}
+
 /* ---- changes ---- */
 
 static struct registry_move **list_of(struct registry *registry, const struct registry_move *move)
@@ -164,6 +178,7 @@ static void write_list(struct registry_move *move, struct snapshot_writer *write
         message.required_count = move->group.required_count;
         message.reason = move->reason;
         message.restored = move->is_restored;
+        message.allows_setuid = move->allows_setuid;
         snapshot_write(writer, &message.base);
     }
 }
@@ -193,6 +208,7 @@ int registry_restore_move(struct registry *registry, const Fleet__SnapshotRecord
     move->group.required_count = message->required_count;
     move->reason = xstrdup(message->reason);
     move->is_restored = message->restored;
+    move->allows_setuid = message->allows_setuid;
     registry_move_add(registry, move);
     return 0;
 }

@@ -41,8 +41,9 @@ struct registry_move {
     char from[MACHINE_ID_SIZE], to[MACHINE_ID_SIZE];
     enum move_phase phase;
     struct move_group group;
-    char *reason;     /* Why it has failed, or has not put the old copy aside; or "". */
-    bool is_restored; /* It is from a backup, so the machines may be further. */
+    char *reason;       /* Why it has failed, or has not put the old copy aside; or "". */
+    bool is_restored;   /* It is from a backup, so the machines may be further. */
+    bool allows_setuid; /* The user accepts privileged files, even if the source is not trusted. */
     struct registry_move *prev, *next;
 };
 
@@ -64,6 +65,11 @@ const struct registry_move *registry_move_of(const struct registry *registry, co
 const struct registry_move *registry_holding_move(const struct registry *registry,
                                                   const struct registry_unit *unit, const char *machine_id);
 
+/* Makes 'query' ask for 'task' of the move, which need not be in the registry yet. It borrows from both. The
+ * task refuses privileged files if the source is not trusted now, unless the move allows them. */
+void registry_fill_move_query(const struct registry *registry, const struct registry_move *move,
+                              Fleet__MoveTask *task, Fleet__HostRequest *query);
+
 /* ---- move_group.c ---- */
 
 /* Finds all that moves with a unit. -EBUSY: fleet cannot copy its state. 'group' must be empty, and the
@@ -71,8 +77,6 @@ const struct registry_move *registry_holding_move(const struct registry *registr
 int move_group_find(const struct registry *registry, const char *name, struct move_group *group,
                     struct err *err);
 void move_group_done(struct move_group *group);
-/* Makes 'query' ask for 'task' on the group's directories. It borrows from both. */
-void move_group_fill_query(const struct move_group *group, Fleet__MoveTask *task, Fleet__HostRequest *query);
 /* Whether the unit reads or writes the group's directories, on whatever machine. */
 bool move_group_is_used_by(const struct move_group *group, const struct registry_unit *unit);
 /* A unit of the group whose rollout is running; NULL: there is none. */

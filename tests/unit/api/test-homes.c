@@ -209,6 +209,41 @@ static void test_apply_refuses_a_revision_that_does_not_fit_the_home(void **stat
     assert_has(world, "its home, alpha, does not have MachineID=beta");
 }
 
+static bool refuses_setuid(const struct registry *registry)
+{
+    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
+    Fleet__MoveTask task = FLEET__MOVE_TASK__INIT;
+
+    registry_fill_move_query(registry, registry_open_moves(registry), &task, &query);
+    return query.move->refuses_setuid;
+}
+
+static void test_a_move_refuses_setuid_files_of_an_untrusted_source(void **state)
+{
+    struct world *world = begin(state);
+    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    body.id = move_reaches(world, DB, ID_B, MOVE_COPYING);
+    assert_false(refuses_setuid(world->registry));
+    set_setting(world, "host_role", "none");
+    assert_true(refuses_setuid(world->registry));
+
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_MOVE;
+    command.change_move = &body;
+    body.phase = MOVE_DISCARDING;
+    world_apply(world, &command);
+    body.phase = MOVE_FAILED;
+    world_apply(world, &command);
+    body.id = body.phase = 0;
+    body.unit = (char *)DB;
+    body.to = (char *)ID_B;
+    body.allows_setuid = true;
+    assert_int_equal(level_of_command(&command), FEATURE_LEVEL_ALLOW_SETUID);
+    world_apply(world, &command);
+    assert_false(refuses_setuid(world->registry));
+}
+
 static void rename_on_beta(struct world *world)
 {
     ask(world, "DELETE", V1 "/units/" DB, NULL);
@@ -469,6 +504,8 @@ int main(void)
                                         world_teardown),
         cmocka_unit_test_setup_teardown(test_put_stops_no_unit_for_a_file_that_cannot_run, world_setup_newest,
                                         world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_move_refuses_setuid_files_of_an_untrusted_source,
+                                        world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_all_units_of_an_uninstalled_copy_go_back, world_setup_newest,
                                         world_teardown),
         cmocka_unit_test_setup_teardown(test_a_restored_move_starts_no_unit_without_its_copy,

@@ -5,6 +5,7 @@ UNIT_TESTS += \
 	tests/unit/worker/test-measure \
 	tests/unit/worker/test-names \
 	tests/unit/worker/test-pipe-buffers \
+	tests/unit/worker/test-privileges \
 	tests/unit/worker/test-redial \
 	tests/unit/worker/test-shutdown-delay \
 	tests/unit/worker/test-state-tree \
