@@ -120,3 +120,31 @@ def test_a_container(cluster: Cluster) -> None:
     first.run(["sed", "-i", r"s/^#\([A-Z]*=\)/\1/", "/root/backup/backup.env"])
     cluster.ctl(first, "apply", "/root/db", timeout=120)
     back_up_and_lose(cluster, lambda host, sql: podman(host, "exec", "systemd-db", "psql", "-Atc", sql), "systemd-db")
+
+
+# What a compromised database server could have sent instead of its base backup.
+FORGED = """cd $(mktemp -d); echo 15 | tee PG_VERSION >backup_manifest; mkdir -m 2750 base; mknod base/device c 1 3
+chown -R postgres: .; install -m 4755 -o daemon /dev/null uid; install -m 2755 -o postgres -g daemon /dev/null gid
+touch caps; setcap cap_setuid=ep caps; . /root/restic.env; export RESTIC_REPOSITORY RESTIC_PASSWORD; restic init
+tar -c --xattrs --xattrs-include='*' . | restic backup --host db --tag complete --stdin --stdin-filename base.tar"""
+
+
+@lab_test(tier="long", hosts=1, deadline_s=200)
+def test_a_restore_brings_no_privileged_file(cluster: Cluster) -> None:
+    [host] = cluster.hosts
+    host.run(["mount", "--make-rshared", "/"])
+    copy_examples(host, *(f"backup/{path.name}" for path in (TOP / "examples/backup").iterdir()))
+    host.write("/root/restic.env", "RESTIC_REPOSITORY=/srv/restic\nRESTIC_PASSWORD=secret\n")
+    host.run(["sh", "-ec", FORGED], timeout=120)
+    cluster.ctl(host, "set-credential", "restic", "--file=/root/restic.env")
+    host.write("/root/db.service", "[Service]\nUser=postgres\nStateDirectory=shop-db\nExecStart=/bin/sleep infinity\n")
+    cluster.ctl(host, "start", "/root/db.service")
+    cluster.ctl(host, "stop", "db.service")
+    host.run(["rmdir", "/var/lib/shop-db"])
+
+    result = host.run(["/root/backup/restore", host.name], timeout=120)
+    found = host.run(["sh", "-c", "cd /var/lib/shop-db/data; find * -printf '%p %y %m\\n' | sort; getcap -r ."]).stdout
+    assert found.splitlines() == ["PG_VERSION f 644", "backup_manifest f 644", "base d 2750", "caps f 644", "gid f 755",
+                                  "uid f 755"], found
+    assert all(name in result.stderr for name in ("base/device", "uid", "gid", "older snapshot")), result
+    assert cluster.where_truly("db.service") == [host] and not list(host.root.glob("var/lib/*restoring*"))
