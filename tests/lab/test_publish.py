@@ -528,3 +528,65 @@ def test_only_the_unit_has_the_right(cluster: Cluster) -> None:
     assert "not a unit of the cluster" in result.stderr, result
     assert "403" in host.run(["curl", "-s", "--unix-socket", "/run/fleet/units.sock", "http://localhost/fleet/v1/units"]).stdout
     assert cluster.ctl(host, "list-credentials", "--no-legend").stdout.count("\n") == 1
+
+
+# Responds with the request's line and headers.
+MIRROR = """
+import socketserver
+class Handler(socketserver.StreamRequestHandler):
+    def handle(self):
+        head = b"".join(iter(self.rfile.readline, b"\\r\\n"))
+        self.wfile.write(b"HTTP/1.0 200 OK\\r\\n\\r\\n" + head)
+socketserver.TCPServer(("", 8080), Handler).serve_forever()
+"""
+OUTSIDE_PATHS = ["/api/..\\admin", "/api/x\\..\\..\\admin", "/api/..%5Cadmin", "/api/x%5c.%2E%5c..%5cadmin", "/api/..;/admin",
+                 "/api/..%3b/admin", "/api/..#", "/api/..", "/api/..?x"]
+# A service may parse these as a URL with the path /admin.
+OUTSIDE_HOSTS = ["shop.test:/admin?", "shop.test:\\admin#", "x/admin?, shop.test"]
+OUTSIDE_URLS = ["http://x\\admin?@shop.test/api/"]
+# The proxy believes these headers only from TRUSTED_PROXIES, and the others from no client.
+PROXY_HEADERS = ["X-Forwarded-For", "X-Forwarded-Host", "Forwarded", "X-Real-IP", "Client-IP", "X-Client-IP", "True-Client-IP",
+                 "X-Original-URL", "X-Rewrite-URL"]
+DISGUISED_HEADERS = ["X_Forwarded_For", "X-Forwarded_For", "X_Forwarded-Proto", "X.Forwarded.For", "X_Real_IP", "Client_IP",
+                     "X_Original_URL", "Proxy"]
+
+
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=300)
+def test_no_request_gets_past_the_rules(cluster: Cluster) -> None:
+    def send(target: str, *headers: str, name: str = "shop.test") -> str:
+        request = "\r\n".join([f"GET {target} HTTP/1.1", f"Host: {name}", "Connection: close", *headers, "", ""])
+        return site.visitor.run(["socat", "-t20", "-", f"TCP:{site.host.ip}:80,shut-none"], input=request).stdout.lower()
+
+    def passed_headers() -> list[str]:
+        names = [*PROXY_HEADERS, *DISGUISED_HEADERS, "My_Own", "Proxy-Id"]
+        seen = send("/api", *(f"{name}: forged" for name in names)).splitlines()
+        return [name for name in names if f"{name.lower()}: forged" in seen]
+
+    def schemes(*values: str) -> list[str]:
+        seen = send("/api", *(f"X-Forwarded-Proto: {value}" for value in values)).splitlines()
+        return [line.partition(": ")[2] for line in seen if line.startswith("x-forwarded-proto")]
+
+    site = Site(cluster)
+    site.host.write("/root/api/mirror.py", MIRROR)
+    site.host.write("/root/api/api.service", "[Service]\nExecStart=/usr/bin/python3 -S %Y/mirror.py\n"
+                    "[X-Fleet]\nAnnounce=http:8080\nUpdateWatchSec=100ms\nPublish=http://shop.test/api\n")
+    site.ctl("apply", PUBLISH)
+    site.ctl("apply", "/root/api")
+    wait_until(lambda: send("/api"), DEADLINE_S, "the service", accept=lambda reply: "get /api" in reply)
+    for target in ("/api/a..b", "/api/a\\b", "/api/...", "/api?to=../x", "http://shop.test/api/a@b"):
+        assert "get " in send(target), target
+    assert "get " in send("/api", name="shop.test:80")
+    faults = [target for target in OUTSIDE_PATHS + OUTSIDE_URLS if not send(target).startswith("http/1.1 400")]
+    faults += [name for name in OUTSIDE_HOSTS if not send("/api", name=name).startswith("http/1.1 400")]
+    for trusted in ("", "192.0.2.1", site.visitor.ip):
+        expected = PROXY_HEADERS if trusted == site.visitor.ip else []
+        site.append("publish.env", f"TRUSTED_PROXIES={trusted}\n")
+        site.ctl("apply", PUBLISH)
+        if (passed := passed_headers()) != [*expected, "My_Own", "Proxy-Id"]:
+            faults.append(f"with TRUSTED_PROXIES={trusted}: {passed}")
+        assert schemes() == ["http"] and schemes("https") == ["https" if expected else "http"]
+    for values in (["http, http://shop.test/api/"], ["http", "http://shop.test/api/"]):
+        if not send("/admin", *(f"X-Forwarded-Proto: {value}" for value in values)).startswith("http/1.1 404"):
+            faults.append(f"X-Forwarded-Proto: {values}")
+    assert not faults, faults
+    assert schemes("nonsense, https") == ["https"] and schemes("https", "nonsense") == ["http"]
