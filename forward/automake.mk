@@ -1,6 +1,7 @@
 # The rules for connections to service addresses, and for private ports.
 noinst_LIBRARIES += forward/libforward.a
 forward_libforward_a_SOURCES = \
+	forward/bridges.c forward/bridges.h \
 	forward/flows.c forward/flows.h \
 	forward/forwarder.c forward/forwarder.h \
 	forward/hairpin.c forward/hairpin.h \

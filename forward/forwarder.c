@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/name_map.h"
 #include "base/str.h"
+#include "forward/bridges.h"
 #include "forward/flows.h"
 #include "forward/hairpin.h"
 #include "forward/kernel.h"
@@ -49,6 +50,7 @@ struct forwarder {
     struct table_watch *table_watch;
     struct hairpin *hairpin;
     struct nft *nft;
+    struct bridges bridges;
     char machine_id[SD_ID128_STRING_MAX];
     struct network network;   /* Without a family: there is none to serve. */
     char *network_text;       /* NULL: fleetd has not told it yet. */
@@ -267,11 +269,20 @@ static void on_listed(bool works, const char *answer, void *data)
         on_damage(self);
 }
 
+static void send_bridges(void *data)
+{
+    const struct forwarder *self = data;
+
+    if (self->network.family != 0 && self->bridges.is_known)
+        nft_send(self->nft, rules_set_bridges(&self->network, &self->bridges.names), on_done, NULL);
+}
+
 static void install(struct forwarder *self)
 {
     self->restoring = true;
     self->damaged = false;
     nft_send(self->nft, rules_begin(&self->network), on_done, NULL);
+    send_bridges(self);
     NAME_MAP_FOREACH (const struct service, service, &self->services)
         if (service->rules != NULL)
             send_rules(self, service);
@@ -406,6 +417,7 @@ int forwarder_new(uv_loop_t *loop, const char *socket, struct err *err)
     if (r < 0)
         return r;
     self->link = fleetd_link_new(loop, socket, &link_callbacks, self);
+    bridges_start(&self->bridges, loop, send_bridges, self);
     read_network(self);
     return 0;
 }

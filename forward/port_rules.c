@@ -3,7 +3,6 @@
 
 #include "forward/port_rules.h"
 
-#include <net/if.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -30,13 +29,6 @@ static char *port_element(const char *value)
     return xasprintf("%.3s . %s", value, number);
 }
 
-static char *bridge_element(const char *value)
-{
-    return *value != '\0' && strlen(value) < IF_NAMESIZE && strpbrk(value, "\"\\*") == NULL
-               ? xasprintf("\"%s\"", value)
-               : NULL;
-}
-
 static char *ipv4_element(const char *value)
 {
     return network_address_scope(value) == ADDRESS_HOST && strchr(value, ':') == NULL ? xstrdup(value) : NULL;
@@ -54,7 +46,7 @@ static const struct set {
     {"host_ports", PORT, PORTS_HOST, port_element},
     {"sockets", PORT, PORTS_SOCKET, port_element},
     {"container_ports", PORT, PORTS_CONTAINER, port_element},
-    {"bridges", "ifname", PORTS_BRIDGE, bridge_element},
+    {"bridges", "ifname", PORTS_BRIDGE, rules_interface},
     {"machines4", "ipv4_addr", PORTS_MACHINE, ipv4_element},
     {"machines6", "ipv6_addr", PORTS_MACHINE, ipv6_element},
 };

@@ -5,12 +5,13 @@
 
 #include <arpa/inet.h>
 #include <inttypes.h>
+#include <net/if.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
-#include "base/str.h"
 #include "forward/pools.h"
+#include "protocol/private_ports.h"
 
 #define REFUSED_FOR "5s"
 
@@ -93,7 +94,8 @@ char *rules_begin(const struct network *network)
 
     strbuf_addf(&text,
                 "add table %1$s fleet; add map %1$s fleet services { type %2$s : verdict; }; "
-                "add set %1$s fleet refused { type %2$s; flags timeout; timeout " REFUSED_FOR "; }; ",
+                "add set %1$s fleet refused { type %2$s; flags timeout; timeout " REFUSED_FOR "; }; "
+                "add set %1$s fleet bridges { type ifname; }; ",
                 family, type);
     delete_chain(&text, family, RULES_MARKER_CHAIN);
     add_translation(&text, family, range, "output");
@@ -103,10 +105,12 @@ char *rules_begin(const struct network *network)
     add_chain(&text, family, "unknown_service", "");
     add_rule(&text, family, "unknown_service", report);
     add_refusal(&text, family, "unknown_service");
-    /* Another host could route a service address here, and would reach the instance with our address. */
+    /* Another host could route a service address here, and would reach the instance with our address.
+     * Other bridges than those of containers may lead to such hosts. */
     add_chain(&text, family, "private", "");
     add_rule(&text, family, "private", "meta iif 0 return");
-    add_rule(&text, family, "private", "meta iifkind \"bridge\" return");
+    add_rule(&text, family, "private", "iifname \"" PODMAN_BRIDGES "*\" return");
+    add_rule(&text, family, "private", "iifname @bridges return");
     add_rule(&text, family, "private", "drop");
     add_chain(&text, family, "from_host", "filter hook output priority 0");
     add_rule(&text, family, "from_host", unknown);
@@ -118,6 +122,29 @@ char *rules_begin(const struct network *network)
 char *rules_end(const struct network *network)
 {
     return xasprintf("delete table %s fleet", family_of(network));
+}
+
+/* ---- bridges ---- */
+
+char *rules_interface(const char *name)
+{
+    return *name != '\0' && strlen(name) < IF_NAMESIZE && strpbrk(name, "\"\\*") == NULL
+               ? xasprintf("\"%s\"", name)
+               : NULL;
+}
+
+char *rules_set_bridges(const struct network *network, const struct strlist *names)
+{
+    struct strbuf text = {0};
+
+    strbuf_addf(&text, "flush set %s fleet bridges", family_of(network));
+    for (size_t i = 0; i < names->count; i++) {
+        _cleanup_(freep) char *element = rules_interface(names->items[i]);
+
+        if (element != NULL)
+            strbuf_addf(&text, "; add element %s fleet bridges { %s }", family_of(network), element);
+    }
+    return strbuf_take(&text);
 }
 
 /* ---- services ---- */

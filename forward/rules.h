@@ -15,6 +15,7 @@
 #include <stdbool.h>
 
 #include "base/network.h"
+#include "base/str.h"
 #include "protocol/fleet.pb-c.h"
 
 #define RULES_LOG_GROUP 7077u /* Of the reports. */
@@ -22,9 +23,15 @@
 /* rules_begin() creates and deletes this chain before it deletes anything else (table_watch.h). */
 #define RULES_MARKER_CHAIN "marker"
 
-/* The caller owns these texts. rules_begin() makes the table, or renews all of it but the services. */
+/* The caller owns these texts. rules_begin() makes the table, or renews all of it but the services and the
+ * bridges. */
 char *rules_begin(const struct network *network);
 char *rules_end(const struct network *network);
+
+/* Besides the host and Podman's default bridges, only these interfaces reach private ports. */
+char *rules_set_bridges(const struct network *network, const struct strlist *names);
+/* nft's spelling of an interface's name; NULL: the name is invalid. */
+char *rules_interface(const char *name);
 
 /* The service at record->address has these instances now. 'machine_id' is this machine's. */
 char *rules_serve(const struct network *network, const Fleet__ServiceRecord *record, const char *machine_id);

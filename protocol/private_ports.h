@@ -7,9 +7,12 @@
 
 #include <stdint.h>
 
-#define PORTS_SERVICE          "fleet-ports.service"
-#define PORTS_DIRECTORY        "/run/fleet"
-#define PORTS_LIST             "private-ports"
+#define PORTS_SERVICE   "fleet-ports.service"
+#define PORTS_DIRECTORY "/run/fleet"
+#define PORTS_LIST      "private-ports"
+/* For fleet-forward: the values of PORTS_BRIDGE, with newlines between them. A host without private ports has
+ * this list, too, because its containers may be clients of such ports. */
+#define PORTS_BRIDGE_LIST      "container-bridges"
 #define PORTS_STATUS_DIRECTORY "/run/fleet-ports" /* systemd removes it when the service ends. */
 #define PORTS_STATUS           "status"
 

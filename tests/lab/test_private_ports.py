@@ -280,6 +280,39 @@ def test_a_bridge_with_the_interface_of_the_host_is_not_trusted(cluster: Cluster
     assert_closed(outsider, [f"tcp {one.ip} 8080"])
 
 
+@lab_test(tier="long", hosts=3, spare=1, deadline_s=400)
+def test_a_bridged_host_forwards_only_its_containers_to_private_ports(cluster: Cluster) -> None:
+    one, two, outsider = cluster.lab.hosts
+    one.run(["sh", "-ec", "ip link add br0 up type bridge; ip link set eth0 master br0; ip -4 address flush eth0; "
+                          f"ip address add {one.ip}/24 dev br0"])
+    image = give_podman(cluster).push("server:1", server())
+    for host in cluster.hosts:
+        install_names(host, cluster.build)
+    ctl(cluster, "set", "service_network=10.96.0.0/16")
+    write_server(cluster, "app/db", image, two, ["PublishPort=8081:8081"], "Announce=8080", "Announce=public:8081")
+    write_server(cluster, "app/usual", image, one)
+    ctl(cluster, "apply", "/root/app")
+    db = service_address(one, "db")
+    container_gets(one, "usual.service", f"{db}:8080")
+
+    # The bridge of this network appears while fleet-forward runs, on a host without private ports.
+    write_quadlet(one, "app/own.network", "PodmanArgs=--interface-name=shop0")
+    write_server(cluster, "app/named", image, one, ["Network=own.network"])
+    ctl(cluster, "apply", "/root/app")
+    container_gets(one, "named.service", f"{db}:8080")
+    one.run(["sh", "-c", "f=/proc/sys/net/bridge/bridge-nf-call-iptables; test ! -e $f || echo 0 >$f"])
+    outsider.run(["ip", "route", "add", "10.96.0.0/16", "via", one.ip])
+    for event in ("true", "nft delete table ip fleet", "systemctl restart fleetd fleet-forward"):
+        one.run(event.split())
+        wait_open(outsider, [f"tcp {db} 8081"])
+        assert_closed(outsider, [f"tcp {db} 8080"])
+        container_gets(one, "named.service", f"{db}:8080")
+
+    ctl(cluster, "destroy", "named.service")
+    wait_until(lambda: one.run(["nft", "list", "set", "ip", "fleet", "bridges"]).stdout, 90, "the bridge to be forgotten",
+               accept=lambda listing: "shop0" not in listing)
+
+
 @lab_test(tier="long", hosts=2, spare=1, deadline_s=300)
 def test_a_host_that_cannot_close_a_port_says_why(cluster: Cluster) -> None:
     one, outsider = cluster.lab.hosts

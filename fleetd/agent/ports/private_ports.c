@@ -25,6 +25,7 @@
 static void outdate(struct agent *agent)
 {
     agent->private_ports.is_outdated = agent->prepare.changed = true;
+    agent->private_ports.has_written_bridges = false;
     agent_wake(agent);
 }
 
@@ -165,6 +166,29 @@ static void update_list(struct agent *agent)
     set_confirmed(agent, false);
 }
 
+static void update_bridges(struct private_ports *self)
+{
+    _cleanup_(freep) char *present = podman_file_read(self->directory, PORTS_BRIDGE_LIST), *text = NULL;
+    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(closep) int directory = open(self->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int r = directory < 0 ? -errno : 0;
+
+    NAME_SET_FOREACH (entry, &self->entries)
+        if (str_has_prefix(entry->name, PORTS_BRIDGE))
+            strlist_add(&names, entry->name + strlen(PORTS_BRIDGE));
+    text = strlist_join(&names, "\n");
+    self->has_written_bridges = streq(present ?: "", text);
+    if (self->has_written_bridges)
+        return;
+    r = r ?: file_replace(directory, PORTS_BRIDGE_LIST, text, strlen(text), 0644);
+    self->has_written_bridges = r >= 0;
+    if (r < 0)
+        log_warn("Cannot write %s/" PORTS_BRIDGE_LIST
+                 ": %s. Containers on these bridges may not reach private "
+                 "ports at service addresses",
+                 self->directory, strerror(-r));
+}
+
 /* Its entries stay until the agent knows which ones are in use. */
 static void adopt_list(struct private_ports *self)
 {
@@ -219,6 +243,8 @@ uint64_t private_ports_advance(struct agent *agent)
 {
     struct private_ports *self = &agent->private_ports;
 
+    if (!self->has_written_bridges && self->directory != NULL)
+        update_bridges(self);
     if (self->is_outdated && self->is_known)
         update_list(agent);
     if (self->is_outdated && self->is_known)

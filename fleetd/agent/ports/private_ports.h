@@ -22,6 +22,8 @@ struct private_ports {
     struct name_set machines;                 /* Their addresses. */
     uint64_t machines_digest;
 
+    bool has_written_bridges; /* PORTS_BRIDGE_LIST has those of 'entries'. */
+
     bool is_outdated;    /* The list must be written again. */
     char *version;       /* The first line of the list; NULL: there is no list. */
     bool has_entries;    /* The list has more than this line. */
@@ -49,7 +51,7 @@ bool private_ports_exist(const struct agent *agent);
  * of this module. */
 int private_ports_check(const struct agent *agent, const char **ret_error);
 
-/* Writes the list, and watches fleet-ports. Returns when to call it again. */
+/* Writes the lists, and watches fleet-ports. Returns when to call it again. */
 uint64_t private_ports_advance(struct agent *agent);
 
 /* The message borrows its text. */

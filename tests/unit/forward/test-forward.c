@@ -228,6 +228,22 @@ static void test_targets_of_packets(void **state)
     assert_false(packet_target(packet, 40, target));
 }
 
+static void test_only_named_bridges_reach_private_ports(void **state)
+{
+    const struct network network = network_of("10.96.0.0/16");
+    char *names[] = {"shop0", "*", "a\"b", "a-name-that-is-too-long"};
+    _cleanup_(freep) char *table = rules_begin(&network),
+                          *set = rules_set_bridges(
+                              &network, &(struct strlist){.items = names, .count = ARRAY_SIZE(names)});
+
+    assert_non_null(strstr(table,
+                           "flush chain ip fleet private; add rule ip fleet private meta iif 0 return; "
+                           "add rule ip fleet private iifname \"podman*\" return; "
+                           "add rule ip fleet private iifname @bridges return; "
+                           "add rule ip fleet private drop; "));
+    assert_string_equal(set, "flush set ip fleet bridges; add element ip fleet bridges { \"shop0\" }");
+}
+
 static void test_private_ports_change_by_their_difference(void **state)
 {
     _cleanup_(strlist_done) struct strlist old = {0}, new = {0};
@@ -256,6 +272,7 @@ int main(void)
         cmocka_unit_test(test_each_instance_is_listed_once),
         cmocka_unit_test(test_served_addresses_are_found_again),
         cmocka_unit_test(test_targets_of_packets),
+        cmocka_unit_test(test_only_named_bridges_reach_private_ports),
         cmocka_unit_test(test_private_ports_change_by_their_difference),
     };
 
