@@ -43,6 +43,7 @@ units_libunits_a_SOURCES = \
 	units/quadlet/ports.c units/quadlet/ports.h \
 	units/quadlet/quadlet.c units/quadlet/quadlet.h \
 	units/quadlet/rules.c units/quadlet/rules.h \
+	units/quadlet/shipped_mounts.c units/quadlet/shipped_mounts.h \
 	units/quadlet/values.c units/quadlet/values.h \
 	units/quadlet/version.c units/quadlet/version.h \
 	units/quadlet/warnings.c units/quadlet/warnings.h \

@@ -13,6 +13,7 @@
 #include "units/name.h"
 #include "units/quadlet/check.h"
 #include "units/quadlet/quadlet.h"
+#include "units/quadlet/shipped_mounts.h"
 #include "units/slips.h"
 #include "units/xfleet.h"
 
@@ -67,6 +68,11 @@ static void note_slips(const struct reader *rd, const char *name, const struct u
 {
     _cleanup_(unit_warnings_done) struct unit_warnings slips = {0};
 
+    if (shipped_mounts_has_device(file))
+        unit_warnings_add(&slips, 0,
+                          xstrdup("a container could change the unit's files through Device=, so fleet runs "
+                                  "it with a read-only mount"),
+                          xstrdup("mount the path itself, with the option ro"));
     for (size_t i = 0; i < file->count; i++)
         slips_find_in_option(&file->options[i], &slips);
     for (size_t i = 0; i < slips.count; i++)

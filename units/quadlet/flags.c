@@ -28,8 +28,7 @@ static const char *long_name(const char *name)
     return name;
 }
 
-/* Appends the flag in 'word'. Returns whether 'next' is its value. */
-static bool read_flag(const char *word, const char *next, struct strlist *ret)
+bool quadlet_read_flag(const char *word, const char *next, struct strlist *ret)
 {
     const bool is_long = word[1] == '-';
     const char *start = word + 1 + (is_long ? 1 : strspn(word + 1, SWITCH_LETTERS));
@@ -52,7 +51,7 @@ static void read_flags(const struct strlist *words, size_t first, struct strlist
         const char *word = words->items[i];
 
         if (word[0] == '-')
-            i += read_flag(word, i + 1 < words->count ? words->items[i + 1] : "", ret);
+            i += quadlet_read_flag(word, i + 1 < words->count ? words->items[i + 1] : "", ret);
         else if (word[0] != '$' || word[1] == '{')
             return;
     }

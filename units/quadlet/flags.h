@@ -8,6 +8,9 @@
 #include "base/str.h"
 #include "units/file.h"
 
+/* Appends the flag in 'word', which begins with "-". Returns whether 'next' is its value. */
+bool quadlet_read_flag(const char *word, const char *next, struct strlist *ret);
+
 /* Appends the flags of a service that the generator has made. %n, %N, %p and %i are replaced for 'unit'. */
 void quadlet_generated_flags(const struct unit_file *service, const char *unit, struct strlist *ret);
 

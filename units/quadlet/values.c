@@ -40,6 +40,31 @@ void quadlet_split(const struct unit_option *option, struct strlist *ret)
         strlist_take(ret, xstrndup(start, (size_t)(end - start)));
 }
 
+static void add_word(struct strbuf *line, const char *word)
+{
+    strbuf_add(line, line->size > 0 ? " \"" : "\"");
+    for (const char *p = word; *p != '\0'; p++) {
+        if (*p == '"' || *p == '\\' || (unsigned char)*p < ' ')
+            strbuf_addf(line, "\\x%02x", (unsigned)*p);
+        else
+            strbuf_add_bytes(line, p, 1);
+    }
+    strbuf_add(line, "\"");
+}
+
+char *quadlet_join(const struct unit_option *option, const struct strlist *values)
+{
+    struct strbuf line = {0};
+
+    for (size_t i = 0; i < values->count; i++) {
+        if (has_words(option))
+            add_word(&line, values->items[i]);
+        else
+            strbuf_add(&line, values->items[i]);
+    }
+    return strbuf_take(&line);
+}
+
 void quadlet_list(const struct unit_file *file, const char *section, const char *name, struct strlist *ret)
 {
     UNIT_OPTION_FOREACH (option, file, section, name) {
@@ -217,22 +242,9 @@ char *quadlet_relative_path(const struct unit_option *option, const char *value)
     return start != NULL ? xstrndup(start, size) : NULL;
 }
 
-static void add_word(struct strbuf *line, const char *word)
-{
-    strbuf_add(line, line->size > 0 ? " \"" : "\"");
-    for (const char *p = word; *p != '\0'; p++) {
-        if (*p == '"' || *p == '\\' || (unsigned char)*p < ' ')
-            strbuf_addf(line, "\\x%02x", (unsigned)*p);
-        else
-            strbuf_add_bytes(line, p, 1);
-    }
-    strbuf_add(line, "\"");
-}
-
 char *quadlet_anchor_paths(const struct unit_option *option)
 {
-    _cleanup_(strlist_done) struct strlist values = {0};
-    _cleanup_(strbuf_done) struct strbuf line = {0};
+    _cleanup_(strlist_done) struct strlist values = {0}, anchored = {0};
     bool changed = false;
 
     quadlet_split(option, &values);
@@ -240,18 +252,13 @@ char *quadlet_anchor_paths(const struct unit_option *option)
         const char *value = values.items[i];
         size_t size;
         const char *start = find_relative(option, value, &size);
-        _cleanup_(freep) char *anchored = start != NULL
-                                              ? xasprintf("%.*s%%Y/%s", (int)(start - value), value,
-                                                          start + (str_has_prefix(start, "./") ? 2 : 0))
-                                              : xstrdup(value);
 
+        strlist_take(&anchored, start != NULL ? xasprintf("%.*s%%Y/%s", (int)(start - value), value,
+                                                          start + (str_has_prefix(start, "./") ? 2 : 0))
+                                              : xstrdup(value));
         changed = changed || start != NULL;
-        if (has_words(option))
-            add_word(&line, anchored);
-        else
-            strbuf_add(&line, anchored);
     }
-    return changed ? strbuf_take(&line) : NULL;
+    return changed ? quadlet_join(option, &anchored) : NULL;
 }
 
 /* ---- images ---- */

@@ -13,6 +13,9 @@
  * whole line without its outer quotes. An empty line has none. */
 void quadlet_split(const struct unit_option *option, struct strlist *ret);
 
+/* The line that has these values of the option. The caller owns it. */
+char *quadlet_join(const struct unit_option *option, const struct strlist *values);
+
 /* The values of all lines of an option since the last empty one. */
 void quadlet_list(const struct unit_file *file, const char *section, const char *name, struct strlist *ret);
 

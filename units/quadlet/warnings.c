@@ -11,6 +11,7 @@
 #include "units/options.h"
 #include "units/quadlet/ports.h"
 #include "units/quadlet/rules.h"
+#include "units/quadlet/shipped_mounts.h"
 #include "units/systemd_option.h"
 #include "units/text.h"
 
@@ -315,6 +316,16 @@ static void check_home(struct finder *f)
          "use named volumes for data, and relative paths for files beside the unit");
 }
 
+static void on_corrected(const struct unit_option *option, const char *line, void *warnings)
+{
+    unit_warnings_add(warnings, option->line,
+                      xasprintf("%s= would let the container change the unit's files or their owner, so "
+                                "fleet runs it as %s=%.300s",
+                                option->name, option->name, line),
+                      xstrdup("write that instead: every user can read these files, and data belongs in a "
+                              "named volume"));
+}
+
 void quadlet_warnings_find(const struct unit_file *file, struct unit_warnings *ret)
 {
     _cleanup_(requirements_freep) struct requirements *r =
@@ -329,4 +340,6 @@ void quadlet_warnings_find(const struct unit_file *file, struct unit_warnings *r
         check_key(&f);
         check_values(&f);
     }
+    if (r != NULL)
+        shipped_mounts_correct(file, &(struct strlist){0}, on_corrected, ret);
 }

@@ -14,6 +14,7 @@
 #include "fleetd/agent/containers/disk.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/service.h"
+#include "fleetd/agent/local_unit.h"
 #include "units/exec_line.h"
 
 #define DONE_FILE      "done" /* The generator has succeeded in this directory. */
@@ -73,7 +74,7 @@ static void list_hosts(const struct preparation *p, struct strlist *ret)
     }
 }
 
-static int make_input(const struct preparation *p, const struct container_state *state,
+static int make_input(const struct preparation *p, const struct container_state *state, bool keeps_mounts,
                       struct generator_input *ret, struct err *err)
 {
     const struct quadlet *quadlet = p->requirements->quadlet;
@@ -90,6 +91,7 @@ static int make_input(const struct preparation *p, const struct container_state 
         .variables = p->assignment->environment,
         .hosts = &hosts,
         .secrets = &state->secrets,
+        .keeps_mounts = keeps_mounts,
     };
     int r = 0;
 
@@ -108,12 +110,27 @@ static int make_input(const struct preparation *p, const struct container_state 
     return r;
 }
 
+/* Whether the unit is running with the input that fleet 3.0 has made, and is not to be restarted. Corrected
+ * mounts would restart it outside of a rollout, even for a new Description=. */
+static bool goes_on_with(const struct preparation *p, const struct generator_input *input)
+{
+    const struct local_unit *unit = agent_find(p->agent, p->name);
+    _cleanup_(freep) char *token = xasprintf(CONTAINER_STEP ":" NOTE_GENERATED "%s", input->key);
+
+    return unit != NULL && strlist_has(revision_tokens(unit->written), token) && agent_unit_is_up(unit) &&
+           p->assignment->restart <= unit->record.asked;
+}
+
 /* A later assignment of the revision can have other variables, addresses or credentials. */
 static int update_input(struct preparation *p, struct container_state *state, struct err *err)
 {
     struct generator_input input = {0};
-    const int r = make_input(p, state, &input, err);
+    int r = make_input(p, state, true, &input, err);
 
+    if (r >= 0 && !goes_on_with(p, &input)) {
+        generator_input_done(&input);
+        r = make_input(p, state, false, &input, err);
+    }
     if (r < 0)
         return r;
     if (!streq(input.key, state->input.key)) {

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "units/name.h"
 #include "units/quadlet/ports.h"
+#include "units/quadlet/shipped_mounts.h"
 #include "units/quadlet/version.h"
 #include "units/xfleet.h"
 
@@ -146,14 +147,25 @@ static bool has_default_isolation(const struct unit_file *network, const char *t
            strstr(text, "--driver") == NULL && strstr(text, "-d ") == NULL;
 }
 
+/* Podman's name of a network or volume. The caller owns it. */
+static char *resource_name(const struct quadlet_companion *companion, const struct unit_file *from)
+{
+    const char *section = quadlet_section(companion->kind);
+    _cleanup_(freep) char *named = companion_name(companion, "@", companion->instance),
+                          *service = quadlet_service_name(named, from), *name = plain_name(companion),
+                          *stem = stem_of(name), *option = xasprintf("%sName", section),
+                          *own = quadlet_last(from, section, option);
+
+    return own[0] != '\0' ? unit_name_expand(service, own) : xasprintf("systemd-%s", stem);
+}
+
 static int add_resource(struct generator_input *input, const struct quadlet_companion *companion,
                         const struct unit_file *from, struct err *err)
 {
     const char *section = quadlet_section(companion->kind);
     _cleanup_(freep) char *named = companion_name(companion, "@", companion->instance),
-                          *name = plain_name(companion), *stem = stem_of(name),
-                          *name_option = xasprintf("%sName", section),
-                          *own = quadlet_last(from, section, name_option), *properties = NULL;
+                          *name = plain_name(companion), *name_option = xasprintf("%sName", section),
+                          *properties = NULL;
     _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
     struct input_file *added = add_file(input, name, NULL);
 
@@ -161,8 +173,7 @@ static int add_resource(struct generator_input *input, const struct quadlet_comp
     added->source = xstrdup(companion->file);
     added->service = quadlet_service_name(name, NULL);
     added->own_service = quadlet_service_name(named, from);
-    added->resource =
-        own[0] != '\0' ? unit_name_expand(added->own_service, own) : xasprintf("systemd-%s", stem);
+    added->resource = resource_name(companion, from);
     for (size_t i = 0; i < from->count; i++) {
         const struct unit_option *option = &from->options[i];
         _cleanup_(freep) char *value = xfleet_join_lines(option->value);
@@ -251,6 +262,27 @@ static void copy_option(struct unit_file *to, const struct input_request *reques
     /* An empty line resets the list, with fleet's own file in it. */
     if (streq(option->section, "Container") && streq(option->name, "EnvironmentFile") && line[0] == '\0')
         unit_file_add(to, "Container", "EnvironmentFile", VARIABLES_FILE);
+}
+
+static void on_corrected(const struct unit_option *option, const char *line, void *data)
+{
+    struct unit_option *own = (struct unit_option *)option; /* It is of add_unit()'s copy. */
+
+    free(own->value);
+    own->value = xstrdup(line);
+}
+
+static void correct_mounts(struct unit_file *file, const struct input_request *request)
+{
+    const struct quadlet *quadlet = request->requirements->quadlet;
+    _cleanup_(strlist_done) struct strlist volumes = {0};
+
+    for (size_t i = 0; i < quadlet->companion_count; i++)
+        if (shipped_mounts_has_device(request->companions[i])) {
+            strlist_take(&volumes, plain_name(&quadlet->companions[i]));
+            strlist_take(&volumes, resource_name(&quadlet->companions[i], request->companions[i]));
+        }
+    shipped_mounts_correct(file, &volumes, on_corrected, NULL);
 }
 
 static void publish_private_ports(struct unit_file *file, const struct service_rules *rules,
@@ -378,6 +410,8 @@ static int add_unit(struct generator_input *input, const struct input_request *r
     for (size_t i = 0; i < request->file->count; i++)
         if (generator_reads_section(request->file->options[i].section))
             copy_option(file, request, &request->file->options[i]);
+    if (!request->keeps_mounts)
+        correct_mounts(file, request);
     if (quadlet->kind == QUADLET_CONTAINER) {
         complete_container(file, request);
     } else {

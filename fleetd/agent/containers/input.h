@@ -23,6 +23,7 @@ struct input_request {
     const char *variables;         /* Of Needs=, a line for each; may be NULL. */
     const struct strlist *hosts;   /* Values for AddHost=. */
     const struct strlist *secrets; /* "NAME=PODMAN-NAME" for each Secret= that is a credential. */
+    bool keeps_mounts; /* Makes the input of fleet 3.0, without the corrections of shipped_mounts.h. */
 };
 
 struct input_file {

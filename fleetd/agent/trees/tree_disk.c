@@ -74,6 +74,12 @@ static int create(const char *path, mode_t mode)
     return fd < 0 || fchmod(fd, mode) < 0 ? -errno : TAKE_FD(fd);
 }
 
+/* Whether only this process' user can change the file. */
+static bool is_own(const struct stat *st)
+{
+    return st->st_uid == geteuid() && (st->st_mode & (S_IWGRP | S_IWOTH)) == 0;
+}
+
 static bool is_intact(const char *path, const struct manifest_entry *entry)
 {
     _cleanup_(freep) uint8_t *buffer = xmalloc(READ_SIZE);
@@ -84,7 +90,8 @@ static bool is_intact(const char *path, const struct manifest_entry *entry)
     struct stat st;
     ssize_t n;
 
-    if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) ||
+    if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) || !is_own(&st) ||
+        (st.st_mode & (S_ISUID | S_ISGID)) != 0 ||
         (entry->kind == MANIFEST_PROGRAM && (st.st_mode & S_IXUSR) == 0))
         return false;
     sha256_init(&context);
@@ -114,7 +121,7 @@ uint64_t tree_disk_stamp(const char *directory, const char *hash, const struct m
 
         stamp *= 31;
         if (lstat(path, &st) == 0)
-            stamp += st.st_ino + st.st_mode + (uint64_t)st.st_size +
+            stamp += st.st_ino + st.st_mode + st.st_uid + (uint64_t)st.st_size +
                      (uint64_t)st.st_mtim.tv_sec * 1000000000 + (uint64_t)st.st_mtim.tv_nsec;
     }
     return stamp;
@@ -131,7 +138,7 @@ static int make_parents(char *path, size_t start)
         *slash = '\0';
         if (slash == path + start || lstat(path, &st) < 0)
             r = file_make_directory(path);
-        else if (!S_ISDIR(st.st_mode) || st.st_uid != geteuid() || (st.st_mode & (S_IWGRP | S_IWOTH)) != 0)
+        else if (!S_ISDIR(st.st_mode) || !is_own(&st))
             r = -EPERM;
         *slash = '/';
     }

@@ -21,7 +21,8 @@
 
 bool tree_disk_has(const char *directory, const char *hash);
 
-/* A number that changes if one of the tree's files is written, replaced or removed. Reads no bytes. */
+/* A number that changes if one of the tree's files is written, replaced, removed or given away. Reads no
+ * bytes. */
 uint64_t tree_disk_stamp(const char *directory, const char *hash, const struct manifest *manifest);
 
 /* Slow. Writes the tree, syncs it, and gives it its name. If it exists, replaces the files that differ.

@@ -101,6 +101,35 @@ static void the_image_is_pinned_and_never_updated_by_podman(void **state)
     assert_has(job.files[0].text, "Pull=missing\n");
 }
 
+static void no_mount_changes_a_shipped_file(void **state)
+{
+    static const char *const cases[][2] = {
+        {"Volume=./a:/a:ro,U", "Volume=%Y/a:/a:ro\n"},
+        {"Volume=\"%Y/a b:/a:U,z,O\"", "Volume=%Y/a b:/a:z,O\n"},
+        {"Volume=v:/a:O,upperdir=%Y/u,workdir=/w", "Volume=v:/a:O\n"},
+        {"Volume=v:/a:U\nVolume=/srv:/b:U\nVolume=/c", "Volume=v:/a:U\nVolume=/srv:/b:U\nVolume=/c\n"},
+        {"Mount=type=bind,src=./a,dst=/a,U,ro=true", "Mount=\"type=bind,src=%Y/a,dst=/a,ro=true\"\n"},
+        {"Mount=type=glob,chown=true,source=%Y/*,rw=false", "Mount=\"type=glob,source=%Y/*,rw=false\"\n"},
+        {"Mount='type=bind,\"src=%Y/a\",\"U\"'", "Mount=\"type=bind,\\x22src=%Y/a\\x22,ro\"\n"},
+        {"PodmanArgs=-tv%Y/a:/a:rw --volume=%Y/b:/b",
+         "PodmanArgs=\"-tv%Y/a:/a:ro\" \"--volume=%Y/b:/b:ro\"\n"},
+        {"PodmanArgs=--mount\nPodmanArgs=type=bind,src=%Y/a,ro=false", "\"type=bind,src=%Y/a,ro\"\n"},
+        {"PodmanArgs=-v ./a:/a\n[Service]\nWorkingDirectory=%Y", "PodmanArgs=\"-v\" \"./a:/a:ro\"\n"},
+        {"PodmanArgs=-v ./a:/a --env %Y/a:/a -- -", "PodmanArgs=-v ./a:/a --env %Y/a:/a -- -\n"},
+        {"Rootfs=%Y/root", "Rootfs=%Y/root:O\n"},
+    };
+    INPUT(bound, .text = WEB "Volume=a.volume:/a\nVolume=systemd-a:/b:U\n",
+          .companions = {"[Volume]\nDevice=%Y/a\nOptions=bind,rw\n"});
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *text = xasprintf("%s%s\n", WEB, cases[i][0]);
+        INPUT(input, .text = text);
+
+        assert_has(input.files[0].text, cases[i][1]);
+    }
+    assert_has(bound.files[0].text, "Volume=a.volume:/a:ro\nVolume=systemd-a:/b:ro\n");
+}
+
 static void only_what_is_translated_changes_the_key(void **state)
 {
     INPUT(plain, .text = WEB);
@@ -469,6 +498,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_image_is_pinned_and_never_updated_by_podman),
+        cmocka_unit_test(no_mount_changes_a_shipped_file),
         cmocka_unit_test(only_what_is_translated_changes_the_key),
         cmocka_unit_test(a_reset_of_the_environment_files_keeps_fleets_variables),
         cmocka_unit_test(older_generators_get_flags),

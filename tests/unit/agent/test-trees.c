@@ -260,6 +260,27 @@ static void test_a_changed_tree_is_repaired_in_place(void **state)
     tree_request_release(one);
 }
 
+static void test_a_file_that_others_can_change_is_replaced(void **state)
+{
+    struct world *world = *state;
+    const struct sample *sample = &world->samples[0];
+    struct tree_request *one = request(world, sample);
+    _cleanup_(freep) char *path = xasprintf("%s/%s/bin/web", world->directory, sample->hash);
+
+    deliver_program(world);
+    for (unsigned i = 0; i < (geteuid() == 0 ? 3u : 2u); i++) {
+        assert_int_equal(i == 2 ? chown(path, 1000, 1000) : chmod(path, i == 0 ? 0757 : 04755), 0);
+        tree_request_release(one);
+        assert_false(trees_restore(world->trees, sample->hash));
+        one = request(world, sample);
+        deliver_program(world);
+        assert_status(one, TREE_READY, NULL);
+        assert_int_equal(stat_of(world, sample->hash, "bin/web").st_mode, S_IFREG | 0755);
+        assert_int_equal(stat_of(world, sample->hash, "bin/web").st_uid, geteuid());
+    }
+    tree_request_release(one);
+}
+
 static void test_a_repair_follows_no_link(void **state)
 {
     struct world *world = *state;
@@ -365,6 +386,7 @@ int main(void)
         TEST(test_a_changed_program_is_not_passed_on_to_the_next_tree),
         TEST(test_a_source_that_is_away_fails_no_rollout),
         TEST(test_a_changed_tree_is_repaired_in_place),
+        TEST(test_a_file_that_others_can_change_is_replaced),
         TEST(test_a_repair_follows_no_link),
         TEST(test_failures),
         TEST(test_a_new_leader_is_asked_again),

@@ -307,6 +307,8 @@ static void test_warnings(void **state)
         {"Volume=%h/a:/a\nVolume=%h/b:/b", "%h is /root"},
         {"Volume=/srv/web:/data", "StateDirectory=NAME"},
         {"Volume=%S/web:/data\n[Service]\nStateDirectory=web", ""},
+        {"Volume=./conf:/c:ro,U", "fleet runs it as Volume=./conf:/c:ro:"},
+        {"Mount=type=bind,src=./conf,dst=/c,ro", ""},
         {"Volume=/run/fleet.sock:/s", "control the cluster"},
         {"Environment=A=1 PASSWORD=${PASSWORD}", "${PASSWORD} is not set"},
         {"Environment=A=${X} B=$${Y} C=${PORT} D=${DB_SERVICE_HOST}\n[Service]\nEnvironment=X=1", ""},
