@@ -162,8 +162,10 @@ static struct plan_denial denied_in_trial(const void *data, const struct require
         !scope_admits(&trial->change->only_on, machine, stays))
         return (struct plan_denial){.credential = trial->change->name};
     registry_credentials_for(trial->registry, &requirements->credentials, &needed);
+    registry_list_prefixes(trial->registry, &needed);
     for (size_t i = 0; i < needed.count; i++)
         if (!streq(needed.items[i]->name, trial->change->name) &&
+            credential_uses_have(&requirements->credentials, needed.items[i]->name) &&
             !scope_admits(&needed.items[i]->only_on, machine, stays))
             return (struct plan_denial){.credential = needed.items[i]->name};
     return (struct plan_denial){0};

@@ -766,6 +766,19 @@ static void test_refused_prefixes(void **state)
     assert_has(world, "web.service would be stopped");
 }
 
+static void test_a_limit_stops_no_unit_of_a_prefix(void **state)
+{
+    struct world *world = *state;
+
+    assert_int_equal(limit(world, "shop.*", SCOPE(ID_A)), 200);
+    set(world, "shop.key", SECRET, "");
+    set(world, "db", SECRET, "");
+    apply(world, "web.service", USES("db") USES("shop.key"));
+    place(world, "web.service", ID_A);
+    set_as(world, PKI_ROLE_ADMIN, "db", SECRET, ONLY_ON(ID_B));
+    assert_error(world, 400, "web.service would be stopped");
+}
+
 static void test_the_entries_of_a_prefix_lapse(void **state)
 {
     struct world *world = *state;
@@ -826,6 +839,7 @@ int main(void)
         CASE(test_a_prefix_limits_later_names),
         CASE(test_a_prefix_binds_units_before_there_is_a_value),
         CASE(test_refused_prefixes),
+        CASE(test_a_limit_stops_no_unit_of_a_prefix),
         CASE(test_the_entries_of_a_prefix_lapse),
         CASE(test_a_prefix_needs_its_level),
     };
