@@ -229,7 +229,7 @@ def test_a_template_with_files_and_credentials(cluster: Cluster) -> None:
 
 @lab_test(tier="long")
 def test_a_preparation_gets_the_credentials_of_its_revision(cluster: Cluster) -> None:
-    client = cluster.hosts[0]
+    other, client = cluster.hosts[0], cluster.hosts[2]
     here = {"MachineID": client.machine_id}
     set_up(cluster)
     put(cluster, "registry", "one")
@@ -241,7 +241,13 @@ def test_a_preparation_gets_the_credentials_of_its_revision(cluster: Cluster) ->
     # The machine that waits for a credential of the next revision hears that it is set.
     cluster.ctl(client, "apply", reader(client, "app.service", {}, here))
     cluster.ctl(client, "remove-credential", "registry")
-    cluster.ctl(client, "rollback", "--no-block", "app.service")
+    refused = cluster.ctl(client, "rollback", "app.service", check=False)
+    assert refused.returncode == 1 and "credential registry" in refused.stderr, refused
+    put(cluster, "registry", "one")
+    client.systemctl("stop", "fleetd")
+    cluster.ctl(other, "rollback", "--no-block", "app.service")
+    cluster.ctl(other, "remove-credential", "--force", "registry")
+    client.systemctl("start", "fleetd")
     wait_until(lambda: cluster.ctl(client, "status", "app.service", check=False).stdout, 20, "the rollout to wait",
                accept=lambda text: "credential registry" in text)
     put(cluster, "registry", "two", "--no-restart")
