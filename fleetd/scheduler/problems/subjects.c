@@ -173,7 +173,6 @@ void problems_free(struct problems *problems)
     for (size_t type = 0; type < SUBJECT_TYPE_COUNT; type++)
         NAME_MAP_FOREACH (struct subject, subject, &problems->subjects[type])
             subject_free(problems, subject);
-    conflicts_done(&problems->conflicts);
     name_set_done(&problems->missing_files);
     free(problems);
 }

@@ -138,6 +138,7 @@ void scheduler_init_problems(struct scheduler *scheduler)
 
 void scheduler_forget_problems(struct scheduler *scheduler)
 {
+    conflicts_done(&scheduler->problems->conflicts);
     problems_free(scheduler->problems);
 }
 
