@@ -110,14 +110,17 @@ static bool has_name(const struct batch *batch, const struct directory *director
            match_repository(batch, directory, set) != REPOSITORY_OTHER;
 }
 
-/* Whether a directory outside git is the set's directory at a new path. Only the last name and the units can
- * show that, so it may either add units or lack some. */
+/* Whether the directory is the set's under a new name. Outside git, at a new path, only the last name and the
+ * units can show that, so it may either add units or lack some. */
 static bool is_copy(const struct batch *batch, const struct directory *directory, uint64_t set)
 {
     char id[REGISTRY_SET_KEY_SIZE];
     struct overlap overlap;
     const char *former;
 
+    /* "git init" gives the directory another name, but the computer and the path stay. */
+    if (directory->origin != NULL && (uint32_t)set == hash_name(directory->origin))
+        return match_repository(batch, directory, set) != REPOSITORY_OTHER;
     if (directory->name[0] != '/')
         return false;
     overlap = overlap_of(batch, directory, set);

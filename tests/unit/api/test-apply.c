@@ -568,6 +568,18 @@ static void only_a_clone_prunes(void **state)
 
 #define FROM(origin, marks) ",\"origins\":[\"" origin "\"],\"repositories\":[\"" marks "\"]"
 
+static void a_directory_stays_its_application_when_it_comes_under_git(void **state)
+{
+    struct world *world = *state;
+
+    apply_folder(world, "/desk/shop", "db web old", "/bin/a", FROM("pc:/desk/shop", ""));
+    apply_folder(world, "./shop", "db web new", "/bin/b", PRUNE FROM("pc:/desk/shop", "C1 R2"));
+    assert_lacks(world, "takes it over");
+    assert_null(registry_unit(world->registry, "old.service"));
+    apply_folder(world, "/desk/shop", "db web new", "/bin/c", FROM("pc:/desk/shop", ""));
+    assert_lacks(world, "takes it over");
+}
+
 static void a_doubtful_repository_prunes_nothing(void **state)
 {
     static const char *const firsts[] = {FROM("pc", ""), FROM("pc", "C1 P1"), FROM("pc", "C2 P2")};
@@ -956,6 +968,7 @@ int main(void)
         ROLLOUT_TEST(a_folder_prunes_nothing_of_another_one),
         ROLLOUT_TEST(taken_units_are_named),
         ROLLOUT_TEST(only_a_clone_prunes),
+        ROLLOUT_TEST(a_directory_stays_its_application_when_it_comes_under_git),
         ROLLOUT_TEST(a_doubtful_repository_prunes_nothing),
         ROLLOUT_TEST(a_pipeline_prunes_its_own_units),
         ROLLOUT_TEST(a_fork_at_the_same_path_prunes_nothing),
