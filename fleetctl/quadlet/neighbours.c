@@ -81,6 +81,16 @@ static void check_name(const struct apply_file *file, json_t *owners)
         json_object_set_new_nocheck(owners, name, json_string_nocheck(local_file_name(file->local->path)));
 }
 
+/* Whether the cluster brings the unit to the other's machine: it is its timer, or a template without
+ * replicas. */
+static bool is_placed_by(const struct apply_file *file, const struct apply_file *other)
+{
+    _cleanup_(freep) char *activated = instances_activated(file->local->file, file->name);
+
+    return (activated != NULL && streq(activated, other->name)) ||
+           (unit_name_is_template(file->name) && !local_file_has_replicas(file->local));
+}
+
 static void check_required(const struct apply_files *files, struct peer_graph *graph,
                            const struct apply_file *file)
 {
@@ -96,21 +106,12 @@ static void check_required(const struct apply_files *files, struct peer_graph *g
         _cleanup_(requirements_freep) struct requirements *r =
             other != NULL ? requirements_new(other->local->file, other->name) : NULL;
 
-        if (other != NULL && !r->job.run_once && advise_tie(files, graph, file, other))
+        if (other != NULL && !r->job.run_once && !is_placed_by(file, other) && !is_placed_by(other, file) &&
+            advise_tie(files, graph, file, other))
             print_warning("%s: it requires %s, and does not start on a machine without it: add "
                           "MachineOf=%s to [X-Fleet], or use Announce= and Needs= instead",
                           file->local->path, other->name, other->name);
     }
-}
-
-/* Whether the cluster brings the unit to the other's machine: it is its timer, or a template without
- * replicas. */
-static bool is_placed_by(const struct apply_file *file, const struct apply_file *other)
-{
-    _cleanup_(freep) char *activated = instances_activated(file->local->file, file->name);
-
-    return (activated != NULL && streq(activated, other->name)) ||
-           (unit_name_is_template(file->name) && !local_file_has_replicas(file->local));
 }
 
 /* systemd passes a stop, restart or reload on only to the units of its own host. */
@@ -162,6 +163,7 @@ void neighbours_warn(const struct apply_files *files, struct peer_graph *graph)
         check_instances(files, file);
         for (size_t j = 0; j < file->local->file->count; j++)
             check_group(files, graph, file, &file->local->file->options[j]);
+        check_required(files, graph, file);
         if (quadlet == NULL)
             continue;
         for (size_t j = 0; j < quadlet->mount_count; j++) {
@@ -171,7 +173,6 @@ void neighbours_warn(const struct apply_files *files, struct peer_graph *graph)
             if (thing != NULL)
                 check_shared(files, graph, file, thing, firsts);
         }
-        check_required(files, graph, file);
         check_name(file, owners);
     }
 }

@@ -140,6 +140,14 @@ def test_what_is_left_out_or_relies_on_one_host_is_named(b: Bench) -> None:
     applied(b, {**files, "b.container.d/a.conf": "[X-Fleet]\nMachineOf=a.container\n"})
 
 
+def test_every_type_of_unit_is_warned_of_a_required_unit_elsewhere(b: Bench) -> None:
+    for name, text in (("k.target", ""), ("k.service", "[Service]\nExecStart=/bin/true\n")):
+        given(b, {name: "[Unit]\nRequires=kdb.service\n" + text, "kdb.container": WEB})
+        b.expect(["verify", "--fatal-warnings", "d"], 1, None, [f"{name}: it requires kdb.service"])
+        given(b, {name: "[Unit]\nRequires=kdb.service\n" + text + "[X-Fleet]\nMachineOf=kdb.service\n", "kdb.container": WEB})
+        b.expect(["verify", "--fatal-warnings", "d"], 0, None, "")
+
+
 def test_two_containers_with_one_name_get_a_warning(b: Bench) -> None:
     given(b, {"a.container": WEB + "ContainerName=%p\n", "b.container": WEB + "ContainerName=a\n"})
     b.expect(["verify", "d"], 0, None, ["b.container: it has the same ContainerName= as a.container"])
