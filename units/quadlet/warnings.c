@@ -148,7 +148,9 @@ static void check_health(const struct finder *f, const char *value)
         strlist_add(&missing, "Notify=healthy");
     if (action[0] == '\0' || streq(action, "none"))
         strlist_add(&missing, "HealthOnFailure=kill");
-    if (restart[0] == '\0' || streq(restart, "no"))
+    if (streq(action, "stop") && !streq(restart, "always")) /* The program may exit with 0 on SIGTERM. */
+        strlist_add(&missing, "Restart=always (in [Service]), or write HealthOnFailure=kill");
+    else if (restart[0] == '\0' || streq(restart, "no"))
         strlist_add(&missing, "Restart=on-failure (in [Service])");
     if (missing.count == 0)
         return;

@@ -216,6 +216,10 @@ static char *ended_text(const struct registry_unit *unit, const struct copy_stat
 {
     static const char what[] = "it has exited or was stopped on its host";
 
+    if (streq(option_of(unit, copy, "Container", "HealthOnFailure"), "stop"))
+        return xasprintf("%s, perhaps because its HealthCmd= has failed; after HealthOnFailure=stop, only "
+                         "Restart=always is sure to restart it",
+                         what);
     if (!systemd_restarts(unit, copy))
         return xasprintf("%s; if it is meant to exit, set Type=oneshot", what);
     return report->details->last_exit[0] != '\0'
