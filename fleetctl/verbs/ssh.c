@@ -91,6 +91,25 @@ static int machine_of_unit(struct ctl *ctl, const char *name, const json_t *unit
                         : refuse(CTL_EXIT_FAILED, "machine %s of unit %s is not known", id, name);
 }
 
+/* A template stands for one of its replicas: a launched one, or else the first. */
+static int machine_of_instance(struct ctl *ctl, const char *name, const json_t *unit, json_t **ret)
+{
+    _cleanup_(json_decrefp) json_t *best = NULL;
+
+    JSON_FOREACH (replica, json_object_get(unit, "replicaUnits")) {
+        _cleanup_(json_decrefp) json_t *next = NULL;
+        const int code = find_unit(ctl, json_string_value(replica) ?: "", &next);
+
+        if (code != CTL_EXIT_DONE)
+            return code;
+        if (streq(ctl_api_text(next, "currentState"), "launched"))
+            return machine_of_unit(ctl, ctl_api_text(next, "name"), next, ret);
+        if (best == NULL)
+            best = TAKE_PTR(next);
+    }
+    return machine_of_unit(ctl, best != NULL ? ctl_api_text(best, "name") : name, best ?: unit, ret);
+}
+
 /* Finds a machine or a unit, without --machine and --unit. */
 static int find_either(struct ctl *ctl, const char *word, json_t **ret)
 {
@@ -106,7 +125,7 @@ static int find_either(struct ctl *ctl, const char *word, json_t **ret)
         return refuse(CTL_EXIT_FAILED, "%s is both a machine and a unit; use --machine=%s or --unit=%s", word,
                       word, word);
     if (unit != NULL)
-        return machine_of_unit(ctl, name, unit, ret);
+        return machine_of_instance(ctl, name, unit, ret);
     if (machine == NULL)
         return refuse(CTL_EXIT_NO_UNIT, "could not find matching unit or machine");
     *ret = TAKE_PTR(machine);
@@ -132,7 +151,7 @@ static int find_target(struct ctl *ctl, const char *word, json_t **ret)
     code = find_unit(ctl, name, &unit);
     if (code == CTL_EXIT_DONE && unit == NULL)
         return refuse(CTL_EXIT_NO_UNIT, "unit does not exist");
-    return code == CTL_EXIT_DONE ? machine_of_unit(ctl, name, unit, ret) : code;
+    return code == CTL_EXIT_DONE ? machine_of_instance(ctl, name, unit, ret) : code;
 }
 
 /* ---- the command ---- */

@@ -397,6 +397,18 @@ def test_ssh_runs_a_command_or_a_shell(b: Bench) -> None:
     assert ssh.calls()[-1] == ["-p", "99", "fd77::1", "--", "echo -n"]
 
 
+def test_ssh_chooses_a_replica_of_a_template(b: Bench) -> None:
+    ssh = prepare_ssh(b)
+    b.fake.add("app@.service", SERVICE, "launched")
+    b.fake.add("app@1.service", SERVICE, "launched")
+    b.fake.add("app@2.service", SERVICE, "launched", machine=A)
+    b.fake.units["app@.service"]["replicaUnits"] = ["app@1.service", "app@2.service"]
+    b.fake.units["app@1.service"]["currentState"] = "inactive"
+    b.fake.units["app@2.service"]["currentState"] = "launched"
+    b.expect(["ssh", "app@", "echo", "hi"], 0, "hi\n", "", env=ssh.env)
+    assert ssh.calls()[-1] == ["10.0.0.1", "--", "echo hi"]
+
+
 def test_ssh_exits_as_the_command_did(b: Bench) -> None:
     ssh = prepare_ssh(b)
     b.expect(["ssh", "web", "exit", "7"], 7, "", "", env=ssh.env)
