@@ -124,7 +124,9 @@ static struct voters find_voters(const struct overview *o)
         if (!streq(ctl_api_text(member, "role"), "voter"))
             continue;
         voters.count++;
-        if ((state[0] != '\0' && !streq(state, "ready")) || ctl_api_flag(member, "unreachable"))
+        /* Just after an election, a voter is "joining" until its session reaches the new leader. */
+        if ((state[0] != '\0' && !streq(state, "ready") && !streq(state, "joining")) ||
+            ctl_api_flag(member, "unreachable"))
             strlist_add(&voters.silent, hostname[0] != '\0' ? hostname : ctl_api_text(member, "address"));
     }
     return voters;

@@ -389,7 +389,8 @@ int voting_hand_over(struct voting *voting, const uint64_t *server_ids, size_t c
         return err_set(err, -EBUSY, "a change of the voters is under way: try again in a moment");
     if (voting->offered_ms != 0 && now - voting->offered_ms < GIVE_AWAY_MS)
         return err_set(err, -EBUSY, "a leadership transfer has just failed: try again in a moment");
-    if (succession_postpones(voting->leader, "the leadership transfer", &voting->postponed_ms))
+    if (succession_postpones(voting->leader, "leadership transfers (a request for one is refused)",
+                             &voting->postponed_ms))
         return err_set(err, -EBUSY,
                        "hosts are still connecting to a voter, so a leadership transfer could let leases "
                        "expire: try again in a moment");

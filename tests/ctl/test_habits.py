@@ -311,6 +311,12 @@ def test_status_of_many_with_an_old_host(b: Bench) -> None:
     b.expect(["status", "a", "b"], 0, ["● a.service", "● b.service"], "")
 
 
+def test_a_voter_that_joins_a_new_leader_is_not_unreachable(b: Bench) -> None:
+    voters = [{"machineID": letter * 32, "hostname": letter, "role": "voter", "state": "joining"} for letter in "abc"]
+    b.fake.on("GET", "/members", json={"voters": 3, "members": [{**voters[0], "state": "ready", "leader": True}, *voters[1:]]})
+    b.expect(["status"], 0, ["Voters: 3 (survives the loss of 1), leader: a\n"], None)
+
+
 def test_status_of_the_cluster(b: Bench) -> None:
     """Under a leader that has no list of problems."""
     b.fake.machines = [{"id": "a" * 32, "hostname": "node1", "state": "ready"},

@@ -20,7 +20,7 @@
 #define NO_LISTENER "nothing listens on it; make the program listen there, or correct Announce="
 #define NO_RULES                                                                                           \
     "Podman's firewall rules do not lead it to the container; run \"podman network reload --all\" on the " \
-    "host"
+    "host, unless all its networks have Internal=true"
 
 /* The port has the same offset in both families. */
 union endpoint {

@@ -158,8 +158,8 @@ int admission_check_alone(struct leader *leader, const struct registry_machine *
         leader->reconnects.refused_ms = now;
     r = err_set(
         err, -EEXIST,
-        "machine id %s is in use by %s (%s), last seen %.1f s ago: was its disk or its /etc/machine-id "
-        "copied? (see machine-id(5)) If it was rebooted, it is admitted after %.1f s",
+        "machine id %s is in use by %s (%s), last seen %.1f s ago. If that host has just rebooted, it is "
+        "admitted after %.1f s; otherwise its disk or its /etc/machine-id was copied (see machine-id(5))",
         known->id, known->hostname, known->public_ip, (double)silent_ms / 1000,
         (double)(wanted_ms - silent_ms) / 1000);
     if (!streq(leader->clone, known->id) || now - leader->clone_ms >= REFUSED_LOG_MS) {
