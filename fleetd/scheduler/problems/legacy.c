@@ -40,6 +40,10 @@ void legacy_add_warnings(const struct registry *registry, const struct registry_
     const unsigned rules = registry_legacy(registry, unit, content);
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     const struct requirements *requirements;
+    /* While a machine has 2.10 or earlier, a new revision gets the earlier meaning, too. */
+    const char *upgrade = registry_level(registry) < FEATURE_LEVEL_SANDBOX
+                              ? "all machines are upgraded or removed (fleetctl list-machines), and then "
+                              : "";
     const char *command, *omitted;
 
     if (rules == 0)
@@ -54,16 +58,19 @@ void legacy_add_warnings(const struct registry *registry, const struct registry_
                                              ? xasprintf("the unit's sandbox, such as %.40s=,", omitted)
                                              : xstrdup("the host's drop-ins");
 
-        strlist_take(to,
-                     xasprintf("ExecPrepare= ignores %s until you apply a changed file; if the command must "
-                               "stay unconfined, write ExecPrepare=+%s",
-                               ignored, shown));
+        strlist_take(
+            to, xasprintf("ExecPrepare= ignores %s until %syou apply a changed file; if the command must "
+                          "stay unconfined, write ExecPrepare=+%s",
+                          ignored, upgrade, shown));
     }
     if ((rules & LEGACY_FILES) && has_large_file(content) &&
         prepare_protects_files(unit->name, file, requirements))
-        strlist_add(to,
-                    "%Y is writable until you apply a change that restarts the service; if it writes there, "
-                    "or mounts for the host, add PrivateMounts=no to [Service]");
+        strlist_take(
+            to,
+            xasprintf(
+                "%%Y is writable until %syou apply a change that restarts the service; if it writes there, "
+                "or mounts for the host, add PrivateMounts=no to [Service]",
+                upgrade));
 }
 
 bool problems_find_legacy(const struct registry *registry, const struct registry_unit *unit,
