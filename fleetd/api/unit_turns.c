@@ -37,12 +37,19 @@ struct api_turn {
     struct api_turn *prev, *next; /* In api->turns_due. */
 };
 
-static void place_join(struct place *place, struct api_turn *turn, const char *unit)
+/* A request has one place in a queue, or it would wait for itself. */
+static void place_join(struct api_turn *turn, const char *unit)
 {
+    struct api_turn_queue *queue = NAME_MAP_ENSURE(&turn->api->turn_queues, unit, struct api_turn_queue);
+    struct place *place = &turn->places[turn->count];
+
+    if (queue->places != NULL && queue->places->prev->turn == turn)
+        return;
+    turn->count++;
     place->turn = turn;
-    place->queue = NAME_MAP_ENSURE(&turn->api->turn_queues, unit, struct api_turn_queue);
-    turn->ahead += place->queue->places != NULL;
-    DL_APPEND(place->queue->places, place);
+    place->queue = queue;
+    turn->ahead += queue->places != NULL;
+    DL_APPEND(queue->places, place);
 }
 
 static void place_leave(struct place *place)
@@ -95,12 +102,11 @@ int api_turn_take(struct api_request *request, const Fleet__ApiRequest *message,
     turn = request->turn = NEW0(struct api_turn);
     turn->api = api;
     turn->request = request;
-    turn->count = units->count;
-    turn->places = xcalloc(turn->count + 1, sizeof *turn->places);
-    for (size_t i = 0; i < turn->count; i++)
-        place_join(&turn->places[i], turn, units->items[i]);
-    if (is_large(api->backend.registry(api->data), units) && !strlist_has(units, API_LARGE_TURN))
-        place_join(&turn->places[turn->count++], turn, API_LARGE_TURN);
+    turn->places = xcalloc(units->count + 1, sizeof *turn->places);
+    for (size_t i = 0; i < units->count; i++)
+        place_join(turn, units->items[i]);
+    if (is_large(api->backend.registry(api->data), units))
+        place_join(turn, API_LARGE_TURN);
     if (turn->ahead == 0)
         return 1;
     if (api->turn_bytes > API_TURN_BYTES_MAX)

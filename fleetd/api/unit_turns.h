@@ -19,8 +19,8 @@
  * A request whose size does not follow from its units adds the name itself. */
 #define API_LARGE_TURN "/large"
 
-/* Joins the queues of 'units'. Returns 1 if the request may be decided now; 0 if it waits, with a copy of
- * 'message'; -ENOSPC if too many requests wait. */
+/* Joins the queues of 'units', which may repeat. Returns 1 if the request may be decided now; 0 if it waits,
+ * with a copy of 'message'; -ENOSPC if too many requests wait. */
 int api_turn_take(struct api_request *request, const Fleet__ApiRequest *message, const struct strlist *units);
 
 /* Whether a request has the turn of this name. */

@@ -363,17 +363,14 @@ static bool take_turn(const struct batch *batch, struct api_request *request,
                       const Fleet__ApiRequest *message)
 {
     _cleanup_(strlist_done) struct strlist units = {0};
-    bool may_cycle = false;
 
-    for (size_t i = 0; i < batch->count; i++) {
+    for (size_t i = 0; i < batch->count && request->turn == NULL; i++) {
         const struct item *item = &batch->items[i];
 
         strlist_add(&units, item->name);
-        may_cycle = may_cycle || api_cycle_is_possible(batch->registry, item->name, item->options);
+        api_add_turns(batch->registry, item->name, item->options, &units);
     }
-    if (may_cycle && !strlist_has(&units, API_CYCLE_TURN)) /* The names are not checked yet. */
-        strlist_add(&units, API_CYCLE_TURN);
-    if (batch->prune && !strlist_has(&units, API_LARGE_TURN))
+    if (batch->prune)
         strlist_add(&units, API_LARGE_TURN);
     return api_request_take_turn(request, message, &units);
 }

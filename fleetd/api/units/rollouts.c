@@ -568,10 +568,23 @@ static int propose(struct api_request *request, const struct wish *wish, const j
     return api_propose(request, &body.base, wish->resumes_group ? on_resumed : on_applied);
 }
 
+static bool take_turn(struct api_request *request, const Fleet__ApiRequest *message, const json_t *units)
+{
+    _cleanup_(strlist_done) struct strlist turns = {0};
+
+    strlist_add(&turns, API_LARGE_TURN);
+    for (size_t i = 0; i < json_array_size(units); i++) {
+        const char *name = json_string_value(json_array_get(units, i)) ?: "";
+
+        strlist_add(&turns, name);
+        api_add_rollback_turns(api_registry(request), name, &turns);
+    }
+    return api_request_take_turn(request, message, &turns);
+}
+
 int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(wish_done) struct wish wish = {0};
-    char *turns[] = {(char *)API_LARGE_TURN, (char *)API_CYCLE_TURN};
     const json_t *units;
     int r = read_wish(message, &wish, &units, err);
 
@@ -579,9 +592,7 @@ int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *mess
         return r;
     if (api_earlier(request) != NULL)
         return api_answer_earlier(request, api_answer_done);
-    if (wish.step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK &&
-        !api_request_take_turn(request, message,
-                               &(struct strlist){.items = turns, .count = ARRAY_SIZE(turns)}))
+    if (wish.step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK && !take_turn(request, message, units))
         return 0;
     wish.reason = make_reason(request, &wish);
     if (wish.resumes_group) {

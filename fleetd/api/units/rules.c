@@ -5,9 +5,12 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "base/alloc.h"
 #include "fleetd/http/json.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/legacy.h"
 #include "raftstore/registry/replicas.h"
@@ -167,25 +170,63 @@ bool api_change_becomes_global(const struct registry_unit *before, const struct 
            after != NULL && after->global;
 }
 
-bool api_cycle_is_possible(const struct registry *registry, const char *name, const json_t *options)
+static void add_turns(const char *name, const struct requirements *r, struct strlist *turns)
+{
+    _cleanup_(strlist_done) struct strlist services = {0};
+
+    if (r->machine_of.count + r->service.known.count + r->service.jobs.count + r->publish.count > 0)
+        strlist_add(turns, "/cycles");
+    strlist_copy(&services, &r->service.known);
+    service_add_names(&r->service, name, &services);
+    for (size_t i = 0; i < services.count; i++)
+        strlist_take(turns, xasprintf("/services/%s", services.items[i]));
+    for (size_t i = 0; i < r->state.written.count; i++) {
+        const char *data = r->state.written.items[i];
+
+        /* A directory overlaps with those below it. */
+        strlist_take(turns, xasprintf("/data/%.*s", (int)strcspn(data, data[0] == '/' ? "" : "/"), data));
+    }
+}
+
+/* As in the checks, the first replica stands for a template. */
+static void add_file_turns(const char *name, const struct unit_file *file, struct strlist *turns)
+{
+    _cleanup_(freep) char *instance = unit_name_is_template(name) ? registry_replica_name(name, 1) : NULL;
+    _cleanup_(requirements_freep) struct requirements *requirements =
+        requirements_new(file, instance ?: name);
+
+    add_turns(name, requirements, turns);
+}
+
+static void add_content_turns(const char *name, const struct registry_content *content, struct strlist *turns)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(content);
+
+    add_file_turns(name, file, turns);
+}
+
+void api_add_turns(const struct registry *registry, const char *name, const json_t *options,
+                   struct strlist *turns)
 {
     _cleanup_(freep) char *template_name =
         registry_unit(registry, name) == NULL ? unit_name_template(name) : NULL;
     const struct registry_unit *template =
         template_name != NULL ? registry_unit(registry, template_name) : NULL;
-    enum xfleet_option option;
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
 
-    for (size_t i = 0; i < json_array_size(options); i++) {
-        const char *key = json_string_value(json_object_get(json_array_get(options, i), "name"));
+    if (json_array_size(options) == 0 && template != NULL)
+        add_content_turns(name, template->content, turns);
+    else if (json_array_size(options) > 0 && unit_name_check(name, NULL) >= 0 &&
+             api_change_read_options(options, &file, NULL) >= 0)
+        add_file_turns(name, file, turns);
+}
 
-        if (key != NULL && xfleet_find(key, &option) &&
-            (option == XFLEET_MACHINE_OF || option == XFLEET_NEEDS || option == XFLEET_PUBLISH))
-            return true;
-    }
-    return template != NULL && template->requirements->machine_of.count +
-                                       template->requirements->service.needs.count +
-                                       template->requirements->service.jobs.count >
-                                   0;
+void api_add_rollback_turns(const struct registry *registry, const char *name, struct strlist *turns)
+{
+    const struct registry_unit *unit = registry_unit(registry, name);
+
+    for (size_t i = 0; unit != NULL && i < unit->revision_count; i++)
+        add_content_turns(name, unit->revisions[i].content, turns);
 }
 
 int api_check_load(const struct registry *registry, const struct scheduler *scheduler, size_t replicas,

@@ -60,11 +60,13 @@ int api_change_check_room(const struct registry *registry, size_t created, size_
  * unit becomes inactive in between, in the same command. */
 bool api_change_becomes_global(const struct registry_unit *before, const struct requirements *after);
 
-/* Whether the unit gets a MachineOf= or Needs=, from 'options' or its template. Two such requests can close a
- * cycle without having a unit in common, so each also takes the turn API_CYCLE_TURN (unit_turns.h). So does a
- * Publish=, because two requests can claim one URL. */
-#define API_CYCLE_TURN "/cycles"
-bool api_cycle_is_possible(const struct registry *registry, const char *name, const json_t *options);
+/* Two requests without a unit in common can close a cycle, claim one URL, or begin to share a service or
+ * data. So each also takes the turns (unit_turns.h) of what its files name. This appends them for a unit that
+ * gets 'options', or its template's file. */
+void api_add_turns(const struct registry *registry, const char *name, const json_t *options,
+                   struct strlist *turns);
+/* The same for a rollback, which may bring any stored revision. */
+void api_add_rollback_turns(const struct registry *registry, const char *name, struct strlist *turns);
 
 /* Refuses a transaction that changes so many replicas that leases could expire during its turn. -E2BIG. */
 int api_check_load(const struct registry *registry, const struct scheduler *scheduler, size_t replicas,

@@ -149,12 +149,14 @@ int api_unit_get(struct api_request *request, struct err *err)
     return api_answer_json(request, json);
 }
 
-static bool take_turn(struct api_request *request, const Fleet__ApiRequest *message, bool may_cycle)
+/* 'options' may be NULL. */
+static bool take_turn(struct api_request *request, const Fleet__ApiRequest *message, const json_t *options)
 {
-    char *names[] = {request->name, (char *)API_CYCLE_TURN};
-    struct strlist units = {.items = names, .count = may_cycle ? 2 : 1};
+    _cleanup_(strlist_done) struct strlist turns = {0};
 
-    return api_request_take_turn(request, message, &units);
+    strlist_add(&turns, request->name);
+    api_add_turns(api_registry(request), request->name, options, &turns);
+    return api_request_take_turn(request, message, &turns);
 }
 
 /* ---- destroying ---- */
@@ -184,7 +186,7 @@ int api_unit_delete(struct api_request *request, const Fleet__ApiRequest *messag
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
     int r;
 
-    if (!take_turn(request, message, false))
+    if (!take_turn(request, message, NULL))
         return 0;
     change.destroy = true;
     request->refused = delete_refused;
@@ -397,7 +399,6 @@ static int put_decide(struct put *put, struct api_request *request, struct err *
 int api_unit_put(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(put_done) struct put put = {0};
-    bool may_cycle;
     int r;
 
     if (!content_type_fits(request, message))
@@ -405,7 +406,6 @@ int api_unit_put(struct api_request *request, const Fleet__ApiRequest *message, 
     r = put_read(&put, request, message, err);
     if (r < 0)
         return r;
-    may_cycle =
-        api_cycle_is_possible(api_registry(request), request->name, json_object_get(put.body, "options"));
-    return take_turn(request, message, may_cycle) ? put_decide(&put, request, err) : 0;
+    return take_turn(request, message, json_object_get(put.body, "options")) ? put_decide(&put, request, err)
+                                                                             : 0;
 }

@@ -15,12 +15,14 @@
 #define STATE(name) RUNS "StateDirectory=" name "\n"
 #define NEWER       "[Service]\nNice=1\n"
 
-enum { FORCE = 1, PRUNE = 2 };
+enum { FORCE = 1, PRUNE = 2, AS_STAGING = 4 };
 
-/* Applies a directory. The further arguments are pairs of a name and a unit file, up to a NULL. */
+/* Applies a directory. The further arguments are pairs of a name and a unit file, up to a NULL. 'status' 0:
+ * the request waits. */
 static void apply(struct world *world, unsigned status, const char *directory, unsigned flags, ...)
 {
-    json_t *units = json_array();
+    json_t *units = json_array(), *body;
+    _cleanup_(freep) char *request = NULL;
     const char *name;
     va_list ap;
 
@@ -34,9 +36,14 @@ static void apply(struct world *world, unsigned status, const char *directory, u
                                         "desiredState", "launched", "options", options_of(text)));
     }
     va_end(ap);
-    ask_json(world, "POST", V1 "/units",
-             json_pack("{s:o, s:[s], s:[s], s:b, s:b}", "units", units, "folders", directory, "origins",
-                       directory, "allowSharing", flags & FORCE, "prune", flags & PRUNE));
+    body = json_pack("{s:o, s:[s+], s:[s+], s:b, s:b}", "units", units, "folders", directory,
+                     flags & AS_STAGING ? "/staging" : "", "origins", directory,
+                     flags & AS_STAGING ? " as staging" : "", "allowSharing", flags & FORCE, "prune",
+                     flags & PRUNE);
+    request = json_dumps(body, JSON_COMPACT);
+    json_decref(body);
+    world->status = 0;
+    ask_raw(world, &(struct ask){"POST", V1 "/units", .body = request});
     if (world->status != status)
         fail_msg("%s: %u %s", directory, world->status, world->body);
 }
@@ -203,6 +210,46 @@ static void a_command_names_what_it_does_to_another_application(void **state)
     assert_has(world, "side.service of application user (/user) stops with it");
 }
 
+static void finish_requests(struct world *world)
+{
+    for (int i = 0; i < 4; i++) {
+        world_resume(world);
+        api_tick(world->api, world->now_ms);
+    }
+}
+
+static void requests_at_the_same_time_share_nothing(void **state)
+{
+    struct world *world = *state;
+
+    world->mood = MOOD_WAIT;
+    apply(world, 0, "/shop", 0, "web@.service", SITE("shop.test"), "db.service", STATE("pg"), NULL);
+    apply(world, 0, "/blog", 0, "www.service", RUNS FLEET "Announce=web:80\n", NULL);
+    apply(world, 0, "/wiki", 0, "wiki.service", STATE("pg/wiki"), NULL);
+    apply(world, 0, "/mail", 0, "mail.service", STATE("mail") FLEET "Announce=25\n", NULL);
+    assert_int_equal(world->kept_count, 2); /* The unrelated request has not waited. */
+    finish_requests(world);
+    assert_null(registry_unit(world->registry, "www.service"));
+    assert_null(registry_unit(world->registry, "wiki.service"));
+    assert_non_null(registry_unit(world->registry, "mail.service"));
+}
+
+static void a_rollback_and_a_request_at_the_same_time_share_nothing(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", 0, "db.service", STATE("pg"), NULL);
+    command(world, "db.service", "\"desiredState\":\"inactive\"");
+    command(world, "db.service", PLAIN);
+    world->mood = MOOD_WAIT;
+    ask_raw(world,
+            &(struct ask){"POST", V1 "/rollouts",
+                          .body = "{\"action\":\"rollback\",\"toRevision\":1,\"units\":[\"db.service\"]}"});
+    apply(world, 0, "/wiki", 0, "wiki.service", STATE("pg"), NULL);
+    finish_requests(world);
+    assert_has(world, "both write to it");
+}
+
 #define TWO(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -218,6 +265,8 @@ int main(void)
         TWO(a_renamed_directory_keeps_working),
         TWO(the_data_of_a_destroyed_application_gets_a_warning),
         TWO(a_command_names_what_it_does_to_another_application),
+        TWO(requests_at_the_same_time_share_nothing),
+        TWO(a_rollback_and_a_request_at_the_same_time_share_nothing),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
