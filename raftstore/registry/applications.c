@@ -38,14 +38,29 @@ const char *application_name(const char *directory)
     return slash != NULL ? slash + 1 : directory;
 }
 
-bool application_may_be_same(const char *stored, const char *other)
+static const char *last_two_names(const char *directory)
+{
+    const char *names = application_name(directory);
+
+    for (names -= names > directory; names > directory && names[-1] != '/';)
+        names--;
+    return names;
+}
+
+bool application_names_agree(const char *directory, const char *other, bool is_prefixed)
+{
+    return is_prefixed ? streq(last_two_names(directory), last_two_names(other))
+                       : streq(application_name(directory), application_name(other));
+}
+
+bool application_may_be_same(const char *stored, const char *other, bool is_prefixed)
 {
     const char *a = application_directory(stored), *b = application_directory(other);
     _cleanup_(freep) char *marks = xstrndup(stored, (size_t)(a - stored) - (a != stored)),
                           *other_marks = xstrndup(other, (size_t)(b - other) - (b != other));
 
     if (a[0] == '/' && b[0] == '/')
-        return streq(application_name(a), application_name(b));
+        return application_names_agree(a, b, is_prefixed);
     return streq(a, b) && repository_compare(marks, other_marks) != REPOSITORY_OTHER;
 }
 

@@ -14,8 +14,11 @@
 char *application_store_directory(const char *directory, const char *marks);
 const char *application_directory(const char *stored); /* NULL for NULL. */
 const char *application_name(const char *directory);
+/* Whether two paths have the same last name. 'is_prefixed': that is the NAME of "apply --as", which any
+ * directory may use, so the name before it counts, too. */
+bool application_names_agree(const char *directory, const char *other, bool is_prefixed);
 /* Whether two stored directories may be checkouts of one application. */
-bool application_may_be_same(const char *stored, const char *other);
+bool application_may_be_same(const char *stored, const char *other, bool is_prefixed);
 
 /* The unit whose 'set' and 'directory' count for this name: the unit itself, or the template of an instance
  * that was not applied by itself. NULL: neither exists. */

@@ -26,6 +26,7 @@ struct item {
     uint64_t set;             /* Of the units of that directory; 0: no change. */
     char *stored_directory;   /* To store with 'set'; NULL: none. */
     bool is_taken;            /* It belongs to another application, so a user should confirm the request. */
+    bool is_prefixed;         /* It comes by "apply --as". */
     bool is_from_copy;        /* Its directory is that of its application at a new path. */
     uint64_t replicas;        /* Of a template, from now on; UINT64_MAX: not given. */
     unsigned replicas_before; /* With 'apply': how many it had; 0: none. */

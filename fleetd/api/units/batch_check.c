@@ -391,6 +391,7 @@ static void list_changes(struct batch *batch)
                                  .restarts = item->restart,
                                  .set = item->set,
                                  .directory = item->stored_directory,
+                                 .is_prefixed = item->is_prefixed,
                                  .is_from_copy = item->is_from_copy,
                                  .requirements = item->requirements,
                                  .text = item->text.text,

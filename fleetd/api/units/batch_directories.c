@@ -110,6 +110,14 @@ static bool has_name(const struct batch *batch, const struct directory *director
            match_repository(batch, directory, set) != REPOSITORY_OTHER;
 }
 
+/* With "apply --as=NAME" the directory's path ends in NAME, and its origin in " as NAME". */
+static bool is_prefixed(const struct directory *directory)
+{
+    _cleanup_(freep) char *suffix = xasprintf(" as %s", application_name(directory->name));
+
+    return str_has_suffix(directory->origin ?: "", suffix);
+}
+
 /* Whether the directory is the set's under a new name. Outside git, at a new path, only the last name and the
  * units can show that, so it may either add units or lack some. */
 static bool is_copy(const struct batch *batch, const struct directory *directory, uint64_t set)
@@ -130,7 +138,7 @@ static bool is_copy(const struct batch *batch, const struct directory *directory
     former = registry_application_directory(batch->registry, id);
     if (former == NULL) /* An earlier version has stored no name. */
         return overlap.shared > overlap.missing + overlap.further;
-    return streq(application_name(former), application_name(directory->name)) &&
+    return application_names_agree(former, directory->name, is_prefixed(directory)) &&
            (overlap.shared > overlap.missing || (overlap.shared == overlap.missing && overlap.changed == 0));
 }
 
@@ -273,7 +281,7 @@ static void note_taken(const struct batch *batch, const struct directory *direct
 
     /* A directory that was only moved or copied needs no confirmation. */
     item->is_taken = item->action != APPLY_NOTHING || former == NULL ||
-                     !streq(application_name(former), name) ||
+                     !application_names_agree(former, directory->name, item->is_prefixed) ||
                      overlap_of(batch, directory, item->before->set).missing > 0;
     strlist_take(&item->warnings,
                  xasprintf("it %s to %s%s (%s%s), and application %.160s (%.160s) takes it over",
@@ -296,6 +304,7 @@ static void assign_units(struct batch *batch, const struct directory *directory,
         if (item->directory != directory->index)
             continue;
         item->set = set;
+        item->is_prefixed = is_prefixed(directory);
         if (registry_level(batch->registry) >= FEATURE_LEVEL_APPLICATION_NAMES)
             item->stored_directory = application_store_directory(directory->name, marks);
         item->is_from_copy = former != 0 && item->before != NULL && item->before->set == former;

@@ -211,7 +211,7 @@ int check_left_data(struct unit_changes *changes, struct unit_change *change, st
         _cleanup_(freep) char *who = NULL, *what = NULL;
 
         if (home == NULL || home->left_by == NULL || registry_unit(changes->registry, home->unit) != NULL ||
-            application_may_be_same(home->left_by, own.directory))
+            application_may_be_same(home->left_by, own.directory, change->is_prefixed))
             continue;
         who = application_describe_unit(home->unit, (struct application){.directory = home->left_by});
         what = state_describe_data(names.items[i]);
@@ -304,6 +304,9 @@ static bool is_renamed(const struct unit_changes *changes, const struct unit_cha
     return unchanged > changed;
 }
 
+/* The publisher whose visitors would reach the wrong application: the new file stays in a service of the
+ * former one, or the old processes serve the new one's URL until the rollout has ended. NULL: there is none.
+ */
 /* Refuses that a unit with a usual name, such as web or db, takes the URL or the data of another application.
  */
 int check_takeover(struct unit_changes *changes, struct unit_change *change, struct err *err)

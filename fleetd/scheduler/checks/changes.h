@@ -32,6 +32,7 @@ struct unit_change {
      * has. */
     uint64_t set;
     const char *directory;
+    bool is_prefixed;  /* It comes by "apply --as". */
     bool is_from_copy; /* Its application only gets another ID, because its directory has a new path. */
 
     /* The unit file that comes with the change, which may be the present one. */

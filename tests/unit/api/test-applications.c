@@ -250,6 +250,20 @@ static void a_rollback_and_a_request_at_the_same_time_share_nothing(void **state
     assert_has(world, "both write to it");
 }
 
+static void two_directories_with_one_name_of_a_copy_are_two_applications(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", AS_STAGING, "staging-db.service", STATE("staging-pg"), NULL);
+    has_started(world, "staging-db.service");
+    apply(world, 400, "/blog", AS_STAGING, "staging-db.service", STATE("staging-pg") NEWER, NULL);
+    apply(world, 200, "/ci/shop", AS_STAGING, "staging-db.service", STATE("staging-pg") NEWER, NULL);
+    assert_lacks(world, "warnings");
+    command(world, "staging-db.service", "\"destroy\":true");
+    apply(world, 200, "/blog", AS_STAGING, "staging-db.service", STATE("staging-pg"), NULL);
+    assert_has(world, "has the data that the destroyed");
+}
+
 #define TWO(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -267,6 +281,7 @@ int main(void)
         TWO(a_command_names_what_it_does_to_another_application),
         TWO(requests_at_the_same_time_share_nothing),
         TWO(a_rollback_and_a_request_at_the_same_time_share_nothing),
+        TWO(two_directories_with_one_name_of_a_copy_are_two_applications),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
