@@ -304,15 +304,40 @@ static bool is_renamed(const struct unit_changes *changes, const struct unit_cha
     return unchanged > changed;
 }
 
+/* A unit of the application 'set' that publishes one of the file's services; NULL: there is none. */
+static const struct name_user *find_publisher(struct unit_changes *changes, const char *unit,
+                                              const struct requirements *requirements, uint64_t set)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    shared_names_add(changes, NAME_SERVICE, unit, requirements, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct name_users *users = shared_name_users(changes, NAME_SERVICE, names.items[i]);
+
+        for (const struct name_user *user = users->items; user < users->items + users->count; user++)
+            if (user->application.set == set && publishes(user->unit, user->requirements, names.items[i]))
+                return user;
+    }
+    return NULL;
+}
+
 /* The publisher whose visitors would reach the wrong application: the new file stays in a service of the
  * former one, or the old processes serve the new one's URL until the rollout has ended. NULL: there is none.
  */
+static const struct name_user *find_misled(struct unit_changes *changes, struct unit_change *change)
+{
+    return find_publisher(changes, change->name, change_first_instance(change), change->before->set)
+               ?: find_publisher(changes, change->name, former_of(change), change->set)
+               ?: find_publisher(changes, change->name, change->before->requirements, change->set);
+}
+
 /* Refuses that a unit with a usual name, such as web or db, takes the URL or the data of another application.
  */
 int check_takeover(struct unit_changes *changes, struct unit_change *change, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist data = {0};
     _cleanup_(freep) char *who = NULL, *what = NULL;
+    const struct name_user *publisher;
 
     if (!is_taken_over(change))
         return 0;
@@ -322,6 +347,14 @@ int check_takeover(struct unit_changes *changes, struct unit_change *change, str
         what = published_url_text(&former_of(change)->publish.urls[0]);
         return err_set(err, -EINVAL,
                        "it would replace %s, which serves %s; rename the unit, or use --as=NAME", who, what);
+    }
+    publisher = change_is_new(change) ? find_misled(changes, change) : NULL;
+    if (publisher != NULL && !is_renamed(changes, change)) {
+        what = published_url_text(&publisher->requirements->publish.urls[0]);
+        return err_set(err, -EINVAL,
+                       "it would replace %s, so the visitors of %s would reach both applications; rename the "
+                       "unit, or use --as=NAME",
+                       who, what);
     }
     shared_names_add(changes, NAME_DATA, change->name, change_first_instance(change), &data);
     for (size_t i = 0; i < data.count && what == NULL; i++)

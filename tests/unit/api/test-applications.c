@@ -250,6 +250,20 @@ static void a_rollback_and_a_request_at_the_same_time_share_nothing(void **state
     assert_has(world, "both write to it");
 }
 
+static void a_takeover_misleads_no_visitor(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", 0, "web.service", WEB, NULL);
+    apply(world, 400, "/blog", 0, "web.service", SITE("blog.test"), NULL);
+    assert_has(world, "the visitors of http://blog.test would reach both applications");
+    apply(world, 400, "/blog", 0, "web.service", RUNS, "web@.service", SITE("blog.test"), NULL);
+    apply(world, 200, "/shop", 0, "web.service", WEB, "web@.service", SITE("shop.test"), NULL);
+    apply(world, 400, "/blog", 0, "web.service", WEB NEWER, NULL);
+    assert_has(world, "the visitors of http://shop.test would reach both applications");
+    apply(world, 200, "/store", 0, "web.service", WEB NEWER, "web@.service", SITE("shop.test"), NULL);
+}
+
 static void two_directories_with_one_name_of_a_copy_are_two_applications(void **state)
 {
     struct world *world = *state;
@@ -281,6 +295,7 @@ int main(void)
         TWO(a_command_names_what_it_does_to_another_application),
         TWO(requests_at_the_same_time_share_nothing),
         TWO(a_rollback_and_a_request_at_the_same_time_share_nothing),
+        TWO(a_takeover_misleads_no_visitor),
         TWO(two_directories_with_one_name_of_a_copy_are_two_applications),
     };
 
