@@ -68,6 +68,33 @@ static bool begins_to_publish(const struct unit_change *change)
            registry_requirements(change->before, registry_wanted_content(change->before))->publish.count == 0;
 }
 
+/* Refuses a new client of a service that its own application shares with another one. */
+static int check_new_clients(struct unit_changes *changes, struct unit_change *change, uint64_t set,
+                             struct err *err)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    if (set != 0)
+        find_names(changes, NAME_NEED, change, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct name_users *users = shared_name_users(changes, NAME_SERVICE, names.items[i]);
+        const struct name_user *own = NULL, *other = NULL;
+        _cleanup_(freep) char *who = NULL;
+
+        for (const struct name_user *user = users->items; user < users->items + users->count; user++)
+            if (user->application.set != 0)
+                *(user->application.set == set ? &own : &other) = user;
+        if (own == NULL || other == NULL)
+            continue;
+        who = application_describe_unit(other->unit, other->application);
+        return err_set(err, -EINVAL,
+                       "it needs the service %s, which %s shares with %s, so its requests would reach both; "
+                       "rename one of the units or ports",
+                       names.items[i], own->unit, who);
+    }
+    return 0;
+}
+
 int check_guarded_services(struct unit_changes *changes, struct unit_change *change, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
@@ -84,7 +111,7 @@ int check_guarded_services(struct unit_changes *changes, struct unit_change *cha
             if (users->items[j].application.set != set)
                 r = compare_service(changes, change, set, names.items[i], &users->items[j], err);
     }
-    return r;
+    return r < 0 ? r : check_new_clients(changes, change, set, err);
 }
 
 /* Warns of the shared services that check_guarded_services() allows. */

@@ -250,6 +250,18 @@ static void a_rollback_and_a_request_at_the_same_time_share_nothing(void **state
     assert_has(world, "both write to it");
 }
 
+static void no_new_client_reaches_two_applications(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", 0, "db.service", WEB, NULL);
+    apply(world, 200, "/blog", 0, "db@.service", WEB, NULL);
+    apply(world, 400, "/shop", 0, "db.service", WEB, "app.service", RUNS FLEET "Needs=db\n", NULL);
+    assert_has(world,
+               "it needs the service db, which db.service shares with db@.service of application blog");
+    apply(world, 200, "/report", 0, "report.service", RUNS FLEET "Needs=db\n", NULL);
+}
+
 static void a_takeover_misleads_no_visitor(void **state)
 {
     struct world *world = *state;
@@ -295,6 +307,7 @@ int main(void)
         TWO(a_command_names_what_it_does_to_another_application),
         TWO(requests_at_the_same_time_share_nothing),
         TWO(a_rollback_and_a_request_at_the_same_time_share_nothing),
+        TWO(no_new_client_reaches_two_applications),
         TWO(a_takeover_misleads_no_visitor),
         TWO(two_directories_with_one_name_of_a_copy_are_two_applications),
     };
