@@ -75,30 +75,48 @@ static void set_reason(struct scheduler *scheduler, const char *unit, const char
         *NAME_MAP_ENSURE(&problems->conflicts.reasons, unit, char *) = xstrdup(reason);
 }
 
+/* Returns whether a unit has a conflict that it did not have before. */
+static bool check_units(struct scheduler *scheduler, const struct name_set *due)
+{
+    _cleanup_(changes_done) struct unit_changes changes = {0};
+    bool has_new = false;
+
+    changes_init(&changes, WAY_STORED, scheduler->registry, scheduler, name_set_count(due));
+    NAME_SET_FOREACH (unit, due)
+        if (registry_unit(scheduler->registry, unit->name) != NULL)
+            changes_add_stored(&changes, registry_unit(scheduler->registry, unit->name));
+    (void)changes_check(&changes, NULL); /* This way refuses nothing. */
+    NAME_SET_FOREACH (unit, due) {
+        const struct unit_change *change = changes_find(&changes, unit->name);
+        const char *reason = change != NULL && change->warnings.count > 0 ? change->warnings.items[0] : NULL;
+
+        has_new = has_new || (reason != NULL && !conflicts_has(scheduler, unit->name));
+        set_reason(scheduler, unit->name, reason);
+    }
+    return has_new;
+}
+
+static void add_names(const struct name_map *map, struct name_set *to)
+{
+    for (void *entry = name_map_first(map); entry != NULL; entry = name_map_next(entry))
+        name_set_add(to, name_map_name(entry));
+}
+
 void conflicts_review(struct scheduler *scheduler)
 {
     _cleanup_(name_set_done) struct name_set due = {0};
-    _cleanup_(changes_done) struct unit_changes changes = {0};
 
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         if (note_revision(scheduler, mark->unit))
             name_set_add(&due, mark->unit);
     if (name_set_count(&due) == 0)
         return;
-    for (void *reason = name_map_first(&scheduler->problems->conflicts.reasons); reason != NULL;
-         reason = name_map_next(reason))
-        name_set_add(&due, name_map_name(reason));
-    changes_init(&changes, WAY_STORED, scheduler->registry, scheduler, name_set_count(&due));
-    NAME_SET_FOREACH (unit, &due)
-        if (registry_unit(scheduler->registry, unit->name) != NULL)
-            changes_add_stored(&changes, registry_unit(scheduler->registry, unit->name));
-    (void)changes_check(&changes, NULL); /* This way refuses nothing. */
-    NAME_SET_FOREACH (unit, &due) {
-        const struct unit_change *change = changes_find(&changes, unit->name);
-
-        set_reason(scheduler, unit->name,
-                   change != NULL && change->warnings.count > 0 ? change->warnings.items[0] : NULL);
-    }
+    add_names(&scheduler->problems->conflicts.reasons, &due);
+    if (!check_units(scheduler, &due))
+        return;
+    /* The other side of a new conflict has not changed, but has the problem, too. */
+    add_names(&scheduler->problems->conflicts.checked, &due);
+    check_units(scheduler, &due);
 }
 
 bool conflicts_has(const struct scheduler *scheduler, const char *unit)

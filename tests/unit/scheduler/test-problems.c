@@ -990,7 +990,7 @@ static void test_a_stored_cycle_is_a_problem_until_it_ends(void **state)
     user_submits(&w, X, FOLLOWS("y.service"), LAUNCHED); /* As an earlier version's rollback has done. */
     all_report(&w, "active");
     advance(&w, 2000);
-    assert_problems(&w, "unit-conflict x.service");
+    assert_problems(&w, "unit-conflict x.service, unit-conflict y.service");
     assert_non_null(
         strstr(first(&w, PROBLEM_UNIT_CONFLICT)->reason, "x.service waits for y.service for x.service"));
     user_submits(&w, "y.service", PLAIN, LAUNCHED);
