@@ -290,6 +290,24 @@ static void two_directories_with_one_name_of_a_copy_are_two_applications(void **
     assert_has(world, "has the data that the destroyed");
 }
 
+static void a_snapshot_knows_which_application_has_left_data(void **state)
+{
+    struct world *world = *state;
+    _cleanup_(strbuf_done) struct strbuf bytes = {0};
+    struct registry_snapshot *snapshot;
+
+    apply(world, 200, "/shop", 0, "db.service", STATE("pg"), NULL);
+    has_started(world, "db.service");
+    command(world, "db.service", "\"destroy\":true");
+    snapshot = registry_snapshot_new(world->registry);
+    for (size_t i = 0; i < snapshot->count; i++)
+        strbuf_add_bytes(&bytes, snapshot->pieces[i].base, snapshot->pieces[i].size);
+    registry_snapshot_free(world->registry, snapshot);
+    assert_int_equal(registry_restore(world->registry, bytes.text, bytes.size, NULL), 0);
+    apply(world, 200, "/blog", 0, "blog.service", STATE("pg"), NULL);
+    assert_has(world, "the destroyed db.service of application shop (/shop) has left");
+}
+
 #define TWO(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -310,6 +328,7 @@ int main(void)
         TWO(no_new_client_reaches_two_applications),
         TWO(a_takeover_misleads_no_visitor),
         TWO(two_directories_with_one_name_of_a_copy_are_two_applications),
+        TWO(a_snapshot_knows_which_application_has_left_data),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
