@@ -109,6 +109,7 @@ tests_sim_test_sim_SOURCES = \
 	tests/sim/swarm/law-homes.c \
 	tests/sim/swarm/law-leader.c \
 	tests/sim/swarm/law-moves.c \
+	tests/sim/swarm/law-pairs.c tests/sim/swarm/pairs.c tests/sim/swarm/pairs.h \
 	tests/sim/swarm/law-plan.c \
 	tests/sim/swarm/law-prepare.c \
 	tests/sim/swarm/law-revisions.c \

@@ -19,6 +19,16 @@ extern struct sim_plan_counts {
     unsigned outdated; /* Further losses: a unit changed by itself after the plan, and before the loss. */
 } sim_plan_counts;
 
+/* The seeds with two applications (law 40). */
+size_t sim_pairs_plan(uint64_t seed);
+char *sim_pairs_describe(size_t deed);
+bool sim_pairs_run(uint64_t seed, const uint8_t *mask);
+
+/* How often those runs have followed a visitor, a client's request and a record. */
+extern struct sim_pair_counts {
+    unsigned meetings[3];
+} sim_pair_counts;
+
 /* What fleet has and the swarm cannot draw, with the place to add it; NULL: nothing. The caller owns the
  * text. */
 char *sim_swarm_missing_option(void);

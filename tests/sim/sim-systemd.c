@@ -60,7 +60,7 @@ static void change_state(const struct sim_host *host, struct sim_unit *unit, enu
     const enum sim_state before = unit->state;
 
     unit->state = state;
-    if (sim.observer != NULL && state != before)
+    if (sim.observer != NULL && sim.observer->changed != NULL && state != before)
         sim.observer->changed(host, unit, before);
 }
 

@@ -318,7 +318,7 @@ bool sim_text_fails_on(const struct sim_host *host, const char *text);
 /* The unit file that the unit's last process was started from. */
 const char *sim_process_text(const struct sim_unit *unit);
 
-/* Further laws, which follow a run. */
+/* Further laws, which follow a run. A run without oneshots and reboots needs only 'began'. */
 struct sim_observer {
     /* The unit has left the state 'before'. A power cut makes all units inactive. */
     void (*changed)(const struct sim_host *host, const struct sim_unit *unit, enum sim_state before);

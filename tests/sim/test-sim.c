@@ -10,6 +10,7 @@
  *
  *      -w        swarm testing instead (swarm/)
  *      -p        the same, and each round ends with the loss of a machine that was planned
+ *      -a        two applications with the usual names instead (swarm/pairs.c)
  *      -l        runs with a lying machine instead (sim-liar-run.c)
  *      -h HOURS  spreads the same faults over that many hours
  *      -k        goes on after a seed that fails
@@ -43,6 +44,7 @@
 #define SWARM_SEEDS    150u
 #define ROUTE_SEEDS    20u
 #define MOVE_SEEDS     30u
+#define PAIR_SEEDS     60u
 #define LIAR_SEEDS     10u
 #define HUNDRED_HOSTS  875u /* A seed with a hundred hosts. */
 #define SHRINK_MAX     400u /* The number of runs. */
@@ -95,6 +97,7 @@ static bool run_liar(uint64_t seed, const uint8_t *mask)
 static const struct mode menu_mode = {"", sim_menu_plan, sim_menu_describe, sim_menu_run},
                          swarm_mode = {"-w ", sim_swarm_plan, sim_swarm_describe, sim_swarm_run},
                          plan_mode = {"-p ", sim_swarm_plan, sim_swarm_describe, sim_swarm_run_with_plans},
+                         pair_mode = {"-a ", sim_pairs_plan, sim_pairs_describe, sim_pairs_run},
                          liar_mode = {"-l ", NULL, NULL, run_liar};
 static const struct mode *mode = &menu_mode;
 
@@ -337,6 +340,13 @@ static void test_plans_come_true(void **state)
     assert_true(sim_plan_counts.moves > 0 && sim_plan_counts.unplaced > 0);
 }
 
+static void test_two_applications(void **state)
+{
+    run_seeds(&pair_mode, 1, effort_part(PAIR_SEEDS));
+    for (size_t i = 0; i < ARRAY_SIZE(sim_pair_counts.meetings); i++)
+        assert_true(sim_pair_counts.meetings[i] > 0);
+}
+
 static void test_same_seed_same_run(void **state)
 {
     static const uint64_t seeds[] = {7, 50};
@@ -365,6 +375,7 @@ static int run_as_test(void)
         cmocka_unit_test(test_the_swarm_draws_everything),
         cmocka_unit_test(test_swarm),
         cmocka_unit_test(test_plans_come_true),
+        cmocka_unit_test(test_two_applications),
     };
     const int r = cmocka_run_group_tests(tests, NULL, NULL);
 
@@ -419,10 +430,11 @@ int main(int argc, char **argv)
     int option, r;
 
     scheduler_check_plans(true);
-    while ((option = getopt(argc, argv, "wplh:kvs")) != -1)
+    while ((option = getopt(argc, argv, "wpalh:kvs")) != -1)
         switch (option) {
         case 'w': mode = &swarm_mode; break;
         case 'p': mode = &plan_mode; break;
+        case 'a': mode = &pair_mode; break;
         case 'l': mode = &liar_mode; break;
         case 'h': sim_menu_stretch(strtoull(optarg, NULL, 10) * HOUR_MS); break;
         case 'k': arguments.goes_on = true; break;

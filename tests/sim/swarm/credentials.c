@@ -13,8 +13,6 @@
 #include "tests/sim/sim-swarm.h"
 #include "tests/sim/swarm/swarm.h"
 
-#define VALUE_PREFIX "secret-value-"
-
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker's --wrap chooses this name. */
 int __wrap_credential_change_check_access(const struct api_request *request, struct err *err);
 

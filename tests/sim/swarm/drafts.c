@@ -170,10 +170,8 @@ static struct unit_file *timer_file(const struct draft *draft)
     return file;
 }
 
-json_t *swarm_options(const struct app *app, bool timer)
+json_t *swarm_options_of(const struct unit_file *file)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file =
-        timer ? timer_file(&app->draft) : service_file(app, &app->draft);
     json_t *options = json_array();
 
     for (size_t i = 0; i < file->count; i++)
@@ -181,6 +179,14 @@ json_t *swarm_options(const struct app *app, bool timer)
                               json_pack("{s:s, s:s, s:s}", "section", file->options[i].section, "name",
                                         file->options[i].name, "value", file->options[i].value));
     return options;
+}
+
+json_t *swarm_options(const struct app *app, bool timer)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file =
+        timer ? timer_file(&app->draft) : service_file(app, &app->draft);
+
+    return swarm_options_of(file);
 }
 
 static bool is_valid(const struct app *app, const struct draft *draft)

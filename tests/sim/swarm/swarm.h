@@ -15,7 +15,8 @@
  * 31. A rolling reboot keeps its limits, reboots each host once, and ends (reboots.c).
  * 36. Nothing starts away from its newest data without "move" (law-data.c).
  * 37. At rest, every copy has the present value of its credentials (law-values.c).
- * 38. A move commits only a complete copy, and ends (law-moves.c). */
+ * 38. A move commits only a complete copy, and ends (law-moves.c).
+ * 40. Two applications keep their requests and their data apart (law-pairs.c). */
 #pragma once
 
 #include <jansson.h>
@@ -121,6 +122,7 @@ void swarm_choose_options(uint64_t *chance);
 void swarm_edit(struct app *app, uint64_t *chance);
 /* The "options" of the app's service or timer for the API. The caller owns them. */
 json_t *swarm_options(const struct app *app, bool timer);
+json_t *swarm_options_of(const struct unit_file *file); /* The same for any file. */
 
 /* ---- files.c ---- */
 
@@ -129,7 +131,8 @@ void swarm_files_add(struct unit_file *file, unsigned version);
 
 /* ---- credentials.c ---- */
 
-#define NO_RESTART_SUFFIX "-later" /* Of each value that is set with --no-restart. */
+#define VALUE_PREFIX      "secret-value-" /* Of every value. */
+#define NO_RESTART_SUFFIX "-later"        /* Of each value that is set with --no-restart. */
 
 void swarm_set_credential(const struct sim_deed *deed);
 void swarm_remove_credential(const struct sim_deed *deed);
