@@ -27,7 +27,8 @@ def web(page: str, more: str = "") -> str:
 
 
 def writer(record: str, data: str, more: str = "") -> str:
-    return f"[Service]\nStateDirectory={data}\nExecStart=/bin/sh -c 'echo {record} >>%S/{data}/rows; exec sleep infinity'\n{QUICK}{more}"
+    return (f"[Service]\nStateDirectory={data}\n"
+            f"ExecStart=/bin/sh -c 'echo {record} >>%S/{data}/rows; exec sleep infinity'\n{QUICK}{more}")
 
 
 def apply(cluster: Cluster, directory: str, files: Mapping[str, str]) -> str:
@@ -124,7 +125,8 @@ def test_a_backup_job_and_a_renamed_directory_keep_working(cluster: Cluster) -> 
 def turn_round(cluster: Cluster, first: str, second: str, option: str, suffix: str, newer: str = SLEEP + QUICK) -> str:
     """Applies two units of which the first depends on the second. Returns their directory, in which it is the other way round."""
     def files(a: str, b: str) -> dict[str, str]:
-        return {f"{first}.service": f"{a}Announce=8001\nDynamicPort=yes\n", f"{second}.service": f"{b}Announce=8002\nDynamicPort=yes\n"}
+        return {f"{first}.service": f"{a}Announce=8001\nDynamicPort=yes\n",
+                f"{second}.service": f"{b}Announce=8002\nDynamicPort=yes\n"}
 
     apply(cluster, first, files(f"{SLEEP}{QUICK}{option}={second}{suffix}\n", SLEEP + QUICK))
     return write(cluster, first, files(newer, f"{SLEEP}{QUICK}{option}={first}{suffix}\n"))
