@@ -342,6 +342,7 @@ static void test_plans_come_true(void **state)
 
 static void test_two_applications(void **state)
 {
+    run_seeds(&pair_mode, 1314, 1); /* A takeover during a rollout that ends a Publish=. */
     run_seeds(&pair_mode, 1, effort_part(PAIR_SEEDS));
     for (size_t i = 0; i < ARRAY_SIZE(sim_pair_counts.meetings); i++)
         assert_true(sim_pair_counts.meetings[i] > 0);

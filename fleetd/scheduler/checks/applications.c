@@ -303,9 +303,24 @@ static const struct requirements *former_of(const struct unit_change *change)
     return registry_requirements(change->before, registry_wanted_content(change->before));
 }
 
-static bool keeps_a_url(const struct unit_change *change)
+/* The unit's URLs: those of its newest file, or else of a revision that its rollout has not replaced yet. */
+static const struct publish_rules *former_urls(const struct unit_changes *changes,
+                                               const struct unit_change *change)
 {
-    const struct publish_rules *before = &former_of(change)->publish, *after = &change->requirements->publish;
+    const struct publish_rules *rules = &former_of(change)->publish;
+    const struct registry_unit *unit;
+
+    for (size_t i = 0; rules->count == 0 &&
+                       (unit = registry_rollout_instance(changes->registry, change->before, i)) != NULL;
+         i++)
+        rules = &unit->requirements->publish;
+    return rules;
+}
+
+static bool keeps_a_url(const struct unit_changes *changes, const struct unit_change *change)
+{
+    const struct publish_rules *before = former_urls(changes, change),
+                               *after = &change->requirements->publish;
 
     for (size_t i = 0; i < before->count; i++)
         for (size_t j = 0; j < after->count; j++)
@@ -323,7 +338,8 @@ static bool is_renamed(const struct unit_changes *changes, const struct unit_cha
     CHANGES_FOREACH (change, changes) {
         if (change->set != taken->set || change->requirements == NULL)
             continue;
-        if (is_taken_over(change) && change->before->set == taken->before->set && keeps_a_url(change))
+        if (is_taken_over(change) && change->before->set == taken->before->set &&
+            keeps_a_url(changes, change))
             return true;
         changed += change_is_new(change);
         unchanged += !change_is_new(change);
@@ -370,8 +386,8 @@ int check_takeover(struct unit_changes *changes, struct unit_change *change, str
         return 0;
     who = application_describe_unit(change->name,
                                     (struct application){change->before->set, change->before->directory});
-    if (former_of(change)->publish.count > 0 && !keeps_a_url(change)) {
-        what = published_url_text(&former_of(change)->publish.urls[0]);
+    if (former_urls(changes, change)->count > 0 && !keeps_a_url(changes, change)) {
+        what = published_url_text(&former_urls(changes, change)->urls[0]);
         return err_set(err, -EINVAL,
                        "it would replace %s, which serves %s; rename the unit, or use --as=NAME", who, what);
     }
