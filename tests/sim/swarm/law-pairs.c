@@ -71,7 +71,8 @@ static void allow(const struct call *call, const char *asked, const char *said)
         call->is_forced && (has_warning(said, "would reach both") || has_warning(said, "both write to it") ||
                             has_warning(said, "it would replace"));
 
-    scope->is_allowed[HARM_CLIENT] |= has_warning(said, "takes it over");
+    scope->is_allowed[HARM_CLIENT] |=
+        has_warning(said, "takes it over") || has_warning(said, "the clients of that name reach both");
     scope->is_allowed[HARM_LEFTOVER] |=
         has_warning(said, "takes it over") && strstr(asked, "Publish") == NULL;
     scope->is_allowed[HARM_RECORD] |= has_warning(said, "has the data that the destroyed");
