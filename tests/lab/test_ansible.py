@@ -1,9 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""examples/ansible, run by Debian's ansible-core over ssh, with the real package. The last host is the administrator's."""
+"""examples/ansible, run by Debian's ansible-core over ssh, with the real package. The last host is the administrator's.
+
+FLEET_LAB_ANSIBLE names the prefix of another ansible-core, such as a virtual environment. Put it below /usr, which lab hosts see.
+"""
 
 from __future__ import annotations
 
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -20,6 +24,7 @@ from witness import fleetd_pid, lives
 
 TOPIC = "automation"
 EXAMPLE = TOP / "examples" / "ansible"
+PREFIX = os.environ.get("FLEET_LAB_ANSIBLE", "/usr")
 HERE = "/root/ansible"
 WAIT_FOR_GO = "/bin/sh -c 'until [ -e /run/go ]; do sleep 1; done'"
 TOKEN = re.compile(r"fleet1\.\w")
@@ -36,7 +41,7 @@ socketserver.UnixStreamServer("/run/fleet.sock", Handler).serve_forever()
 
 
 def serve_example(lab: Lab) -> tuple[Host, list[Host]]:
-    if not Path("/usr/bin/ansible-playbook").exists():
+    if not Path(PREFIX, "bin/ansible-playbook").exists():
         raise NotHere("ansible-core is missing: tools/setup automation")
     *hosts, control = lab.hosts
     shutil.copytree(EXAMPLE, control.root / HERE.lstrip("/"))
@@ -61,11 +66,17 @@ def prepare(lab: Lab) -> tuple[Host, list[Host]]:
 
 def ansible(control: Host, *argv: str, check: bool = True) -> subprocess.CompletedProcess[str]:
     return control.run(["env", "-C", HERE, "LC_ALL=C.UTF-8", "ANSIBLE_PIPELINING=1", f"ANSIBLE_LOG_PATH={HERE}/log",
-                        "ANSIBLE_PYTHON_INTERPRETER=/usr/bin/python3", *argv], timeout=600, check=check, input="")
+                        f"PATH={PREFIX}/bin:/usr/bin:/bin", "ANSIBLE_PYTHON_INTERPRETER=/usr/bin/python3", *argv],
+                       timeout=600, check=check, input="")
 
 
 def play(control: Host, *arguments: str, check: bool = True) -> subprocess.CompletedProcess[str]:
-    return ansible(control, *example("automation.md", "ansible-playbook").split(), "-vvv", *arguments, check=check)
+    """A play that succeeds has rescued no task, and has no flaw that Ansible warns of."""
+    result = ansible(control, *example("automation.md", "ansible-playbook").split(), "-vvv", *arguments, check=check)
+    if result.returncode == 0:
+        assert set(re.findall(r" rescued=(\d+)", result.stdout)) == {"0"}, result.stdout[-3000:]
+        assert not re.search("duplicate (dict|mapping) key|DEPRECATION", result.stderr), result.stderr
+    return result
 
 
 def changes(result: subprocess.CompletedProcess[str]) -> dict[str, int]:
@@ -256,6 +267,15 @@ def test_ansible_updates_one_host_at_a_time(lab: Lab) -> None:
     check_configuration(two, control, package)
 
 
+def prepare_joining(cluster: Cluster, control: Host, new: Host) -> None:
+    """The play only forms the cluster, so it needs no package."""
+    cluster.configure(new, {"bootstrap": None, "join": None, "join_token_file": None})
+    cluster.install(new)
+    new.systemctl("start", "fleetd")
+    control.write(f"{HERE}/site.yml", "- hosts: fleet\n  gather_facts: false\n  tasks:\n"
+                  "    - ansible.builtin.include_role: {name: fleet, tasks_from: cluster}\n")
+
+
 @lab_test(tier="long", hosts=5, spare=3, deadline_s=600)
 def test_one_host_cannot_choose_the_cluster_of_a_new_host(cluster: Cluster) -> None:
     control, [one, two, liar, new] = serve_example(cluster.lab)
@@ -263,11 +283,7 @@ def test_one_host_cannot_choose_the_cluster_of_a_new_host(cluster: Cluster) -> N
     liar.run(["systemd-run", "--quiet", "python3", "-c", FALSE_STATUS, json.dumps(claim)])
     liar.write("/usr/bin/fleetctl", "#!/bin/sh\ntouch /run/was-asked\n", 0o755)
     wait_until(lambda: liar.run(["test", "-S", "/run/fleet.sock"], check=False).returncode == 0, 10, "the false status")
-    cluster.configure(new, {"bootstrap": None, "join": None, "join_token_file": None})
-    cluster.install(new)
-    new.systemctl("start", "fleetd")
-    control.write(f"{HERE}/site.yml", "- hosts: fleet\n  gather_facts: false\n  tasks:\n"
-                  "    - ansible.builtin.include_role: {name: fleet, tasks_from: cluster}\n")
+    prepare_joining(cluster, control, new)
 
     def join(hosts: list[Host], *arguments: str) -> subprocess.CompletedProcess[str]:
         control.write(f"{HERE}/hosts.ini", "[fleet]\n" + "".join(f"{host.name}\n" for host in hosts))
@@ -282,6 +298,17 @@ def test_one_host_cannot_choose_the_cluster_of_a_new_host(cluster: Cluster) -> N
         assert joined.returncode == 0 and cluster_of(new) == cluster_of(one), joined.stdout[-3000:]
         cluster.ctl(new, "leave")
     assert liar.run(["test", "-e", "/run/was-asked"], check=False).returncode != 0
+
+
+@lab_test(tier="long", hosts=3, spare=2, deadline_s=300)
+def test_members_fail_no_task(cluster: Cluster) -> None:
+    """Beside a host that joins, and in a run that changes nothing."""
+    control, [member, new] = serve_example(cluster.lab)
+    prepare_joining(cluster, control, new)
+    control.write(f"{HERE}/hosts.ini", f"[fleet]\n{member.name}\n{new.name}\n")
+    play(control)
+    assert cluster_of(new) == cluster_of(member)
+    assert changes(play(control)) == {member.name: 0, new.name: 0}
 
 
 @lab_test(tier="ci", hosts=1)

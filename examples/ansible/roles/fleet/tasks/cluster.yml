@@ -1,7 +1,7 @@
 # No host is special. The role creates a cluster only if every host of the group says that it belongs to none. It also asks the
 # hosts that --limit leaves out. So a rebuilt host joins the cluster that exists.
 - name: Ask every host for its cluster
-  ansible.builtin.uri: &status
+  ansible.builtin.uri:
     url: http://fleet/fleet/v1/status
     unix_socket: /run/fleet.sock
     use_proxy: false
@@ -62,7 +62,8 @@
   block:
     - name: Create a token for this host
       ansible.builtin.command: fleetctl join-token --uses=1 --ttl=10min
-      delegate_to: "{{ fleet_token_host }}"
+      # Ansible evaluates this also on members, which skip the task and have no such variable.
+      delegate_to: "{{ fleet_token_host | default(inventory_hostname) }}"
       register: fleet_token
       changed_when: true
       no_log: true
@@ -81,8 +82,9 @@
 
 - name: Wait until the host is ready
   ansible.builtin.uri:
-    <<: *status
     url: http://fleet/readyz
+    unix_socket: /run/fleet.sock
+    use_proxy: false
     return_content: true
   register: fleet_ready
   until: fleet_ready.status == 200
