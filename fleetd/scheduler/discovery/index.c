@@ -166,6 +166,7 @@ void service_forget_unit(struct scheduler *scheduler, struct service_unit *unit)
 {
     forget_links(scheduler, unit);
     strlist_done(&unit->older_names);
+    name_set_done(&unit->presumed);
     name_map_remove(&scheduler->services->units, unit);
 }
 

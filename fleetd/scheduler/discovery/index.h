@@ -21,6 +21,9 @@ struct service_unit {
     size_t announce_count, need_count;
     struct service_member *members; /* Of a pod. */
     size_t member_count;
+    /* Of a global unit: the ids of the machines that have not called this leader, and should run the unit.
+     * The plan depends on the records, so a record cannot ask the plan. */
+    struct name_set presumed;
     /* It has run since a user has started it, so a move does not wait for ever (needs.h). */
     bool has_run;
     uint64_t waits_since_ms; /* 0: it does not wait for a service. */

@@ -31,11 +31,33 @@ enum presence {
     PRESENT,
 };
 
-/* A machine that has not called this leader may run what it ran before. */
-static bool may_be_active(const struct host *host, const struct registry_unit *unit)
+/* A container that is not in the index runs where its pod does. */
+static bool is_presumed(const struct scheduler *scheduler, const struct host *host,
+                        const struct registry_unit *unit)
 {
-    return host_is_unknown(host) && !unit->requirements->global && unit->desired == UNIT_STATE_LAUNCHED &&
-           streq(unit->target, host->id);
+    const struct service_unit *indexed = service_unit_find(scheduler, unit->name);
+
+    if (indexed == NULL)
+        indexed = service_pod_of(scheduler, unit->name);
+    return indexed != NULL && name_set_has(&indexed->presumed, host->id);
+}
+
+/* A machine that has not called this leader may run what an earlier leader has assigned to it. */
+static bool may_be_active(const struct scheduler *scheduler, const struct host *host,
+                          const struct registry_unit *unit)
+{
+    const struct registry_machine *machine;
+    const struct registry_copy *previous;
+
+    if (!host_is_unknown(host) || unit->desired != UNIT_STATE_LAUNCHED)
+        return false;
+    machine = registry_machine(scheduler->registry, host->id);
+    if (machine == NULL || machine->lost)
+        return false;
+    if (unit->requirements->global)
+        return unit->runs.launch <= scheduler->first_version && is_presumed(scheduler, host, unit);
+    previous = registry_previous_on(unit, host->id);
+    return streq(unit->target, host->id) || (previous != NULL && previous->role == COPY_BEING_REPLACED);
 }
 
 /* True from the assignment on, because the unit may look up its name before the machine has reported. */
@@ -68,7 +90,7 @@ static enum presence own_presence(const struct scheduler *scheduler, const struc
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
     const struct scheduler_report *report = host_report(host, unit->name);
-    const bool active = report == NULL ? may_be_active(host, unit) : copy_serves(report);
+    const bool active = report == NULL ? may_be_active(scheduler, host, unit) : copy_serves(report);
     const bool surges = surge_rules(scheduler, unit, report) != NULL;
 
     if (machine == NULL || host->state == MACHINE_LOST || host->shutdown == SHUTDOWN_READY ||
@@ -177,8 +199,8 @@ static void add_place(const struct scheduler *scheduler, const struct service *s
     place.rules = surge_rules(scheduler, unit, report);
     if (report != NULL)
         place.ports = place.rules != NULL ? &report->details->surge_ports : &report->details->ports;
-    else if (registry_machine(scheduler->registry, host->id)->awaited)
-        place.ports = &no_ports; /* The ports in a backup may belong to other services by now. */
+    else if (registry_machine(scheduler->registry, host->id)->awaited || !streq(unit->target, host->id))
+        place.ports = &no_ports; /* Stored ports are the target's, and those of a backup may be outdated. */
     if (place.rules == NULL)
         place.rules = &scheduler_requirements_on(scheduler, host, unit)->service;
     if (!announces(place.rules, unit->name, service) || (place.presence != STARTING && !has_ports(&place)))

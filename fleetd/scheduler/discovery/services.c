@@ -54,6 +54,22 @@ static void note_needers(struct scheduler *scheduler, const struct service *serv
     }
 }
 
+static void note_presumed(struct scheduler *scheduler, const struct mark *mark)
+{
+    struct service_unit *indexed = service_unit_find(scheduler, mark->unit);
+    const struct registry_unit *unit =
+        indexed != NULL ? registry_unit(scheduler->registry, mark->unit) : NULL;
+    const struct host_list *hosts = mark->everywhere ? &scheduler->index.silent : &mark->hosts;
+
+    if (unit == NULL || !unit->requirements->global)
+        return;
+    HOST_FOREACH (host, hosts)
+        if (host_is_unknown(host) && scheduler_machine_wants(scheduler, host->id, unit))
+            name_set_add(&indexed->presumed, host->id);
+        else
+            name_set_remove(&indexed->presumed, host->id);
+}
+
 void scheduler_note_services(struct scheduler *scheduler, struct effects *out)
 {
     struct service *service;
@@ -61,6 +77,8 @@ void scheduler_note_services(struct scheduler *scheduler, struct effects *out)
     /* A machine may have reported another revision, with other names. */
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         service_index_mark(scheduler, mark);
+    for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
+        note_presumed(scheduler, mark);
     scheduler_note_withdrawals(scheduler);
     scheduler_note_needs(scheduler);
     mark_services(scheduler);

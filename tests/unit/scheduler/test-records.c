@@ -182,6 +182,89 @@ static void test_an_election_empties_no_service(void **state)
     world_done(&w);
 }
 
+/* ---- machines that a new leader has not heard ---- */
+
+static void leads_without_c(struct world *w)
+{
+    leads(w);
+    opens_session(w, "a");
+    opens_session(w, "b");
+    accepts_probes(w, "c", true);
+    ping(w, 2000, "ab");
+}
+
+static void global_web(struct world *w, const char *text)
+{
+    three_machines(w);
+    raise_level(w);
+    gets_metadata(w, "c", "role", "web");
+    user_submits(w, "web.service", text, LAUNCHED);
+    for (const char *name = "abc"; *name != '\0'; name++)
+        if (is_assigned(w, (char[]){*name, '\0'}, "web.service"))
+            reports(w, (char[]){*name, '\0'}, "web.service", "active");
+}
+
+static void test_a_new_leader_keeps_a_global_unit_without_its_daemon(void **state)
+{
+    static const char *const cases[][2] = {{WEB_ALL "Announce=80\n", "c"},
+                                           {GLOBAL "Announce=80\n", "a b c"},
+                                           {GLOBAL "Announce=80\nMachineMetadata=role=db\n", ""}};
+    struct world w;
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        global_web(&w, cases[i][0]);
+        is_stopped(&w, "c");
+        leads_without_c(&w);
+        assert_string_equal(knows(&w, "a", "web"), cases[i][1]);
+        ping(&w, 2 * (uint64_t)TTL_MS, "ab");
+        assert_string_equal(knows(&w, "a", "web"), cases[i][1]);
+
+        /* The machine cannot have heard of this start. */
+        user_submits(&w, "late.service", WEB_ALL "Announce=81\n", LAUNCHED);
+        watches(&w, "a", "late");
+        assert_string_equal(knows(&w, "a", "late"), "");
+        world_done(&w);
+    }
+}
+
+static void test_a_new_leader_lists_nothing_on_a_lost_machine(void **state)
+{
+    static const char *const texts[] = {WEB_ALL "Announce=80\n", ON_C "Announce=80\n"};
+    struct world w;
+
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        global_web(&w, texts[i]);
+        loses_power(&w, "c");
+        advance(&w, 2 * (uint64_t)TTL_MS);
+        leads(&w);
+        opens_session(&w, "a");
+        opens_session(&w, "b");
+        ping(&w, 2000, "ab");
+        assert_string_equal(knows(&w, "a", "web"), "");
+        world_done(&w);
+    }
+}
+
+static void test_a_new_leader_keeps_a_copy_that_is_being_replaced(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    becomes(&w, "a", CORDONED);
+    becomes(&w, "b", CORDONED);
+    user_submits(&w, "web.service", PLAIN "[X-Fleet]\nAnnounce=80\nUpdateOrder=start-first\n", LAUNCHED);
+    reports(&w, "c", "web.service", "active");
+    becomes(&w, "b", ACTIVE);
+    becomes(&w, "c", DRAINING);
+    advance(&w, 1000);
+    assert_true(is_handed_over(&w, "web.service"));
+    is_stopped(&w, "c");
+    leads_without_c(&w);
+    assert_string_equal(knows(&w, "a", "web"), "c");
+    world_done(&w);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -191,6 +274,9 @@ int main(void)
         cmocka_unit_test(test_an_unresponsive_machine_leaves_while_others_serve),
         cmocka_unit_test(test_a_slow_leader_or_a_stopped_daemon_changes_no_record),
         cmocka_unit_test(test_an_election_empties_no_service),
+        cmocka_unit_test(test_a_new_leader_keeps_a_global_unit_without_its_daemon),
+        cmocka_unit_test(test_a_new_leader_lists_nothing_on_a_lost_machine),
+        cmocka_unit_test(test_a_new_leader_keeps_a_copy_that_is_being_replaced),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
