@@ -11,6 +11,7 @@ forward_libforward_a_SOURCES = \
 	forward/pools.c forward/pools.h \
 	forward/port_guard.c forward/port_guard.h \
 	forward/port_rules.c forward/port_rules.h \
+	forward/resets.c forward/resets.h \
 	forward/rules.c forward/rules.h \
 	forward/table_watch.c forward/table_watch.h
 

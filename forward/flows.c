@@ -22,7 +22,7 @@
 /* One side of a connection. */
 struct side {
     char source[INET6_ADDRSTRLEN], target[INET6_ADDRSTRLEN];
-    uint16_t source_port;
+    uint16_t source_port, target_port;
     uint8_t protocol;
 };
 
@@ -55,6 +55,7 @@ static void read_side(int family, const struct nlattr *tuple, struct side *ret)
     case CTA_TUPLE_IP << 8 | CTA_IP_V6_DST: read_address(family, field, ret->target); break;
     case CTA_TUPLE_PROTO << 8 | CTA_PROTO_NUM: ret->protocol = mnl_attr_get_u8(field); break;
     case CTA_TUPLE_PROTO << 8 | CTA_PROTO_SRC_PORT: ret->source_port = ntohs(mnl_attr_get_u16(field)); break;
+    case CTA_TUPLE_PROTO << 8 | CTA_PROTO_DST_PORT: ret->target_port = ntohs(mnl_attr_get_u16(field)); break;
     }
 }
 
@@ -95,8 +96,11 @@ static int on_connection(const struct nlmsghdr *message, void *data)
     }
     if (client == NULL || (from.protocol != IPPROTO_TCP && from.protocol != IPPROTO_UDP))
         return MNL_CB_OK;
+    memcpy(flow.client, from.source, sizeof flow.client);
     memcpy(flow.service, from.target, sizeof flow.service);
     memcpy(flow.instance, to.source, sizeof flow.instance);
+    flow.client_port = from.source_port;
+    flow.service_port = from.target_port;
     flow.port = to.source_port;
     flow.udp = from.protocol == IPPROTO_UDP;
     if (review->is_over(&flow, review->data))

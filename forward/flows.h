@@ -8,8 +8,10 @@
 #include <stdint.h>
 
 struct flow {
+    char client[INET6_ADDRSTRLEN];
     char service[INET6_ADDRSTRLEN]; /* To which address the client sends. */
     char instance[INET6_ADDRSTRLEN];
+    uint16_t client_port, service_port;
     uint16_t port; /* The instance's. */
     bool udp;
     bool answered;

@@ -3,6 +3,7 @@
 
 #include "forward/forwarder.h"
 
+#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 #include <systemd/sd-id128.h>
@@ -12,12 +13,14 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/name_map.h"
+#include "base/name_set.h"
 #include "base/str.h"
 #include "forward/bridges.h"
 #include "forward/flows.h"
 #include "forward/hairpin.h"
 #include "forward/kernel.h"
 #include "forward/nft.h"
+#include "forward/resets.h"
 #include "forward/rules.h"
 #include "forward/table_watch.h"
 #include "net/fleetd_link.h"
@@ -50,11 +53,14 @@ struct forwarder {
     struct table_watch *table_watch;
     struct hairpin *hairpin;
     struct nft *nft;
+    struct resets *resets;
     struct bridges bridges;
     char machine_id[SD_ID128_STRING_MAX];
     struct network network;   /* Without a family: there is none to serve. */
     char *network_text;       /* NULL: fleetd has not told it yet. */
     struct name_map services; /* Of struct service, by address. */
+    struct name_set lost;     /* The addresses of lost machines. */
+    unsigned arming;          /* So many commands of rules_reset_untracked() are open. */
     uv_timer_t review;        /* Of the connections that exist. */
     uv_timer_t route_check;
     bool restoring; /* nft has not finished the last restoration, or the first installation. */
@@ -90,9 +96,10 @@ static void watch(const struct forwarder *self, struct service *service)
 
 static void on_connected(void *data)
 {
-    const struct forwarder *self = data;
+    struct forwarder *self = data;
     struct strlist addresses = {0};
 
+    name_set_done(&self->lost); /* A fleetd of an older version would never correct the list. */
     NAME_MAP_FOREACH (const struct service, service, &self->services)
         if (service->watched)
             strlist_add(&addresses, service->address);
@@ -134,15 +141,31 @@ static bool has_instance(Fleet__ServiceInstance *const *instances, size_t count,
     return false;
 }
 
+/* A machine that returns may be in a record before it has left the list of lost machines. */
+static bool is_lost(const struct forwarder *self, const struct service *service, const struct flow *flow)
+{
+    const Fleet__ServiceRecord *record = service != NULL ? service->record : NULL;
+
+    return self->arming == 0 && name_set_has(&self->lost, flow->instance) &&
+           network_has(&self->network, flow->service) &&
+           (record == NULL || (!has_instance(record->instances, record->n_instances, flow) &&
+                               !has_instance(record->leaving, record->n_leaving, flow)));
+}
+
 /* A connection to an instance that is gone, as far as no work is lost: its client still tries to connect, or
- * sends datagrams. A TCP connection that was answered is left to its two ends. The record does not have the
- * address of a local container, so datagrams to one are balanced again whenever its service changes. */
+ * sends datagrams. A TCP connection that was answered is left to its two ends, unless the instance's machine
+ * is lost. The record does not have the address of a local container, so datagrams to one are balanced again
+ * whenever its service changes. */
 static bool is_over(const struct flow *flow, void *data)
 {
     const struct forwarder *self = data;
     const struct service *service = name_map_get(&self->services, flow->service);
     const Fleet__ServiceRecord *record = service != NULL && service->changed ? service->record : NULL;
 
+    if (flow->answered && !flow->udp && is_lost(self, service, flow)) {
+        resets_add(self->resets, self->network.family, flow);
+        return true;
+    }
     if (record == NULL || (flow->answered && !flow->udp) ||
         has_instance(record->instances, record->n_instances, flow))
         return false;
@@ -160,9 +183,11 @@ static void on_review(uv_timer_t *timer)
         service->changed = false;
 }
 
+/* 'service' is NULL if the lost machines have changed. */
 static void review_soon(struct forwarder *self, struct service *service)
 {
-    service->changed = true;
+    if (service != NULL)
+        service->changed = true;
     if (!uv_is_active((uv_handle_t *)&self->review))
         uv_timer_start(&self->review, on_review, REVIEW_MS, 0);
 }
@@ -229,6 +254,37 @@ static void refuse(struct forwarder *self, const char *address)
         return;
     tell_fleetd(self, NULL, 0, service->address);
     service_forget(self, service);
+}
+
+/* ---- lost machines ---- */
+
+static void on_armed(bool works, const char *answer, void *data)
+{
+    struct forwarder *self = data;
+
+    on_done(works, answer, NULL);
+    self->arming--;
+    review_soon(self, NULL);
+}
+
+static void set_lost(struct forwarder *self, const Fleet__LostMachines *lost)
+{
+    _cleanup_(name_set_done) struct name_set before = name_set_take(&self->lost);
+    bool has_new = false;
+
+    for (size_t i = 0; i < lost->n_addresses; i++) {
+        uint8_t bytes[16];
+        char address[INET6_ADDRSTRLEN]; /* In the spelling of flows.h. */
+
+        if (inet_pton(self->network.family, lost->addresses[i], bytes) != 1)
+            continue;
+        name_set_add(&self->lost, inet_ntop(self->network.family, bytes, address, sizeof address));
+        has_new |= !name_set_has(&before, address);
+    }
+    if (!has_new)
+        return;
+    self->arming++;
+    nft_send(self->nft, rules_reset_untracked(&self->network), on_armed, self);
 }
 
 /* ---- the kernel ---- */
@@ -384,6 +440,8 @@ static void on_records(const Fleet__ServiceRecords *records, void *data)
         else if (!record->exists && network_has(&self->network, record->name))
             refuse(self, record->name);
     }
+    if (records->lost != NULL)
+        set_lost(self, records->lost);
 }
 
 /* Begins with the network that fleetd has noted. If it is gone when fleetd answers, its rules and its route
@@ -416,6 +474,7 @@ int forwarder_new(uv_loop_t *loop, const char *socket, struct err *err)
         r = hairpin_new(loop, &self->hairpin, err);
     if (r < 0)
         return r;
+    self->resets = resets_new(loop);
     self->link = fleetd_link_new(loop, socket, &link_callbacks, self);
     bridges_start(&self->bridges, loop, send_bridges, self);
     read_network(self);

@@ -13,7 +13,8 @@
 #include "forward/pools.h"
 #include "protocol/private_ports.h"
 
-#define REFUSED_FOR "5s"
+#define REFUSED_FOR   "5s"
+#define RESETTING_FOR "30s"
 
 /* nft's words for the network's family. */
 static const char *family_of(const struct network *network)
@@ -72,6 +73,8 @@ static void add_translation(struct strbuf *to, const char *family, const char *r
 
     delete_chain(to, family, hook); /* Versions before 2.8 have only this one. */
     add_chain(to, family, first, first_how);
+    strbuf_addf(to, "add rule %1$s fleet %2$s %1$s daddr %3$s meta l4proto @resetting jump untracked; ",
+                family, first, range);
     strbuf_addf(to, "add rule %1$s fleet %2$s %1$s daddr vmap @services; ", family, first);
     add_chain(to, family, last, last_how);
     strbuf_addf(to,
@@ -95,9 +98,13 @@ char *rules_begin(const struct network *network)
     strbuf_addf(&text,
                 "add table %1$s fleet; add map %1$s fleet services { type %2$s : verdict; }; "
                 "add set %1$s fleet refused { type %2$s; flags timeout; timeout " REFUSED_FOR "; }; "
+                "add set %1$s fleet resetting { type inet_proto; flags timeout; timeout " RESETTING_FOR
+                "; }; "
                 "add set %1$s fleet bridges { type ifname; }; ",
                 family, type);
     delete_chain(&text, family, RULES_MARKER_CHAIN);
+    add_chain(&text, family, "untracked", "");
+    add_rule(&text, family, "untracked", "tcp flags & syn == 0 reject with tcp reset");
     add_translation(&text, family, range, "output");
     add_translation(&text, family, range, "prerouting");
     add_chain(&text, family, "postrouting", "nat hook postrouting priority 100");
@@ -112,6 +119,11 @@ char *rules_begin(const struct network *network)
     add_rule(&text, family, "private", "iifname \"" PODMAN_BRIDGES "*\" return");
     add_rule(&text, family, "private", "iifname @bridges return");
     add_rule(&text, family, "private", "drop");
+    /* Only the prompts of resets.h leave with a service address at this priority. A tracked prompt would make
+     * the client's response a part of its connection, which no nat chain sees. */
+    add_chain(&text, family, "prompts", "filter hook output priority -300");
+    strbuf_addf(&text, "add rule %1$s fleet prompts %1$s saddr %2$s tcp flags == ack notrack; ", family,
+                range);
     add_chain(&text, family, "from_host", "filter hook output priority 0");
     add_rule(&text, family, "from_host", unknown);
     add_chain(&text, family, "from_container", "filter hook forward priority 0");
@@ -277,6 +289,12 @@ char *rules_refuse(const struct network *network, const char *address, bool serv
     }
     strbuf_addf(&text, "add element %s fleet refused { %s }", family, address);
     return strbuf_take(&text);
+}
+
+char *rules_reset_untracked(const struct network *network)
+{
+    return xasprintf("flush set %1$s fleet resetting; add element %1$s fleet resetting { %2$d }",
+                     family_of(network), IPPROTO_TCP);
 }
 
 char *rules_list(const struct network *network)

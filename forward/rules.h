@@ -39,6 +39,11 @@ char *rules_serve(const struct network *network, const Fleet__ServiceRecord *rec
  * it had rules. */
 char *rules_refuse(const struct network *network, const char *address, bool served);
 
+/* For a while, a TCP segment to a service address gets a reset if it neither begins a connection nor belongs
+ * to a tracked one (resets.h). At other times the kernel resumes such a connection, which may have been idle
+ * for days. */
+char *rules_reset_untracked(const struct network *network);
+
 /* Lists the addresses that have rules. rules_next_served() finds the next one in the answer, and moves '*at'
  * behind it. NULL: there is none. The caller owns it. */
 char *rules_list(const struct network *network);

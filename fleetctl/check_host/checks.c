@@ -199,6 +199,10 @@ static json_t *check_disk(const struct host_facts *f)
 
 static json_t *check_nftables(const struct host_facts *f)
 {
+    if (f->nft.text != NULL && f->tracks_strictly)
+        return WARNING(
+            "set net.netfilter.nf_conntrack_tcp_loose=1",
+            "with nf_conntrack_tcp_loose=0, connections to an instance on a lost machine are not reset");
     if (f->nft.text != NULL)
         return OK("nft can read the ruleset");
     if (!f->nft.is_missing && !f->is_root)

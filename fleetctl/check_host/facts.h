@@ -31,8 +31,9 @@ struct host_facts {
     bool is_root, runs_systemd;
     struct tool_output systemd, quadlet, nft; /* The versions of the first two, and the ruleset. */
     bool has_podman;
-    char *controllers; /* Of cgroup v2; NULL: the host does not use it. */
-    char *machine_id;  /* The content of its file; NULL: there is none. */
+    bool tracks_strictly; /* The kernel tracks a TCP connection only from its SYN. */
+    char *controllers;    /* Of cgroup v2; NULL: the host does not use it. */
+    char *machine_id;     /* The content of its file; NULL: there is none. */
     bool is_id_volatile, is_clock_synchronized;
     char hostname[256];
 

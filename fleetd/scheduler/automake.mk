@@ -24,6 +24,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/discovery/addresses.c fleetd/scheduler/discovery/addresses.h \
 	fleetd/scheduler/discovery/host_names.c fleetd/scheduler/discovery/host_names.h \
 	fleetd/scheduler/discovery/index.c fleetd/scheduler/discovery/index.h \
+	fleetd/scheduler/discovery/lost.c fleetd/scheduler/discovery/lost.h \
 	fleetd/scheduler/discovery/machine_address.c fleetd/scheduler/discovery/machine_address.h \
 	fleetd/scheduler/discovery/needs.c fleetd/scheduler/discovery/needs.h \
 	fleetd/scheduler/discovery/pings.c fleetd/scheduler/discovery/pings.h \

@@ -429,6 +429,9 @@ void service_index_done(struct scheduler *scheduler)
     name_set_done(&services->due_watchers);
     name_set_done(&services->pinged);
     name_set_done(&services->on_loopback);
+    name_set_done(&services->lost.ids);
+    name_set_done(&services->lost.untold);
+    strlist_done(&services->lost.addresses);
     strlist_done(&services->withdrawn);
     free(services);
 }

@@ -9,6 +9,10 @@
 #include "base/name_set.h"
 #include "fleetd/scheduler/state.h"
 
+/* So many bytes of one service's records may leave the leader in a millisecond, on average. A service of 200
+ * instances that is watched by 20 machines is never held back. */
+#define SERVICES_PACE_BYTES 50000u
+
 /* A unit with Announce= or Needs=. A destroyed unit stays until no machine has anything of it: what it needs
  * is stopped after it. */
 struct service_unit {
@@ -80,6 +84,15 @@ struct service_machine {
     char *facts; /* All that a record depends on. */
 };
 
+/* See lost.h. */
+struct lost_machines {
+    struct name_set ids;
+    struct strlist addresses; /* The list that was made last, sorted. */
+    bool outdated;
+    uint64_t paced_until_ms; /* No list is made before. */
+    struct name_set untold;  /* The ids of the machines that may lack the list. */
+};
+
 struct services {
     struct name_map all;            /* Of struct service. */
     struct name_map units;          /* Of struct service_unit. */
@@ -89,6 +102,7 @@ struct services {
     struct name_set due_watchers;   /* The machines that may get an answer at the end of the turn. */
     struct name_map machines;       /* Of struct service_machine, by id. */
     struct name_set on_loopback;    /* The machines whose address depends on all others. */
+    struct lost_machines lost;
     /* Services that may need an address, or have one in vain (addresses.h). They may repeat. */
     struct strlist unchecked;
     bool used_up;             /* Some service has found no free address. */

@@ -13,6 +13,7 @@
 #include "base/network.h"
 #include "fleetd/scheduler/discovery/addresses.h"
 #include "fleetd/scheduler/discovery/index.h"
+#include "fleetd/scheduler/discovery/lost.h"
 #include "fleetd/scheduler/discovery/needs.h"
 #include "fleetd/scheduler/discovery/records.h"
 #include "fleetd/scheduler/discovery/withdrawal.h"
@@ -20,10 +21,6 @@
 
 /* A message to one machine has at most about so many bytes. */
 #define ANSWER_BYTES (512u * 1024)
-
-/* So many bytes of one service's records may leave the leader in a millisecond, on average. A service of 200
- * instances that is watched by 20 machines is never held back. */
-#define PACE_BYTES 50000u
 
 /* After a record was made, the next one waits 10 ms for each time that it has this size: making it takes
  * time, too. */
@@ -151,6 +148,7 @@ static void read_machine(struct scheduler *scheduler, const char *id)
     if (machine != NULL && !machine->registered)
         machine = NULL;
     note_machine(scheduler, id, machine);
+    lost_note_machine(scheduler, id, machine);
     if (machine != NULL && network_address_scope(machine->public_ip) == ADDRESS_LOOPBACK)
         name_set_add(&services->on_loopback, id);
     else
@@ -274,7 +272,7 @@ static void tell_watchers(const struct scheduler *scheduler, struct service *ser
         strlist_add(&effect->names, name_map_name(watch->watcher));
     }
     if (effect != NULL)
-        service->paced_until_ms += service->record_size * effect->names.count / PACE_BYTES;
+        service->paced_until_ms += service->record_size * effect->names.count / SERVICES_PACE_BYTES;
 }
 
 /* When the service's record may be made; 0: now. A new leader waits a moment for the machines. Until then,
@@ -341,12 +339,15 @@ void scheduler_send_services(struct scheduler *scheduler, struct effects *out)
     NAME_SET_FOREACH (entry, &services->due_watchers) {
         struct service_watcher *watcher = name_map_get(&services->watchers, entry->name);
 
-        if (watcher != NULL && !watcher->knows_domain)
+        if (watcher != NULL && !watcher->knows_domain) {
             add_domain(scheduler, watcher);
+            lost_note_watcher(scheduler, entry->name);
+        }
         if (watcher != NULL)
             flush_answer(watcher, out);
     }
     name_set_done(&services->due_watchers);
+    services->due_ms = earlier_ms(services->due_ms, lost_send(scheduler, out));
 }
 
 uint64_t scheduler_services_deadline_ms(const struct scheduler *scheduler)

@@ -112,6 +112,7 @@ static void test_each_fault_has_its_finding(void **state)
     ASSERT_WITH(f.data.lacks_inodes = true, "disk=unfit");
     ASSERT_WITH(f.files.lacks_program_label = true, "disk=warning");
     ASSERT_WITH(f.files.is_noexec = true, "disk=warning");
+    ASSERT_WITH(f.tracks_strictly = true, "nftables=warning");
     ASSERT_WITH(f.names = NAMES_ONLY_AT_SERVER, "names=unfit");
 }
 

@@ -265,6 +265,63 @@ static void test_a_new_leader_keeps_a_copy_that_is_being_replaced(void **state)
     world_done(&w);
 }
 
+/* ---- lost machines ---- */
+
+static void assert_lost(struct world *w, const char *name, const char *expected)
+{
+    _cleanup_(freep) char *told = strlist_join(&machine_of(w, name)->lost, " ");
+
+    assert_string_equal(told, expected);
+}
+
+static void test_hosts_learn_the_address_of_a_lost_machine(void **state)
+{
+    struct world w;
+
+    web_on_b_and_c(&w);
+    cluster_sets(&w, "service_network", "10.96.0.0/16");
+    loses_power(&w, "c");
+    ping(&w, TTL_MS / 2, "b");
+    assert_lost(&w, "a", "");
+    ping(&w, TTL_MS, "b");
+    assert_lost(&w, "a", "10.0.0.3");
+
+    /* A new leader tells a host that has missed the loss. */
+    leads(&w);
+    opens_session(&w, "a");
+    opens_session(&w, "b");
+    watches(&w, "a", "web");
+    watches(&w, "b", "web");
+    assert_lost(&w, "b", "10.0.0.3");
+
+    /* The machine does not learn of its own loss, although the registry still has it. */
+    w.refuse_marks = true;
+    opens_session(&w, "c");
+    watches(&w, "c", "web");
+    assert_lost(&w, "a", "10.0.0.3");
+    assert_lost(&w, "c", "");
+    w.refuse_marks = false;
+    advance(&w, TTL_MS);
+    assert_lost(&w, "a", "");
+    world_done(&w);
+}
+
+static void test_no_machine_ends_the_connections_to_another(void **state)
+{
+    struct world w;
+
+    web_on_b_and_c(&w);
+    cluster_sets(&w, "service_network", "10.96.0.0/16");
+    has_address(&w, "c", "host-c", "10.0.0.2");
+    loses_power(&w, "c");
+    ping(&w, 2 * (uint64_t)TTL_MS, "b");
+    assert_int_equal(state_of(&w, "c"), MACHINE_LOST);
+    assert_lost(&w, "a", "");
+    has_address(&w, "b", "host-b", "10.0.0.7");
+    assert_lost(&w, "a", "10.0.0.2");
+    world_done(&w);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -277,6 +334,8 @@ int main(void)
         cmocka_unit_test(test_a_new_leader_keeps_a_global_unit_without_its_daemon),
         cmocka_unit_test(test_a_new_leader_lists_nothing_on_a_lost_machine),
         cmocka_unit_test(test_a_new_leader_keeps_a_copy_that_is_being_replaced),
+        cmocka_unit_test(test_hosts_learn_the_address_of_a_lost_machine),
+        cmocka_unit_test(test_no_machine_ends_the_connections_to_another),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -448,6 +448,10 @@ static void do_services(struct world *w, const struct effect *effect)
     for (size_t i = 0; i < effect->names.count && !w->unchecked; i++)
         for (size_t j = 0; j < message->n_records; j++)
             learn(machine_of(w, (const char[]){effect->names.items[i][0], '\0'}), message->records[j]);
+    for (size_t i = 0; i < effect->names.count && !w->unchecked && message->lost != NULL; i++)
+        strlist_copy(
+            &machine_of(w, (const char[]){effect->names.items[i][0], '\0'})->lost,
+            &(struct strlist){.items = message->lost->addresses, .count = message->lost->n_addresses});
     w->told += effect->names.count;
     decode_free(message);
 }

@@ -50,6 +50,7 @@ void world_done(struct world *w)
         struct machine *m = &w->machines[i];
 
         strlist_done(&m->names);
+        strlist_done(&m->lost);
         lose_mail(m);
         while (m->count > 0)
             item_remove(m, m->items);

@@ -75,6 +75,7 @@ struct machine {
     struct item *items;
     size_t count, capacity;
     struct strlist names;     /* What it knows of services: "web: a b". */
+    struct strlist lost;      /* The addresses of lost machines that it was told last. */
     struct strlist templates; /* Those that it was sent since world_forget(). */
     struct mail *down, *up;
 };

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/discovery/lost.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "fleetd/scheduler/discovery/index.h"
+
+/* Making the list takes a look at every machine, so the next one waits a millisecond for so many. */
+#define MACHINES_PER_MS 50u
+
+void lost_note_machine(struct scheduler *scheduler, const char *id, const struct registry_machine *machine)
+{
+    struct lost_machines *lost = &scheduler->services->lost;
+
+    if (machine != NULL && machine->lost)
+        name_set_add(&lost->ids, id);
+    if (name_set_count(&lost->ids) > 0)
+        lost->outdated = true;
+    if ((machine == NULL || !machine->lost) && name_set_has(&lost->ids, id)) {
+        name_set_remove(&lost->ids, id);
+        lost_note_watcher(scheduler, id);
+    }
+}
+
+void lost_note_watcher(struct scheduler *scheduler, const char *id)
+{
+    name_set_add(&scheduler->services->lost.untold, id);
+}
+
+/* A machine chooses its address, so an address that another machine has, too, is not lost. */
+static void list_addresses(const struct scheduler *scheduler, struct strlist *ret)
+{
+    _cleanup_(name_set_done) struct name_set addresses = {0};
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(scheduler->registry, &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (machines[i]->lost && machines[i]->public_ip[0] != '\0')
+            name_set_add(&addresses, machines[i]->public_ip);
+    for (size_t i = 0; i < count; i++)
+        if (!machines[i]->lost)
+            name_set_remove(&addresses, machines[i]->public_ip);
+    NAME_SET_FOREACH (entry, &addresses)
+        strlist_add(ret, entry->name);
+    strlist_sort(ret);
+}
+
+/* Returns whether the list has changed. */
+static bool renew(struct scheduler *scheduler)
+{
+    struct lost_machines *lost = &scheduler->services->lost;
+    _cleanup_(strlist_done) struct strlist addresses = {0};
+    bool changed;
+
+    list_addresses(scheduler, &addresses);
+    changed = addresses.count != lost->addresses.count;
+    for (size_t i = 0; i < addresses.count && !changed; i++)
+        changed = !streq(addresses.items[i], lost->addresses.items[i]);
+    strlist_copy(&lost->addresses, &addresses);
+    lost->outdated = false;
+    lost->paced_until_ms =
+        scheduler->now_ms + name_map_count(&scheduler->services->machines) / MACHINES_PER_MS;
+    return changed;
+}
+
+static struct effect *add_effect(const struct strlist *addresses, struct effects *out)
+{
+    Fleet__LostMachines list = FLEET__LOST_MACHINES__INIT;
+    Fleet__ServiceRecords message = FLEET__SERVICE_RECORDS__INIT;
+    struct effect *effect = effects_add(out, EFFECT_SERVICES);
+
+    list.addresses = addresses->items;
+    list.n_addresses = addresses->count;
+    message.lost = &list;
+    effect->records = xmalloc(fleet__service_records__get_packed_size(&message));
+    effect->records_size = fleet__service_records__pack(&message, effect->records);
+    return effect;
+}
+
+/* A machine that has just returned would find its own address in the list. It waits for the verdict. */
+static void tell(struct scheduler *scheduler, const struct name_set *ids, struct effects *out)
+{
+    struct services *services = scheduler->services;
+    struct effect *effect = NULL;
+
+    NAME_SET_FOREACH (entry, ids) {
+        if (name_map_get(&services->watchers, entry->name) == NULL ||
+            name_set_has(&services->lost.ids, entry->name))
+            continue;
+        if (effect == NULL)
+            effect = add_effect(&services->lost.addresses, out);
+        strlist_add(&effect->names, entry->name);
+    }
+    if (effect != NULL)
+        services->lost.paced_until_ms += effect->records_size * effect->names.count / SERVICES_PACE_BYTES;
+}
+
+uint64_t lost_send(struct scheduler *scheduler, struct effects *out)
+{
+    struct lost_machines *lost = &scheduler->services->lost;
+    bool changed;
+
+    if (registry_setting(scheduler->registry, "service_network") == NULL) {
+        name_set_done(&lost->untold);
+        return UINT64_MAX;
+    }
+    if (lost->outdated && scheduler->now_ms < lost->paced_until_ms)
+        return lost->paced_until_ms;
+    changed = lost->outdated && renew(scheduler);
+    if (changed)
+        NAME_MAP_FOREACH (const struct service_watcher, watcher, &scheduler->services->watchers)
+            lost_note_watcher(scheduler, name_map_name(watcher));
+    if (changed || lost->addresses.count > 0) /* A host begins each session with an empty list. */
+        tell(scheduler, &lost->untold, out);
+    name_set_done(&lost->untold);
+    return UINT64_MAX;
+}
