@@ -92,15 +92,21 @@ def settle(cluster: Cluster) -> Host:
     return home
 
 
-def start_counter(cluster: Cluster, *lines: str) -> Host:
+def let_tasks_be_held(cluster: Cluster) -> None:
     program = f"{helpers_directory(cluster.build)}/fleet-move"
     for host in cluster.hosts:
-        host.write("/usr/local/bin/counter.py", COUNTER)
         host.write("/usr/local/bin/hold", HOLD, 0o755)
         host.run(["mv", program, f"{program}.real"])
         host.write(program, f'{HOLD}exec $0.real "$@"\n', 0o755)
+
+
+def start_counter(cluster: Cluster, *lines: str) -> Host:
+    let_tasks_be_held(cluster)
+    for host in cluster.hosts:
+        host.write("/usr/local/bin/counter.py", COUNTER)
     ctl(cluster, "start", write(cluster, DB, "[Service]", "ExecStart=/usr/bin/python3 -S /usr/local/bin/counter.py",
-                                "ExecStop=+/usr/local/bin/hold stop", "StandardOutput=append:/var/log/counted", *lines))
+                                "ExecStop=+/usr/local/bin/hold stop", "StandardOutput=append:/var/log/counted", *lines,
+                                "[X-Fleet]", "UpdateWatchSec=1"))
     wait_until(lambda: get(cluster, "homes")[0].get("directories"), 30, "the home to know its directories")
     return settle(cluster)
 
