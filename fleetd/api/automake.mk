@@ -24,6 +24,8 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/files/small_files.c \
 	fleetd/api/homes/set_home.c \
 	fleetd/api/move/moves.c \
+	fleetd/api/move/old_copy.c \
+	fleetd/api/move/request.c fleetd/api/move/request.h \
 	fleetd/api/reboots/change.c \
 	fleetd/api/reboots/list.c fleetd/api/reboots/list.h \
 	fleetd/api/reboots/preview.c fleetd/api/reboots/preview.h \

@@ -1,27 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* /moves lists, begins and cancels moves that copy a unit's state (raftstore/registry/move/moves.h).
- * POST /clean-moved deletes an old copy. */
+/* /moves lists, begins and cancels moves that copy a unit's state (raftstore/registry/move/moves.h). */
 #include <config.h>
 
 #include <errno.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
-#include "fleetd/api/homes/homes.h"
+#include "fleetd/api/move/request.h"
 #include "fleetd/api/routes.h"
-#include "fleetd/scheduler/copy_state.h"
-#include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/move/mover.h"
 #include "protocol/move_task.h"
 
 #define CHECK_MS 7000u /* Less than ROUTER_CHANGE_MS. */
-
-static const char *hostname_of(const struct api_request *request, const char *machine_id)
-{
-    const struct registry_machine *machine = registry_machine(api_registry(request), machine_id);
-
-    return machine != NULL && machine->registered ? machine->hostname : machine_id;
-}
 
 static json_t *move_json(const struct api_request *request, const struct registry_move *move)
 {
@@ -64,57 +54,6 @@ int api_moves_get(struct api_request *request, struct err *err)
     return api_answer_json(request, json_pack("{s:o}", "moves", moves));
 }
 
-/* ---- changes ---- */
-
-static int propose(struct home_request *work, enum move_phase phase, api_step *applied)
-{
-    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
-
-    body.id = work->move_id;
-    body.unit = work->unit;
-    body.to = work->to;
-    body.phase = phase;
-    body.allows_setuid = phase == MOVE_COPYING && work->allows_setuid;
-    return api_propose(work->request, &body.base, applied);
-}
-
-static void ask(struct home_request *work, const char *machine_id, const struct registry_move *move,
-                enum move_task kind, uint64_t timeout_ms)
-{
-    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
-    Fleet__MoveTask task = FLEET__MOVE_TASK__INIT;
-
-    task.kind = kind;
-    registry_fill_move_query(api_registry(work->request), move, &task, &query);
-    work->asked.request = work->request;
-    work->asked.parse = ask_parse_object;
-    ask_group_add(&work->asked, machine_id, query, timeout_ms);
-}
-
-/* Answers the request if a machine has failed. */
-static bool refuse_failure(const struct home_request *work)
-{
-    _cleanup_(strbuf_done) struct strbuf text = {0};
-
-    NAME_MAP_FOREACH (const struct ask_result, result, &work->asked.results)
-        if (result->json == NULL)
-            strbuf_addf(&text, "%s%s: %.400s", text.size > 0 ? "; " : "",
-                        hostname_of(work->request, name_map_name(result)),
-                        result->error ?: "invalid response");
-    if (text.size > 0)
-        api_answer_error(work->request, 409, "%s", text.text);
-    return text.size > 0;
-}
-
-static int check_verified(const struct api_request *request, const struct registry_home *home,
-                          struct err *err)
-{
-    if (home == NULL || (home->backup_version == 0 && scheduler_rival(api_scheduler(request), home) == NULL))
-        return 0;
-    return err_set(err, -EBUSY, "the data of %s may be outdated since the restore: see fleetctl explain %s",
-                   home->unit, home->unit);
-}
-
 /* ---- POST /moves ---- */
 
 /* Names the data that stays behind. */
@@ -135,9 +74,9 @@ static int answer_move(struct api_request *request, const struct registry_move *
 
             if (state_is_within_any(data->items[j], &move->group.directories))
                 continue;
-            text =
-                xasprintf("%s stays on %s, because %s %s", what, hostname_of(request, move->from), unit->name,
-                          home != NULL ? "no longer uses it; a rollback will lack it" : "is not sticky");
+            text = xasprintf("%s stays on %s, because %s %s", what,
+                             move_request_hostname(request, move->from), unit->name,
+                             home != NULL ? "no longer uses it; a rollback will lack it" : "is not sticky");
             http_json_add_text(json, "warnings", text);
         }
     }
@@ -168,12 +107,12 @@ static void on_checked(struct api_request *request)
     struct home_request *work = request->work;
     const struct registry_move preview = preview_of(work);
 
-    if (refuse_failure(work))
+    if (move_request_refuse_failure(work))
         return;
     if (work->is_dry_run)
         answer_move(request, &preview);
     else
-        propose(work, MOVE_COPYING, answer_begun);
+        move_request_propose(work, MOVE_COPYING, answer_begun);
 }
 
 static int check_source(struct home_request *work, struct err *err)
@@ -192,8 +131,8 @@ static int check_source(struct home_request *work, struct err *err)
     if (move_group_find(registry, work->unit, &work->group, err) < 0)
         return -EBUSY;
     for (size_t i = 0; i < work->group.units.count; i++)
-        if (check_verified(work->request, registry_recorded_home(registry, work->group.units.items[i]), err) <
-            0)
+        if (move_request_check_verified(
+                work->request, registry_recorded_home(registry, work->group.units.items[i]), err) < 0)
             return -EBUSY;
     rolling = move_group_rolling_unit(registry, &work->group);
     return rolling != NULL
@@ -242,6 +181,7 @@ static int choose_target(struct home_request *work, struct err *err)
 static int begin(struct home_request *work, const char *to, struct err *err)
 {
     const struct registry_move *move = registry_move_of(api_registry(work->request), work->unit);
+    Fleet__MoveTask task = FLEET__MOVE_TASK__INIT;
     struct registry_move preview;
     int r;
 
@@ -254,10 +194,12 @@ static int begin(struct home_request *work, const char *to, struct err *err)
         return r;
     preview = preview_of(work);
     work->asked.done = on_checked;
-    ask(work, work->from, &preview, MOVE_TASK_CHECK_SOURCE, CHECK_MS);
-    ask(work, work->to, &preview, MOVE_TASK_CHECK_TARGET, CHECK_MS);
+    task.kind = MOVE_TASK_CHECK_SOURCE;
+    move_request_ask(work, work->from, &preview, task, CHECK_MS);
+    task.kind = MOVE_TASK_CHECK_TARGET;
+    move_request_ask(work, work->to, &preview, task, CHECK_MS);
     if (work->asked.pending == 0)
-        refuse_failure(work);
+        move_request_refuse_failure(work);
     return 0;
 }
 
@@ -270,10 +212,10 @@ static int cancel(struct home_request *work, struct err *err)
                        "%s is not being moved", work->unit);
     if (move->phase == MOVE_INSTALLING)
         return err_set(err, -EBUSY, "it is too late, because %s is its home now: see fleetctl explain %s",
-                       hostname_of(work->request, move->to), work->unit);
+                       move_request_hostname(work->request, move->to), work->unit);
     work->move_id = move->id;
     return work->is_dry_run ? api_answer_done(work->request, err)
-                            : propose(work, MOVE_DISCARDING, api_answer_done);
+                            : move_request_propose(work, MOVE_DISCARDING, api_answer_done);
 }
 
 int api_moves_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
@@ -308,86 +250,4 @@ int api_moves_post(struct api_request *request, const Fleet__ApiRequest *message
     work->is_dry_run = is_dry_run;
     work->allows_setuid = allows_setuid;
     return cancels ? cancel(work, err) : begin(work, to, err);
-}
-
-/* ---- POST /clean-moved ---- */
-
-static int answer_purged(struct api_request *request, struct err *err)
-{
-    const struct home_request *work = request->work;
-
-    return api_answer_json(request,
-                           json_pack("{s:b}", "machineRemoved", name_map_count(&work->asked.results) == 0));
-}
-
-static void on_purged(struct api_request *request)
-{
-    if (!refuse_failure(request->work))
-        propose(request->work, MOVE_FORGOTTEN, answer_purged);
-}
-
-static int check_sound(const struct api_request *request, const struct registry_home *home, struct err *err)
-{
-    const struct scheduler_report *report =
-        scheduler_report(api_scheduler(request), home->machine_id, home->unit);
-    const char *machine = registry_home_name(api_registry(request), home);
-
-    if (scheduler_machine_state(api_scheduler(request), home->machine_id) != MACHINE_READY)
-        return err_set(err, -EBUSY,
-                       "%s, the home of %s, does not respond, so the old copy may be the only one", machine,
-                       home->unit);
-    if (copy_result(report) == JOB_RESULT_ERROR || copy_is_failing(report))
-        return err_set(
-            err, -EBUSY,
-            "%s fails on %s, so the old copy may be the only good one: repair or unload the unit first",
-            home->unit, machine);
-    return check_verified(request, home, err);
-}
-
-/* The old copy stays while it may be the only one. After a rename, only the data leads to its home. */
-static int check_spare(const struct api_request *request, const struct registry_move *move, struct err *err)
-{
-    const struct registry *registry = api_registry(request);
-    bool has_destroyed = false;
-
-    for (size_t i = 0; i < move->group.units.count; i++)
-        has_destroyed = has_destroyed || registry_unit(registry, move->group.units.items[i]) == NULL;
-    for (const struct registry_home *home = registry_first_home(registry); home != NULL;
-         home = registry_next_home(registry, home))
-        if ((strlist_has(&move->group.units, home->unit) ||
-             (has_destroyed && state_overlaps(&home->data, &move->group.directories))) &&
-            check_sound(request, home, err) < 0)
-            return -EBUSY;
-    return 0;
-}
-
-int api_clean_moved_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
-{
-    _cleanup_(http_json_decrefp) json_t *body = NULL;
-    const int r = home_request_begin(request, message, &body, err);
-
-    return r < 0 ? r
-                 : http_json_get_count(body, "id", 0, &((struct home_request *)request->work)->move_id, err);
-}
-
-int api_clean_moved_ask(struct api_request *request, struct err *err)
-{
-    struct home_request *work = request->work;
-    const struct registry_move *move = registry_move(api_registry(request), work->move_id);
-
-    if (move == NULL || !strlist_has(&move->group.units, work->unit))
-        return err_set(err, -ENOENT, "%s has no such move", work->unit);
-    if (move->phase != MOVE_DONE)
-        return err_set(err, -EBUSY, "%s has not put its copy aside yet: try again later",
-                       hostname_of(request, move->from));
-    if (check_spare(request, move, err) < 0)
-        return -EBUSY;
-    if (hostname_of(request, move->from) == move->from) /* The machine was removed. */
-        return propose(work, MOVE_FORGOTTEN, answer_purged);
-    request->proposed = true; /* From now on the machine may delete the copy. */
-    work->asked.done = on_purged;
-    ask(work, move->from, move, MOVE_TASK_PURGE, API_ORDER_WAIT_MS_MAX);
-    if (work->asked.pending == 0)
-        refuse_failure(work);
-    return 0;
 }

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/move/request.h"
+
+#include <errno.h>
+
+#include "base/cleanup.h"
+#include "fleetd/scheduler/homes/restore.h"
+
+const char *move_request_hostname(const struct api_request *request, const char *machine_id)
+{
+    const struct registry_machine *machine = registry_machine(api_registry(request), machine_id);
+
+    return machine != NULL && machine->registered ? machine->hostname : machine_id;
+}
+
+int move_request_propose(struct home_request *work, enum move_phase phase, api_step *applied)
+{
+    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
+
+    body.id = work->move_id;
+    body.unit = work->unit;
+    body.to = work->to;
+    body.phase = phase;
+    body.allows_setuid = phase == MOVE_COPYING && work->allows_setuid;
+    return api_propose(work->request, &body.base, applied);
+}
+
+void move_request_ask(struct home_request *work, const char *machine_id, const struct registry_move *move,
+                      Fleet__MoveTask task, uint64_t timeout_ms)
+{
+    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
+
+    registry_fill_move_query(api_registry(work->request), move, &task, &query);
+    work->asked.request = work->request;
+    work->asked.parse = ask_parse_object;
+    ask_group_add(&work->asked, machine_id, query, timeout_ms);
+}
+
+bool move_request_refuse_failure(const struct home_request *work)
+{
+    _cleanup_(strbuf_done) struct strbuf text = {0};
+
+    NAME_MAP_FOREACH (const struct ask_result, result, &work->asked.results)
+        if (result->json == NULL)
+            strbuf_addf(&text, "%s%s: %.400s", text.size > 0 ? "; " : "",
+                        move_request_hostname(work->request, name_map_name(result)),
+                        result->error ?: "invalid response");
+    if (text.size > 0)
+        api_answer_error(work->request, 409, "%s", text.text);
+    return text.size > 0;
+}
+
+int move_request_check_verified(const struct api_request *request, const struct registry_home *home,
+                                struct err *err)
+{
+    if (home == NULL || (home->backup_version == 0 && scheduler_rival(api_scheduler(request), home) == NULL))
+        return 0;
+    return err_set(err, -EBUSY, "the data of %s may be outdated since the restore: see fleetctl explain %s",
+                   home->unit, home->unit);
+}
