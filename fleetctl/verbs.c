@@ -53,7 +53,7 @@ const struct verb verbs[] = {
      "Deletes the directories of StateDirectory= on the machine that has the unit's data. The unit is then "
      "no longer bound to that machine. Needs --what=state. Also works for a destroyed unit. "
      "--what=moved deletes only the old copies that \"move\" has left on other machines.",
-     1, ANY, "No units given", "what full", .run = verb_clean},
+     1, ANY, "No units given", "what force full", .run = verb_clean},
     {"client-cert", VERBS_CLUSTER, "NAME", "Create a client certificate for the remote API",
      "Generates a private key, has the cluster's certificate authority (CA) sign it, and writes the key, the "
      "certificate and the CA certificates to one file that only its owner can read. On the client, pass the "

@@ -5,6 +5,10 @@
 
 #include <stdbool.h>
 
+/* A machine with a lower feature level ignores MoveTask.needs and MoveTask.lacking. It does not look for
+ * other processes that use the data, nor for changes of an old copy. */
+#define MOVE_CHECKS_LEVEL 13u
+
 /* MoveTask.kind and the command line of fleet-move have these numbers. */
 enum move_task {
     MOVE_TASK_PROGRESS, /* Replies at once: {"pass":N,"doneBytes":N,"totalBytes":N}. */
@@ -17,7 +21,7 @@ enum move_task {
     MOVE_TASK_RETIRE,
     MOVE_TASK_DISCARD, /* Deletes the target's copy, unless it is installed. */
     MOVE_TASK_UNDO,    /* Also removes the directories and volumes themselves, if they are empty. */
-    MOVE_TASK_PURGE,   /* Deletes the source's retired copy. */
+    MOVE_TASK_PURGE,   /* Deletes the source's retired copy, unless that may lose data. */
     MOVE_TASK_COUNT,
 };
 

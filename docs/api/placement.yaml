@@ -167,6 +167,7 @@ paths:
           properties:
             unit: {type: string}
             id: {$ref: Count}
+            force: {type: boolean, description: "Delete the copy without a look at it and at the data of the present home."}
       responses:
         200:
           description: The move is forgotten.
@@ -174,7 +175,7 @@ paths:
             type: object
             properties:
               machineRemoved: {type: boolean, description: "Nothing was deleted, because the machine is no member any more."}
-        409: {$ref: Failure, description: "The move is not done, or the old or the present home does not respond."}
+        409: {$ref: Failure, description: "The move is not done, a home does not respond, or the deletion may lose data."}
 
   /fleet/v1/clean:
     post:

@@ -253,9 +253,9 @@ int move_state_cancel(struct ctl *ctl, const char *unit)
 
 static int clean_copy(struct ctl *ctl, const char *unit, const json_t *move)
 {
-    _cleanup_(json_decrefp)
-        json_t *body = json_pack("{s:s, s:I}", "unit", unit, "id", ctl_api_number(move, "id")),
-               *reply = NULL;
+    _cleanup_(json_decrefp) json_t *body = json_pack("{s:s, s:I, s:b}", "unit", unit, "id",
+                                                     ctl_api_number(move, "id"), "force", ctl->options.force),
+                                   *reply = NULL;
     _cleanup_(freep) char *from = listing_legend(ctl, ctl_api_text(move, "from")),
                           *data = move_directories_text(move);
     struct err err = {0};

@@ -13,6 +13,7 @@
 #include "units/name.h"
 
 #define HOMES_LISTED_MAX 1000u
+#define LOOK_MS          5000u
 
 /* ---- GET /homes ---- */
 
@@ -102,6 +103,36 @@ void home_request_find_directories(struct home_request *work)
     strlist_copy(&work->directories, unit != NULL
                                          ? &unit->requirements->state.directories
                                          : &registry_recorded_home(registry, work->unit)->directories);
+}
+
+int home_request_look(struct home_request *work, const struct strlist *directories, api_host_done *done,
+                      struct err *err)
+{
+    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
+    int r;
+
+    query.question = FLEET__HOST_QUESTION__HOST_QUESTION_STATUS;
+    query.unit = work->unit;
+    query.max_bytes = UNIT_ANSWER_MAX;
+    query.state_directories = directories->items;
+    query.n_state_directories = directories->count;
+    r = api_ask(work->request, work->to, &query, LOOK_MS, done, work, &work->ask, err);
+    return r == -EIO ? err_prefix(err, -EBUSY, "cannot check the new home") : r;
+}
+
+int home_request_read_look(struct home_request *work, const Fleet__HostReply *reply, const char *why,
+                           json_t **ret, struct err *err)
+{
+    _cleanup_(http_json_decrefp) json_t *json = NULL;
+    int r;
+
+    work->ask = NULL;
+    if (reply == NULL || reply->error[0] != '\0')
+        return err_set(err, -EBUSY, "cannot check the new home: %s", reply != NULL ? reply->error : why);
+    r = http_json_parse_object(reply->json.data, reply->json.len, &json, err);
+    if (r >= 0)
+        *ret = json_incref(json_object_get(json, "stateDirectories"));
+    return r;
 }
 
 int home_request_propose(struct home_request *work, api_step *applied)

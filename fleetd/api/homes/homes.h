@@ -19,6 +19,10 @@ struct home_request {
     struct move_group group;
     struct ask_group asked;
     bool is_dry_run, allows_setuid;
+
+    /* Of the deletion of an old copy. 'directories' are those of which the present home has no data. */
+    size_t looked_count; /* The move's directories about which their homes have responded. */
+    bool forces;
 };
 
 /* Reads "unit" of the body, and makes the request's work. *ret_body is the caller's. Fails if the body is
@@ -28,6 +32,15 @@ int home_request_begin(struct api_request *request, const Fleet__ApiRequest *mes
 
 /* Sets 'directories' to those of the unit's revision, or, if the unit is destroyed, to those of its home. */
 void home_request_find_directories(struct home_request *work);
+
+/* Asks the machine 'to' which of these directories and volumes it has. 'done' gets the work as its data, and
+ * passes the reply to home_request_read_look(). */
+int home_request_look(struct home_request *work, const struct strlist *directories, api_host_done *done,
+                      struct err *err);
+/* *ret maps the paths that exist there to whether they have data, and is the caller's. It is NULL if the
+ * machine cannot tell. */
+int home_request_read_look(struct home_request *work, const Fleet__HostReply *reply, const char *why,
+                           json_t **ret, struct err *err);
 
 int home_request_propose(struct home_request *work, api_step *applied);
 

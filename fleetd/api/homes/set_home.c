@@ -13,8 +13,6 @@
 #include "fleetd/http/json.h"
 #include "raftstore/registry/homes/data.h"
 
-#define LOOK_MS 5000u
-
 /* ---- the response ---- */
 
 /* Sticky units that need this one (MachineOf=), and have another home now. */
@@ -215,35 +213,16 @@ static int check_found(const struct home_request *work, const json_t *found, str
 static void on_looked(const Fleet__HostReply *reply, const char *why, void *data)
 {
     struct home_request *work = data;
-    _cleanup_(http_json_decrefp) json_t *json = NULL;
+    _cleanup_(http_json_decrefp) json_t *found = NULL;
     struct err err = {0};
-    int r;
+    int r = home_request_read_look(work, reply, why, &found, &err);
 
-    work->ask = NULL;
-    if (reply == NULL || reply->error[0] != '\0')
-        r = err_set(&err, -EBUSY, "cannot check the new home: %s", reply != NULL ? reply->error : why);
-    else
-        r = http_json_parse_object(reply->json.data, reply->json.len, &json, &err);
     if (r >= 0)
-        r = check_found(work, json_object_get(json, "stateDirectories"), &err);
+        r = check_found(work, found, &err);
     if (r < 0)
         api_answer_failure(work->request, r, &err);
     else
         home_request_propose(work, answer_moved);
-}
-
-static int look(struct home_request *work, struct err *err)
-{
-    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
-    int r;
-
-    query.question = FLEET__HOST_QUESTION__HOST_QUESTION_STATUS;
-    query.unit = work->unit;
-    query.max_bytes = UNIT_ANSWER_MAX;
-    query.state_directories = work->directories.items;
-    query.n_state_directories = work->directories.count;
-    r = api_ask(work->request, work->to, &query, LOOK_MS, on_looked, work, &work->ask, err);
-    return r == -EIO ? err_prefix(err, -EBUSY, "cannot check the new home") : r;
 }
 
 int api_homes_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
@@ -261,5 +240,5 @@ int api_homes_post(struct api_request *request, const Fleet__ApiRequest *message
         return r;
     if (work->to[0] == '\0' || work->directories.count == 0)
         return home_request_propose(work, answer_moved);
-    return look(work, err);
+    return home_request_look(work, &work->directories, on_looked, err);
 }

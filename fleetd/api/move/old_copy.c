@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* POST /clean-moved deletes the old copy that a move has left, and forgets the move. */
+/* POST /clean-moved deletes the old copy that a move has left, and forgets the move. First it asks the
+ * present homes whether they have the data. The old home makes the other checks (fleetd/worker/move/site.h).
+ */
 #include <config.h>
 
 #include <errno.h>
@@ -10,6 +12,8 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/scheduler/copy_state.h"
 #include "protocol/move_task.h"
+
+static int go_on(struct home_request *work, struct err *err);
 
 static int answer_purged(struct api_request *request, struct err *err)
 {
@@ -43,14 +47,20 @@ static int check_sound(const struct api_request *request, const struct registry_
     return move_request_check_verified(request, home, err);
 }
 
+static bool has_destroyed_unit(const struct registry *registry, const struct registry_move *move)
+{
+    for (size_t i = 0; i < move->group.units.count; i++)
+        if (registry_unit(registry, move->group.units.items[i]) == NULL)
+            return true;
+    return false;
+}
+
 /* The old copy stays while it may be the only one. After a rename, only the data leads to its home. */
 static int check_spare(const struct api_request *request, const struct registry_move *move, struct err *err)
 {
     const struct registry *registry = api_registry(request);
-    bool has_destroyed = false;
+    const bool has_destroyed = has_destroyed_unit(registry, move);
 
-    for (size_t i = 0; i < move->group.units.count; i++)
-        has_destroyed = has_destroyed || registry_unit(registry, move->group.units.items[i]) == NULL;
     for (const struct registry_home *home = registry_first_home(registry); home != NULL;
          home = registry_next_home(registry, home))
         if ((strlist_has(&move->group.units, home->unit) ||
@@ -60,20 +70,83 @@ static int check_spare(const struct api_request *request, const struct registry_
     return 0;
 }
 
-int api_clean_moved_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
+static int purge(struct home_request *work, const struct registry_move *move)
 {
-    _cleanup_(http_json_decrefp) json_t *body = NULL;
-    const int r = home_request_begin(request, message, &body, err);
+    Fleet__MoveTask task = FLEET__MOVE_TASK__INIT;
 
-    return r < 0 ? r
-                 : http_json_get_count(body, "id", 0, &((struct home_request *)request->work)->move_id, err);
+    task.kind = MOVE_TASK_PURGE;
+    task.lacking = work->directories.items;
+    task.n_lacking = work->directories.count;
+    task.forces = work->forces;
+    work->request->proposed = true; /* From now on the machine may delete the copy. */
+    work->asked.done = on_purged;
+    move_request_ask(work, move->from, move, task, API_ORDER_WAIT_MS_MAX);
+    if (work->asked.pending == 0)
+        move_request_refuse_failure(work);
+    return 0;
 }
 
-int api_clean_moved_ask(struct api_request *request, struct err *err)
+/* ---- what the present homes have ---- */
+
+/* NULL: a user has deleted the data, or has given it up. */
+static const struct registry_home *
+find_home(const struct registry *registry, const struct registry_move *move, const struct strlist *directory)
 {
-    struct home_request *work = request->work;
+    const struct registry_home *heir = NULL;
+
+    for (const struct registry_home *home = registry_first_home(registry); home != NULL;
+         home = registry_next_home(registry, home)) {
+        if (!state_overlaps(&home->data, directory))
+            continue;
+        if (strlist_has(&move->group.units, home->unit))
+            return home;
+        if (has_destroyed_unit(registry, move) && (heir == NULL || streq(home->machine_id, move->to)))
+            heir = home;
+    }
+    return heir;
+}
+
+/* An empty directory may have been empty on the old home, too. That machine can tell, unless it is older. */
+static int take_finding(struct home_request *work, const struct registry_move *move, const json_t *found,
+                        struct err *err)
+{
+    const size_t index = work->looked_count++;
+    const json_t *has_data = json_object_iter_value(json_object_iter((json_t *)found));
+    _cleanup_(freep) char *what = state_describe_data(move->group.directories.items[index]);
+
+    if (json_is_true(has_data))
+        return 0;
+    strlist_add(&work->directories, move->group.directories.items[index]);
+    if (index >= move->group.required_count ||
+        (has_data != NULL && !move_request_is_older(work->request, move->from)))
+        return 0;
+    return err_set(
+        err, -EBUSY, "%s %s %s, so the old copy on %s may be the only one: restore the data, or use --force",
+        move_request_hostname(work->request, work->to), has_data == NULL ? "lacks" : "has no data in", what,
+        move_request_hostname(work->request, move->from));
+}
+
+static void on_looked(const Fleet__HostReply *reply, const char *why, void *data)
+{
+    struct home_request *work = data;
+    const struct registry_move *move = registry_move(api_registry(work->request), work->move_id);
+    _cleanup_(http_json_decrefp) json_t *found = NULL;
+    struct err err = {0};
+    int r = home_request_read_look(work, reply, why, &found, &err);
+
+    if (r >= 0 && move != NULL)
+        r = take_finding(work, move, found, &err);
+    if (r >= 0)
+        r = go_on(work, &err);
+    if (r < 0)
+        api_answer_failure(work->request, r, &err);
+}
+
+/* Asks for the next directory, because each one may have another home by now. Then deletes the copy. */
+static int go_on(struct home_request *work, struct err *err)
+{
+    struct api_request *request = work->request;
     const struct registry_move *move = registry_move(api_registry(request), work->move_id);
-    Fleet__MoveTask task = FLEET__MOVE_TASK__INIT;
 
     if (move == NULL || !strlist_has(&move->group.units, work->unit))
         return err_set(err, -ENOENT, "%s has no such move", work->unit);
@@ -84,11 +157,31 @@ int api_clean_moved_ask(struct api_request *request, struct err *err)
         return -EBUSY;
     if (move_request_hostname(request, move->from) == move->from) /* The machine was removed. */
         return move_request_propose(work, MOVE_FORGOTTEN, answer_purged);
-    request->proposed = true; /* From now on the machine may delete the copy. */
-    work->asked.done = on_purged;
-    task.kind = MOVE_TASK_PURGE;
-    move_request_ask(work, move->from, move, task, API_ORDER_WAIT_MS_MAX);
-    if (work->asked.pending == 0)
-        move_request_refuse_failure(work);
-    return 0;
+    memcpy(work->from, move->from, sizeof work->from);
+    for (; work->looked_count < move->group.directories.count && !work->forces; work->looked_count++) {
+        const struct strlist one = {.items = &move->group.directories.items[work->looked_count], .count = 1};
+        const struct registry_home *home = find_home(api_registry(request), move, &one);
+
+        if (home != NULL) {
+            memcpy(work->to, home->machine_id, sizeof work->to);
+            return home_request_look(work, &one, on_looked, err);
+        }
+    }
+    return purge(work, move);
+}
+
+int api_clean_moved_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
+{
+    _cleanup_(http_json_decrefp) json_t *body = NULL;
+    int r = home_request_begin(request, message, &body, err);
+    struct home_request *work = request->work;
+
+    if (r >= 0)
+        r = http_json_read(body, &(struct http_json_member){"force", .flag = &work->forces}, 1, err);
+    return r < 0 ? r : http_json_get_count(body, "id", 0, &work->move_id, err);
+}
+
+int api_clean_moved_ask(struct api_request *request, struct err *err)
+{
+    return go_on(request->work, err);
 }

@@ -7,12 +7,20 @@
 
 #include "base/cleanup.h"
 #include "fleetd/scheduler/homes/restore.h"
+#include "protocol/move_task.h"
 
 const char *move_request_hostname(const struct api_request *request, const char *machine_id)
 {
     const struct registry_machine *machine = registry_machine(api_registry(request), machine_id);
 
     return machine != NULL && machine->registered ? machine->hostname : machine_id;
+}
+
+bool move_request_is_older(const struct api_request *request, const char *machine_id)
+{
+    const struct registry_machine *machine = registry_machine(api_registry(request), machine_id);
+
+    return machine != NULL && machine->registered && machine->level < MOVE_CHECKS_LEVEL;
 }
 
 int move_request_propose(struct home_request *work, enum move_phase phase, api_step *applied)

@@ -7,6 +7,9 @@
 /* Returns 'machine_id' itself if the machine was removed. */
 const char *move_request_hostname(const struct api_request *request, const char *machine_id);
 
+/* Whether the machine's fleetd is older than MOVE_CHECKS_LEVEL. */
+bool move_request_is_older(const struct api_request *request, const char *machine_id);
+
 int move_request_propose(struct home_request *work, enum move_phase phase, api_step *applied);
 
 /* Gives a machine a task of the move, as a part of 'work->asked'. */

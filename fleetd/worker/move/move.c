@@ -3,6 +3,7 @@
  * passes its error message on to the leader. */
 #include <config.h>
 
+#include <getopt.h>
 #include <signal.h>
 #include <sys/resource.h>
 
@@ -16,8 +17,38 @@
 #include "protocol/move_task.h"
 #include "units/local_state/rules.h"
 
-#define FIRST_NAME 4
+#define FIRST_NAME 3     /* Among the arguments that are no options. */
 #define SEARCH_MS  2000u /* A user's request waits for the checks. */
+
+/* The fields of MoveTask with these names. */
+struct options {
+    bool refuses_setuid, forces;
+    struct strlist lacking;
+};
+
+static void options_done(struct options *options)
+{
+    strlist_done(&options->lacking);
+}
+
+static bool options_read(struct options *options, int argc, char **argv)
+{
+    static const struct option known[] = {
+        {"refuse-setuid", no_argument, NULL, 's'},
+        {"force", no_argument, NULL, 'f'},
+        {"lacking", required_argument, NULL, 'l'},
+        {0},
+    };
+
+    for (;;)
+        switch (getopt_long(argc, argv, "", known, NULL)) {
+        case 's': options->refuses_setuid = true; break;
+        case 'f': options->forces = true; break;
+        case 'l': strlist_add(&options->lacking, optarg); break;
+        case -1: return true;
+        default: return false;
+        }
+}
 
 /* The search for privileged files only spares the user a copy in vain: the target's own search counts. */
 static int check_source(struct site *sites, size_t count, struct err *err)
@@ -67,7 +98,16 @@ static int for_each(int (*task)(struct site *, struct err *), struct site *sites
     return 0;
 }
 
-static int run(enum move_task task, struct site *sites, size_t count, struct err *err)
+/* Deletes nothing unless all old copies pass the checks. */
+static int purge(const struct options *options, struct site *sites, size_t count, struct err *err)
+{
+    if (!options->forces && for_each(site_check_old, sites, count, err) < 0)
+        return -EBUSY;
+    return for_each(site_purge, sites, count, err);
+}
+
+static int run(enum move_task task, const struct options *options, struct site *sites, size_t count,
+               struct err *err)
 {
     switch (task) {
     case MOVE_TASK_CHECK_SOURCE: return rsync_check(err) ?: check_source(sites, count, err);
@@ -79,30 +119,33 @@ static int run(enum move_task task, struct site *sites, size_t count, struct err
     case MOVE_TASK_RETIRE: return for_each(site_retire, sites, count, err);
     case MOVE_TASK_DISCARD: return for_each(site_discard, sites, count, err);
     case MOVE_TASK_UNDO: return for_each(site_undo, sites, count, err);
-    case MOVE_TASK_PURGE: return for_each(site_purge, sites, count, err);
+    case MOVE_TASK_PURGE: return purge(options, sites, count, err);
     default: return err_set(err, -EINVAL, "this version does not know the task");
     }
 }
 
 int main(int argc, char **argv)
 {
-    const bool refuses_setuid = argc > 1 && streq(argv[1], MOVE_REFUSE_SETUID);
-    char *const *const words = argv + refuses_setuid;
-    const size_t count = argc - refuses_setuid > FIRST_NAME ? (size_t)argc - refuses_setuid - FIRST_NAME : 0;
+    _cleanup_(options_done) struct options options = {0};
+    const size_t count = options_read(&options, argc, argv) && argc - optind > FIRST_NAME
+                             ? (size_t)(argc - optind - FIRST_NAME)
+                             : 0;
+    char *const *const words = argv + optind;
     _cleanup_(freep) struct site *sites = xcalloc(count, sizeof *sites);
     uint64_t task, id, required;
     struct err err = {0};
     struct rlimit files;
     int r = 0;
 
-    if (count == 0 || parse_uint64(words[1], 0, MOVE_TASK_COUNT, &task) < 0 ||
-        parse_uint64(words[2], 0, UINT64_MAX, &id) < 0 || parse_uint64(words[3], 0, count, &required) < 0) {
-        (void)fprintf(stderr, "usage: %s [" MOVE_REFUSE_SETUID "] TASK MOVE-ID REQUIRED-COUNT NAME...\n",
-                      argv[0]);
+    if (count == 0 || parse_uint64(words[0], 0, MOVE_TASK_COUNT, &task) < 0 ||
+        parse_uint64(words[1], 0, UINT64_MAX, &id) < 0 || parse_uint64(words[2], 0, count, &required) < 0) {
+        (void)fprintf(stderr, "usage: %s TASK MOVE-ID REQUIRED-COUNT [OPTION...] -- NAME...\n", argv[0]);
         return 2;
     }
     for (size_t i = 0; i < count; i++) {
-        sites[i] = (struct site){words[FIRST_NAME + i], id, i < required, refuses_setuid, .parent = -1};
+        sites[i] =
+            (struct site){words[FIRST_NAME + i], id, i < required, options.refuses_setuid, .parent = -1};
+        sites[i].home_lacks_data = strlist_has(&options.lacking, sites[i].name);
         if (!state_directory_is_valid(sites[i].name))
             r = err_set(&err, -EINVAL, "\"%.64s\" is not a state directory", sites[i].name);
     }
@@ -110,7 +153,7 @@ int main(int argc, char **argv)
     if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* For deep trees. */
         setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
     if (r >= 0)
-        r = run((enum move_task)task, sites, count, &err);
+        r = run((enum move_task)task, &options, sites, count, &err);
     if (r < 0)
         (void)fprintf(stderr, "%s\n", err_text(&err, r));
     for (size_t i = 0; i < count; i++)

@@ -51,6 +51,30 @@ static int await_processes(sd_bus *bus, const char *unit, int cancel_fd, struct 
     }
 }
 
+static void add_options(struct strlist *argv, const char *option, char *const *values, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        strlist_take(argv, xasprintf("--%s=%s", option, values[i]));
+}
+
+static void make_command(const Fleet__HostRequest *request, struct strlist *argv)
+{
+    const Fleet__MoveTask *task = request->move;
+
+    strlist_take(argv, xasprintf("%s/fleet-move", libexec_directory()));
+    strlist_take(argv, xasprintf("%u", task->kind));
+    strlist_take(argv, xasprintf("%" PRIu64, task->move_id));
+    strlist_take(argv, xasprintf("%u", task->required_count));
+    if (task->refuses_setuid)
+        strlist_add(argv, "--refuse-setuid");
+    if (task->forces)
+        strlist_add(argv, "--force");
+    add_options(argv, "lacking", task->lacking, task->n_lacking);
+    strlist_add(argv, "--");
+    for (size_t i = 0; i < request->n_state_directories; i++)
+        strlist_add(argv, request->state_directories[i]);
+}
+
 static int run_task(const Fleet__HostRequest *request, int file, int stream_fd, int cancel_fd,
                     struct err *err)
 {
@@ -68,14 +92,7 @@ static int run_task(const Fleet__HostRequest *request, int file, int stream_fd, 
                                      .cancel_fd = cancel_fd};
     int r = lock(file, cancel_fd, err);
 
-    strlist_take(&argv, xasprintf("%s/fleet-move", libexec_directory()));
-    if (request->move->refuses_setuid)
-        strlist_add(&argv, MOVE_REFUSE_SETUID);
-    strlist_take(&argv, xasprintf("%u", request->move->kind));
-    strlist_take(&argv, xasprintf("%" PRIu64, request->move->move_id));
-    strlist_take(&argv, xasprintf("%u", request->move->required_count));
-    for (size_t i = 0; i < request->n_state_directories; i++)
-        strlist_add(&argv, request->state_directories[i]);
+    make_command(request, &argv);
     if (r >= 0)
         r = unit_status_connect(false, &bus, err);
     for (size_t i = 0; i < request->n_units && request->move->kind == MOVE_TASK_SEND_REST && r >= 0; i++)

@@ -306,6 +306,24 @@ int site_undo(struct site *site, struct err *err)
     return site_discard(site, err) < 0 ? -EIO : remove_if_empty(site, err);
 }
 
+int site_check_old(struct site *site, struct err *err)
+{
+    _cleanup_(closep) int work = -1;
+
+    if (find(site, err) < 0)
+        return -EIO;
+    if (!has_entry(site->parent, site->work))
+        return 0;
+    work = open_work(site, err);
+    if (work < 0)
+        return work;
+    if (has_entry(work, SITE_OLD) && site->home_lacks_data)
+        return err_set(err, -EBUSY,
+                       "the present home has none of this data, so the old copy may be the only one: restore "
+                       "the data, or use --force");
+    return 0;
+}
+
 int site_purge(struct site *site, struct err *err)
 {
     return delete_copies(site, ARGUMENTS(SITE_PARTIAL, SITE_OLD), err);

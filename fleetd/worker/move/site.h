@@ -18,7 +18,8 @@ struct site {
     const char *name; /* As in struct state_rules. */
     uint64_t move_id;
     bool is_required;
-    bool refuses_setuid; /* Its data must not have privileged files (privileges.h). */
+    bool refuses_setuid;  /* Its data must not have privileged files (privileges.h). */
+    bool home_lacks_data; /* Of an old copy: the present home has no data of this name. */
 
     bool is_private;   /* It is the directory of DynamicUser=. */
     bool has_volume;   /* Podman knows the volume. */
@@ -50,4 +51,5 @@ int site_install(struct site *site, struct err *err); /* Returns an enum site_fi
 int site_retire(struct site *site, struct err *err);
 int site_discard(struct site *site, struct err *err);
 int site_undo(struct site *site, struct err *err);
+int site_check_old(struct site *site, struct err *err); /* Whether site_purge() would lose no data. */
 int site_purge(struct site *site, struct err *err);

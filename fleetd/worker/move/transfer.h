@@ -7,8 +7,7 @@
 
 #include "fleetd/worker/move/site.h"
 
-#define MOVES_DIRECTORY    "/run/fleet/moves"
-#define MOVE_REFUSE_SETUID "--refuse-setuid" /* The option of fleet-move for MoveTask.refuses_setuid. */
+#define MOVES_DIRECTORY "/run/fleet/moves"
 
 /* The sender keeps this at the beginning of its standard output. */
 struct transfer_progress {

@@ -32,13 +32,21 @@ static bool is_hidden_and_absent(struct podman_asker *asker, const char *path)
     return stat(path, &status) < 0 && errno == EACCES && script_confirms(asker, "test ! -e \"$0\"", path);
 }
 
-/* A directory that fleetd may not read may have data. A new file system has only lost+found. */
+static bool is_closed_and_empty(struct podman_asker *asker, const char *path)
+{
+    return script_confirms(asker, "files=$(ls -A \"$0\") && test -z \"$files\" -o \"$files\" = lost+found",
+                           path);
+}
+
+/* A directory that cannot be read may have data. A new file system has only lost+found. */
 static enum presence look_at(struct podman_asker *asker, const char *path)
 {
     _cleanup_(closedirp) DIR *directory = opendir(path);
 
+    if (directory == NULL && (errno == ENOENT || is_hidden_and_absent(asker, path)))
+        return PRESENCE_NONE;
     if (directory == NULL)
-        return errno == ENOENT || is_hidden_and_absent(asker, path) ? PRESENCE_NONE : PRESENCE_DATA;
+        return is_closed_and_empty(asker, path) ? PRESENCE_EMPTY : PRESENCE_DATA;
     DIRECTORY_FOREACH (entry, directory)
         if (!streq(entry->d_name, "lost+found"))
             return PRESENCE_DATA;

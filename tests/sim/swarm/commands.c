@@ -343,13 +343,16 @@ static void move_state(const struct sim_deed *deed)
     swarm_change(host_a(deed), (struct change){"POST", "moves", body, .app = app_of(deed)});
 }
 
+/* A simulated host shows no directories, so only a forced request deletes a copy. */
 static void clean_moved(const struct sim_deed *deed)
 {
     const struct registry_move *move = registry_past_moves(sim_truth());
 
     if (move != NULL)
         swarm_read(host_a(deed), "POST", "clean-moved",
-                   json_pack("{s:s, s:I}", "unit", move_unit(move), "id", (json_int_t)move->id), NULL, NULL);
+                   json_pack("{s:s, s:I, s:b}", "unit", move_unit(move), "id", (json_int_t)move->id, "force",
+                             move->id % 4 != 0),
+                   NULL, NULL);
 }
 
 unsigned sim_granted_streams;

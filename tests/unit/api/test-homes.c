@@ -413,6 +413,25 @@ static void test_an_old_copy_stays_while_it_may_be_the_only_one(void **state)
     assert_error(world, 409, "alpha, the home of pg.service, does not respond");
 }
 
+/* The machines of this world are older ones, which cannot look at their old copies. */
+static void test_the_home_is_asked_before_an_old_copy_is_deleted(void **state)
+{
+    struct world *world = begin(state);
+    _cleanup_(freep) char *body =
+        xasprintf("{\"unit\":\"" DB "\",\"id\":%" PRIu64 "}", move_reaches(world, DB, ID_B, MOVE_DONE));
+
+    post(world, V1 "/clean-moved", body, HAS_NOTHING);
+    assert_error(world, 409, "beta lacks /var/lib/db, so the old copy on alpha may be the only one");
+    post(world, V1 "/clean-moved", body, HAS("false"));
+    assert_error(world, 409, "beta has no data in /var/lib/db");
+    post(world, V1 "/clean-moved", body, NULL);
+    assert_error(world, 409, "cannot check the new home");
+    post(world, V1 "/clean-moved", body, HAS("true"));
+    assert_string_equal(world->asked[0].machine_id, ID_A);
+    unit_answers(world, "{}", NULL);
+    assert_null(registry_past_moves(world->registry));
+}
+
 /* moby#26445 */
 static void test_warnings(void **state)
 {
@@ -487,6 +506,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_move_checks_what_the_new_home_has, world_setup_newest,
                                         world_teardown),
+        cmocka_unit_test_setup_teardown(test_the_home_is_asked_before_an_old_copy_is_deleted,
+                                        world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_moves_that_are_refused, world_setup_newest, world_teardown),
         cmocka_unit_test_setup_teardown(test_clean_forgets_the_home_only_after_the_state_is_gone,
                                         world_setup_newest, world_teardown),
