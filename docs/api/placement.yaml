@@ -175,6 +175,7 @@ paths:
             type: object
             properties:
               machineRemoved: {type: boolean, description: "Nothing was deleted, because the machine is no member any more."}
+              warnings: {$ref: Strings, description: "For people: the checks that an older machine has left out."}
         409: {$ref: Failure, description: "The move is not done, a home does not respond, or the deletion may lose data."}
 
   /fleet/v1/clean:

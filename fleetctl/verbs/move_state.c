@@ -265,6 +265,8 @@ static int clean_copy(struct ctl *ctl, const char *unit, const json_t *move)
 
     if (r < 0)
         return move_fail(ctl, &err, r, "cleaning", unit);
+    JSON_FOREACH (warning, json_object_get(reply, "warnings"))
+        print_warning("%s", json_string_value(warning) ?: "");
     if (reason[0] != '\0')
         return ctl_error("An old copy of %s may be left on %s, and fleet has forgotten it now: %s", data,
                          from, reason);

@@ -22,6 +22,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/move/site.c fleetd/worker/move/site.h \
 	fleetd/worker/move/tasks.c fleetd/worker/move/tasks.h \
 	fleetd/worker/move/transfer.c fleetd/worker/move/transfer.h \
+	fleetd/worker/move/users.c fleetd/worker/move/users.h \
 	fleetd/worker/pipe/buffers.c fleetd/worker/pipe/buffers.h \
 	fleetd/worker/pipe/message.c fleetd/worker/pipe/message.h \
 	fleetd/worker/pipe/query.c fleetd/worker/pipe/query.h \

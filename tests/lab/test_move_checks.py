@@ -57,3 +57,73 @@ def test_clean_keeps_the_only_copy(cluster: Cluster) -> None:
     ctl(cluster, *CLEAN, status=1, says="--force")
     ctl(cluster, *CLEAN, "--force", says="deleted the old copy")
     assert not leftovers(cluster)
+
+
+@lab_test(tier="long", hosts=2, deadline_s=200)
+def test_clean_keeps_a_copy_that_is_used_or_changed(cluster: Cluster) -> None:
+    source, target = start_db(cluster)
+    ctl(cluster, "move", DB)
+    start_other(source, "-p", f"StandardInput=file:{old_copy(source)}/rows", "sleep", "inf")
+    print(ctl(cluster, *CLEAN, status=1, says="other.service"))
+    source.systemctl("stop", "other")
+    sh(source, "echo late >>$0/rows", old_copy(source))
+    print(ctl(cluster, *CLEAN, status=1, says="old/rows has changed"))
+    assert source.read(f"{old_copy(source)}/rows") == "row\nlate\n"
+    ctl(cluster, *CLEAN, "--force")
+
+    # This write comes after the last pass, but before the copy is put aside.
+    ctl(cluster, "stop", DB)
+    let_tasks_be_held(cluster)
+    target.write("/run/hold-7", "")
+    ctl(cluster, "move", "--no-block", DB)
+    wait_until(lambda: get(cluster, "moves")[-1]["phase"] == "retiring", 60, "the last phase")
+    sh(target, "echo late >/var/lib/db/upload; rm /run/hold-7")
+    wait_until(lambda: get(cluster, "moves")[-1]["phase"] == "done", 60, "the end")
+    ctl(cluster, *CLEAN, status=1, says="has changed")
+
+
+@lab_test(tier="long", hosts=2, deadline_s=300)
+def test_a_second_writer_keeps_the_unit_at_home(cluster: Cluster) -> None:
+    source, target = start_db(cluster, "WorkingDirectory=/var/lib/db", "ExecStopPost=-/bin/sh /run/at-stop")
+    pid = source.main_pid(DB)
+    source.write("/run/maps.py", MAPS)
+    for arguments in (["-p", "WorkingDirectory=/var/lib/db", "sleep", "inf"],
+                      ["-p", "StandardOutput=append:/var/lib/db/rows", "sleep", "inf"],
+                      ["-p", "BindPaths=/var/lib/db:/mnt", "sleep", "inf"],
+                      ["python3", "-S", "/run/maps.py"]):
+        start_other(source, *arguments)
+        wait_until(lambda: cluster.ctl(source, "move", "--dry-run", DB, check=False).returncode == 1, 10, "a refusal")
+        print(ctl(cluster, "move", DB, status=1, says="other.service"))
+        ctl(cluster, "drain", "--with-state", source.name, status=1, says="other.service")
+        source.systemctl("stop", "other")
+    assert source.main_pid(DB) == pid
+
+    source.write("/run/at-stop", "systemd-run --unit=late --service-type=exec -p WorkingDirectory=/var/lib/db sleep inf")
+    ctl(cluster, "move", DB, status=1, says="late.service")
+    assert cluster.where_truly(DB) == [source]
+    sh(source, "rm /run/at-stop; systemctl stop late")
+
+    start_other(source, "-p", "StandardInput=file:/var/lib/db/rows", "-p", "BindReadOnlyPaths=/var/lib/db:/mnt",
+                "-p", "WorkingDirectory=/mnt", "sleep", "inf")
+    ctl(cluster, "move", DB)  # A reader loses nothing.
+    assert cluster.where_truly(DB) == [target]
+
+
+@lab_test(tier="long", hosts=2, deadline_s=400)
+def test_a_volume_is_looked_at(cluster: Cluster) -> None:
+    image = give_podman(cluster).push("plain:1", Image("", {"start": "echo row >>/data/rows; exec sleep 999"}))
+    ctl(cluster, "start", write(cluster, "db.container", "[Container]", f"Image={image}", "Volume=rows:/data", "Exec=sh /start",
+                                "RunInit=yes", "[X-Fleet]", "UpdateWatchSec=1"))
+    [source] = cluster.wait_active(DB)
+    [target] = cluster.others_of(source)
+    podman(source, "run", "-d", "--name=other", "--init", "--network=none", "-v", "rows:/data", image, "sleep", "999")
+    print(ctl(cluster, "move", DB, status=1, says="libpod-"))
+    assert cluster.where_truly(DB) == [source]
+    podman(source, "rm", "-f", "-t0", "other")
+    ctl(cluster, "move", DB)
+    ctl(cluster, "stop", DB)
+    rows = "/var/lib/containers/storage/volumes/rows/_data/rows"
+    sh(target, "mv $0 /root", rows)
+    print(ctl(cluster, *CLEAN, status=1, says="may be the only one"))
+    sh(target, "mv /root/rows $0", rows)
+    ctl(cluster, *CLEAN, says="deleted the old copy")

@@ -80,6 +80,7 @@ static int answer_move(struct api_request *request, const struct registry_move *
             http_json_add_text(json, "warnings", text);
         }
     }
+    move_request_warn_of_older(request, json, move->from, "whether other processes use the data");
     return api_answer_json(request, json);
 }
 

@@ -18,9 +18,10 @@ static int go_on(struct home_request *work, struct err *err);
 static int answer_purged(struct api_request *request, struct err *err)
 {
     const struct home_request *work = request->work;
+    json_t *json = json_pack("{s:b}", "machineRemoved", name_map_count(&work->asked.results) == 0);
 
-    return api_answer_json(request,
-                           json_pack("{s:b}", "machineRemoved", name_map_count(&work->asked.results) == 0));
+    move_request_warn_of_older(request, json, work->from, "whether an old copy is in use or has changed");
+    return api_answer_json(request, json);
 }
 
 static void on_purged(struct api_request *request)

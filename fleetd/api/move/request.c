@@ -5,7 +5,9 @@
 
 #include <errno.h>
 
+#include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/http/json.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "protocol/move_task.h"
 
@@ -21,6 +23,16 @@ bool move_request_is_older(const struct api_request *request, const char *machin
     const struct registry_machine *machine = registry_machine(api_registry(request), machine_id);
 
     return machine != NULL && machine->registered && machine->level < MOVE_CHECKS_LEVEL;
+}
+
+void move_request_warn_of_older(const struct api_request *request, json_t *json, const char *machine_id,
+                                const char *omission)
+{
+    _cleanup_(freep) char *text = xasprintf("%s runs an older fleet, which does not check %s",
+                                            move_request_hostname(request, machine_id), omission);
+
+    if (move_request_is_older(request, machine_id))
+        http_json_add_text(json, "warnings", text);
 }
 
 int move_request_propose(struct home_request *work, enum move_phase phase, api_step *applied)

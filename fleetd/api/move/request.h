@@ -9,6 +9,9 @@ const char *move_request_hostname(const struct api_request *request, const char 
 
 /* Whether the machine's fleetd is older than MOVE_CHECKS_LEVEL. */
 bool move_request_is_older(const struct api_request *request, const char *machine_id);
+/* Adds to "warnings" that such a machine does not check 'omission'. */
+void move_request_warn_of_older(const struct api_request *request, json_t *json, const char *machine_id,
+                                const char *omission);
 
 int move_request_propose(struct home_request *work, enum move_phase phase, api_step *applied);
 

@@ -18,16 +18,17 @@
 #include "units/local_state/rules.h"
 
 #define FIRST_NAME 3     /* Among the arguments that are no options. */
-#define SEARCH_MS  2000u /* A user's request waits for the checks. */
+#define SEARCH_MS  2000u /* For each kind of search. A user's request waits for the checks. */
 
-/* The fields of MoveTask with these names. */
+/* The fields of HostRequest and MoveTask with these names. */
 struct options {
     bool refuses_setuid, forces;
-    struct strlist lacking;
+    struct strlist units, lacking;
 };
 
 static void options_done(struct options *options)
 {
+    strlist_done(&options->units);
     strlist_done(&options->lacking);
 }
 
@@ -36,6 +37,7 @@ static bool options_read(struct options *options, int argc, char **argv)
     static const struct option known[] = {
         {"refuse-setuid", no_argument, NULL, 's'},
         {"force", no_argument, NULL, 'f'},
+        {"unit", required_argument, NULL, 'u'},
         {"lacking", required_argument, NULL, 'l'},
         {0},
     };
@@ -44,16 +46,16 @@ static bool options_read(struct options *options, int argc, char **argv)
         switch (getopt_long(argc, argv, "", known, NULL)) {
         case 's': options->refuses_setuid = true; break;
         case 'f': options->forces = true; break;
+        case 'u': strlist_add(&options->units, optarg); break;
         case 'l': strlist_add(&options->lacking, optarg); break;
         case -1: return true;
         default: return false;
         }
 }
 
-/* The search for privileged files only spares the user a copy in vain: the target's own search counts. */
+/* These searches only spare the user a copy in vain: those of the last pass count. */
 static int check_source(struct site *sites, size_t count, struct err *err)
 {
-    const uint64_t until_ms = now_ms() + SEARCH_MS;
     size_t found = 0;
 
     for (size_t i = 0; i < count; i++) {
@@ -61,7 +63,9 @@ static int check_source(struct site *sites, size_t count, struct err *err)
 
         if (fd < 0 && fd != -ENOENT)
             return site_blame(&sites[i], fd, err);
-        if (fd >= 0 && sites[i].refuses_setuid && privileges_check(fd, until_ms, err) < 0)
+        if (fd >= 0 && site_check_writers(&sites[i], fd, true, now_ms() + SEARCH_MS / count, err) < 0)
+            return site_blame(&sites[i], -EBUSY, err);
+        if (fd >= 0 && sites[i].refuses_setuid && privileges_check(fd, now_ms() + SEARCH_MS / count, err) < 0)
             return site_blame(&sites[i], -EPERM, err);
         found += fd >= 0;
     }
@@ -145,6 +149,7 @@ int main(int argc, char **argv)
     for (size_t i = 0; i < count; i++) {
         sites[i] =
             (struct site){words[FIRST_NAME + i], id, i < required, options.refuses_setuid, .parent = -1};
+        sites[i].units = &options.units;
         sites[i].home_lacks_data = strlist_has(&options.lacking, sites[i].name);
         if (!state_directory_is_valid(sites[i].name))
             r = err_set(&err, -EINVAL, "\"%.64s\" is not a state directory", sites[i].name);

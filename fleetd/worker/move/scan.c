@@ -117,6 +117,38 @@ void scan_done(struct scan *scan)
     strbuf_done(&scan->changed);
 }
 
+struct change_search {
+    struct timespec since;
+    char *path;
+};
+
+static bool is_later(struct timespec a, struct timespec b)
+{
+    return a.tv_sec != b.tv_sec ? a.tv_sec > b.tv_sec : a.tv_nsec > b.tv_nsec;
+}
+
+static bool on_candidate(const struct scan_entry *entry, void *data)
+{
+    struct change_search *search = data;
+
+    if (is_later(entry->st.st_ctim, search->since))
+        search->path = xstrdup(entry->path);
+    return search->path == NULL;
+}
+
+int scan_find_change(int directory, struct timespec since, char **ret, struct err *err)
+{
+    struct change_search search = {.since = since};
+    struct stat top;
+
+    if (fstat(directory, &top) < 0)
+        return fail_unless_gone(".", err);
+    if (scan_walk(directory, on_candidate, &search, err) < 0)
+        return -EIO;
+    *ret = search.path == NULL && is_later(top.st_mtim, since) ? xstrdup(".") : search.path;
+    return 0;
+}
+
 bool scan_arm(int directory, const char *name)
 {
     _cleanup_(closep) int fd = openat(directory, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);

@@ -43,6 +43,10 @@ int scan_walk(int directory, scan_visitor *visit, void *data, struct err *err);
 int scan_tree(struct scan *scan, int directory, struct err *err);
 void scan_done(struct scan *scan);
 
+/* *ret is the path of an entry that has changed after this time, or NULL. The caller owns it. A rename of the
+ * directory itself is no change. */
+int scan_find_change(int directory, struct timespec since, char **ret, struct err *err);
+
 /* Syncs the file system, and returns whether each later write sets a ctime. It tries that with a temporary
  * file of this name. */
 bool scan_arm(int directory, const char *name);

@@ -12,6 +12,8 @@
 #include "base/directory.h"
 #include "fleetd/worker/clean/state_tree.h"
 #include "fleetd/worker/move/programs.h"
+#include "fleetd/worker/move/scan.h"
+#include "fleetd/worker/move/users.h"
 #include "units/local_state/rules.h"
 #include "units/quadlet/quadlet.h"
 
@@ -203,6 +205,67 @@ int site_open_target(struct site *site, bool is_private, struct err *err)
     return r < 0 ? r : open_work(site, err);
 }
 
+/* ---- what would stay behind ---- */
+
+int site_check_writers(const struct site *site, int data, bool units_run, uint64_t until_ms, struct err *err)
+{
+    const struct users_search search = {true, units_run ? site->units : NULL, until_ms};
+    struct err why = {0};
+    /* An older fleetd names no units. */
+    const int r = units_run && site->units->count == 0 ? 0 : users_check(data, &search, &why);
+
+    if (r == -EBUSY)
+        return err_set(
+            err, r,
+            "%s, and would write to the old copy: end that process, or tie its unit by MachineOf=", why.text);
+    return r < 0 ? err_set(err, r, "%s", why.text) : 0;
+}
+
+static char *last_pass_path(const struct site *site)
+{
+    return xasprintf(MOVES_DIRECTORY "/%" PRIu64 ".last-pass", site->move_id);
+}
+
+void site_note_last_pass(const struct site *site)
+{
+    _cleanup_(freep) char *path = last_pass_path(site);
+
+    (void)unlink(path);
+    (void)mknod(path, S_IFREG | 0600, 0);
+}
+
+/* After a reboot, the time of the rename has to do. */
+static void keep_time_of_last_pass(const struct site *site)
+{
+    _cleanup_(freep) char *path = last_pass_path(site);
+    struct stat st;
+
+    if (site->parent >= 0 && stat(path, &st) == 0)
+        (void)utimensat(site->parent, site->work, (struct timespec[2]){st.st_mtim, st.st_mtim},
+                        AT_SYMLINK_NOFOLLOW);
+}
+
+static int check_old(const struct site *site, int work, int old, struct err *err)
+{
+    _cleanup_(freep) char *changed = NULL;
+    struct err why = {0};
+    struct stat st;
+
+    if (users_check(old, &(struct users_search){0}, &why) < 0)
+        return err_set(err, -EBUSY, "its old copy stays, because %s: end that process, or use --force",
+                       why.text);
+    if (fstat(work, &st) < 0)
+        return fail("examine its old copy", err);
+    if (scan_find_change(old, st.st_mtim, &changed, err) < 0)
+        return -EIO;
+    return changed == NULL
+               ? 0
+               : err_set(err, -EBUSY,
+                         "%s/" SITE_OLD
+                         "%.200s has changed since the move: save what you need from it, and use --force",
+                         site->work, changed + 1);
+}
+
 /* ---- tasks ---- */
 
 int site_check_target(struct site *site, struct err *err)
@@ -271,6 +334,7 @@ int site_retire(struct site *site, struct err *err)
         if (renameat(site->parent, site->data, work, SITE_OLD) < 0)
             return fail("rename it", err);
     }
+    keep_time_of_last_pass(site);
     return sync_site(site, err) < 0 ? -EIO : remove_if_empty(site, err);
 }
 
@@ -308,7 +372,7 @@ int site_undo(struct site *site, struct err *err)
 
 int site_check_old(struct site *site, struct err *err)
 {
-    _cleanup_(closep) int work = -1;
+    _cleanup_(closep) int work = -1, old = -1;
 
     if (find(site, err) < 0)
         return -EIO;
@@ -317,11 +381,14 @@ int site_check_old(struct site *site, struct err *err)
     work = open_work(site, err);
     if (work < 0)
         return work;
-    if (has_entry(work, SITE_OLD) && site->home_lacks_data)
+    old = site_open_at(work, SITE_OLD);
+    if (old < 0)
+        return old == -ENOENT ? 0 : err_set(err, old, "cannot open its old copy: %s", strerror(-old));
+    if (site->home_lacks_data)
         return err_set(err, -EBUSY,
                        "the present home has none of this data, so the old copy may be the only one: restore "
                        "the data, or use --force");
-    return 0;
+    return check_old(site, work, old, err);
 }
 
 int site_purge(struct site *site, struct err *err)

@@ -3,13 +3,18 @@
  * that only root can enter. So each change of a site is one rename:
  *
  *      target:  WORK/partial --> WORK/complete --> the data; anything in its way --> WORK/displaced
- *      source:  the data --> WORK/old */
+ *      source:  the data --> WORK/old
+ *
+ * The mtime of the source's WORK is the time of the last pass. A later change is only in the old copy. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"
+#include "base/str.h"
+
+#define MOVES_DIRECTORY "/run/fleet/moves"
 
 #define SITE_PARTIAL  "partial"
 #define SITE_COMPLETE "complete"
@@ -18,8 +23,9 @@ struct site {
     const char *name; /* As in struct state_rules. */
     uint64_t move_id;
     bool is_required;
-    bool refuses_setuid;  /* Its data must not have privileged files (privileges.h). */
-    bool home_lacks_data; /* Of an old copy: the present home has no data of this name. */
+    bool refuses_setuid;         /* Its data must not have privileged files (privileges.h). */
+    bool home_lacks_data;        /* Of an old copy: the present home has no data of this name. */
+    const struct strlist *units; /* Those that move. */
 
     bool is_private;   /* It is the directory of DynamicUser=. */
     bool has_volume;   /* Podman knows the volume. */
@@ -38,6 +44,11 @@ int site_open_target(struct site *site, bool is_private, struct err *err);
 
 /* Opens a directory, but no link. Returns a negative errno without a text. */
 int site_open_at(int directory, const char *name);
+
+/* Fails if a process that stays on this host could write to 'data'. 'until_ms' is as in users.h. */
+int site_check_writers(const struct site *site, int data, bool units_run, uint64_t until_ms, struct err *err);
+/* Records that the last pass begins now. */
+void site_note_last_pass(const struct site *site);
 
 enum site_finding {
     SITE_INSTALLED,

@@ -194,7 +194,7 @@ static int send_passes(struct sender *s, struct err *err)
         begin_ms = now_ms();
         r = send_pass(s, err);
     } while (r >= 0 && s->progress.pass < PASSES_MAX && now_ms() - begin_ms > SHORT_PASS_MS);
-    return r;
+    return r < 0 ? r : site_check_writers(s->site, s->data, true, 0, err);
 }
 
 static int send_last_pass(struct sender *s, struct err *err)
@@ -206,6 +206,8 @@ static int send_last_pass(struct sender *s, struct err *err)
         r = send_changes(s, &before, err);
     if (r >= 0)
         r = order(s, ORDER_RSYNC, RSYNC_TREE, err);
+    if (r >= 0) /* A writer that has ended by now shows in the next scan. */
+        r = site_check_writers(s->site, s->data, false, 0, err);
     if (r >= 0)
         r = scan_tree(&after, s->data, err);
     if (r >= 0 && after.digest != before.digest)
@@ -241,6 +243,8 @@ int transfer_send(struct site *sites, size_t count, bool is_last, struct err *er
     struct sender s = {.list = list, .stamps_directory = directory};
     int r = list < 0 ? -errno : get(s.boot_id, BOOT_ID_LENGTH, err);
 
+    if (is_last)
+        site_note_last_pass(&sites[0]);
     for (size_t i = 0; i < count && r >= 0; i++) {
         r = send_site(&s, &sites[i], i, is_last, err);
         if (r < 0)

@@ -7,8 +7,6 @@
 
 #include "fleetd/worker/move/site.h"
 
-#define MOVES_DIRECTORY "/run/fleet/moves"
-
 /* The sender keeps this at the beginning of its standard output. */
 struct transfer_progress {
     uint64_t pass, done_bytes, total_bytes;
