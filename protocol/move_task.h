@@ -9,6 +9,12 @@
  * other processes that use the data, nor for changes of an old copy. */
 #define MOVE_CHECKS_LEVEL 13u
 
+/* An entry of MoveTask.needs is one of these prefixes and a name. A machine ignores other entries. */
+#define MOVE_NEED_PROGRAM "program:"
+#define MOVE_NEED_FILE    "file:"
+#define MOVE_NEED_USER    "user:"
+#define MOVE_NEED_GROUP   "group:"
+
 /* MoveTask.kind and the command line of fleet-move have these numbers. */
 enum move_task {
     MOVE_TASK_PROGRESS, /* Replies at once: {"pass":N,"doneBytes":N,"totalBytes":N}. */

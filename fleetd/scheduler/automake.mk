@@ -79,6 +79,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/need_cause.c fleetd/scheduler/need_cause.h \
 	fleetd/scheduler/own_files.c fleetd/scheduler/own_files.h \
 	fleetd/scheduler/move/mover.c fleetd/scheduler/move/mover.h \
+	fleetd/scheduler/move/start_needs.c fleetd/scheduler/move/start_needs.h \
 	fleetd/scheduler/placement/capacity.c fleetd/scheduler/placement/capacity.h \
 	fleetd/scheduler/placement/decide.c fleetd/scheduler/placement/decide.h \
 	fleetd/scheduler/placement/external.c fleetd/scheduler/placement/external.h \

@@ -127,3 +127,29 @@ def test_a_volume_is_looked_at(cluster: Cluster) -> None:
     print(ctl(cluster, *CLEAN, status=1, says="may be the only one"))
     sh(target, "mv /root/rows $0", rows)
     ctl(cluster, *CLEAN, says="deleted the old copy")
+
+
+@lab_test(tier="long", hosts=2, deadline_s=300)
+def test_a_target_that_cannot_start_the_unit_is_refused(cluster: Cluster) -> None:
+    for host in cluster.hosts:
+        sh(host, "useradd dba; groupadd dbas; touch /etc/db.env")
+    source, target = start_db(cluster, "User=dba", "Group=dbas", "EnvironmentFile=/etc/db.env", "EnvironmentFile=-/etc/none")
+    pid = source.main_pid(DB)
+    for harm, repair, reason in (("mv /usr/local/bin/db /root", "mv /root/db /usr/local/bin", "the program /usr/local/bin/db"),
+                                 ("userdel dba", "useradd dba", "the user dba"),
+                                 ("groupdel dbas", "groupadd dbas", "the group dbas"),
+                                 ("rm /etc/db.env", "touch /etc/db.env", "the file /etc/db.env")):
+        sh(target, harm)
+        for command in (["move", "--dry-run", DB], ["move", DB], ["drain", "--with-state", source.name]):
+            print(ctl(cluster, *command, status=1, says=reason))
+        sh(target, repair)
+    assert source.main_pid(DB) == pid
+
+    # A preparation may bring the program, so the check comes after it.
+    sh(target, "mv /usr/local/bin/db /root")
+    sh(source, "cp -p /usr/local/bin/db /root")
+    for preparation, status in (("true", 1), ("cp -u /root/db /usr/local/bin", 0)):
+        ctl(cluster, "apply", write(cluster, DB, *UNIT, "[X-Fleet]", "UpdateWatchSec=0", f"ExecPrepare=/bin/{preparation}"))
+        pid = source.main_pid(DB)
+        ctl(cluster, "move", DB, status=status, says="the program /usr/local/bin/db" if status else "launched")
+        assert (source.main_pid(DB) == pid) == (status == 1)

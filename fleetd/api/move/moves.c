@@ -9,6 +9,7 @@
 #include "fleetd/api/move/request.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/scheduler/move/mover.h"
+#include "fleetd/scheduler/move/start_needs.h"
 #include "protocol/move_task.h"
 
 #define CHECK_MS 7000u /* Less than ROUTER_CHANGE_MS. */
@@ -81,6 +82,7 @@ static int answer_move(struct api_request *request, const struct registry_move *
         }
     }
     move_request_warn_of_older(request, json, move->from, "whether other processes use the data");
+    move_request_warn_of_older(request, json, move->to, "whether it has the programs and users of the units");
     return api_answer_json(request, json);
 }
 
@@ -183,6 +185,7 @@ static int begin(struct home_request *work, const char *to, struct err *err)
 {
     const struct registry_move *move = registry_move_of(api_registry(work->request), work->unit);
     Fleet__MoveTask task = FLEET__MOVE_TASK__INIT;
+    _cleanup_(strlist_done) struct strlist needs = {0};
     struct registry_move preview;
     int r;
 
@@ -197,7 +200,10 @@ static int begin(struct home_request *work, const char *to, struct err *err)
     work->asked.done = on_checked;
     task.kind = MOVE_TASK_CHECK_SOURCE;
     move_request_ask(work, work->from, &preview, task, CHECK_MS);
+    start_needs_find(api_registry(work->request), &work->group, false, &needs);
     task.kind = MOVE_TASK_CHECK_TARGET;
+    task.needs = needs.items;
+    task.n_needs = needs.count;
     move_request_ask(work, work->to, &preview, task, CHECK_MS);
     if (work->asked.pending == 0)
         move_request_refuse_failure(work);

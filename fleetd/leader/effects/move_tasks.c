@@ -9,6 +9,7 @@
 #include "fleetd/http/json.h"
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/move/mover.h"
+#include "fleetd/scheduler/move/start_needs.h"
 #include "protocol/move_task.h"
 
 #define PROGRESS_MS       10000u
@@ -50,11 +51,16 @@ static int ask(struct asked *asked, const struct effect *effect, struct err *err
     Fleet__StreamPeer peer = FLEET__STREAM_PEER__INIT;
     uint64_t timeout_ms = effect->move_task == MOVE_TASK_PROGRESS ? PROGRESS_MS : TASK_MS;
     char key[2 * FINGERPRINT_SIZE + 1] = "";
+    _cleanup_(strlist_done) struct strlist needs = {0};
 
     if (move == NULL)
         return err_set(err, -ENOENT, "the move has ended");
     registry_fill_move_query(registry, move, &task, &query);
     task.kind = effect->move_task;
+    if (effect->move_task == MOVE_TASK_RECEIVE && move->phase == MOVE_COPYING)
+        start_needs_find(registry, &move->group, true, &needs);
+    task.needs = needs.items;
+    task.n_needs = needs.count;
     if (move_task_has_stream(effect->move_task)) {
         const struct registry_machine *other =
             registry_machine(registry, effect->move_task == MOVE_TASK_RECEIVE ? move->from : move->to);

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/parse.h"
 #include "base/times.h"
+#include "fleetd/worker/move/needs.h"
 #include "fleetd/worker/move/privileges.h"
 #include "fleetd/worker/move/programs.h"
 #include "fleetd/worker/move/transfer.h"
@@ -23,23 +24,22 @@
 /* The fields of HostRequest and MoveTask with these names. */
 struct options {
     bool refuses_setuid, forces;
-    struct strlist units, lacking;
+    struct strlist units, needs, lacking;
 };
 
 static void options_done(struct options *options)
 {
     strlist_done(&options->units);
+    strlist_done(&options->needs);
     strlist_done(&options->lacking);
 }
 
 static bool options_read(struct options *options, int argc, char **argv)
 {
     static const struct option known[] = {
-        {"refuse-setuid", no_argument, NULL, 's'},
-        {"force", no_argument, NULL, 'f'},
-        {"unit", required_argument, NULL, 'u'},
-        {"lacking", required_argument, NULL, 'l'},
-        {0},
+        {"refuse-setuid", no_argument, NULL, 's'}, {"force", no_argument, NULL, 'f'},
+        {"unit", required_argument, NULL, 'u'},    {"need", required_argument, NULL, 'n'},
+        {"lacking", required_argument, NULL, 'l'}, {0},
     };
 
     for (;;)
@@ -47,6 +47,7 @@ static bool options_read(struct options *options, int argc, char **argv)
         case 's': options->refuses_setuid = true; break;
         case 'f': options->forces = true; break;
         case 'u': strlist_add(&options->units, optarg); break;
+        case 'n': strlist_add(&options->needs, optarg); break;
         case 'l': strlist_add(&options->lacking, optarg); break;
         case -1: return true;
         default: return false;
@@ -158,7 +159,7 @@ int main(int argc, char **argv)
     if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* For deep trees. */
         setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
     if (r >= 0)
-        r = run((enum move_task)task, &options, sites, count, &err);
+        r = needs_check(&options.needs, &err) ?: run((enum move_task)task, &options, sites, count, &err);
     if (r < 0)
         (void)fprintf(stderr, "%s\n", err_text(&err, r));
     for (size_t i = 0; i < count; i++)

@@ -70,6 +70,7 @@ static void make_command(const Fleet__HostRequest *request, struct strlist *argv
     if (task->forces)
         strlist_add(argv, "--force");
     add_options(argv, "unit", request->units, request->n_units);
+    add_options(argv, "need", task->needs, task->n_needs);
     add_options(argv, "lacking", task->lacking, task->n_lacking);
     strlist_add(argv, "--");
     for (size_t i = 0; i < request->n_state_directories; i++)
