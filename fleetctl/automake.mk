@@ -172,6 +172,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/wait/results.c fleetctl/wait/results.h \
 	fleetctl/wait/retry.c fleetctl/wait/retry.h \
 	fleetctl/wait/rollout.c fleetctl/wait/rollout.h \
+	fleetctl/wait/start_watch.c fleetctl/wait/start_watch.h \
 	fleetctl/wait/unit_outcome.c fleetctl/wait/unit_outcome.h \
 	fleetctl/wait/unit_report.c fleetctl/wait/unit_report.h \
 	fleetctl/wait/unit_warnings.c fleetctl/wait/unit_warnings.h \

@@ -13,6 +13,7 @@
 #include "fleetctl/quadlet/stored_names.h"
 #include "fleetctl/verbs.h"
 #include "fleetctl/verbs/move_state.h"
+#include "fleetctl/wait/start_watch.h"
 #include "fleetctl/wait/wait.h"
 #include "protocol/limits.h"
 
@@ -54,13 +55,14 @@ static void warn_of_old_state(const struct ctl *ctl, const char *name, const jso
 static int wait_for_move(struct ctl *ctl, char *name, const json_t *reply)
 {
     const char *desired = ctl_api_text(reply, "desiredState");
+    const struct strlist names = {.items = &name, .count = 1};
     _cleanup_(json_decrefp) json_t *generations = NULL;
 
     if (ctl->options.no_block || (!streq(desired, "launched") && !streq(desired, "loaded")))
         return CTL_EXIT_DONE;
     generations = json_pack("{s:I}", name, ctl_api_number(reply, "generation"));
-    return wait_for_units(ctl, streq(desired, "launched") ? WAIT_START : WAIT_LOAD,
-                          &(struct strlist){.items = &name, .count = 1}, generations, NULL);
+    return streq(desired, "launched") ? start_watch(ctl, &names, generations)
+                                      : wait_for_units(ctl, WAIT_LOAD, &names, generations, NULL);
 }
 
 static int refuse_application(const char *arg)

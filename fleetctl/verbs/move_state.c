@@ -12,6 +12,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/retry.h"
+#include "fleetctl/wait/start_watch.h"
 #include "fleetctl/wait/wait.h"
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
@@ -136,7 +137,7 @@ static int follow(struct ctl *ctl, json_t *move)
     return code;
 }
 
-static int wait_for_starts(struct ctl *ctl, const json_t *move)
+static int wait_for_starts(struct ctl *ctl, const json_t *move, bool watches)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
     const json_t *desired;
@@ -146,29 +147,43 @@ static int wait_for_starts(struct ctl *ctl, const json_t *move)
         if (streq(json_string_value(desired) ?: "", "launched"))
             strlist_add(&names, name);
     (void)fflush(stdout);
-    return names.count > 0 ? wait_for_units(ctl, WAIT_START, &names, NULL, NULL) : CTL_EXIT_DONE;
+    if (names.count == 0)
+        return CTL_EXIT_DONE;
+    return watches ? start_watch(ctl, &names, NULL) : wait_for_units(ctl, WAIT_START, &names, NULL, NULL);
 }
 
+/* CTL_EXIT_NOT_ACTIVE: the data has moved, but the units do not run. */
 static int report_end(struct ctl *ctl, const json_t *move, const char *from, const char *to)
 {
     const char *unit = ctl_api_text(move, "unit"), *reason = ctl_api_text(move, "reason");
+    const bool is_aside = is_in(move, "done") && reason[0] == '\0';
+    int code;
 
     if (is_in(move, "failed")) /* The move may have stopped the units. */
-        (void)wait_for_starts(ctl, move);
+        (void)wait_for_starts(ctl, move, false);
     if (!is_in(move, "done") && !is_in(move, "retiring"))
         return ctl_error("Error moving %s, whose state stays on %s: %s", unit, from, reason);
     print_line("Unit %s has its home on %s", unit, to);
-    if (is_in(move, "retiring") || reason[0] != '\0')
+    if (!is_aside)
         print_warning("the outdated copy on %s may still be in place: %s", from,
                       reason[0] != '\0' ? reason : "that machine has not responded yet");
-    else
+    code = wait_for_starts(ctl, move, true);
+    if (code == CTL_EXIT_FAILED) {
+        print_error(
+            "%s has moved, but its start has not succeeded. Repair it on %s, or go back with all data%s: "
+            "fleetctl move %s %s",
+            unit, to, ctl->options.with_state ? ", after \"fleetctl undrain\"" : "", unit,
+            ctl_hostname(ctl, ctl_api_text(move, "from")));
+        return CTL_EXIT_NOT_ACTIVE;
+    }
+    if (code == CTL_EXIT_DONE && is_aside)
         print_line("The old copy stays on %s until you run: fleetctl clean --what=moved %s", from, unit);
-    return wait_for_starts(ctl, move);
+    return code;
 }
 
 /* ---- the commands ---- */
 
-/* 'moved' may be NULL. */
+/* 'moved' may be NULL. Returns what report_end() does. */
 static int run_move(struct ctl *ctl, const char *unit, const char *machine_id, bool only_check, json_t *moved)
 {
     _cleanup_(json_decrefp) json_t *move = NULL,
@@ -200,7 +215,9 @@ static int run_move(struct ctl *ctl, const char *unit, const char *machine_id, b
 
 int move_state(struct ctl *ctl, const char *unit, const char *machine_id)
 {
-    return run_move(ctl, unit, machine_id, ctl->options.dry_run, NULL);
+    const int code = run_move(ctl, unit, machine_id, ctl->options.dry_run, NULL);
+
+    return code == CTL_EXIT_NOT_ACTIVE ? CTL_EXIT_FAILED : code;
 }
 
 int move_state_off(struct ctl *ctl, const json_t *machine_ids, bool only_check, json_t *moved)
@@ -226,6 +243,9 @@ int move_state_off(struct ctl *ctl, const json_t *machine_ids, bool only_check, 
                               ctl_api_text(home, "hostname"));
             if (worst == CTL_EXIT_INTERRUPTED)
                 return worst;
+            if (worst ==
+                CTL_EXIT_NOT_ACTIVE) /* As in a rollout, the next unit might fail for the same reason. */
+                return ctl_error("No further unit is moved: repeat the command after the repair");
         }
     }
     return worst;
@@ -248,7 +268,7 @@ int move_state_cancel(struct ctl *ctl, const char *unit)
     JSON_FOREACH (move, json_object_get(reply, "moves"))
         if (ctl_api_number(move, "id") > ctl_api_number(latest, "id"))
             latest = (json_t *)move;
-    return latest == NULL ? CTL_EXIT_DONE : follow(ctl, latest) ?: wait_for_starts(ctl, latest);
+    return latest == NULL ? CTL_EXIT_DONE : follow(ctl, latest) ?: wait_for_starts(ctl, latest, false);
 }
 
 static int clean_copy(struct ctl *ctl, const char *unit, const json_t *move)

@@ -153,3 +153,18 @@ def test_a_target_that_cannot_start_the_unit_is_refused(cluster: Cluster) -> Non
         pid = source.main_pid(DB)
         ctl(cluster, "move", DB, status=status, says="the program /usr/local/bin/db" if status else "launched")
         assert (source.main_pid(DB) == pid) == (status == 1)
+
+
+@lab_test(tier="long", hosts=2, deadline_s=300)
+def test_a_move_watches_the_start(cluster: Cluster) -> None:
+    source, target = start_db(cluster, "Restart=on-abort", watch_s=4)
+    for end, command in (("exit 1", ["move", DB]), ("exit 0", ["move", DB]), ("kill -KILL $$", ["move", DB]),
+                         ("exit 1", ["drain", "--with-state", source.name])):
+        target.write("/usr/local/bin/db", f"#!/bin/sh\nsleep 2\n{end}\n", 0o755)
+        said = ctl(cluster, *command, status=1, says=f"fleetctl move {DB} {source.name}")
+        print(said)
+        assert "--what=moved" not in said
+        ctl(cluster, "undrain", source.name)
+        ctl(cluster, "move", DB, source.name, says="--what=moved")
+        assert cluster.where_truly(DB) == [source]
+    ctl(cluster, "move", DB, target.name, "--empty", status=1, says=f"{DB} failed on")
