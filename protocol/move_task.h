@@ -15,10 +15,12 @@
 #define MOVE_NEED_USER    "user:"
 #define MOVE_NEED_GROUP   "group:"
 
+#define MOVE_DEPENDENTS_MAX 16u /* In the reply to MOVE_TASK_CHECK_SOURCE. */
+
 /* MoveTask.kind and the command line of fleet-move have these numbers. */
 enum move_task {
-    MOVE_TASK_PROGRESS, /* Replies at once: {"pass":N,"doneBytes":N,"totalBytes":N}. */
-    MOVE_TASK_CHECK_SOURCE,
+    MOVE_TASK_PROGRESS,     /* Replies at once: {"pass":N,"doneBytes":N,"totalBytes":N}. */
+    MOVE_TASK_CHECK_SOURCE, /* "dependents" in the reply has the other units that systemd would stop. */
     MOVE_TASK_CHECK_TARGET,
     MOVE_TASK_SEND,      /* While the units run. */
     MOVE_TASK_SEND_REST, /* Fails if anything writes to the data meanwhile. */

@@ -282,7 +282,7 @@ components:
         pass: {$ref: Count, description: "Over the present directory. The bytes are those of this pass."}
         doneBytes: {$ref: Count}
         totalBytes: {$ref: Count}
-        warnings: {$ref: Strings, description: "For people: the data that stays behind."}
+        warnings: {$ref: Strings, description: "For people: the data and units that stay behind, and the checks that an older machine leaves out."}
     Explanation:
       type: object
       required: [name]

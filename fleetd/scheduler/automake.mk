@@ -78,6 +78,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/machines.c fleetd/scheduler/machines.h \
 	fleetd/scheduler/need_cause.c fleetd/scheduler/need_cause.h \
 	fleetd/scheduler/own_files.c fleetd/scheduler/own_files.h \
+	fleetd/scheduler/move/dependencies.c fleetd/scheduler/move/dependencies.h \
 	fleetd/scheduler/move/mover.c fleetd/scheduler/move/mover.h \
 	fleetd/scheduler/move/start_needs.c fleetd/scheduler/move/start_needs.h \
 	fleetd/scheduler/placement/capacity.c fleetd/scheduler/placement/capacity.h \

@@ -168,3 +168,22 @@ def test_a_move_watches_the_start(cluster: Cluster) -> None:
         ctl(cluster, "move", DB, source.name, says="--what=moved")
         assert cluster.where_truly(DB) == [source]
     ctl(cluster, "move", DB, target.name, "--empty", status=1, says=f"{DB} failed on")
+
+
+@lab_test(tier="long", hosts=2, deadline_s=300)
+def test_a_move_names_what_stops_with_the_unit(cluster: Cluster) -> None:
+    source, target = start_db(cluster)
+    pid = source.main_pid(DB)
+    rest = ("[Service]", "ExecStart=/bin/sleep inf", "[X-Fleet]", "UpdateWatchSec=0")
+    ctl(cluster, "cordon", target.name)
+    ctl(cluster, "start", write(cluster, "app.service", "[Unit]", f"BindsTo={DB}", f"After={DB}", *rest))
+    ctl(cluster, "uncordon", target.name)
+    for command in (["move", "--dry-run", DB], ["move", DB, target.name], ["drain", "--with-state", source.name]):
+        assert "app.service" in ctl(cluster, *command, status=1, says=f"MachineOf={DB}")
+    assert source.main_pid(DB) == pid
+
+    ctl(cluster, "apply", write(cluster, "app.service", "[Unit]", f"BindsTo={DB}", f"After={DB}", *rest, f"MachineOf={DB}"))
+    start_other(source, "-p", f"Requires={DB}", "sleep", "inf")
+    said = ctl(cluster, "move", DB, says="other.service")
+    print(said)
+    assert said.count("WARNING") == 1 and cluster.where_truly("app.service") == [target]

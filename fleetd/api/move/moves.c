@@ -8,9 +8,11 @@
 #include "base/cleanup.h"
 #include "fleetd/api/move/request.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/scheduler/move/dependencies.h"
 #include "fleetd/scheduler/move/mover.h"
 #include "fleetd/scheduler/move/start_needs.h"
 #include "protocol/move_task.h"
+#include "units/name.h"
 
 #define CHECK_MS 7000u /* Less than ROUTER_CHANGE_MS. */
 
@@ -57,7 +59,25 @@ int api_moves_get(struct api_request *request, struct err *err)
 
 /* ---- POST /moves ---- */
 
-/* Names the data that stays behind. */
+/* The registry does not know the host's own units, nor the dependencies that the host's drop-ins add. */
+static void warn_of_dependents(const struct home_request *work, json_t *json)
+{
+    const json_t *names = json_object_get(ask_group_result(&work->asked, work->from)->json, "dependents");
+
+    for (size_t i = 0; i < json_array_size(names) && i < MOVE_DEPENDENTS_MAX; i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        _cleanup_(freep) char *text = NULL;
+
+        if (name == NULL || unit_name_check(name, NULL) < 0)
+            continue;
+        text = xasprintf(
+            "%s depends on a unit that moves, so systemd stops it on %s, and nothing starts it again", name,
+            move_request_hostname(work->request, work->from));
+        http_json_add_text(json, "warnings", text);
+    }
+}
+
+/* Names the data and the units that stay behind. */
 static int answer_move(struct api_request *request, const struct registry_move *move)
 {
     json_t *json = move_json(request, move);
@@ -81,6 +101,7 @@ static int answer_move(struct api_request *request, const struct registry_move *
             http_json_add_text(json, "warnings", text);
         }
     }
+    warn_of_dependents(request->work, json);
     move_request_warn_of_older(request, json, move->from, "whether other processes use the data");
     move_request_warn_of_older(request, json, move->to, "whether it has the programs and users of the units");
     return api_answer_json(request, json);
@@ -123,6 +144,7 @@ static int check_source(struct home_request *work, struct err *err)
     const struct registry *registry = api_registry(work->request);
     const struct registry_unit *unit = registry_unit(registry, work->unit);
     const struct registry_home *home = unit != NULL ? registry_home_of(registry, unit) : NULL;
+    _cleanup_(freep) char *broken = NULL;
     const char *rolling;
 
     if (home == NULL)
@@ -137,6 +159,9 @@ static int check_source(struct home_request *work, struct err *err)
         if (move_request_check_verified(
                 work->request, registry_recorded_home(registry, work->group.units.items[i]), err) < 0)
             return -EBUSY;
+    broken = move_broken_dependency(registry, &work->group, work->from);
+    if (broken != NULL)
+        return err_set(err, -EBUSY, "%s", broken);
     rolling = move_group_rolling_unit(registry, &work->group);
     return rolling != NULL
                ? err_set(err, -EBUSY, "%s is being rolled out: wait for the end, or pause it", rolling)

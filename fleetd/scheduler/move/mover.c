@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "fleetd/scheduler/jobs/runs.h"
+#include "fleetd/scheduler/move/dependencies.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/prepare/requests.h"
 #include "protocol/move_task.h"
@@ -359,6 +360,8 @@ static void advance_if_fit(const struct step *s, enum move_phase phase)
 {
     _cleanup_(freep) char *why = mover_misfit(s->scheduler, &s->move->group, s->move->to);
 
+    if (why == NULL && phase == MOVE_STOPPING) /* A unit may have been started during the copy. */
+        why = move_broken_dependency(s->scheduler->registry, &s->move->group, s->move->from);
     propose(s, why == NULL ? phase : MOVE_DISCARDING, why ?: "");
 }
 

@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/libexec.h"
 #include "base/times.h"
+#include "fleetd/worker/move/dependents.h"
 #include "fleetd/worker/move/transfer.h"
 #include "fleetd/worker/queries/unit_state.h"
 #include "fleetd/worker/queries/unit_status.h"
@@ -102,6 +103,15 @@ static int run_task(const Fleet__HostRequest *request, int file, int stream_fd, 
     return r < 0 ? r : unit_state_run(bus, order, err);
 }
 
+static json_t *find_dependents(const Fleet__HostRequest *request)
+{
+    _cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+
+    return unit_status_connect(false, &bus, NULL) < 0
+               ? json_array()
+               : dependents_find(bus, &(struct strlist){.items = request->units, .count = request->n_units});
+}
+
 /* One file is the move's lock, and has its progress. */
 int move_query(const Fleet__HostRequest *request, int stream_fd, int cancel_fd, json_t **ret, struct err *err)
 {
@@ -117,5 +127,7 @@ int move_query(const Fleet__HostRequest *request, int stream_fd, int cancel_fd, 
         return -EIO;
     *ret = json_pack("{s:I, s:I, s:I}", "pass", (json_int_t)progress.pass, "doneBytes",
                      (json_int_t)progress.done_bytes, "totalBytes", (json_int_t)progress.total_bytes);
+    if (request->move->kind == MOVE_TASK_CHECK_SOURCE && request->n_units > 0)
+        json_object_set_new(*ret, "dependents", find_dependents(request));
     return 0;
 }
