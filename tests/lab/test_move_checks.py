@@ -187,3 +187,16 @@ def test_a_move_names_what_stops_with_the_unit(cluster: Cluster) -> None:
     said = ctl(cluster, "move", DB, says="other.service")
     print(said)
     assert said.count("WARNING") == 1 and cluster.where_truly("app.service") == [target]
+
+
+@lab_test(tier="long", hosts=2, deadline_s=200)
+def test_a_move_leaves_a_reserve_and_counts_no_holes(cluster: Cluster) -> None:
+    for host in cluster.hosts:
+        sh(host, "mkdir /var/lib/small; mount -t tmpfs -o size=32m,mode=755 small /var/lib/small")
+        host.systemctl("restart", "fleetd")  # The hosts of a lab do not pass new mounts on to services.
+    cluster.wait_ready()
+    source, target = start_db(cluster, "StateDirectory=small/db")
+    pid = source.main_pid(DB)
+    sh(source, "head -c 31M /dev/zero | tr '\\0' x >/var/lib/small/db/rows")
+    print(ctl(cluster, "move", DB, status=1, says="must stay free"))
+    assert source.main_pid(DB) == pid

@@ -103,7 +103,8 @@ static int answer_move(struct api_request *request, const struct registry_move *
     }
     warn_of_dependents(request->work, json);
     move_request_warn_of_older(request, json, move->from, "whether other processes use the data");
-    move_request_warn_of_older(request, json, move->to, "whether it has the programs and users of the units");
+    move_request_warn_of_older(request, json, move->to,
+                               "whether the units can start there, and keeps no disk space free");
     return api_answer_json(request, json);
 }
 

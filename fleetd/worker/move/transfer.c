@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
@@ -17,6 +18,7 @@
 #include "base/file.h"
 #include "base/size.h"
 #include "base/times.h"
+#include "fleetd/filestore/disk.h"
 #include "fleetd/worker/move/privileges.h"
 #include "fleetd/worker/move/programs.h"
 #include "fleetd/worker/move/scan.h"
@@ -296,22 +298,34 @@ static int open_copy(struct receiver *r, struct site *site, bool is_private, str
     return r->copy < 0 ? disk_error(err) : 0;
 }
 
+/* The file store's reserve; a small file system keeps a quarter. The copy may grow a little after its first
+ * pass, so that a move which has passed this check does not fail after the stop. */
+static uint64_t reserve_of(const struct statvfs *disk, bool has_begun)
+{
+    const uint64_t reserve = MIN(DISK_RESERVE_BYTES, (uint64_t)disk->f_blocks * disk->f_frsize / 4);
+
+    return has_begun ? reserve - reserve / (DISK_RESERVE_BYTES / DISK_WATCH_SLACK_BYTES) : reserve;
+}
+
 static int measure(const struct receiver *r, uint64_t size, struct err *err)
 {
     _cleanup_(scan_done) struct scan scan = {.salt = ""};
-    _cleanup_(freep) char *needed = size_format(size), *left = NULL;
+    _cleanup_(freep) char *needed = size_format(size), *left = NULL, *kept = NULL;
     struct statvfs disk;
-    uint64_t space;
+    uint64_t space, reserve;
 
     if (scan_tree(&scan, r->copy, err) < 0)
         return -EIO;
     if (fstatvfs(r->copy, &disk) < 0)
         return disk_error(err);
     space = (uint64_t)disk.f_bavail * disk.f_frsize + scan.disk_bytes;
-    if (size <= space)
+    reserve = reserve_of(&disk, scan.changed.size > 0);
+    if (size <= space && reserve <= space - size)
         return scan.changed.size == 0 ? COPY_EMPTY : scan.has_links ? COPY_HAS_LINKS : COPY_PLAIN;
     left = size_format(space);
-    return err_set(err, -ENOSPC, "it needs %s, but the disk has only %s of space", needed, left);
+    kept = size_format(reserve);
+    return err_set(err, -ENOSPC, "it needs %s, but the disk has only %s of space, and %s must stay free",
+                   needed, left, kept);
 }
 
 /* Returns whether the path has a file of this likeness. If the path does not exist, such a file of the same
