@@ -200,3 +200,8 @@ def test_a_move_leaves_a_reserve_and_counts_no_holes(cluster: Cluster) -> None:
     sh(source, "head -c 31M /dev/zero | tr '\\0' x >/var/lib/small/db/rows")
     print(ctl(cluster, "move", DB, status=1, says="must stay free"))
     assert source.main_pid(DB) == pid
+
+    sh(source, "cd /var/lib/small/db; truncate -s 1M rows; truncate -s 100M sparse")
+    ctl(cluster, "move", DB)
+    _, _, total_bytes = memoryview((source.root / f"run/fleet/moves/{get(cluster, 'moves')[-1]['id']}").read_bytes()).cast("Q")
+    assert total_bytes == 1 << 20, total_bytes

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include <nettle/sha2.h>
@@ -55,6 +56,7 @@ static void add_entry(struct scan *scan, const char *path, const struct stat *st
     if (!S_ISREG(st->st_mode))
         return;
     scan->changed_bytes += st->st_size;
+    scan->changed_data_bytes += MIN((uint64_t)st->st_size, disk_bytes);
     scan->has_holes = scan->has_holes || disk_bytes < (uint64_t)st->st_size;
 }
 

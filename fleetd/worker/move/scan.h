@@ -24,8 +24,9 @@ struct scan {
     uint64_t digest;       /* Of all entries. */
     struct strbuf changed; /* The paths that are not in 'copied', each with a NUL behind it. */
     uint64_t changed_bytes, disk_bytes;
-    bool has_holes; /* A changed file is sparse. */
-    bool has_links; /* Some file has several names. */
+    uint64_t changed_data_bytes; /* 'changed_bytes' without the holes. */
+    bool has_holes;              /* A changed file is sparse. */
+    bool has_links;              /* Some file has several names. */
 };
 
 struct scan_entry {

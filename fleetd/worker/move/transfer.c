@@ -76,14 +76,17 @@ struct sender {
     uint64_t whole_rate;     /* In bytes per ms, of the pass that has sent everything; 0: unknown. */
     char boot_id[BOOT_ID_LENGTH + 1]; /* The target may have lost writes in an earlier boot. */
     struct transfer_progress progress;
+    uint64_t rsync_bytes; /* What rsync will have counted at the end of the pass. */
 };
 
+/* rsync counts holes, too. So its number only gives the share that is done. */
 static void on_progress(uint64_t bytes, void *data)
 {
-    struct transfer_progress *progress = data;
+    struct sender *s = data;
+    const double share = bytes < s->rsync_bytes ? (double)bytes / (double)s->rsync_bytes : 1;
 
-    progress->done_bytes = bytes < progress->total_bytes ? bytes : progress->total_bytes;
-    (void)!pwrite(STDOUT_FILENO, progress, sizeof *progress, 0);
+    s->progress.done_bytes = (uint64_t)(share * (double)s->progress.total_bytes);
+    (void)!pwrite(STDOUT_FILENO, &s->progress, sizeof s->progress, 0);
 }
 
 /* Returns the answer. */
@@ -95,9 +98,8 @@ static int order(struct sender *s, enum order_kind kind, uint64_t value, struct 
     if (r >= 0 && kind == ORDER_RENAME)
         r = put(s->path, sizeof s->path, err);
     if (r >= 0 && kind == ORDER_RSYNC)
-        r = rsync_run(
-            &(struct rsync_run){(enum rsync_mode)value, s->data, STREAM, s->list, on_progress, &s->progress},
-            err);
+        r = rsync_run(&(struct rsync_run){(enum rsync_mode)value, s->data, STREAM, s->list, on_progress, s},
+                      err);
     if (r >= 0)
         r = get(&answer, sizeof answer, err);
     return r < 0 ? r : answer;
@@ -114,8 +116,9 @@ static int find_changes(struct sender *s, struct scan *scan, struct err *err)
     if (scan_tree(scan, s->data, err) < 0)
         return -EIO;
     s->progress.pass++;
-    s->progress.total_bytes = scan->changed_bytes;
-    on_progress(0, &s->progress);
+    s->progress.total_bytes = scan->changed_data_bytes;
+    s->rsync_bytes = scan->changed_bytes;
+    on_progress(0, s);
     return 0;
 }
 
