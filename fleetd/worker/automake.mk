@@ -16,6 +16,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/discovery/names_socket.c fleetd/worker/discovery/names_socket.h \
 	fleetd/worker/move/dependents.c fleetd/worker/move/dependents.h \
 	fleetd/worker/move/jail.c fleetd/worker/move/jail.h \
+	fleetd/worker/move/labels.c fleetd/worker/move/labels.h \
 	fleetd/worker/move/needs.c fleetd/worker/move/needs.h \
 	fleetd/worker/move/privileges.c fleetd/worker/move/privileges.h \
 	fleetd/worker/move/programs.c fleetd/worker/move/programs.h \

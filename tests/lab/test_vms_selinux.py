@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The tarball on a virtual machine with SELinux enforcing; and the image of the system extension, which needs a loop device."""
+"""The tarball on virtual machines with SELinux enforcing; and the image of the system extension, which needs a loop device."""
 
 from __future__ import annotations
 
 import re
 
+from fleet import TOP
 from lab import Lab, wait_until
 from packages import unpack_tarball
 from test_packages import run
@@ -14,7 +15,7 @@ from vm_fleet import DEADLINE_S
 
 TOPIC = "vms"
 SHARED = True
-NEEDS = Needs(hosts=0, vms=1, selinux=True, deadline_s=3000)
+NEEDS = Needs(hosts=0, vms=2, selinux=True, deadline_s=3000)
 # The image's own boot has denials, too.
 DENIALS = "journalctl --since=@$(stat -c %W fleet) -o cat --grep 'avc: +denied' _TRANSPORT=audit"
 FILES = {
@@ -23,11 +24,23 @@ FILES = {
     "box.container": "[Container]\nImage=localhost/box\nVolume=./html:/www:ro\n"
                      'Exec=/busybox sh -c "cat /www/page && exec sleep 9999"\n[X-Fleet]\nUpdateWatchSec=0\n',
 }
+WRITER = """[Container]
+Image=localhost/box
+Volume=rows:/data
+Exec=/busybox sh -c "echo row >>/data/rows && exec sleep 9999"
+[Service]
+StateDirectory=postgresql
+TimeoutStopSec=1
+[X-Fleet]
+UpdateWatchSec=0
+"""
+# Its only snapshot has the files that examples/backup looks for.
+RESTIC = "#!/bin/sh\nexec tar -C /root/snapshot -c .\n"
 
 
 @lab_test(tier="long")
 def test_selinux_enforcing(lab: Lab) -> None:
-    [vm] = lab.vms
+    vm = lab.vms[0]
     unpack_tarball(vm)
     assert "loaded the SELinux module" in run(vm, "setenforce 1 && fleet/install.sh && fleetctl init").stdout
     assert ":bin_t:" in run(vm, "stat -c %C /usr/local/libexec/fleet-stream").stdout
@@ -50,8 +63,40 @@ def test_selinux_enforcing(lab: Lab) -> None:
 
 
 @lab_test(tier="long")
+def test_moved_and_restored_data_has_its_labels(lab: Lab) -> None:
+    """The policy has a type of its own for /var/lib/postgresql."""
+    def wait_for_rows(count: int) -> None:
+        wait_until(lambda: run(second, f"cat {volume}/rows").stdout == "row\n" * count, DEADLINE_S, "the container to write")
+        assert run(second, "restorecon -Rnv /var/lib/postgresql").stdout == ""
+
+    first, second = lab.vms
+    volume = "/var/lib/containers/storage/volumes/rows/_data"
+    first.write("/root/writer.container", WRITER)
+    run(first, "fleetctl start writer.container")
+    wait_until(lambda: run(first, f"test -s {volume}/rows", check=False).returncode == 0, DEADLINE_S, "the first row")
+    unpack_tarball(second)
+    second.write("/root/token", run(first, "fleetctl join-token").stdout, 0o600)
+    run(second, "setenforce 1 && fleet/install.sh && tar -C /usr/bin -c busybox | podman import - localhost/box")
+    run(second, f"fleetctl join {first.ip} --token-file token")
+    run(first, f"touch /var/lib/postgresql/file && fleetctl move writer {second.name}")
+    wait_for_rows(2)
+
+    run(first, "fleetctl stop writer")
+    second.write("/usr/local/bin/restic", RESTIC, 0o755)
+    second.write("/root/load", (TOP / "examples/backup/snapshot").read_text())
+    for name in ("restic", "snapshot/PG_VERSION", "snapshot/backup_manifest", "snapshot/rows"):
+        second.write(f"/root/{name}", "row\n")
+    run(second, "podman volume rm rows && rm -r /var/lib/postgresql")
+    for settings in ("CONTAINER=systemd-writer VOLUME=rows DATA=.", "DATA=/var/lib/postgresql"):
+        run(second, f"CREDENTIALS_DIRECTORY=/root NAME=db {settings} bash load load latest")
+    run(first, "fleetctl start writer")
+    wait_for_rows(2)
+    run(first, f"fleetctl destroy writer && fleetctl drain {second.name}")
+
+
+@lab_test(tier="long")
 def test_image_takes_over_from_the_tarball(lab: Lab) -> None:
-    [vm] = lab.vms
+    vm = lab.vms[0]
     pid = vm.main_pid("program.service")
     assert "removed the SELinux module" in run(vm, "fleet/install.sh remove").stdout
     vm.install(package(lab, ".raw"), "/root/fleet-1.raw", 0o644)

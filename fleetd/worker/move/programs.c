@@ -85,7 +85,7 @@ static int capture(struct child *child, char **ret, struct err *err)
     return 0;
 }
 
-int podman_run(const char *const *arguments, char **ret, struct err *err)
+int program_run(const char *const *arguments, char **ret, struct err *err)
 {
     return capture(&(struct child){.argv = arguments}, ret, err);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs the two programs that a move needs, and waits for them. */
+/* Runs the programs that a move needs, and waits for them. */
 #pragma once
 
 #include <stdbool.h>
@@ -12,7 +12,7 @@
 #define PODMAN(...)    ARGUMENTS("podman", __VA_ARGS__)
 
 /* *ret is the first line of its output; 'ret' may be NULL. -ENOENT: its exit status is 1. */
-int podman_run(const char *const *arguments, char **ret, struct err *err);
+int program_run(const char *const *arguments, char **ret, struct err *err);
 
 /* The sender chooses the mode. It has no other influence on the receiver's options. */
 enum rsync_mode {

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "fleetd/worker/clean/state_tree.h"
+#include "fleetd/worker/move/labels.h"
 #include "fleetd/worker/move/programs.h"
 #include "fleetd/worker/move/scan.h"
 #include "fleetd/worker/move/users.h"
@@ -86,16 +87,16 @@ static int locate_volume(struct site *site, bool creates, struct err *err)
 {
     const char *volume = volume_of(site);
     _cleanup_(freep) char *path = NULL;
-    int r = podman_run(PODMAN("volume", "inspect", MOUNTPOINT_FORMAT, "--", volume), &path, err);
+    int r = program_run(PODMAN("volume", "inspect", MOUNTPOINT_FORMAT, "--", volume), &path, err);
 
     site->has_volume = r == 0;
-    if (r < 0 && podman_run(PODMAN("volume", "exists", "--", volume), NULL, NULL) != -ENOENT)
+    if (r < 0 && program_run(PODMAN("volume", "exists", "--", volume), NULL, NULL) != -ENOENT)
         return -EIO;
     if (r < 0 && creates)
-        return podman_run(PODMAN("volume", "create", "--", volume), NULL, err) < 0
+        return program_run(PODMAN("volume", "create", "--", volume), NULL, err) < 0
                    ? -EIO
                    : locate_volume(site, false, err);
-    if (r < 0 && podman_run(PODMAN("info", "--format={{.Store.VolumePath}}"), &path, err) < 0)
+    if (r < 0 && program_run(PODMAN("info", "--format={{.Store.VolumePath}}"), &path, err) < 0)
         return -EIO;
     if (site->has_volume && !str_has_suffix(path, site->data))
         return err_set(err, -ENOTSUP, "it has a driver or a device: bring its data along, and use --copied");
@@ -205,6 +206,15 @@ int site_open_target(struct site *site, bool is_private, struct err *err)
     return r < 0 ? r : open_work(site, err);
 }
 
+/* Podman has labelled the volume when it created it. */
+void site_label_copy(const struct site *site, int copy)
+{
+    _cleanup_(closep) int data = site->has_volume ? site_open_at(site->parent, site->data) : -1;
+
+    if (data >= 0)
+        labels_copy(data, copy);
+}
+
 /* ---- what would stay behind ---- */
 
 int site_check_writers(const struct site *site, int data, bool units_run, uint64_t until_ms, struct err *err)
@@ -307,6 +317,8 @@ int site_install(struct site *site, struct err *err)
     }
     if (!has_entry(site->parent, site->data))
         return err_set(err, -ENODATA, "its copy is gone");
+    if (volume_of(site) == NULL) /* The policy may have further labels for the paths within it. */
+        labels_restore(site->parent, site->data);
     return sync_site(site, err) < 0 ? -EIO : SITE_INSTALLED;
 }
 
@@ -316,7 +328,7 @@ static int remove_if_empty(struct site *site, struct err *err)
     if (has_data(site))
         return 0;
     if (site->has_volume)
-        return podman_run(PODMAN("volume", "rm", "--", volume_of(site)), NULL, err);
+        return program_run(PODMAN("volume", "rm", "--", volume_of(site)), NULL, err);
     (void)unlinkat(site->parent, site->data, AT_REMOVEDIR);
     return check_other_place(site, true, err);
 }

@@ -42,6 +42,9 @@ int site_blame(const struct site *site, int code, struct err *err);
 int site_open_source(struct site *site, struct err *err);
 int site_open_target(struct site *site, bool is_private, struct err *err);
 
+/* Lets the files of a volume's copy inherit its SELinux label. site_install() labels a state directory. */
+void site_label_copy(const struct site *site, int copy);
+
 /* Opens a directory, but no link. Returns a negative errno without a text. */
 int site_open_at(int directory, const char *name);
 

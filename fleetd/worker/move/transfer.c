@@ -298,7 +298,10 @@ static int open_copy(struct receiver *r, struct site *site, bool is_private, str
         (mkdirat(r->work, SITE_PARTIAL, 0700) < 0 && errno != EEXIST))
         return disk_error(err);
     r->copy = site_open_at(r->work, SITE_PARTIAL);
-    return r->copy < 0 ? disk_error(err) : 0;
+    if (r->copy < 0)
+        return disk_error(err);
+    site_label_copy(site, r->copy);
+    return 0;
 }
 
 /* The file store's reserve; a small file system keeps a quarter. The copy may grow a little after its first

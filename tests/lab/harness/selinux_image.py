@@ -12,7 +12,7 @@ import vm_image
 from vm_image import run_in
 
 PACKAGES = """linux-image-amd64 initramfs-tools udev kmod e2fsprogs systemd-sysv systemd-resolved systemd-timesyncd dbus
-    nftables iproute2 procps openssh-server podman crun netavark catatonit busybox-static ufw
+    nftables iproute2 procps openssh-server podman crun netavark catatonit busybox-static ufw rsync
     selinux-policy-default policycoreutils""".split()
 # With all 350 modules, semodule would take many minutes in emulation.
 MODULES = "base clock container getty iptables lvm ntp podman ssh staff unconfined unprivuser xdg xserver".split()
