@@ -5,8 +5,9 @@ from __future__ import annotations
 
 from containers import Image, give_podman, podman
 from fleet import Cluster
-from lab import Host, wait_until
+from lab import Host, Lab, wait_until
 from test_moves import DB, ctl, get, leftovers, let_tasks_be_held, sh, write
+from test_versions import LEVEL_12, lead_from, previous_build, switch
 from testing import lab_test
 
 TOPIC = "streams"
@@ -205,3 +206,33 @@ def test_a_move_leaves_a_reserve_and_counts_no_holes(cluster: Cluster) -> None:
     ctl(cluster, "move", DB)
     _, _, total_bytes = memoryview((source.root / f"run/fleet/moves/{get(cluster, 'moves')[-1]['id']}").read_bytes()).cast("Q")
     assert total_bytes == 1 << 20, total_bytes
+
+
+@lab_test(tier="long", topic="upgrades", hosts=2, deadline_s=900)
+def test_moves_between_versions(lab: Lab) -> None:
+    cluster = Cluster(lab)
+    build, cluster.build = cluster.build, previous_build(LEVEL_12)
+    cluster.start()
+    new, old = cluster.hosts
+    ctl(cluster, "cordon", old.name)
+    start_db(cluster)
+    ctl(cluster, "uncordon", old.name)
+    ctl(cluster, "move", DB)
+    switch(cluster, new, build)
+    lead_from(cluster, new)
+
+    # The older version has put this copy aside.
+    sh(new, "echo late >>$0/rows", old_copy(new))
+    ctl(cluster, *CLEAN, status=1, says="has changed")
+    ctl(cluster, *CLEAN, "--force")
+
+    ctl(cluster, "move", DB, says=f"{old.name} runs an older fleet")
+    sh(new, "mv /var/lib/db/rows /root")
+    ctl(cluster, *CLEAN, status=1, says="may be the only one")
+    sh(new, "mv /root/rows /var/lib/db")
+    ctl(cluster, *CLEAN, says=f"{old.name} runs an older fleet")
+
+    ctl(cluster, "move", DB, says=f"{old.name} runs an older fleet")
+    ctl(cluster, "stop", DB)
+    sh(old, "rm -r /var/lib/db")
+    ctl(cluster, *CLEAN, status=1, says=f"{old.name} lacks /var/lib/db")
