@@ -140,6 +140,29 @@ static void find_service_keys(struct indexing *to, const struct registry_unit *u
                (service->port_count > 0 || unit->requirements->job.run_once));
 }
 
+static void find_shared_names(struct indexing *to, const struct registry_unit *unit)
+{
+    const struct requirements *r = unit->requirements;
+
+    for (size_t i = 0; i < r->state.written.count; i++) {
+        const char *name = r->state.written.items[i];
+
+        for (const char *slash = strchr(name, '/'); slash != NULL && name[0] != '/';
+             slash = strchr(slash + 1, '/')) {
+            _cleanup_(freep) char *parent = xstrndup(name, (size_t)(slash - name));
+
+            add_key(to, INDEX_DATA_BELOW, parent);
+        }
+    }
+    if (unit->set == 0)
+        return;
+    add_keys(to, INDEX_SHARED_NAMES, &r->service.known);
+    if (r->quadlet != NULL)
+        add_keys(to, INDEX_SHARED_NAMES, &r->quadlet->networks);
+    for (size_t i = 0; i < r->credentials.count; i++)
+        add_key(to, INDEX_SHARED_NAMES, r->credentials.items[i].name);
+}
+
 static void find_keys(struct indexing *to, const struct registry_unit *unit)
 {
     const struct requirements *r = unit->requirements;
@@ -177,6 +200,7 @@ static void find_keys(struct indexing *to, const struct registry_unit *unit)
         add_key(to, INDEX_WITH_INSTANCES, template);
     }
     add_keys(to, INDEX_DATA, &r->state.used);
+    find_shared_names(to, unit);
     add_if(to, INDEX_EXPIRING, r->job.expire_ms > 0 || r->job.is_removed);
     add_if(to, INDEX_GROWING, registry_replicas_missing(unit) > 0);
     add_if(to, INDEX_WITH_FILES, has_files(unit));

@@ -29,6 +29,9 @@ enum registry_index {
     INDEX_LEASED_OPEN,    /* and has a machine, and previous copies or one without a lease. */
     INDEX_SERVICES,       /* It announces or needs a service, or has a copy of another revision. */
     INDEX_DATA,           /* Key: the name of data that it uses. */
+    INDEX_DATA_BELOW,     /* Key: a state directory below which it writes data. */
+    INDEX_SHARED_NAMES,   /* It is in an application. Key: a service in its Needs=, a network or a credential.
+                           */
     INDEX_EXPIRING,       /* It has ExpireSec= or RemoveAfterSec=. */
     INDEX_WITH_FILES,     /* Its unit file has a manifest, or one of its revisions or copies has. */
     INDEX_ROUTES,         /* Key: a route that one of its revisions claims (route_table.h). */

@@ -174,34 +174,31 @@ static bool stay_apart(struct unit_change *change, const struct name_user *other
 
 /* Appends the names of data that overlap with this one. A path of the host overlaps only with itself, because
  * many containers mount a whole tree. */
-static void add_overlapping(const struct unit_changes *changes, const char *name, struct strlist *stored,
-                            struct strlist *ret)
+static void add_overlapping(const struct unit_changes *changes, const char *name, struct strlist *ret)
 {
     _cleanup_(freep) char *prefix = xasprintf("%s/", name);
+    const struct registry_unit *unit;
 
     strlist_add(ret, name);
-    if (name[0] == '/')
-        return;
-    for (const char *slash = strchr(name, '/'); slash != NULL; slash = strchr(slash + 1, '/'))
+    for (const char *slash = strchr(name, '/'); slash != NULL && name[0] != '/';
+         slash = strchr(slash + 1, '/'))
         strlist_take(ret, xstrndup(name, (size_t)(slash - name)));
-    if (stored->count == 0 && changes->way != WAY_STORED) /* The stored unit further down has the problem. */
-        registry_index_add_keys(changes->registry, INDEX_DATA, stored);
-    for (size_t i = 0; i < stored->count; i++)
-        if (str_has_prefix(stored->items[i], prefix))
-            strlist_add(ret, stored->items[i]);
+    REGISTRY_FOREACH (unit, changes->registry, INDEX_DATA_BELOW, name)
+        for (size_t i = 0; i < unit->requirements->state.written.count; i++)
+            if (str_has_prefix(unit->requirements->state.written.items[i], prefix))
+                strlist_add(ret, unit->requirements->state.written.items[i]);
 }
 
 /* Refuses a second writer from another application. */
 int check_shared_data(struct unit_changes *changes, struct unit_change *change, struct err *err)
 {
-    _cleanup_(strlist_done) struct strlist own = {0}, stored = {0}, names = {0};
+    _cleanup_(strlist_done) struct strlist own = {0}, names = {0};
     const uint64_t set = application_after(changes, change->name).set;
 
     if (set != 0)
         find_names(changes, NAME_DATA, change, &own);
     for (size_t i = 0; i < own.count; i++)
-        add_overlapping(changes, own.items[i], &stored, &names);
-    strlist_sort(&names);
+        add_overlapping(changes, own.items[i], &names);
     for (size_t i = 0; i < names.count; i++) {
         const struct name_users *users = shared_name_users(changes, NAME_DATA, names.items[i]);
 

@@ -115,7 +115,6 @@ static void add_user(struct unit_changes *changes, enum name_kind kind, const ch
 /* Adds the units for which no index has the names of this kind. */
 static void add_unindexed(struct unit_changes *changes, enum name_kind kind)
 {
-    _cleanup_(strlist_done) struct strlist sets = {0};
     const struct registry_unit *unit;
 
     CHANGES_FOREACH (change, changes)
@@ -125,13 +124,6 @@ static void add_unindexed(struct unit_changes *changes, enum name_kind kind)
         if (registry_wanted_content(unit) != unit->content && changes_leave_file(changes, unit))
             add_user(changes, kind, unit->name, registry_requirements(unit, registry_wanted_content(unit)),
                      NULL);
-    if (kind >= NAME_NEED)
-        registry_index_add_keys(changes->registry, INDEX_SET, &sets);
-    strlist_sort(&sets);
-    for (size_t i = 0; i < sets.count; i++)
-        REGISTRY_FOREACH (unit, changes->registry, INDEX_SET, sets.items[i])
-            if (changes_leave_file(changes, unit))
-                add_user(changes, kind, unit->name, unit->requirements, NULL);
 }
 
 static void add_indexed(struct unit_changes *changes, enum name_kind kind, const char *name)
@@ -139,7 +131,11 @@ static void add_indexed(struct unit_changes *changes, enum name_kind kind, const
     const struct registry_unit *unit;
     const struct registry_content *last = NULL; /* Replicas follow each other, and mostly have one file. */
 
-    REGISTRY_FOREACH (unit, changes->registry, kind == NAME_SERVICE ? INDEX_ANNOUNCING : INDEX_DATA, name) {
+    REGISTRY_FOREACH (unit, changes->registry,
+                      kind == NAME_SERVICE ? INDEX_ANNOUNCING
+                      : kind == NAME_DATA  ? INDEX_DATA
+                                           : INDEX_SHARED_NAMES,
+                      name) {
         const struct registry_unit *owner = registry_history_owner(changes->registry, unit);
         const struct name_users *users = users_of(changes, kind, name);
 
@@ -175,7 +171,9 @@ static bool is_addressed(struct unit_changes *changes, const struct name_users *
     REGISTRY_FOREACH (unit, changes->registry, INDEX_ANNOUNCING, service)
         if (service_is_named_after(service, unit->name))
             return true;
-    return find_unindexed(changes, NAME_NEED, service)->count > 0;
+    return find_unindexed(changes, NAME_NEED, service)->count +
+               registry_index_count(changes->registry, INDEX_SHARED_NAMES, service) >
+           0;
 }
 
 const struct name_users *shared_name_users(struct unit_changes *changes, enum name_kind kind,
@@ -185,7 +183,7 @@ const struct name_users *shared_name_users(struct unit_changes *changes, enum na
 
     if (!users->has_stored && kind == NAME_SERVICE && !is_addressed(changes, users, name))
         users->count = 0;
-    else if (!users->has_stored && kind < NAME_NEED)
+    else if (!users->has_stored)
         add_indexed(changes, kind, name);
     users->has_stored = true;
     return users;
