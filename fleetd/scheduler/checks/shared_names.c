@@ -67,6 +67,16 @@ void shared_names_add(const struct unit_changes *changes, enum name_kind kind, c
     }
 }
 
+/* The file to which the unit's open rollout may go back; NULL: there is none. The unit keeps that file's
+ * names until the rollout has ended. */
+static const struct registry_content *fallback_of(const struct registry_unit *unit)
+{
+    const struct registry_revision *before =
+        registry_rollout(unit) != NULL ? registry_revision_before(unit) : NULL;
+
+    return before != NULL ? before->content : NULL;
+}
+
 bool shared_name_was_used(const struct unit_changes *changes, enum name_kind kind,
                           const struct unit_change *change, const char *name)
 {
@@ -81,6 +91,9 @@ bool shared_name_was_used(const struct unit_changes *changes, enum name_kind kin
     shared_names_add(changes, kind, unit->name, unit->requirements, &names);
     shared_names_add(changes, kind, unit->name,
                      registry_requirements(unit, registry_wanted_content(change->before)), &names);
+    if (fallback_of(change->before) != NULL)
+        shared_names_add(changes, kind, unit->name, registry_requirements(unit, fallback_of(change->before)),
+                         &names);
     return strlist_has(&names, name);
 }
 
@@ -120,10 +133,14 @@ static void add_unindexed(struct unit_changes *changes, enum name_kind kind)
     CHANGES_FOREACH (change, changes)
         if (change->requirements != NULL)
             add_user(changes, kind, change->name, change_first_instance(change), NULL);
-    for (unit = registry_first_rollout(changes->registry); unit != NULL; unit = registry_next_rollout(unit))
-        if (registry_wanted_content(unit) != unit->content && changes_leave_file(changes, unit))
-            add_user(changes, kind, unit->name, registry_requirements(unit, registry_wanted_content(unit)),
-                     NULL);
+    for (unit = registry_first_rollout(changes->registry); unit != NULL; unit = registry_next_rollout(unit)) {
+        const struct registry_content *contents[] = {registry_wanted_content(unit),
+                                                     changes->way != WAY_STORED ? fallback_of(unit) : NULL};
+
+        for (size_t i = 0; i < ARRAY_SIZE(contents) && changes_leave_file(changes, unit); i++)
+            if (contents[i] != NULL && contents[i] != unit->content)
+                add_user(changes, kind, unit->name, registry_requirements(unit, contents[i]), NULL);
+    }
 }
 
 static void add_indexed(struct unit_changes *changes, enum name_kind kind, const char *name)

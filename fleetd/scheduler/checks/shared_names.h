@@ -34,7 +34,8 @@ char *application_describe_unit(const char *unit, struct application application
 /* Appends the names of this kind that a unit uses. */
 void shared_names_add(const struct unit_changes *changes, enum name_kind kind, const char *unit,
                       const struct requirements *requirements, struct strlist *ret);
-/* Whether the changed unit uses the name already, with its present file or the one that its rollout brings.
+/* Whether the changed unit uses the name already, with its present file, or one to which its rollout goes on
+ * or back.
  */
 bool shared_name_was_used(const struct unit_changes *changes, enum name_kind kind,
                           const struct unit_change *change, const char *name);

@@ -308,6 +308,23 @@ static void a_snapshot_knows_which_application_has_left_data(void **state)
     assert_has(world, "the destroyed db.service of application shop (/shop) has left");
 }
 
+static void a_failed_rollout_may_return_to_shared_data(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", 0, "shop-db.service", STATE("pg"), NULL);
+    apply(world, 200, "/wiki", FORCE, "wiki@.service", STATE("pg") FLEET "Announce=docs:80\nNeeds=-docs\n",
+          NULL);
+    ((struct registry_unit *)registry_unit(world->registry, "wiki@.service"))->revisions[0].healthy = true;
+    apply(world, 200, "/wiki", 0, "wiki@.service", STATE("wiki"), NULL);
+    for (size_t i = 0; i < 2; i++) /* As if the rollout had updated both replicas. */
+        put(world, i == 0 ? "wiki@1.service" : "wiki@2.service", "{\"desiredState\":\"launched\"," PLAIN "}",
+            201);
+    apply(world, 400, "/third", 0, "docs.service", RUNS FLEET "Announce=80\n", NULL);
+    ask(world, "POST", V1 "/rollouts", "{\"action\":\"rollback\",\"units\":[\"wiki@.service\"]}");
+    assert_int_equal(world->status, 204);
+}
+
 #define TWO(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -329,6 +346,7 @@ int main(void)
         TWO(a_takeover_misleads_no_visitor),
         TWO(two_directories_with_one_name_of_a_copy_are_two_applications),
         TWO(a_snapshot_knows_which_application_has_left_data),
+        TWO(a_failed_rollout_may_return_to_shared_data),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
