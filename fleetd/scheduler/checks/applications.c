@@ -195,7 +195,7 @@ int check_shared_data(struct unit_changes *changes, struct unit_change *change, 
     _cleanup_(strlist_done) struct strlist own = {0}, names = {0};
     const uint64_t set = application_after(changes, change->name).set;
 
-    if (set != 0)
+    if (set != 0 || changes->way != WAY_STORED)
         find_names(changes, NAME_DATA, change, &own);
     for (size_t i = 0; i < own.count; i++)
         add_overlapping(changes, own.items[i], &names);
@@ -289,10 +289,12 @@ int check_same_credential(struct unit_changes *changes, struct unit_change *chan
 
 /* ---- units that change their application ---- */
 
+#define RENAME_ADVICE "give this directory's units, services and data names of their own"
+
 static bool is_taken_over(const struct unit_change *change)
 {
-    return change->set != 0 && change->before != NULL && change->before->set != 0 &&
-           change->before->set != change->set && !change->is_from_copy;
+    return change->is_from_copy || (change->set != 0 && change->before != NULL && change->before->set != 0 &&
+                                    change->before->set != change->set);
 }
 
 static const struct requirements *former_of(const struct unit_change *change)
@@ -327,20 +329,29 @@ static bool keeps_a_url(const struct unit_changes *changes, const struct unit_ch
     return false;
 }
 
-/* Whether the directory is the former application under a new name: it keeps a URL, or most files. */
+/* Whether the directory is the former application under a new name: it keeps a URL, or most files. A
+ * directory that has units of its own instead of some of the application's is an edited copy of it. */
 static bool is_renamed(const struct unit_changes *changes, const struct unit_change *taken)
 {
-    size_t changed = 0, unchanged = 0;
+    size_t changed = 0, unchanged = 0, shared = 0;
+    char id[REGISTRY_SET_KEY_SIZE];
 
     CHANGES_FOREACH (change, changes) {
+        const bool is_shared = change->before != NULL && change->before->set == taken->before->set;
+
         if (change->set != taken->set || change->requirements == NULL)
             continue;
-        if (is_taken_over(change) && change->before->set == taken->before->set &&
-            keeps_a_url(changes, change))
+        if (is_shared && keeps_a_url(changes, change))
             return true;
+        shared += is_shared;
         changed += change_is_new(change);
         unchanged += !change_is_new(change);
     }
+    registry_set_key(taken->before->set, id);
+    if (shared < changed + unchanged && shared < registry_index_count(changes->registry, INDEX_SET, id) &&
+        (taken->directory == NULL || taken->before->directory == NULL ||
+         !application_may_be_same(taken->before->directory, taken->directory, taken->is_prefixed)))
+        return false;
     return unchanged > changed;
 }
 
@@ -378,6 +389,7 @@ int check_takeover(struct unit_changes *changes, struct unit_change *change, str
     _cleanup_(strlist_done) struct strlist data = {0};
     _cleanup_(freep) char *who = NULL, *what = NULL;
     const struct name_user *publisher;
+    const struct registry_unit *first;
 
     if (!is_taken_over(change))
         return 0;
@@ -385,25 +397,23 @@ int check_takeover(struct unit_changes *changes, struct unit_change *change, str
                                     (struct application){change->before->set, change->before->directory});
     if (former_urls(changes, change)->count > 0 && !keeps_a_url(changes, change)) {
         what = published_url_text(&former_urls(changes, change)->urls[0]);
-        return err_set(err, -EINVAL,
-                       "it would replace %s, which serves %s; rename the unit, or use --as=NAME", who, what);
+        return err_set(err, -EINVAL, "it would replace %s, which serves %s; " RENAME_ADVICE, who, what);
     }
+    if (change->is_from_copy)
+        return 0;
     publisher = change_is_new(change) ? find_misled(changes, change) : NULL;
     if (publisher != NULL && !is_renamed(changes, change)) {
         what = published_url_text(&publisher->requirements->publish.urls[0]);
-        return err_set(err, -EINVAL,
-                       "it would replace %s, so the visitors of %s would reach both applications; rename the "
-                       "unit, or use --as=NAME",
-                       who, what);
+        return err_set(
+            err, -EINVAL,
+            "it would replace %s, so the visitors of %s would reach both applications; " RENAME_ADVICE, who,
+            what);
     }
-    shared_names_add(changes, NAME_DATA, change->name, change_first_instance(change), &data);
-    for (size_t i = 0; i < data.count && what == NULL; i++)
-        if (shared_name_was_used(changes, NAME_DATA, change, data.items[i]))
-            what = state_describe_data(data.items[i]);
-    if (what == NULL || is_renamed(changes, change))
+    first = registry_rollout_instance(changes->registry, change->before, 0) ?: change->before;
+    shared_names_add(changes, NAME_DATA, first->name, first->requirements, &data);
+    shared_names_add(changes, NAME_DATA, change->name, former_of(change), &data);
+    if (data.count == 0 || is_renamed(changes, change))
         return 0;
-    return err_set(
-        err, -EINVAL,
-        "it would replace %s, and write to its data in %s; rename the unit and its data, or use --as=NAME",
-        who, what);
+    what = state_describe_data(data.items[0]);
+    return err_set(err, -EINVAL, "it would replace %s, which has its data in %s; " RENAME_ADVICE, who, what);
 }

@@ -158,7 +158,7 @@ static void the_usual_names_replace_no_application(void **state)
     assert_has(world,
                "it would replace web.service of application shop (/shop), which serves http://shop.test");
     apply(world, 400, "/wiki", 0, "wiki.service", WEB, "db.service", STATE("data"), NULL);
-    assert_has(world, "write to its data in /var/lib/data");
+    assert_has(world, "which has its data in /var/lib/data");
     apply(world, 200, "/blog", FORCE, "web.service", SITE("blog.test"), "db.service", STATE("data"), NULL);
 }
 
@@ -325,6 +325,23 @@ static void a_failed_rollout_may_return_to_shared_data(void **state)
     assert_int_equal(world->status, 204);
 }
 
+static void an_edited_copy_takes_no_database(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/a/shop", 0, "web.service", SITE("shop.test"), "db.service", STATE("shop"),
+          "x.service", RUNS, "y.service", RUNS, NULL);
+    apply(world, 400, "/a/blog", 0, "blog.service", SITE("blog.test"), "db.service", STATE("shop"),
+          "x.service", RUNS, "y.service", RUNS, NULL);
+    apply(world, 400, "/a/blog", 0, "blog.service", SITE("blog.test"), "db.service", STATE("blog"), NULL);
+    apply(world, 400, "/b/shop", 0, "web.service", SITE("blog.test"), "db.service", STATE("shop"),
+          "x.service", RUNS, "y.service", RUNS, NULL);
+    assert_has(world, "which serves http://shop.test");
+    ask_json(world, "PUT", V1 "/units/single.service",
+             json_pack("{s:s, s:o}", "desiredState", "launched", "options", options_of(STATE("shop"))));
+    assert_error(world, 400, "unit single.service: it shares /var/lib/shop");
+}
+
 #define TWO(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -347,6 +364,7 @@ int main(void)
         TWO(two_directories_with_one_name_of_a_copy_are_two_applications),
         TWO(a_snapshot_knows_which_application_has_left_data),
         TWO(a_failed_rollout_may_return_to_shared_data),
+        TWO(an_edited_copy_takes_no_database),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

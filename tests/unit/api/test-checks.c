@@ -148,7 +148,7 @@ static const struct fault faults[] = {
      .other = RUNS FLEET "Announce=81\nNeeds=x\n"},
     {"urls", "RRRR-", X, RUNS, RUNS FLEET "Announce=80\nPublish=http://a.test\n", .said = "is taken by other.service",
      .other = RUNS FLEET "Announce=81\nPublish=http://a.test\n"},
-    {"takeover", "R----", X, STATE("x"), STATE("x") "Nice=1\n", .said = "write to its data in /var/lib/x"},
+    {"takeover", "R----", X, STATE("x"), STATE("x") "Nice=1\n", .said = "has its data in /var/lib/x"},
     {"guarded-services", "RRRRW", X, RUNS, RUNS FLEET "Announce=other:80\n", .said = "visitors of its URL would reach both",
      .other = RUNS FLEET "Announce=81\nPublish=http://a.test\n"},
     {"shared-data", "RRRRW", X, RUNS, STATE("rows"), .said = "and both write to it", .other = STATE("rows")},
