@@ -4,6 +4,7 @@
  * applications can share. */
 #include <config.h>
 
+#include <ctype.h>
 #include <errno.h>
 
 #include "base/alloc.h"
@@ -139,6 +140,39 @@ int check_other_services(struct unit_changes *changes, struct unit_change *chang
             change->affects_others = true;
             break;
         }
+    }
+    return 0;
+}
+
+/* Warns if the unit file has the DNS name of a service that only another application provides, and Needs=
+ * does not. That is left over in an edited copy of a directory. */
+int check_foreign_names(struct unit_changes *changes, struct unit_change *change, struct err *err)
+{
+    _cleanup_(freep) char *domain = registry_setting_text(changes->registry, SETTING_DNS_DOMAIN),
+                          *suffix = xasprintf(".%s", domain);
+    const uint64_t set = application_after(changes, change->name).set;
+    const char *before = change->before != NULL ? registry_wanted_content(change->before)->text : "";
+
+    for (const char *end = change->text;
+         set != 0 && change_is_new(change) && (end = strstr(end, suffix)) != NULL; end++) {
+        const char *start = end;
+        _cleanup_(freep) char *service = NULL, *name = NULL, *who = NULL;
+        const struct name_users *users;
+        bool is_own = false;
+
+        while (start > change->text && (isalnum((unsigned char)start[-1]) || start[-1] == '-'))
+            start--;
+        service = xstrndup(start, (size_t)(end - start));
+        name = xasprintf("%s%s", service, suffix);
+        users = shared_name_users(changes, NAME_SERVICE, service);
+        for (size_t i = 0; i < users->count; i++)
+            is_own = is_own || users->items[i].application.set == set || users->items[i].application.set == 0;
+        if (users->count == 0 || is_own || strstr(before, name) != NULL ||
+            strlist_has(&change->requirements->service.known, service))
+            continue;
+        who = application_describe_unit(users->items[0].unit, users->items[0].application);
+        change_warn(change, "it names %s, which leads to %s; correct the name, or confirm it with Needs=-%s",
+                    name, who, service);
     }
     return 0;
 }

@@ -39,6 +39,7 @@ static const struct check checks[] = {
     {"guarded-services", check_guarded_services, NULL,                  {FORCE,  FORCE,  FORCE,  FORCE,  WARN}},
     {"shared-data",      check_shared_data,      NULL,                  {FORCE,  FORCE,  FORCE,  FORCE,  WARN}},
     {"other-services",   check_other_services,   NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
+    {"foreign-names",    check_foreign_names,    NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
     {"left-data",        check_left_data,        NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
     {"shared-networks",  check_shared_networks,  NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
     {"same-credential",  check_same_credential,  NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},

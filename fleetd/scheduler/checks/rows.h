@@ -5,8 +5,8 @@
 #include "fleetd/scheduler/checks/checks.h"
 
 /* applications.c */
-check_each check_takeover, check_guarded_services, check_other_services, check_shared_data, check_left_data,
-    check_shared_networks, check_same_credential;
+check_each check_takeover, check_guarded_services, check_other_services, check_foreign_names,
+    check_shared_data, check_left_data, check_shared_networks, check_same_credential;
 /* credentials.c */
 check_all check_credentials;
 /* cycles.c */

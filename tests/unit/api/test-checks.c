@@ -154,6 +154,8 @@ static const struct fault faults[] = {
     {"shared-data", "RRRRW", X, RUNS, STATE("rows"), .said = "and both write to it", .other = STATE("rows")},
     {"other-services", "W-W--", X, RUNS, RUNS FLEET "Announce=other:80\n", .said = "clients of that name reach both",
      .other = RUNS FLEET "Announce=81\n"},
+    {"foreign-names", "W-W--", X, RUNS, RUNS "Environment=PGHOST=other.fleet.internal\n", .said = "which leads to other.service",
+     .other = RUNS FLEET "Announce=81\n"},
     {"left-data", "W-W--", X, RUNS, STATE("rows"), .said = "the destroyed other.service of application other",
      .prepare = has_destroyed_other, .other = STATE("rows")},
     {"shared-networks", "W-W--", X, CONTAINER("x", "x"), CONTAINER("x", "x\nNetwork=app.network"),
