@@ -291,11 +291,10 @@ static int add_restart(const struct registry *registry, struct credential_change
         (!credential_restarts(unit) && !has_failed_without(registry, unit, change->name)))
         return 0;
     if (credential_meets_pause(registry, unit))
-        return err_set(
-            err, -EBUSY,
-            "the rollout of unit %s is paused, and a restart would continue it. Roll it back first "
-            "(fleetctl rollback), or use --no-restart and then \"fleetctl resume\"",
-            unit->name);
+        return err_set(err, -EBUSY,
+                       "the rollout of unit %s is paused, and a restart would continue it. Roll it back "
+                       "first (fleetctl rollback), or use --no-restart, and then resume it or roll it back",
+                       unit->name);
     if (change->restarts.count == CHANGES_PER_COMMAND_MAX)
         return err_set(err, -E2BIG, "more than %u units use it: use --no-restart, and restart them in groups",
                        CHANGES_PER_COMMAND_MAX);

@@ -311,7 +311,7 @@ static void warn_of_sharing(struct unit_changes *changes, struct unit_change *ch
 int check_shared_networks(struct unit_changes *changes, struct unit_change *change, struct err *err)
 {
     warn_of_sharing(changes, change, NAME_NETWORK, "network",
-                    "their containers reach each other by name on one machine");
+                    "their containers reach each other only while they are on one machine (MachineOf=)");
     return 0;
 }
 

@@ -20,6 +20,19 @@ static void add_missing(struct strlist *list, const struct strlist *names)
             strlist_add(list, names->items[i]);
 }
 
+static int find_cycle(struct unit_changes *changes, const char *option, const char *name, cycle_peers *peers,
+                      void *data, struct err *err)
+{
+    struct err why = {0};
+    const int r = cycle_check(option, name, peers, data, &why);
+
+    return r < 0 ? err_set(err, r, "%s%s", why.text,
+                           changes->way == WAY_ROLLBACK || changes->way == WAY_AUTOMATIC
+                               ? "; roll these units back together, with one command"
+                               : "")
+                 : 0;
+}
+
 /* ---- MachineOf= ---- */
 
 /* The change that gives the unit its file: its own, or that of its template if it is or may become a replica.
@@ -67,7 +80,7 @@ int check_machine_of_cycle(struct unit_changes *changes, struct unit_change *cha
 
     if (change->requirements->machine_of.count > 0 && is_checked(changes, change))
         change_add_instances(changes, change, &names);
-    return names.count > 0 ? cycle_check("MachineOf", names.items[0], peers_of, changes, err) : 0;
+    return names.count > 0 ? find_cycle(changes, "MachineOf", names.items[0], peers_of, changes, err) : 0;
 }
 
 /* ---- Needs= ---- */
@@ -143,5 +156,5 @@ int check_needs_cycle(struct unit_changes *changes, struct unit_change *change, 
     if (name_map_count(&changes->needs) == 0)
         add_units(&changes->needs, changes);
     /* All names of a unit need the same, so the first one leads to each cycle that the unit closes. */
-    return cycle_check("Needs", names.items[0], needs_of, &changes->needs, err);
+    return find_cycle(changes, "Needs", names.items[0], needs_of, &changes->needs, err);
 }
