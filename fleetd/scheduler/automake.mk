@@ -15,6 +15,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/checks/needs.c \
 	fleetd/scheduler/checks/places.c \
 	fleetd/scheduler/checks/shared_names.c fleetd/scheduler/checks/shared_names.h \
+	fleetd/scheduler/checks/takeovers.c \
 	fleetd/scheduler/checks/ties.c \
 	fleetd/scheduler/checks/urls.c \
 	fleetd/scheduler/containers.c fleetd/scheduler/containers.h \

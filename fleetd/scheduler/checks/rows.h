@@ -5,8 +5,8 @@
 #include "fleetd/scheduler/checks/checks.h"
 
 /* applications.c */
-check_each check_takeover, check_guarded_services, check_other_services, check_foreign_names,
-    check_shared_data, check_left_data, check_shared_networks, check_same_credential;
+check_each check_guarded_services, check_other_services, check_foreign_names, check_shared_data,
+    check_left_data, check_shared_networks, check_same_credential;
 /* credentials.c */
 check_all check_credentials;
 /* cycles.c */
@@ -26,6 +26,8 @@ check_all check_missing_needs;
 /* places.c */
 check_each check_spare_machine, check_machines, check_in_place, check_shared_port;
 check_all check_capacity, check_global_ports, check_overfills;
+/* takeovers.c */
+check_each check_takeover;
 /* ties.c */
 check_all check_ties;
 /* urls.c */

@@ -97,6 +97,11 @@ bool shared_name_was_used(const struct unit_changes *changes, enum name_kind kin
     return strlist_has(&names, name);
 }
 
+bool shared_name_is_published(const char *unit, const struct requirements *requirements, const char *service)
+{
+    return requirements->publish.count > 0 && service_is_named_after(service, unit);
+}
+
 /* ---- the users of one name ---- */
 
 static struct name_users *users_of(struct unit_changes *changes, enum name_kind kind, const char *name)

@@ -39,6 +39,8 @@ void shared_names_add(const struct unit_changes *changes, enum name_kind kind, c
  */
 bool shared_name_was_used(const struct unit_changes *changes, enum name_kind kind,
                           const struct unit_change *change, const char *name);
+/* Whether the unit's Publish= leads to this service. */
+bool shared_name_is_published(const char *unit, const struct requirements *requirements, const char *service);
 
 /* The users of the name. For the kinds from NAME_NEED on, units without an application are left out. A mere
  * name of ports, which no unit has or needs, has no users. Borrowed until changes_done(). */
