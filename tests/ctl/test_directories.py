@@ -216,8 +216,8 @@ EVENTS: list[tuple[dict[str, str], dict[str, str]]] = [
 def test_what_an_event_starts_is_loaded_beside_its_starter(b: Bench) -> None:
     for files, wanted in EVENTS:
         got = {}
-        warnings = ["dump.service: it requires db.service"] if "Requires=db" in files.get("dump.service", "") else ""
-        for name, (state, lines) in applied(b, files, warnings).items():
+        is_untied = "Requires=db" in files.get("dump.service", "")
+        for name, (state, lines) in applied(b, files, ["dump.service: it requires db.service"] if is_untied else "").items():
             added = [line for line in lines if line not in files[name] and not line.startswith("Alias=")]
             if state != "launched" or added:
                 got[name] = " ".join([state, *added])

@@ -87,9 +87,11 @@ struct unit_changes {
     struct name_map users;        /* The cache of shared_names.c. */
 };
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): the argument is a declarator. */
 #define CHANGES_FOREACH(change, changes)                                                                \
     for (struct unit_change *change = (changes)->items; (change) < (changes)->items + (changes)->count; \
          (change)++)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 /* Makes room for at most 'capacity' changes. */
 void changes_init(struct unit_changes *changes, enum change_way way, const struct registry *registry,
