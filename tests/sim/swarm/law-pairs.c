@@ -129,6 +129,8 @@ static void meet(enum harm harm, const struct sim_host *host, const struct sim_u
     char **found;
 
     sim_pair_counts.meetings[harm]++;
+    if (owner == NULL || other == NULL)
+        sim_fail("a process of a pair has no owner");
     if (streq(owner, other))
         return;
     found = &scope_of(process->name)
