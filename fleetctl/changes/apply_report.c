@@ -46,7 +46,7 @@ static void add_units(json_t *report, const struct ctl *ctl, const struct change
     results_sum_up(ctl, named);
     JSON_FOREACH (unit, change->replies) {
         json_array_append_new(json_object_get(report, "units"), unit_json(ctl, unit));
-        changed = changed || !streq(action_of(unit), "unchanged");
+        changed = changed || !streq(action_of(unit), "unchanged") || ctl_api_flag(unit, "retried");
     }
     json_object_set_new(report, "changed", json_boolean(changed));
     json_object_set_new(report, "version", json_integer(change->version));

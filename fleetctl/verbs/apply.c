@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/cleanup.h"
+#include "base/times.h"
 #include "fleetctl/changes/apply_report.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/client/ssh.h"
@@ -111,7 +112,9 @@ static int print_plan(const struct ctl *ctl, const struct apply_request *request
     JSON_FOREACH (unit, request->change.replies) {
         const char *action = ctl_api_text(unit, "action"), *state = ctl_api_text(unit, "desiredState");
 
-        if (!ctl_api_flag(unit, "destroyed"))
+        if (ctl_api_flag(unit, "retried"))
+            print_line("Unit %s would be tried again", ctl_api_text(unit, "name"));
+        else if (!ctl_api_flag(unit, "destroyed"))
             print_line("Unit %s would be %s%s", ctl_api_text(unit, "name"),
                        streq(action, "unchanged") ? "left unchanged" : action,
                        streq(action, "created") && streq(state, "loaded") ? " and loaded, but not started"
@@ -151,6 +154,19 @@ static bool print_unchanged(const struct ctl *ctl, const json_t *unit)
 {
     print_line("Unit %s is unchanged", ctl_api_text(unit, "name"));
     return print_trouble(ctl, unit);
+}
+
+/* Says whether the result that follows is that of a new attempt, or of an earlier one. */
+static void print_attempt(const json_t *unit)
+{
+    const json_int_t paused_ms = ctl_api_number(unit, "pausedAt");
+    _cleanup_(freep) char *time = paused_ms > 0 ? wall_format((uint64_t)paused_ms) : NULL;
+
+    if (ctl_api_flag(unit, "retried"))
+        print_line("Unit %s has failed before, and is tried again", ctl_api_text(unit, "name"));
+    else if (time != NULL)
+        print_error("Unit %s is not tried again: its rollout has been paused since %s",
+                    ctl_api_text(unit, "name"), time);
 }
 
 /* Whether the unit is a job that an earlier attempt of this request has started. The response to a repeated
@@ -196,6 +212,7 @@ static int sort_replies(struct goals *goals, const struct apply_files *files, co
         }
         print_additions(files, unit);
         print_replicas(unit);
+        print_attempt(unit);
         if (streq(state, "launched") && json_object_get(unit, "restartedBy") != NULL)
             goals_add(goals, GOAL_DEPENDENT, name);
         if (json_object_get(unit, "revision") != NULL)

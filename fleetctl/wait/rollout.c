@@ -199,7 +199,8 @@ static void say_failed_start(struct ctl *ctl, const json_t *rollout)
 
 static void end_paused(struct rollout_follower *f, const char *name, const json_t *rollout)
 {
-    const char *reason = ctl_api_text(rollout, "reason");
+    const char *reason =
+        json_string_value(json_object_get(rollout, "currentReason")) ?: ctl_api_text(rollout, "reason");
     const bool may_go_back = has_earlier(f, name, rollout);
     _cleanup_(json_decrefp) json_t *homeless = find_homeless(rollout);
 

@@ -95,6 +95,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/batch_load.c \
 	fleetd/api/units/batch_preview.c \
 	fleetd/api/units/batch_replicas.c \
+	fleetd/api/units/batch_retry.c \
 	fleetd/api/units/batch_scale.c \
 	fleetd/api/units/launch.c fleetd/api/units/launch.h \
 	fleetd/api/units/batch_timers.c \

@@ -122,6 +122,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/rollouts/instances.c fleetd/scheduler/rollouts/instances.h \
 	fleetd/scheduler/rollouts/needs_gate.c fleetd/scheduler/rollouts/needs_gate.h \
 	fleetd/scheduler/rollouts/prepare_gate.c fleetd/scheduler/rollouts/prepare_gate.h \
+	fleetd/scheduler/rollouts/retry.c fleetd/scheduler/rollouts/retry.h \
 	fleetd/scheduler/rollouts/rollouts.c fleetd/scheduler/rollouts/rollouts.h \
 	fleetd/scheduler/rollouts/room.c fleetd/scheduler/rollouts/room.h \
 	fleetd/scheduler/rollouts/state.h \

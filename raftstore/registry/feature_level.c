@@ -37,7 +37,7 @@ static const struct feature_level levels[] = {
     [12] = {"3.0.0", "names of applications; aliases in Needs=; exec and port-forward; moves that copy data; "
                      "Publish= and MaySetCredential="},
     [13] = {"3.1.0", "--only-on for a prefix of credentials; keeping the events of units apart from those of "
-                     "users; move --allow-setuid"},
+                     "users; move --allow-setuid; an apply that tries again"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");
@@ -75,6 +75,8 @@ static unsigned level_of_changes(const Fleet__ChangeMachines *command)
 
 static unsigned level_of_unit(const Fleet__UnitChange *change)
 {
+    if (change->retries_rollout || change->n_retried > 0)
+        return FEATURE_LEVEL_RETRIES;
     if (change->legacy != 0)
         return FEATURE_LEVEL_LEGACY;
     if (change->directory[0] != '\0')

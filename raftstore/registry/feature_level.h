@@ -116,6 +116,8 @@
 #define FEATURE_LEVEL_STREAM_CHECKS 13u
 /* A user can allow the privileged files of a move (move/moves.h). */
 #define FEATURE_LEVEL_ALLOW_SETUID 13u
+/* UnitChange.retries_rollout and UnitChange.retried. */
+#define FEATURE_LEVEL_RETRIES 13u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

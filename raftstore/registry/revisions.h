@@ -50,7 +50,8 @@ struct registry_revision {
     bool unfinished;  /* It is DONE, but for instances on machines that do not answer. */
     bool canary;      /* The rollout pauses after the first instances, unless it was resumed. */
     bool resumed;     /* A user has resumed the rollout. */
-    uint64_t since;   /* The registry's version when the rollout began, or was resumed. */
+    bool retried;     /* A repeated "apply" has continued the rollout after a fault. */
+    uint64_t since;   /* The registry's version when the rollout began, or was resumed or retried. */
     uint64_t restart; /* A rollout of a restart: the registry's version when it began; 0: it is none. */
     uint64_t wall_ms, changed_wall_ms; /* When it was stored, and when its state has changed. */
     /* The three texts share one allocation, which 'user' owns. */
@@ -66,6 +67,19 @@ struct registry_revision {
      */
     uint64_t paused_for_needs;
 };
+
+/* A pause by a user, or after the canary step, is no fault. */
+static inline bool rollout_is_paused_by_fault(const struct registry_revision *rollout)
+{
+    return rollout->state == ROLLOUT_PAUSED &&
+           (rollout->failed.count > 0 || rollout->paused_for_needs != 0 || rollout->stalled_ms != 0);
+}
+
+/* Whether 'since' is later than the beginning of the rollout. */
+static inline bool rollout_has_begun_again(const struct registry_revision *rollout)
+{
+    return rollout->resumed || rollout->retried;
+}
 
 /* NULL: the unit has no history, because it was stored before the cluster had this feature level. */
 const struct registry_revision *registry_newest_revision(const struct registry_unit *unit);

@@ -449,6 +449,8 @@ void registry_rollout_end(struct registry *registry, struct registry_unit *unit,
 
 /* ---- rollouts.c ---- */
 
+/* Carries out UnitChange.retries_rollout. */
+void registry_rollout_retry(struct registry *registry, struct registry_unit *unit);
 int registry_apply_change_rollouts(struct registry *registry, const Fleet__ChangeRollouts *command);
 
 /* ---- machines.c ---- */

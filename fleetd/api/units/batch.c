@@ -70,6 +70,15 @@ static void set_diagnosis(json_t *json, const struct item *item)
     http_json_set_if_true(json, "waitsForNeeds", item->waits_for_needs);
 }
 
+/* A unit that is retried without a rollout counts as started. Older clients then wait for it, too. */
+static const char *action_word(const struct item *item, const struct registry_unit *unit,
+                               const struct registry_revision *rollout)
+{
+    const bool starts = batch_retries(item) && registry_wanted_state(unit) != UNIT_STATE_LOADED;
+
+    return apply_action_word(starts && rollout == NULL ? APPLY_START : item->action);
+}
+
 static json_t *item_json(const struct batch *batch, const struct item *item, uint64_t version, bool repeated)
 {
     const struct registry_unit *unit = registry_unit(batch->registry, item->name);
@@ -93,7 +102,10 @@ static json_t *item_json(const struct batch *batch, const struct item *item, uin
     if (!repeated) /* For a repeated request this is unknown. */
         json_object_set_new(json, "created", json_boolean(item->created));
     if (item->apply && !repeated)
-        http_json_set_text(json, "action", apply_action_word(item->action));
+        http_json_set_text(json, "action", action_word(item, unit, rollout));
+    http_json_set_if_true(json, "retried", batch_retries(item));
+    if (item->stays_paused && rollout != NULL)
+        http_json_set_nonzero(json, "pausedAt", rollout->changed_wall_ms);
     set_diagnosis(json, item);
     http_json_set_text(json, "restartedBy", item->restarted_by);
     http_json_set_if_true(json, "taken", item->is_taken);
@@ -282,17 +294,21 @@ static void fill_release(struct item *item, Fleet__UnitChange *release)
                                                                    : FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
 }
 
-/* The unit stays as it is, but belongs to its directory from now on. */
-static bool fill_set(const struct item *item, Fleet__UnitChange *change)
+/* An unchanged unit may still need a change: for its application, or for another attempt. */
+static bool fill_unchanged(const struct item *item, Fleet__UnitChange *change)
 {
-    if (item->set == 0 || item->before == NULL ||
-        (item->before->set == item->set &&
-         streq(item->before->directory ?: "", item->stored_directory ?: "")))
-        return false;
+    const bool joins = item->set != 0 && item->before != NULL &&
+                       (item->before->set != item->set ||
+                        !streq(item->before->directory ?: "", item->stored_directory ?: ""));
+
     fleet__unit_change__init(change);
     change->name = (char *)item->name;
-    fill_application(item, change);
-    return true;
+    if (joins)
+        fill_application(item, change);
+    change->retries_rollout = item->retries_rollout;
+    change->retried = item->retried.items;
+    change->n_retried = item->retried.count;
+    return joins || batch_retries(item);
 }
 
 static int batch_propose(struct batch *batch, struct api_request *request)
@@ -307,7 +323,7 @@ static int batch_propose(struct batch *batch, struct api_request *request)
         struct item *item = &batch->items[i];
 
         if (item->apply && item->action == APPLY_NOTHING) {
-            count += fill_set(item, &changes[count]);
+            count += fill_unchanged(item, &changes[count]);
             continue;
         }
         if (api_change_becomes_global(item->before, item->requirements))

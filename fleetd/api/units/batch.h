@@ -37,6 +37,9 @@ struct item {
     char *waiting;           /* With 'apply': what an unchanged unit waits for; NULL: nothing. */
     bool waits_for_needs;    /* With 'apply': an unchanged unit has not started yet because of its Needs=. */
     bool is_undiagnosed;     /* The three fields above are set in a later turn. */
+    bool retries_rollout;    /* With 'apply': the paused rollout of an unchanged unit continues. */
+    struct strlist retried;  /* With 'apply': the instances of an unchanged unit that get another attempt. */
+    bool stays_paused;       /* With 'apply': the rollout of an unchanged unit waits for "resume". */
     char *restarted_by;      /* With 'apply': systemd restarts it with this unit; NULL: with none. */
     char *scaling;           /* With 'replicas': the numbers, for the history; NULL: none. */
     struct strlist warnings; /* About its application. */
@@ -93,6 +96,10 @@ int batch_assign_directories(struct batch *batch, struct err *err);
 
 /* With "apply": loads the services of timers again. */
 void batch_load_timers(struct batch *batch);
+
+/* With "apply": sets 'retries_rollout', 'retried' and 'stays_paused' of the unchanged items. */
+void batch_find_retries(struct batch *batch);
+bool batch_retries(const struct item *item);
 
 /* The member "units" of the response to a dry run. The caller owns it. */
 json_t *batch_describe_dry_run(struct batch *batch);

@@ -32,6 +32,7 @@ void batch_free(void *data)
         free(batch->items[i].stored_directory);
         free(batch->items[i].restarted_by);
         strlist_done(&batch->items[i].warnings);
+        strlist_done(&batch->items[i].retried);
         api_text_done(&batch->items[i].text);
         requirements_free(batch->items[i].requirements);
     }
@@ -438,5 +439,6 @@ int batch_check(struct batch *batch, struct err *err)
     if (r < 0)
         return r;
     batch_find_dependents(batch);
+    batch_find_retries(batch);
     return api_change_check_room(batch->registry, created, destroyed, err);
 }

@@ -93,14 +93,6 @@ static bool pauses_after_canary(const struct batch *batch, const struct forecast
     return outdated > 0 && (item->requirements->global ? outdated : end - first) > canary;
 }
 
-static bool stays_paused(const struct item *item)
-{
-    const struct registry_revision *rollout =
-        item->apply && item->before != NULL ? registry_rollout(item->before) : NULL;
-
-    return rollout != NULL && rollout->state == ROLLOUT_PAUSED && rollout->paused_for_needs == 0;
-}
-
 /* The item's instances are the units of the forecast from 'first' to 'end'. */
 static void describe_places(const struct batch *batch, const struct forecast *forecast,
                             const struct item *item, size_t first, size_t end, json_t *json)
@@ -159,6 +151,6 @@ void batch_preview(struct batch *batch, json_t *units)
             describe_impact(batch, &forecast, &batch->items[i], all[i].first, all[i].end,
                             json_array_get(units, i), &restarted);
         else
-            http_json_set_if_true(json_array_get(units, i), "pauses", stays_paused(&batch->items[i]));
+            http_json_set_if_true(json_array_get(units, i), "pauses", batch->items[i].stays_paused);
     batch_count_dependents(batch, &restarted, units);
 }

@@ -4,7 +4,6 @@
 #include "fleetd/api/units/rollout_group.h"
 
 #include "base/cleanup.h"
-#include "base/name_set.h"
 #include "raftstore/registry/replicas.h"
 
 /* 'unit' may be NULL. */
@@ -19,10 +18,12 @@ static void add_member(const struct registry *registry, const struct registry_un
 }
 
 /* The first instance of a template stands for all. */
-static void find_group(const struct registry *registry, const char *name, uint64_t since,
-                       struct name_set *group)
+void rollout_group_find(const struct registry *registry, const struct registry_unit *owner,
+                        struct name_set *group)
 {
-    name_set_add(group, name);
+    const uint64_t since = registry_newest_revision(owner)->since;
+
+    name_set_add(group, owner->name);
     NAME_SET_FOREACH (entry, group) {
         const struct registry_unit *unit = registry_rollout_instance(registry,
                                                                      registry_unit(registry, entry->name), 0),
@@ -67,7 +68,7 @@ json_t *rollout_group_to_resume(const struct registry *registry, const json_t *n
         if (unit != NULL && !name_set_add(&chosen, unit->name))
             continue;
         if (newest != NULL)
-            find_group(registry, unit->name, newest->since, &group);
+            rollout_group_find(registry, unit, &group);
         if (newest != NULL && name_set_count(&group) > 1 && newest->resumed &&
             (newest->state == ROLLOUT_RUNNING || newest->state == ROLLOUT_DONE))
             continue;

@@ -5,7 +5,12 @@
 
 #include <jansson.h>
 
+#include "base/name_set.h"
 #include "raftstore/registry/registry.h"
+
+/* Adds the names of the unit, which must have a revision, and of the others in its group. */
+void rollout_group_find(const struct registry *registry, const struct registry_unit *owner,
+                        struct name_set *group);
 
 /* The units to resume for 'names'. Adds the paused rollouts of their groups, and leaves out a unit that was
  * resumed with its group already. The caller owns the array. */

@@ -327,7 +327,7 @@ void instance_watch_update(const struct scheduler *scheduler, const struct regis
         watch->attempts = 0;
         watch->was_active = false; /* A user who resumes the rollout accepts the condition. */
         /* What was healthy with the new content when the rollout was resumed need not show that again. */
-        if (!rollout->resumed || watch->outdated || watch->state != INSTANCE_GOOD)
+        if (!rollout_has_begun_again(rollout) || watch->outdated || watch->state != INSTANCE_GOOD)
             watch->generation = watch->run = watch->up_ms = 0;
     }
     watch->stale = false;

@@ -87,7 +87,7 @@ static void add_unit(struct review *r, const struct registry_unit *unit)
         .host = unit->target[0] != '\0' ? host_find(r->scheduler->hosts, unit->target) : NULL,
         .generation = unit->generation,
         .outdated = registry_is_outdated(r->rollout, unit),
-        .had_it = unit->generation < r->rollout->since && !r->rollout->resumed,
+        .had_it = unit->generation < r->rollout->since && !rollout_has_begun_again(r->rollout),
     };
     const bool unplaced = instance.host == NULL && unit->desired != UNIT_STATE_INACTIVE;
     struct instance_watch *watch = observe(r, &instance, "", unplaced && r->view->unplaced_stale);

@@ -594,12 +594,6 @@ static void finish_later(const struct review *r, struct steps *steps)
     rollout_step_done(&step);
 }
 
-bool rollout_is_paused_by_fault(const struct registry_revision *rollout)
-{
-    return rollout->state == ROLLOUT_PAUSED &&
-           (rollout->failed.count > 0 || rollout->paused_for_needs != 0 || rollout->stalled_ms != 0);
-}
-
 /* A rollout that waits for its Needs= continues by itself. */
 static enum pause_outlook find_outlook(const struct review *r)
 {

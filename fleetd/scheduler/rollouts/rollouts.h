@@ -48,7 +48,4 @@ uint64_t scheduler_rollouts_deadline_ms(const struct scheduler *scheduler); /* W
 void scheduler_init_rollouts(struct scheduler *scheduler);
 void scheduler_forget_rollouts(struct scheduler *scheduler);
 
-/* Whether the rollout is paused because of a fault. A pause by a user, or after the canary step, is none. */
-bool rollout_is_paused_by_fault(const struct registry_revision *rollout);
-
 enum pause_outlook scheduler_pause_outlook(const struct scheduler *scheduler, const char *unit);

@@ -31,6 +31,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-records \
 	tests/unit/scheduler/test-rollout-rules \
 	tests/unit/scheduler/test-rollout-step \
+	tests/unit/scheduler/test-retry \
 	tests/unit/scheduler/test-rollouts \
 	tests/unit/scheduler/test-scale \
 	tests/unit/scheduler/test-scenarios \

@@ -19,6 +19,7 @@
 #include "fleetd/scheduler/reboots/queue.h"
 #include "fleetd/scheduler/reboots/stops.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
+#include "fleetd/scheduler/rollouts/retry.h"
 #include "fleetd/scheduler/scenarios/scenario.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/route_table.h"
@@ -381,6 +382,17 @@ unsigned reported_port(const struct reported_ports *ports, unsigned announced)
 char *scheduler_pause_text(const struct scheduler *scheduler, const char *unit, const char *reason)
 {
     return xstrdup(reason);
+}
+
+enum retry_verdict scheduler_retry_verdict(const struct scheduler *scheduler,
+                                           const struct registry_unit *unit)
+{
+    return RETRY_NO;
+}
+
+bool scheduler_failed_before_start(const struct scheduler *scheduler, const struct registry_unit *instance)
+{
+    return false;
 }
 
 void need_cause_add_unit(const struct scheduler *scheduler, const struct registry_unit *unit,
