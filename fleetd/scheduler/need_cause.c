@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/needs.h"
+#include "fleetd/scheduler/drains/failure_limit.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/status.h"
 #include "raftstore/registry/job_state.h"
@@ -23,10 +24,15 @@ static void replace(struct need_cause *cause, struct need_cause *other)
     other->text = NULL;
 }
 
+/* Orders causes of the same state by how much they decide. */
+static int weight(const struct need_cause *cause)
+{
+    return cause->is_running ? 2 : cause->is_doubtful && cause->state == NEED_COMING;
+}
+
 static void keep_worse(struct need_cause *cause, struct need_cause *other)
 {
-    if (other->state > cause->state ||
-        (other->state == cause->state && other->is_running && !cause->is_running))
+    if (other->state > cause->state || (other->state == cause->state && weight(other) > weight(cause)))
         replace(cause, other);
 }
 
@@ -52,10 +58,34 @@ static bool has_failed(const struct scheduler *scheduler, const struct registry_
 {
     const struct registry_revision *rollout = rollout_of(scheduler, unit);
 
+    /* The failure is older than the resume, and the rollout is about to try the unit again. */
+    if (rollout != NULL && rollout->state == ROLLOUT_RUNNING && rollout_has_begun_again(rollout) &&
+        unit->generation < rollout->since)
+        return false;
     if (status->outcome == OUTCOME_FAILED || status->outcome == OUTCOME_FINISHED)
         return true;
     return rollout != NULL && rollout->state == ROLLOUT_PAUSED && rollout->failed.count > 0 &&
            status->awaits_restart;
+}
+
+/* A report with an error is of a preparation that has failed, or that waits without a time limit. */
+static bool is_job_under_way(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
+
+    return scheduler_is_job_running(scheduler, unit) ||
+           (scheduler_is_job(unit) && report != NULL && report->details->preparing[0] != '\0' &&
+            report->error[0] == '\0');
+}
+
+/* Such a service seems to be coming between any two failures. */
+static bool is_doubtful(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout = rollout_of(scheduler, unit);
+
+    return !scheduler_is_job(unit) && (rollout == NULL || rollout->state != ROLLOUT_RUNNING) &&
+           (unit->requirements->global || scheduler_failures(scheduler, unit->name) != NULL ||
+            copy_had_process(scheduler_report(scheduler, unit->target, unit->name), unit));
 }
 
 /* The cause has a text only if the trouble lies with this unit's own needs, or with its machine. */
@@ -79,8 +109,10 @@ static struct need_cause examine_unit(const struct scheduler *scheduler, const s
         return cause;
     }
     status = scheduler_status_brief(scheduler, unit->name);
-    cause = (struct need_cause){
-        .state = NEED_COMING, .unit = unit->name, .is_running = scheduler_is_job_running(scheduler, unit)};
+    cause = (struct need_cause){.state = NEED_COMING,
+                                .unit = unit->name,
+                                .is_running = is_job_under_way(scheduler, unit),
+                                .is_doubtful = is_doubtful(scheduler, unit)};
     if (status->outcome == OUTCOME_UNPLACED)
         cause.text = xasprintf("%s fits on no machine", unit->name);
     else if (!scheduler_is_job(unit) && has_failed(scheduler, unit, status))

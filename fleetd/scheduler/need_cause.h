@@ -21,7 +21,8 @@ enum need_state {
 struct need_cause {
     enum need_state state;
     const char *unit; /* At the end of the chain; NULL: there is none. Borrowed from the registry. */
-    bool is_running;  /* That unit is a job, and runs now. */
+    bool is_running;  /* That unit is a job, and runs or is being prepared now. */
+    bool is_doubtful; /* That unit is a service that has failed before, and that no rollout watches. */
     char *text;       /* "waiting for ..."; NULL if the needs are met. */
 };
 

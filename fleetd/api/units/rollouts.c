@@ -390,10 +390,11 @@ char *api_rollout_text(const struct registry *registry, const struct scheduler *
                                *root = template != NULL ? template : unit;
     const struct registry_revision *rollout = registry_rollout(root);
     struct scheduler_progress progress = {.waits_for = ""};
-    _cleanup_(freep) char *own = NULL;
+    _cleanup_(freep) char *own = NULL, *pause = NULL;
 
     if (rollout == NULL)
         return NULL;
+    pause = scheduler_pause_text(scheduler, root->name, rollout->reason);
     own = unit->requirements->global
               ? xstrdup("")
               : xasprintf("it has revision %u of %s, and ", revision_of(root, unit), root->name);
@@ -402,7 +403,7 @@ char *api_rollout_text(const struct registry *registry, const struct scheduler *
                      rollout->state == ROLLOUT_PAUSED ? "is paused: "
                      : rollout->state == ROLLOUT_DONE ? "is applied when its machine is reachable"
                                                       : "is being rolled out",
-                     rollout->state == ROLLOUT_PAUSED ? rollout->reason
+                     rollout->state == ROLLOUT_PAUSED ? pause
                      : progress.waits_for[0] != '\0'  ? ", which waits for "
                                                       : "",
                      rollout->state == ROLLOUT_RUNNING ? progress.waits_for : "");

@@ -148,14 +148,17 @@ static bool is_retried(const struct registry *registry, const char *name, uint64
 bool rollout_may_continue(const struct scheduler *scheduler, const struct registry_unit *unit,
                           const struct need_cause *cause)
 {
-    const uint64_t paused = registry_rollout(unit)->paused_for_needs;
+    const struct registry_revision *rollout = registry_rollout(unit);
 
-    if (paused == 0 || registry_wanted_state(unit) != UNIT_STATE_LAUNCHED)
+    if (rollout->paused_for_needs == 0 || registry_wanted_state(unit) != UNIT_STATE_LAUNCHED)
         return false;
-    /* A need that was coming for too long has caused the pause, and must not end it. A failed need seems
-     * to be coming while machines are silent, as all are to a new leader. */
-    return cause->state == NEED_MET ||
-           (cause->state == NEED_COMING &&
-            (cause->is_running || (!scheduler_awaits_machines(scheduler) &&
-                                   is_retried(scheduler->registry, cause->unit, paused))));
+    if (cause->state != NEED_COMING || cause->is_running)
+        return cause->state == NEED_MET || cause->state == NEED_COMING;
+    /* A failed need seems to be coming while machines are silent, as all are to a new leader. */
+    if (scheduler_awaits_machines(scheduler))
+        return false;
+    /* A failure has caused a pause without 'stalled_ms', and no need is failed now. A need that was coming
+     * for too long has caused any other pause, and must not end it. */
+    return (rollout->stalled_ms == 0 && !cause->is_doubtful) ||
+           is_retried(scheduler->registry, cause->unit, rollout->paused_for_needs);
 }

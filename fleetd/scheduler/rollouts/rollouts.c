@@ -453,7 +453,7 @@ static bool waits_for_needs(const struct review *r, const struct rollout_step *s
     if (cause.is_running) /* The job has a time limit of its own. */
         restart_deadline(r);
     if (cause.state == NEED_FAILED)
-        pause_rollout(r, steps, cause.text);
+        add_pause(r, steps, cause.text);
     else
         check_stall(r, steps);
     for (size_t i = first; i < steps->body.n_changes; i++)
@@ -468,6 +468,11 @@ static void continue_after_needs(const struct review *r, struct steps *steps)
 
     name_set_add(&r->scheduler->rollouts->linked, r->unit->name);
     rollout_find_need(r->scheduler, r->unit, &cause);
+    if (!streq(r->view->waits_for, cause.text ?: "")) {
+        free(r->view->waits_for);
+        r->view->waits_for = xstrdup(cause.text ?: "");
+        scheduler_mark(r->scheduler, r->unit->name); /* Its problem has another text now. */
+    }
     if (!rollout_may_continue(r->scheduler, r->unit, &cause))
         return;
     restart_deadline(r);
@@ -747,6 +752,14 @@ enum pause_outlook scheduler_pause_outlook(const struct scheduler *scheduler, co
 
 char *scheduler_pause_text(const struct scheduler *scheduler, const char *unit, const char *reason)
 {
+    const struct rollout_view *view = agenda_find_view(scheduler, unit);
+    const struct registry_unit *stored = view != NULL ? registry_unit(scheduler->registry, unit) : NULL;
+    const struct registry_revision *rollout = stored != NULL ? registry_rollout(stored) : NULL;
+
+    /* Another need may hold the rollout by now. */
+    if (rollout != NULL && rollout->paused_for_needs != 0 && view->waits_for[0] != '\0' &&
+        !str_has_suffix(reason, view->waits_for))
+        return xstrdup(view->waits_for);
     switch (scheduler_pause_outlook(scheduler, unit)) {
     case PAUSE_CAUSE_GONE:
         return xasprintf("the cause is gone, and 'fleetctl resume' is due (it was: %s)", reason);

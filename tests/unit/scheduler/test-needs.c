@@ -462,6 +462,61 @@ static void an_election_continues_no_rollout(void **state)
     world_done(&w);
 }
 
+static void fails_to_prepare(struct world *w, const char *unit)
+{
+    struct machine *machine = machine_of(w, placed_on(w, unit));
+    struct item *item = item_of(machine, unit);
+
+    item->carried_out = item->wanted;
+    strcpy(item->result, "error");
+    send_report(w, machine, item, false);
+}
+
+static void assert_pause_text(const struct world *w, const char *unit, const char *expected)
+{
+    _cleanup_(freep) char *text = scheduler_pause_text(w->scheduler, unit, revision_of(w, unit)->reason);
+
+    assert_string_equal(text, expected);
+}
+
+static void a_pause_for_needs_ends_with_its_cause(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    deploys(&w, APP, PLAIN);
+    user_submits(&w, MIGRATE, JOB(1), LAUNCHED); /* Its machine has yet to start it. */
+    user_submits(&w, "db.service", PLAIN ANNOUNCES, LAUNCHED);
+    user_submits(&w, "cache.service", PLAIN "[X-Fleet]\nAnnounce=6379\n", LAUNCHED);
+    fails_to_prepare(&w, "db.service");
+    fails_to_prepare(&w, "cache.service");
+    user_applies(&w, APP, OTHER "[X-Fleet]\nNeeds=cache db " MIGRATE "\n");
+    assert_pause_text(&w, APP, "waiting for service cache: cache.service has failed");
+    comes_up(&w, "cache.service");
+    assert_pause_text(&w, APP, "waiting for service db: db.service has failed");
+    comes_up(&w, "db.service");
+    assert_int_equal(revision_of(&w, APP)->state, ROLLOUT_RUNNING);
+    assert_false(is_updated(&w, APP));
+    world_done(&w);
+}
+
+static void a_rollout_waits_for_the_preparation_of_its_job(void **state)
+{
+    struct machine *machine;
+    struct world w;
+
+    begin(&w);
+    deploys(&w, APP, PLAIN);
+    user_submits(&w, MIGRATE, JOB(1), LAUNCHED);
+    machine = machine_of(&w, placed_on(&w, MIGRATE));
+    item_of(machine, MIGRATE)->preparing = "pulling";
+    send_report(&w, machine, item_of(machine, MIGRATE), false);
+    user_applies(&w, APP, OTHER NEEDS_JOB);
+    advance(&w, 2 * ROLLOUT_STALL_MS); /* PrepareTimeoutSec= limits the job. */
+    assert_int_equal(revision_of(&w, APP)->state, ROLLOUT_RUNNING);
+    world_done(&w);
+}
+
 static void a_global_rollout_waits(void **state)
 {
     struct world w;
@@ -594,6 +649,8 @@ int main(void)
         cmocka_unit_test(a_rollback_does_not_wait),
         cmocka_unit_test(a_rollout_without_its_service_pauses_and_continues),
         cmocka_unit_test(an_election_continues_no_rollout),
+        cmocka_unit_test(a_pause_for_needs_ends_with_its_cause),
+        cmocka_unit_test(a_rollout_waits_for_the_preparation_of_its_job),
         cmocka_unit_test(a_global_rollout_waits),
         cmocka_unit_test(a_global_revision_that_never_ran_keeps_waiting),
         cmocka_unit_test(co_located_units_wait_together),
