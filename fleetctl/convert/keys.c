@@ -150,7 +150,8 @@ static const char *add_image(struct draft *d)
 
     if (build != NULL) {
         draft_note(d, slash != NULL ? NOTE_WARNING : NOTE_BLOCKER, build->at,
-                   "build has no equivalent: build the image, push it to a registry, and name it in Image=");
+                   "build has no equivalent: build the image, push it to a registry, and name it in Image= "
+                   "(a private registry needs the credential registry-auth)");
         node_clear(build);
     } else if (image[0] == '\0') {
         project_fail(p, d->node->at, "the service %s has no image", d->node->key);

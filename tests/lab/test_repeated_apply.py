@@ -118,11 +118,12 @@ def test_a_password_a_tag_and_a_host_are_missing(cluster: Cluster) -> None:
     wait_until(lambda: cluster.state_of(three, one), 60, "the host to be lost", accept=lambda state: state == "lost")
     text = expect(cluster, 1, "apply", "/root/desk/")
     assert "authentication required" in text, text
+    assert "fleetctl set-credential registry-auth --file=auth.json" in text and "Pull=never" not in text, text
 
     token = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
     cluster.ctl(one, "set-credential", "registry-auth", input=json.dumps({"auths": {registry.address: {"auth": token}}}))
     text = expect(cluster, 1, "apply", "/root/desk/")
-    assert "manifest unknown" in text and "authentication required" not in text, text
+    assert "manifest unknown" in text and "push the image" in text and "authentication required" not in text, text
     before = pids(cluster, "db.service", "cache.service", hosts=[one, two])
 
     registry.push("web:1", Image("web"))

@@ -15,6 +15,10 @@
 #include "fleetd/agent/containers/owned.h"
 #include "units/quadlet/flags.h"
 
+#define LOGIN_ADVICE                                                     \
+    "run \"podman login --authfile=auth.json REGISTRY\" and \"fleetctl " \
+    "set-credential " QUADLET_REGISTRY_AUTH " --file=auth.json\""
+
 /* The image of the unit's present file, if that has this revision; otherwise NULL. The caller owns the id. */
 static char *present_image(const struct preparation *p)
 {
@@ -62,13 +66,38 @@ static enum prepare_result check_architecture(struct preparation *p, const struc
                         image->architecture, image->architecture);
 }
 
-static const char *pull_advice(const struct preparation *p, bool resolves)
+/* Podman has one exit status for all failures, so only its words tell them apart. They choose the advice, and
+ * nothing else. */
+static bool login_is_refused(const char *failure)
 {
+    static const char *const words[] = {"authentication required", "unauthorized",
+                                        "invalid username/password", "access to the resource is denied"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+        if (strstr(failure, words[i]) != NULL)
+            return true;
+    return false;
+}
+
+static const char *pull_advice(const struct preparation *p, const struct image_request *request,
+                               const char *failure)
+{
+    const enum quadlet_image_kind kind = p->requirements->quadlet->image_kind;
+
+    if (request->source != NULL && kind != QUADLET_IMAGE_ARCHIVE && login_is_refused(failure))
+        return request->registry_auth.len > 0
+                   ? "; the login in " QUADLET_REGISTRY_AUTH
+                     " gives no access to this image: check its name, or " LOGIN_ADVICE
+                   : "; if the image is private, " LOGIN_ADVICE;
     if (!quadlet_has_tag(p->requirements->quadlet))
         return "";
-    return resolves ? "; to run an image that the host already has, write Pull=never"
-                    : "; the cluster has pinned the tag to this digest: if the registry has deleted it, run "
-                      "fleetctl apply --pull";
+    if (!request->resolves)
+        return "; the cluster has pinned the tag to this digest: if the registry has deleted it, run "
+               "fleetctl apply --pull";
+    return strstr(failure, "manifest unknown") != NULL || strstr(failure, "name unknown") != NULL
+               ? "; push the image or correct Image=, and apply again; to run an image that the host already "
+                 "has, write Pull=never"
+               : "; to run an image that the host already has, write Pull=never";
 }
 
 static enum prepare_result get(struct preparation *p, struct container_state *state,
@@ -99,7 +128,7 @@ static enum prepare_result get(struct preparation *p, struct container_state *st
         state->pull = image_pull_new(p->agent, &request);
     result = image_pull_advance(state->pull, &text);
     if (result != PREPARE_DONE)
-        return result == PREPARE_FAILED ? prepare_fail(p, "%s%s", text, pull_advice(p, request.resolves))
+        return result == PREPARE_FAILED ? prepare_fail(p, "%s%s", text, pull_advice(p, &request, text))
                                         : prepare_wait(p, "%s", text);
     image_copy(&state->image, image_pull_image(state->pull));
     result = check_architecture(p, &state->image);
