@@ -113,9 +113,11 @@ static void print_stranded(struct ctl *ctl, const char *machine_id)
         return;
     JSON_FOREACH (home, json_object_get(reply, "homes"))
         if (!ctl_api_flag(home, "destroyed"))
-            print_error(
-                "%s has its state on %s, and starts nowhere else until you run: fleetctl move %s --empty",
-                ctl_api_text(home, "unit"), ctl_api_text(home, "hostname"), ctl_api_text(home, "unit"));
+            print_error("%s has its state on %s, and starts nowhere else. If that machine will not return, "
+                        "restore a backup on another machine, and run: fleetctl move %s MACHINE --copied; "
+                        "without a backup, start the unit without its state: fleetctl move %s --empty",
+                        ctl_api_text(home, "unit"), ctl_api_text(home, "hostname"),
+                        ctl_api_text(home, "unit"), ctl_api_text(home, "unit"));
     left_out = ctl_api_number(reply, "leftOut");
     if (left_out > 0)
         print_error("%" JSON_INTEGER_FORMAT " more units have their home there", left_out);

@@ -63,7 +63,8 @@ def test_a_unit_waits_for_its_home_and_returns_with_its_data(cluster: Cluster) -
     wait_until(lambda: said(cluster, other, "explain", "waits"), 60, "the home to be lost",
                accept=lambda text: f"its home, {home.name}, is lost" in text and "fleetctl move waits.service --empty" in text)
     assert "fleetctl move waits.service --empty" in said(cluster, other, "status", "waits")
-    assert "fleetctl move waits.service --empty" in said(cluster, other, "confirm-lost", home.name)
+    advice = said(cluster, other, "confirm-lost", home.name)
+    assert 0 <= advice.find("move waits.service MACHINE --copied") < advice.find("fleetctl move waits.service --empty"), advice
     time.sleep(3)
     assert not any(starts(host, "waits") for host in cluster.others_of(home))
     home.boot()

@@ -69,11 +69,13 @@ char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct r
     if (machine_is_down_as_planned(registry_machine(scheduler->registry, home->machine_id)))
         return xasprintf("%s is rebooting, and the unit waits for it", which);
     return xasprintf(
-        "%s %s start the unit elsewhere without its state: fleetctl move %s --empty", which,
+        "%s %s restore a backup on another machine, and run: fleetctl move %s MACHINE --copied; without a "
+        "backup, start the unit without its state: fleetctl move %s --empty",
+        which,
         is_member(scheduler, home)
             ? "is lost, and the unit waits for it; start that machine again, or, only if it will not return,"
-            : "was removed from the cluster; to",
-        home->unit);
+            : "was removed from the cluster;",
+        home->unit, home->unit);
 }
 
 char *scheduler_home_unfit_text(const struct scheduler *scheduler, const struct registry_unit *unit)

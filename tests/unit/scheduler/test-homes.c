@@ -111,7 +111,10 @@ static void test_move_is_the_way_out_when_the_home_is_gone(void **state)
         advance(&w, 3 * TTL_MS);
         assert_nowhere_else(&w);
         assert_reason(&w, DB, removed ? "its home, host-a, was removed" : "its home, host-a, is lost");
-        assert_reason(&w, DB, "fleetctl move db.service --empty");
+        assert_reason(
+            &w, DB,
+            "restore a backup on another machine, and run: fleetctl move db.service MACHINE --copied; "
+            "without a backup, start the unit without its state: fleetctl move db.service --empty");
         user_moves(&w, DB, "c");
         assert_true(is_assigned(&w, "c", DB));
         world_done(&w);
