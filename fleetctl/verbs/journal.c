@@ -53,23 +53,40 @@ static void find_patterns(struct journal *j, const struct strlist *words)
     }
 }
 
-/* Adds the named templates that have replicas. The leader replaces them with their removed replicas. */
+/* The templates that the arguments name, by themselves or as units of an application. */
+static void list_templates(struct ctl *ctl, const struct strlist *words, struct strlist *ret)
+{
+    for (size_t i = 0; i < words->count; i++) {
+        json_t *units = json_object_get(json_object_get(ctl->applications, words->items[i]), "units"), *value;
+        _cleanup_(freep) char *name = stored_names_unit(ctl, words->items[i]);
+        const char *member;
+
+        if (!cluster_units_is_choice(ctl, words->items[i]) && unit_name_is_template(name))
+            strlist_add(ret, name);
+        json_object_foreach (units, member, value)
+            if (unit_name_is_template(member))
+                strlist_add(ret, member);
+    }
+}
+
+/* Adds those templates that have replicas. The leader replaces them with their removed replicas. */
 static int add_templates(struct journal *j, struct cluster_units *stored, const struct strlist *words,
                          struct err *err)
 {
-    for (size_t i = 0; i < words->count && j->units.count < API_UNITS_ASKED_MAX; i++) {
-        _cleanup_(freep) char *name = stored_names_unit(j->ctl, words->items[i]);
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    list_templates(j->ctl, words, &names);
+    for (size_t i = 0; i < names.count && j->units.count < API_UNITS_ASKED_MAX; i++) {
         const json_t *unit;
         int r;
 
-        if (cluster_units_is_choice(j->ctl, words->items[i]) || !unit_name_is_template(name) ||
-            strlist_has(&j->units, name))
+        if (strlist_has(&j->units, names.items[i]))
             continue;
-        r = cluster_units_get(stored, name, &unit, err);
+        r = cluster_units_get(stored, names.items[i], &unit, err);
         if (r < 0)
             return r;
-        if (json_object_get(unit, "replicas") != NULL) {
-            strlist_add(&j->units, name);
+        if (json_object_get(unit, "replicas") != NULL && cluster_units_has_labels(j->ctl, unit)) {
+            strlist_add(&j->units, names.items[i]);
             j->templates++;
         }
     }

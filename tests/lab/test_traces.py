@@ -29,11 +29,13 @@ def test_the_journal_of_removed_replicas(cluster: Cluster) -> None:
     cluster.ctl(one, "scale", "web@=1")
     expect("web@", 0, "12")
     expect("web@", 0, "12", f"--machine={one.name}")
+    expect("/root/web/", 0, "12")
     expect("web@1", 0, "1")
     expect("web@2", 4, "2")
     expect("web@3", 4, "")
     cluster.ctl(one, "scale", "web@=0")
     expect("web@", 0, "12")
+    expect("/root/web/", 0, "12")
     cluster.ctl(one, "destroy", "web@")
     expect("web@", 4, "12")
 
