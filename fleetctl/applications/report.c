@@ -4,6 +4,7 @@
 #include "fleetctl/applications/report.h"
 
 #include "base/alloc.h"
+#include "base/name_set.h"
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
 #include "units/requirements.h"
@@ -28,8 +29,9 @@ int applications_report_states(const struct ctl *ctl)
     return code;
 }
 
-/* Gives no command for data that others may need. The caller owns the text. */
-static char *data_advice(const json_t *data)
+/* Gives no command for data that others may need, and no command twice: a second "clean" would fail.
+ * 'cleaned' has the units whose command was given. The caller owns the text. */
+static char *data_advice(const json_t *data, struct name_set *cleaned)
 {
     const char *name = ctl_api_text(data, "name"), *user = ctl_api_text(data, "usedBy");
     const bool is_volume = str_has_prefix(name, QUADLET_VOLUME_PREFIX);
@@ -41,17 +43,18 @@ static char *data_advice(const json_t *data)
     if (name[0] == '/' || streq(name, "fleet") || streq(name, "fleet-files"))
         return xstrdup("the host may use it, too: delete the unit's files by hand");
     if (ctl_api_flag(data, "canClean"))
-        return xasprintf("to delete it: fleetctl clean --what=state %s", unit);
+        return name_set_add(cleaned, unit) ? xasprintf("to delete it: fleetctl clean --what=state %s", unit)
+                                           : xasprintf("the command for %s deletes it, too", unit);
     if (is_volume)
         return xasprintf("to delete it there: podman volume rm %s", word);
     return xasprintf("to delete it there: rm -rf " STATE_ROOT "%s " STATE_PRIVATE_ROOT "%s", word, word);
 }
 
-static void print_data(const json_t *data)
+static void print_data(const json_t *data, struct name_set *cleaned)
 {
     const char *host = ctl_api_text(data, "hostname");
     _cleanup_(freep) char *what = state_describe_data(ctl_api_text(data, "name")),
-                          *advice = data_advice(data);
+                          *advice = data_advice(data, cleaned);
 
     if (host[0] != '\0')
         print_line("Kept %s on %s; %s", what, host, advice);
@@ -70,14 +73,27 @@ static void print_credential(const json_t *credential)
         print_line("Kept the credential %s; to delete it: fleetctl remove-credential %s", name, name);
 }
 
+/* Units that share data have an entry each. One that "clean" can delete comes first. */
+static void print_all_data(const json_t *list, struct name_set *listed, struct name_set *cleaned)
+{
+    for (int can_clean = 1; can_clean >= 0; can_clean--)
+        JSON_FOREACH (data, list) {
+            _cleanup_(freep) char *key =
+                xasprintf("%s %s", ctl_api_text(data, "hostname"), ctl_api_text(data, "name"));
+
+            if (ctl_api_flag(data, "canClean") == can_clean && name_set_add(listed, key))
+                print_data(data, cleaned);
+        }
+}
+
 void applications_report_remains(const struct ctl *ctl)
 {
+    _cleanup_(name_set_done) struct name_set listed = {0}, cleaned = {0};
     const char *arg;
     json_t *application;
 
     json_object_foreach (ctl->applications, arg, application) {
-        JSON_FOREACH (data, json_object_get(application, "data"))
-            print_data(data);
+        print_all_data(json_object_get(application, "data"), &listed, &cleaned);
         JSON_FOREACH (credential, json_object_get(application, "credentials"))
             print_credential(credential);
     }

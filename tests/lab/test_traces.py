@@ -91,3 +91,18 @@ def test_the_planned_time_outlives_fleetd(cluster: Cluster) -> None:
     one.systemctl("restart", "fleetd")
     assert wait_until(planned, 30, "the planned time") == before
     cluster.ctl(one, "destroy", "tick.timer", "tick.service")
+
+
+@lab_test(tier="long", hosts=1)
+def test_each_command_that_destroy_prints_succeeds(cluster: Cluster) -> None:
+    [one] = cluster.hosts
+    for name, directories, xfleet in (("web", "uploads thumbs", ""), ("worker", "uploads", "MachineOf=web.service\n")):
+        one.write(f"/root/desk/{name}.service", f"[Service]\nExecStart=/bin/sleep infinity\nStateDirectory={directories}\n"
+                  f"[X-Fleet]\nSticky=yes\nUpdateWatchSec=3s\n{xfleet}")  # A home records the directories after a second.
+    cluster.ctl(one, "apply", "/root/desk/")
+    text = cluster.ctl(one, "destroy", "/root/desk/").stdout
+    assert (text.count("Kept /var/lib/uploads"), text.count("Kept /var/lib/thumbs")) == (1, 1), text
+    for line in text.splitlines():
+        if "to delete it: fleetctl " in line:
+            cluster.ctl(one, *line.split("to delete it: fleetctl ")[1].split())
+    assert not {"uploads", "thumbs"} & set(one.run(["ls", "/var/lib"]).stdout.split()), text
