@@ -106,6 +106,7 @@ enum retry_verdict scheduler_retry_verdict(const struct scheduler *scheduler,
     const struct registry_revision *rollout = registry_rollout(unit);
     const struct rollout_view *view = agenda_find_view(scheduler, unit->name);
     bool replaces_running = false, is_suspect = rollout->restart > 0; /* "apply" asks for no restart. */
+    size_t blamed = 0;
 
     if (!rollout_is_paused_by_fault(rollout) || rollout->paused_for_needs != 0 || view == NULL ||
         !view->counted || view->since != rollout->since || registry_wanted_state(unit) != UNIT_STATE_LAUNCHED)
@@ -118,11 +119,13 @@ enum retry_verdict scheduler_retry_verdict(const struct scheduler *scheduler,
         /* A stop during a rollout is a user's way to pause it. */
         if (instance.unit->runs.stop > rollout->since || cause_lasts(rollout, &instance))
             return RETRY_NO;
+        blamed += instance.is_blamed;
         replaces_running = replaces_running || (watch->outdated && watch->state != INSTANCE_FAILED);
         is_suspect = is_suspect || (instance.is_blamed && instance.has_revision);
     }
-    /* Only a user may spread a revision that has failed after its start. */
-    if (replaces_running && is_suspect)
+    /* Only a user may spread a revision that has failed after its start, or accept the failure of an instance
+     * that is gone. */
+    if ((replaces_running && is_suspect) || blamed < rollout->failed.count)
         return RETRY_NO;
     return rollout->failed.count > 0 || rollout->stalled_ms >= ROLLOUT_STALL_MS ? RETRY_YES
                                                                                 : RETRY_WITH_GROUP;

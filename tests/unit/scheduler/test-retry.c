@@ -91,6 +91,21 @@ static void a_revision_that_has_crashed_is_not_spread(void **state)
     world_done(&w);
 }
 
+static void a_failure_is_not_forgotten_with_its_replica(void **state)
+{
+    struct world w;
+
+    begin(&w, SECOND "UpdateParallel=3\n");
+    all_report(&w, "active");
+    reports(&w, "c", "web@3.service", "failed");
+    advance(&w, 6000);
+    user_scales(&w, WEB, 2);
+    advance(&w, 1000);
+    assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
+    assert_int_equal(verdict(&w), RETRY_NO);
+    world_done(&w);
+}
+
 static void a_retry_watches_an_instance_that_has_just_come_up(void **state)
 {
     struct world w;
@@ -118,6 +133,7 @@ int main(void)
         cmocka_unit_test(a_retry_prepares_again_and_approves_no_canary),
         cmocka_unit_test(a_users_pause_stays),
         cmocka_unit_test(a_revision_that_has_crashed_is_not_spread),
+        cmocka_unit_test(a_failure_is_not_forgotten_with_its_replica),
         cmocka_unit_test(a_retry_watches_an_instance_that_has_just_come_up),
     };
 
