@@ -451,6 +451,8 @@ char *reasons_placed(const struct planner *p, uint32_t id)
         how = xasprintf("with %s%s", r->timer_starts, place->cause == NULL ? ", which it starts" : "");
     else if (r->has_machine_id)
         how = xasprintf("MachineID=%s", r->machine_id);
+    else if (p->cluster.units[id].facts->bound_to != NULL)
+        how = xstrdup("the home of its data");
     else if (p->cluster.units[id].job && !p->cluster.machines[place->machine]->capacity.known)
         how = xstrdup("machine with unknown capacity, which runs one job at a time");
     else if (p->cluster.units[id].job && p->cluster.units[id].reserves)

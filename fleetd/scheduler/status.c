@@ -306,6 +306,9 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
     job = scheduler_is_at_work(scheduler, unit) ? scheduler_job_text(scheduler, unit) : NULL;
     if (job != NULL)
         return job;
+    if (copy_phase(report) == PHASE_FAILED && unit->desired == UNIT_STATE_LAUNCHED &&
+        copy_is_behind(report, host_assigned_generation(host, unit->name)))
+        return xasprintf("in progress on %s (about to start again after a failure)", name);
     return xasprintf("in progress on %s (%s/%s)%s", name, report->active_state, report->sub_state,
                      copy_phase(report) == PHASE_STARTING && health_is_checked(&unit->requirements->health)
                          ? ": its health check has yet to pass"

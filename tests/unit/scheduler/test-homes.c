@@ -117,6 +117,7 @@ static void test_move_is_the_way_out_when_the_home_is_gone(void **state)
             "without a backup, start the unit without its state: fleetctl move db.service --empty");
         user_moves(&w, DB, "c");
         assert_true(is_assigned(&w, "c", DB));
+        assert_non_null(strstr(registry_unit(w.registry, DB)->reason, "the home of its data"));
         world_done(&w);
     }
 }

@@ -42,6 +42,9 @@ static void test_status_of_a_start(void **state)
     fails(&w, "a", "x.service", "timeout");
     assert_string_equal(outcome_of(&w, "x.service"), "failed");
     assert_non_null(strstr(reason_of(&w, "x.service"), "start result \"timeout\""));
+    user_restarts(&w, "x.service");
+    assert_string_equal(reason_of(&w, "x.service"),
+                        "in progress on host-a (about to start again after a failure)");
     user_loads(&w, "x.service");
     reports(&w, "a", "x.service", "inactive");
     assert_string_equal(outcome_of(&w, "x.service"), "loaded");
