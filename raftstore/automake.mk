@@ -77,6 +77,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/record_runs.c \
 	raftstore/registry/registry.c raftstore/registry/registry.h \
 	raftstore/registry/replicas.c raftstore/registry/replicas.h \
+	raftstore/registry/retries.c \
 	raftstore/registry/revisions.c raftstore/registry/revisions.h \
 	raftstore/registry/rollouts.c \
 	raftstore/registry/rotation.c raftstore/registry/rotation.h \

@@ -128,18 +128,6 @@ static void update_instance(struct registry *registry, const struct registry_uni
     registry_content_put(registry, old);
 }
 
-/* After a resume or a retry, all instances must prove the revision, also those that had it before the
- * rollout. These are not to blame for having no machine. */
-static void excuse_untouched(struct registry *registry, const struct registry_unit *unit)
-{
-    const struct registry_unit *instance;
-
-    for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++)
-        if (!rollout_has_begun_again(registry_rollout(unit)) &&
-            instance->generation < registry_rollout(unit)->since)
-            registry_unit_excuse(registry, (struct registry_unit *)instance);
-}
-
 /* Of the newest revision, whose state has just changed. */
 static void note_failed(struct registry_unit *unit, const Fleet__RolloutChange *change)
 {
@@ -212,7 +200,7 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
         break;
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME:
         if (!change->for_needs) {
-            excuse_untouched(registry, unit);
+            registry_excuse_untouched(registry, unit);
             newest->since = registry->version;
             newest->resumed = true;
         }
@@ -221,22 +209,6 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK: go_back(registry, unit, change, command); break;
     default: break;
     }
-}
-
-void registry_rollout_retry(struct registry *registry, struct registry_unit *unit)
-{
-    const struct registry_revision *rollout = registry_rollout(unit);
-    struct registry_revision *newest;
-
-    /* A user may have paused or replaced the rollout since the leader's decision. */
-    if (rollout == NULL || !rollout_is_paused_by_fault(rollout) || rollout->paused_for_needs != 0)
-        return;
-    excuse_untouched(registry, unit);
-    newest = &unit->revisions[unit->revision_count - 1];
-    newest->since = registry->version;
-    newest->retried = true;
-    newest->stalled_ms = newest->good = 0;
-    registry_rollout_set_state(registry, unit, ROLLOUT_RUNNING, "tried again by a repeated apply");
 }
 
 int registry_apply_change_rollouts(struct registry *registry, const Fleet__ChangeRollouts *command)

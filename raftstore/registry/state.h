@@ -447,10 +447,15 @@ void registry_rollout_leave_unfinished(struct registry *registry, struct registr
 void registry_rollout_end(struct registry *registry, struct registry_unit *unit, enum rollout_state state,
                           const char *reason);
 
+/* ---- retries.c ---- */
+
+/* Call it before the unit's rollout is resumed. */
+void registry_excuse_untouched(struct registry *registry, const struct registry_unit *unit);
+/* Carries out UnitChange.retries_rollout and UnitChange.retried. */
+void registry_retry(struct registry *registry, const Fleet__UnitChange *change);
+
 /* ---- rollouts.c ---- */
 
-/* Carries out UnitChange.retries_rollout. */
-void registry_rollout_retry(struct registry *registry, struct registry_unit *unit);
 int registry_apply_change_rollouts(struct registry *registry, const Fleet__ChangeRollouts *command);
 
 /* ---- machines.c ---- */

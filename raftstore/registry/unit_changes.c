@@ -301,35 +301,6 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
         registry_content_put(registry, content);
 }
 
-/* A job that has succeeded since the leader's decision, and a unit that was unloaded, stay as they are. */
-static void retry_instance(struct registry *registry, struct registry_unit *instance)
-{
-    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
-
-    change.name = instance->name;
-    change.desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
-    change.again = true;
-    if (instance->desired == UNIT_STATE_LOADED)
-        registry_unit_touch(registry, instance);
-    else if (instance->desired == UNIT_STATE_LAUNCHED || instance->runs.finished == RUN_FAILED)
-        registry_unit_change(registry, &change);
-}
-
-static void retry(struct registry *registry, const Fleet__UnitChange *change)
-{
-    struct registry_unit *unit = find_unit(registry, change->name);
-
-    if (unit != NULL && change->retries_rollout)
-        registry_rollout_retry(registry, unit);
-    for (size_t i = 0; unit != NULL && i < change->n_retried; i++) {
-        struct registry_unit *instance = find_unit(registry, change->retried[i]);
-
-        if (instance != NULL && !unit_name_is_template(instance->name) &&
-            (instance == unit || registry_replica_template(registry, instance->name) == unit))
-            retry_instance(registry, instance);
-    }
-}
-
 /* What the change means to people; EVENT_KIND_COUNT: nothing but new content. 'unit' is NULL if it was
  * destroyed. */
 static enum registry_event_kind event_of(const struct registry *registry, const struct registry_unit *unit,
@@ -413,7 +384,7 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
         else
             change_any(registry, &now);
         registry_pin_change(registry, change);
-        retry(registry, change);
+        registry_retry(registry, change);
         /* A request that stops a unit is two changes (fleetd/api/units/batch.c), but one event. */
         if (i + 1 == command->n_changes || !streq(command->changes[i + 1]->name, change->name))
             note_event(registry, change, before, &about);
