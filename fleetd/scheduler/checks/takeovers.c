@@ -134,7 +134,9 @@ int check_takeover(struct unit_changes *changes, struct unit_change *change, str
     first = registry_rollout_instance(changes->registry, change->before, 0) ?: change->before;
     shared_names_add(changes, NAME_DATA, first->name, first->requirements, &data);
     shared_names_add(changes, NAME_DATA, change->name, former_of(change), &data);
-    if (data.count == 0 || is_renamed(changes, change))
+    /* A file without data neither writes the former data, nor gets the records of its clients. */
+    if (data.count == 0 || change_first_instance(change)->state.written.count == 0 ||
+        is_renamed(changes, change))
         return 0;
     what = state_describe_data(data.items[0]);
     return err_set(err, -EINVAL, "it would replace %s, which has its data in %s; " RENAME_ADVICE, who, what);
