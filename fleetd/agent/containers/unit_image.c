@@ -89,6 +89,9 @@ static const char *pull_advice(const struct preparation *p, const struct image_r
                    ? "; the login in " QUADLET_REGISTRY_AUTH
                      " gives no access to this image: check its name, or " LOGIN_ADVICE
                    : "; if the image is private, " LOGIN_ADVICE;
+    if (kind == QUADLET_IMAGE_ARCHIVE && strstr(failure, "index.json") != NULL)
+        return "; an oci-archive: comes from \"podman save --format=oci-archive\", and a plain \"podman "
+               "save\" writes a docker-archive:";
     if (!quadlet_has_tag(p->requirements->quadlet))
         return "";
     if (!request->resolves)
