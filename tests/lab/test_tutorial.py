@@ -137,7 +137,7 @@ def test_guide_credentials(cluster: Cluster) -> None:
     host.run(["mount", "--make-rshared", "/"])
     host.write("/usr/bin/shop", '#!/bin/sh\ncp "${1#--password-file=}" /run/got\nexec sleep 1d\n', 0o755)
     host.write("/root/shop.service", example("credentials.md", "LoadCredential="))
-    run_script(host, example("credentials.md", "set-credential"), input="sesame")
+    run_script(host, example("credentials.md", "set-credential db"), input="sesame")
     cluster.ctl(host, "start", "/root/shop.service")
     wait_until(lambda: host.read("/run/got") == "sesame", 30, "the password")
 
