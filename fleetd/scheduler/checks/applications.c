@@ -202,6 +202,12 @@ static bool stay_apart(struct unit_change *change, const struct name_user *other
            requirements_glob_any(&b->conflicts, change->name);
 }
 
+static bool is_rival(struct unit_change *change, uint64_t set, const struct name_user *other)
+{
+    return other->application.set != set && other->application.set != 0 && !are_tied(change, other) &&
+           !stay_apart(change, other);
+}
+
 /* Appends the names of data that overlap with this one. A path of the host overlaps only with itself, because
  * many containers mount a whole tree. */
 static void add_overlapping(const struct unit_changes *changes, const char *name, struct strlist *ret)
@@ -217,6 +223,34 @@ static void add_overlapping(const struct unit_changes *changes, const char *name
         for (size_t i = 0; i < unit->requirements->state.written.count; i++)
             if (str_has_prefix(unit->requirements->state.written.items[i], prefix))
                 strlist_add(ret, unit->requirements->state.written.items[i]);
+}
+
+/* Refuses data that a unit of another application has written with an earlier revision. It is still there,
+ * and a rollback returns to it. */
+static int check_earlier_writers(struct unit_changes *changes, struct unit_change *change, uint64_t set,
+                                 const char *name, struct err *err)
+{
+    const struct strlist *owners = registry_data_owners(changes->registry, name);
+
+    for (size_t i = 0; i < owners->count && changes->way != WAY_STORED; i++) {
+        const struct registry_unit *unit = registry_unit(changes->registry, owners->items[i]);
+        const struct name_user other = {owners->items[i], unit != NULL ? unit->requirements : NULL,
+                                        application_after(changes, owners->items[i])};
+        const struct unit_change *own =
+            unit != NULL ? changes_find(changes, registry_history_owner(changes->registry, unit)->name)
+                         : NULL;
+        _cleanup_(freep) char *who = NULL, *what = NULL;
+
+        if (unit == NULL || (own != NULL && own->destroy) || !is_rival(change, set, &other))
+            continue;
+        who = application_describe_unit(other.unit, other.application);
+        what = state_describe_data(name);
+        return err_set(err, -EINVAL,
+                       "%s has the data of an earlier revision of %s; choose another name, or confirm that "
+                       "with MachineOf=%s",
+                       what, who, other.unit);
+    }
+    return 0;
 }
 
 /* Refuses a second writer from another application. */
@@ -235,8 +269,7 @@ int check_shared_data(struct unit_changes *changes, struct unit_change *change, 
         for (const struct name_user *other = users->items; other < users->items + users->count; other++) {
             _cleanup_(freep) char *who = NULL, *what = NULL;
 
-            if (other->application.set == set || other->application.set == 0 || are_tied(change, other) ||
-                stay_apart(change, other))
+            if (!is_rival(change, set, other))
                 continue;
             who = application_describe_unit(other->unit, other->application);
             what = state_describe_data(names.items[i]);
@@ -245,6 +278,8 @@ int check_shared_data(struct unit_changes *changes, struct unit_change *change, 
                            "with MachineOf=%s",
                            what, who, other->unit);
         }
+        if (check_earlier_writers(changes, change, set, names.items[i], err) < 0)
+            return -EINVAL;
     }
     return 0;
 }

@@ -342,6 +342,20 @@ static void an_edited_copy_takes_no_database(void **state)
     assert_error(world, 400, "unit single.service: it shares /var/lib/shop");
 }
 
+static void an_application_keeps_the_data_that_it_has_renamed(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/shop", 0, "shop-db.service", STATE("data"), NULL);
+    has_started(world, "shop-db.service");
+    put(world, "shop-db.service",
+        "{\"desiredState\":\"launched\",\"options\":[" OPTION("Service", "StateDirectory", "shop") "]}", 201);
+    apply(world, 400, "/blog", 0, "blog-db.service", STATE("data"), NULL);
+    assert_has(world,
+               "/var/lib/data has the data of an earlier revision of shop-db.service of application shop");
+    apply(world, 200, "/blog", FORCE, "blog-db.service", STATE("data"), NULL);
+}
+
 #define TWO(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -365,6 +379,7 @@ int main(void)
         TWO(a_snapshot_knows_which_application_has_left_data),
         TWO(a_failed_rollout_may_return_to_shared_data),
         TWO(an_edited_copy_takes_no_database),
+        TWO(an_application_keeps_the_data_that_it_has_renamed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
