@@ -89,8 +89,8 @@ static void index_names(json_t *application, const char *key)
 
 enum local_units { LOCAL_NONE, LOCAL_SAME, LOCAL_OTHER };
 
-/* Compares the units of a local directory, or of the overlay of a copy, with the application's. They count as
- * the same if it has most of them. */
+/* Compares the units of a local directory, or of the overlay of a staging application, with the
+ * application's. They count as the same if it has most of them. */
 static enum local_units compare_units(const json_t *application, const char *directory)
 {
     const json_t *units = json_object_get(application, "units");
@@ -100,13 +100,13 @@ static enum local_units compare_units(const json_t *application, const char *dir
     dropin_files_list(directory, &entries);
     for (size_t i = 0; i < entries.count; i++) {
         _cleanup_(freep) char *path = xasprintf("%s%s", directory, entries.items[i]),
-                              *alias = unit_directory_alias_of(path), *unit = NULL, *copy = NULL;
+                              *alias = unit_directory_alias_of(path), *unit = NULL, *prefixed = NULL;
 
         if (!unit_directory_is_unit(path) || dropin_files_is_masked(path) || alias != NULL)
             continue;
         unit = local_names_unit(path);
-        copy = xasprintf("%s-%s", ctl_api_text(application, "name"), unit);
-        known += ctl_api_flag(units, unit) || ctl_api_flag(units, copy);
+        prefixed = xasprintf("%s-%s", ctl_api_text(application, "name"), unit);
+        known += ctl_api_flag(units, unit) || ctl_api_flag(units, prefixed);
         count++;
     }
     return count == 0 ? LOCAL_NONE : 2 * known > count ? LOCAL_SAME : LOCAL_OTHER;

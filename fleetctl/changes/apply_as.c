@@ -316,7 +316,7 @@ static int rename_unit(struct apply_as *as, struct apply_file *file, struct err 
     return r < 0 ? r : local_file_check(unit, file->name, err);
 }
 
-/* A unit of the copy, before it is renamed. */
+/* A unit of the staging application, before it is renamed. */
 struct member {
     struct requirements *requirements;
     struct strlist ties; /* Its own name, and those of its MachineOf=. */

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds what a copy shares with its original by an address instead of a name: a URL, a local port, or a path
- * of the host. Pure. */
+/* Finds what a staging application shares with its original by an address instead of a name: a URL, a local
+ * port, or a path of the host. Pure. */
 #pragma once
 
 #include "base/name_set.h"
 
-/* The original application, as one unit of the copy sees it. */
+/* The original application, as one unit of the staging application sees it. */
 struct shared_view {
     const char *prefix;
     struct name_set urls;  /* The original publishes these: "NAME[/PATH]". */
     struct name_set ports; /* The original takes these on its machines. */
-    char *own_ports;       /* The copy takes these on the unit's machine; with blanks between them. */
+    char *own_ports;       /* What the staging application takes on the unit's machine, between blanks. */
     bool has_own_network;  /* Its localhost is not the host. */
 };
 
