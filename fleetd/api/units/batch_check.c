@@ -239,7 +239,7 @@ static int instantiate(struct batch *batch, struct item *item, struct err *err)
     r = unit_file_parse(text, size, &file, err);
     if (r < 0)
         return err_prefix(err, r, "template %s", template);
-    item->text.text = xmemdup(text, size);
+    item->text.text = xstrndup(text, size);
     item->text.size = size;
     unit_hash(text, size, item->text.hash);
     item->requirements = requirements_new(file, item->name);

@@ -37,7 +37,7 @@ struct unit_change {
 
     /* The unit file that comes with the change, which may be the present one. */
     const struct requirements *requirements; /* NULL: there is none. */
-    const char *text, *hash;
+    const char *text, *hash;                 /* Both are NUL-terminated. */
     size_t text_size;
     bool is_from_template; /* The unit is a new instance, and gets its template's file. */
     bool applies;          /* It comes by "apply" or a rollback, not by "start --replace". */

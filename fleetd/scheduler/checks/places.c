@@ -130,7 +130,8 @@ int check_machines(struct unit_changes *changes, struct unit_change *change, str
 
     if (!updates || fits_anywhere(change_file(change), change->name))
         return 0;
-    facts.machines = machines = machine_facts_new(registry, &labels, &facts.machine_count);
+    machines = machine_facts_new(registry, &labels, &facts.machine_count);
+    facts.machines = machines;
     for (size_t i = 0; r == 0 && (instance = registry_rollout_instance(registry, change->before, i)) != NULL;
          i++) {
         if (instance->desired != UNIT_STATE_LAUNCHED ||
