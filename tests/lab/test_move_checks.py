@@ -106,7 +106,8 @@ def test_a_second_writer_keeps_the_unit_at_home(cluster: Cluster) -> None:
 
     start_other(source, "-p", "StandardInput=file:/var/lib/db/rows", "-p", "BindReadOnlyPaths=/var/lib/db:/mnt",
                 "-p", "WorkingDirectory=/mnt", "sleep", "inf")
-    ctl(cluster, "move", DB)  # A reader loses nothing.
+    sh(source, "systemd-run --unit=fleetd-move-1-1 --service-type=exec -p WorkingDirectory=/var/lib/db sleep inf")
+    ctl(cluster, "move", DB)  # A reader loses nothing, nor does the sender of a failed move.
     assert cluster.where_truly(DB) == [target]
 
 

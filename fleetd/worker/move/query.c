@@ -15,6 +15,7 @@
 #include "base/times.h"
 #include "fleetd/worker/move/dependents.h"
 #include "fleetd/worker/move/transfer.h"
+#include "fleetd/worker/move/users.h"
 #include "fleetd/worker/queries/unit_state.h"
 #include "fleetd/worker/queries/unit_status.h"
 #include "protocol/limits.h"
@@ -82,7 +83,7 @@ static int run_task(const Fleet__HostRequest *request, int file, int stream_fd, 
                     struct err *err)
 {
     _cleanup_(freep) char *name =
-        xasprintf("fleetd-move-%" PRIu64 "-%" PRIu64 ".service", now_ms(), request->id);
+        xasprintf(MOVE_SERVICE_PREFIX "%" PRIu64 "-%" PRIu64 ".service", now_ms(), request->id);
     _cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
     _cleanup_(strlist_done) struct strlist argv = {0};
     const struct unit_order order = {.units = &name,

@@ -90,6 +90,14 @@ static bool may_work_for(unsigned pid, const struct strlist *units)
     return false;
 }
 
+/* The sender of a failed move may still wait for its lost target. It only reads. */
+static bool is_task_of_move(unsigned pid)
+{
+    char text[HEAD_SIZE];
+
+    return strstr(read_head(pid, "cgroup", text), "/system.slice/" MOVE_SERVICE_PREFIX) != NULL;
+}
+
 static int refuse(unsigned pid, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist parts = {0};
@@ -245,7 +253,7 @@ static bool may_write(const struct hold *hold, const struct stat *st)
 /* systemd itself holds the files of units, such as those of ListenFIFO= and its store of descriptors. */
 static bool counts(const struct users_search *search, const struct hold *hold, const struct stat *st)
 {
-    if (search->only_writers && !may_write(hold, st))
+    if (search->only_writers && (!may_write(hold, st) || is_task_of_move(hold->pid)))
         return false;
     return search->running == NULL || (hold->pid != 1 && !may_work_for(hold->pid, search->running));
 }

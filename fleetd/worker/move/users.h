@@ -10,6 +10,8 @@
 #include "base/err.h"
 #include "base/str.h"
 
+#define MOVE_SERVICE_PREFIX "fleetd-move-" /* Of the services that run the tasks of moves. */
+
 struct users_search {
     bool only_writers; /* A file that is open for reading does not count, nor does a read-only mount. */
     /* These units still run, so their processes do not count. Nor do those that may work for them: all
