@@ -50,7 +50,7 @@ def test_the_shop_its_copy_and_a_second_application(cluster: Cluster) -> None:
     assert "staging-db-password" in shop.ctl("apply", "--as=staging", SHOP, status=1)
     shop.ctl("set-credential", "staging-db-password", text="two")
     shop.ctl("apply", "--as=staging", SHOP)
-    assert "another application" in shop.ctl("apply", "--as=staging", "/root/book", status=1)
+    assert "would replace staging-db.service of application staging" in shop.ctl("apply", "--as=staging", "/root/book", status=1)
     shop.ctl("apply", "--as=book", "/root/book")
     assert shop.ctl("list-applications", "--no-legend", "--fields=name").split() == ["book", "shop", "staging"]
     assert [fetch(cluster, name, "-X", "POST")[-3:] for name in ("web", "web", "staging-web")] == [": 1", ": 2", ": 1"]
