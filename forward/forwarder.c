@@ -60,7 +60,7 @@ struct forwarder {
     char *network_text;       /* NULL: fleetd has not told it yet. */
     struct name_map services; /* Of struct service, by address. */
     struct name_set lost;     /* The addresses of lost machines. */
-    unsigned arming;          /* So many commands of rules_reset_untracked() are open. */
+    unsigned arming;          /* The number of open commands of rules_reset_untracked(). */
     uv_timer_t review;        /* Of the connections that exist. */
     uv_timer_t route_check;
     bool restoring; /* nft has not finished the last restoration, or the first installation. */

@@ -36,8 +36,8 @@ class Pipeline:
 
     def push(self, units: str, version: int, template: Pipeline | None = None) -> None:
         """Each letter is a unit. The first one has the version. With a template, that unit has the template's name."""
-        host, work = self.cluster.hosts[0], f"/root/work/{self.name}"
-        begin = f"git clone -q /root/work/{template.name} {work}" if template else f"git init -qb main {work}"
+        host, work = self.cluster.hosts[0], f"/root/checkouts/{self.name}"
+        begin = f"git clone -q /root/checkouts/{template.name} {work}" if template else f"git init -qb main {work}"
         host.run(["sh", "-ec", f"[ -d {work} ] || {{ {begin}; git init -qb main --bare {self.origin}; }}; rm -rf {work}/deploy"])
         for letter in units:
             is_first = letter == units[0]

@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/discovery/index.h"
 
-/* Making the list takes a look at every machine, so the next one waits a millisecond for so many. */
+/* Making the list visits every machine, so the next list waits a millisecond for this number of them. */
 #define MACHINES_PER_MS 50u
 
 void lost_note_machine(struct scheduler *scheduler, const char *id, const struct registry_machine *machine)
