@@ -174,4 +174,5 @@ def test_a_rollback_warns_of_an_overfilled_machine(cluster: Cluster) -> None:
     ctl(cluster, "apply", unit("big.service", "100M"))
     ctl(cluster, "apply", unit("other.service", "600M"))
     said = ctl(cluster, "rollback", "big").stderr
-    assert f"WARNING: unit big.service: the rollback overfills {cluster.hosts[1].name}: 1.3G of 1G memory are reserved" in said, said
+    warning = f"WARNING: unit big.service: the rollback overfills {cluster.hosts[1].name}: 1.3G of 1G memory are reserved"
+    assert warning in said, said
