@@ -136,6 +136,18 @@ bool credential_restarts(const struct registry_unit *unit)
            (!wanted->job.ends || wanted->job.remains);
 }
 
+bool credential_restarts_replicas(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct registry_unit *replica;
+
+    if (registry->level < FEATURE_LEVEL_RETRIES || unit->replicas.desired != UNIT_STATE_LOADED)
+        return false;
+    for (size_t i = 0; (replica = registry_rollout_instance(registry, unit, i)) != NULL; i++)
+        if (credential_restarts(replica))
+            return true;
+    return false;
+}
+
 bool credential_meets_pause(const struct registry *registry, const struct registry_unit *unit)
 {
     const struct registry_revision *rollout = registry_rollout(unit);

@@ -95,6 +95,9 @@ int registry_check_credential(const struct registry *registry, const char *name,
 /* Whether a new value restarts the unit. Jobs, commands that do not stay active, and units that are not
  * launched get it at their next start. */
 bool credential_restarts(const struct registry_unit *unit);
+/* Whether the unit is a stopped template, and a new value restarts replicas that were started by their names.
+ * Its rolling restart has the desired state "loaded", and so starts no other replica. */
+bool credential_restarts_replicas(const struct registry *registry, const struct registry_unit *unit);
 
 /* Whether the unit's rollout is paused, and some instance has another revision than the newest one. A restart
  * would bring the paused revision to all of them. */

@@ -264,6 +264,13 @@ static bool begins_anew(const struct registry *registry, const struct registry_u
            rollout != NULL && rollout->state == ROLLOUT_PAUSED;
 }
 
+/* See credential_restarts_replicas(). The rollout's steps restart only launched replicas. */
+static bool restarts_only_launched(const struct registry *registry, const Fleet__UnitChange *change)
+{
+    return registry->level >= FEATURE_LEVEL_RETRIES && change->restart && change->roll && !change->has_text &&
+           change->desired == FLEET__DESIRED_STATE__DESIRED_LOADED && unit_name_is_template(change->name);
+}
+
 void registry_change_content(struct registry *registry, const Fleet__UnitChange *change,
                              const struct registry_revision *about)
 {
@@ -282,6 +289,11 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
     revision.restart = change->restart ? registry->version : 0;
     revision.file_replicas = change->file_replicas;
     revision.legacy = change->legacy;
+    if (restarts_only_launched(registry, change)) {
+        revision.state = ROLLOUT_RUNNING;
+        registry_revision_begin(registry, unit, &revision, false);
+        return;
+    }
     now.roll =
         revision.state == ROLLOUT_RUNNING && !revision.at_once && was_launched && !unit->requirements->global;
     if (was_launched && is_new && !change->restart && is_launched_after(unit, change)) {

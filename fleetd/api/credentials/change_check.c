@@ -288,7 +288,8 @@ static int add_restart(const struct registry *registry, struct credential_change
                        const struct registry_unit *unit, struct err *err)
 {
     if (!change->is_new_value || change->no_restart ||
-        (!credential_restarts(unit) && !has_failed_without(registry, unit, change->name)))
+        (!credential_restarts(unit) && !credential_restarts_replicas(registry, unit) &&
+         !has_failed_without(registry, unit, change->name)))
         return 0;
     if (credential_meets_pause(registry, unit))
         return err_set(err, -EBUSY,

@@ -105,7 +105,8 @@ static bool needs_restart(const struct scheduler *scheduler, const struct regist
     table = registry_credential(registry, CREDENTIAL_ROUTES);
     unit = registry_history_owner(registry, instance);
     rollout = registry_rollout(unit);
-    if (!registry_credential_is_set(table) || !route_is_table(table) || !credential_restarts(unit) ||
+    if (!registry_credential_is_set(table) || !route_is_table(table) ||
+        (!credential_restarts(unit) && !credential_restarts_replicas(registry, unit)) ||
         credential_has_restarted(table, unit) || (rollout != NULL && rollout->state == ROLLOUT_RUNNING) ||
         credential_meets_pause(registry, unit))
         return false;
@@ -130,6 +131,8 @@ static bool add_restart(const struct scheduler *scheduler, const struct registry
     change->name = xstrdup(unit->name);
     change->if_generation = unit->generation;
     change->restart = change->roll = true;
+    if (credential_restarts_replicas(scheduler->registry, unit))
+        change->desired = FLEET__DESIRED_STATE__DESIRED_LOADED;
     change->file_replicas = unit->replicas.file;
     return true;
 }

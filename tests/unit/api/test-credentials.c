@@ -246,6 +246,27 @@ static void test_a_new_value_is_a_rolling_restart(void **state)
     assert_int_equal(revision(world, "web@.service"), 3);
 }
 
+static void test_a_new_value_reaches_a_replica_of_a_stopped_template(void **state)
+{
+    struct world *world = *state;
+
+    set(world, "db", "one", "");
+    apply(world, "web@.service", USES("db") FLEET("Replicas", "2"));
+    rollout_step(world, "web@.service", FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE);
+    call(world, "POST", V1 "/units", NULL,
+         "{\"units\":[{\"name\":\"web@.service\",\"desiredState\":\"loaded\"}]}");
+    set(world, "db", "two", "");
+    assert_null(registry_rollout(unit(world, "web@.service")));
+    call(world, "POST", V1 "/units", NULL,
+         "{\"units\":[{\"name\":\"web@2.service\",\"desiredState\":\"launched\"}]}");
+    set(world, "db", "three", "");
+    assert_has(world, "{\"name\":\"web@.service\",\"revision\":2}");
+    assert_true(
+        registry_is_outdated(registry_rollout(unit(world, "web@.service")), unit(world, "web@2.service")));
+    assert_int_equal(unit(world, "web@1.service")->desired, UNIT_STATE_LOADED);
+    assert_int_equal(unit(world, "web@.service")->replicas.desired, UNIT_STATE_LOADED);
+}
+
 static void test_only_new(void **state)
 {
     static const char *const values[] = {"one", "two", "one"};
@@ -824,6 +845,7 @@ int main(void)
         CASE(test_the_request_id_is_no_digest_of_the_value),
         CASE(test_limits),
         CASE(test_a_new_value_is_a_rolling_restart),
+        CASE(test_a_new_value_reaches_a_replica_of_a_stopped_template),
         CASE(test_only_new),
         CASE(test_no_restart),
         CASE(test_a_new_value_continues_no_paused_rollout),
