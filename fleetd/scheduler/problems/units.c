@@ -372,6 +372,29 @@ static void find_serving_fault(const struct registry_unit *unit, const struct ho
     }
 }
 
+static bool any_has_prepare_command(const struct scheduler *scheduler, const struct host *host,
+                                    const struct strlist *names)
+{
+    for (size_t i = 0; i < names->count; i++) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, names->items[i]);
+
+        if (unit != NULL && scheduler_requirements_on(scheduler, host, unit)->prepare.commands.count > 0 &&
+            !copy_is_up(host_report(host, unit->name)))
+            return true;
+    }
+    return false;
+}
+
+/* A unit also waits for the preparation of the units that it names (fleetd/agent/prepare/ties.h). */
+static bool needs_prepare_command(const struct scheduler *scheduler, const struct host *host,
+                                  const struct registry_unit *unit)
+{
+    const struct requirements *own = scheduler_requirements_on(scheduler, host, unit);
+
+    return own->prepare.commands.count > 0 || any_has_prepare_command(scheduler, host, &own->machine_of) ||
+           any_has_prepare_command(scheduler, host, &own->dependencies.required);
+}
+
 /* Whether the unit waits for ExecPrepare=, and no user has changed or started it since its last examination.
  * A machine forgets a failed preparation when its fleetd restarts, or when a new leader assigns the unit
  * late. That ends no problem: the next attempt has no result yet. */
@@ -381,8 +404,8 @@ static bool prepares_again(const struct scheduler *scheduler, const struct regis
     const struct subject *subject = subject_find(scheduler->problems, SUBJECT_UNIT, unit->name);
 
     return copy->host != NULL && copy->outcome == OUTCOME_WAITING &&
-           scheduler_requirements_on(scheduler, copy->host, unit)->prepare.commands.count > 0 &&
-           subject != NULL && subject->generation == unit->generation &&
+           needs_prepare_command(scheduler, copy->host, unit) && subject != NULL &&
+           subject->generation == unit->generation &&
            !copy_has_reached(host_report(copy->host, unit->name), scheduler_generation_on(copy->host, unit));
 }
 

@@ -535,6 +535,23 @@ static void test_a_held_back_copy_keeps_its_problem_while_it_prepares_again(void
     world_done(&w);
 }
 
+static void test_a_unit_keeps_its_problem_while_its_peer_prepares_again(void **state)
+{
+    struct item *item;
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, "peer.service", ON_C "ExecPrepare=/bin/false\n", LAUNCHED);
+    user_submits(&w, X, PLAIN "[X-Fleet]\nMachineOf=peer.service\n", LAUNCHED);
+    has_no_room(&w, "c", X);
+    assert_problems(&w, "unit-failed x.service c");
+    item = item_of(machine_of(&w, "c"), X);
+    item->carried_out = 0;
+    send_report(&w, machine_of(&w, "c"), item, false);
+    assert_problems_for(&w, 1000, "unit-failed x.service c");
+    world_done(&w);
+}
+
 static void test_failed_job(void **state)
 {
     struct world w;
@@ -1085,6 +1102,7 @@ int main(void)
         cmocka_unit_test(test_machine_that_retries),
         cmocka_unit_test(test_long_jobs_and_their_queue_are_no_problem),
         cmocka_unit_test(test_a_held_back_copy_keeps_its_problem_while_it_prepares_again),
+        cmocka_unit_test(test_a_unit_keeps_its_problem_while_its_peer_prepares_again),
         cmocka_unit_test(test_an_election_ends_no_problem_of_a_queued_job),
         cmocka_unit_test(test_failed_job),
         cmocka_unit_test(test_a_new_run_of_a_global_oneshot_ends_no_failure),
