@@ -294,7 +294,7 @@ static void add_to_share(struct scheduler *scheduler, struct host *host, const s
         begin_wait(scheduler, host, unit->name, scheduler_wait_to_assign(scheduler, host, unit)))
         return;
     scheduler_end_need(scheduler, unit->name);
-    scheduler_part(scheduler, host->id, unit, &part);
+    scheduler_wanted_part(scheduler, host->id, unit, &part);
     host_assign(host, unit->name, part.requirements, generation);
     if (keeps_old_copy(scheduler, host, unit))
         host_hand_over(host, unit->name);
@@ -481,16 +481,27 @@ static int compare_marks(const struct mark *a, const struct mark *b)
     return strcmp(a->unit, b->unit);
 }
 
-/* Adds assigned units again that must get to know more of a service or a job. Not a unit whose latest change
- * waits: it would get that change, too. */
+/* A unit whose latest change waits would get that change, too. The exception is a loaded unit whose start
+ * waits for its Needs=, because a timer or a socket starts it meanwhile. */
+static bool can_repeat_assignment(const struct scheduler *scheduler, const struct host *host,
+                                  const struct registry_unit *unit)
+{
+    const uint64_t generation = wanted_generation(scheduler, host, unit);
+    _cleanup_(wait_reason_done) struct wait_reason wait = {0};
+
+    if (generation != 0 && scheduler_is_still_loaded(host, unit))
+        wait = scheduler_wait_to_assign(scheduler, host, unit);
+    return wait.kind == WAIT_NEED || host_assigned_generation(host, unit->name) == generation;
+}
+
+/* Adds assigned units again that must get to know more of a service, a job or a credential. */
 static void add_environments(const struct scheduler *scheduler, const struct host *host, struct effect *share)
 {
     for (size_t i = 0; i < host->mark_count; i++) {
         const struct mark *mark = host->marks[i];
 
         if (mark->environment && mark->found != NULL && host_is_assigned(host, mark->unit, 0) &&
-            host_assigned_generation(host, mark->unit) == wanted_generation(scheduler, host, mark->found) &&
-            !strlist_has(&share->names, mark->unit))
+            can_repeat_assignment(scheduler, host, mark->found) && !strlist_has(&share->names, mark->unit))
             strlist_add(&share->names, mark->unit);
     }
 }

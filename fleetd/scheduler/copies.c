@@ -18,13 +18,43 @@ const struct requirements *scheduler_requirements_on(const struct scheduler *sch
     return registry_requirements(unit, scheduler_content_on(scheduler, host, unit));
 }
 
+/* Whether the unit's latest restart comes from machine to machine. A rollout that has replaced that restart
+ * goes on with it. A later restart of all machines by a user is not held back. */
+static bool restart_rolls(const struct registry_unit *unit)
+{
+    for (size_t i = unit->revision_count; unit->restart > 0 && i-- > 0;)
+        if (unit->revisions[i].restart == unit->restart)
+            return !unit->revisions[i].at_once && unit->revisions[i].state != ROLLOUT_NONE;
+    return false;
+}
+
+static bool awaits_rolling_restart(const struct host *host, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report = restart_rolls(unit) ? host_report(host, unit->name) : NULL;
+
+    return copy_is_launched(report) && copy_is_up(report) && !copy_was_started_for(report, unit->restart);
+}
+
+/* A machine counts its process as started for each generation that it carries out. So a running copy stays
+ * before the restart, or else a machine that the rollout leaves out would never restart it. */
+static uint64_t held_back_generation(const struct host *host, const struct registry_copy *copy)
+{
+    const struct registry_unit *unit = copy->unit;
+
+    return copy->generation >= unit->restart && awaits_rolling_restart(host, unit) &&
+                   host_assigned_generation(host, unit->name) < unit->restart
+               ? unit->restart - 1
+               : copy->generation;
+}
+
 /* Whether the host has what the rollout brings: a rollback finds machines that never had anything else. */
 static bool is_up_to_date(const struct host *host, const struct registry_unit *unit)
 {
     const struct registry_revision *rollout = registry_rollout(unit);
     const struct scheduler_report *report = host_report(host, unit->name);
 
-    return report != NULL && rollout->restart == 0 && streq(report->hash, rollout->content->hash);
+    return report != NULL && rollout->restart == 0 && streq(report->hash, rollout->content->hash) &&
+           !awaits_rolling_restart(host, unit);
 }
 
 bool scheduler_holds_back(const struct host *host, const struct registry_unit *unit)
@@ -38,7 +68,7 @@ uint64_t scheduler_generation_on(const struct host *host, const struct registry_
         registry_is_held_back(unit, "") ? registry_copy_on(unit, host->id) : NULL;
 
     if (copy != NULL && copy->role == COPY_HELD_BACK && !is_up_to_date(host, unit))
-        return copy->generation;
+        return held_back_generation(host, copy);
     return copy != NULL && copy->role == COPY_CURRENT && copy->generation > unit->generation
                ? copy->generation
                : unit->generation;
@@ -93,8 +123,7 @@ static void describe_global(const struct scheduler *scheduler, const struct host
         part->restart = reached->generation;
     if (!scheduler_holds_back(host, unit))
         return;
-    /* The rollout's restart is held back, too, but not a later restart of all machines by a user. */
-    if (unit->restart == rollout->restart)
+    if (restart_rolls(unit))
         part->restart = 0;
     else if (unit->restart > part->generation)
         part->restart = part->generation;
@@ -134,8 +163,8 @@ static void describe_previous(const struct scheduler *scheduler, const struct ho
     }
 }
 
-void scheduler_part(const struct scheduler *scheduler, const char *machine_id,
-                    const struct registry_unit *unit, struct scheduler_part *ret)
+void scheduler_wanted_part(const struct scheduler *scheduler, const char *machine_id,
+                           const struct registry_unit *unit, struct scheduler_part *ret)
 {
     const struct host *host = host_find(scheduler->hosts, machine_id);
 
@@ -146,4 +175,25 @@ void scheduler_part(const struct scheduler *scheduler, const char *machine_id,
         describe_global(scheduler, host, unit, ret);
     else if (host != NULL && !streq(unit->target, machine_id))
         describe_previous(scheduler, host, unit, ret);
+}
+
+bool scheduler_is_still_loaded(const struct host *host, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report = host_report(host, unit->name);
+
+    return unit->desired == UNIT_STATE_LAUNCHED && copy_has_reached(report, 1) && !copy_is_launched(report) &&
+           copy_is_at(report, host_assigned_generation(host, unit->name));
+}
+
+void scheduler_part(const struct scheduler *scheduler, const char *machine_id,
+                    const struct registry_unit *unit, struct scheduler_part *ret)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    scheduler_wanted_part(scheduler, machine_id, unit, ret);
+    if (!scheduler_is_still_loaded(host, unit) || host_is_assigned(host, unit->name, ret->generation))
+        return;
+    *ret = (struct scheduler_part){.desired = UNIT_STATE_LOADED,
+                                   .generation = host_assigned_generation(host, unit->name)};
+    keep_reported(scheduler, host, unit, ret);
 }

@@ -23,6 +23,12 @@ bool scheduler_holds_back(const struct host *host, const struct registry_unit *u
 /* The generation that the host is to carry out of a unit that is wanted there. */
 uint64_t scheduler_generation_on(const struct host *host, const struct registry_unit *unit);
 
+/* Whether the unit is launched, but the last assignment to the host has only loaded it. Until the next one,
+ * scheduler_part() repeats that assignment, and scheduler_wanted_part() has the start. */
+bool scheduler_is_still_loaded(const struct host *host, const struct registry_unit *unit);
+void scheduler_wanted_part(const struct scheduler *scheduler, const char *machine_id,
+                           const struct registry_unit *unit, struct scheduler_part *ret);
+
 /* The generation to which the unit file in the report belongs. A machine reports a file as soon as it is
  * written, but its generation only when that is carried out. 'copy' is the one on that machine, or NULL. */
 uint64_t scheduler_reported_generation(const struct registry_copy *copy,

@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/times.h"
+#include "constraints/recheck.h"
 #include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/placement/plan.h"
@@ -76,6 +77,30 @@ static void tie(struct review *r, struct rollout_instance *instance)
     instance->why = why;
 }
 
+/* Whether the new revision reserves more on a lost machine, whose capacity this leader has never heard. */
+static bool may_overbook(const struct review *r, const struct instance *instance)
+{
+    const struct registry_unit *unit = instance->unit;
+    struct plan_room room;
+
+    return instance->host != NULL && instance->host->state == MACHINE_LOST && !r->rollout->back &&
+           plan_recheck_for(unit->requirements, registry_requirements(unit, r->rollout->content)).room &&
+           plan_find_change(scheduler_plan(r->scheduler), unit->name) == NULL &&
+           scheduler_room(r->scheduler, unit->target, &room) && !room.capacity.known;
+}
+
+/* The instance keeps its revision until its machine is back. The rollout pauses, as for any lost home, unless
+ * the user wants it to go on. */
+static void leave_for_later(const struct review *r, struct rollout_instance *instance)
+{
+    instance->is_tied = false;
+    if (r->rollout->resumed || r->rollout->unfinished ||
+        rollout_passes_over_failures(&r->view->policy, false))
+        instance->state = INSTANCE_UNHEARD;
+    else
+        instance->blocked = instance->halted = true;
+}
+
 static void add_unit(struct review *r, const struct registry_unit *unit)
 {
     const struct registry_revision *before = registry_revision_before(r->unit);
@@ -104,6 +129,8 @@ static void add_unit(struct review *r, const struct registry_unit *unit)
     added->outdated = instance.outdated || added->retried;
     added->foreign =
         unit->content != r->rollout->content && before != NULL && unit->content != before->content;
+    if (may_overbook(r, &instance))
+        leave_for_later(r, added);
 }
 
 /* A global unit is updated machine by machine. A copy on a machine to which the new revision does not apply

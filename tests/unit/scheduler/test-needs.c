@@ -238,6 +238,36 @@ static void a_loaded_unit_does_not_start_with_its_variables(void **state)
     world_done(&w);
 }
 
+/* Its timer starts it meanwhile. */
+static void a_loaded_unit_gets_a_credential_while_its_start_waits(void **state)
+{
+    Fleet__SetCredential body = FLEET__SET_CREDENTIAL__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    struct scheduler_part part;
+    struct world w;
+    uint64_t loaded;
+
+    begin(&w);
+    w.hashes = true;
+    user_submits(&w, APP, PLAIN "ImportCredential=key*\n" NEEDS_DB "MachineID=bbbbbbbb\n", LOADED);
+    reports(&w, "b", APP, "inactive");
+    item_of(machine_of(&w, "b"), APP)->launched = false;
+    send_report(&w, machine_of(&w, "b"), item_of(machine_of(&w, "b"), APP), false);
+    loaded = item_of(machine_of(&w, "b"), APP)->wanted;
+    user_starts(&w, APP);
+    world_forget(&w);
+    body.name = (char *)"key";
+    body.value = (ProtobufCBinaryData){.len = 1, .data = (uint8_t *)"x"};
+    command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
+    command.set_credential = &body;
+    applies(&w, &command);
+    assert_int_equal(w.shares, 1);
+    scheduler_part(w.scheduler, machine_of(&w, "b")->id, registry_unit(w.registry, APP), &part);
+    assert_int_equal(part.desired, UNIT_STATE_LOADED);
+    assert_int_equal(part.generation, loaded);
+    world_done(&w);
+}
+
 static void the_time_limit_ends_with_the_last_need(void **state)
 {
     struct world w;
@@ -670,6 +700,7 @@ int main(void)
         cmocka_unit_test(a_success_outlives_the_job),
         cmocka_unit_test(a_success_that_no_unit_needs_is_forgotten),
         cmocka_unit_test(a_loaded_unit_does_not_start_with_its_variables),
+        cmocka_unit_test(a_loaded_unit_gets_a_credential_while_its_start_waits),
         cmocka_unit_test(the_time_limit_ends_with_the_last_need),
         cmocka_unit_test(a_reboot_waits_for_a_service_only_for_a_while),
         cmocka_unit_test(a_reboot_does_not_wait_for_the_next_job),

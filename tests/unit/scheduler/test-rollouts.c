@@ -387,6 +387,107 @@ static void a_global_unit_rolls_over_machines(void **state)
     world_done(&w);
 }
 
+/* A rolling restart, or else a repeated "start". */
+static void user_asks_agent(struct world *w, bool restarts)
+{
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.name = (char *)"agent.service";
+    change.restart = change.roll = restarts;
+    change.again = !restarts;
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    applies(w, &command);
+}
+
+/* The machine carries its assignment out. Returns whether that restarts the unit. */
+static bool agent_restarts_on(struct world *w, const char *name)
+{
+    struct item *item = item_of(machine_of(w, name), "agent.service");
+    const uint64_t asked = item->asked;
+    struct scheduler_part part;
+
+    scheduler_part(w->scheduler, machine_of(w, name)->id, registry_unit(w->registry, "agent.service"), &part);
+    item->asked = part.generation;
+    item->launched = true;
+    reports(w, name, "agent.service", "active");
+    return asked < part.restart;
+}
+
+static void restart_reaches_a(struct world *w)
+{
+    three_machines(w);
+    raise_level(w);
+    w->hashes = true;
+    user_applies(w, "agent.service", PLAIN AGENT);
+    for (const char *name = "abc"; *name != '\0'; name++)
+        agent_restarts_on(w, (char[]){*name, '\0'});
+    advance(w, 5000);
+    user_asks_agent(w, true);
+    for (const char *name = "abc"; *name != '\0'; name++)
+        assert_int_equal(agent_restarts_on(w, (char[]){*name, '\0'}), *name == 'a');
+}
+
+static void a_start_does_not_count_as_a_global_restart(void **state)
+{
+    struct world w;
+
+    restart_reaches_a(&w);
+    user_asks_agent(&w, false);
+    assert_false(agent_restarts_on(&w, "c"));
+    falls_silent(&w, "c");
+    for (unsigned i = 0; i < 5; i++) {
+        agent_restarts_on(&w, "a");
+        agent_restarts_on(&w, "b");
+        advance(&w, TTL_MS);
+    }
+    assert_int_equal(newest_agent(&w)->state, ROLLOUT_DONE);
+    opens_session(&w, "c");
+    assert_true(agent_restarts_on(&w, "c"));
+    world_done(&w);
+}
+
+static void a_replaced_global_restart_stays_held_back(void **state)
+{
+    struct world w;
+
+    restart_reaches_a(&w);
+    user_applies(&w, "agent.service", OTHER AGENT);
+    assert_false(agent_restarts_on(&w, "c"));
+    user_changes_rollout(&w, "agent.service", FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK);
+    assert_false(agent_restarts_on(&w, "c"));
+    user_restarts(&w, "agent.service"); /* All at once. */
+    assert_true(agent_restarts_on(&w, "c"));
+    world_done(&w);
+}
+
+static void a_lost_home_gets_no_unchecked_reservation(void **state)
+{
+    struct world w;
+
+    three_replicas(&w, FIRST "Sticky=yes\n");
+    loses_power(&w, "a");
+    advance(&w, 2 * TTL_MS);
+    user_applies(&w, WEB, SECOND "Sticky=yes\nReserveMemory=9G\nUpdateParallel=3\n");
+    assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
+    assert_non_null(strstr(newest(&w)->reason, "its home, host-a, is lost"));
+    assert_int_equal(count_updated(&w), 0);
+    user_changes_rollout(&w, WEB, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME);
+    reports(&w, "b", "web@2.service", "active");
+    reports(&w, "c", "web@3.service", "active");
+    advance(&w, TTL_MS);
+    assert_true(newest(&w)->unfinished);
+    assert_int_equal(count_updated(&w), 2);
+    opens_session(&w, "a");
+    advance(&w, TTL_MS);
+    assert_int_equal(count_updated(&w), 3);
+    world_done(&w);
+}
+
 static void a_global_unit_fails_on_one_machine_only(void **state)
 {
     struct world w;
@@ -716,6 +817,9 @@ int main(void)
         cmocka_unit_test(the_third_further_start_fails),
         cmocka_unit_test(a_global_unit_is_watched),
         cmocka_unit_test(a_global_unit_rolls_over_machines),
+        cmocka_unit_test(a_start_does_not_count_as_a_global_restart),
+        cmocka_unit_test(a_replaced_global_restart_stays_held_back),
+        cmocka_unit_test(a_lost_home_gets_no_unchecked_reservation),
         cmocka_unit_test(a_global_unit_fails_on_one_machine_only),
         cmocka_unit_test(a_rollback_makes_a_unit_global_again),
         cmocka_unit_test(units_on_one_machine_are_updated_together),
