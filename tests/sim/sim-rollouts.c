@@ -261,6 +261,13 @@ static bool is_unavailable(const struct sim_host *leader, const struct registry_
            scheduler_machine_state(leader->scheduler, instance->target) != MACHINE_HUNG;
 }
 
+static bool has_disputed_home(const struct registry *registry, const struct registry_unit *instance)
+{
+    const struct registry_home *home = registry_binding(registry, instance);
+
+    return home != NULL && home->rival_id[0] != '\0';
+}
+
 static void check_budget(const struct sim_host *leader, const struct registry *registry,
                          const Fleet__RolloutChange *change)
 {
@@ -275,11 +282,12 @@ static void check_budget(const struct sim_host *leader, const struct registry *r
     for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
         taken += is_named(change, instance->name) && instance->desired == UNIT_STATE_LAUNCHED &&
                  streq(told_state(leader, instance), "active");
-        /* Like an instance without a machine, one with a lost home holds up no rollback and no resumed
-         * rollout. */
+        /* Like an instance without a machine, one with a lost or disputed home holds up no rollback and no
+         * resumed rollout. */
         unavailable += is_unavailable(leader, instance) &&
                        !((rollout->resumed || rollout->back) &&
-                         scheduler_machine_state(leader->scheduler, instance->target) == MACHINE_LOST);
+                         (scheduler_machine_state(leader->scheduler, instance->target) == MACHINE_LOST ||
+                          has_disputed_home(registry, instance)));
     }
     if (taken > 0 && taken + unavailable > budget_of(unit))
         sim_fail(

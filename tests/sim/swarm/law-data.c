@@ -182,7 +182,7 @@ static bool may_be_apart(const char *unit, const struct sim_host *host, const st
         return true;
     /* The writer's own rules have kept it away from this unit's older home. */
     if (home != NULL && home->since <= datum->since_version && streq(home->machine_id, host->machine_id) &&
-        its != NULL && (its->has_machine_id || its->service.announces))
+        its != NULL && (its->has_machine_id || (service_shares_port(&its->service, &placed->rules->service))))
         return true;
     if (!writes(unit) && datum->is_forgotten)
         return true;

@@ -68,13 +68,18 @@ static bool has_unprepared_mirror(const struct registry_unit *unit)
     return mirror != NULL && sim_cannot_prepare(unit->requirements, sim_host_by_id(mirror->to));
 }
 
-/* The next attempt may end its problem. */
-static bool has_failed_round(const struct registry_unit *unit)
+/* The next round may end the problem mirror-behind of these units. */
+static void find_failed_rounds(struct strlist *ret)
 {
-    const struct mirror_run *run =
-        mirror_run_find(sim_leader()->scheduler, registry_mirror_of(sim_truth(), unit->name));
+    const struct registry_unit *unit;
 
-    return run != NULL && run->failures > 0;
+    REGISTRY_FOREACH (unit, sim_truth(), INDEX_MIRRORED, "") {
+        const struct mirror_run *run =
+            mirror_run_find(sim_leader()->scheduler, registry_mirror_of(sim_truth(), unit->name));
+
+        if (run != NULL && run->failures > 0)
+            strlist_add(ret, unit->name);
+    }
 }
 
 /* Whether the old leader would decide something, too, when its time comes. */
@@ -90,7 +95,7 @@ static bool is_something_due(void)
                                 rules->failure_burst > 0 || laws.has_failure_limit || rebalances;
 
         if ((is_retried && has_failed_somewhere(units[i])) || has_failed_to_move(units[i]) ||
-            may_be_prepared_anew(units[i]) || has_unprepared_mirror(units[i]) || has_failed_round(units[i]))
+            may_be_prepared_anew(units[i]) || has_unprepared_mirror(units[i]))
             return true;
     }
     for (unsigned i = 0; i < swarm.app_count; i++)
@@ -119,7 +124,7 @@ static void add_items(struct strlist *lines, const char *path, const char *const
 }
 
 /* Time alone begins the problems that are left out here, or ends them. */
-static void add_problems(struct strlist *lines)
+static void add_problems(const struct strlist *retrying, struct strlist *lines)
 {
     json_t *reply = swarm_get("problems");
     _cleanup_(strlist_done) struct strlist own = {0};
@@ -129,7 +134,8 @@ static void add_problems(struct strlist *lines)
     json_array_foreach (json_object_get(reply, "problems"), i, item) {
         const char *unit = swarm_text(item, "unit"), *kind = swarm_text(item, "kind");
 
-        if (unit[0] != '\0' && swarm_app_of(unit)->kind != APP_TIMED && !streq(kind, "unit-waiting"))
+        if (unit[0] != '\0' && swarm_app_of(unit)->kind != APP_TIMED && !streq(kind, "unit-waiting") &&
+            !(streq(kind, "mirror-behind") && strlist_has(retrying, unit)))
             strlist_take(&own, xasprintf("%s has the problem %s since %" JSON_INTEGER_FORMAT, unit, kind,
                                          json_integer_value(json_object_get(item, "since"))));
     }
@@ -139,9 +145,9 @@ static void add_problems(struct strlist *lines)
     json_decref(reply);
 }
 
-static void describe(struct strlist *lines)
+static void describe(const struct strlist *retrying, struct strlist *lines)
 {
-    add_problems(lines);
+    add_problems(retrying, lines);
     add_items(lines, "rollouts", (const char *[]){"name", "state", "hash", "message"});
     add_items(lines, "units", (const char *[]){"name", "desiredState", "hash", "machineID"});
     for (unsigned i = 0; i < swarm.host_count; i++)
@@ -180,18 +186,19 @@ static void touch_machine(void)
 
 void swarm_check_new_leader(uint64_t *chance)
 {
-    _cleanup_(strlist_done) struct strlist before = {0}, after = {0};
+    _cleanup_(strlist_done) struct strlist before = {0}, after = {0}, retrying = {0};
 
     if (sim_leader() == NULL || is_something_due())
         return;
-    describe(&before);
+    find_failed_rounds(&retrying);
+    describe(&retrying, &before);
     sim_note(NULL, "--- the leader changes");
     swarm.restart_ms[sim_leader()->index] = sim.now_ms + TAKEOVER_MS;
     change_leader(chance);
     swarm_run_for(TAKEOVER_MS);
     touch_machine();
     swarm_run_for(AFTER_MS);
-    describe(&after);
+    describe(&retrying, &after);
     for (size_t i = 0; i < before.count || i < after.count; i++)
         if (i >= before.count || i >= after.count || !streq(before.items[i], after.items[i]))
             sim_fail("law 25: before the change of leader \"%s\", and after it \"%s\"",

@@ -435,6 +435,8 @@ static const char *check_mirrored(const struct registry_unit *unit, const struct
                    : UNLIKE("%s has no current mirror, and no problem", unit->name);
     if (!is_current)
         return UNLIKE("%s has no current mirror", unit->name);
+    if (mirror_lacking_directory(mirror, group) != NULL)
+        return UNLIKE("the mirror of %s lacks a directory", unit->name);
     if (is_behind(unit->name) && interval_ms >= ROUND_MS / 2)
         return UNLIKE("the mirror of %s is current, and has a problem", unit->name);
     return slot->note_tag != mirror_tag_needed(sim_truth(), mirror) &&
