@@ -346,6 +346,11 @@ static void test_mirrors(void **state)
         4609, /* A unit has left its home and returned since the backup. A new leader disputes the home. */
         7258, /* The same, and the unit does not start after a boot. */
         8650, /* A timer's service stays apart from data that is first written after a restore. */
+        4265, /* A start counts as the rolling restart of a global unit. */
+        6051, /* A started replica of a stopped template keeps its old value. */
+        8253, /* A rollout overbooks a lost home. */
+        8409, /* A timer's service keeps its old value while its start waits for Needs=. */
+        9902, /* A new leader closes the problem of a unit whose peer cannot be prepared. */
         9832, /* A move does not wait for a destroyed writer whose home was superseded. */
     };
 
