@@ -178,6 +178,9 @@ static void tend_previous(struct local_unit *unit, const Fleet__ShareUnit *wante
         if (wanted->stop == 0 || wanted->stop > unit->record.generation)
             apply(agent, &present);
     } else if (unit->desired == AGENT_DESIRED_UNKNOWN && unit->record.kept && !present.job) {
+        /* A timer has started the present run, so there is no start to continue. */
+        if (!unit->record.launched && unit->record.asked <= unit->record.generation)
+            return;
         /* The last fleetd has written the new revision. Its restart belongs to the new generation. */
         if (unit->record.restart && revision_has_hash(unit->written, wanted->hash))
             return;

@@ -151,17 +151,47 @@ static void apply(struct agent *agent, const Fleet__ShareUnit *assignment)
     agent_find(agent, assignment->name)->named_batch = agent->batch;
 }
 
-static void test_the_end_of_a_preparation_does_not_name_it(void **state)
+static Fleet__ShareUnit start_with_preparation(void)
 {
     static const char text[] = "[Service]\nExecStart=/x\n[X-Fleet]\nHealthCheck=tcp://localhost:1\n";
-    const Fleet__ShareUnit wanted = {.base = PROTOBUF_C_MESSAGE_INIT(&fleet__share_unit__descriptor),
-                                     .environment = "",
-                                     .name = "x.service",
-                                     .hash = HASH,
-                                     .text = {strlen(text), (uint8_t *)text},
-                                     .desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED,
-                                     .generation = 2,
-                                     .stop_ms = 1000};
+
+    return (Fleet__ShareUnit){.base = PROTOBUF_C_MESSAGE_INIT(&fleet__share_unit__descriptor),
+                              .environment = "",
+                              .name = "x.service",
+                              .hash = HASH,
+                              .text = {strlen(text), (uint8_t *)text},
+                              .desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED,
+                              .generation = 2,
+                              .stop_ms = 1000};
+}
+
+static void take_generation(struct agent *agent, const Fleet__ShareUnit *assignment)
+{
+    agent_find(agent, assignment->name)->generation = assignment->generation;
+}
+
+static void test_the_run_of_a_timer_is_no_start_to_continue(void **state)
+{
+    const Fleet__ShareUnit wanted = start_with_preparation();
+    struct world *w = *state;
+    uv_loop_t loop;
+
+    begin_prepare_phase(w, &loop);
+    w->unit->written = revision_get(&w->agent.revisions, NULL, "[Service]\n", strlen("[Service]\n"));
+    w->unit->desired = AGENT_DESIRED_UNKNOWN;
+    w->unit->generation = 0;
+    w->unit->record.kept = true;
+    prepare_accept(&w->agent, &wanted, 1, take_generation);
+    assert_int_equal(w->unit->generation, 0);
+    w->unit->record.launched = true;
+    prepare_accept(&w->agent, &wanted, 1, take_generation);
+    assert_int_equal(w->unit->generation, 1);
+    end_prepare_phase(w);
+}
+
+static void test_the_end_of_a_preparation_does_not_name_it(void **state)
+{
+    const Fleet__ShareUnit wanted = start_with_preparation();
     struct world *w = *state;
     uv_loop_t loop;
 
@@ -486,6 +516,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_another_session_has_to_name_it_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_end_of_a_preparation_does_not_name_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_the_run_of_a_timer_is_no_start_to_continue, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_surge_copy_does_not_serve_for_a_unit_under_a_lease, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_an_answer_of_an_older_session_grants_nothing, set_up, tear_down),
