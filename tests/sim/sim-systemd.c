@@ -329,6 +329,19 @@ static void on_started(void *data, bool lost)
     free(step);
 }
 
+static void read_revision(struct systemd *systemd, struct sim_unit *unit)
+{
+    _cleanup_(freep) char *old_values = strlist_join(&unit->credentials, "\n"), *values = NULL;
+
+    strlist_done(&unit->credentials);
+    sim_read_credentials(systemd->host, unit->loaded_text ?: "", &unit->credentials);
+    values = strlist_join(&unit->credentials, "\n");
+    if (!unit->has_lost_lease || !streq(unit->starting_hash, unit->loaded_hash) || !streq(values, old_values))
+        unit->first_began_ms = sim.now_ms;
+    unit->has_lost_lease = false;
+    memcpy(unit->starting_hash, unit->loaded_hash, sizeof unit->starting_hash);
+}
+
 static void activate(struct systemd *systemd, struct sim_unit *unit, uint64_t ms)
 {
     if (sim_unit_is_bound(unit) && systemd->keeper.state != SIM_ACTIVE) {
@@ -340,9 +353,7 @@ static void activate(struct systemd *systemd, struct sim_unit *unit, uint64_t ms
     unit->under_lease = sim_unit_is_bound(unit);
     unit->starts_leased = sim_text_stops(unit->text);
     unit->starting_ports = unit->loaded_ports;
-    strlist_done(&unit->credentials);
-    sim_read_credentials(systemd->host, unit->loaded_text ?: "", &unit->credentials);
-    memcpy(unit->starting_hash, unit->loaded_hash, sizeof unit->starting_hash);
+    read_revision(systemd, unit);
     if (unit->state == SIM_ACTIVATING && sim_is_job(unit->name)) /* Only the InvocationID is new. */
         sim_systemd_signal(systemd, unit->name, unit->state, unit->run);
     sim_unit_set_state(systemd, unit, SIM_ACTIVATING);
@@ -449,6 +460,7 @@ static void unbind(struct systemd *systemd, struct sim_unit *unit)
     }
     if (unit->kill_ms == 0)
         unit->kill_ms = sim.now_ms + ms;
+    unit->has_lost_lease = true;
     sim_note(systemd->host, "    %s is stopped: the keeper has ended", unit->name);
     sim_unit_set_state(systemd, unit, SIM_DEACTIVATING);
     after(systemd, unit, unit->running && stubborn ? unit->kill_ms - sim.now_ms : stop_ms(systemd, unit),

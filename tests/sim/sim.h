@@ -289,6 +289,10 @@ struct sim_unit {
                             0: none. It may have been killed before it could write that down. */
     bool meddled;        /* An operator has stopped the unit, or it has died by itself. */
     uint64_t began_ms;   /* When it last left the state "inactive" or "failed". */
+    /* The last start, except those that only continue after the end of a lease, with equal file and values.
+     */
+    uint64_t first_began_ms;
+    bool has_lost_lease;                /* The end of a lease has stopped it since its last start. */
     uint64_t began_wall_ms;             /* The same by the host's wall clock. */
     uint64_t active_ms, left_active_ms; /* When it last became active, and when that ended. */
     /* Of a service: the planned time for which its timer has started it last; 0: fleetd has started it. */

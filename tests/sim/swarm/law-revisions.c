@@ -45,7 +45,7 @@ static bool has_lost_revision(const struct sim_unit *unit)
 {
     const struct registry_unit *stored = registry_unit(sim_truth(), unit->name);
 
-    return unit->began_ms < swarm.restored_ms && stored != NULL &&
+    return unit->first_began_ms < swarm.restored_ms && stored != NULL &&
            registry_find_content(sim_truth(), stored, unit->running_hash) == NULL;
 }
 

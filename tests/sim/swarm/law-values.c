@@ -32,7 +32,7 @@ static void check_value(const struct sim_host *host, const struct sim_unit *proc
     if (unit == NULL || strlist_has(&process->credentials, value) ||
         (swarm_rules_of(process)->job.ends && (is_older || process->began_ms + PERIOD_MS < sim.now_ms)))
         return;
-    if (!str_has_suffix(value, NO_RESTART_SUFFIX) && process->began_ms > swarm.restored_ms &&
+    if (!str_has_suffix(value, NO_RESTART_SUFFIX) && process->first_began_ms > swarm.restored_ms &&
         !is_restart_open(unit, host))
         sim_fail("law 37: %s runs on %s without the present value of %s", unit->name, host->name,
                  credential->name);
