@@ -105,14 +105,6 @@ static bool has_value_since(const struct credential_list *list, const struct cre
     return false;
 }
 
-/* Whether the latest restore or recovery has skipped this version. */
-static bool is_lost_version(const struct registry *registry, uint64_t version)
-{
-    const uint64_t last = registry_lost_since(registry);
-
-    return last != 0 && version > last && version < last + REGISTRY_VERSION_LEAP;
-}
-
 bool report_has_lost_value(const struct registry *registry, const struct registry_unit *unit,
                            const struct scheduler_report *report)
 {
@@ -121,7 +113,7 @@ bool report_has_lost_value(const struct registry *registry, const struct registr
 
     if (!copy_is_up(report) || report->details->credentials_since == 0)
         return false;
-    if (is_lost_version(registry, report->details->credentials_since))
+    if (registry_is_lost_version(registry, report->details->credentials_since))
         return true;
     if (!streq(report->hash, unit->content->hash))
         return false;

@@ -23,6 +23,7 @@ enum proposal_kind {
     PROPOSAL_LEASE,      /* The longest lease (liveness/leases.h). */
     PROPOSAL_HOMES,      /* Sticky units that have started (homes/uses.h). */
     PROPOSAL_STAGES,     /* Whether new homes may have data (homes/uses.h). */
+    PROPOSAL_LOST_USES,  /* The uses of data that a restore has lost (homes/restore.h). */
     PROPOSAL_VERIFIED,   /* Homes from a backup (homes/restore.h). */
     PROPOSAL_MOVE,       /* The next phase of a move (move/mover.h). */
     PROPOSAL_MIRROR,     /* A mirror begins or ends, or a move to it begins (mirrors/mirrors.h). */

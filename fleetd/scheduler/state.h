@@ -176,6 +176,7 @@ struct scheduler {
     struct name_map unverified_homes; /* homes/restore.h */
     struct name_map lost_uses;        /* The uses of data in changes that a restore has lost. */
     struct name_set data_waits;       /* Units that wait for the machines to report those. */
+    struct name_set unstored_uses;    /* Names in 'lost_uses' that the registry may lack. */
     struct name_set joined_machines;  /* They have told some leader of this history what data they have. */
 
     struct marks marks;

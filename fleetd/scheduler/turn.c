@@ -226,6 +226,7 @@ static const struct controller controllers[] = {
     {.batch = &copy_ports_batch},
     {.batch = &home_stages_batch},
     {.batch = &home_uses_batch},
+    {.review = scheduler_store_uses, .deadline_ms = scheduler_store_uses_deadline_ms},
     {.review = scheduler_verify_homes,
      .deadline_ms = scheduler_verify_deadline_ms,
      .lead = scheduler_find_restored_homes,

@@ -213,7 +213,9 @@ unsigned level_of_command(const Fleet__Command *command)
     case FLEET__COMMAND__BODY_COMPACT_LOG: return FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_NOTICE: return FEATURE_LEVEL_NOTICES;
     case FLEET__COMMAND__BODY_NOTE_EVENTS: return FEATURE_LEVEL_EVENTS;
-    case FLEET__COMMAND__BODY_CHANGE_HOMES: return FEATURE_LEVEL_APPLICATIONS;
+    case FLEET__COMMAND__BODY_CHANGE_HOMES:
+        return command->change_homes->n_lost_uses > 0 ? FEATURE_LEVEL_DOUBTED_HOMES
+                                                      : FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_CHANGE_MOVE:
         if (command->change_move->kind != MOVE_PLAIN || command->change_move->phase > MOVE_FORGOTTEN)
             return FEATURE_LEVEL_MIRRORS;

@@ -118,6 +118,8 @@
 #define FEATURE_LEVEL_EXEC_USER 13u
 /* ChangeHomes gives a first home to a unit whose data was imported. */
 #define FEATURE_LEVEL_IMPORT 13u
+/* The registry stores lost uses (homes/lost_uses.h), and doubts a home that may never have had its data. */
+#define FEATURE_LEVEL_DOUBTED_HOMES 13u
 /* A user can allow the privileged files of a move (move/moves.h). */
 #define FEATURE_LEVEL_ALLOW_SETUID 13u
 /* The registry stores notices (notices.h). */

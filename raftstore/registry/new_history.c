@@ -84,6 +84,15 @@ uint64_t registry_lost_since(const struct registry *registry)
     return registry->lost_since;
 }
 
+/* A version beyond the registry's is from an earlier restore of the same backup. */
+bool registry_is_lost_version(const struct registry *registry, uint64_t version)
+{
+    const uint64_t since = registry->lost_since;
+
+    return since != 0 && version > since &&
+           (version < since + REGISTRY_VERSION_LEAP || version > registry->version);
+}
+
 void registry_renew(struct registry *registry, const struct registry_renewal *renewal)
 {
     struct registry_machine *own;

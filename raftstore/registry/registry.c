@@ -177,6 +177,8 @@ static int apply_command(struct registry *registry, const Fleet__Command *comman
         command->body_case == FLEET__COMMAND__BODY_CHANGE_ROLLOUTS ||
         command->body_case == FLEET__COMMAND__BODY_SET_LEVEL)
         registry_update_timer_instances(registry, first);
+    if (command->body_case == FLEET__COMMAND__BODY_CHANGE_UNITS)
+        registry_homes_doubt_unproven(registry, first);
     if (registry->has_new_files)
         registry_update_tied_leases(registry);
     registry->has_new_files = false;

@@ -351,6 +351,8 @@ int registry_restore(struct registry *registry, const void *bytes, size_t size, 
 /* The last version before the latest restore or recovery; 0: there was none. Older versions of fleet drop
  * it, so no command's effect may depend on it. */
 uint64_t registry_lost_since(const struct registry *registry);
+/* Whether a version that a host has recorded is one of those lost changes. */
+bool registry_is_lost_version(const struct registry *registry, uint64_t version);
 
 struct registry_renewal {
     struct cluster_history history; /* The new history. */

@@ -109,6 +109,7 @@ struct registry {
     struct registry_home *homes;        /* Of units that exist. */
     struct registry_home *orphan_homes; /* Oldest first. */
     struct name_map data_owners;        /* The homes with each name of data (homes/data.h). */
+    struct name_map lost_uses;          /* homes/lost_uses.h */
     struct registry_move *open_moves, *past_moves, *mirrors;
     struct registry_authorities authorities;
     struct registry_join_token *join_tokens; /* Oldest first. */
@@ -355,12 +356,23 @@ void registry_home_supersede(struct registry *registry, const struct registry_ho
 void registry_home_note_destroy(struct registry *registry, const struct registry_unit *unit);
 /* A unit of this name was created or destroyed. */
 void registry_home_refile(struct registry *registry, const char *name);
+/* Gives a rival to each home to which a unit is about to return, if only another machine is known to have had
+ * its data. 'first' is the command's first entry in changes.units. */
+void registry_homes_doubt_unproven(struct registry *registry, size_t first);
 struct registry_home *registry_home_set(struct registry *registry, const char *name, const char *machine_id);
 void registry_home_forget(struct registry *registry, const char *name); /* It must have one. */
 
 section_writer registry_write_homes;
 section_reader registry_restore_home;
 void registry_homes_clear(struct registry *registry);
+
+/* ---- lost_uses.c ---- */
+
+void registry_lost_uses_add(struct registry *registry, const Fleet__LostUse *message);
+/* Forgets the uses of the unit and of its data, if its home is used, verified and without a rival. */
+void registry_lost_uses_settle(struct registry *registry, const char *unit);
+section_writer registry_write_lost_uses;
+section_reader registry_restore_lost_use;
 
 /* ---- home_changes.c ---- */
 

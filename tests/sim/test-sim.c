@@ -352,6 +352,9 @@ static void test_mirrors(void **state)
         8409, /* A timer's service keeps its old value while its start waits for Needs=. */
         9902, /* A new leader closes the problem of a unit whose peer cannot be prepared. */
         9832, /* A move does not wait for a destroyed writer whose home was superseded. */
+        9610, /* After a restore, a new leader does not know the data of a lost machine. */
+        7994, /* A renamed unit returns to a home on which it has never started. */
+        3710, /* The same, with a home that counts as used because of a boot. */
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(found); i++)

@@ -78,6 +78,6 @@ int move_request_check_verified(const struct api_request *request, const struct 
 {
     if (home == NULL || (home->backup_version == 0 && scheduler_rival(api_scheduler(request), home) == NULL))
         return 0;
-    return err_set(err, -EBUSY, "the data of %s may be outdated since the restore: see fleetctl explain %s",
-                   home->unit, home->unit);
+    return err_set(err, -EBUSY, "the data of %s may be outdated%s: see fleetctl explain %s", home->unit,
+                   registry_lost_since(api_registry(request)) != 0 ? " since the restore" : "", home->unit);
 }

@@ -69,6 +69,16 @@ static char *mirror_text(const struct scheduler *scheduler, const struct registr
                      which, state, failover.why.text, loss, home->unit);
 }
 
+/* Whether the rival is that of registry_homes_doubt_unproven(), and not from a restore. */
+static bool is_unproven(const struct registry *registry, const struct registry_home *home, const char *rival)
+{
+    const struct registry_unit *unit = registry_unit(registry, home->unit);
+    const struct registry_home *other = unit != NULL ? registry_data_of(registry, unit).home : NULL;
+
+    return registry_lost_since(registry) == 0 ||
+           (home->directories.count == 0 && other != NULL && streq(other->machine_id, rival));
+}
+
 char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct registry_home *home = scheduler_binding(scheduler, unit);
@@ -84,6 +94,10 @@ char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct r
         return xasprintf("%s is from a backup or recovery, and the data was moved or deleted since; join the "
                          "machine that has it, and run: fleetctl move %s MACHINE --copied|--empty",
                          which, home->unit);
+    if (rival != NULL && is_unproven(scheduler->registry, home, rival))
+        return xasprintf("%s may never have had the data, which another unit has written on %s; choose a "
+                         "machine: fleetctl move %s MACHINE --copied|--empty",
+                         which, scheduler_hostname(scheduler, rival), home->unit);
     if (rival != NULL && (home->stage != HOME_USED || home->since > registry_lost_since(scheduler->registry)))
         return xasprintf("%s is new, and %s has had the data before the restore or recovery; choose a "
                          "machine: fleetctl move %s MACHINE --copied|--empty",

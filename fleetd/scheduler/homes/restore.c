@@ -10,9 +10,11 @@
 #include "fleetd/scheduler/state.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/homes/data.h"
+#include "raftstore/registry/homes/lost_uses.h"
 
-#define LOST_USES_MAX  65536u
-#define RECENT_JOIN_MS 600000u
+#define LOST_USES_MAX    65536u
+#define USES_PER_COMMAND 512u
+#define RECENT_JOIN_MS   600000u
 
 /* The values of 'unverified_homes' and 'lost_uses', by the name of a unit or of its data. */
 struct last_use {
@@ -21,6 +23,15 @@ struct last_use {
     bool has_left;           /* The unit's home says that it has ceased to be that since the backup. */
     uint64_t disputed_since; /* The 'since' of the unit's home, if a late machine disputes it; or 0. */
 };
+
+/* 'last' may be NULL. */
+static void keep_later(struct last_use *last, const char *machine_id, uint64_t generation)
+{
+    if (last == NULL || generation <= last->generation)
+        return;
+    last->generation = generation;
+    snprintf(last->machine_id, sizeof last->machine_id, "%s", machine_id);
+}
 
 void scheduler_find_restored_homes(struct scheduler *scheduler)
 {
@@ -38,6 +49,13 @@ void scheduler_find_restored_homes(struct scheduler *scheduler)
         for (size_t i = 0; i < home->data.count; i++)
             name_map_ensure(&scheduler->unverified_homes, home->data.items[i], sizeof(struct last_use));
     }
+    NAME_MAP_FOREACH (const struct lost_use, use, registry_lost_uses(scheduler->registry)) {
+        const char *name = name_map_name(use);
+
+        keep_later(name_map_get(&scheduler->unverified_homes, name), use->machine_id, use->generation);
+        keep_later(NAME_MAP_ENSURE(&scheduler->lost_uses, name, struct last_use), use->machine_id,
+                   use->generation);
+    }
 }
 
 void scheduler_forget_restored_homes(struct scheduler *scheduler)
@@ -45,27 +63,17 @@ void scheduler_forget_restored_homes(struct scheduler *scheduler)
     name_map_done(&scheduler->unverified_homes, NULL);
     name_map_done(&scheduler->lost_uses, NULL);
     name_set_done(&scheduler->data_waits);
+    name_set_done(&scheduler->unstored_uses);
     name_set_done(&scheduler->joined_machines);
 }
 
 /* ---- what the machines say ---- */
 
-/* 'last' may be NULL. */
-static void keep_later(struct last_use *last, const char *machine_id, uint64_t generation)
+static bool has_called(const struct scheduler *scheduler, const char *machine_id)
 {
-    if (last == NULL || generation <= last->generation)
-        return;
-    last->generation = generation;
-    snprintf(last->machine_id, sizeof last->machine_id, "%s", machine_id);
-}
+    const struct host *host = host_find(scheduler->hosts, machine_id);
 
-/* A version beyond the registry's is from an earlier restore of the same backup. */
-static bool is_lost_version(const struct registry *registry, uint64_t version)
-{
-    const uint64_t since = registry_lost_since(registry);
-
-    return since != 0 && version > since &&
-           (version < since + REGISTRY_VERSION_LEAP || version > registry_version(registry));
+    return host != NULL && host->called;
 }
 
 static void take_use(struct scheduler *scheduler, const char *machine_id, const Fleet__DataUse *use)
@@ -79,11 +87,14 @@ static void take_use(struct scheduler *scheduler, const char *machine_id, const 
         return;
     }
     keep_later(last, machine_id, use->generation);
-    if (is_lost_version(scheduler->registry, use->generation) &&
-        name_map_count(&scheduler->lost_uses) < LOST_USES_MAX &&
-        strlen(use->name) <= STATE_DIRECTORY_SIZE_MAX + 1)
-        keep_later(NAME_MAP_ENSURE(&scheduler->lost_uses, use->name, struct last_use), machine_id,
-                   use->generation);
+    if (!registry_is_lost_version(scheduler->registry, use->generation) ||
+        name_map_count(&scheduler->lost_uses) >= LOST_USES_MAX ||
+        strlen(use->name) > STATE_DIRECTORY_SIZE_MAX + 1)
+        return;
+    keep_later(NAME_MAP_ENSURE(&scheduler->lost_uses, use->name, struct last_use), machine_id,
+               use->generation);
+    if (!has_called(scheduler, machine_id)) /* Lost uses do not grow, so a later session causes no command. */
+        name_set_add(&scheduler->unstored_uses, use->name);
 }
 
 static bool awaits_machines(const struct scheduler *scheduler)
@@ -254,9 +265,8 @@ static void dispute(struct scheduler *scheduler, const struct registry_home *hom
 static bool may_be_unheard(const struct scheduler *scheduler, const char *machine_id)
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
-    const struct host *host = host_find(scheduler->hosts, machine_id);
 
-    return machine != NULL && (host == NULL || !host->called) &&
+    return machine != NULL && !has_called(scheduler, machine_id) &&
            (machine->lost || machine->joined_wall_ms + RECENT_JOIN_MS > scheduler_wall_ms(scheduler));
 }
 
@@ -272,7 +282,7 @@ static void dispute_late(struct scheduler *scheduler, const char *machine_id, co
         return;
     name_set_add(&scheduler->joined_machines, machine_id);
     for (size_t i = 0; i < open->n_data_uses; i++)
-        if (!open->data_uses[i]->left && is_lost_version(registry, open->data_uses[i]->generation))
+        if (!open->data_uses[i]->left && registry_is_lost_version(registry, open->data_uses[i]->generation))
             name_set_add(&names, open->data_uses[i]->name);
     NAME_SET_FOREACH (entry, &names) {
         const struct registry_home *home = registry_recorded_home(registry, entry->name);
@@ -291,7 +301,7 @@ const char *scheduler_interim_home(const struct scheduler *scheduler, const char
     const struct registry_home *home = registry_recorded_home(scheduler->registry, use->name);
     const struct last_use *last = name_map_get(&scheduler->lost_uses, use->name);
 
-    if (use->left || !is_lost_version(scheduler->registry, use->generation) || last == NULL ||
+    if (use->left || !registry_is_lost_version(scheduler->registry, use->generation) || last == NULL ||
         last->generation == 0 || streq(last->machine_id, machine_id) || home == NULL ||
         home->since > registry_lost_since(scheduler->registry) || home->rival_id[0] != '\0')
         return NULL;
@@ -328,6 +338,39 @@ void scheduler_review_data_waits(struct scheduler *scheduler, struct effects *ou
     NAME_SET_FOREACH (entry, &scheduler->data_waits)
         scheduler_mark(scheduler, entry->name);
     name_set_done(&scheduler->data_waits);
+}
+
+uint64_t scheduler_store_uses_deadline_ms(const struct scheduler *scheduler)
+{
+    return name_set_count(&scheduler->unstored_uses) > 0 &&
+                   registry_level(scheduler->registry) >= FEATURE_LEVEL_DOUBTED_HOMES
+               ? proposal_next_ms(&scheduler->proposals[PROPOSAL_LOST_USES])
+               : UINT64_MAX;
+}
+
+void scheduler_store_uses(struct scheduler *scheduler, struct effects *out)
+{
+    Fleet__ChangeHomes body = FLEET__CHANGE_HOMES__INIT;
+
+    if (scheduler->now_ms < scheduler_store_uses_deadline_ms(scheduler))
+        return;
+    NAME_SET_FOREACH (entry, &scheduler->unstored_uses) {
+        const struct last_use *last = name_map_get(&scheduler->lost_uses, entry->name);
+        Fleet__LostUse *use;
+
+        if (!registry_lacks_lost_use(scheduler->registry, entry->name, last->generation))
+            continue;
+        use = PROPOSAL_ADD(&body, lost_uses, fleet__lost_use__init);
+        use->name = xstrdup(entry->name);
+        use->machine_id = xstrdup(last->machine_id);
+        use->generation = last->generation;
+        if (body.n_lost_uses == USES_PER_COMMAND)
+            break;
+    }
+    if (body.n_lost_uses > 0)
+        scheduler_propose(scheduler, PROPOSAL_LOST_USES, &body.base, out);
+    else
+        name_set_done(&scheduler->unstored_uses);
 }
 
 uint64_t scheduler_verify_deadline_ms(const struct scheduler *scheduler)

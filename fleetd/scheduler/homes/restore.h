@@ -36,6 +36,8 @@ const char *scheduler_lost_owner(const struct scheduler *scheduler, const char *
 /* The controllers (turn.c). */
 void scheduler_review_data_waits(struct scheduler *scheduler, struct effects *out);
 void scheduler_find_restored_homes(struct scheduler *scheduler);
+void scheduler_store_uses(struct scheduler *scheduler, struct effects *out);
+uint64_t scheduler_store_uses_deadline_ms(const struct scheduler *scheduler);
 void scheduler_verify_homes(struct scheduler *scheduler, struct effects *out);
 uint64_t scheduler_verify_deadline_ms(const struct scheduler *scheduler);
 void scheduler_forget_restored_homes(struct scheduler *scheduler);

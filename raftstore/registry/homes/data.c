@@ -186,6 +186,20 @@ static bool has_heir(const struct registry *registry, const struct data_user *us
     return false;
 }
 
+/* Whether a destroyed unit may never have started, while an earlier one is known to have used the data. */
+static bool hides_used_home(const struct registry *registry, const struct data_user *user,
+                            const struct strlist *owners, size_t orphan)
+{
+    if (registry->level < FEATURE_LEVEL_DOUBTED_HOMES ||
+        registry_recorded_home(registry, owners->items[orphan])->stage == HOME_USED)
+        return false;
+    for (size_t i = orphan; i-- > 0;)
+        if (!is_self_or_sibling(user, owners->items[i]) &&
+            registry_recorded_home(registry, owners->items[i])->stage == HOME_USED)
+            return true;
+    return false;
+}
+
 static void search(const struct registry *registry, const struct data_user *user, const char *name,
                    struct data_place *best)
 {
@@ -203,7 +217,7 @@ static void search(const struct registry *registry, const struct data_user *user
         owner = registry_unit(registry, owners->items[i]);
         place.home = owner != NULL ? registry_home_of(registry, owner)
                                    : registry_recorded_home(registry, owners->items[i]);
-        if (place.home == NULL)
+        if (place.home == NULL || (owner == NULL && hides_used_home(registry, user, owners, i)))
             continue;
         if (is_ideal(user, best) && !is_newer(place.home, best->home))
             return;

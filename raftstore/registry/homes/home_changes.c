@@ -208,6 +208,7 @@ static void clean(struct registry *registry, const Fleet__HomeChange *change)
     registry_note(registry, EVENT_CLEANED, change->unit, change->from, "its state was deleted");
     if (home == NULL || !streq(home->machine_id, change->from))
         return;
+    registry_lost_uses_settle(registry, change->unit); /* A run or a boot may have made the home used. */
     registry_mirrors_end(registry, home, MOVE_OBSOLETE);
     registry_home_supersede(registry, home);
     registry_home_forget(registry, change->unit);
@@ -369,6 +370,8 @@ int registry_apply_change_homes(struct registry *registry, const Fleet__ChangeHo
             return r;
     }
     registry->version++;
+    for (size_t i = 0; i < command->n_lost_uses; i++)
+        registry_lost_uses_add(registry, command->lost_uses[i]);
     for (size_t i = 0; i < command->n_changes; i++) {
         const Fleet__HomeChange *change = command->changes[i];
 
@@ -382,6 +385,7 @@ int registry_apply_change_homes(struct registry *registry, const Fleet__ChangeHo
             learn(registry, change);
         else if (check_move(registry, change) == 0) /* The command may name a unit twice. */
             (is_import(registry, change) ? import : move_by_hand)(registry, change);
+        registry_lost_uses_settle(registry, change->unit);
     }
     return 0;
 }

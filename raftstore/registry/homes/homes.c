@@ -185,6 +185,7 @@ void registry_homes_clear(struct registry *registry)
 {
     while (registry_first_home(registry) != NULL)
         home_free(registry, take_out(registry, registry_first_home(registry)->unit));
+    name_map_done(&registry->lost_uses, NULL);
 }
 
 /* ---- changes that follow from other commands ---- */
@@ -414,6 +415,45 @@ void registry_homes_note_boot(struct registry *registry, const char *machine_id)
             home->stage = HOME_USED;
             registry_home_changed(registry, unit->name);
         }
+    }
+}
+
+/* The home on another machine that is known to have data of the unit, while 'own' is not; or NULL. If 'own'
+ * is used and newer, a user may have chosen it. */
+static const struct registry_home *find_proven(const struct registry *registry,
+                                               const struct registry_unit *unit,
+                                               const struct registry_home *own)
+{
+    const struct data_user user = {unit->name, unit->requirements, own->machine_id};
+
+    for (size_t i = 0; i < own->data.count && own->directories.count == 0; i++) {
+        const struct data_place place = registry_find_data(registry, &user, own->data.items[i]);
+
+        if (place.binds && !streq(place.home->machine_id, own->machine_id) &&
+            strlist_has(&place.home->directories, own->data.items[i]) &&
+            (own->stage == HOME_NEW || own->since < place.home->since))
+            return place.home;
+    }
+    return NULL;
+}
+
+void registry_homes_doubt_unproven(struct registry *registry, size_t first)
+{
+    if (registry->level < FEATURE_LEVEL_DOUBTED_HOMES || registry->homes == NULL)
+        return;
+    for (size_t i = first, count = registry->changes.units.count; i < count; i++) {
+        struct registry_home *home = find_in(registry->homes, registry->changes.units.items[i]);
+        const struct registry_unit *unit = home != NULL ? registry_unit(registry, home->unit) : NULL;
+        const struct registry_home *proven;
+
+        if (unit == NULL || unit->target[0] != '\0' || unit->desired == UNIT_STATE_INACTIVE ||
+            home->rival_id[0] != '\0' || registry_home_of(registry, unit) == NULL)
+            continue;
+        proven = find_proven(registry, unit, home);
+        if (proven == NULL)
+            continue;
+        registry_copy_id(home->rival_id, proven->machine_id);
+        registry_home_changed(registry, home->unit);
     }
 }
 

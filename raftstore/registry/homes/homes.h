@@ -37,7 +37,7 @@ struct registry_home {
     struct strlist data; /* The names of all data that the unit may have written there (data.h). */
     enum home_stage stage;
     uint64_t backup_version; /* It is from a backup of this version, and not verified yet; or 0. */
-    /* This machine has used the data since that backup; "": none has; 'machine_id': an unknown one has. */
+    /* This machine may have newer data, so a user must choose; "": none; 'machine_id': an unknown one. */
     char rival_id[MACHINE_ID_SIZE];
     char *left_by; /* Of a destroyed unit: its 'directory' (applications.h); NULL: it had none. */
     UT_hash_handle hh;

@@ -263,6 +263,7 @@ static void append_other_records(struct strbuf *to, struct filler *filler, char 
     append_record(to, fill(filler, &fleet__service_address__descriptor));
     append_record(to, move);
     append_record(to, notice);
+    append_record(to, fill(filler, &fleet__lost_use__descriptor));
 }
 
 static Fleet__SnapshotHeader *make_header(struct filler *filler)
@@ -286,7 +287,7 @@ static Fleet__SnapshotHeader *make_header(struct filler *filler)
     header->files = header->contents = header->units = header->machines = header->requests = 1;
     header->destroyed = header->join_tokens = header->removed = header->clients = header->credentials = 1;
     header->events = header->problems = header->homes = header->reboots = header->digests = header->moves = 1;
-    header->resolutions = header->addresses = header->notices = 1;
+    header->resolutions = header->addresses = header->notices = header->lost_uses = 1;
     return header;
 }
 

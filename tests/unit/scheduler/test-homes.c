@@ -15,6 +15,7 @@
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/move/mover.h"
 #include "raftstore/registry/homes/data.h"
+#include "raftstore/registry/homes/lost_uses.h"
 #include "tests/unit/support/rollout-world.h"
 #include "tests/unit/support/scheduler-world-parts.h"
 
@@ -656,6 +657,101 @@ static void test_a_unit_that_the_backup_lacks_does_not_start_empty(void **state)
     }
 }
 
+static void test_a_new_leader_knows_the_data_of_a_lost_machine(void **state)
+{
+    struct world w;
+
+    for (unsigned i = 0; i < 4; i++) {
+        const bool had_data = i % 2, is_in_backup = i < 2;
+        uint64_t backup;
+
+        three_machines(&w);
+        raise_level(&w);
+        if (is_in_backup)
+            user_submits(&w, DB, STICKY, LAUNCHED);
+        backup = restore_on_a(&w);
+        opens_session(&w, "a");
+        joins_with_use(&w, "b", backup + had_data);
+        loses_power(&w, "b");
+        leads(&w);
+        opens_session(&w, "a");
+        joins_with_use(&w, "c", 0);
+        advance(&w, 3 * TTL_MS);
+        if (!is_in_backup)
+            user_submits(&w, DB, STICKY, LAUNCHED);
+        assert_int_equal(is_assigned(&w, "a", DB), !had_data);
+        if (had_data) {
+            assert_reason(&w, DB, "and host-b has");
+            user_moves(&w, DB, "a");
+            assert_true(is_assigned(&w, "a", DB));
+        }
+        assert_int_equal(name_map_count(registry_lost_uses(w.registry)), 0);
+        world_done(&w);
+    }
+}
+
+static void test_a_machine_stores_few_uses_and_only_once(void **state)
+{
+    struct world w;
+    uint64_t backup;
+
+    three_machines(&w);
+    raise_level(&w);
+    backup = restore_on_a(&w);
+    joins_with_use(&w, "c", 0);
+    joins_with_use(&w, "c", backup + 1);
+    assert_int_equal(name_map_count(registry_lost_uses(w.registry)), 0);
+    for (unsigned i = 0; i < STORED_USES_MAX + 10; i++) {
+        _cleanup_(freep) char *name = xasprintf("db%u", i);
+        Fleet__DataUse *use = &(Fleet__DataUse){.name = name, .generation = backup + 1};
+
+        scheduler_take_data_uses(w.scheduler, machine_of(&w, "b")->id,
+                                 &(Fleet__SessionOpen){.data_uses = &use, .n_data_uses = 1});
+    }
+    advance(&w, 1000);
+    assert_int_equal(name_map_count(registry_lost_uses(w.registry)), STORED_USES_MAX);
+    world_done(&w);
+}
+
+/* DB has written its data on "a". PG names the same data, and has left a home on "b". Both are destroyed. */
+static void leave_two_homes(struct world *w, bool has_started)
+{
+    begin(w, STICKY);
+    user_submits(w, PG, STICKY "Conflicts=" DB "\n", LAUNCHED);
+    if (has_started)
+        all_report(w, "active");
+    advance(w, TTL_MS);
+    user_destroys(w, PG);
+    user_destroys(w, DB);
+    lets_go(w, "b", PG);
+    lets_go(w, "a", DB);
+}
+
+static void test_no_unit_returns_to_a_home_that_may_be_empty(void **state)
+{
+    struct world w;
+
+    for (unsigned has_started = 0; has_started < 2; has_started++) {
+        leave_two_homes(&w, has_started);
+        user_submits(&w, PG, STICKY, LAUNCHED);
+        assert_int_equal(is_assigned(&w, "b", PG), has_started);
+        if (!has_started) {
+            assert_reason(&w, PG, "may never have had the data, which another unit has written on host-a");
+            user_moves(&w, PG, "b");
+            user_destroys(&w, PG);
+            lets_go(&w, "b", PG);
+            user_submits(&w, PG, STICKY, LAUNCHED); /* The user's choice stays. */
+            assert_true(is_assigned(&w, "b", PG));
+        }
+        world_done(&w);
+
+        leave_two_homes(&w, has_started);
+        user_submits(&w, "third.service", STICKY, LAUNCHED);
+        assert_true(is_assigned(&w, has_started ? "b" : "a", "third.service"));
+        world_done(&w);
+    }
+}
+
 static void test_a_volume_in_the_arguments_outranks_start_first(void **state)
 {
     struct world w;
@@ -923,6 +1019,9 @@ int main(void)
         cmocka_unit_test(test_a_backup_of_an_older_level_is_verified),
         cmocka_unit_test(test_only_a_home_can_say_that_its_data_has_left),
         cmocka_unit_test(test_a_unit_that_the_backup_lacks_does_not_start_empty),
+        cmocka_unit_test(test_a_new_leader_knows_the_data_of_a_lost_machine),
+        cmocka_unit_test(test_a_machine_stores_few_uses_and_only_once),
+        cmocka_unit_test(test_no_unit_returns_to_a_home_that_may_be_empty),
         cmocka_unit_test(test_a_volume_in_the_arguments_outranks_start_first),
         cmocka_unit_test(test_a_group_meets_the_writer_of_new_data),
         cmocka_unit_test(test_a_search_does_not_visit_all_owners),
