@@ -194,6 +194,26 @@ bool mirror_is_prepared(const struct scheduler *scheduler, const struct mirror_r
     return true;
 }
 
+/* A unit would wait for a global unit in its MachineOf= of which the machine has prepared no revision. */
+static bool lacks_peer(const struct scheduler *scheduler, const struct registry_move *mirror, struct err *why)
+{
+    for (size_t i = 0; i < mirror->group.units.count; i++) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, mirror->group.units.items[i]);
+
+        for (size_t k = 0;
+             unit != NULL && unit->desired != UNIT_STATE_INACTIVE && k < unit->requirements->machine_of.count;
+             k++) {
+            const char *peer = unit->requirements->machine_of.items[k];
+            const struct scheduler_report *report = scheduler_report(scheduler, mirror->to, peer);
+
+            if (copy_result(report) == JOB_RESULT_ERROR && report->hash[0] == '\0')
+                return err_set(why, -EIO, "%s cannot prepare %s: %s",
+                               scheduler_hostname(scheduler, mirror->to), peer, report->error) < 0;
+        }
+    }
+    return false;
+}
+
 /* A failure stays on record while the machine tries again. */
 static void prepare(struct scheduler *scheduler, const struct registry_move *mirror, struct mirror_run *run)
 {
@@ -220,7 +240,7 @@ static void prepare(struct scheduler *scheduler, const struct registry_move *mir
     for (size_t i = 0; i < before.count; i++)
         if (!strlist_has(&run->prepared, before.items[i]))
             prepare_request_end(scheduler, prepare_request_find(scheduler, before.items[i], run->to));
-    if (mirror_is_prepared(scheduler, run)) {
+    if (!lacks_peer(scheduler, mirror, &run->unprepared) && mirror_is_prepared(scheduler, run)) {
         run->unprepared = (struct err){0};
         run->prepare_ms = 0;
     } else if (run->prepare_ms != 0 && scheduler->now_ms >= run->prepare_ms) {

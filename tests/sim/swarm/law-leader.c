@@ -65,7 +65,7 @@ static bool has_unprepared_mirror(const struct registry_unit *unit)
 {
     const struct registry_move *mirror = registry_mirror_of(sim_truth(), unit->name);
 
-    return mirror != NULL && sim_cannot_prepare(unit->requirements, sim_host_by_id(mirror->to));
+    return mirror != NULL && cannot_be_prepared(unit, sim_host_by_id(mirror->to));
 }
 
 /* The next round may end the problem mirror-behind of these units. */

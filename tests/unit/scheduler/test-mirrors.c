@@ -705,6 +705,18 @@ static void test_a_machine_that_has_failed_a_check_is_the_last_choice(void **sta
     assert_string_equal(records(), "mb");
 }
 
+static void test_a_mirror_leaves_a_machine_that_lacks_a_global_peer(void **state)
+{
+    begin(MANUAL);
+    user_submits(w, "agent.service", GLOBAL, LAUNCHED);
+    has_no_room(w, "b", "agent.service");
+    user_applies(w, DB, MANUAL "MachineOf=agent.service\n");
+    pass(40000);
+    assert_piece(problem(PROBLEM_MIRROR_BEHIND), "host-b cannot prepare agent.service");
+    pass(40000);
+    assert_string_equal(records(), "mc");
+}
+
 static void test_a_new_leader_keeps_the_problem_of_a_mirror(void **state)
 {
     uint64_t version;
@@ -801,6 +813,7 @@ int main(void)
         TEST(test_a_replaced_mirror_without_a_successor_is_kept),
         TEST(test_a_renamed_unit_continues_the_mirror_of_its_group),
         TEST(test_a_machine_that_has_failed_a_check_is_the_last_choice),
+        TEST(test_a_mirror_leaves_a_machine_that_lacks_a_global_peer),
         TEST(test_a_new_leader_keeps_the_problem_of_a_mirror),
         TEST(test_a_snapshot_has_mirrors_and_tied_leases),
         TEST(test_no_copy_from_before_a_restore_is_trusted),
