@@ -101,6 +101,8 @@ void deed_suspend(const struct sim_deed *deed)
         return;
     if (sim_fleetd_acts(host))
         host->froze_ms = sim.now_ms;
+    if (host->suspended_until_ms <= sim.now_ms)
+        host->suspended_ms = sim.now_ms;
     host->suspended_until_ms = sim.now_ms + deed->ms;
 }
 

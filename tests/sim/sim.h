@@ -82,6 +82,7 @@ struct sim_host {
     char boot_id[33];            /* The id of its present boot. */
     uint64_t froze_ms;           /* When fleetd, or the host, last stood still. */
     uint64_t frozen_until_ms;    /* fleetd stands still until then. */
+    uint64_t suspended_ms;       /* When the whole host last began to stand still. */
     uint64_t suspended_until_ms; /* The whole host stands still until then. */
     uint64_t clock_base_ms;      /* Where its monotonic clock began: no two hosts have the same. */
     uint64_t clock_rate;         /* What its clock counts in 1000 true milliseconds. */

@@ -82,7 +82,7 @@ void swarm_mirrors_changed(const struct sim_host *host, const struct sim_unit *u
     (void)snprintf(writer->unit, sizeof writer->unit, "%s", unit->name);
     if (!host->powered) {
         if (host->suspended_until_ms > sim.now_ms) /* It has written nothing while it stood still. */
-            writer->ended_ms = host->froze_ms;
+            writer->ended_ms = host->suspended_ms;
         ledger.off_ms[host->index] = sim.now_ms;
         ledger.off_term[host->index] = sim_leader_term();
     }
