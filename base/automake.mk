@@ -27,6 +27,7 @@ base_libbase_a_SOURCES = \
 	base/pattern.c base/pattern.h \
 	base/podman_generator.c base/podman_generator.h \
 	base/size.c base/size.h \
+	base/shared_texts.c base/shared_texts.h \
 	base/str.c base/str.h \
 	base/times.c base/times.h \
 	base/utf8.c base/utf8.h

@@ -99,10 +99,11 @@ static void split_block(struct ordered *set, size_t index)
 {
     struct ordered_block *full = &set->blocks[index];
     const size_t half = BLOCK_MAX / 2;
+    union ordered_item *upper = xmemdup(full->items + half, half * sizeof *full->items);
 
-    full->count = half;
-    insert_block(set, index + 1,
-                 (struct ordered_block){xmemdup(full->items + half, half * sizeof *full->items), half, half});
+    full->count = full->capacity = half;
+    full->items = xrealloc(full->items, half * sizeof *full->items);
+    insert_block(set, index + 1, (struct ordered_block){upper, half, half});
 }
 
 bool ordered_add(struct ordered *set, ordered_compare *compare, const void *key, union ordered_item item)

@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/shared_texts.h"
 
 /* A field that has the same name and type in the message and in the stored report. */
 struct field {
@@ -60,10 +62,10 @@ void report_done(struct scheduler_report *report)
 {
     const struct report_details *details = report->details;
 
-    free(report->load_state);
+    shared_texts_release(report->load_state);
     if (details == NULL || details == &no_details)
         return;
-    free(details->preparing);
+    shared_texts_release(details->preparing);
     free(details->ports.items);
     free(details->surge_hash);
     free(details->surge_ports.items);
@@ -166,25 +168,22 @@ bool report_equals(const struct scheduler_report *report, const Fleet__UnitRepor
     return fields_equal(report, numbers, texts, message) && details_equal(report->details, message);
 }
 
-/* A leader keeps a report for each unit, and most texts are short. So they share one allocation. */
+/* A leader keeps a report for each unit, and most reports have the same texts. */
 static void keep_fields(void *kept, const struct field *number_fields, const struct field *text_fields,
                         const Fleet__UnitReport *message)
 {
-    size_t total = 0;
-    char *at;
+    const char *copies[ARRAY_SIZE(texts) + ARRAY_SIZE(detail_texts)];
+    size_t sizes[ARRAY_SIZE(copies)] = {0}, count = 0;
 
     for (const struct field *f = number_fields; f->size > 0; f++)
         memcpy((char *)kept + f->kept, (const char *)message + f->reported, f->size);
-    for (const struct field *f = text_fields; f->size > 0; f++)
-        total += strnlen(text_at(message, f->reported), f->size) + 1;
-    at = xmalloc(total);
     for (const struct field *f = text_fields; f->size > 0; f++) {
-        const char *text = text_at(message, f->reported);
-
-        *(char **)((char *)kept + f->kept) = at;
-        at = mempcpy(at, text, strnlen(text, f->size));
-        *at++ = '\0';
+        copies[count] = text_at(message, f->reported);
+        sizes[count++] = f->size;
     }
+    shared_texts_make(copies, sizes, count);
+    for (size_t i = 0; i < count; i++)
+        *(char **)((char *)kept + text_fields[i].kept) = (char *)copies[i];
 }
 
 static struct report_details *details_new(const Fleet__UnitReport *message)

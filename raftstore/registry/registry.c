@@ -103,9 +103,11 @@ static int apply_set_level(struct registry *registry, const Fleet__SetLevel *com
     if (registry->level > before)
         registry_note(registry, EVENT_CLUSTER_UPGRADED, "", "", "to feature level %u", registry->level);
     /* Nothing has recorded why units are without a machine, and an upgrade must not fail their rollouts. */
-    for (struct registry_unit *unit = registry->units; unit != NULL && !had_copies; unit = unit->hh.next) {
-        registry_unit_open(registry, unit);
-        registry_unit_excuse(registry, unit);
+    for (struct registry_unit *unit = registry->units;
+         unit != NULL && (!had_copies || registry->level > before); unit = unit->hh.next) {
+        registry_unit_open(registry, unit); /* Its record depends on the level. */
+        if (!had_copies)
+            registry_unit_excuse(registry, unit);
     }
     registry->changes.machines = true;
     return 0;

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/shared_texts.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
 #include "units/name.h"
@@ -197,10 +198,12 @@ void registry_update_copies(struct registry *registry, struct registry_unit *uni
 static void copy_texts(struct registry_revision *to, const char *user, const char *message,
                        const char *reason)
 {
-    to->user = xmalloc(strlen(user) + strlen(message) + strlen(reason) + 3);
-    to->message = stpcpy(to->user, user) + 1;
-    to->reason = stpcpy(to->message, message) + 1;
-    memcpy(to->reason, reason, strlen(reason) + 1);
+    const char *texts[] = {user, message, reason};
+
+    shared_texts_make(texts, NULL, ARRAY_SIZE(texts));
+    to->user = (char *)texts[0];
+    to->message = (char *)texts[1];
+    to->reason = (char *)texts[2];
 }
 
 void registry_revision_set_reason(struct registry_revision *revision, const char *reason)
@@ -208,13 +211,13 @@ void registry_revision_set_reason(struct registry_revision *revision, const char
     char *old_texts = revision->user;
 
     copy_texts(revision, revision->user, revision->message, reason);
-    free(old_texts);
+    shared_texts_release(old_texts);
 }
 
 static void revision_done(struct registry *registry, struct registry_revision *revision)
 {
     registry_content_put(registry, revision->content);
-    free(revision->user);
+    shared_texts_release(revision->user);
     strlist_done(&revision->failed);
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/name_index.h"
+#include "base/shared_texts.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
@@ -56,7 +57,7 @@ struct registry_unit *registry_unit_add(struct registry *registry, const char *n
     struct registry_unit *unit = NEW_NAMED(struct registry_unit, name, name);
 
     unit->content = content;
-    unit->reason = xstrdup("");
+    shared_text_set(&unit->reason, "");
     unit_read_content(registry, unit);
     unit->stop_ms = unit->requirements->stop_ms;
     NAME_LIST_APPEND(registry->units, &registry->units_by_name, unit, name);
@@ -84,7 +85,7 @@ void registry_unit_remove(struct registry *registry, struct registry_unit *unit)
     registry_copies_clear(registry, unit);
     free(unit->replicas.numbers);
     registry_runs_done(&unit->runs);
-    free(unit->reason);
+    shared_texts_release(unit->reason);
     free(unit->timer);
     free(unit->timer_rules);
     free(unit->directory);
@@ -244,7 +245,7 @@ static void unit_set_target(struct registry *registry, struct registry_unit *uni
     if (there != NULL)
         registry_copy_remove(registry, there);
     unit->excused = false;
-    registry_set_string(&unit->reason, reason);
+    shared_text_set(&unit->reason, reason);
 }
 
 void registry_unit_unplace(struct registry *registry, struct registry_unit *unit)
@@ -473,7 +474,7 @@ static void place_unit(struct registry *registry, struct registry_unit *unit,
             unit_set_leased(unit);
         if (placement->again) {
             unit->generation = registry->version;
-            registry_set_string(&unit->reason, placement->reason);
+            shared_text_set(&unit->reason, placement->reason);
         }
         return;
     }

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/shared_texts.h"
 #include "raftstore/registry/state.h"
 #include "units/name.h"
 
@@ -16,7 +17,7 @@ static void leave_machine(struct registry *registry, const struct registry_unit 
 
     registry_unit_unplace(registry, unit);
     registry_unit_excuse(registry, unit);
-    registry_set_string(&unit->reason, reason);
+    shared_text_set(&unit->reason, reason);
     registry_unit_touch(registry, unit);
 }
 

@@ -6,8 +6,11 @@
 #include <errno.h>
 #include <utlist.h>
 
+#include "base/shared_texts.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
+
+#define SHORT_RECORDS_LEVEL 13u /* The feature level from which a record leaves out the usual copy. */
 
 /* A restored unit must own its texts, so they cannot be in this list. */
 #define UNIT_FIELDS(F)                                                                       \
@@ -47,6 +50,15 @@ static void fill_timer(const struct registry_timer *timer, Fleet__TimerRun *mess
     fleet__timer_run__init(message);
     COPY_FIELDS(TIMER_FIELDS, message, timer);
     *field = timer->triggered_wall_ms != 0 ? message : NULL;
+}
+
+/* Whether a restore makes the unit's copies from its other fields, by registry_update_copies(). */
+static bool has_only_usual_copy(const struct registry_unit *unit)
+{
+    const struct registry_copy *copy = registry_first_copy(unit);
+
+    return unit->copies.count == 1 && !unit->requirements->global && unit->target[0] != '\0' &&
+           copy->role == COPY_CURRENT && streq(copy->machine_id, unit->target) && copy->port_count == 0;
 }
 
 /* The numbers of the roles are the same in both enums. */
@@ -105,10 +117,10 @@ static uint8_t *pack_unit(const struct registry *registry, const struct registry
     message.hash = (char *)unit->content->hash;
     message.desired = registry_desired_of(unit->desired);
     message.target = (char *)unit->target;
-    if (registry->level >= FEATURE_LEVEL_COPIES)
-        fill_copies(unit, &message);
-    else
+    if (registry->level < FEATURE_LEVEL_COPIES)
         fill_old_copies(unit, &message);
+    else if (registry->level < SHORT_RECORDS_LEVEL || !has_only_usual_copy(unit))
+        fill_copies(unit, &message);
     message.anywhere = unit->was_global;
     message.reason = unit->reason;
     if (unit->directory != NULL)
@@ -272,7 +284,7 @@ int registry_restore_unit(struct registry *registry, const Fleet__SnapshotRecord
     unit->replicas.file = message->file_replicas;
     for (size_t i = 0; i < message->n_replica_numbers; i++)
         registry_replicas_add_number(&unit->replicas, message->replica_numbers[i]);
-    registry_set_string(&unit->reason, message->reason);
+    shared_text_set(&unit->reason, message->reason);
     if (message->directory[0] != '\0')
         registry_set_string(&unit->directory, message->directory);
     for (size_t i = 0; i < message->n_revisions && r == 0; i++)

@@ -24,6 +24,7 @@
 #include "base/log.h"
 #include "base/name_index.h"
 #include "base/origin.h"
+#include "base/shared_texts.h"
 #include "base/str.h"
 #include "base/times.h"
 #include "base/utf8.h"
@@ -469,6 +470,32 @@ static void test_similar_names_get_different_buckets(void **state)
         }
 }
 
+/* There are more texts than slots, so unequal ones meet in a slot. */
+static void test_only_equal_texts_are_shared(void **state)
+{
+    const char *a[] = {"ab", "", "cut"}, *b[] = {"ab", "", "cup"}, *swapped[] = {"cu", "", "ab"};
+    static char *copies[10000];
+    char text[16];
+
+    shared_texts_make(a, (size_t[]){9, 9, 2}, 3);
+    shared_texts_make(b, (size_t[]){9, 9, 2}, 3);
+    shared_texts_make(swapped, NULL, 3);
+    assert_ptr_equal(a[0], b[0]);
+    shared_texts_release(a[0]);
+    for (unsigned i = 0; i < 2 * ARRAY_SIZE(copies); i++) {
+        snprintf(text, sizeof text, "%u", i);
+        shared_text_set(&copies[i % ARRAY_SIZE(copies)], text);
+    }
+    for (unsigned i = 0; i < ARRAY_SIZE(copies); i++) {
+        assert_int_equal(strtoul(copies[i], NULL, 10), ARRAY_SIZE(copies) + i);
+        shared_texts_release(copies[i]);
+    }
+    assert_string_equal(b[2], "cu");
+    assert_string_equal(swapped[2], "ab");
+    shared_texts_release(b[0]);
+    shared_texts_release(swapped[0]);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -488,6 +515,7 @@ int main(void)
         cmocka_unit_test(test_an_index_grows_without_reading_its_names),
         cmocka_unit_test(test_an_index_equals_an_array),
         cmocka_unit_test(test_similar_names_get_different_buckets),
+        cmocka_unit_test(test_only_equal_texts_are_shared),
         cmocka_unit_test(test_file_replace),
         cmocka_unit_test(test_origin),
         cmocka_unit_test(test_origin_of_crowd),

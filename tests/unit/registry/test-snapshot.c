@@ -106,7 +106,7 @@ static void test_samples_are_written_as_before(void **state)
         {"store-11", "688125fb6c93702d0757b1c0649381d3"},
         {"store-11-data", "1b5d44a2ad09a551743649935970820c"},
         {"store-12", "ec918958e7706fe71a85059318c7e954"},
-        {"store-13", "1ea7e9f0dcbd8b65d580f09854b86405"},
+        {"store-13", "6803a42f68298d28a8e3388c013b6b13"},
     };
     size_t changed = 0;
 
