@@ -19,7 +19,7 @@ struct place {
     uint32_t origin;              /* The machine in the facts, if it exists and is not lost, or NONE. */
     uint32_t order;               /* The number of the placement. */
     uint32_t share;               /* What was reserved there with it, in percent, if the unit 'weighs'. */
-    size_t load;                  /* The machine's load before the placement. */
+    uint32_t load;                /* The machine's load before the placement. */
     unsigned tries;               /* How often this plan has placed it. */
     bool attached;                /* Its facts count in the state (update.h). */
     bool moved;                   /* It is in the planner's list of that name. */
@@ -46,6 +46,10 @@ struct room {              /* What is on a machine. */
     size_t global_count;
     struct id_list held;       /* The global units that apply with a held back copy. */
     bool unsettled, regrouped; /* It is in the planner's list of that name. */
+    /* New facts take a global unit off all machines, and mostly put it back. So a regrouped machine has the
+     * unit's earlier place. NONE: more than one unit has changed there, or the machine itself has. */
+    uint32_t regrouped_by;
+    bool did_fit, did_apply;
 };
 
 struct reserved {                /* What all units on a machine have reserved. */

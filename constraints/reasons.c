@@ -441,7 +441,7 @@ char *reasons_placed(const struct planner *p, uint32_t id)
     const struct place *place = &p->places[id];
     const uint32_t service = p->cluster.units[id].service;
     _cleanup_(freep) char *how = NULL,
-                          *load = xasprintf("%zu other unit%s", place->load, place->load == 1 ? "" : "s");
+                          *load = xasprintf("%u other unit%s", place->load, place->load == 1 ? "" : "s");
 
     if (p->cluster.units[id].ties->peer_names.count > 0)
         how = xasprintf("with %s", p->cluster.units[id].ties->peer_names.items[0]);

@@ -243,12 +243,16 @@ static void set_global(struct planner *p, uint32_t id, uint32_t machine, bool fi
         p->waiting.events |= WAKE_ROOM | WAKE_RIVALS;
     if (p->cluster.units[id].ties->followers.count > 0)
         p->waiting.events |= WAKE_ALL;
+    if (!room->regrouped) {
+        id_list_add(&p->regrouped, machine);
+        room->did_fit = place->fits;
+        room->did_apply = place->applies;
+    }
+    room->regrouped_by = !room->regrouped || room->regrouped_by == id ? id : NONE;
+    room->regrouped = true;
     place->fits = fits;
     place->applies = applies;
     p->version++;
-    if (!room->regrouped)
-        id_list_add(&p->regrouped, machine);
-    room->regrouped = true;
 }
 
 void settle_withdraw_global(struct planner *p, uint32_t unit, uint32_t machine)

@@ -349,6 +349,7 @@ static void vacate(struct planner *p, uint32_t machine)
     for (size_t i = 0; i < globals->count; i++)
         if (p->places[globals->items[i]].globals != NULL)
             settle_withdraw_global(p, globals->items[i], machine);
+    p->rooms[machine].regrouped_by = NONE;
     planner_unsettle(p, machine);
     p->homes_changed = true;
 }

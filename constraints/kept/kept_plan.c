@@ -149,6 +149,16 @@ void kept_plan_continue(struct kept_plan *kept)
         kept->next_work *= 2;
 }
 
+static bool is_grouped_as_before(const struct planner *p, uint32_t machine)
+{
+    const struct room *room = &p->rooms[machine];
+    const uint32_t unit = room->regrouped_by;
+
+    return unit != NONE && p->places[unit].globals != NULL &&
+           planner_global(p, unit, machine)->fits == room->did_fit &&
+           planner_global(p, unit, machine)->applies == room->did_apply;
+}
+
 void kept_plan_take_regrouped(struct kept_plan *kept, struct strlist *ret)
 {
     struct planner *p = kept->plan.planner;
@@ -157,7 +167,7 @@ void kept_plan_take_regrouped(struct kept_plan *kept, struct strlist *ret)
         const uint32_t machine = p->regrouped.items[--p->regrouped.count];
 
         p->rooms[machine].regrouped = false;
-        if (machine < p->cluster.machine_count)
+        if (machine < p->cluster.machine_count && !is_grouped_as_before(p, machine))
             strlist_add(ret, p->cluster.machines[machine]->id);
     }
 }

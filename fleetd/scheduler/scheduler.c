@@ -20,6 +20,8 @@
 #include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/reboots/watches.h"
+#include "fleetd/scheduler/rollouts/agenda.h"
+#include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/state.h"
 #include "fleetd/scheduler/templates.h"
 #include "fleetd/scheduler/turn.h"
@@ -268,9 +270,21 @@ static void machines_changed(struct scheduler *scheduler, const struct registry_
         scheduler_detect_given_up(scheduler, out);
 }
 
-static void unit_changed(struct scheduler *scheduler, const char *name)
+/* A step of a global unit's rollout. The rollout must not count an instance on a late host as healthy. */
+static void mark_step(struct scheduler *scheduler, const char *name, const struct host_list *reached)
+{
+    HOST_FOREACH (host, reached) /* A global timer may wait for the unit. */
+        scheduler_mark_globals(scheduler, host);
+    for (struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
+        if (scheduler_host_is_late(scheduler, host))
+            scheduler_mark_on(scheduler, name, host);
+}
+
+static void unit_changed(struct scheduler *scheduler, const struct registry_changes *changes,
+                         const char *name)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+    _cleanup_(host_list_done) struct host_list hosts = agenda_reached_hosts(scheduler, changes, unit);
     struct host *target =
         unit != NULL && unit->target[0] != '\0' ? host_find(scheduler->hosts, unit->target) : NULL;
 
@@ -278,6 +292,10 @@ static void unit_changed(struct scheduler *scheduler, const char *name)
         scheduler_want_review(scheduler);
     if (target != NULL) /* A command that was under way may give a unit to a drained machine. */
         scheduler_index_drained(scheduler, target);
+    if (hosts.count > 0) {
+        mark_step(scheduler, name, &hosts);
+        return;
+    }
     service_index_unit(scheduler, name);
     scheduler_mark(scheduler, name);
 }
@@ -305,7 +323,8 @@ void scheduler_registry_changed(struct scheduler *scheduler, const struct regist
     scheduler_note_addresses(scheduler, &changes->services);
 
     for (size_t i = 0; i < changes->units.count; i++)
-        unit_changed(scheduler, changes->units.items[i]);
+        unit_changed(scheduler, changes, changes->units.items[i]);
+    scheduler->rollouts->marked_version = registry_version(scheduler->registry);
     for (size_t i = 0; i < changes->credential_users.count; i++)
         scheduler_mark(scheduler, changes->credential_users.items[i])->environment = true;
     if (changes->credential_users.count > 0)

@@ -42,10 +42,12 @@ static void outdate_index(struct scheduler *scheduler, enum registry_index index
 
 /* Other units depend on the end of a job, on that of all replicas of a job, and on their template's rollout.
  */
-static void note_unit(struct scheduler *scheduler, const char *name)
+static void note_unit(struct scheduler *scheduler, const struct registry_changes *changes, const char *name)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name), *instance;
-    const struct host_list *holders = host_index_holders(&scheduler->index, name);
+    _cleanup_(host_list_done) struct host_list reached = agenda_reached_hosts(scheduler, changes, unit);
+    const struct host_list *holders =
+        reached.count > 0 ? &reached : host_index_holders(&scheduler->index, name);
     const struct plan_unit *before = kept_plan_unit(scheduler->planning.kept, name);
     _cleanup_(freep) char *template = NULL;
 
@@ -89,7 +91,7 @@ void scheduler_note_changes(struct scheduler *scheduler, const struct registry_c
         scheduler_drop_plan(scheduler);
     for (size_t i = scheduler->planning.seen_units;
          i < changes->units.count && scheduler->planning.kept != NULL; i++)
-        note_unit(scheduler, changes->units.items[i]);
+        note_unit(scheduler, changes, changes->units.items[i]);
     for (size_t i = scheduler->planning.seen_machines;
          i < changes->machine_ids.count && scheduler->planning.kept != NULL; i++)
         note_machine(scheduler, changes->machine_ids.items[i]);

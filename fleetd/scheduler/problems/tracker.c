@@ -20,6 +20,7 @@
  * queues. */
 static const struct budget_rate examination_rate = {.burst = 20000, .refill_ms = 250};
 #define BACKLOG_UNITS    1000u /* See would_waste_plan(). */
+#define MACHINES_FEW     200u  /* See gathers_reports(). */
 #define EXAMINATION_COST 20u
 #define BATCH_COST       10000u /* After a pause, examinations continue when this much is available. */
 
@@ -240,6 +241,13 @@ static bool awaits_report(const struct scheduler *scheduler, const char *name)
            host_report(host, name) == NULL;
 }
 
+/* Each machine's report marks a global unit, and each examination looks at all machines. */
+static bool gathers_reports(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    return unit != NULL && unit->requirements->global &&
+           registry_machine_count(scheduler->registry) > MACHINES_FEW;
+}
+
 static void note_unit(struct scheduler *scheduler, const char *name)
 {
     struct problems *problems = scheduler->problems;
@@ -283,7 +291,11 @@ void scheduler_review_problems(struct scheduler *scheduler, struct effects *out)
     spare_room_review(scheduler);
     conflicts_review(scheduler);
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
-        note_unit(scheduler, mark->unit);
+        if (gathers_reports(scheduler, mark->found))
+            subject_enqueue(problems, subject_get(problems, SUBJECT_UNIT, mark->unit), QUEUE_SOON,
+                            scheduler->now_ms);
+        else
+            note_unit(scheduler, mark->unit);
     while ((subject = subject_next_due(problems)) != NULL && subject->due_ms <= scheduler->now_ms &&
            budget_ready_ms(&problems->budget, examination_rate, 1) <= scheduler->now_ms)
         budget_charge(&problems->budget, examination_rate, (uint32_t)examine_or_postpone(scheduler, subject),

@@ -44,6 +44,29 @@ bool agenda_may_postpone(const struct scheduler *scheduler, const struct registr
 
 /* ---- marks ---- */
 
+/* A step names its unit once, and gives its copies the registry's version. */
+struct host_list agenda_reached_hosts(const struct scheduler *scheduler,
+                                      const struct registry_changes *changes,
+                                      const struct registry_unit *unit)
+{
+    const bool is_rolling = unit != NULL && registry_is_held_back(unit, "");
+    struct host_list hosts = {0};
+    size_t mentions = 0;
+
+    for (size_t i = 0; is_rolling && i < changes->units.count; i++)
+        mentions += streq(changes->units.items[i], unit->name);
+    for (const struct registry_copy *copy = mentions == 1 ? registry_first_copy(unit) : NULL; copy != NULL;
+         copy = registry_next_copy(copy)) {
+        const bool is_new = copy->role == COPY_CURRENT && copy->generation > scheduler->first_version &&
+                            copy->generation > scheduler->rollouts->marked_version;
+        struct host *host = is_new ? host_find(scheduler->hosts, copy->machine_id) : NULL;
+
+        if (host != NULL)
+            host_list_add(&hosts, host);
+    }
+    return hosts;
+}
+
 static void read_mark_of_global(struct scheduler *scheduler, const struct mark *mark,
                                 struct rollout_view *view)
 {

@@ -17,6 +17,12 @@ uint64_t agenda_deadline_ms(const struct scheduler *scheduler);
 
 struct rollout_view *agenda_find_view(const struct scheduler *scheduler, const char *unit);
 
+/* If the only change of a global unit is a step of its rollout, returns the hosts that the step has reached.
+ * Otherwise the list is empty. 'unit' may be NULL. The caller owns the list. */
+struct host_list agenda_reached_hosts(const struct scheduler *scheduler,
+                                      const struct registry_changes *changes,
+                                      const struct registry_unit *unit);
+
 #define AGENDA_INSTANCES_AT_ONCE 2000u
 
 /* Whether the first review of the unit's rollout may wait: it is large, and has changed no instance yet. */

@@ -57,6 +57,7 @@ void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *w
     scheduler_outdate(scheduler, watch->key);
     DL_DELETE(watch->view->watches, watch);
     free(watch->why);
+    free((char *)watch->reviewed.name);
     name_map_remove(&scheduler->rollouts->watches, watch);
 }
 

@@ -3,6 +3,7 @@
 
 #include "fleetd/scheduler/rollouts/instances.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <utlist.h>
 
@@ -133,36 +134,71 @@ static void add_unit(struct review *r, const struct registry_unit *unit)
         leave_for_later(r, added);
 }
 
-/* A global unit is updated machine by machine. A copy on a machine to which the new revision does not apply
- * runs until the rollout is done. */
-static void add_machines(struct review *r)
+/* Returns the machine's watch; NULL: the machine is no instance. A copy on a machine to which the new
+ * revision does not apply runs until the rollout is done. */
+static struct instance_watch *review_machine(struct review *r, const struct host *host)
 {
     const struct registry_revision *before = registry_revision_before(r->unit);
+    const struct scheduler_report *report = host_report(host, r->unit->name);
+    const bool held = scheduler_holds_back(host, r->unit);
+    const struct instance instance = {
+        .unit = r->unit,
+        .host = host,
+        .generation = scheduler_generation_on(host, r->unit),
+        .outdated = held,
+        .had_it = !held && registry_is_held_back(r->unit, host->id),
+    };
+    struct instance_watch *watch;
+
+    if (host->removed || host->state == MACHINE_LOST ||
+        !plan_global_fits(scheduler_plan(r->scheduler), r->unit->name, host->id))
+        return NULL;
+    watch = observe(r, &instance, host->id, r->view->all_stale);
+    free((char *)watch->reviewed.name);
+    watch->reviewed = (struct rollout_instance){
+        .name = xstrdup(scheduler_hostname(r->scheduler, host->id)),
+        .target = strrchr(watch->key, ' ') + 1,
+        .retried = !held && wants_another_try(r, watch, instance.generation),
+        .foreign = held && before != NULL && report != NULL && !streq(report->hash, before->content->hash),
+        .state = watch->state,
+        .why = watch->why,
+    };
+    watch->reviewed.outdated = held || watch->reviewed.retried;
+    return watch;
+}
+
+/* For tests: a machine that was not marked has not changed. */
+static void check_unchanged(struct review *r, const struct host *host, struct instance_watch *watch)
+{
+    const struct rollout_instance kept = watch->reviewed, *found = &watch->reviewed;
+    const struct instance_watch *again = review_machine(r, host);
+
+    assert(again == watch && found->state == kept.state && found->outdated == kept.outdated &&
+           found->retried == kept.retried && found->foreign == kept.foreign);
+}
+
+/* A global unit is updated machine by machine. The watches mostly have the order of the hosts, so a machine
+ * that was not marked needs no lookup. */
+static void add_machines(struct review *r)
+{
+    const struct registry_changes *unmarked = registry_changes_peek(r->scheduler->registry);
+    const bool reviews_all = r->view->all_stale || unmarked->machines || unmarked->units.count > 0;
+    struct instance_watch *next = r->view->watches;
 
     for (const struct host *host = r->scheduler->hosts; host != NULL; host = host->hh.next) {
-        const struct scheduler_report *report = host_report(host, r->unit->name);
-        const bool held = scheduler_holds_back(host, r->unit);
-        const struct instance instance = {
-            .unit = r->unit,
-            .host = host,
-            .generation = scheduler_generation_on(host, r->unit),
-            .outdated = held,
-            .had_it = !held && registry_is_held_back(r->unit, host->id),
-        };
-        const struct instance_watch *watch;
-        struct rollout_instance *added;
+        struct instance_watch *watch = next;
 
-        if (host->removed || host->state == MACHINE_LOST ||
-            !plan_global_fits(scheduler_plan(r->scheduler), r->unit->name, host->id))
+        if (reviews_all || watch == NULL || watch->stale || r->scheduler->now_ms >= watch->due_ms ||
+            !streq(watch->reviewed.target ?: "", host->id))
+            watch = review_machine(r, host);
+        else if (scheduler_checks_plans())
+            check_unchanged(r, host, watch);
+        if (watch == NULL)
             continue;
-        watch = observe(r, &instance, host->id, r->view->all_stale);
-        added = add_instance(r, watch);
-        added->name = scheduler_hostname(r->scheduler, host->id);
-        added->target = host->id;
-        added->retried = !held && wants_another_try(r, watch, instance.generation);
-        added->outdated = held || added->retried;
-        added->foreign =
-            held && before != NULL && report != NULL && !streq(report->hash, before->content->hash);
+        watch->wanted = true;
+        review_again_at(r, watch->due_ms);
+        *add_instance(r, watch) = watch->reviewed;
+        next = watch->next;
     }
 }
 

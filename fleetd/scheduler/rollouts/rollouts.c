@@ -90,8 +90,10 @@ void scheduler_init_rollouts(struct scheduler *scheduler)
 
 void scheduler_forget_rollouts(struct scheduler *scheduler)
 {
-    NAME_MAP_FOREACH (struct instance_watch, watch, &scheduler->rollouts->watches)
+    NAME_MAP_FOREACH (struct instance_watch, watch, &scheduler->rollouts->watches) {
         free(watch->why);
+        free((char *)watch->reviewed.name);
+    }
     name_map_done(&scheduler->rollouts->watches, NULL);
     NAME_MAP_FOREACH (struct rollout_view, view, &scheduler->rollouts->views)
         free(view->waits_for);

@@ -34,11 +34,14 @@ struct instance_watch {
     uint64_t run;        /* Its start; 0: unknown. */
     uint64_t up_ms;      /* It is up since then; 0: it is not. */
     unsigned attempts;   /* Further starts and machines. */
+    /* Of a global unit: what the last review has found. The watch owns the name. NULL: it has had none. */
+    struct rollout_instance reviewed;
 };
 
 struct rollouts {
     struct name_map views;   /* One for each rollout, by unit name (rollouts.h). */
     struct name_map watches; /* The instances of all rollouts, by key. */
+    uint64_t marked_version; /* Of the registry, when its changes were last marked. */
 
     /* Which rollouts are reviewed when (agenda.h). The sets have the names of their units. */
     struct timetable agenda; /* The next review of each view. */
