@@ -465,6 +465,8 @@ void sim_law_restored(struct registry *registry)
     memset(digests, 0, digest_capacity * sizeof *digests);
     for (struct history *history = sim_first_history(); history != NULL; history = history->hh.next) {
         history->done_launch = history->success_launch = history->begun_launch = 0;
+        if (registry_is_lost_version(registry, history->rolled))
+            history->rolled = 0;
         note_version(history->unit);
     }
     for (unsigned i = 0; i < sim.host_count; i++)
