@@ -297,6 +297,7 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
     const struct apply_files *files = &request->files;
     _cleanup_(freep) const struct local_file **units = xcalloc(files->count, sizeof(struct local_file *));
     _cleanup_(json_decrefp) json_t *pruned = json_array();
+    struct files_to_send sent = {.ctl = ctl, .units = units, .count = files->count};
     int r = check_aliases(files, ctl, err);
 
     for (size_t i = 0; i < files->count; i++)
@@ -306,11 +307,13 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
         r = try_first(request, ctl, missing_needs_exist(files) || files_are_large(units, files->count),
                       pruned, err);
     if (r == 0)
-        r = files_upload(ctl, units, files->count, dry_run, err);
+        r = files_upload(&sent, dry_run, err);
     if (r < 0)
         return r;
     request->change.dry_run = request->change.previews = dry_run;
+    request->change.files = &sent;
     r = change_send(ctl->api, &request->change, err);
+    request->change.files = NULL;
     apply_request_print_warnings(request, request->change.replies);
     warn_of_single_files(request);
     /* A new leader that responds for the lost one does not know what the request has pruned. */

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/str.h"
+#include "fleetctl/files/upload.h"
 #include "fleetctl/output/output.h"
 #include "protocol/api_reasons.h"
 #include "units/name.h"
@@ -64,6 +65,26 @@ static bool may_be_large(const json_t *chunk)
     return templates > TEMPLATES_FEW;
 }
 
+/* Another client may destroy the last unit with a file that these units have, too, and the cluster then drops
+ * that file. The refusal has no "reason", and a third client may have sent the file again since. So the first
+ * refusal is always tried again, and a later one only if files were missing. */
+static int post_body(struct ctl_api *api, const json_t *body, struct files_to_send *files, json_t **ret,
+                     struct err *err)
+{
+    for (unsigned retries = 0;; retries++) {
+        int r = ctl_api_call(api, "POST", "units", body, 0, ret, err);
+
+        if (r != -EINVAL || ctl_api_reason(api)[0] != '\0' || files == NULL || !files->exist ||
+            (retries > 0 && !files->were_missing) || retries == CONFLICT_RETRIES)
+            return r;
+        if (err != NULL)
+            *err = (struct err){0};
+        r = files_upload(files, false, err);
+        if (r < 0)
+            return r;
+    }
+}
+
 static int post(struct sending *s, json_t *chunk, enum post_mode mode, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *body = json_object(), *reply = NULL;
@@ -79,7 +100,7 @@ static int post(struct sending *s, json_t *chunk, enum post_mode mode, struct er
         json_object_set_new(body, "divisible", json_true());
     if (mode == POST_DRY && !c->previews && may_be_large(chunk))
         json_object_set_new(body, "noPreview", json_true());
-    r = ctl_api_call(s->api, "POST", "units", body, 0, &reply, err);
+    r = post_body(s->api, body, mode == POST_DRY ? NULL : c->files, &reply, err);
     if (r < 0 || (mode == POST_DRY) != c->dry_run)
         return r;
     json_array_extend(c->replies, json_object_get(reply, "units"));
@@ -192,8 +213,14 @@ void change_warn_of_others(const json_t *replies)
 
 int change_post(struct ctl_api *api, const json_t *units, json_t *generations, struct err *err)
 {
+    return change_post_with_files(api, units, NULL, generations, err);
+}
+
+int change_post_with_files(struct ctl_api *api, const json_t *units, struct files_to_send *files,
+                           json_t *generations, struct err *err)
+{
     _cleanup_(json_decrefp) json_t *replies = json_array();
-    struct change_request c = {.units = units, .replies = replies};
+    struct change_request c = {.units = units, .replies = replies, .files = files};
     const int r = change_send(api, &c, err);
 
     change_warn_of_others(replies);

@@ -14,6 +14,8 @@
 #define CHANGE_UNITS_MAX 1000         /* For one request. */
 #define CHANGE_BYTES_MAX (900 * 1024) /* For the text of one request. */
 
+struct files_to_send;
+
 struct change_request {
     const json_t *units; /* The array of changes for the API; it may be empty. */
     json_t *more;        /* More members for the body; NULL: none. */
@@ -21,6 +23,8 @@ struct change_request {
     bool previews;      /* The dry run is to say which units would restart, or find no machine. */
     json_t *replies;    /* An array that gets the answer's items; may be NULL. */
     json_int_t version; /* Of the registry, after the change. */
+    /* The uploaded files of the units, to send them again if the cluster drops them; may be NULL. */
+    struct files_to_send *files;
 };
 
 /* Whether one request has room for these units. */
@@ -38,6 +42,10 @@ void change_warn_of_others(const json_t *replies);
 /* 'units' is the array of changes for the API; it may be empty. Adds name -> generation to the object
  * 'generations'. Fails like ctl_api_call(). */
 int change_post(struct ctl_api *api, const json_t *units, json_t *generations, struct err *err);
+
+/* The same for units with files. */
+int change_post_with_files(struct ctl_api *api, const json_t *units, struct files_to_send *files,
+                           json_t *generations, struct err *err);
 
 /* After an attempt has failed with 'r': whether the command should read the stored units
  * and plan again. It should if the request was refused because another client has changed them meanwhile.

@@ -483,16 +483,18 @@ int unit_plan_compute(struct unit_plan *c, const json_t *applied, struct err *er
     return r;
 }
 
-int unit_plan_upload(const struct unit_plan *c, struct err *err)
+int unit_plan_send(const struct unit_plan *c, json_t *generations, struct err *err)
 {
     _cleanup_(freep) const struct local_file **units = xcalloc(c->count, sizeof(struct local_file *));
     struct change_request dry = {.units = c->changes, .dry_run = true};
-    size_t count = 0;
+    struct files_to_send sent = {.ctl = c->ctl, .units = units};
     int r;
 
     for (size_t i = 0; i < c->count; i++)
         if (c->items[i].sent != NULL)
-            units[count++] = c->items[i].sent;
-    r = files_are_large(units, count) ? change_send(c->ctl->api, &dry, err) : 0;
-    return r < 0 ? r : files_upload(c->ctl, units, count, false, err);
+            units[sent.count++] = c->items[i].sent;
+    r = files_are_large(units, sent.count) ? change_send(c->ctl->api, &dry, err) : 0;
+    if (r == 0)
+        r = files_upload(&sent, false, err);
+    return r < 0 ? r : change_post_with_files(c->ctl->api, c->changes, &sent, generations, err);
 }

@@ -44,7 +44,7 @@ int unit_plan_read(struct unit_plan *c, const struct strlist *args);
  * file, and like ctl_api_call(). */
 int unit_plan_compute(struct unit_plan *c, const json_t *applied, struct err *err);
 
-/* Sends the files that the units in 'changes' name. Fails like files_upload(). */
-int unit_plan_upload(const struct unit_plan *c, struct err *err);
+/* Sends the files that the units in 'changes' name, and then the changes, like change_post(). */
+int unit_plan_send(const struct unit_plan *c, json_t *generations, struct err *err);
 
 void unit_plan_done(struct unit_plan *c);

@@ -199,9 +199,11 @@ static int check_quadlets(struct ctl *ctl, const struct local_file *const *units
                    units[i]->path);
 }
 
-int files_upload(struct ctl *ctl, const struct local_file *const *units, size_t count, bool dry_run,
-                 struct err *err)
+int files_upload(struct files_to_send *files, bool dry_run, struct err *err)
 {
+    struct ctl *ctl = files->ctl;
+    const struct local_file *const *units = files->units;
+    const size_t count = files->count;
     _cleanup_(upload_done) struct upload upload = {
         .ctl = ctl, .missing = json_object(), .batch = json_array()};
     _cleanup_(strlist_done) struct strlist hashes = {0};
@@ -218,6 +220,8 @@ int files_upload(struct ctl *ctl, const struct local_file *const *units, size_t 
     if (first == NULL)
         return 0;
     r = ask_for_all(&upload, &hashes, err);
+    files->exist = true;
+    files->were_missing = json_object_size(upload.missing) > 0;
     if (r == -ENOENT || r == -EEXIST)
         return refuse_old_cluster(first, err);
     for (size_t i = 0; i < count && r == 0; i++)

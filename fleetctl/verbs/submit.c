@@ -40,9 +40,7 @@ static int commit(struct unit_plan *c, json_t *generations)
             ctl_fail(&err, r, "%s", actions[UNIT_STATE_INACTIVE].failure);
             return r == -ENXIO ? CTL_EXIT_NO_UNIT : CTL_EXIT_FAILED;
         }
-        r = unit_plan_upload(c, &err);
-        if (r == 0)
-            r = change_post(c->ctl->api, c->changes, generations, &err);
+        r = unit_plan_send(c, generations, &err);
         if (!change_try_again(&retry, r))
             break;
     }

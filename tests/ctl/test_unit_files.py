@@ -60,6 +60,18 @@ def test_files_are_sent_unchanged_and_once(b: Bench) -> None:
         assert sent_manifest(b) == sha(manifest)
 
 
+def test_a_file_that_a_destroy_has_freed_is_sent_again(b: Bench) -> None:
+    for words in (["apply", "--no-block", "d"], ["submit", "d/web.service"]):
+        for missing, refusals, code, posts in (([b"x"], 2, 0, 3), ([], 1, 0, 2), ([], 9, 1, 2), ([b"x"], 9, 1, 4)):
+            make(b, {"web.service": USES_CONF, "conf": "x"}, level=9)
+            b.fake.on("POST", "/missing-files", json={"missing": []}, times=1)
+            lack(b, *missing)
+            b.fake.on("POST", "/units", status=400, message="refused", times=refusals)
+            b.fake.rules.insert(0, b.fake.rules.pop())
+            b.expect(words, code, None, ["refused"] if code else "")
+            assert len(b.posted()) == posts and uploaded(b) == missing * (posts - 1), (words, missing, refusals)
+
+
 def test_a_dry_run_uploads_nothing(b: Bench) -> None:
     make(b, {"web.service": USES_CONF, "conf": "x"}, level=9)
     lack(b, b"x", manifest_of({"conf": b"x"}))
