@@ -5,6 +5,9 @@
 
 #include "fleetctl/convert/proxy.h"
 
+#define WITHOUT_EFFECT \
+    "encode encode.* log log.* tls tls.dns tls.resolvers tls.ca reverse_proxy.flush_interval"
+
 struct site {
     struct draft *draft;
     struct route route;
@@ -92,8 +95,7 @@ static bool read_directive(struct site *site, const char *key, const char *value
     } else if (matches_any(key, "respond abort") && value[0] == '@' && site->denied == NULL) {
         site->denied = project_keep(p, xstrndup(value, strcspn(value, " ")));
     } else {
-        return matches_any(
-            key, "encode encode.* log log.* tls tls.dns tls.resolvers tls.ca reverse_proxy.flush_interval");
+        return matches_any(key, WITHOUT_EFFECT);
     }
     return true;
 }
@@ -123,12 +125,19 @@ static void add_address(struct site *site, const char *address)
     route_add(site->draft, &route);
 }
 
+/* A number before a directive only orders it. */
+static const char *without_order(const char *key)
+{
+    return key + (key[strspn(key, DIGITS)] == '_' ? strspn(key, DIGITS) + 1 : 0);
+}
+
 static void read_site(struct draft *d, const struct name_map *labels, const struct setting *first)
 {
     struct project *p = d->project;
     const char *prefix = project_text(p, "%s.", name_map_name(first));
     struct site site = {.draft = d, .route = {.at = first->at, .path = ""}};
     char *addresses = project_keep(p, xstrdup(first->value));
+    _cleanup_(name_set_done) struct name_set logins = {0};
 
     NAME_MAP_FOREACH (const struct setting, label, labels) {
         const char *key = name_map_name(label);
@@ -136,11 +145,17 @@ static void read_site(struct draft *d, const struct name_map *labels, const stru
         if (!project_spend(p, label->at, 1) || !str_has_prefix(key, prefix))
             continue;
         key += strlen(prefix);
-        key += key[strspn(key, DIGITS)] == '_' ? strspn(key, DIGITS) + 1 : 0; /* A number only orders them. */
+        if (str_has_prefix(without_order(key), "basic"))
+            name_set_add(&logins, project_keep(p, xstrndup(key, strcspn(key, "."))));
+        key = without_order(key);
         if (!read_directive(&site, key, label->value))
             route_refuse(d, label->at, "this %.*s of Caddy has no equivalent, and may protect the site",
                          (int)strcspn(key, "."), key);
     }
+    if (name_set_count(&logins) > 1)
+        route_refuse(
+            d, first->at,
+            "its site has several logins: write a PublishPassword= for each path, with its own users");
     if (!streq(site.matcher ?: "", site.denied ?: ""))
         route_refuse(d, first->at, "a matcher of Caddy has no equivalent, and may protect the site");
     if (!site.is_served && site.route.redirect == NULL)
@@ -151,9 +166,53 @@ static void read_site(struct draft *d, const struct name_map *labels, const stru
     strbuf_done(&site.users);
 }
 
+/* Whether a route of the service is on one of a site's addresses. */
+static bool is_on_site(struct draft *d, const struct setting *site)
+{
+    char *words = project_lower(d->project, site->value);
+
+    for (const char *word; (word = strsep(&words, ", /:")) != NULL;)
+        NAME_MAP_FOREACH (struct route, route, &d->routes)
+            if (project_spend(d->project, site->at, 1 + strlen(word)) && streq(route->host, word))
+                return true;
+    return false;
+}
+
+/* Caddy merges the labels of all containers for one site, so the login in one of them protects all. */
+static void check_neighbours(struct draft *d, const struct name_map *own, const struct name_map *others)
+{
+    struct project *p = d->project;
+
+    NAME_MAP_FOREACH (struct draft, other, others) {
+        struct name_map labels = {0};
+
+        if (other != d && name_map_count(&d->routes) > 0 && p->error == NULL)
+            proxy_read_labels(other, &labels);
+        NAME_MAP_FOREACH (const struct setting, label, &labels) {
+            const char *name = name_map_name(label), *dot = strchrnul(name, '.');
+            _cleanup_(freep) char *prefix = xstrndup(name, (size_t)(dot - name));
+            const struct setting *site = name_map_get(&labels, prefix), *same = name_map_get(own, name),
+                                 *own_site = name_map_get(own, prefix);
+
+            if (!project_spend(p, label->at, strlen(name)) || !caddy_is_label(name) || *dot == '\0' ||
+                site == NULL || matches_any(without_order(dot + 1), "reverse_proxy* " WITHOUT_EFFECT) ||
+                (same != NULL && own_site != NULL && streq(same->value, label->value) &&
+                 streq(own_site->value, site->value)))
+                continue;
+            if (is_on_site(d, site))
+                route_refuse(d, site->at,
+                             "%s has rules for the same site, which may protect both: give both services "
+                             "these labels, and convert again",
+                             other->node->key);
+        }
+        name_map_done(&labels, NULL);
+    }
+}
+
 void caddy_read(struct draft *d)
 {
     struct name_map labels = {0};
+    bool has_site = false;
 
     proxy_read_labels(d, &labels);
     NAME_MAP_FOREACH (const struct setting, label, &labels) {
@@ -161,11 +220,16 @@ void caddy_read(struct draft *d)
         const struct setting *site =
             name_map_get(&labels, project_keep(d->project, xstrndup(name, strcspn(name, "."))));
 
+        has_site |= caddy_is_label(name);
         if (caddy_is_label(name) && (site == NULL || site->value[0] == '\0'))
             route_refuse(d, label->at, "%.*s has no name of a site: is a variable not set?",
                          (int)strcspn(name, "."), name);
         else if (caddy_is_label(name) && site == label)
             read_site(d, &labels, label);
+    }
+    if (has_site) {
+        check_neighbours(d, &labels, &d->project->services);
+        check_neighbours(d, &labels, &d->project->proxies);
     }
     name_map_done(&labels, NULL);
 }

@@ -66,20 +66,43 @@ static bool is_covered(const struct project *p, const struct variable *source)
 
 /* A database's files are consistent only while it is stopped. The old containers also stop if nothing is
  * imported, because two copies could work on one queue or network share. */
-static void add_import(struct project *p, struct strlist *ret)
+static void add_stop(struct project *p, struct strlist *ret)
 {
-    _cleanup_(strbuf_done) struct strbuf containers = {0}, sources = {0};
+    _cleanup_(strbuf_done) struct strbuf running = {0}, revived = {0}, back = {0};
+    _cleanup_(strlist_done) struct strlist steps = {0};
+    const char *previous = "";
 
     NAME_SET_FOREACH (name, &p->running)
-        add_word(p, &containers, name->name);
+        add_word(p, &running, name->name);
+    NAME_MAP_FOREACH (struct variable, policy, &p->revived) {
+        add_word(p, &revived, name_map_name(policy));
+        if (!streq(policy->value, previous))
+            strbuf_addf(&back, " && docker update --restart=%s", policy->value);
+        add_word(p, &back, name_map_name(policy));
+        previous = policy->value;
+    }
+    if (revived.size > 0)
+        strlist_take(&steps, xasprintf("docker update --restart=no%s &&", revived.text));
+    if (running.size > 0) {
+        strlist_take(&steps, xasprintf("docker stop%s &&", running.text));
+        strbuf_addf(&back, " && docker start%s", running.text);
+    }
+    if (steps.count == 0)
+        return;
+    strlist_take(ret, strlist_join(&steps, " "));
+    p->way_back = project_keep(p, strbuf_take(&back)) + strlen(" && ");
+}
+
+static void add_import(struct project *p, struct strlist *ret)
+{
+    _cleanup_(strbuf_done) struct strbuf sources = {0};
+
     NAME_MAP_FOREACH (struct variable, source, &p->imports)
         if (!is_covered(p, source))
             add_word(p, &sources,
                      streq(name_map_name(source), source->value)
                          ? source->value
                          : project_text(p, "%s=%s", name_map_name(source), source->value));
-    if (containers.size > 0)
-        strlist_take(ret, xasprintf("docker stop%s &&", containers.text));
     if (sources.size > 0)
         strlist_take(ret, xasprintf("fleetctl import %s%s &&", commands_word(p, p->output), sources.text));
 }
@@ -95,6 +118,7 @@ void commands_list(struct project *p, struct strlist *ret)
     add_credentials(p, ret);
     NAME_SET_FOREACH (command, &p->builds)
         strlist_take(ret, xasprintf("%s &&", command->name));
+    add_stop(p, ret);
     add_import(p, ret);
     strlist_take(ret, xasprintf("fleetctl apply %s", commands_word(p, p->output)));
 }

@@ -69,6 +69,12 @@ static void read_project(struct project *p, const char *file_name, struct draft 
     merge_read_project(p, file_name);
     services = node_get(p, p->root, "services");
     node_expect(p, services, NODE_MAP);
+    NODE_FOREACH (entry, services == NULL ? p->root : NULL)
+        if (node_child(entry, "image") != NULL || node_child(entry, "build") != NULL ||
+            node_child(entry, "extends") != NULL)
+            project_fail(p, entry->at,
+                         "the file has no services, as in the first format of Compose: indent them below a "
+                         "line \"services:\"");
     NODE_FOREACH (service, services) {
         if (p->error != NULL)
             return;
@@ -76,7 +82,7 @@ static void read_project(struct project *p, const char *file_name, struct draft 
             add_service(p, service);
         else
             draft_note(
-                top, NOTE_WARNING, service->at,
+                top, NOTE_REMARK, service->at,
                 "%s is left out, because none of its profiles is active: set COMPOSE_PROFILES to convert it",
                 service->key);
     }
@@ -190,7 +196,9 @@ void compose_convert(struct project *p, const char *file_name)
 
 void compose_done(struct project *p)
 {
+    name_set_done(&p->remarks);
     name_set_done(&p->warnings);
+    name_set_done(&p->unset);
     name_set_done(&p->blockers);
     name_map_done(&p->files, project_file_done);
     name_map_done(&p->credentials, NULL);
@@ -206,6 +214,7 @@ void compose_done(struct project *p)
     name_set_done(&p->merged);
     name_set_done(&p->absent);
     name_set_done(&p->running);
+    name_map_done(&p->revived, NULL);
     name_set_done(&p->written);
     name_set_done(&p->data_paths);
     strlist_done(&p->commands);

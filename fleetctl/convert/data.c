@@ -32,11 +32,70 @@
     "/dev /proc /sys /etc/passwd /etc/group /etc/hosts /etc/hostname /etc/machine-id /etc/os-release " \
     "/etc/resolv.conf *bin/systemctl */run/dbus */run/systemd */run/udev"
 /* These belong to a host's system or to its users' keys, so they are never copied to another host. */
-#define SYSTEM_PATHS                                                                                  \
-    "/bin /boot /dev /etc /lib /lib?? /proc /run /sbin /sys /tmp /usr/*bin /usr/lib* /usr/*share "    \
-    "/usr/include /usr/src /usr/local/lib* /usr/local/etc /var/backups /var/cache /var/lib /var/log " \
-    "/var/run /var/spool "                                                                            \
-    "*/.*"
+#define SYSTEM_PATHS                                                                                         \
+    "/bin /boot /dev /etc /lib /lib?? /proc /run /sbin /sys /tmp /usr/*bin /usr/lib* /usr/*share "           \
+    "/usr/include /usr/src /usr/local/lib* /usr/local/etc /var/log /var/run /var/spool "                     \
+    "/var/*/.fleet* /var/lib/fleet* /var/lib/private /var/lib/systemd /var/lib/dbus /var/lib/container* "    \
+    "/var/lib/docker /var/lib/kubelet /var/lib/dpkg /var/lib/rpm /var/lib/apt /var/cache/apt /var/lib/sudo " \
+    "/var/lib/polkit* /var/lib/sss /var/lib/cloud /var/lib/extrausers /var/lib/extensions "                  \
+    "/var/lib/confexts "                                                                                     \
+    "*/.ssh */.gnupg */.pki */.aws */.azure */.kube */.docker/config.json */.password-store */.git[c-]* "    \
+    "*/.netrc */.profile */.bash* */.zsh* */.Xauthority */.local/bin */.local/share/keyrings "               \
+    "*/.config/fleet* */.config/systemd */.config/autostart */.config/containers */.config/gcloud "          \
+    "*/.config/gh"
+/* A machine's own programs may use what appears there later, so even a new directory is not harmless. */
+#define SENSITIVE_PATHS "/usr /var/lib /var/cache /var/backups /var/mail /var/www */bin */sbin */.*"
+
+static bool is_data_path(const char *path)
+{
+    static const char *const parents[] = {"",           "/",    "/home",    "/root",      "/usr",
+                                          "/usr/local", "/var", "/var/lib", "/var/cache", "/var/backups"};
+    static const char *const in_homes[] = {"", "/.config", "/.docker", "/.local", "/.local/share"};
+    /* A user's whole home has that user's keys. */
+    const char *in_home = is_below(path, "/home")   ? strchrnul(path + strlen("/home/"), '/')
+                          : is_below(path, "/root") ? path + strlen("/root")
+                                                    : "/";
+
+    return STR_INDEX(parents, path) < 0 && STR_INDEX(in_homes, in_home) < 0 &&
+           !matches_any(path, SYSTEM_PATHS);
+}
+
+const char *data_real_path(struct project *p, const char *path)
+{
+    _cleanup_(project_file_done) struct project_file file = {0};
+
+    p->read(project_path(p, path), 0, &file);
+    return file.real_path != NULL ? project_keep(p, TAKE_PTR(file.real_path)) : path;
+}
+
+/* A container that mounts the host's system is a monitor, and one that mounts all projects saves or manages
+ * them. Neither is a part of the application. */
+void data_check_sharers(struct draft *d, const struct mount *m, const char *path)
+{
+    struct project *p = d->project;
+    const char *real = data_real_path(p, path);
+    struct name_map sharers = {0};
+
+    docker_list_sharers(p, real, !m->is_read_only, &sharers);
+    NAME_MAP_FOREACH (struct variable, container, &sharers) {
+        const char *other = name_map_name(container);
+
+        if (is_below(real, other) && !is_data_path(other))
+            continue;
+        if (is_below(real, other) && is_below(p->real_directory, other))
+            draft_note(d, NOTE_WARNING, (struct position){p->file_name, 0},
+                       "Docker's container %s mounts %s, and will see only the old data of this project: if "
+                       "it makes backups, set up those of the cluster",
+                       container->value, other);
+        else
+            draft_note(d, NOTE_BLOCKER, m->at,
+                       "%s is shared with Docker's container %s, and the two would get separate copies: give "
+                       "both projects the same absolute path or VolumeName=, stop both, import the data "
+                       "once, and add MachineOf= to the units of the second project",
+                       m->source, container->value);
+    }
+    name_map_done(&sharers, NULL);
+}
 
 void data_add_line(struct draft *d, const struct mount *m, const char *source)
 {
@@ -65,6 +124,8 @@ static struct draft *use_data(struct draft *d, const struct mount *m)
         project_fail(p, m->at, "there are more volumes than the limit of %u", VOLUMES_MAX);
     volume->project = p;
     volume->peer = volume->peer ?: d;
+    if (!m->is_read_only && (volume->writer == NULL || volume->writer->is_job))
+        volume->writer = d;
     NAME_MAP_FOREACH (struct draft, other, &p->volumes) {
         const char *path = name_map_name(other);
 
@@ -102,7 +163,7 @@ void data_import(struct draft *volume, const char *what, const char *source)
         return;
     }
     variable_set(&p->imports, name, source, volume->peer->node->at);
-    volume->peer->has_import = true;
+    volume->is_imported = true;
 }
 
 void data_share_volume(struct draft *d, const struct mount *m)
@@ -276,6 +337,9 @@ void data_add_directory(struct draft *d, const struct mount *m)
     struct project *p = d->project;
     _cleanup_(project_file_done) struct project_file directory = {0};
     const int r = p->read(project_path(p, m->source), 0, &directory);
+    const char *real = directory.real_path ?: "";
+    const bool is_beside = matches_any(m->source, "./.."),
+               is_trusted = is_data_path(real) && docker_has_mount(d, real);
     struct draft *volume;
     bool is_users;
 
@@ -283,13 +347,30 @@ void data_add_directory(struct draft *d, const struct mount *m)
     draft_add(volume, m->at, IN_OWN, "Copy", "false");
     is_users = set_owner(d, volume, m, &directory);
     draft_note(d, NOTE_COMMENT, m->at, "%s becomes %s.volume", m->source, volume->name);
+    if (is_beside && !is_trusted)
+        draft_note(d, NOTE_WARNING, m->at,
+                   "%s becomes a volume of this project alone: if another project shares it, write its "
+                   "absolute path in both, and convert again",
+                   m->source + strlen("./"));
     if (r == -ENOENT) {
         data_import(volume, m->source, NULL);
     } else if (r < 0 || data_has_files(&directory) || (!is_users && (directory.mode & S_IWOTH) != 0)) {
-        project_check_inside(p, m->source, &directory);
+        if (!is_beside || !is_trusted)
+            project_check_inside(p, m->source, &directory);
         data_import(volume, m->source, project_path(p, m->source));
         data_read_settings(d, m);
     }
+}
+
+/* The import refuses a path that has files on the machine. So the container gets only the files of this
+ * computer, and those that others put there later. */
+static bool is_harmless_path(const struct draft *d, const char *path, const struct project_file *file,
+                             bool exists)
+{
+    static const char *const common[] = {"/media", "/mnt", "/opt", "/srv"};
+
+    return STR_INDEX(common, path) < 0 &&
+           (docker_has_mount(d, file->real_path ?: path) || (!exists && !matches_any(path, SENSITIVE_PATHS)));
 }
 
 /* Docker creates a missing directory, and Podman does not. So the import does that. */
@@ -299,7 +380,14 @@ static void import_path(struct draft *d, const struct mount *m, const char *path
     const int r = d->project->read(path, 0, &file);
 
     draft_note(d, NOTE_COMMENT, m->at, "%s " OPENS_MACHINE, m->source);
-    name_set_add(&d->project->data_paths, path);
+    if (!is_harmless_path(d, path, &file, r != -ENOENT))
+        name_set_add(&d->project->data_paths, path);
+    if (file.is_remote)
+        draft_note(d, NOTE_WARNING, m->at,
+                   "%s seems to be a network share, and the import makes a separate copy: to keep the share, "
+                   "mount it on a machine, leave it out of the import, and add MachineID=",
+                   m->source);
+    data_check_sharers(d, m, path);
     d->has_data_path = true;
     if (r == -ENOENT && matches_any(basename(path), CONFIGURATION_FILES))
         draft_note(d, NOTE_BLOCKER, m->at, "%s does not exist: put a file there, and convert again",
@@ -343,15 +431,6 @@ static void add_time_zone(struct draft *d, const struct mount *m)
     data_add_line(d, &(struct mount){m->at, m->source, m->target, true, ""}, "./configs/.timezone");
 }
 
-static bool is_data_path(const char *path)
-{
-    static const char *const parents[] = {"", "/home", "/root", "/usr", "/usr/local", "/var"};
-
-    /* A user's whole home has that user's keys. */
-    return STR_INDEX(parents, path) < 0 && !matches_any(path, SYSTEM_PATHS) &&
-           !(str_has_prefix(path, "/home/") && strchr(path + strlen("/home/"), '/') == NULL);
-}
-
 void data_add_path(struct draft *d, const struct mount *m, const char *path)
 {
     /* Behind a link, ".." leads elsewhere than in the text. An option such as "z" changes the files. */
@@ -359,18 +438,24 @@ void data_add_path(struct draft *d, const struct mount *m, const char *path)
                is_public = matches_any(path, PUBLIC_PATHS) && is_plain && m->options[0] == '\0';
 
     if (matches_any(m->source, DOCKER_PATHS)) {
-        draft_note(d, NOTE_BLOCKER, m->at,
-                   "%s is left out, because the machines run no Docker: configure the service without the "
-                   "Docker socket, or remove it",
-                   m->source);
+        draft_note(d, NOTE_BLOCKER, m->at, "%s is left out, because the machines run no Docker: %s",
+                   m->source,
+                   matches_any(path, "*/volumes/*/_data")
+                       ? "mount that volume by its name, with external: true"
+                       : "configure the service without the Docker socket, or remove it");
         return;
     }
     if (streq(m->source, "/etc/timezone")) {
         add_time_zone(d, m);
         return;
     }
+    if (is_public && streq(path, "/etc/localtime")) { /* No container needs to set its machine's time zone. */
+        data_add_line(d, &(struct mount){m->at, m->source, m->target, true, ""}, m->source);
+        return;
+    }
     data_add_line(d, m, m->source);
-    if (is_plain && is_data_path(path) && strchr(path, '=') == NULL) {
+    if (is_plain && is_data_path(path) && is_data_path(data_real_path(d->project, path)) &&
+        strchr(path, '=') == NULL) {
         import_path(d, m, path);
         return;
     }
@@ -389,11 +474,12 @@ void data_add_path(struct draft *d, const struct mount *m, const char *path)
         use_data(d, &(struct mount){.at = m->at, .source = path, .is_read_only = m->is_read_only});
 }
 
-/* A mirror has only volumes, and all services of a machine fail over together. */
+/* A mirror has only the volumes that are written, and all services of a machine fail over together. */
 static bool can_mirror(struct draft *d)
 {
     NAME_MAP_FOREACH (struct draft, volume, &d->project->volumes)
-        if (volume->name == NULL && draft_anchor(volume->peer) == draft_anchor(d))
+        if ((volume->name == NULL || (volume->is_imported && volume->writer == NULL)) &&
+            draft_anchor(volume->peer) == draft_anchor(d))
             return false;
     return true;
 }
@@ -401,9 +487,21 @@ static bool can_mirror(struct draft *d)
 void data_write(struct draft *d)
 {
     const bool is_sticky = d->keeps_data && !d->is_job && !d->is_global && !d->has_replicas;
+    bool has_import = false;
 
+    /* One service must stay with imported data. A sticky reader would keep its writer from moving. */
+    NAME_MAP_FOREACH (struct draft, volume, &d->project->volumes) {
+        if (!volume->is_imported || (volume->writer ?: volume->peer) != d)
+            continue;
+        has_import = true;
+        if (volume->writer == NULL && volume->name != NULL)
+            draft_note(d, NOTE_WARNING, d->node->at,
+                       "no service writes %s.volume, so moves, mirrors and backups leave it out, and it is "
+                       "empty on any other machine: remove its :ro, or add MachineID=",
+                       volume->name);
+    }
     /* The line also tells "apply" that only one machine needs the path. */
-    if (is_sticky ? d->has_data_path : d->has_import)
+    if (is_sticky ? d->has_data_path : has_import)
         draft_add(d, d->node->at, IN_FLEET, "Sticky", "yes");
     if (is_sticky && can_mirror(d)) {
         name_set_add(&d->lines[IN_FLEET], "# The data is on one machine. With these lines, the service "

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 
+#include "fleetctl/convert/variables.h"
 #include "units/quadlet/values.h"
 
 #define VOLUMES "/var/lib/docker/volumes/"
@@ -95,6 +96,45 @@ static void check_name(struct project *p, struct draft *top)
                    p->docker_name, other_directory);
 }
 
+/* The name of the container's service; NULL: it is no service of this project. */
+static const char *service_of(struct project *p, const json_t *container)
+{
+    const json_t *labels = config_of(container, "Labels");
+
+    return streq(text_of(labels, "com.docker.compose.project"), p->docker_name) &&
+                   !streq(text_of(labels, "com.docker.compose.oneoff"), "True")
+               ? text_of(labels, "com.docker.compose.service")
+               : NULL;
+}
+
+/* When Docker starts, only "unless-stopped" and "no" respect an earlier "docker stop". For "on-failure", the
+ * exit status after the stop's signal may count as a failure. */
+static void read_restart_policy(struct draft *d)
+{
+    struct project *p = d->project;
+    const json_t *policy = json_object_get(json_object_get(d->container, "HostConfig"), "RestartPolicy");
+    const json_int_t attempts = json_integer_value(json_object_get(policy, "MaximumRetryCount"));
+    const char *name = policy != NULL ? text_of(policy, "Name") : node_get_text(p, d->node, "restart");
+
+    if (streq(name, "always") || streq(name, "on-failure"))
+        variable_set(&p->revived, name_of(d->container),
+                     attempts > 0 ? project_text(p, "%s:%" JSON_INTEGER_FORMAT, name, attempts) : name,
+                     d->node->at);
+}
+
+/* A container reaches its host at the gateway of each network. That of "bridge" is known without Docker. */
+static void read_gateways(struct draft *d)
+{
+    json_t *networks = json_object_get(json_object_get(d->container, "NetworkSettings"), "Networks"),
+           *network;
+    const char *name;
+
+    json_object_foreach (networks, name, network)
+        if (!streq(name, "bridge") && text_of(network, "Gateway")[0] != '\0')
+            variable_set(&d->project->addresses, text_of(network, "Gateway"), "host.docker.internal",
+                         d->node->at);
+}
+
 void docker_read(struct project *p, struct draft *top)
 {
     const char *ids = ask(p, "ps --all --quiet", "");
@@ -110,12 +150,20 @@ void docker_read(struct project *p, struct draft *top)
                      "it has failed, so the containers and their data are unknown: convert again");
     check_name(p, top);
     json_array_foreach (p->containers, i, container) {
-        struct draft *d = name_map_get(&p->services, label_of(p, container, "service"));
+        const char *service = service_of(p, container);
+        struct draft *d = name_map_get(&p->services, service ?: "");
 
-        if (d == NULL || !streq(label_of(p, container, "project"), p->docker_name) ||
-            streq(label_of(p, container, "oneoff"), "True"))
+        if (d == NULL && service != NULL && is_running(container) &&
+            name_map_get(&p->proxies, service) == NULL)
+            draft_note(top, NOTE_WARNING, (struct position){p->file_name, 0},
+                       "Docker also runs %s in this project, which is neither converted nor stopped: set "
+                       "COMPOSE_PROFILES or COMPOSE_FILE as for docker compose, and convert again",
+                       service);
+        if (d == NULL)
             continue;
         d->container = container;
+        read_restart_policy(d);
+        read_gateways(d);
         if (is_running(container))
             name_set_add(&p->running, name_of(container));
     }
@@ -146,6 +194,8 @@ static struct node *as_service(struct project *p, const json_t *container)
                 ports,
                 json_sprintf(strchr(text_of(item, "HostIp"), ':') != NULL ? "[%s]:0:%.*s" : "%s:0:%.*s",
                              text_of(item, "HostIp"), (int)strcspn(port, "/"), port));
+    json_object_set_new(service, "network_mode",
+                        json_string(text_of(json_object_get(container, "HostConfig"), "NetworkMode")));
     text = project_keep(p, json_dumps(service, JSON_INDENT(1)));
     node = node_parse(p, name, text, strlen(text));
     if (node != NULL) {
@@ -242,4 +292,58 @@ const char *docker_mounted_volume(const struct draft *d, const char *target)
             streq(text_of(mount, "Destination"), target))
             return text_of(mount, "Source");
     return NULL;
+}
+
+/* Docker shows a source as it was given, with its links. */
+static const char *real_source(struct project *p, json_t *mount)
+{
+    _cleanup_(project_file_done) struct project_file file = {0};
+    const char *source = text_of(mount, "Source");
+
+    if (json_object_get(mount, "RealSource") == NULL) {
+        p->read(source, 0, &file);
+        json_object_set_new(mount, "RealSource", json_string_nocheck(file.real_path ?: source));
+    }
+    return text_of(mount, "RealSource");
+}
+
+bool docker_has_mount(const struct draft *d, const char *real_path)
+{
+    json_t *mount;
+    size_t i;
+
+    json_array_foreach (json_object_get(d->container, "Mounts"), i, mount)
+        if (streq(real_source(d->project, mount), real_path))
+            return true;
+    return false;
+}
+
+/* A stopped project counts, because it may have gone to the cluster already. */
+static bool is_other_user(struct project *p, const json_t *container)
+{
+    const char *service = service_of(p, container),
+               *project = text_of(config_of(container, "Labels"), "com.docker.compose.project");
+
+    if (service != NULL &&
+        (name_map_get(&p->services, service) != NULL || name_map_get(&p->proxies, service) != NULL))
+        return false;
+    return is_running(container) || (project[0] != '\0' && !streq(project, p->docker_name));
+}
+
+void docker_list_sharers(struct project *p, const char *real_path, bool is_written, struct name_map *ret)
+{
+    json_t *container, *mount;
+    size_t i, j;
+
+    json_array_foreach (p->containers, i, container) {
+        if (!is_other_user(p, container))
+            continue;
+        json_array_foreach (json_object_get(container, "Mounts"), j, mount) {
+            const char *other = real_source(p, mount);
+
+            if (other[0] == '/' && (is_written || !json_is_false(json_object_get(mount, "RW"))) &&
+                (streq(other, real_path) || is_below(other, real_path) || is_below(real_path, other)))
+                variable_set(ret, other, name_of(container), p->root->at);
+        }
+    }
 }

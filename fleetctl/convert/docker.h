@@ -24,3 +24,11 @@ void docker_list_added_files(struct draft *d, struct strlist *ret);
 /* The directory with the data of a volume, or of the one at 'target' in the service. NULL: there is none. */
 const char *docker_named_volume(struct project *p, const char *name);
 const char *docker_mounted_volume(const struct draft *d, const char *target);
+
+/* Whether the service's container mounts the path, so that the user has trusted its image with these files.
+ */
+bool docker_has_mount(const struct draft *d, const char *real_path);
+
+/* Finds the containers that are not converted, and mount the path or one above or below it. Two readers do
+ * not count. Adds their path -> struct variable: the name of one such container. */
+void docker_list_sharers(struct project *p, const char *real_path, bool is_written, struct name_map *ret);

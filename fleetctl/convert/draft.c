@@ -40,7 +40,10 @@ void draft_note(struct draft *d, enum note_kind kind, struct position at, const 
     va_end(ap);
     text = project_keep(p, utf8_plain(project_text(p, "%s: %s", project_where(p, at), text), NOTE_MAX));
     if (kind != NOTE_COMMENT)
-        name_set_add(kind == NOTE_BLOCKER ? &p->blockers : &p->warnings, text);
+        name_set_add(kind == NOTE_BLOCKER   ? &p->blockers
+                     : kind == NOTE_WARNING ? &p->warnings
+                                            : &p->remarks,
+                     text);
     name_set_add(&d->lines[IN_COMMENT],
                  project_text(p, "# %s%s.", kind == NOTE_BLOCKER ? "ERROR: " : "", text));
 }

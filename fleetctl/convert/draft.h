@@ -12,6 +12,7 @@
 enum draft_section { IN_OWN, IN_UNIT, IN_SERVICE, IN_FLEET, IN_COMMENT, DRAFT_SECTION_COUNT };
 enum note_kind {
     NOTE_COMMENT, /* A difference that needs nothing from the user. It is only in the file. */
+    NOTE_REMARK,  /* The same, but it is printed, too. */
     NOTE_WARNING,
     NOTE_BLOCKER,
 };
@@ -23,7 +24,10 @@ struct draft {
     struct name_set lines[DRAFT_SECTION_COUNT]; /* IN_OWN is [Container] or [Volume]. */
     /* Of a service: one that must be on the same machine, or NULL. Of a volume: its first user. */
     struct draft *peer;
-    bool has_owner; /* Of a volume. */
+
+    /* Only for volumes. */
+    struct draft *writer; /* A service that writes it, and no job if possible; NULL: all only read it. */
+    bool has_owner, is_imported;
 
     /* Only for services. */
     struct name_map environment;    /* Name -> struct variable */
@@ -32,14 +36,14 @@ struct draft {
     struct name_set targets;        /* The paths of its mounts in the container. */
     struct name_map links;          /* Name of another service -> struct link */
     struct strbuf mentions;         /* Its variables, commands and files, which may name other services. */
+    size_t direct_size;             /* Bytes at the start of 'mentions' that are from no file. */
     struct name_map routes;         /* A number -> struct route */
     struct name_set replaced_ports; /* Those of 'ports' that --publish takes off the host. */
     const json_t *container;        /* Its container in Docker; NULL: it has none. */
     const char *host_name;          /* Its name for itself, or NULL. */
     unsigned need_count;
     bool is_job, has_replicas, is_global, has_data, is_announced;
-    bool keeps_data; /* It writes some of its data. */
-    bool has_import;
+    bool keeps_data;        /* It writes some of its data. */
     bool has_data_path;     /* Some of its data is at an absolute path. */
     bool is_offline;        /* Its routes are not published. */
     bool is_used;           /* Another service names it. */

@@ -238,6 +238,11 @@ const char *image_add(struct draft *d)
         image = project_text(p, "docker-archive:./%s.tar", builder->name);
     else if (slash == NULL || (image + strcspn(image, ".:") > slash && !str_has_prefix(image, "localhost/")))
         image = project_text(p, "docker.io/%s%s", slash == NULL ? "library/" : "", image);
+    if (build != NULL && str_has_prefix(image, "docker.io/"))
+        draft_note(d, NOTE_WARNING, build->at,
+                   "the commands push %s, and a new repository there is public by default: make it private "
+                   "first, or remove image, and convert again",
+                   image);
     if (builder == NULL && !names_registry(image))
         draft_note(d, NOTE_WARNING, d->node->at, "an image that is not in a registry " OPENS_MACHINE);
     draft_add_text(d, d->node->at, "Image", image);

@@ -409,15 +409,25 @@ void keys_convert_volume(struct draft *d)
 {
     struct project *p = d->project;
     struct node *external = node_get(p, d->node, "external"), *driver = node_get(p, d->node, "driver");
-    const char *name = node_get_text(p, d->node, "name");
+    const char *name = node_get_text(p, d->node, "name"), *source = NULL;
 
     if (external != NULL && (external->kind == NODE_MAP || node_is_true(p, external)) && name[0] == '\0')
         name = external->kind == NODE_MAP ? node_get_text(p, external, "name") : d->node->key;
+    if (d->node != NULL && node_get(p, d->node, "driver_opts") == NULL) {
+        source = docker_named_volume(
+            p, name[0] != '\0' ? name : project_text(p, "%s_%s", p->docker_name, d->node->key));
+        data_import(d, d->node->key, source);
+    }
+    if (source != NULL)
+        data_check_sharers(d, &(struct mount){.at = d->node->at, .source = d->node->key}, source);
     if (name[0] != '\0') {
+        /* The import refuses a volume that has files on the machine. */
+        const bool is_own = source != NULL && docker_has_mount(d->peer, data_real_path(p, source));
+
         draft_add_text(d, d->node->at, "VolumeName", name);
         if (!streq(name,
                    project_text(p, "%s_%s", p->docker_name, d->node->key))) /* That is Compose's default. */
-            draft_note(d, NOTE_WARNING, d->node->at,
+            draft_note(d, is_own ? NOTE_COMMENT : NOTE_WARNING, d->node->at,
                        "the volume name %s gives the container the data of any application with such a "
                        "volume: keep VolumeName= only if that is meant",
                        name);
@@ -426,10 +436,6 @@ void keys_convert_volume(struct draft *d)
         draft_note(d, NOTE_BLOCKER, driver->at,
                    "driver names a plugin of Docker: install one for Podman, and add Driver=");
     convert_keys(d, volume_keys, ARRAY_SIZE(volume_keys));
-    if (d->node != NULL && node_get(p, d->node, "driver_opts") == NULL)
-        data_import(d, d->node->key,
-                    docker_named_volume(
-                        p, name[0] != '\0' ? name : project_text(p, "%s_%s", p->docker_name, d->node->key)));
 }
 
 void keys_note_unused(struct draft *d, const struct node *node, const char *path)

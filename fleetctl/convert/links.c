@@ -9,6 +9,7 @@
 #include "fleetctl/convert/docker.h"
 #include "fleetctl/convert/image.h"
 #include "fleetctl/convert/networks.h"
+#include "fleetctl/convert/passwords.h"
 #include "fleetctl/convert/variables.h"
 #include "units/service.h"
 
@@ -315,16 +316,43 @@ static bool is_host_of(const char *scheme, const char *c, const char *end)
            strchr(":/?\"'; \r\n", *end) != NULL;
 }
 
-/* Finds HOST:PORT, SCHEME://[USER@]HOST, "-h HOST" and "host=HOST". */
+static bool is_behind(const char *c, const char *word)
+{
+    return strncasecmp(c - strlen(word), word, strlen(word)) == 0;
+}
+
+/* Whether the word from 'c' to 'end' surely is a host, although it is in no URL. Tags and user ids have
+ * smaller numbers than most ports. Files also have text such as "timeout:5000". */
+static bool is_bare_host(const char *c, const char *end, bool is_in_file)
+{
+    enum { HTTP = 80, HTTPS = 443, UNPRIVILEGED = 1024 };
+    const char *rest = end + 1;
+    uint64_t port;
+
+    if (!is_in_file && (is_behind(c, "host=") || is_behind(c, "server=")))
+        return !str_has_prefix(end, ":/");
+    if (*end != ':' || parse_uint64_prefix(&rest, 1, UINT16_MAX, &port) < 0 ||
+        (port != HTTP && port != HTTPS && port < UNPRIVILEGED) || strchr(" \r\n,;)/\"'", *rest) == NULL)
+        return false;
+    if (!is_in_file)
+        return strchr(" \n,;=(@\"'", c[-1]) != NULL;
+    return (strchr("\"'", c[-1]) != NULL && *rest == c[-1]) || is_behind(c, "server ") ||
+           is_behind(c, "_pass ") || is_behind(c, "_proxy ");
+}
+
+/* Finds HOST:PORT, SCHEME://[USER@]HOST, "-h HOST", "host=HOST" and "Server=HOST". */
 static void find_addresses(struct draft *d)
 {
-    /* The blanks let the loop look back. */
-    const char *text = project_text(d->project, "     %s", d->mentions.text ?: ""), *scheme = "";
+    enum { MARGIN = 8 }; /* Blanks that let the loop look back. */
+    const char *text = project_text(d->project, "%*s%s", MARGIN, "", d->mentions.text ?: ""), *scheme = "";
 
     for (const char *c = text, *end; *(c += strcspn(c, HOST_CHARACTERS)) != '\0'; c = end) {
         const size_t size = strspn(c, HOST_CHARACTERS),
                      digits = c[size] == ':' ? strspn(c + size + 1, DIGITS) : 0;
         const bool is_in_url = c[-1] == '@' || str_has_prefix(c - 3, "://");
+        const bool is_sure = (is_in_url && is_host_of(scheme, c, c + size)) ||
+                             (is_bare_host(c, c + size, c >= text + MARGIN + d->direct_size) &&
+                              password_at(d->project, text, c) == 0);
         struct draft *other = NULL;
 
         end = c + size;
@@ -332,9 +360,8 @@ static void find_addresses(struct draft *d)
             scheme = c;
         else if (c[-1] == '/' && end[strcspn(end, "@/ \n")] == '@')
             continue; /* A user's name. */
-        else if (digits > 0 || is_in_url || str_has_prefix(c - 3, "-h ") ||
-                 strncasecmp(c - 5, "host=", 5) == 0)
-            other = use_host(d, c, size, is_in_url && is_host_of(scheme, c, end) ? &d->node->at : NULL);
+        else if (digits > 0 || is_in_url || is_sure || str_has_prefix(c - 3, "-h ") || is_behind(c, "host="))
+            other = use_host(d, c, size, is_sure ? &d->node->at : NULL);
         if (other != NULL && digits > 0)
             add_ports(other, project_text(d->project, "%.*s%s", (int)digits, end + 1,
                                           is_in_url && str_has_prefix(scheme, "udp:") ? "/udp" : ""));

@@ -6,12 +6,27 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 
 #include "base/directory.h"
 #include "base/file.h"
 #include "fleetctl/program.h"
 
 #define DOCKER_MS 20000u
+
+static bool is_remote(const char *path)
+{
+    /* NFS, CIFS, SMB2, Ceph and FUSE. Older kernel headers lack some of the names. */
+    static const uint32_t types[] = {0x6969, 0xff534d42, 0xfe534d42, 0x00c36400, 0x65735546};
+    struct statfs st;
+
+    if (statfs(path, &st) < 0)
+        return false;
+    for (size_t i = 0; i < ARRAY_SIZE(types); i++)
+        if ((uint32_t)st.f_type == types[i])
+            return true;
+    return false;
+}
 
 static int read_path(const char *path, size_t size_max, struct project_file *ret)
 {
@@ -29,6 +44,7 @@ static int read_path(const char *path, size_t size_max, struct project_file *ret
     ret->is_directory = S_ISDIR(st.st_mode);
     if (!ret->is_directory)
         return file_read_at(AT_FDCWD, path, FILE_REGULAR, size_max, &ret->content.text, &ret->content.size);
+    ret->is_remote = is_remote(path);
     dir = opendir(path);
     DIRECTORY_FOREACH (entry, dir)
         strlist_add(&ret->entries, entry->d_name);

@@ -3,6 +3,7 @@
 
 #include "fleetctl/convert/mounts.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <sys/stat.h>
 
@@ -187,6 +188,7 @@ static void add_relative(struct draft *d, const struct mount *m)
     _cleanup_(project_file_done) struct project_file file = {0};
     const char *written = find_written(p, m->source);
 
+    data_check_sharers(d, m, m->source);
     if (is_file(p, m->source)) {
         add_files(d, m);
         if (written != NULL)
@@ -280,6 +282,14 @@ static bool is_bind(const char *type)
     return streq(type, "bind") || streq(type, BOUND_VOLUME);
 }
 
+/* "c:/data" is a volume with its target, but "c:/data:/data" begins with a drive. */
+static bool is_of_windows(const char *text, bool has_target)
+{
+    if (isalpha((unsigned char)text[0]) && text[1] == ':')
+        return !has_target || strstr(text + 2, ":/") != NULL;
+    return text[strspn(text, ".~")] == '\\';
+}
+
 /* A relative source begins with "./". Returns the type of the long form, BOUND_VOLUME, or "". */
 static const char *read_mount(struct project *p, struct node *item, struct mount *m)
 {
@@ -290,6 +300,10 @@ static const char *read_mount(struct project *p, struct node *item, struct mount
         read_long(p, item, m);
     else
         read_short(p, node_text(p, item), m);
+    if (is_of_windows(item->text ?: m->source, item->text != NULL))
+        project_fail(p, m->at,
+                     "the source of the volume is a path of Windows: write it as this computer has it, such "
+                     "as ./data or /mnt/c/data");
     directory = streq(type, "bind") ? NULL : bound_directory(p, m->source);
     if (directory != NULL) {
         m->source = directory;

@@ -149,6 +149,7 @@ void process_read(struct draft *d)
         passwords_learn(p, "", script);
         defaults_read_text(d, command->at, command->key, script);
     }
+    d->direct_size = d->mentions.size;
 }
 
 static void add_secret(struct draft *d, struct position at, const char *credential, const char *variable)

@@ -32,7 +32,8 @@ struct project_file {
     struct strlist entries; /* Of a directory, sorted. */
     char *real_path;        /* Absolute, and without links; NULL: it is unknown. */
     bool is_directory, is_link;
-    mode_t mode; /* Only the permissions. */
+    bool is_remote; /* It is on a network share, or on another file system of FUSE. */
+    mode_t mode;    /* Only the permissions. */
     uid_t uid;
     gid_t gid;
     uint64_t size; /* Also if the content was not read. */
@@ -58,7 +59,9 @@ struct project {
 
     /* The results. */
     const char *error;
+    struct name_set remarks; /* What is left out, and needs nothing from the user. */
     struct name_set warnings;
+    struct name_set unset;           /* The variables that have their warning. */
     struct name_set blockers;        /* The application cannot work until the user has resolved these. */
     struct name_map files;           /* Path -> struct project_file */
     struct name_map credentials;     /* Name -> struct project_credential */
@@ -68,6 +71,9 @@ struct project {
     struct name_map imports; /* A volume's file or a path of the machine -> struct variable: its source */
     struct name_set absent;  /* Data that this computer does not have. */
     struct name_set running; /* Docker's containers of the services. */
+    /* A container that Docker may start at a boot -> struct variable: its restart policy */
+    struct name_map revived;
+    const char *way_back; /* The commands that return to Docker's containers; NULL: none is changed. */
     bool needs_service_network, needs_proxies;
 
     const char *file_name;
@@ -78,7 +84,7 @@ struct project {
     struct name_map proxies;    /* Like 'services': those that the cluster's proxies replace. */
     struct name_map addresses;  /* A fixed address -> struct variable: its service */
     struct name_set written;    /* The relative directories that a service mounts as its data. */
-    struct name_set data_paths; /* The absolute paths that services mount as their data. */
+    struct name_set data_paths; /* The absolute paths with data that need a warning. */
     struct name_map variables;  /* Name -> struct variable: those for interpolation. */
     struct name_map passwords;  /* Value -> struct password */
     struct name_map services;   /* Name in the Compose file -> struct draft */

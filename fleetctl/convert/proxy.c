@@ -12,6 +12,7 @@
 #include "fleetctl/convert/variables.h"
 
 #define PROXIES "traefik caddy-docker-proxy nginx-proxy"
+#define TUNNELS "cloudflared tailscale newt netbird"
 #define HELPERS "acme-companion letsencrypt-nginx-proxy-companion traefik-certs-dumper"
 
 /* Variables with which a program takes its user from the proxy's header, or has no login of its own. */
@@ -59,11 +60,23 @@ static bool is_helper(struct draft *d)
     return true;
 }
 
-static void leave_out(struct draft *d, struct draft *top, const char *why)
+/* Routes that are in no label of another service come from the proxy's own labels, files or dashboard. */
+static bool may_have_own_routes(const struct draft *d)
+{
+    static const char *const signs[] = {"labels",       "build", "api",   "file", "conf",
+                                        "/etc/traefik", ".yml",  ".yaml", ".toml"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(signs); i++)
+        if (has_text(d->node, signs[i]))
+            return true;
+    return false;
+}
+
+static void leave_out(struct draft *d, struct draft *top, enum note_kind kind, const char *why)
 {
     struct project *p = d->project;
 
-    draft_note(top, NOTE_WARNING, d->node->at, "%s is left out, because %s", d->node->key, why);
+    draft_note(top, kind, d->node->at, "%s is left out, because %s", d->node->key, why);
     *NAME_MAP_ENSURE(&p->proxies, d->node->key, struct draft) = *d;
     name_map_remove(&p->services, d);
 }
@@ -72,12 +85,12 @@ void proxy_leave_out(struct project *p, struct draft *top)
 {
     NAME_MAP_FOREACH (struct draft, d, &p->services)
         if (is_proxy(d))
-            leave_out(d, top,
+            leave_out(d, top, may_have_own_routes(d) ? NOTE_WARNING : NOTE_REMARK,
                       "the cluster's proxies replace it: they get the routes of converted services, but not "
                       "its dashboard or the routes in its own files");
     NAME_MAP_FOREACH (struct draft, d, &p->services)
         if (name_map_count(&p->proxies) > 0 && is_helper(d))
-            leave_out(d, top, "it serves only the proxy");
+            leave_out(d, top, NOTE_REMARK, "it serves only the proxy");
 }
 
 void proxy_find_others(struct project *p)
@@ -230,6 +243,14 @@ void proxy_read_traefik(struct draft *proxy, struct name_map *ret)
         set(proxy, ret, "entrypoints.*.http.middlewares", "those in the proxy's configs", proxy->node->at);
 }
 
+static bool is_behind_tunnel(struct draft *proxy)
+{
+    NAME_MAP_FOREACH (struct draft, d, &proxy->project->services)
+        if (matches_any(draft_image_name(d), TUNNELS))
+            return true;
+    return strchr(node_get_text(proxy->project, proxy->node, "network_mode"), ':') != NULL;
+}
+
 const char *proxy_find_protection(struct draft *proxy)
 {
     struct project *p = proxy->project;
@@ -249,6 +270,10 @@ const char *proxy_find_protection(struct draft *proxy)
     if (is_bound && !is_open)
         why = project_text(p, "%s listens only on one address, and the cluster's proxies on all",
                            proxy->node->key);
+    if (is_behind_tunnel(proxy) && !is_open)
+        why =
+            project_text(p, "%s is reached only through a tunnel or VPN, which may admit only some visitors",
+                         proxy->node->key);
     mounts_list(proxy, &mounts);
     NAME_MAP_FOREACH (struct mount, m, &mounts) {
         _cleanup_(project_file_done) struct project_file file = {0};

@@ -265,7 +265,9 @@ static void check_url(struct draft *d, const struct route *route)
                           : publish_parse(&parsed, url);
 
     publish_done(&parsed.publish);
-    if (why != NULL)
+    if (route->host[0] == '\0')
+        route_refuse(d, route->at, "its route has an empty name: is a variable not set?");
+    else if (why != NULL)
         route_refuse(d, route->at, "%s%s cannot be published: %s", route->host, route->path, why);
     else if (route->is_https &&
              (strchr(route->host, '.') == NULL ||

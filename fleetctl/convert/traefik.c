@@ -510,6 +510,13 @@ static void check_label(struct draft *d, const struct setting *label, const stru
                      known->owner->node->key, name);
 }
 
+/* Whether Traefik sees a service without traefik.enable. */
+static bool exposes_all(const struct traefik *t)
+{
+    return is_harmless(get(&t->own, "providers.docker.", "exposedbydefault"), "true t 1") &&
+           is_harmless(get(&t->own, "providers.swarm.", "exposedbydefault"), "true t 1");
+}
+
 /* Adds the labels of a service that Traefik sees. Returns whether it has asked for that. */
 static bool read_labels(struct traefik *t, struct draft *d)
 {
@@ -518,8 +525,7 @@ static bool read_labels(struct traefik *t, struct draft *d)
 
     proxy_read_labels(d, &labels);
     enable = project_lower(t->project, get(&labels, "traefik.", "enable"));
-    if (enable[0] != '\0' ? matches_any(enable, "true t 1")
-                          : !streq(get(&t->own, "providers.docker.", "exposedbydefault"), "false"))
+    if (enable[0] != '\0' ? matches_any(enable, "true t 1") : exposes_all(t))
         BELOW_FOREACH (label, t, &labels, "traefik.") {
             struct setting *known = NAME_MAP_ENSURE(&t->labels, name_map_name(label), struct setting);
 
@@ -541,8 +547,7 @@ void traefik_read(struct project *p)
     NAME_MAP_FOREACH (struct draft, d, &p->proxies)
         if (streq(draft_image_name(d), "traefik"))
             proxy_read_traefik(d, &t.own);
-    has_default_rule = find(&t.own, "providers.docker.", "defaultrule") != NULL &&
-                       !streq(get(&t.own, "providers.docker.", "exposedbydefault"), "false");
+    has_default_rule = find(&t.own, "providers.docker.", "defaultrule") != NULL && exposes_all(&t);
     NAME_MAP_FOREACH (struct draft, d, &p->proxies)
         read_labels(&t, d);
     NAME_MAP_FOREACH (struct draft, d, &p->services)

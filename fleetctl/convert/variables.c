@@ -83,7 +83,7 @@ static const char *substitute(struct expansion *e, unsigned depth, bool counts)
     e->next = start + strlen(name);
     if (has_braces)
         value = modify(e, name, value, depth, counts);
-    if (counts && value == NULL)
+    if (counts && value == NULL && name_set_add(&p->unset, name))
         name_set_add(&p->warnings,
                      project_text(p,
                                   "%s: the variable %s is not set, and is replaced by an empty string: to "

@@ -8,12 +8,14 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 
 #include "base/alloc.h"
 #include "base/file.h"
 #include "fleetctl/changes/apply_request.h"
+#include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/verbs.h"
 #include "units/name.h"
@@ -22,8 +24,9 @@
 
 #define LEVEL_IMPORT 13
 
-/* The arguments are a volume's name or a path, "unpack", "install" or "create", and the name of a single
- * file. With uid=, Podman leaves the volume's owner alone at the first start. */
+/* The arguments are a volume's name or a path, a step, the name of a single file, and the umask for the
+ * parents. Data takes the steps "unpack" and "install", and an empty directory "check" and "create". With
+ * uid=, Podman leaves the volume's owner alone at the first start. */
 #define SCRIPT                                                                                             \
     "to=$1; "                                                                                              \
     "case $to in /*) ;; *) podman volume exists -- \"$1\" || podman volume create --opt=o=uid=0 "          \
@@ -32,12 +35,14 @@
     "to=$(podman volume inspect --format={{.Mountpoint}} -- \"$1\");; esac; "                              \
     "[ $2 != create ] || exec mkdir -p -- \"$to\"; "                                                       \
     "to=$(realpath -m -- \"$to\"); new=$to.fleet-import; "                                                 \
+    "[ $2 != check ] || { [ -e \"$to\" ] && [ -n \"$(find \"$to\" ! -type d -print -quit)\" ]; } || exit " \
+    "0; "                                                                                                  \
     "if [ -e \"$to\" ] && [ -n \"$(ls -A -- \"$to\")\" ] || mountpoint -q -- \"$to\"; then "               \
     "echo \"$1 on $(uname -n) has files or is a mount point: move those away, or leave it out if it has "  \
     "the data\" >&2; exit 1; fi; "                                                                         \
     "if [ $2 = install ]; then sync -f -- \"$new\"; mv -T -- \"$new/$3\" \"$to\"; [ -z \"$3\" ] || rmdir " \
     "-- \"$new\"; exec sync -f -- \"$to\"; fi; "                                                           \
-    "rm -rf -- \"$new\"; mkdir -p -- \"$new\"; "                                                           \
+    "rm -rf -- \"$new\"; (umask $4; mkdir -p -- \"$new\"); "                                               \
     "exec tar --extract --numeric-owner --same-permissions --acls --xattrs --directory=\"$new\""
 
 struct source {
@@ -46,6 +51,9 @@ struct source {
     char *machine_id;
     char *directory, *file; /* What tar packs. 'file' "": the whole directory. */
     struct strlist units;   /* The sticky units that mount it. */
+    struct strlist peers;   /* MachineOf= of the containers that mount it. */
+    bool is_written;        /* A container may write to it. */
+    bool is_pinned;         /* A container that mounts it has MachineID=. */
     bool is_there;          /* The machine is this computer, and the path is the same. */
 };
 
@@ -66,6 +74,7 @@ static void import_done(struct import *import)
         free(source->directory);
         free(source->file);
         strlist_done(&source->units);
+        strlist_done(&source->peers);
     }
     free(import->sources);
     json_decref(import->homes);
@@ -116,6 +125,10 @@ static int add_user(struct source *source, const struct apply_file *file, struct
             return err_set(err, -EINVAL, "%s may use it on several machines: put the data there yourself",
                            file->name);
         source->name = source->name ?: xstrdup(mount->volume ?: source->volume);
+        source->is_written |= mount->is_writable;
+        source->is_pinned |= r->has_machine_id;
+        for (size_t j = 0; j < r->machine_of.count; j++)
+            strlist_add(&source->peers, r->machine_of.items[j]);
         if ((r->state.sticky == STICKY_YES || state_is_sticky_by_volume(r)) &&
             !strlist_has(&source->units, file->name))
             strlist_add(&source->units, file->name);
@@ -218,6 +231,61 @@ static bool contains(const struct source *outer, const struct source *inner)
            strchr("/", inner->name[strlen(outer->name)]) != NULL;
 }
 
+static bool overlaps(const struct source *source, const struct quadlet_mount *mount)
+{
+    const char *a = source->name, *b = mount->volume ?: mount->source;
+    const size_t size = MIN(strlen(a) - str_has_suffix(a, "/"), strlen(b) - str_has_suffix(b, "/"));
+
+    return size > 0 && strncmp(a, b, size) == 0 && strchr("/", a[size]) != NULL &&
+           strchr("/", b[size]) != NULL;
+}
+
+/* 'home' is an item of GET /data, and 'unit' its unit. */
+static int check_sharer(struct import *import, const json_t *home, const json_t *unit, struct err *err)
+{
+    const char *name = ctl_api_text(home, "name");
+    _cleanup_(requirements_freep) struct requirements *r = cluster_units_requirements(unit, name);
+
+    for (size_t i = 0; r->quadlet != NULL && i < r->quadlet->mount_count; i++)
+        for (const struct source *source = import->sources; source < import->sources + import->count;
+             source++) {
+            const struct quadlet_mount *mount = &r->quadlet->mounts[i];
+
+            if (overlaps(source, mount) && (mount->is_writable || source->is_written) && !source->is_pinned &&
+                !strlist_has(&source->peers, name))
+                return err_set(
+                    err, -EBUSY,
+                    "%s: %s mounts %s on %s: to share that data, add MachineOf=%s to %s, and leave out what "
+                    "is there already; for a separate copy, add MachineID= of another machine",
+                    source->volume, name, mount->source, ctl_api_text(home, "hostname"), name,
+                    source->units.items[0]);
+        }
+    return 0;
+}
+
+/* Applications that have shared a directory on one host must not get a copy each, and others must not meet in
+ * one by chance. "apply" refuses only two writers of the very same path. */
+static int check_sharers(struct import *import, struct err *err)
+{
+    _cleanup_(cluster_units_done) struct cluster_units stored = {0};
+    _cleanup_(strlist_done) struct strlist names = {0};
+    json_auto_t *homes = NULL;
+    int r = ctl_read_all(import->ctl, "data", "data", false, &homes, err);
+
+    JSON_FOREACH (home, homes)
+        strlist_add(&names, ctl_api_text(home, "name"));
+    if (r == 0)
+        r = cluster_units_init_named(&stored, import->ctl, &names, err);
+    for (size_t i = 0; i < names.count && r == 0; i++) {
+        const json_t *unit;
+
+        r = cluster_units_get(&stored, names.items[i], &unit, err);
+        if (r == 0 && unit != NULL)
+            r = check_sharer(import, json_array_get(homes, i), unit, err);
+    }
+    return r;
+}
+
 /* Whatever "apply" would refuse is found before the first byte is copied. */
 static int plan(struct import *import, struct err *err)
 {
@@ -243,7 +311,7 @@ static int plan(struct import *import, struct err *err)
         if (r < 0)
             return err_prefix(err, r, "%s", source->volume);
     }
-    return r;
+    return r ?: check_sharers(import, err);
 }
 
 /* ---- the copy ---- */
@@ -277,13 +345,37 @@ static bool succeeds(pid_t pid)
     return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
 }
 
+/* Files that all users may read are often protected only by a directory above them, such as a home. */
+static bool has_private_parent(const struct source *source)
+{
+    _cleanup_(freep) char *path = xstrdup(source->directory ?: "");
+    struct stat st;
+
+    for (char *slash; (slash = strrchr(path, '/')) != NULL;) {
+        *slash = '\0';
+        if (stat(path, &st) == 0 && (st.st_mode & S_IXOTH) == 0)
+            return true;
+    }
+    return false;
+}
+
 static pid_t start_script(const struct import *import, const struct source *source, const char *step,
                           int input)
 {
-    const char *const words[] = {
-        "run",       "--pipe", "--quiet", "--machine", source->machine_id, "--description=fleetctl import",
-        "/bin/sh",   "-ec",    SCRIPT,    "import",    source->name,       step,
-        source->file};
+    const char *const words[] = {"run",
+                                 "--pipe",
+                                 "--quiet",
+                                 "--machine",
+                                 source->machine_id,
+                                 "--description=fleetctl import",
+                                 "/bin/sh",
+                                 "-ec",
+                                 SCRIPT,
+                                 "import",
+                                 source->name,
+                                 step,
+                                 source->file,
+                                 has_private_parent(source) ? "077" : "022"};
     struct strlist argv = {0};
 
     strlist_add(&argv, "fleetctl");
@@ -338,6 +430,8 @@ static int copy(struct import *import, struct err *err)
         fflush(stdout);
         if (set_homes(import, source, err) < 0)
             return -EIO;
+        if (source->directory == NULL && !succeeds(start_script(import, source, "check", -1)))
+            return err_set(err, -EIO, "%s cannot start empty, so nothing is imported", source->volume);
         if (source->directory != NULL && !source->is_there && !unpack(import, source))
             return err_set(err, -EIO,
                            "%s was not copied, so nothing is imported: stop what writes to it, and repeat "

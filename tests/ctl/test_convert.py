@@ -8,6 +8,7 @@ import json
 import os
 import re
 import subprocess
+import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
@@ -149,6 +150,8 @@ def test_convert_names_what_it_leaves_out(b: Bench) -> None:
             ("command: serve --password hunter-2", 1, "command is left out, because it has a password; pass"),
             ("env_file: gone", 1, "env_file gone does not exist"),
             ("volumes: [/run/docker.sock:/s]", 1, "/run/docker.sock is left out"),
+            ("volumes: [/var/lib/docker/volumes/a/_data:/a]", 1,
+             "/var/lib/docker/volumes/a/_data is left out, because the machines run no Docker: mount that volume by its name"),
             ("tmpfs: ['/a:uid=7']", 1, "the option uid=7 of the tmpfs /a has no equivalent"),
             ("ports: ['192.0.2.1:80:80']", 1, "ports: only a machine with the address 192.0.2.1"),
             ("volumes: ['./site.conf:/site.conf:ro']", 1, "./site.conf has 127.0.0.11, Docker's resolver"),
@@ -165,6 +168,7 @@ def test_convert_names_what_it_leaves_out(b: Bench) -> None:
 def test_convert_refuses_invalid_input(b: Bench) -> None:
     aliases = "a0: &a0 x\n" + "".join(f"a{n + 1}: &a{n + 1} [{f'*a{n},' * 9}]\n" for n in range(12))
     for text, message in (
+            ("web: {image: web}", "line 1: the file has no services, as in the first format"),
             ("", "has no services"), (WEB + "   a: b: c", "line 4: invalid YAML"), ("a: b\nc: \xe9\n\n\n", "line 2: "),
             (WEB + "    image: b", "line 4: the key image appears twice"), ("a: &a [*a]", "names no anchor"),
             (aliases, "limit of 8 MiB"), ("[" * 100000, "limit of 32 levels"), ("#" * 2**21, "limit of 1 MiB"),
@@ -237,7 +241,8 @@ def with_volume(definition: str, options: str = "rw") -> str:
 
 
 def test_convert_warns_of_all_that_is_not_known_to_be_harmless(b: Bench) -> None:
-    paths = ["/etc/cron.d:/a", "/root/.ssh:/a:ro", "/etc/systemd/system:/a", "/var/lib/containers:/a:ro", "/srv/a:/a",
+    paths = ["/etc/cron.d:/a", "/root/.ssh:/a:ro", "/etc/systemd/system:/a", "/var/lib/containers:/a:ro", "/srv:/a",
+             "/home/a/bin:/a", "/home/a/.new:/a", "/var/lib/a-test:/a", "/var/www/a:/a",
              "/etc/shadow:/a:ro", "/lib/modules/../../etc/localtime:/a:ro", "/etc/localtime:/a:ro,Z"]
     cases = [(f"volumes: ['{path}']", f"{path.partition(':')[0]} gives the container access") for path in paths] + [
         ("volumes: ['/lib/modules:/a']", "/lib/modules lets the container change"),
@@ -307,8 +312,8 @@ def test_convert_imports_a_volume_that_is_bound_to_a_directory(b: Bench) -> None
 
 def test_convert_warns_once_of_absolute_paths_and_offers_no_mirror_of_them(b: Bench) -> None:
     text = WEB + "    expose: [1]\n    volumes: [%s]\n  db: {image: redis, volumes: [./new:/new]}"
-    files, output = convert(b, text % "/srv/fleet-test-a:/a, /srv/fleet-test-b:/b, ./new:/new")
-    assert output.count("WARNING") == 1 and "each of /srv/fleet-test-a, /srv/fleet-test-b gives" in output, output
+    files, output = convert(b, text % "/var/www/a:/a, /var/www/b:/b, ./new:/new")
+    assert output.count("WARNING") == 1 and "each of /var/www/a, /var/www/b gives" in output, output
     assert "Mirror" not in str(files), files
     b.expect(["verify", "--fatal-warnings", "d"], 0, None, "")
     has(convert(b, text % "/srv/fleet-test-a:/a")[0]["shop-db.container"], "#MirrorIntervalSec=30s", "#FailoverMaxLossSec=2min")
@@ -390,6 +395,23 @@ networks: {proxy: {external: true}, b: {external: true, name: back}}
     assert "line 4: command has 10.1.0.2, an address in a network of Docker: write the name db" in convert(b, text, code=1)[1]
 
 
+def test_convert_finds_the_hosts_of_other_projects_outside_of_urls(b: Bench) -> None:
+    files, _ = convert(b, WEB + """    command: --db a:5432
+    environment: ["A=b:9092,c:9092", "B=host=d user=x", "C=u:hunter-1@tcp(e:3306)/x", "D=Server=f;Database=x", "E=node:20",
+                  "F=www:1000", "G=localhost:8080", "H=example.com:443", "PASSWORD=hunter:8080", "I=x/y:2024"]
+    volumes: [./conf:/conf:ro]
+    network_mode: back
+""", {"conf/a.conf": "fastcgi_pass g:9000;", "conf/b.yml": "targets: ['h:9100']", "conf/c.js": "host=x; f({a,timeout:5000,b})"})
+    assert re.findall("^Needs=.*:(.*)", files["shop-web.container"], re.M) == list("bcdefagh"), files
+
+
+def test_convert_refuses_paths_of_windows_and_the_gateway_of_docker(b: Bench) -> None:
+    for volume in (r"'.\data:/a'", r"'C:\data:/a'", "'c:/data:/a:ro'", r"{type: bind, source: 'C:\data', target: /a}"):
+        assert "is a path of Windows" in convert(b, f"{WEB}    volumes: [{volume}]", code=1)[1], volume
+    old = docker(container("shop", "web", NetworkSettings={"Networks": {"shop_default": {"Gateway": "172.18.0.1"}}}))
+    assert "write the name host.docker.internal" in convert(b, WEB + "    command: ping 172.18.0.1", {"docker": old}, 1)[1]
+
+
 def test_convert_grants_dockers_capabilities_unless_they_are_dropped(b: Bench) -> None:
     for line, wanted in (("init: false", ["NET_RAW AUDIT_WRITE MKNOD"]), ("user: www", ["NET_RAW"]), ("cap_drop: [ALL]", []),
                          ("cap_drop: [cap_net_raw, MKNOD]", ["AUDIT_WRITE"])):
@@ -430,6 +452,65 @@ def test_convert_notices_that_docker_has_another_project_of_the_file_or_name(b: 
     files, output = convert(b, WEB, {"docker": docker().replace("container inspect", "gone")}, 1)
     assert not files and "their data are unknown" in output, output
     assert "stop it before the import" in convert(b, WEB + "    volumes: [./data:/data]", {"data/a": "a"})[1]
+
+
+def mounting(*sources: str, writes: bool = True) -> list[dict[str, object]]:
+    return [{"Type": "bind", "Source": source, "Destination": "/a", "RW": writes} for source in sources]
+
+
+def test_convert_keeps_the_old_containers_down_after_a_boot(b: Bench) -> None:
+    policies = {"a": ("always", 0, True), "b": ("always", 0, False), "c": ("on-failure", 3, True),
+                "d": ("unless-stopped", 0, True), "e": ("no", 0, False)}
+    old = [container(project, name, State={"Running": runs},
+                     HostConfig={"RestartPolicy": {"Name": policy, "MaximumRetryCount": count}})
+           for project in ("shop", "blog") for name, (policy, count, runs) in policies.items()]
+    _, output = convert(b, json.dumps({"services": {name: {"image": "redis"} for name in policies}}), {"docker": docker(*old)})
+    has(output, "  docker update --restart=no shop-a-1 shop-b-1 shop-c-1 && docker stop shop-a-1 shop-c-1 shop-d-1 &&")
+    assert ("use: docker update --restart=always shop-a-1 shop-b-1 && docker update --restart=on-failure:3 "
+            "shop-c-1 && docker start shop-a-1 shop-c-1 shop-d-1\n") in output, output
+
+
+def test_convert_names_data_that_another_project_shares(b: Bench) -> None:
+    media = "/srv/fleet-test/media"
+    for source, other, writes, is_shared in (
+            (f"{media}:/a", media, False, True), (f"{media}/:/a:ro", media, True, True), (f"{media}/tv:/a", media, True, True),
+            (f"{media}:/a", f"{media}/tv", True, True), ("rows:/a", "/docker/rows", True, True),
+            ("./data:/a", f"{b.folder}/media/../shop/data", False, True), ("../media:/a:ro", f"{b.folder}/media", True, True),
+            (f"{media}:/a:ro", media, False, False), (f"{media}:/a", f"{media}2", True, False), (f"{media}:/a", "/", True, False),
+            ("/home/a/data:/a", "/home", False, False), ("/etc/localtime:/a", "/etc/localtime", True, False)):
+        files = {"docker": docker(container("shop", "web", Mounts=mounting(media)),
+                                  container("blog", "db", State={"Running": False}, Mounts=mounting(other, writes=writes))),
+                 "data/a": "a", "../media/a": "a"}
+        _, output = convert(b, f"{WEB}    volumes: ['{source}']\nvolumes: {{rows: }}", files, int(is_shared))
+        assert ("is shared with Docker's container blog-db-1" in output) == is_shared, (source, other, output)
+    assert "line 4: ../media becomes a volume of this project alone" in convert(b, WEB + "    volumes: [../media:/a]")[1]
+
+
+def test_convert_brings_paths_silently_that_are_new_or_that_the_container_has(b: Bench) -> None:
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as top:
+        for name in ("data", ".app"):
+            Path(top, name).mkdir()
+        for path, word, is_new in ((f"{top}/data", "", False), (f"{top}/.app", "", False), ("/var/lib/a-test", "=", False),
+                                   ("/home/a/.config/app", "=", False), (f"{top}/new", "=", True)):
+            for mounted in ([], [path]):
+                files = {"docker": docker(container("shop", "web", Mounts=mounting(*mounted)))}
+                _, output = convert(b, f"{WEB}    volumes: ['{path}:/a']", files)
+                has(output, f"  fleetctl import d/ {path}{word} &&")
+                assert output.count("WARNING") == (0 if mounted or is_new else 1), output
+        Path(top, "link").symlink_to("/etc")
+        assert "fleetctl import" not in convert(b, f"{WEB}    volumes: ['{top}/link:/a']")[1]
+    files = {"docker": docker(container("shop", "web", Mounts=mounting("/docker/rows")))}
+    assert "WARNING" not in convert(b, f"{WEB}    {with_volume('name: my_shop_rows')}", files)[1]
+
+
+def test_convert_warns_only_where_the_user_must_act(b: Bench) -> None:
+    text = WEB + "    volumes: [/etc/localtime:/etc/localtime]\n  debug: {image: debug, profiles: [debug]}"
+    files, output = convert(b, text)
+    has(files["shop-web.container"], "Volume=/etc/localtime:/etc/localtime:ro")
+    assert "debug is left out" in output and "WARNING" not in output, output
+    assert "WARNING: compose.yaml: Docker also runs debug" in convert(b, text, {"docker": docker(container("shop", "debug"))})[1]
+    assert convert(b, WEB + "    user: $UNSET\n    volumes: [$UNSET:/a]", code=1)[1].count("UNSET is not set") == 1
+    assert "public by default" in convert(b, "services: {web: {image: ann/web, build: .}}")[1]
 
 
 def test_convert_names_the_files_that_a_restart_deletes(b: Bench) -> None:
@@ -480,8 +561,17 @@ volumes: {rows: , new: }
     has(files["shop-web.container"], "Announce=3000", "Volume=shop-web-of-the-image.volume:/of-the-image")
     has(files["shop-static.container"], "Volume=shop-up-loads.volume:/usr/share/nginx/html:ro", "MachineOf=shop-web.service")
     has(files["shop-empty.volume"], "Copy=false", "User=1000", "Group=1001")
-    for path in ("/etc/ssl/private", "/root/.ssh", "/home/a", "/srv/../etc", "/var/lib/fleet", "/"):
+    for path in ("/etc/ssl/private", "/root/.ssh", "/home/a", "/srv/../etc", "/var/lib/fleet", "/", "/var/lib", "/root/.config",
+                 "/home/a/.local/share", "/home/a/.aws/credentials", "/var/lib/private/db"):
         assert "fleetctl import" not in convert(b, f"{WEB}    volumes: ['{path}:/a']")[1], path
+
+
+def test_convert_keeps_imported_data_with_its_writer(b: Bench) -> None:
+    text = WEB + "    volumes: [./data:/a:ro]\n  db: {image: redis, volumes: [./new:/new, './data:/a:%s']}"
+    for mode in ("rw", "ro"):
+        files, output = convert(b, text % mode, {"data/a.db": "a"})
+        signs = ["Sticky=yes" in str(files), "no service writes shop-data.volume" in output, "#Mirror" not in str(files)]
+        assert signs == [mode == "ro"] * 3, (files, output)
 
 
 def test_convert_prints_commands_that_store_the_passwords(b: Bench) -> None:

@@ -101,6 +101,9 @@ def test_convert_keeps_a_site_offline_without_its_protection(b: Bench) -> None:
         ({"labels": ["traefik.frontend.rule=Host:a.test"]}, "Traefik 1"),
         (traefik(*SITE[1:]), "add the label traefik.http.routers.a.rule="),
         (caddy(".forward_auth=login:9091"), "forward_auth of Caddy"), (caddy(".import=login"), "import of Caddy"),
+        (caddy(".1_basic_auth=/a/*", f".1_basic_auth.ann={HASH}", ".2_basic_auth=/b/*", f".2_basic_auth.bo={HASH}"),
+         "several logins"),
+        (traefik("routers.a.rule=Host(`$UNSET`)", *SITE[1:]), "an empty name"),
         (caddy(".tls.client_auth.mode=require"), "tls of Caddy"), (caddy(".respond=@other 403"), "a matcher"),
         ({"environment": ["VIRTUAL_HOST=a.test", "VIRTUAL_PROTO=fastcgi"]}, "VIRTUAL_PROTO")]
     cases += [(traefik(f"routers.a.rule={rule}", *SITE[1:]), "the rule of its router") for rule in (
@@ -113,6 +116,25 @@ def test_convert_keeps_a_site_offline_without_its_protection(b: Bench) -> None:
         assert "PublishPassword=shop-web" in lines and "until it has a new password" in output and "--compose" not in output
 
 
+def test_convert_sees_the_login_of_another_service_on_a_site_of_caddy(b: Bench) -> None:
+    api, login = ["caddy=a.test", "caddy.reverse_proxy=/api/* {{upstreams 81}}"], f".basic_auth.ann={HASH}"
+    for image in ("front", "a/caddy-docker-proxy"):
+        lines, output = routes(b, {"labels": api}, 1, front={"image": image, **caddy(login)})
+        assert not lines and "front has rules for the same site" in output, output
+    assert len(routes(b, {"labels": [*api, f"caddy{login}"]}, front={"image": "front", **caddy(login)})[0]) == 2
+    assert routes(b, {"labels": api}, front={"image": "front", **caddy(".encode=gzip")})[0]
+    assert routes(b, {"labels": ["caddy=b.test", api[1]]}, front={"image": "front", **caddy(login)})[0]
+
+
+def test_convert_publishes_nothing_that_the_proxy_has_hidden(b: Bench) -> None:
+    proxy, tunnel = {"image": "traefik"}, {"image": "cloudflare/cloudflared"}
+    for value in ("false", "False", "0"):
+        assert not routes(b, traefik(*SITE), proxy={**proxy, "command": f"--providers.docker.exposedByDefault={value}"})[0]
+    assert not routes(b, traefik(*SITE), 1, proxy={**proxy, "network_mode": "container:vpn"})[0]
+    assert not routes(b, traefik(*SITE), 1, proxy=proxy, tunnel=tunnel)[0]
+    assert routes(b, traefik(*SITE), proxy={**proxy, "ports": ["443:443"]}, tunnel=tunnel)[0]
+
+
 def test_convert_refuses_one_url_for_two_services(b: Bench) -> None:
     lines, output = routes(b, caddy(), 1, twin={"image": "web", **caddy()})
     assert not lines and "web stays offline, because twin has a.test, too" in output, output
@@ -122,6 +144,7 @@ def test_convert_leaves_the_proxy_out_but_not_its_protections(b: Bench) -> None:
     proxy: Service = {"image": "traefik:v3", "volumes": [SOCKET], "ports": ["80:80", "443:443"]}
     lines, output = routes(b, traefik(*SITE, depends_on=["proxy"]), proxy=proxy)
     assert lines == ["Publish=https://a.test"] and "proxy is left out" in output and "shop-proxy" not in output, output
+    assert "WARNING" not in output and "WARNING" in routes(b, traefik(*SITE), proxy={**proxy, "command": "--api"})[1]
     with_files: Service = {**proxy, "volumes": [SOCKET, "./traefik.yml:/traefik.yml", "./rules:/rules"]}
     static = "entryPoints: {main: {address: ':443', http: {middlewares: [office@file]}}}"
     files = {"traefik.yml": static, "rules/a.yml": "http: {middlewares: {office: {ipAllowList: {sourceRange: ['::1', '::2']}}}}"}

@@ -8,12 +8,14 @@ import re
 import subprocess
 from pathlib import Path
 
-from containers import HTPASSWD, Image, inside, page, podman
+from containers import HTPASSWD, Image, Registry, inside, page, podman
 from fleet import TOP, Cluster, write_service
 from lab import Host, wait_until
 from pages import Reader, example, run_script
 from publishing import PUBLISH, copy_example, prepare, self_signed
+from test_backup_addon import add_backup, set_up_vault, tool
 from test_container_cluster import ctl, with_addresses
+from test_recovery import restore
 from testing import NotHere, lab_test
 
 TOPIC = "compose"
@@ -91,6 +93,11 @@ def installed(*patterns: str) -> dict[str, str | bytes]:
     return files
 
 
+def hide_docker(host: Host) -> None:
+    """A host sees the programs of the lab's machine, which may have Docker."""
+    host.write("/usr/local/bin/docker", "#!/bin/sh\nexit 1\n", 0o755)
+
+
 def convert_and_run(host: Host, *arguments: str) -> str:
     """Runs convert, and then the commands that it prints, without input. Returns all output."""
     converted = host.run(["fleetctl", "convert", *arguments])
@@ -102,6 +109,7 @@ def convert_and_run(host: Host, *arguments: str) -> str:
 def deploy(cluster: Cluster, text: str, registry: str) -> list[str]:
     """Returns the names of the credentials, which all get one value."""
     first = cluster.hosts[0]
+    hide_docker(first)
     first.write("/root/shop/compose.yaml", text)
     first.write("/root/shop/.env", f"REGISTRY={registry}\nDB_PASSWORD={PASSWORD}\n")
     output = convert_and_run(first, "/root/shop/compose.yaml", "/root/units")
@@ -177,7 +185,7 @@ def test_data_outlasts_namesakes_renames_and_destroy(cluster: Cluster) -> None:
 
     # Unlike Docker, Podman creates no empty directory for a missing path of the host.
     one.write("/root/shop/compose.yaml", text.replace("db:", "files:") % "/srv/absent")
-    assert "MachineID=" in ctl(cluster, "convert", "/root/shop/compose.yaml", "/root/bound").stderr
+    assert "/root/bound/ /srv/absent=" in ctl(cluster, "convert", "/root/shop/compose.yaml", "/root/bound").stdout
     failed = cluster.ctl(one, "apply", "/root/bound", check=False, timeout=120)
     assert failed.returncode == 1 and "/srv/absent" in failed.stdout + failed.stderr, failed
 
@@ -190,6 +198,7 @@ def test_the_wiki_of_the_guide(cluster: Cluster) -> None:
     files = {"bin/psql": "#!/bin/sh\necho \"$@\"\n"}
     images = {name: registry.push(name.rpartition("/")[2], Image(name, files, {"Cmd": ["httpd", "-fp", port, "-h", "/www"]}))
               for name, port in (("ghcr.io/requarks/wiki:2", "3000"), ("postgres:17", "5432"))}
+    hide_docker(host)
     host.write("/root/compose.yaml", example("compose.md", "# compose.yaml", images))
     run_script(host, run_script(host, example("compose.md", "--publish=web")).partition("run:\n")[2])
     wait_until(lambda: "wiki:2" in page(host, "wiki-web.fleet.internal:3000"), 30, "the wiki")
@@ -206,6 +215,7 @@ def test_the_wiki_of_the_guide(cluster: Cluster) -> None:
 def test_the_wiki_of_the_guide_on_a_host_without_podman(cluster: Cluster) -> None:
     """The page's commands, up to the start of a container. Debian 12 can run that much."""
     [host] = cluster.hosts
+    hide_docker(host)
     host.write("/root/compose.yaml", example("compose.md", "# compose.yaml"))
     Reader(cluster, TOP / "docs/guide/compose.md").follow()
     run_script(host, "fleetctl verify wiki/; fleetctl set service_network=10.96.0.0/16")
@@ -321,7 +331,7 @@ case "$*" in
 ps*) echo 1234 ;;
 "container inspect 1234") cat /root/inspect.json ;;
 volume*shop_rows) echo /srv/docker/rows ;;
-stop*) echo "$*" >/root/stopped ;;
+stop*|update*) echo "$*" >>/root/stopped ;;
 *) exit 1 ;;
 esac
 """
@@ -340,6 +350,7 @@ def test_an_application_comes_with_its_data(cluster: Cluster) -> None:
     ctl(cluster, "cordon", old.name)
     old.write("/usr/local/bin/docker", DOCKER, 0o755)
     old.write("/root/inspect.json", json.dumps([{"Name": "/shop-db-1", "State": {"Running": True},
+                                                 "HostConfig": {"RestartPolicy": {"Name": "always"}},
                                                  "Config": {"Labels": {"com.docker.compose.service": "db",
                                                                        "com.docker.compose.project": "shop"}}}]))
     old.write("/srv/docker/rows/index.html", "rows")
@@ -363,7 +374,8 @@ def test_an_application_comes_with_its_data(cluster: Cluster) -> None:
     cluster.ctl(old, "start", write_service(old, "filler.service", {"MachineID": home.machine_id}))
 
     assert "Xk29dkw0" not in convert_and_run(old, "/root/shop/compose.yaml", "/root/site")
-    assert old.read("/root/stopped") == "stop shop-db-1\n" and cluster.where_truly("shop-db.service") == [home]
+    assert old.read("/root/stopped") == "update --restart=no shop-db-1\nstop shop-db-1\n"
+    assert cluster.where_truly("shop-db.service") == [home]
     visit = f"curl -sk --resolve shop.example.com:443:{home.ip} https://shop.example.com/"
     wait_until(lambda: run_script(old, visit) == "upload", 30, "the site")
     for login, status in (("", "401"), ("-u shop:open-sesame", "404")):
@@ -375,3 +387,156 @@ def test_an_application_comes_with_its_data(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "site/")
     again = ctl(cluster, "import", "/root/site", "shop-rows.volume=/root/shop/uploads", check=False)
     assert again.returncode == 1 and "has files" in again.stderr, again
+
+
+@lab_test(tier="long", hosts=3, deadline_s=600)
+def test_projects_that_share_a_directory_get_one_copy(cluster: Cluster) -> None:
+    old, home, other = cluster.hosts
+    image = with_addresses(cluster).push("box:1", Image("box"))
+    hide_docker(old)
+    for path in ("/srv/media/tv/a", "/var/lib/player/a", "/home/ann/.player/a", "/root/old/loader/own/a"):
+        old.write(path, "old ")
+    old.run(["chmod", "750", "/home/ann"])
+    for name, mounts in (("player", ["/srv/media:/media:ro", "/var/lib/player:/lib2", "/home/ann/.player:/own", "/srv/new:/new"]),
+                         ("loader", ["/srv/media/tv:/tv", "./own:/own"]), ("stranger", ["/srv/private:/a"])):
+        old.write(f"/root/old/{name}/compose.yaml", json.dumps({"services": {"app": {"image": image, "volumes": mounts}}}))
+    ctl(cluster, "cordon", old.name, other.name)
+    convert_and_run(old, "/root/old/player/compose.yaml", "/root/player")
+    assert home.run(["stat", "-c", "%a", "/home/ann", "/home/ann/.player"]).stdout.split() == ["700", "755"]
+
+    def refusal(name: str) -> str:
+        script = ctl(cluster, "convert", f"/root/old/{name}/compose.yaml", f"/root/{name}").stdout.partition("run:\n")[2]
+        ran = old.run(["sh", "-c", script], input="", timeout=200, check=False)
+        assert ran.returncode == 1, ran
+        return ran.stderr
+
+    # A path that the old host lacks gets no warning, so it must not lead to the files of a machine.
+    home.write("/srv/private/deep/key", "secret")
+    assert "has files" in (said := refusal("stranger")), said
+    ctl(cluster, "uncordon", other.name)
+    assert "add MachineOf=player-app.service to loader-app.service" in (said := refusal("loader")), said
+    run_script(old, "echo MachineOf=player-app.service >>loader/loader-app.container")
+    ctl(cluster, "import", "/root/loader", "loader-own.volume=/root/old/loader/own")
+    ctl(cluster, "apply", "/root/loader")
+    run_in(cluster, "loader-app", "echo $(cat /own/a) new >>/tv/a")
+    assert run_in(cluster, "player-app", "cat /lib2/a /own/a /media/tv/a") == "old old old old new"
+
+
+# Both projects have a service "web" on the shared network.
+PROJECTS = {"shop": """
+services:
+  web:
+    <<: *box
+    environment: {DB_URL: "http://app:${PW}@pgsql:8080/"}
+    depends_on: [files]
+    labels: ["traefik.http.routers.shop.rule=Host(`shop.example.com`)", traefik.http.routers.shop.tls=true]
+  files: {<<: *box, volumes: ["./data:/www"], networks: [default]}
+""", "store": """
+services:
+  web:
+    <<: *box
+    volumes: ["./data:/www:ro"]
+    depends_on: {db: {condition: service_healthy}}
+    labels:
+      - traefik.http.routers.store.rule=Host(`store.example.com`)
+      - traefik.http.routers.store.tls=true
+      - traefik.http.routers.store.middlewares=login
+      - traefik.http.middlewares.login.basicauth.users=${USERS}
+  db: {<<: *box, container_name: pgsql, volumes: ["./data:/www"], healthcheck: {test: [CMD, "true"], interval: 10s}}
+"""}
+COMMON = """
+x-box: &box {image: "${REGISTRY}/box:1", expose: [8080], restart: always, networks: [default, back]}
+networks: {back: {external: true}}
+"""
+PAGE_SCRIPT = "#!/bin/sh\necho; echo %s $(wget -qO- -T 5 $DB_URL) $(wget -qO- -T 5 files:8080)\n"
+
+
+class TwoProjects:
+    """The shop's page shows its release, the rows of the other project's database, and its own files."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        self.registry = Registry(set_up_vault(cluster))
+        self.steps: list[str] = []
+        self.push("one")
+
+    def push(self, release: str) -> None:
+        self.release = release
+        self.registry.push("box:1", Image("box", {"www/cgi-bin/page": PAGE_SCRIPT % release}))
+
+    def check(self, step: str) -> None:
+        """Adds a word to both volumes. Every proxy must show all words so far, and ask for the store's password."""
+        self.steps.append(step)
+        for service in ("store-db", "shop-files", "store-web", "shop-web"):
+            self.cluster.wait_active(f"{service}.service", deadline_s=180)
+        for service in ("store-db", "shop-files"):
+            run_in(self.cluster, service, f"echo {step} >>/www/index.html")
+        wanted = [self.release, "store", *self.steps, "shop", *self.steps, "401", "store", *self.steps]
+        for host in self.cluster.hosts:
+            curl = f"curl -sk -m 20 --connect-to ::{host.ip}:"
+            script = (f"{curl} https://shop.example.com/cgi-bin/page; {curl} -o /dev/null -w '%{{http_code}} ' "
+                      f"https://store.example.com/; {curl} -u shop:open-sesame https://store.example.com/")
+            if host.is_up:
+                wait_until(lambda: host.run(["sh", "-c", script], check=False, timeout=90).stdout.split(), 120,
+                           f"the sites on {host.name} after the {step}", accept=lambda words: words == wanted)
+
+
+@lab_test(tier="long", hosts=4, spare=1, deadline_s=1800)
+def test_two_projects_outlast_maintenance_and_faults(cluster: Cluster) -> None:
+    first = cluster.hosts[0]
+    with_addresses(cluster).stop()  # The images are on a host that stays up.
+    sites = TwoProjects(cluster)
+    hide_docker(first)
+    prepare(first)
+    copy_example(first, "publish")
+    cluster.ctl(first, "set-credential", "publish.own.all", input=self_signed(first, "DNS:*.example.com"))
+    ctl(cluster, "apply", PUBLISH)
+    for name, text in PROJECTS.items():
+        first.write(f"/root/old/{name}/compose.yaml", COMMON + text)
+        first.write(f"/root/old/{name}/.env", f"REGISTRY={sites.registry.address}\nPW=Xk29dkw0\nUSERS='{HTPASSWD}'\n")
+        first.write(f"/root/old/{name}/data/index.html", f"{name}\n")
+        convert_and_run(first, f"/root/old/{name}/compose.yaml", f"/root/{name}")
+    sites.check("start")
+
+    sites.push("two")
+    cluster.ctl(first, "apply", "--pull", "/root/shop", "/root/store", timeout=400)
+    sites.check("rollout")
+
+    [home] = cluster.where_truly("store-db.service")
+    cluster.ctl(first, "drain", "--with-state", home.name, timeout=400)
+    ctl(cluster, "undrain", home.name)
+    sites.check("drain")
+    assert cluster.where_truly("store-db.service") != [home]
+
+    [rebooted] = cluster.where_truly("store-db.service")
+    cluster.ctl(home, "reboot", "--allow-downtime", rebooted.name, timeout=600)
+    sites.check("reboot")
+
+    leader = cluster.wait_leader()
+    leader.power_cut()
+    cluster.wait_leader(other_than=leader)
+    leader.boot()
+    cluster.wait_ready()
+    sites.check("election")
+
+    add_backup(cluster)
+    for service in ("store-db", "shop-files"):
+        run_in(cluster, service, "echo damaged >/www/index.html")
+    tool(cluster, "restore", "--replace", "store/", "shop/")
+    sites.check("data-restore")
+
+    ctl(cluster, "backup", "--with-credentials", "/root/cluster.backup")
+    containers = [sorted(podman(host, "ps", "-q").split()) for host in cluster.hosts]
+    for host in cluster.hosts:
+        host.run(["sh", "-ec", "systemctl stop fleetd; rm -r /var/lib/fleet/*"])
+    restore(cluster, first, "/root/cluster.backup")
+    for host in cluster.hosts[1:]:
+        cluster.configure_joining(host, first)
+        host.systemctl("start", "fleetd")
+    cluster.wait_ready()
+    sites.check("cluster-restore")
+    assert [sorted(podman(host, "ps", "-q").split()) for host in cluster.hosts] == containers
+
+    ctl(cluster, "rollback", "shop-web")
+    sites.release = "one"
+    sites.check("rollback")
