@@ -492,8 +492,8 @@ def test_convert_brings_paths_silently_that_are_new_or_that_the_container_has(b:
             Path(top, name).mkdir()
         for path, word, is_new in ((f"{top}/data", "", False), (f"{top}/.app", "", False), ("/var/lib/a-test", "=", False),
                                    ("/home/a/.config/app", "=", False), (f"{top}/new", "=", True)):
-            for mounted in ([], [path]):
-                files = {"docker": docker(container("shop", "web", Mounts=mounting(*mounted)))}
+            for mounted in (False, True):
+                files = {"docker": docker(container("shop", "web", Mounts=mounting(path) if mounted else []))}
                 _, output = convert(b, f"{WEB}    volumes: ['{path}:/a']", files)
                 has(output, f"  fleetctl import d/ {path}{word} &&")
                 assert output.count("WARNING") == (0 if mounted or is_new else 1), output

@@ -62,7 +62,8 @@ def test_files_are_sent_unchanged_and_once(b: Bench) -> None:
 
 def test_a_file_that_a_destroy_has_freed_is_sent_again(b: Bench) -> None:
     for words in (["apply", "--no-block", "d"], ["submit", "d/web.service"]):
-        for missing, refusals, code, posts in (([b"x"], 2, 0, 3), ([], 1, 0, 2), ([], 9, 1, 2), ([b"x"], 9, 1, 4)):
+        for is_missing, refusals, code, posts in ((True, 2, 0, 3), (False, 1, 0, 2), (False, 9, 1, 2), (True, 9, 1, 4)):
+            missing = [b"x"] if is_missing else []
             make(b, {"web.service": USES_CONF, "conf": "x"}, level=9)
             b.fake.on("POST", "/missing-files", json={"missing": []}, times=1)
             lack(b, *missing)
