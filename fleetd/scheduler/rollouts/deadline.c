@@ -4,21 +4,21 @@
 #include "fleetd/scheduler/rollouts/deadline.h"
 
 /* How long the rollout may get no further in all. */
-static uint64_t limit_ms(const struct review *r)
+static uint64_t limit_ms(const struct review *r, bool may_start)
 {
     const uint64_t watch_ms = r->view->policy.watch_ms;
     uint64_t limit = ROLLOUT_STALL_MS;
 
-    for (size_t i = 0; i < r->count; i++)
+    for (size_t i = 0; i < r->count && may_start; i++)
         if (!r->instances[i].outdated && r->instances[i].state == INSTANCE_STARTING)
             limit = ROLLOUT_STALL_START_MS;
     return limit + r->view->prepare_ms + (r->view->before_ms > 0 ? 2 * watch_ms : watch_ms);
 }
 
-bool rollout_is_stuck(const struct review *r, uint64_t *ret_ms)
+bool rollout_is_stuck(const struct review *r, bool may_start, uint64_t *ret_ms)
 {
     const struct rollout_view *view = r->view;
-    uint64_t limit = limit_ms(r), due_ms;
+    uint64_t limit = limit_ms(r, may_start), due_ms;
 
     /* All new leaders together add a minute at most, but each first hears from the machines. */
     if (limit < view->before_ms + ROLLOUT_NOTE_MS)

@@ -16,8 +16,9 @@
 
 #define ROLLOUT_NOTE_MS (60u * 1000)
 
-/* Whether the rollout has got no further for too long. *ret_ms: how long. Notes when to ask again. */
-bool rollout_is_stuck(const struct review *r, uint64_t *ret_ms);
+/* Whether the rollout has got no further for too long. *ret_ms: how long. Notes when to ask again.
+ * Without 'may_start', no instance counts as being started, because a unit in its Needs= is absent. */
+bool rollout_is_stuck(const struct review *r, bool may_start, uint64_t *ret_ms);
 
 /* Whether the registry is to note how long the rollout has got no further, for the next leader. *ret_ms: what
  * to note. Notes when to ask again. */

@@ -418,11 +418,11 @@ static void carry_out(const struct review *r, const struct rollout_step *step, s
 }
 
 /* Pauses a rollout that waits for too long. */
-static void check_stall(const struct review *r, struct steps *steps)
+static void check_stall(const struct review *r, bool may_start, struct steps *steps)
 {
     uint64_t stalled_ms;
 
-    if (rollout_is_stuck(r, &stalled_ms)) {
+    if (rollout_is_stuck(r, may_start, &stalled_ms)) {
         _cleanup_(freep) char *time = duration_format(stalled_ms),
                               *reason = xasprintf("no progress for %s; %s", time, r->view->waits_for);
 
@@ -461,7 +461,7 @@ static bool waits_for_needs(const struct review *r, const struct rollout_step *s
     if (cause.state == NEED_FAILED)
         add_pause(r, steps, cause.text);
     else
-        check_stall(r, steps);
+        check_stall(r, cause.state != NEED_ABSENT, steps);
     for (size_t i = first; i < steps->body.n_changes; i++)
         steps->body.changes[i]->for_needs =
             steps->body.changes[i]->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE;
@@ -577,7 +577,7 @@ static void decide(struct review *r, struct steps *steps)
     free(r->view->waits_for);
     r->view->waits_for = xstrdup(step.verdict == ROLLOUT_WAITS ? step.reason : "");
     if (step.verdict == ROLLOUT_WAITS)
-        check_stall(r, steps);
+        check_stall(r, true, steps);
     else if (step.verdict == ROLLOUT_UPDATES && scheduler_budget_is_in_flight(r->scheduler))
         review_again_at(r, r->scheduler->now_ms + SCHEDULER_RETRY_MS);
     else if (!gathers(r, &step))

@@ -467,6 +467,18 @@ static void a_rollout_without_its_service_pauses_and_continues(void **state)
     world_done(&w);
 }
 
+static void an_instance_without_its_service_is_not_starting(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_applies(&w, APP, PLAIN NEEDS_DB);
+    advance(&w, 11 * 60000);
+    assert_int_equal(revision_of(&w, APP)->state, ROLLOUT_PAUSED);
+    assert_int_not_equal(revision_of(&w, APP)->paused_for_needs, 0);
+    world_done(&w);
+}
+
 /* To the new leader, the failed service seems to wait for one that a user has restarted since the pause. */
 static void an_election_continues_no_rollout(void **state)
 {
@@ -711,6 +723,7 @@ int main(void)
         cmocka_unit_test(only_the_job_releases_a_rollout),
         cmocka_unit_test(a_rollback_does_not_wait),
         cmocka_unit_test(a_rollout_without_its_service_pauses_and_continues),
+        cmocka_unit_test(an_instance_without_its_service_is_not_starting),
         cmocka_unit_test(an_election_continues_no_rollout),
         cmocka_unit_test(a_pause_for_needs_ends_with_its_cause),
         cmocka_unit_test(a_rollout_waits_for_the_preparation_of_its_job),
