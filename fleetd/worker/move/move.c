@@ -109,13 +109,16 @@ static int take_over(struct site *sites, size_t count, struct err *err)
     return slots_take(sites, count, err) ?: install(sites, count, err);
 }
 
+/* A site that fails does not hold up the others. Returns the first failure. */
 static int for_each(int (*task)(struct site *, struct err *), struct site *sites, size_t count,
                     struct err *err)
 {
+    int r = 0;
+
     for (size_t i = 0; i < count; i++)
-        if (task(&sites[i], err) < 0)
-            return site_blame(&sites[i], -EIO, err);
-    return 0;
+        if (task(&sites[i], r == 0 ? err : &(struct err){0}) < 0 && r == 0)
+            r = site_blame(&sites[i], -EIO, err);
+    return r;
 }
 
 /* Deletes nothing unless all old copies pass the checks. */

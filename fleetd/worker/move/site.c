@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <sys/stat.h>
+#include <syslog.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -377,12 +378,26 @@ int site_install(struct site *site, struct err *err)
     return sync_site(site, err) < 0 ? -EIO : SITE_INSTALLED;
 }
 
+/* Podman refuses while any container names the volume, even a stopped one. */
+static int remove_volume(const struct site *site, struct err *err)
+{
+    struct err why = {0};
+
+    if (program_run(PODMAN("volume", "rm", "--", volume_of(site)), NULL, &why) == 0)
+        return 0;
+    if (mkdirat(site->parent, site->data, 0755) < 0 && errno != EEXIST)
+        return err_set(err, -EIO, "cannot leave it empty (%s), or remove it: %s", strerror(errno), why.text);
+    labels_restore(site->parent, site->data);
+    syslog(LOG_NOTICE, "The volume %s stays, and is empty: %s", volume_of(site), why.text);
+    return sync_site(site, err);
+}
+
 int site_remove_if_empty(struct site *site, struct err *err)
 {
     if (has_data(site))
         return 0;
     if (site->has_volume)
-        return program_run(PODMAN("volume", "rm", "--", volume_of(site)), NULL, err);
+        return remove_volume(site, err);
     (void)unlinkat(site->parent, site->data, AT_REMOVEDIR);
     return check_other_place(site, true, err);
 }

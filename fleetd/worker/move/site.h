@@ -61,7 +61,8 @@ void site_label_copy(const struct site *site, int copy);
 int site_open_at(int directory, const char *name);
 /* An entry that is no directory, or cannot be read, counts as having some. */
 bool site_has_entries(int directory, const char *name);
-/* Removes the site if it has no data, so that nothing takes it for the unit's state. */
+/* Removes the site if it has no data, so that nothing takes it for the unit's state. A volume that Podman
+ * does not remove stays as an empty one. */
 int site_remove_if_empty(struct site *site, struct err *err);
 int site_refuse_only_copy(struct err *err);
 

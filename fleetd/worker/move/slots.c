@@ -290,13 +290,21 @@ int slots_delete(struct site *sites, size_t count, struct err *err)
     return 0;
 }
 
+/* Whether an earlier attempt has left an empty volume, which must not replace the data in the slot. */
+static bool is_emptied(const struct site *site)
+{
+    _cleanup_(closep) int work = site_find_work(site, site->mirror_id);
+
+    return site->has_volume && !site_has_entries(site->parent, site->data) && site_has_entries(work, "0");
+}
+
 /* A site without data was adopted by an earlier attempt, or has never existed. */
 static int adopt_site(struct site *site, struct err *err)
 {
     _cleanup_(closep) int data = site_find(site, err) < 0 ? -EIO : site_open_at(site->parent, site->data),
                           work = -1;
 
-    if (data == -ENOENT)
+    if (data == -ENOENT || (data >= 0 && is_emptied(site)))
         return site_remove_if_empty(site, err);
     work = data != -EIO ? site_open_work(site, site->mirror_id, err) : -EIO;
     if (work < 0 || record_remove(site->mirror_id, err) < 0 || state_tree_delete_at(work, "0", err) < 0)
