@@ -8,6 +8,7 @@ fleetd_agent_libagent_a_SOURCES = \
 	fleetd/agent/state.c fleetd/agent/state.h \
 	fleetd/agent/state_file.c fleetd/agent/state_file.h \
 	fleetd/agent/containers/amend.c fleetd/agent/containers/amend.h \
+	fleetd/agent/containers/cleanup.c fleetd/agent/containers/cleanup.h \
 	fleetd/agent/containers/commands.c fleetd/agent/containers/commands.h \
 	fleetd/agent/containers/disk.c fleetd/agent/containers/disk.h \
 	fleetd/agent/containers/generator.c fleetd/agent/containers/generator.h \

@@ -214,6 +214,8 @@ static bool needs_other_dropin(const struct local_unit *unit)
 
 struct agent_facts agent_facts(const struct local_unit *unit)
 {
+    const bool may_stop = !agent_unit_is_down(unit) || unit->job.type == AGENT_JOB_START;
+
     return (struct agent_facts){
         .desired = unit->desired,
         .file = file_of(unit),
@@ -224,7 +226,7 @@ struct agent_facts agent_facts(const struct local_unit *unit)
                   : unit->unload == UNLOAD_REJECTED ? AGENT_UNLOAD_NO
                                                     : AGENT_UNLOAD_UNKNOWN,
         .halfway = unit->record.halfway,
-        .busy = unit->work.busy || unit->on_recorded != NULL ||
+        .busy = unit->work.busy || unit->on_recorded != NULL || (unit->cleanup != NULL && !may_stop) ||
                 (unit->work.retry_at_ms != 0 && !unit->state.outdated),
         .check_in_pause = unit->work.retry_at_ms != 0 && unit->state.outdated,
         .known = unit->state.known && (unit->desired != AGENT_DESIRED_LOADED ||

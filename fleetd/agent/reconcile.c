@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "fleetd/agent/containers/cleanup.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/credentials/grant.h"
 #include "fleetd/agent/files/edited_files.h"
@@ -246,6 +247,7 @@ static bool step_once(struct agent *agent)
         agent_runs_update_unit(agent, unit);
         placeholder_update_job(agent, unit);
         agent_lease_update_unit(agent, unit);
+        container_cleanup_review(agent, unit);
         agent_edit_check(agent, unit);
         prepare_review_tokens(agent, unit);
         items[count] = (struct agent_plan_item){
@@ -279,7 +281,8 @@ static void records_flush(struct agent *agent)
 static bool is_gone(const struct local_unit *unit)
 {
     return unit->desired == AGENT_DESIRED_ABSENT && unit->written == NULL && !unit->file.is_missing &&
-           !unit->work.busy && unit->work.retry_at_ms == 0 && unit->pending == NULL && unit->surge == NULL;
+           !unit->work.busy && unit->work.retry_at_ms == 0 && unit->pending == NULL && unit->surge == NULL &&
+           unit->cleanup == NULL;
 }
 
 static void reports_flush(struct agent *agent)

@@ -291,8 +291,10 @@ void agent_unit_set_states(struct agent *agent, struct local_unit *unit, const c
 {
     if (set_word(agent, unit, unit->state.load_word, load))
         unit->state.load = load_state_from_string(load);
-    if (set_word(agent, unit, unit->state.active_word, active))
+    if (set_word(agent, unit, unit->state.active_word, active)) {
         unit->state.active = active_state_from_string(active);
+        unit->exit.needs_cleanup |= unit->state.active == ACTIVE_STATE_FAILED;
+    }
     if (set_word(agent, unit, unit->state.sub_word, sub))
         unit->state.sub = sub_state_from_string(sub);
 }

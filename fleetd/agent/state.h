@@ -67,6 +67,7 @@ struct unit_update {
     uint64_t stopped_generation; /* For which the timer was stopped. */
 };
 
+struct container_cleanup;
 struct preparation;
 struct surge;
 
@@ -185,6 +186,7 @@ struct unit_exit {
     int status;           /* The exit status, if that is the whole result; otherwise 0. */
     bool is_pending;      /* The journal is being searched for the cause: the unit's report waits. */
     bool ran_exec_stop;   /* ExecStop= has run since the last start. */
+    bool needs_cleanup;   /* The unit has failed since its last cleanup began (containers/cleanup.h). */
 };
 
 /* systemd's job for the unit, and the agent's latest requests for one (systemd/jobs.c). */
@@ -248,6 +250,7 @@ struct local_unit {
     struct preparation *pending; /* The assignment that waits to become the desired state; NULL: none. */
     struct surge *surge;         /* Its surge copy (ports/surge.h); NULL: none. */
     struct unit_retired retired;
+    struct container_cleanup *cleanup; /* NULL: none is under way. */
 
     struct revision *written;   /* In the unit's file; NULL: there is no file. */
     struct agent_dropin dropin; /* The drop-in beside the file. */

@@ -4,6 +4,7 @@
 #include "fleetd/agent/containers/step.h"
 
 #include "base/alloc.h"
+#include "fleetd/agent/containers/cleanup.h"
 #include "fleetd/agent/containers/generator.h"
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/owned.h"
@@ -118,6 +119,8 @@ uint64_t containers_advance(struct agent *agent)
 
 void containers_close(struct agent *agent)
 {
+    for (struct local_unit *unit = agent->units; unit != NULL; unit = unit->hh.next)
+        container_cleanup_free(TAKE_PTR(unit->cleanup));
     tag_queries_close(agent);
     podman_task_free(agent->podman.sweep);
     image_forget_seen(agent, NULL);
