@@ -12,8 +12,11 @@ from containers import set_up_podman
 from databases import DEADLINE_S, FIRST, LIMIT_S, NAMES, STARTED, UNITS, Databases
 from fleet import PORT, Cluster, helpers_directory
 from lab import VM, Host, wait_until
+from packages import like_a_server
+from systems import root_of
 from test_moves import get, sh
 from testing import lab_test
+from vm_fleet import add_vms
 
 TOPIC = "streams"
 SEND_ROUND, TAKE_OVER, RETIRE = 11, 14, 7  # protocol/move_task.h
@@ -45,29 +48,52 @@ def exists(host: Host, path: str) -> bool:
     return sh(host, "test -e $0; echo $?", path) == "0\n"
 
 
+def switch_on(host: Host) -> None:
+    """A slow boot does not end while one of its jobs is a task on hold."""
+    host.boot_begin()
+    if isinstance(host, VM):
+        host.wait_shell()
+    else:
+        host.boot_finish()
+
+
 class Pair:
-    """Two hosts, which are the home and the mirror in turn. The third host has the clients."""
+    """Two hosts, which are the home and the mirror in turn. The third host has the clients.
+
+    Emulation is slow, so at most one of the two is a virtual machine. It is the first mirror. Each scenario but lose_leader()
+    swaps the roles, and their order makes the virtual machine the victim of each.
+    """
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         self.faults = {""}
-        self.mirrored: dict[str, int] = {}  # The last row that each program's copy must have.
-        self.client, *servers = cluster.hosts
-        if not cluster.lab.vms:
-            for host in servers:
-                page_cache.give_own_disk(host)
+        self.is_virtual = bool(cluster.lab.vms)
+        self.client, *servers = cluster.lab.hosts
+        self.home, self.mirror = servers
+        page_cache.give_own_disk(self.home)
+        if self.is_virtual:
+            like_a_server(self.home)
+            set_up_podman([self.home], root_of("containers"))
+            add_vms(cluster, [self.home])
+        else:
+            page_cache.give_own_disk(self.mirror)
             set_up_podman(servers)
         for host in servers:
-            program = ("/usr/libexec" if isinstance(host, VM) else helpers_directory(cluster.build)) + "/fleet-move"
+            program = ("/usr/libexec" if self.is_virtual else helpers_directory(cluster.build)) + "/fleet-move"
             host.run(["mv", program, f"{program}.real"])
             host.write(program, WRAPPER, 0o755)
         self.data = Databases(cluster, self.client, servers)
         wait_until(lambda: sum("podman=" in machine.metadata for machine in cluster.machines(self.client)) == 2, 60, "Podman")
-        self.home, self.mirror = servers
         self.data.ctl("cordon", self.mirror.name)
         wait_until(lambda: self.data.ctl("apply", "--no-block", "/root/data") or True, DEADLINE_S, "three voters")
         self.data.check(self.home)
+        self.start_load(self.home)
         self.data.ctl("uncordon", self.mirror.name)
+
+    def start_load(self, home: Host) -> None:
+        self.data.start_load(home)
+        self.mirrored = {name: max(self.data.ledger(name)) for name in NAMES}  # A copy from now on must have these rows.
+        self.since = time.monotonic()
 
     def listed(self) -> Any:
         """Also prints each new fault of the mirror."""
@@ -79,13 +105,10 @@ class Pair:
         return item
 
     def begin(self, what: str, leader: Host) -> None:
-        """Waits until the clients write, and the mirror has some of their new rows. A former home must have started nothing."""
+        """Waits until the mirror has some of the clients' new rows. A former home must have started nothing."""
         print(f"{what}; home {self.home.name}, leader {leader.name}", flush=True)
         wait_until(lambda: self.data.ctl("transfer-leadership", leader.name) or True, DEADLINE_S, "the new leader")
-        self.data.start_load(self.home)
-        self.mirrored = {name: max(self.data.ledger(name)) for name in NAMES}
-        since = time.monotonic()
-        wait_until(lambda: (time.monotonic() - since, self.listed()), 2 * DEADLINE_S, "a round", accept=lambda seen: (
+        wait_until(lambda: (time.monotonic() - self.since, self.listed()), 2 * DEADLINE_S, "a round", accept=lambda seen: (
             seen[1]["failover"] == "automatic" and seen[1]["ageSeconds"] < seen[0]))
         assert not exists(self.mirror, STARTED)
 
@@ -125,7 +148,7 @@ class Pair:
         print(f"    lost {lost_s:.1f} s of writes; reported: {reported_s}", flush=True)
         assert all(found[name] >= self.mirrored[name] for name in NAMES), (found, self.mirrored)
         assert (reported_s is None and not is_automatic) or lost_s <= reported_s <= LIMIT_S
-        self.data.start_load(self.mirror)
+        self.start_load(self.mirror)
         if not self.home.is_up:
             self.boot(self.home)
         self.release(self.home)
@@ -160,6 +183,7 @@ class Pair:
         self.boot(self.client)
         found = self.data.check(self.home)
         assert all(found[name] >= max(self.data.ledger(name)) for name in NAMES)
+        self.start_load(self.home)
 
     def lose_in_failover(self, step: str, victim: Host) -> None:
         """The victim leads. In the step "start", the new home has only just installed the copy."""
@@ -170,11 +194,11 @@ class Pair:
         self.cut(self.home)
         if step == "retire":
             self.wait_for(self.mirror, STARTED)
-            self.home.boot()
+            switch_on(self.home)
         if step != "wait":
             self.wait_for(held, STARTED if step == "start" else "/run/held")
         self.cut(victim)
-        victim.boot()
+        switch_on(victim)
         self.release(held)
         is_automatic = (step, victim) != ("wait", self.mirror)
         if not is_automatic:  # The boot has made the copy's age unknown.
@@ -211,20 +235,25 @@ class Pair:
 def cut_in_rounds(pair: Pair) -> None:
     """In each step, either the home or the mirror leads when it is cut. The programs check a copy from after each cut."""
     for number, step in enumerate(STEPS):
-        pair.lose_leader(step)
-        pair.lose_home(step, pair.home if number % 2 else pair.client)
+        if not pair.is_virtual:
+            pair.lose_leader(step)
         pair.lose_mirror(step, pair.client if number % 2 else pair.mirror)
+        pair.lose_home(step, pair.home if number % 2 else pair.client)
     pair.end()
 
 
 def cut_in_failovers(pair: Pair) -> None:
-    pair.cut_home_off()
     pair.fill_disk(pair.mirror)
     pair.fill_disk(pair.home)
-    for step in ("wait", "install", "start", "retire"):
-        pair.lose_in_failover(step, pair.mirror)
-        pair.lose_in_failover(step, pair.client)
+    pair.lose_in_failover("wait", pair.mirror)
+    pair.cut_home_off()
+    pair.lose_in_failover("install", pair.mirror)
     pair.lose_in_failover("retire", pair.home)
+    pair.lose_in_failover("start", pair.mirror)
+    pair.lose_in_failover("wait", pair.client)
+    pair.lose_in_failover("retire", pair.mirror)
+    for step in () if pair.is_virtual else ("install", "start", "retire"):
+        pair.lose_in_failover(step, pair.client)
     pair.end()
 
 
@@ -238,11 +267,11 @@ def test_power_cuts_in_failovers(cluster: Cluster) -> None:
     cut_in_failovers(Pair(cluster))
 
 
-@lab_test(tier="long", topic="vms", hosts=1, vms=2, conf={"agent_ttl": "30s"}, deadline_s=7200)
+@lab_test(tier="long", topic="vms", hosts=2, spare=1, systems={2: "containers"}, vms=1, conf={"agent_ttl": "20s"}, deadline_s=7200)
 def test_rounds_on_virtual_machines(cluster: Cluster) -> None:
     cut_in_rounds(Pair(cluster))
 
 
-@lab_test(tier="long", topic="vms", hosts=1, vms=2, conf={"agent_ttl": "30s"}, deadline_s=7200)
+@lab_test(tier="long", topic="vms", hosts=2, spare=1, systems={2: "containers"}, vms=1, conf={"agent_ttl": "20s"}, deadline_s=7200)
 def test_failovers_on_virtual_machines(cluster: Cluster) -> None:
     cut_in_failovers(Pair(cluster))

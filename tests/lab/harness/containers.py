@@ -75,8 +75,10 @@ def need_podman() -> None:
         raise NotHere("docker-registry, busybox-static or curl is missing: tools/setup check")
 
 
-def set_up_podman(hosts: Sequence[Host]) -> None:
-    need_podman()
+def set_up_podman(hosts: Sequence[Host], system: Path | None = None) -> None:
+    """'system' is the root directory of hosts that do not use this machine's files."""
+    if system is None:
+        need_podman()
     for host in hosts:
         # Without cgroup v2 controllers, crun refuses Podman's default limit.
         host.write("/etc/containers/containers.conf.d/lab.conf", "[containers]\npids_limit = 0\n")
@@ -86,7 +88,7 @@ def set_up_podman(hosts: Sequence[Host]) -> None:
         host.write("/etc/lab-names.py", NAME_SERVER_PROGRAM)
         host.write("/etc/systemd/system/lab-names.service", NAME_SERVER_UNIT)
         host.systemctl("enable", "--quiet", "--now", "share-mounts.service", "lab-names.service")
-        host.install(GENERATOR, QUADLET)
+        host.install(system / QUADLET.lstrip("/") if system else GENERATOR, QUADLET)
 
 
 def give_podman(cluster: Cluster, private: bool = False, hosts: Sequence[Host] | None = None) -> Registry:

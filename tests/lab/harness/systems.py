@@ -18,5 +18,8 @@ SYSTEMS = {
 
 
 def root_of(name: str) -> Path:
+    """The system "containers" has the files of run.py --release trixie."""
+    if name == "containers":
+        return release.installed("trixie")
     suite, packages = SYSTEMS[name]
     return release.cached(f"minimal-{name}", packages, "minimallock", lambda root: release.install(suite, packages.split(), root))

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from fleet import TOP, Cluster
-from lab import VM
+from lab import Host
 from packages import package_of
 from vm_image import RELEASE
 
@@ -24,8 +24,8 @@ def package_for_vms(build: Path) -> Path:
     return Path(given) if given else package_of(build, RELEASE)
 
 
-def install_package(vms: Sequence[VM], build: Path) -> None:
-    def install(vm: VM) -> None:
+def install_package(vms: Sequence[Host], build: Path) -> None:
+    def install(vm: Host) -> None:
         if vm.run(["test", "-e", "/usr/sbin/fleetd"], check=False).returncode != 0:
             package = package_for_vms(build)
             vm.install(package, f"/tmp/{package.name}", 0o644)
@@ -35,7 +35,7 @@ def install_package(vms: Sequence[VM], build: Path) -> None:
         list(pool.map(install, vms))
 
 
-def add_vms(cluster: Cluster, vms: Sequence[VM]) -> None:
+def add_vms(cluster: Cluster, vms: Sequence[Host]) -> None:
     """In a cluster without hosts, the first VM is the founder. All that they have written until then is synced."""
     install_package(vms, cluster.build)
     for vm in vms:
