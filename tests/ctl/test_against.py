@@ -19,8 +19,8 @@ def against(b: Bench, old: list[str], new: list[str]) -> subprocess.CompletedPro
     for build, scripts in (("old", old), ("new", new)):
         for number, script in enumerate(scripts, 1):
             Path(b.folder, f"{build}{number}").write_text(script)
-    return subprocess.run([sys.executable, "-B", str(AGAINST), "v1", str(len(old)), "old", "new", "sh", "-c", BENCHMARK, "{build}"],
-                          cwd=b.folder, capture_output=True, text=True, timeout=60)
+    command = [sys.executable, "-B", str(AGAINST), "v1", str(len(old)), "old", "new", "sh", "-c", BENCHMARK, "{build}"]
+    return subprocess.run(command, cwd=b.folder, capture_output=True, text=True, timeout=60)
 
 
 def test_against_gives_the_median_ratio_of_the_pairs(b: Bench) -> None:
