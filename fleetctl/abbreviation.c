@@ -20,8 +20,9 @@ static const char *const names[ERA_COUNT] = {
                  " scale set-credential show top try-restart --copied --fatal-warnings --listen --only-on"
                  " --required --revision --user --what --with-credentials --working-directory ",
     [ERA_2_12] = " convert list-applications port-forward --as --interactive --new --tty --with-state ",
-    [ERA_3_1] = " add import list-data list-mirrors list-notices notify release --allow-setuid --clear "
-                "--compose --env --like --mirror --publish --purge --severity --tag ",
+    [ERA_3_1] =
+        " add import list-data list-mirrors list-notices notify release --allow-setuid --apply --clear "
+        "--compose --env --like --mirror --publish --purge --severity --tag ",
 };
 
 static enum era era_of(const char *name)

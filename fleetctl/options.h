@@ -135,6 +135,7 @@ struct ctl_options {
     struct strlist publish;                   /* For convert. */
     char *compose;                            /* For set-credential; NULL: not given. */
     bool tty, interactive;                    /* For exec. */
+    bool apply;                               /* For import. */
     uint64_t request_timeout_ms;
     uint64_t deadline_ms;         /* 0: see block_attempts. */
     bool given[OPTIONS_ROWS_MAX]; /* The rows of the options on the command line. */

@@ -137,7 +137,8 @@ const struct verb verbs[] = {
      "SOURCE is a directory of this computer, which nothing may change meanwhile. The machine that gets the "
      "data "
      "becomes the home of its units. Overwrites nothing.",
-     2, ANY, "A directory of units and at least one VOLUME=SOURCE must be provided", "", .run = verb_import},
+     2, ANY, "A directory of units and at least one VOLUME=SOURCE must be provided", "apply",
+     .run = verb_import},
     {"init", VERBS_CLUSTER, "", "Create a cluster with this host as first machine",
      "Run it on a host that is not in a cluster. The cluster creates its own certificate authority, whose "
      "certificates secure all traffic between machines.",

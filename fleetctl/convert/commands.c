@@ -93,7 +93,7 @@ static void add_stop(struct project *p, struct strlist *ret)
     p->way_back = project_keep(p, strbuf_take(&back)) + strlen(" && ");
 }
 
-static void add_import(struct project *p, struct strlist *ret)
+static void add_start(struct project *p, struct strlist *ret)
 {
     _cleanup_(strbuf_done) struct strbuf sources = {0};
 
@@ -104,7 +104,10 @@ static void add_import(struct project *p, struct strlist *ret)
                          ? source->value
                          : project_text(p, "%s=%s", name_map_name(source), source->value));
     if (sources.size > 0)
-        strlist_take(ret, xasprintf("fleetctl import %s%s &&", commands_word(p, p->output), sources.text));
+        strlist_take(ret,
+                     xasprintf("fleetctl import --apply %s%s", commands_word(p, p->output), sources.text));
+    else
+        strlist_take(ret, xasprintf("fleetctl apply %s", commands_word(p, p->output)));
 }
 
 /* A pasted list must end at a failure. Otherwise the old application would stop, and the new one would start
@@ -119,6 +122,5 @@ void commands_list(struct project *p, struct strlist *ret)
     NAME_SET_FOREACH (command, &p->builds)
         strlist_take(ret, xasprintf("%s &&", command->name));
     add_stop(p, ret);
-    add_import(p, ret);
-    strlist_take(ret, xasprintf("fleetctl apply %s", commands_word(p, p->output)));
+    add_start(p, ret);
 }

@@ -123,7 +123,10 @@ static struct draft *use_data(struct draft *d, const struct mount *m)
     if (name_map_count(&p->volumes) > VOLUMES_MAX)
         project_fail(p, m->at, "there are more volumes than the limit of %u", VOLUMES_MAX);
     volume->project = p;
-    volume->peer = volume->peer ?: d;
+    if (volume->peer == NULL) {
+        volume->peer = d;
+        volume->target = m->target;
+    }
     if (!m->is_read_only && (volume->writer == NULL || volume->writer->is_job))
         volume->writer = d;
     NAME_MAP_FOREACH (struct draft, other, &p->volumes) {
@@ -378,6 +381,8 @@ static void import_path(struct draft *d, const struct mount *m, const char *path
 {
     _cleanup_(project_file_done) struct project_file file = {0};
     const int r = d->project->read(path, 0, &file);
+    const bool is_file = (r == 0 || r == -EFBIG) && !file.is_directory;
+    struct mount data = *m;
 
     draft_note(d, NOTE_COMMENT, m->at, "%s " OPENS_MACHINE, m->source);
     if (!is_harmless_path(d, path, &file, r != -ENOENT))
@@ -387,13 +392,14 @@ static void import_path(struct draft *d, const struct mount *m, const char *path
                    "%s seems to be a network share, and the import makes a separate copy: to keep the share, "
                    "mount it on a machine, leave it out of the import, and add MachineID=",
                    m->source);
-    data_check_sharers(d, m, path);
+    data.is_read_only &= is_file; /* A directory belongs to one application, even if that only reads it. */
+    data_check_sharers(d, &data, path);
     d->has_data_path = true;
     if (r == -ENOENT && matches_any(basename(path), CONFIGURATION_FILES))
         draft_note(d, NOTE_BLOCKER, m->at, "%s does not exist: put a file there, and convert again",
                    m->source);
-    data_import(use_data(d, &(struct mount){.at = m->at, .source = path, .is_read_only = m->is_read_only}),
-                path, r == -ENOENT ? "" : path);
+    data = (struct mount){m->at, path, is_file ? NULL : m->target, m->is_read_only, ""};
+    data_import(use_data(d, &data), path, r == -ENOENT ? "" : path);
     data_read_settings(d, m);
 }
 
@@ -474,19 +480,19 @@ void data_add_path(struct draft *d, const struct mount *m, const char *path)
         use_data(d, &(struct mount){.at = m->at, .source = path, .is_read_only = m->is_read_only});
 }
 
-/* A mirror has only the volumes that are written, and all services of a machine fail over together. */
+/* A mirror has only volumes, and all services of a machine fail over together. */
 static bool can_mirror(struct draft *d)
 {
     NAME_MAP_FOREACH (struct draft, volume, &d->project->volumes)
-        if ((volume->name == NULL || (volume->is_imported && volume->writer == NULL)) &&
-            draft_anchor(volume->peer) == draft_anchor(d))
+        if (volume->name == NULL && draft_anchor(volume->peer) == draft_anchor(d))
             return false;
     return true;
 }
 
 void data_write(struct draft *d)
 {
-    const bool is_sticky = d->keeps_data && !d->is_job && !d->is_global && !d->has_replicas;
+    const bool may_stick = !d->is_job && !d->is_global && !d->has_replicas;
+    _cleanup_(strbuf_done) struct strbuf only_read = {0};
     bool has_import = false;
 
     /* One service must stay with imported data. A sticky reader would keep its writer from moving. */
@@ -494,16 +500,15 @@ void data_write(struct draft *d)
         if (!volume->is_imported || (volume->writer ?: volume->peer) != d)
             continue;
         has_import = true;
-        if (volume->writer == NULL && volume->name != NULL)
-            draft_note(d, NOTE_WARNING, d->node->at,
-                       "no service writes %s.volume, so moves, mirrors and backups leave it out, and it is "
-                       "empty on any other machine: remove its :ro, or add MachineID=",
-                       volume->name);
+        if (volume->writer == NULL && volume->target != NULL)
+            strbuf_addf(&only_read, " %s", draft_quote(d, volume->target));
     }
     /* The line also tells "apply" that only one machine needs the path. */
-    if (is_sticky ? d->has_data_path : has_import)
+    if (only_read.size > 0)
+        draft_add(d, d->node->at, IN_FLEET, "Sticky", only_read.text + 1);
+    else if (may_stick && d->keeps_data ? d->has_data_path : has_import)
         draft_add(d, d->node->at, IN_FLEET, "Sticky", "yes");
-    if (is_sticky && can_mirror(d)) {
+    if (may_stick && (d->keeps_data || has_import) && can_mirror(d)) {
         name_set_add(&d->lines[IN_FLEET], "# The data is on one machine. With these lines, the service "
                                           "starts on a mirror if that machine is lost,");
         name_set_add(&d->lines[IN_FLEET], "# and loses its last writes:");

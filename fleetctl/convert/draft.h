@@ -27,6 +27,7 @@ struct draft {
 
     /* Only for volumes. */
     struct draft *writer; /* A service that writes it, and no job if possible; NULL: all only read it. */
+    const char *target;   /* The path at which 'peer' mounts it; NULL: it is a single file. */
     bool has_owner, is_imported;
 
     /* Only for services. */

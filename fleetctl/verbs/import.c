@@ -53,6 +53,7 @@ struct source {
     struct strlist units;   /* The sticky units that mount it. */
     struct strlist peers;   /* MachineOf= of the containers that mount it. */
     bool is_written;        /* A container may write to it. */
+    bool is_kept;           /* It counts as the data of one of 'units'. */
     bool is_pinned;         /* A container that mounts it has MachineID=. */
     bool is_there;          /* The machine is this computer, and the path is the same. */
 };
@@ -129,8 +130,10 @@ static int add_user(struct source *source, const struct apply_file *file, struct
         source->is_pinned |= r->has_machine_id;
         for (size_t j = 0; j < r->machine_of.count; j++)
             strlist_add(&source->peers, r->machine_of.items[j]);
-        if ((r->state.sticky == STICKY_YES || state_is_sticky_by_volume(r)) &&
-            !strlist_has(&source->units, file->name))
+        if (r->state.sticky != STICKY_YES && !state_is_sticky_by_volume(r))
+            continue;
+        source->is_kept |= mount->is_writable;
+        if (!strlist_has(&source->units, file->name))
             strlist_add(&source->units, file->name);
     }
     return 0;
@@ -153,9 +156,11 @@ static int read_source(struct import *import, struct source *source, struct err 
         r = add_user(source, &files->items[i], err);
     if (r == 0 && source->name == NULL)
         return err_set(err, -ENOENT, "no container of the directory has that before the colon in Volume=");
-    if (r == 0 && source->units.count == 0)
+    /* On another machine, a missing file fails the start, but a directory or volume may just be empty. */
+    if (r == 0 && (source->units.count == 0 || (!source->is_kept && S_ISDIR(st.st_mode))))
         return err_set(err, -EINVAL,
-                       "no container would stay with the data: add Sticky=yes to one that mounts it");
+                       "no container would keep the data: add Sticky=PATH to one that mounts it, with the "
+                       "path in that container");
     return r;
 }
 
@@ -380,6 +385,7 @@ static pid_t start_script(const struct import *import, const struct source *sour
 
     strlist_add(&argv, "fleetctl");
     ctl_options_repeat(&import->ctl->options, &argv);
+    strlist_remove(&argv, "--apply");
     for (size_t i = 0; i < ARRAY_SIZE(words); i++)
         strlist_add(&argv, words[i]);
     return start("/proc/self/exe", &argv, input, STDOUT_FILENO);
@@ -456,6 +462,7 @@ static int copy(struct import *import, struct err *err)
 int verb_import(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(import_done) struct import import = {.ctl = ctl, .request.is_strict = true};
+    const struct strlist directory = {.items = args->items, .count = 1};
     struct err err = {0};
     int r;
 
@@ -470,9 +477,14 @@ int verb_import(struct ctl *ctl, const struct strlist *args)
             return ctl_usage("fleetctl import: expected VOLUME=SOURCE, as in shop-data.volume=./data");
         import.sources[import.count++] = (struct source){.volume = volume, .path = path ?: volume};
     }
-    r = apply_request_read(&import.request, ctl, &(struct strlist){.items = args->items, .count = 1});
+    r = apply_request_read(&import.request, ctl, &directory);
     if (r != CTL_EXIT_DONE)
         return r;
     r = plan(&import, &err) ?: copy(&import, &err);
-    return r < 0 ? ctl_fail(&err, r, "Error importing data") : CTL_EXIT_DONE;
+    if (r < 0)
+        return ctl_fail(&err, r, "Error importing data");
+    r = ctl->options.apply ? verb_apply(ctl, &directory) : CTL_EXIT_DONE;
+    if (r != CTL_EXIT_DONE)
+        print_error("The data is imported. To try again, run only: fleetctl apply %s", args->items[0]);
+    return r;
 }

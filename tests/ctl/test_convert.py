@@ -303,7 +303,7 @@ def test_convert_makes_no_silent_copy_of_what_another_service_writes(b: Bench) -
 
 
 def test_convert_imports_a_volume_that_is_bound_to_a_directory(b: Bench) -> None:
-    for device, message in (("./rows", "import d/ shop-rows.volume=shop/rows"), ("/etc", "/etc gives the container access"),
+    for device, message in (("./rows", "--apply d/ shop-rows.volume=shop/rows"), ("/etc", "/etc gives the container access"),
                             ("/srv/fleet-test-absent", "does not get those of the image")):
         volume = with_volume(f"driver: local, driver_opts: {{type: none, o: bind, device: {device}}}")
         files, output = convert(b, f"{WEB}    {volume}", {"rows/a": "a"})
@@ -476,7 +476,8 @@ def test_convert_names_data_that_another_project_shares(b: Bench) -> None:
             (f"{media}:/a", media, False, True), (f"{media}/:/a:ro", media, True, True), (f"{media}/tv:/a", media, True, True),
             (f"{media}:/a", f"{media}/tv", True, True), ("rows:/a", "/docker/rows", True, True),
             ("./data:/a", f"{b.folder}/media/../shop/data", False, True), ("../media:/a:ro", f"{b.folder}/media", True, True),
-            (f"{media}:/a:ro", media, False, False), (f"{media}:/a", f"{media}2", True, False), (f"{media}:/a", "/", True, False),
+            (f"{media}:/a:ro", media, False, True), ("../media:/a:ro", f"{b.folder}/media", False, False),
+            (f"{media}:/a", f"{media}2", True, False), (f"{media}:/a", "/", True, False),
             ("/home/a/data:/a", "/home", False, False), ("/etc/localtime:/a", "/etc/localtime", True, False)):
         files = {"docker": docker(container("shop", "web", Mounts=mounting(media)),
                                   container("blog", "db", State={"Running": False}, Mounts=mounting(other, writes=writes))),
@@ -495,7 +496,7 @@ def test_convert_brings_paths_silently_that_are_new_or_that_the_container_has(b:
             for mounted in (False, True):
                 files = {"docker": docker(container("shop", "web", Mounts=mounting(path) if mounted else []))}
                 _, output = convert(b, f"{WEB}    volumes: ['{path}:/a']", files)
-                has(output, f"  fleetctl import d/ {path}{word} &&")
+                has(output, f"  fleetctl import --apply d/ {path}{word}")
                 assert output.count("WARNING") == (0 if mounted or is_new else 1), output
         Path(top, "link").symlink_to("/etc")
         assert "fleetctl import" not in convert(b, f"{WEB}    volumes: ['{top}/link:/a']")[1]
@@ -553,9 +554,9 @@ def test_convert_brings_the_data(b: Bench) -> None:
   db: {image: postgres}
 volumes: {rows: , new: }
 """, {"docker": DOCKER, "up loads/a": "a", "empty/.keep": "", "big/a.sqlite": ""})
-    stop, bring = commands_of(output)[-3:-1]
+    stop, bring = commands_of(output)[-2:]
     assert stop == "docker stop shop-web-1" and bring == (
-        "fleetctl import d/ 'shop-up-loads.volume=shop/up loads' /srv/fleet-test-absent= shop-big.volume=shop/big "
+        "fleetctl import --apply d/ 'shop-up-loads.volume=shop/up loads' /srv/fleet-test-absent= shop-big.volume=shop/big "
         "shop-web-of-the-image.volume=/docker/1f shop-rows.volume=/docker/rows"), output
     assert "start empty: /srv/fleet-test-absent, db:/var/lib/postgresql/data, new\n" in output, output
     has(files["shop-web.container"], "Announce=3000", "Volume=shop-web-of-the-image.volume:/of-the-image")
@@ -570,8 +571,10 @@ def test_convert_keeps_imported_data_with_its_writer(b: Bench) -> None:
     text = WEB + "    volumes: [./data:/a:ro]\n  db: {image: redis, volumes: [./new:/new, './data:/a:%s']}"
     for mode in ("rw", "ro"):
         files, output = convert(b, text % mode, {"data/a.db": "a"})
-        signs = ["Sticky=yes" in str(files), "no service writes shop-data.volume" in output, "#Mirror" not in str(files)]
-        assert signs == [mode == "ro"] * 3, (files, output)
+        assert re.findall("Sticky=(.*)", "".join(files.values())) == ["/a"] * (mode == "ro"), files
+        assert "#Mirror" in files["shop-db.container"] and "WARNING" not in output, (files, output)
+    files, _ = convert(b, WEB + "    volumes: ['./data:/a b$$:ro', '/srv/fleet-test-absent:/c/:ro']", {"data/a.db": "a"})
+    has(files["shop-web.container"], 'Sticky="/a b$$" /c/')
 
 
 def test_convert_prints_commands_that_store_the_passwords(b: Bench) -> None:

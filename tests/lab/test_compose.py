@@ -373,7 +373,9 @@ def test_an_application_comes_with_its_data(cluster: Cluster) -> None:
     assert not home.run(["ls", podman(home, "volume", "inspect", "-f", "{{.Mountpoint}}", "systemd-shop-rows")]).stdout
     cluster.ctl(old, "start", write_service(old, "filler.service", {"MachineID": home.machine_id}))
 
-    assert "Xk29dkw0" not in convert_and_run(old, "/root/shop/compose.yaml", "/root/site")
+    output = convert_and_run(old, "/root/shop/compose.yaml", "/root/site")
+    assert "Xk29dkw0" not in output
+    assert output.partition("run:\n")[2].count("&&") + 1 == 5, output  # With convert and the proxies: eight.
     assert old.read("/root/stopped") == "update --restart=no shop-db-1\nstop shop-db-1\n"
     assert cluster.where_truly("shop-db.service") == [home]
     visit = f"curl -sk --resolve shop.example.com:443:{home.ip} https://shop.example.com/"
@@ -387,6 +389,37 @@ def test_an_application_comes_with_its_data(cluster: Cluster) -> None:
     ctl(cluster, "destroy", "site/")
     again = ctl(cluster, "import", "/root/site", "shop-rows.volume=/root/shop/uploads", check=False)
     assert again.returncode == 1 and "has files" in again.stderr, again
+
+
+@lab_test(tier="long", hosts=3, deadline_s=500)
+def test_data_that_is_only_read_stays_with_its_container(cluster: Cluster) -> None:
+    old = cluster.hosts[0]
+    image = with_addresses(cluster).push("box:1", Image("box"))
+    hide_docker(old)
+    old.write("/root/tv/media/a.db", "film")
+    old.write("/root/tv/compose.yaml",
+              json.dumps({"services": {"app": {"image": image, "volumes": ["./media:/media:ro", "/own"]}}}))
+    ctl(cluster, "cordon", old.name)
+    ctl(cluster, "convert", "/root/tv/compose.yaml", "/root/first")
+    run_script(old, "sed -i s/^Sticky=.*/Sticky=yes/ first/tv-app.container")
+    refused = ctl(cluster, "import", "--apply", "/root/first", "tv-media.volume=/root/tv/media", check=False)
+    assert refused.returncode == 1 and "add Sticky=PATH" in refused.stderr, refused
+
+    convert_and_run(old, "/root/tv/compose.yaml", "/root/site")
+    [first] = cluster.where_truly("tv-app.service")
+    ctl(cluster, "drain", "--with-state", first.name)
+    assert cluster.where_truly("tv-app.service") != [first]
+    assert run_in(cluster, "tv-app", "! touch /media/b 2>/dev/null && cat /media/a.db") == "film"
+    assert "systemd-tv-media" in ctl(cluster, "list-data", "-o", "json").stdout  # Backups save what this lists.
+
+    [second] = cluster.where_truly("tv-app.service")
+    ctl(cluster, "uncordon", old.name)
+    run_script(old, r"sed -i 's/^#Mirror/Mirror/; s/^#Failover/FailoverDelaySec=0\nFailover/' site/tv-app.container")
+    ctl(cluster, "apply", "/root/site")
+    wait_until(lambda: re.search(r'"ageSeconds": ?\d', ctl(cluster, "list-mirrors", "-o", "json", check=False).stdout), 90,
+               "the mirror")
+    second.power_cut()
+    wait_until(lambda: ctl(cluster, "exec", "tv-app", "cat", "/media/a.db", check=False).stdout == "film", 150, "the failover")
 
 
 @lab_test(tier="long", hosts=3, deadline_s=600)

@@ -7,9 +7,38 @@
 #include "base/cleanup.h"
 #include "units/name.h"
 #include "units/requirements.h"
+#include "units/text.h"
 
 #define DATA_NAMES_MAX 32u
 #define BLANKS         " \t\r\n"
+
+/* All rules for data treat the mount as if the container wrote to it. Podman still mounts it read-only. */
+static bool keep_mount(struct quadlet *quadlet, const char *target)
+{
+    for (size_t i = 0; quadlet != NULL && i < quadlet->mount_count; i++) {
+        struct quadlet_mount *mount = &quadlet->mounts[i];
+
+        if (streq(mount->target, target) && (mount->is_volume || mount->source[0] == '/')) {
+            mount->is_writable = true;
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *parse_kept_mounts(struct requirements *r, const char *value)
+{
+    _cleanup_(strlist_done) struct strlist targets = {0};
+
+    text_split_words(value, false, &targets);
+    for (size_t i = 0; i < targets.count; i++)
+        if (!keep_mount(r->quadlet, targets.items[i]))
+            return "expected paths in the container at which Volume= or Mount= has a volume or host path";
+    r->state.sticky = STICKY_YES;
+    if (r->era < REQUIREMENTS_RELEASES)
+        r->era = REQUIREMENTS_RELEASES;
+    return NULL;
+}
 
 const char *state_parse_sticky(struct requirements *r, const char *value)
 {
@@ -19,6 +48,8 @@ const char *state_parse_sticky(struct requirements *r, const char *value)
         r->state.sticky = STICKY_YES;
     else if (xfleet_is_false(value))
         r->state.sticky = STICKY_NO;
+    else if (strchr(value, '/') != NULL)
+        return parse_kept_mounts(r, value);
     else
         return "expected yes or no";
     return NULL;

@@ -35,13 +35,14 @@ bool quadlet_mount_has_state(const struct quadlet_mount *mount)
 }
 
 /* Whether all instances of a template have some volume in common. */
-static bool shares_volume(const struct unit_file *file)
+static bool shares_volume(const struct quadlet *own, const struct unit_file *file)
 {
     _cleanup_(quadlet_freep) struct quadlet *open = quadlet_new(file, NULL);
 
     for (size_t i = 0; i < open->mount_count; i++) {
         const char *name = open->mounts[i].volume ?: open->mounts[i].source;
 
+        open->mounts[i].is_writable |= i < own->mount_count && own->mounts[i].is_writable; /* By Sticky=. */
         if (quadlet_mount_has_state(&open->mounts[i]) && !unit_name_text_varies(name) &&
             strstr(name, "%I") == NULL)
             return true;
@@ -116,7 +117,7 @@ static void imply_state(struct requirements *r, const struct unit_file *file)
     }
     if (!state->has_volume)
         return;
-    state->is_shared = state->is_shared || shares_volume(file);
+    state->is_shared = state->is_shared || shares_volume(r->quadlet, file);
     state->follows_setting = false;
 }
 

@@ -197,7 +197,8 @@ static bool has_own_machine(const struct unit_file *file)
 {
     _cleanup_(freep) char *sticky = quadlet_last(file, XFLEET_SECTION, "Sticky");
 
-    return unit_file_get(file, XFLEET_SECTION, "MachineID") != NULL || xfleet_is_true(sticky);
+    return unit_file_get(file, XFLEET_SECTION, "MachineID") != NULL || xfleet_is_true(sticky) ||
+           strchr(sticky, '/') != NULL;
 }
 
 static void check_mount(const struct finder *f, const char *value)

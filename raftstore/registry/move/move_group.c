@@ -99,7 +99,7 @@ int move_check_data(const char *unit, const struct state_rules *state, const cha
         if (!state_is_within_any(state->written.items[i], &state->directories)) {
             _cleanup_(freep) char *what = state_describe_data(state->written.items[i]);
 
-            return err_set(err, -EBUSY, "%s writes to %s, which is no StateDirectory= or named volume: %s",
+            return err_set(err, -EBUSY, "%s has data in %s, which is no StateDirectory= or named volume: %s",
                            unit, what, remedy);
         }
     if (state->has_unnamed || state->directories.count == 0)

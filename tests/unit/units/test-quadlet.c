@@ -158,6 +158,34 @@ static void test_a_writable_volume_is_state(void **state)
     }
 }
 
+static void test_sticky_names_data_that_is_only_read(void **state)
+{
+    static const struct {
+        const char *value, *directories, *written;
+        size_t error_count;
+    } cases[] = {
+        {"yes", "", "", 0},
+        {"/a", "volume:a", "volume:a", 0},
+        {"\"/b c\" /a", "volume:a", "volume:a /srv/b", 0},
+        {"/srv/b", "", "", 1},
+        {"/sent", "", "", 1},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *text = xasprintf(
+            IMAGE "Volume=a:/a:ro\nVolume=/srv/b:/b c:ro\nVolume=./d:/sent:ro\n[X-Fleet]\nSticky=%s\n",
+            cases[i].value);
+        _cleanup_(requirements_freep) struct requirements *r = of_instance(text);
+        const bool has_data = cases[i].written[0] != '\0';
+
+        assert_int_equal(r->error_count, cases[i].error_count);
+        assert_int_equal(r->era == REQUIREMENTS_RELEASES, has_data);
+        assert_int_equal(r->state.is_shared, has_data);
+        assert_text(strlist_join(&r->state.directories, " "), cases[i].directories);
+        assert_text(strlist_join(&r->state.written, " "), cases[i].written);
+    }
+}
+
 static void test_secrets_memory_and_stop_time(void **state)
 {
     _cleanup_(requirements_freep) struct requirements *r = of_instance(
@@ -393,6 +421,7 @@ int main(void)
         cmocka_unit_test(test_kinds_of_images),
         cmocka_unit_test(test_published_ports_are_taken),
         cmocka_unit_test(test_a_writable_volume_is_state),
+        cmocka_unit_test(test_sticky_names_data_that_is_only_read),
         cmocka_unit_test(test_secrets_memory_and_stop_time),
         cmocka_unit_test(test_only_a_newly_published_port_restarts),
         cmocka_unit_test(test_hiding_the_variables_restarts),
