@@ -355,6 +355,7 @@ static void test_mirrors(void **state)
         9610, /* After a restore, a new leader does not know the data of a lost machine. */
         7994, /* A renamed unit returns to a home on which it has never started. */
         3710, /* The same, with a home that counts as used because of a boot. */
+        3456, /* A backup has a move whose copy was discarded later. */
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(found); i++)

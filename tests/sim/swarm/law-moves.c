@@ -272,10 +272,21 @@ bool swarm_is_up(const char *machine_id)
     return false;
 }
 
+/* The copy was discarded after the backup, and another machine has used the data. A user must choose. */
+static bool awaits_choice(const struct registry_move *move)
+{
+    const struct registry_home *home = registry_recorded_home(sim_truth(), move_unit(move));
+
+    return move->is_restored && move->phase == MOVE_INSTALLING && !move_is_failover(move) &&
+           !copy_of(move->id)->is_complete && !copy_of(move->id)->is_installed && home != NULL &&
+           home->rival_id[0] != '\0';
+}
+
 bool swarm_moves_go_on(void)
 {
     for (const struct registry_move *move = registry_open_moves(sim_truth()); move != NULL; move = move->next)
-        if (move->phase < MOVE_INSTALLING || (swarm_is_up(move->from) && swarm_is_up(move->to)))
+        if (move->phase < MOVE_INSTALLING ||
+            (swarm_is_up(move->from) && swarm_is_up(move->to) && !awaits_choice(move)))
             return true;
     return false;
 }
