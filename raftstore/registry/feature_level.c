@@ -41,7 +41,8 @@ static const struct feature_level levels[] = {
                      "users; mirrors; move --allow-setuid; an apply that tries again; add-ons and the rules "
                      "of Publish=; notices, MayNotify= and "
                      "MayRead=; ReleasedBy=, the role releaser "
-                     "and SharedState=; exec --user and --env, import, ServiceAlias= and FleetVariables="},
+                     "and SharedState=; paths in Sticky=; "
+                     "exec --user and --env, import, ServiceAlias= and FleetVariables="},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");
