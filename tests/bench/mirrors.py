@@ -22,7 +22,7 @@ sys.path[:0] = [str(LAB), str(LAB / "harness")]
 
 from fleet import Cluster, helpers_directory  # type: ignore[import]  # noqa: E402
 from lab import Host, Lab, exit_on_signals, wait_until  # type: ignore[import]  # noqa: E402
-from test_mirrors import wait_rounds  # type: ignore[import]  # noqa: E402
+from test_mirrors import sent_bytes, wait_rounds  # type: ignore[import]  # noqa: E402
 from test_moves import DB, ctl, postgres_script, sh, write  # type: ignore[import]  # noqa: E402
 
 DISK = "containers"  # The only directory of a lab host that units may use, and that is no overlay.
@@ -97,18 +97,14 @@ def idle(cluster: Cluster, size_mb: int) -> bool:
                   f"{'a' if has_paused else 'no'} pause", spent <= 1.5 * median(floors) and not has_paused)
 
 
-def sent_bytes(host: Host) -> int:
-    return sum(link["stats64"]["tx"]["bytes"] for link in json.loads(sh(host, "ip -j -s link")) if link["ifname"] != "lo")
-
-
-def change_and_measure(cluster: Cluster, home: Host, data: str, floor: str) -> tuple[float, float, int]:
+def change_and_measure(cluster: Cluster, home: Host, data: str, floor: str, runs: int = 1) -> tuple[float, float, int]:
     """Returns medians: of the pause, of the floor, and the most bytes of a round. A change this recent is copied in the pause."""
     pauses, floors, sizes = [], [], []
     for _ in range(3):
         wait_rounds(cluster, 3)
         with rounds_held(home):
             home.run(["python3", "-c", CHANGE_PAGES, "200", f"{data}/large"])
-            floors.append(times_of(home, floor)[0])
+            floors.append(min(times_of(home, floor)[0] for _ in range(runs)))
             before = sent_bytes(home)
             home.run(["python3", "-c", CHANGE_PAGES, "1", f"{data}/large"])
         with rounds_held(home):
@@ -121,7 +117,8 @@ def pause(cluster: Cluster, size_mb: int) -> bool:
     home = mirrored(cluster)
     with rounds_held(home):
         sh(home, f"head -c {size_mb}M /dev/urandom >$0/large; cp $0/large $0.a; cp $0/large $0.b", DATA)
-    pause_s, floor_s, size = change_and_measure(cluster, home, DATA, f"cmp {DATA}.a {DATA}.b")
+    # The first run of cmp may have to fill the page cache.
+    pause_s, floor_s, size = change_and_measure(cluster, home, DATA, f"cmp {DATA}.a {DATA}.b", runs=2)
     kind = sh(home, "rm $0.a $0.b; findmnt -no FSTYPE -T $0", DATA).split()[0]
     return all([report(f"the pause on {kind}, {size_mb} MiB of changed files",
                        f"{pause_s:.2f} s, {pause_s / floor_s:.2f} times cmp: {floor_s:.2f} s", pause_s <= 1.5 * floor_s),

@@ -74,6 +74,10 @@ def moment(host: Host) -> bytes:
     return b"".join(path.read_bytes()[:8] for path in host.root.glob("run/fleet/moves/*.note"))
 
 
+def sent_bytes(host: Host) -> int:
+    return sum(link["stats64"]["tx"]["bytes"] for link in json.loads(sh(host, "ip -j -s link")) if link["ifname"] != "lo")
+
+
 def wait_rounds(cluster: Cluster, count: int = 2, besides: Host | None = None) -> Host:
     """Returns the mirror's host after that many further rounds."""
     [mirror] = wait_until(lambda: [host for host in cluster.hosts if host.is_up and host is not besides and copies(host)], 120,
@@ -220,6 +224,14 @@ def test_every_kind_of_file_arrives(cluster: Cluster) -> None:
     before = record.read_text()
     wait_rounds(cluster, 3)
     assert record.read_text() == before
+
+    # Both slots get a new file, but it crosses the network once.
+    sent = sent_bytes(home)
+    for script in ("mkdir $0.new; head -c 20M /dev/urandom >$0.new/large; mv $0.new $0/new", "echo more >>$0/new/large"):
+        sh(home, script, "/var/lib/containers/db")
+        wait_rounds(cluster, 3)
+    assert len(list(mirror.root.glob("var/lib/containers/.fleet-move-*/[01]/new/large"))) == 2
+    assert 20 << 20 < sent_bytes(home) - sent < 25 << 20
 
 
 @lab_test(tier="long", hosts=2, deadline_s=400)

@@ -379,12 +379,22 @@ static bool on_entry(const struct scan_entry *entry, bool is_changed, void *data
     return c->result == 0;
 }
 
-int local_copy_update(int source, int copy, struct scan *scan, uint64_t until_ms, struct err *err)
+static bool on_entry_by_time(const struct scan_entry *entry, bool is_changed, void *data)
+{
+    const struct copier *c = data;
+    const struct stat *st = &entry->st;
+    struct stat own;
+
+    is_changed = fstatat(c->copy, entry->path, &own, AT_SYMLINK_NOFOLLOW) < 0 || own.st_mode != st->st_mode ||
+                 own.st_size != st->st_size || memcmp(&own.st_mtim, &st->st_mtim, sizeof own.st_mtim) != 0;
+    return on_entry(entry, is_changed, data);
+}
+
+static int copy_tree(int source, int copy, struct scan *scan, uint64_t until_ms, struct err *err)
 {
     struct copier c = {.source = source, .copy = copy, .until_ms = until_ms, .err = err};
     int r;
 
-    scan->on_entry = on_entry;
     scan->data = &c;
     r = scan_tree(scan, source, err) ?: c.result;
     for (size_t i = 0; i < c.dated_count; i++) {
@@ -396,4 +406,17 @@ int local_copy_update(int source, int copy, struct scan *scan, uint64_t until_ms
     free(c.created);
     name_map_done(&c.first_names, freep);
     return r;
+}
+
+int local_copy_update(int source, int copy, struct scan *scan, uint64_t until_ms, struct err *err)
+{
+    scan->on_entry = on_entry;
+    return copy_tree(source, copy, scan, until_ms, err);
+}
+
+void local_copy_catch_up(int source, int copy)
+{
+    _cleanup_(scan_done) struct scan scan = {.salt = "", .has_top = true, .on_entry = on_entry_by_time};
+
+    (void)copy_tree(source, copy, &scan, UINT64_MAX, &(struct err){0});
 }

@@ -10,6 +10,10 @@
  * Returns -ETIME without a text at 'until_ms'. After any error, the copy is in no defined state. */
 int local_copy_update(int source, int copy, struct scan *scan, uint64_t until_ms, struct err *err);
 
+/* Copies only the entries whose mode, size or mtime differs, and may fail silently. So the result is only a
+ * base for a transfer that compares all changed files. */
+void local_copy_catch_up(int source, int copy);
+
 /* Fails with -ENOSPC unless the copy can grow to 'size' bytes, and leave a reserve. Fills 'scan' with what
  * the copy has. */
 int local_copy_check_space(int copy, uint64_t size, struct scan *scan, struct err *err);

@@ -174,16 +174,15 @@ uint64_t slots_find_empty(const struct site *sites, size_t count, unsigned slot)
 void slots_seed(const struct site *site, int work, const char *name)
 {
     _cleanup_(closep) int mirror = site_find_work(site, site->mirror_id), complete = -1, copy = -1;
-    _cleanup_(scan_done) struct scan scan = {.salt = "", .has_top = true};
     struct record record;
 
     if (!record_read(site->mirror_id, &record) ||
-        renameat(mirror, slots_name(!record.slot), work, name) == 0 || mkdirat(work, name, 0700) < 0)
+        (renameat(mirror, slots_name(!record.slot), work, name) < 0 && mkdirat(work, name, 0700) < 0))
         return;
     complete = site_open_at(mirror, slots_name(record.slot));
     copy = site_open_at(work, name);
     site_label_copy(site, copy);
-    (void)local_copy_update(complete, copy, &scan, UINT64_MAX, &(struct err){0});
+    local_copy_catch_up(complete, copy);
 }
 
 int slots_check_copy(const struct site *site, int copy, struct err *err)

@@ -42,8 +42,8 @@ int slots_check_copy(const struct site *site, int copy, struct err *err);
 /* Makes the spare slot the complete one. It has the sites with 'is_complete'. */
 int slots_commit(struct slots *slots, struct site *sites, size_t count, struct err *err);
 
-/* Creates the directory 'name' in 'work' for a copy that is about to be received, from what the site's mirror
- * has here. It stays empty or incomplete if that fails. */
+/* Creates or updates the directory 'name' in 'work' for a copy that is about to be received, from the site's
+ * complete slot, so that no data is sent twice. It stays empty or incomplete if that fails. */
 void slots_seed(const struct site *site, int work, const char *name);
 
 /* The next three end the host's role as a mirror. A failover makes the complete slot its own complete copy.

@@ -337,7 +337,7 @@ static int open_copy(struct receiver *r, struct site *site, bool is_private, str
         return r->work;
     if (renameat(r->work, SITE_COMPLETE, r->work, name) < 0 && errno != ENOENT)
         return disk_error(err);
-    if (site->mirror_id != 0 && faccessat(r->work, name, F_OK, 0) < 0)
+    if (site->mirror_id != 0 && (r->slot != NULL || faccessat(r->work, name, F_OK, 0) < 0))
         slots_seed(site, r->work, name);
     if (mkdirat(r->work, name, 0700) < 0 && errno != EEXIST)
         return disk_error(err);
