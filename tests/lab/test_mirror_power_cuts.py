@@ -267,11 +267,13 @@ def test_power_cuts_in_failovers(cluster: Cluster) -> None:
     cut_in_failovers(Pair(cluster))
 
 
-@lab_test(tier="long", topic="vms", hosts=2, spare=1, systems={2: "containers"}, vms=1, conf={"agent_ttl": "20s"}, deadline_s=7200)
+@lab_test(tier="long", topic="vms", hosts=2, spare=1, systems={2: "containers"}, vms=1, conf={"agent_ttl": "20s"},
+          deadline_s=7200)
 def test_rounds_on_virtual_machines(cluster: Cluster) -> None:
     cut_in_rounds(Pair(cluster))
 
 
-@lab_test(tier="long", topic="vms", hosts=2, spare=1, systems={2: "containers"}, vms=1, conf={"agent_ttl": "20s"}, deadline_s=7200)
+@lab_test(tier="long", topic="vms", hosts=2, spare=1, systems={2: "containers"}, vms=1, conf={"agent_ttl": "20s"},
+          deadline_s=7200)
 def test_failovers_on_virtual_machines(cluster: Cluster) -> None:
     cut_in_failovers(Pair(cluster))
