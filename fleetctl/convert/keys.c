@@ -420,7 +420,7 @@ void keys_convert_volume(struct draft *d)
     }
     if (source != NULL)
         data_check_sharers(d, &(struct mount){.at = d->node->at, .source = d->node->key}, source);
-    if (name[0] != '\0') {
+    if (d->node != NULL && name[0] != '\0') {
         /* The import refuses a volume that has files on the machine. */
         const bool is_own = source != NULL && docker_has_mount(d->peer, data_real_path(p, source));
 
