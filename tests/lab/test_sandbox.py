@@ -53,7 +53,7 @@ KINDS = {
     "the guard of a volume": Kind("root", ("fleetd/agent/prepare/state_check.c",)),
     "a command before a container's start or stop": Kind("root", ("fleetd/agent/containers/amend.c",) * 2),
     "a task of Podman": Kind("root", tuple(f"fleetd/agent/containers/{name}.c"
-                                           for name in ("commands", "generator", "name", "task"))),
+                                           for name in ("cleanup", "commands", "generator", "name", "task"))),
 }
 NO_PROCESS_OF_A_UNIT = ("fleetd/worker/move/data.c",  # Its caller chooses the command, and is root.
                         "fleetd/agent/jobs/placeholder.c", "fleetd/agent/health/probe.c", *("fleetd/agent/health/checker.c",) * 2,
