@@ -140,12 +140,21 @@ bool credential_restarts_replicas(const struct registry *registry, const struct 
 {
     const struct registry_unit *replica;
 
-    if (registry->level < FEATURE_LEVEL_RETRIES || unit->replicas.desired != UNIT_STATE_LOADED)
+    if (registry->level < FEATURE_LEVEL_STOPPED_RESTARTS || unit->replicas.desired != UNIT_STATE_LOADED)
         return false;
     for (size_t i = 0; (replica = registry_rollout_instance(registry, unit, i)) != NULL; i++)
         if (credential_restarts(replica))
             return true;
     return false;
+}
+
+void credential_fill_restart(const struct registry *registry, const struct registry_unit *unit,
+                             Fleet__UnitChange *change)
+{
+    change->restart = change->roll = true;
+    if (credential_restarts_replicas(registry, unit))
+        change->desired = FLEET__DESIRED_STATE__DESIRED_LOADED;
+    change->file_replicas = unit->replicas.file;
 }
 
 bool credential_meets_pause(const struct registry *registry, const struct registry_unit *unit)

@@ -98,6 +98,9 @@ bool credential_restarts(const struct registry_unit *unit);
 /* Whether the unit is a stopped template, and a new value restarts replicas that were started by their names.
  * Its rolling restart has the desired state "loaded", and so starts no other replica. */
 bool credential_restarts_replicas(const struct registry *registry, const struct registry_unit *unit);
+/* Makes 'change' the rolling restart that gives the unit a new value. */
+void credential_fill_restart(const struct registry *registry, const struct registry_unit *unit,
+                             Fleet__UnitChange *change);
 
 /* Whether the unit's rollout is paused, and some instance has another revision than the newest one. A restart
  * would bring the paused revision to all of them. */

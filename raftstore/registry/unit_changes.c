@@ -267,8 +267,9 @@ static bool begins_anew(const struct registry *registry, const struct registry_u
 /* See credential_restarts_replicas(). The rollout's steps restart only launched replicas. */
 static bool restarts_only_launched(const struct registry *registry, const Fleet__UnitChange *change)
 {
-    return registry->level >= FEATURE_LEVEL_RETRIES && change->restart && change->roll && !change->has_text &&
-           change->desired == FLEET__DESIRED_STATE__DESIRED_LOADED && unit_name_is_template(change->name);
+    return registry->level >= FEATURE_LEVEL_STOPPED_RESTARTS && change->restart && change->roll &&
+           !change->has_text && change->desired == FLEET__DESIRED_STATE__DESIRED_LOADED &&
+           unit_name_is_template(change->name);
 }
 
 void registry_change_content(struct registry *registry, const Fleet__UnitChange *change,

@@ -209,10 +209,7 @@ static void fill_restart(const struct api_request *request, const char *name, Fl
         ret->desired = FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
         return;
     }
-    ret->restart = ret->roll = true;
-    if (credential_restarts_replicas(api_registry(request), unit))
-        ret->desired = FLEET__DESIRED_STATE__DESIRED_LOADED;
-    ret->file_replicas = unit->replicas.file;
+    credential_fill_restart(api_registry(request), unit, ret);
     ret->canary = registry_requirements(unit, registry_wanted_content(unit))->update.canary > 0;
     ret->was_healthy = apply_is_healthy(api_registry(request), api_scheduler(request), unit);
 }

@@ -130,10 +130,7 @@ static bool add_restart(const struct scheduler *scheduler, const struct registry
     change = PROPOSAL_ADD(body, changes, fleet__unit_change__init);
     change->name = xstrdup(unit->name);
     change->if_generation = unit->generation;
-    change->restart = change->roll = true;
-    if (credential_restarts_replicas(scheduler->registry, unit))
-        change->desired = FLEET__DESIRED_STATE__DESIRED_LOADED;
-    change->file_replicas = unit->replicas.file;
+    credential_fill_restart(scheduler->registry, unit, change);
     return true;
 }
 
