@@ -126,7 +126,8 @@ bool instances_are_alike(const struct unit_file *file, const char *name)
     for (size_t i = 0; i < file->count; i++) {
         const struct unit_option *option = &file->options[i];
         /* A dependency on an instance does not count for that instance itself. */
-        const char *sign = strpbrk(option->value, streq(option->section, "Unit") ? "%@" : "%");
+        const char *sign =
+            strpbrk(option->value, streq(option->section, "Unit") || starts_units(option) ? "%@" : "%");
 
         if (sign != NULL && !streq(sign, "%") && !is_only_for_systemd(option)) /* "10%" has no specifier. */
             return false;

@@ -27,5 +27,5 @@ char *instances_activated(const struct unit_file *file, const char *name);
 char *instances_template(const char *instance);
 
 /* Whether 'name' is an instance, and requirements_new() is sure to have the same result for
- * all other instances of its template with this file. */
+ * all other instances of its template with this file. instances_find() then finds nothing. */
 bool instances_are_alike(const struct unit_file *file, const char *name);

@@ -113,20 +113,31 @@ struct unit_file *registry_content_parse(const struct registry_content *content)
     return unit_file_parse(content->text, content->text_size, &file, NULL) >= 0 ? file : unit_file_new();
 }
 
+struct requirements *registry_content_shared(const struct registry_content *content, const char *name)
+{
+    const struct shared_requirements *shared = content->shared;
+    _cleanup_(freep) char *template =
+        shared != NULL && name != NULL && unit_name_is_instance(name) ? unit_name_template(name) : NULL;
+
+    return template != NULL && streq(shared->template, template) ? requirements_ref(shared->requirements)
+                                                                 : NULL;
+}
+
 struct requirements *registry_content_requirements(const struct registry_content *content, const char *name)
 {
     struct shared_requirements **shared =
         &((struct registry_content *)content)->shared; /* Only a cache changes. */
-    _cleanup_(freep) char *template =
-        name != NULL && unit_name_is_instance(name) ? unit_name_template(name) : NULL;
+    struct requirements *known = registry_content_shared(content, name);
+    _cleanup_(freep) char *template = NULL;
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
 
-    if (template != NULL && *shared != NULL && streq((*shared)->template, template))
-        return requirements_ref((*shared)->requirements);
+    if (known != NULL)
+        return known;
     file = registry_content_parse(content);
-    if (template == NULL || !instances_are_alike(file, name))
+    if (name == NULL || !instances_are_alike(file, name))
         return requirements_new(file, name);
     shared_free(*shared);
+    template = unit_name_template(name);
     *shared = NEW_NAMED(struct shared_requirements, template, template);
     (*shared)->requirements = requirements_new(file, name);
     return requirements_ref((*shared)->requirements);

@@ -17,6 +17,9 @@ struct unit_file *registry_content_parse(const struct registry_content *content)
 /* requirements_new() for the stored file: 'name' is the unit for specifiers, or NULL. Never NULL. The caller
  * owns the result. */
 struct requirements *registry_content_requirements(const struct registry_content *content, const char *name);
+/* The same without parsing, if another instance has the same requirements (instances_are_alike()); or NULL.
+ */
+struct requirements *registry_content_shared(const struct registry_content *content, const char *name);
 
 /* Whether no process would see a difference between the stored file and the unit file 'text'
  * (units/restart.h). False if either cannot be parsed. */

@@ -35,19 +35,24 @@ static void replace_rules(struct unit_file *file, const char *text)
 
 static void unit_read_content(struct registry *registry, struct registry_unit *unit)
 {
-    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(unit->content);
+    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
     const bool follows_timer = unit->timer != NULL && unit->timer_rules[0] != '\0';
+    const bool is_as_stored = !follows_timer && !unit->has_tied_lease;
 
     registry->has_new_files = true;
+    strlist_done(&unit->instances);
+    requirements_free(unit->requirements);
+    unit->requirements = is_as_stored ? registry_content_shared(unit->content, unit->name) : NULL;
+    if (unit->requirements != NULL)
+        return;
+    file = registry_content_parse(unit->content);
     if (follows_timer)
         replace_rules(file, unit->timer_rules);
     if (unit->has_tied_lease)
         unit_file_add(file, XFLEET_SECTION, "OnDisconnect", "stop");
-    requirements_free(unit->requirements);
-    unit->requirements = !follows_timer && !unit->has_tied_lease && instances_are_alike(file, unit->name)
+    unit->requirements = is_as_stored && instances_are_alike(file, unit->name)
                              ? registry_content_requirements(unit->content, unit->name)
                              : requirements_new(file, unit->name);
-    strlist_done(&unit->instances);
     instances_find(file, unit->name, &unit->instances);
 }
 

@@ -381,6 +381,7 @@ static void only_equal_requirements_are_shared(void **state)
         {TEXT(2) "[Service]\nStateDirectory=web/%i\n", false},
         {TEXT(2) "[Service]\nLoadCredential=key-%i\n", false},
         {TEXT(2) "[Unit]\nAfter=web@1.service\n", false},
+        {TEXT(2) "[Service]\nSockets=door@1.socket\n", false},
     };
     _cleanup_(registry_freep) struct registry *registry = registry_new();
 
