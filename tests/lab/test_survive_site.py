@@ -123,6 +123,7 @@ class Visit(NamedTuple):
 
 class Site:
     LOSS_MAX_S = 120
+    EXPECTED_PROBLEMS = {"old-data-kept"}
 
     def __init__(self, lab: Lab) -> None:
         *self.servers, self.outside = lab.hosts
@@ -280,7 +281,7 @@ class Site:
 
     def problems(self) -> list[dict[str, Any]]:
         time.sleep(1)
-        return [problem for problem in self.listed("status")["problems"] if problem["kind"] != "old-data-kept"]
+        return [problem for problem in self.listed("status")["problems"] if problem["kind"] not in self.EXPECTED_PROBLEMS]
 
     def wait_whole(self) -> None:
         self.cluster.wait_ready(3, DEADLINE_S)
@@ -310,6 +311,7 @@ class VirtualSite(Site):
     """Two servers are virtual machines, and only they have Podman. The third one runs wireguard-go."""
 
     LOSS_MAX_S = 900  # Emulation is slow.
+    EXPECTED_PROBLEMS = Site.EXPECTED_PROBLEMS | {"clock-wrong"}  # They have no NTP, and their RTC counts whole seconds.
 
     def __init__(self, lab: Lab) -> None:
         lab.hosts.append(lab.hosts.pop(1))  # The last host is the one without fleet.
