@@ -66,12 +66,11 @@ struct plan_unit {
     const char *name;
     const struct requirements *requirements; /* Read with the unit's name. */
     const char *const *avoided; /* Ids of machines that are only taken if no other fits; may be NULL. */
-    size_t avoided_count;
-    const char *last_resort; /* The id of a machine that comes even after those; NULL: none. */
+    const char *last_resort;    /* The id of a machine that comes even after those; NULL: none. */
     /* The copies with revisions of their own: those that run until the unit is active elsewhere, the kept one
      * first, or the held back ones of a global unit. None is on the unit's target. */
     const struct plan_copy *copies;
-    size_t copy_count;
+    uint32_t avoided_count, copy_count;
     const char
         *home; /* The id of a machine that runs the unit already: its place, if it fits there; NULL: none. */
     /* The id of the machine that it had last. It returns there if no other fits, even if that is cordoned.

@@ -27,10 +27,10 @@ struct place {
     struct global_place *globals; /* Of an active global unit: one for each machine. */
 
     /* See waiting.h. */
-    enum { WAIT_NONE, WAIT_APART, WAIT_CANDIDATE, WAIT_PARKED } wait;
+    enum { WAIT_NONE, WAIT_APART, WAIT_CANDIDATE, WAIT_PARKED } wait : 8;
     bool is_replacer;         /* It was a candidate with a Replaces=. */
-    struct unit_class *class; /* NULL: it has none yet. */
     uint32_t left;            /* The machine that it has just left, or NONE. */
+    struct unit_class *class; /* NULL: it has none yet. */
 
     /* Notes for walks over the units. */
     uint64_t opened_round, done_round; /* The order of placing. */

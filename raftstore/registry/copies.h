@@ -35,15 +35,15 @@ struct registry_copy {
     const struct registry_unit *unit;
     /* "": every machine without a copy of its own, as far as the global unit applies there. */
     char machine_id[MACHINE_ID_SIZE];
-    enum copy_role role;
+    enum copy_role role : 8;
+    uint32_t port_count;
+    uint32_t *ports; /* With DynamicPort=yes, as in the message CopyPorts. */
     /* The unit file of its revision. NULL: the copy is never started again, so nothing is recorded. That is a
      * copy that stops, or one that is being replaced and that no leader has named (KeptCopy). */
     const struct registry_content *content;
     /* The unit's generation for which its machine got that content; 0 without a content. For a machine that
      * the rollout of a global unit has reached: the registry's version at that step. */
     uint64_t generation;
-    uint32_t *ports; /* With DynamicPort=yes, as in the message CopyPorts. */
-    size_t port_count;
 };
 
 /* The copies of a unit: the current and held back ones by machine, then the previous ones, oldest first. */

@@ -95,6 +95,9 @@ struct registry_unit {
     bool leased;
     /* A tie to a unit with FailoverMaxLossSec= gives it OnDisconnect=stop (homes/tied_leases.c). Derived. */
     bool has_tied_lease;
+    /* Of its snapshot record (snapshots/unit_records.h). A command that has looked the unit up renews that.
+     */
+    uint32_t record_slot;
     /* Where the unit is to run, and where it may still run. No previous copy is on the target. The leader
      * knows which previous copies have stopped; a new leader waits for the sessions of their machines. */
     struct registry_copies copies;
@@ -122,9 +125,6 @@ struct registry_unit {
     uint32_t revision_count, revision_capacity;
     struct registry_unit *rollout_prev, *rollout_next; /* The next unit with a rollout. */
     struct registry_listings listings;
-    /* Of its snapshot record (snapshots/unit_records.h). A command that has looked the unit up renews that.
-     */
-    size_t record_slot;
     struct registry_unit *opened_prev, *opened_next; /* The next unit whose record is renewed. */
     NAME_LIST_HANDLE(struct registry_unit) hh;
 };

@@ -10,7 +10,8 @@
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
 
-#define SHORT_RECORDS_LEVEL 13u /* The feature level from which a record leaves out the usual copy. */
+/* The feature level from which a record leaves out the usual copy, and a revision the unit's own hash. */
+#define SHORT_RECORDS_LEVEL 13u
 
 /* A restored unit must own its texts, so they cannot be in this list. */
 #define UNIT_FIELDS(F)                                                                       \
@@ -29,7 +30,7 @@ _Static_assert((int)ROLLOUT_REPLACED == (int)FLEET__ROLLOUT_STATE__ROLLOUT_STATE
 
 /* ---- writing ---- */
 
-static void fill_revisions(const struct registry_unit *unit, Fleet__SnapshotUnit *ret)
+static void fill_revisions(const struct registry_unit *unit, bool is_short, Fleet__SnapshotUnit *ret)
 {
     ret->revisions = message_list_new(&fleet__snapshot_revision__descriptor, unit->revision_count);
     for (size_t i = 0; i < unit->revision_count; i++) {
@@ -37,7 +38,8 @@ static void fill_revisions(const struct registry_unit *unit, Fleet__SnapshotUnit
         Fleet__SnapshotRevision *message = ret->revisions[ret->n_revisions++];
 
         COPY_FIELDS(REVISION_FIELDS, message, revision);
-        message->hash = (char *)revision->content->hash;
+        if (!is_short || revision->content != unit->content)
+            message->hash = (char *)revision->content->hash;
         message->state = (Fleet__RolloutState)revision->state;
         message->failed = revision->failed.items;
         message->n_failed = revision->failed.count;
@@ -136,7 +138,7 @@ static uint8_t *pack_unit(const struct registry *registry, const struct registry
     message.file_replicas = unit->replicas.file;
     message.replica_numbers = unit->replicas.numbers;
     message.n_replica_numbers = unit->replicas.number_count;
-    fill_revisions(unit, &message);
+    fill_revisions(unit, registry->level >= SHORT_RECORDS_LEVEL, &message);
     COPY_FIELDS(RUNS_FIELDS, &message, &unit->runs);
     for (size_t i = 0; i < unit->runs.count; i++) {
         registry_run_message(&unit->runs.items[i], &runs[i]);
@@ -191,9 +193,10 @@ static int restore_revision(struct registry *registry, struct registry_unit *uni
 {
     const struct registry_revision *before = registry_newest_revision(unit);
     struct registry_revision revision = {.failed = {.items = message->failed, .count = message->n_failed}};
+    const char *hash = message->hash[0] != '\0' ? message->hash : unit->content->hash;
     struct registry_content *content;
 
-    HASH_FIND_STR(registry->contents, message->hash, content);
+    HASH_FIND_STR(registry->contents, hash, content);
     if (content == NULL || message->number == 0 ||
         (unit->revision_count >= REVISIONS_MAX && registry->level < FEATURE_LEVEL_COPIES) ||
         registry_rollout(unit) != NULL || (before != NULL && before->number >= message->number))

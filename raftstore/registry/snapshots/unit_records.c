@@ -11,7 +11,7 @@
 
 struct slot {
     struct unit_record *record; /* NULL: the slot is empty. */
-    size_t *number; /* Where its unit keeps the number of this slot; NULL: the unit was removed. */
+    uint32_t *number; /* Where its unit keeps the number of this slot; NULL: the unit was removed. */
 };
 
 struct unit_records {
@@ -38,10 +38,10 @@ void unit_records_free(struct unit_records *records)
     free(records);
 }
 
-void unit_records_add(struct unit_records *records, size_t *slot)
+void unit_records_add(struct unit_records *records, uint32_t *slot)
 {
     GROW(records->items, records->capacity, records->count + 1);
-    *slot = records->count++;
+    *slot = (uint32_t)records->count++;
     records->items[*slot] = (struct slot){.number = slot};
 }
 
@@ -67,7 +67,7 @@ static void close_gaps(struct unit_records *records)
 
     for (size_t i = 0; i < records->count; i++)
         if (records->items[i].number != NULL) {
-            *records->items[i].number = kept;
+            *records->items[i].number = (uint32_t)kept;
             records->items[kept++] = records->items[i];
         }
     records->count = kept;

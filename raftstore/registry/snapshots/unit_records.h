@@ -19,7 +19,7 @@ struct unit_records *unit_records_new(void);
 void unit_records_free(struct unit_records *records);
 
 /* Appends an empty slot. '*slot' gets its number, now and whenever unit_records_remove() changes that. */
-void unit_records_add(struct unit_records *records, size_t *slot);
+void unit_records_add(struct unit_records *records, uint32_t *slot);
 void unit_records_set(struct unit_records *records, size_t slot, const uint8_t *bytes, size_t size);
 /* NULL: the slot is empty. */
 const struct unit_record *unit_records_get(const struct unit_records *records, size_t slot);

@@ -106,7 +106,7 @@ static void test_samples_are_written_as_before(void **state)
         {"store-11", "688125fb6c93702d0757b1c0649381d3"},
         {"store-11-data", "1b5d44a2ad09a551743649935970820c"},
         {"store-12", "ec918958e7706fe71a85059318c7e954"},
-        {"store-13", "6803a42f68298d28a8e3388c013b6b13"},
+        {"store-13", "45871a5903129991d1e8d10b54a41b65"},
     };
     size_t changed = 0;
 
@@ -188,7 +188,8 @@ static void append_unit(struct strbuf *to, struct filler *filler, char *hash)
     Fleet__SnapshotCopy *copies[] = {current, unit->copies[0]};
 
     unit->name = "web.service";
-    unit->hash = unit->revisions[0]->hash = copies[0]->hash = copies[1]->hash = hash;
+    unit->hash = copies[0]->hash = copies[1]->hash = hash;
+    unit->revisions[0]->hash = "";
     current->role = FLEET__COPY_ROLE__COPY_ROLE_CURRENT;
     current->machine_id = unit->target;
     current->generation = unit->generation;
