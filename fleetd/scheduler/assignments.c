@@ -372,6 +372,26 @@ void scheduler_mark_unassigned(struct scheduler *scheduler, struct host *host)
 
 /* ---- the first share of a session ---- */
 
+/* Repeats an earlier session's assignment of a loaded unit whose start waits for its Needs=. A timer or a
+ * socket may be running the unit. Returns false for any other unit. */
+static bool keep_loaded(const struct scheduler *scheduler, struct host *host, const char *name,
+                        struct effect *share)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+    const struct scheduler_report *report = host_report(host, name);
+    _cleanup_(wait_reason_done) struct wait_reason wait = {0};
+
+    if (copy_has_reached(report, 1) && !copy_is_launched(report) &&
+        copy_is_behind(report, wanted_generation(scheduler, host, unit)))
+        wait = scheduler_wait_to_assign(scheduler, host, unit);
+    if (wait.kind != WAIT_NEED || registry_find_content(scheduler->registry, unit, report->hash) == NULL)
+        return false;
+    host_assign(host, name, scheduler_requirements_on(scheduler, host, unit),
+                scheduler_reported_generation(NULL, report));
+    strlist_add(&share->names, name);
+    return true;
+}
+
 /* The share is complete: the host lets go of every unit that is not named. */
 static void send_first_share(struct scheduler *scheduler, struct host *host, struct effects *out)
 {
@@ -386,10 +406,11 @@ static void send_first_share(struct scheduler *scheduler, struct host *host, str
     REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id)
         add_to_share(scheduler, host, unit, share);
     add_followers(scheduler, host, share);
-    add_templates(scheduler, share);
     for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next)
-        if (!host_is_assigned(host, entry->unit, 0))
+        if (!host_is_assigned(host, entry->unit, 0) && !keep_loaded(scheduler, host, entry->unit, share))
             host_unassign(host, entry->unit);
+    strlist_sort(&share->names);
+    add_templates(scheduler, share);
     share->share_number = ++host->share_count;
 }
 

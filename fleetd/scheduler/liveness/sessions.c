@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "fleetd/scheduler/assignments.h"
+#include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/drains/failure_limit.h"
 #include "fleetd/scheduler/drains/handover.h"
@@ -185,6 +186,17 @@ static void handle_report(struct scheduler *scheduler, struct host *host, const 
     }
 }
 
+/* While a start waits, the leader cannot repeat the unit's load before the host has reported that load. So
+ * the host may have missed a credential or a variable. */
+static void repeat_late_load(struct scheduler *scheduler, struct host *host, const char *name)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, name);
+
+    if (unit != NULL && scheduler_is_still_loaded(host, unit) &&
+        !host_is_assigned(host, name, scheduler_generation_on(host, unit)))
+        scheduler_mark_on(scheduler, name, host)->environment = true;
+}
+
 void scheduler_session_report(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
                               Fleet__UnitReport *const *reports, size_t report_count, uint64_t now_ms,
                               struct effects *out)
@@ -198,9 +210,10 @@ void scheduler_session_report(struct scheduler *scheduler, const char *machine_i
     host_attend(host);
     for (size_t i = 0; i < report_count; i++) {
         const struct scheduler_report *before = host_report(host, reports[i]->name);
+        const bool has_advanced = !copy_is_at(before, reports[i]->generation);
         /* A failed start is reported twice. The first report still has the old generation, and does not
          * count; the second one, when the host has carried out the new generation, is a new failure. */
-        bool was_failing = copy_is_failing(before) && copy_is_at(before, reports[i]->generation);
+        bool was_failing = copy_is_failing(before) && !has_advanced;
         bool was_busy = waits_to_leave(scheduler, host, reports[i]->name);
         _cleanup_(checked_report_freep) struct checked_report *checked =
             gate_check(scheduler, host, reports[i]);
@@ -209,6 +222,8 @@ void scheduler_session_report(struct scheduler *scheduler, const char *machine_i
         if (!take_report(scheduler, host, checked, out))
             continue;
         handle_report(scheduler, host, reports[i]->name, was_failing, was_busy, out);
+        if (has_advanced)
+            repeat_late_load(scheduler, host, reports[i]->name);
         if (reports[i]->gone && host->conflict_waits)
             scheduler_mark_unassigned(scheduler, host);
     }

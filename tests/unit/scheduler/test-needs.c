@@ -238,33 +238,74 @@ static void a_loaded_unit_does_not_start_with_its_variables(void **state)
     world_done(&w);
 }
 
-/* Its timer starts it meanwhile. */
+/* Returns the generation. A timer may start such a unit. */
+static uint64_t loads_on_b(struct world *w)
+{
+    begin(w);
+    w->hashes = true;
+    user_submits(w, APP, PLAIN "ImportCredential=key*\n" NEEDS_DB "MachineID=bbbbbbbb\n", LOADED);
+    return item_of(machine_of(w, "b"), APP)->wanted;
+}
+
+static void reports_load(struct world *w)
+{
+    struct item *item = item_of(machine_of(w, "b"), APP);
+
+    carry_out_item(item);
+    item->launched = false;
+    send_report(w, machine_of(w, "b"), item, false);
+}
+
+static void assert_loaded(struct world *w, uint64_t generation)
+{
+    struct scheduler_part part;
+
+    assert_int_equal(item_of(machine_of(w, "b"), APP)->wanted, generation);
+    scheduler_part(w->scheduler, machine_of(w, "b")->id, registry_unit(w->registry, APP), &part);
+    assert_int_equal(part.desired, UNIT_STATE_LOADED);
+    assert_int_equal(part.generation, generation);
+}
+
 static void a_loaded_unit_gets_a_credential_while_its_start_waits(void **state)
 {
     Fleet__SetCredential body = FLEET__SET_CREDENTIAL__INIT;
     Fleet__Command command = FLEET__COMMAND__INIT;
-    struct scheduler_part part;
     struct world w;
-    uint64_t loaded;
 
-    begin(&w);
-    w.hashes = true;
-    user_submits(&w, APP, PLAIN "ImportCredential=key*\n" NEEDS_DB "MachineID=bbbbbbbb\n", LOADED);
-    reports(&w, "b", APP, "inactive");
-    item_of(machine_of(&w, "b"), APP)->launched = false;
-    send_report(&w, machine_of(&w, "b"), item_of(machine_of(&w, "b"), APP), false);
-    loaded = item_of(machine_of(&w, "b"), APP)->wanted;
-    user_starts(&w, APP);
-    world_forget(&w);
     body.name = (char *)"key";
     body.value = (ProtobufCBinaryData){.len = 1, .data = (uint8_t *)"x"};
     command.body_case = FLEET__COMMAND__BODY_SET_CREDENTIAL;
     command.set_credential = &body;
-    applies(&w, &command);
-    assert_int_equal(w.shares, 1);
-    scheduler_part(w.scheduler, machine_of(&w, "b")->id, registry_unit(w.registry, APP), &part);
-    assert_int_equal(part.desired, UNIT_STATE_LOADED);
-    assert_int_equal(part.generation, loaded);
+    for (unsigned reports_late = 0; reports_late < 2; reports_late++) {
+        const uint64_t loaded = loads_on_b(&w);
+
+        if (!reports_late)
+            reports_load(&w);
+        user_starts(&w, APP);
+        world_forget(&w);
+        applies(&w, &command);
+        reports_load(&w);
+        assert_int_equal(w.shares, 1);
+        assert_loaded(&w, loaded);
+        world_done(&w);
+    }
+}
+
+static void a_new_session_keeps_a_loaded_unit_whose_start_waits(void **state)
+{
+    struct world w;
+    const uint64_t loaded = loads_on_b(&w);
+
+    reports_load(&w);
+    user_starts(&w, APP);
+    gets_new_leader(&w);
+    assert_loaded(&w, loaded);
+    session_ends(&w, "b");
+    opens_session(&w, "b");
+    assert_loaded(&w, loaded);
+    user_submits(&w, "db.service", PLAIN ANNOUNCES, LAUNCHED);
+    comes_up(&w, "db.service");
+    assert_int_equal(item_of(machine_of(&w, "b"), APP)->wanted, registry_unit(w.registry, APP)->generation);
     world_done(&w);
 }
 
@@ -713,6 +754,7 @@ int main(void)
         cmocka_unit_test(a_success_that_no_unit_needs_is_forgotten),
         cmocka_unit_test(a_loaded_unit_does_not_start_with_its_variables),
         cmocka_unit_test(a_loaded_unit_gets_a_credential_while_its_start_waits),
+        cmocka_unit_test(a_new_session_keeps_a_loaded_unit_whose_start_waits),
         cmocka_unit_test(the_time_limit_ends_with_the_last_need),
         cmocka_unit_test(a_reboot_waits_for_a_service_only_for_a_while),
         cmocka_unit_test(a_reboot_does_not_wait_for_the_next_job),
