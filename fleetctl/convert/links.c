@@ -194,7 +194,9 @@ void links_read_ports(struct draft *d)
 
 static void add_host_name(struct draft *d, const char *name)
 {
-    if (name[0] != '\0' && name[strspn(name, HOST_CHARACTERS)] == '\0')
+    /* DNS cannot resolve a longer label under Docker either. */
+    if (name[0] != '\0' && name[strspn(name, HOST_CHARACTERS)] == '\0' &&
+        strcspn(name, ".") <= SERVICE_NAME_MAX)
         name_set_add(&d->host_names, project_lower(d->project, name));
     if (name_set_count(&d->host_names) > NEEDED_SERVICES_MAX)
         project_fail(d->project, d->node->at, "the service has more names than the limit of %d",

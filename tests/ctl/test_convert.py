@@ -180,6 +180,17 @@ def test_convert_refuses_invalid_input(b: Bench) -> None:
         assert not files and message in output and output.count("\n") == 1, output
 
 
+def test_convert_shortens_names_that_dns_cannot_hold(b: Bench) -> None:
+    services = WEB + "    depends_on: [db]\n  db: {image: db, expose: [1, 2], container_name: '${COMPOSE_PROJECT_NAME}_db'}\n"
+    names = set()
+    for size in (60, 61, 62, 300):
+        files, _ = convert(b, f"name: {'a' * size}\n{services}")
+        [db] = (name.removesuffix(".container") for name in files if name.endswith("-db.container"))
+        has("".join(files.values()), f"Needs={db}:db")
+        names.add(db)
+    assert len(names) == 4 and "a" * 60 + "-db" in names
+
+
 def test_convert_keeps_a_loopback_port_beside_the_announced_one(b: Bench) -> None:
     files, _ = convert(b, WEB + "    depends_on: [db]\n  db: {image: db, ports: ['127.0.0.1:81:81']}\n")
     has(files["shop-db.container"], "PublishPort=127.0.0.1:81:81", "Announce=81")
