@@ -230,15 +230,9 @@ static int find_machine(struct import *import, struct source *source, struct err
     return 0;
 }
 
-static bool contains(const struct source *outer, const struct source *inner)
+/* Whether two volumes or paths are the same, or one is inside the other. */
+static bool overlaps(const char *a, const char *b)
 {
-    return outer->directory != NULL && inner->directory != NULL && str_has_prefix(inner->name, outer->name) &&
-           strchr("/", inner->name[strlen(outer->name)]) != NULL;
-}
-
-static bool overlaps(const struct source *source, const struct quadlet_mount *mount)
-{
-    const char *a = source->name, *b = mount->volume ?: mount->source;
     const size_t size = MIN(strlen(a) - str_has_suffix(a, "/"), strlen(b) - str_has_suffix(b, "/"));
 
     return size > 0 && strncmp(a, b, size) == 0 && strchr("/", a[size]) != NULL &&
@@ -256,7 +250,8 @@ static int check_sharer(struct import *import, const json_t *home, const json_t 
              source++) {
             const struct quadlet_mount *mount = &r->quadlet->mounts[i];
 
-            if (overlaps(source, mount) && (mount->is_writable || source->is_written) && !source->is_pinned &&
+            if (overlaps(source->name, mount->volume ?: mount->source) &&
+                (mount->is_writable || source->is_written) && !source->is_pinned &&
                 !strlist_has(&source->peers, name))
                 return err_set(
                     err, -EBUSY,
@@ -310,7 +305,8 @@ static int plan(struct import *import, struct err *err)
 
         r = read_source(import, source, err) ?: find_machine(import, source, err);
         for (size_t j = 0; j < i && r == 0; j++)
-            if (contains(&import->sources[j], source) || contains(source, &import->sources[j]))
+            if (source->directory != NULL && import->sources[j].directory != NULL &&
+                overlaps(source->name, import->sources[j].name))
                 r = err_set(err, -EINVAL, "it overlaps with %s: leave out the inner one",
                             import->sources[j].volume);
         if (r < 0)
