@@ -78,6 +78,13 @@ struct mirror_status mirror_status_of(const struct scheduler *scheduler, const c
 
 /* ---- problems ---- */
 
+/* The age that a new copy exceeds for the whole grace time, if the next round takes as long as the last one.
+ * Judged by its present age, a slow mirror would end and begin its problem with each round. */
+static uint64_t next_peak_ms(uint64_t age_ms, uint64_t interval_ms)
+{
+    return age_ms + later_ms(later_ms(age_ms, interval_ms), BEHIND_GRACE_MS) - BEHIND_GRACE_MS;
+}
+
 /* Without its home, the unit has a problem of its own. */
 bool mirror_is_behind(const struct scheduler *scheduler, const struct registry_move *mirror,
                       const struct mirror_run *run)
@@ -85,6 +92,7 @@ bool mirror_is_behind(const struct scheduler *scheduler, const struct registry_m
     const struct mirror_rules rules = move_group_mirror_rules(scheduler->registry, &mirror->group);
     const uint64_t age_ms =
         run->copy.has_moment ? mirror_age_ms(scheduler, run) : scheduler->now_ms - run->since_ms;
+    const uint64_t peak_ms = run->is_behind ? next_peak_ms(age_ms, rules.interval_ms) : age_ms;
 
     if (mirror->phase != MOVE_MIRRORING || rules.interval_ms == 0 || run->home_session == 0 ||
         machine_is_down_as_planned(registry_machine(scheduler->registry, mirror->to)))
@@ -94,8 +102,8 @@ bool mirror_is_behind(const struct scheduler *scheduler, const struct registry_m
         (reboot_is_active(registry_reboot(scheduler->registry, mirror->from)) ||
          reboot_is_active(registry_reboot(scheduler->registry, mirror->to))))
         return run->copy.has_moment && rules.max_loss_ms > 0 && age_ms > rules.max_loss_ms;
-    return age_ms >= BEHIND_INTERVALS * rules.interval_ms ||
-           (rules.max_loss_ms > 0 && age_ms > rules.max_loss_ms) || mirror_unfitness(run) != NULL ||
+    return peak_ms >= BEHIND_INTERVALS * rules.interval_ms ||
+           (rules.max_loss_ms > 0 && peak_ms > rules.max_loss_ms) || mirror_unfitness(run) != NULL ||
            (!run->copy.exists && run->failures > 1);
 }
 

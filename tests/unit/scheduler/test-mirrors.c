@@ -436,6 +436,18 @@ static void test_failed_rounds_back_off_and_are_a_problem(void **state)
     assert_null(problem(PROBLEM_MIRROR_BEHIND));
 }
 
+static void test_slow_rounds_are_one_problem(void **state)
+{
+    begin(MANUAL);
+    host("b")->delay_ms[MOVE_TASK_RECEIVE_ROUND] = 20000;
+    pass(60000);
+    for (size_t i = 0; i < 60; i++, pass(1000))
+        assert_non_null(problem(PROBLEM_MIRROR_BEHIND));
+    host("b")->delay_ms[MOVE_TASK_RECEIVE_ROUND] = 0;
+    pass(40000);
+    assert_null(problem(PROBLEM_MIRROR_BEHIND));
+}
+
 static void test_a_reboot_waits_for_a_round(void **state)
 {
     _cleanup_(freep) char *progress = NULL;
@@ -794,6 +806,7 @@ int main(void)
         TEST(test_a_round_follows_a_job_at_once),
         TEST(test_a_copy_that_lacks_a_directory_needs_a_person),
         TEST(test_failed_rounds_back_off_and_are_a_problem),
+        TEST(test_slow_rounds_are_one_problem),
         TEST(test_a_reboot_waits_for_a_round),
         TEST(test_a_planned_reboot_puts_no_mirror_behind),
         TEST(test_busy_mirrors_let_the_others_have_rounds),
