@@ -4,9 +4,13 @@
 #include "forward/forwarder.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <systemd/sd-daemon.h>
 #include <systemd/sd-id128.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
@@ -30,7 +34,9 @@
  * the leader. */
 #define ASKED_MAX 64u
 
-#define NETWORK_FILE     "/run/fleet/service-network" /* Of fleetd/worker/discovery/names_note.c. */
+/* fleetd/worker/discovery/names_note.h has the other side of these files. */
+#define NETWORK_FILE     "/run/fleet/service-network"
+#define READY_FILE       "/run/fleet-forward/ready"
 #define NETWORK_TEXT_MAX 64u
 
 /* A change of many services costs one look at all connections. */
@@ -212,8 +218,21 @@ static void review_soon(struct forwarder *self, struct service *service)
 
 static void on_done(bool works, const char *answer, void *data)
 {
-    if (!works)
-        log_error("Cannot install all nftables rules for service addresses: %s", answer);
+    if (works)
+        return;
+    log_error("Cannot install all nftables rules for service addresses: %s", answer);
+    unlink(READY_FILE);
+}
+
+/* From now on, the kernel reports the first connection to each service address, and its client tries again.
+ */
+static void on_begun(bool works, const char *answer, void *data)
+{
+    on_done(works, answer, NULL);
+    if (works && mknod(READY_FILE, S_IFREG | 0600, 0) < 0 && errno != EEXIST)
+        log_warn("Cannot create " READY_FILE ": %s. The first lookup of a name may get an instance's address",
+                 strerror(errno));
+    sd_notify(false, "READY=1");
 }
 
 /* From now on connections reach the service. As soon as fleetd hears that, it gives the address to programs.
@@ -380,7 +399,7 @@ static void install(struct forwarder *self)
 {
     self->restoring = true;
     self->damaged = false;
-    nft_send(self->nft, rules_begin(&self->network), on_done, NULL);
+    nft_send(self->nft, rules_begin(&self->network), on_begun, NULL);
     send_bridges(self);
     NAME_MAP_FOREACH (const struct service, service, &self->services)
         if (service->rules != NULL)
@@ -521,5 +540,7 @@ int forwarder_new(uv_loop_t *loop, const char *socket, struct err *err)
     self->link = fleetd_link_new(loop, socket, &link_callbacks, self);
     bridges_start(&self->bridges, loop, send_bridges, self);
     read_network(self);
+    if (!self->restoring)
+        sd_notify(false, "READY=1");
     return 0;
 }

@@ -10,5 +10,5 @@
 
 #include "base/err.h"
 
-/* Begins to work, for as long as the program runs. 'socket': fleetd's. */
+/* Begins to work, for as long as the program runs, and tells systemd when it is ready. 'socket': fleetd's. */
 int forwarder_new(uv_loop_t *loop, const char *socket, struct err *err);

@@ -36,6 +36,5 @@ int main(int argc, char **argv)
         sleep(RETRY_S);
         return EXIT_FAILURE;
     }
-    sd_notify(false, "READY=1");
     return uv_run(&loop, UV_RUN_DEFAULT);
 }

@@ -48,6 +48,16 @@ with open(log, "w", buffering=1) as out:
             print(held.pop(one), result, file=out)
 """
 
+FIRST_CLIENT = """
+import pathlib, socket, time
+while True:
+    try:
+        pathlib.Path("/run/first").write_text(socket.create_connection(("web.fleet.internal", 8080)).getpeername()[0])
+        time.sleep(3600)
+    except socket.gaierror:
+        time.sleep(0.05)
+"""
+
 
 class Client:
     """Holds connections to the instances on 'targets'. 'inside' enters another network namespace."""
@@ -162,6 +172,28 @@ def test_a_quick_boot_and_a_removal_end_connections(cluster: Cluster) -> None:
     wait_state(cluster, dead, "suspected", own)
     cluster.ctl(other, "remove-machine", "--force", dead.name)
     assert_reset([client], dead)
+
+
+@lab_test(tier="ci", deadline_s=120)
+def test_a_unit_gets_the_service_address_at_boot(cluster: Cluster) -> None:
+    """A connection to an instance's own address would never be reset."""
+    address = begin(cluster)
+    own = cluster.others_of(cluster.wait_leader())[0]
+    own.write("/root/first.py", FIRST_CLIENT)
+    cluster.ctl(own, "start", write_service(own, "first.service", {"MachineID": own.machine_id},
+                                            "/usr/bin/python3 /root/first.py"))
+    wait_until(lambda: own.read("/run/first"), 30, "the first connection")
+    own.write("/etc/systemd/system/fleet-forward.service.d/slow.conf", "[Service]\nExecStartPre=/bin/sleep 2\n")
+    own.power_cut()
+    own.boot()
+    assert wait_until(lambda: own.read("/run/first"), 30, "the first connection") == address
+
+    # A busy host may need long for the rules of a new address.
+    cluster.ctl(own, "start", write_service(own, "new.service", {"Announce": "8081"}))
+    address = wait_until(lambda: address_of(cluster, "new"), 20, "the service address")
+    own.systemctl("kill", "--signal=STOP", "fleet-forward.service")
+    assert wait_until(lambda: own.run(["getent", "hosts", "new.fleet.internal"]).stdout, 20, "the name").split()[0] == address
+    own.systemctl("kill", "--signal=CONT", "fleet-forward.service")
 
 
 @lab_test(tier="long", deadline_s=200)

@@ -427,7 +427,12 @@ void names_note(const struct config *config, const char *domain)
 {
 }
 
-void names_note_network(const char *network)
+bool names_forwarder_is_ready(void)
+{
+    return false;
+}
+
+void names_note_network(const struct config *config, const char *network)
 {
 }
 

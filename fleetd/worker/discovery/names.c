@@ -27,7 +27,7 @@
 #define WATCHES_RESERVED ((size_t)2048)
 #define WATCHES_COMMON   (SERVICES_WATCHED_MAX - NAMES_ROLE_COUNT * WATCHES_RESERVED)
 
-/* fleet-forward has so long to prepare a new service address, before the name gets those of the instances. */
+/* A lookup waits so long for fleet-forward to prepare a new service address. */
 #define FORWARDER_WAIT_MS 200u
 
 /* Encoded ServiceRecords messages, with and without the service address. */
@@ -290,14 +290,16 @@ static bool is_forwarded(const struct names *names, const char *address)
     return watch != NULL;
 }
 
-/* A host where nothing serves the service address is told those of the instances only. */
+/* A host where nothing serves the service address is told those of the instances only. A late fleet-forward
+ * is no reason for that, because it could never reset these connections. */
 static const struct strbuf *record_for(const struct names *names, const struct name *name,
                                        const struct names_client *client)
 {
     const struct encodings *best =
         names->is_leader_silent && name->without_leader.record.size > 0 ? &name->without_leader : &name->told;
 
-    return name->address == NULL || client == names->forwarder || is_forwarded(names, name->address)
+    return name->address == NULL || client == names->forwarder || is_forwarded(names, name->address) ||
+                   names_forwarder_is_ready()
                ? &best->record
                : &best->plain;
 }
@@ -499,7 +501,7 @@ void names_received(struct names *names, const Fleet__ServiceRecords *message)
         names->network = xstrdup(message->network);
         if (!names->worker->config->systemd_user) {
             names_note(names->worker->config, names->domain);
-            names_note_network(names->network);
+            names_note_network(names->worker->config, names->network);
         }
         send_domain(names, NULL);
     }

@@ -19,20 +19,32 @@
 
 #define DIRECTORY    "/run/fleet"
 #define NETWORK_FILE "service-network"
+#define READY_FILE   "/run/fleet-forward/ready"
 
-void names_note_network(const char *network)
+static void write_network(const char *path, const char *network, const char *consequence)
 {
-    _cleanup_(closep) int directory = open(DIRECTORY, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int r;
+    _cleanup_(closep) int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    _cleanup_(freep) char *file = xasprintf("%s/" NETWORK_FILE, path);
+    char old[64];
+    int r = 0;
 
     if (*network == '\0')
-        r = unlinkat(directory, NETWORK_FILE, 0) == 0 || errno == ENOENT ? 0 : -errno;
-    else
+        r = unlink(file) == 0 || errno == ENOENT ? 0 : -errno;
+    else if (file_read_head(file, old, sizeof old) < 0 || !streq(old, network))
         r = file_replace(directory, NETWORK_FILE, network, strlen(network), 0644);
     if (r < 0)
-        log_warn("Cannot change " DIRECTORY "/" NETWORK_FILE
-                 ": %s. Service addresses do not work on this host",
-                 strerror(-r));
+        log_warn("Cannot change %s: %s. Service addresses %s", file, strerror(-r), consequence);
+}
+
+void names_note_network(const struct config *config, const char *network)
+{
+    write_network(DIRECTORY, network, "do not work on this host");
+    write_network(config->data_dir, network, "will work only some seconds after the next boot");
+}
+
+bool names_forwarder_is_ready(void)
+{
+    return access(READY_FILE, F_OK) == 0;
 }
 
 /* The address to put before those of dns_listen, so that programs ask a privileged port. NULL: none is

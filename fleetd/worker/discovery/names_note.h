@@ -8,6 +8,9 @@
 void names_note(const struct config *config, const char *domain);
 
 /* Starts fleet-forward if the cluster has service addresses, by the file that data/fleet-forward.path waits
- * for.
- * "": it has none. */
-void names_note_network(const char *network);
+ * for. "": it has none. data/fleetd.service restores the file after a boot, from a copy in the data
+ * directory. */
+void names_note_network(const struct config *config, const char *network);
+
+/* Whether fleet-forward runs, and would serve any service address at its first connection. */
+bool names_forwarder_is_ready(void);
