@@ -113,7 +113,7 @@ def test_the_page(cluster: Cluster) -> None:
 @lab_test(tier="long", hosts=5, spare=2)
 def test_dns_follows_proxies_and_machines(cluster: Cluster) -> None:
     one, two, three, four, outside = cluster.lab.hosts
-    records = delegation(cluster.hosts)
+    records = delegation(cluster.hosts).replace(" 3600 ", " 5 ")  # The resolver must see each change.
     internet = Internet(outside, f"{NAME}. A {one.ip}\n")
     for host in (one, two, three, four):
         start_proxy(host)
@@ -122,7 +122,7 @@ def test_dns_follows_proxies_and_machines(cluster: Cluster) -> None:
     follow(cluster, "fleetctl add dns")
     servers = lives(cluster.hosts, "dns.service")
     wait_notice(cluster, "dns-check", f"{NAME} is not delegated")
-    for faulty, words in ((records.replace(f"{NAME}.   NS  node3.example.com.\n", ""), "but NAME_SERVERS has"),
+    for faulty, words in ((records.replace(f"{NAME}.         NS  node3.example.com.\n", ""), "but NAME_SERVERS has"),
                           (records.replace(two.ip, "10.77.0.99"), "has 10.77.0.99, which is no machine's"),
                           (records, "correct")):
         internet.change(faulty)
