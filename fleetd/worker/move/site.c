@@ -96,9 +96,14 @@ static int locate_volume(struct site *site, bool creates, struct err *err)
     _cleanup_(freep) char *path = NULL;
     int r = program_run(PODMAN("volume", "inspect", MOUNTPOINT_FORMAT, "--", volume), &path, err);
 
+    site->has_volume = false;
+    if (r < 0 && program_run(PODMAN("volume", "exists", "--", volume), NULL, NULL) != -ENOENT) {
+        /* A mirror's round may just have created the volume. */
+        r = program_run(PODMAN("volume", "inspect", MOUNTPOINT_FORMAT, "--", volume), &path, err);
+        if (r < 0)
+            return -EIO;
+    }
     site->has_volume = r == 0;
-    if (r < 0 && program_run(PODMAN("volume", "exists", "--", volume), NULL, NULL) != -ENOENT)
-        return -EIO;
     if (r < 0 && creates)
         return program_run(PODMAN("volume", "create", "--", volume), NULL, err) < 0
                    ? -EIO
