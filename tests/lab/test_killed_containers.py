@@ -96,3 +96,26 @@ def test_a_killed_container_starts_again_and_fails_over(cluster: Cluster) -> Non
               "volume:a", "volume:b"])
     assert home.read(f"/{VOLUMES}/.fleet-move-{mirror_id}-a/0/row").split() == ["one", "three"]
     wait_containers(home, *strangers)
+
+
+@lab_test(tier="long", hosts=2, deadline_s=300)
+def test_a_killed_surge_copy_and_a_container_of_unknown_name_are_removed(cluster: Cluster) -> None:
+    first, host = cluster.hosts
+    image = give_podman(cluster, hosts=[host]).push("web:1", Image("web"))
+    web = (f"Image={image}", "Exec=httpd -f -p 8080 -h /www", "StopTimeout=1", *SLOW_STOP,
+           "[X-Fleet]", "Announce=8080", "DynamicPort=yes", "OnDisconnect=stop")
+    surging = ("Volume=a:/a", *web, "SharedState=yes", "UpdateOrder=start-first")
+    ctl(cluster, "apply", write_quadlet(first, "web.container", *surging, "UpdateWatchSec=1"),
+        write_quadlet(first, "port.container", "ContainerName=at-${PORT}", *web, "UpdateWatchSec=1"))
+    ctl(cluster, "apply", "--no-block", write_quadlet(first, "web.container", "Environment=A=1", *surging, "UpdateWatchSec=120"))
+    wait_until(lambda: host.is_active("fleetd-surge-web.service"), 60, "the surge copy")
+
+    sh(host, "touch /run/slow")
+    host.cut()
+    wait_killed(host, "web.service", "port.service", "fleetd-surge-web.service")
+    assert host.run(["pgrep", "-x", "httpd"], check=False).returncode == 1
+    wait_containers(host)
+    assert ":8080" not in sh(host, "nft list ruleset")  # No rule forwards a port to the containers.
+
+    host.mend()
+    wait_containers(host, "systemd-web", "at-8080")

@@ -9,5 +9,9 @@
 /* Begins or ends the unit's cleanup. Call it before the unit is planned. */
 void container_cleanup_review(struct agent *agent, struct local_unit *unit);
 
+/* Begins the cleanup after a surge copy that has stopped. Returns false while the unit has another cleanup.
+ */
+bool container_cleanup_surge(struct agent *agent, struct local_unit *unit, const struct helper *helper);
+
 /* Accepts NULL. */
 void container_cleanup_free(struct container_cleanup *cleanup);

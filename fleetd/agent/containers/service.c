@@ -7,8 +7,6 @@
 #include "units/name.h"
 #include "units/xfleet.h"
 
-#define SURGE_SUFFIX "-surge"
-
 /* ---- the unit's service ---- */
 
 static bool names_units(const struct unit_option *option)
@@ -109,7 +107,7 @@ struct unit_file *container_resource_service(const struct unit_file *generated, 
 
 /* ---- the surge copy ---- */
 
-/* Appends SURGE_SUFFIX to each word of the command that is 'word'. */
+/* Appends CONTAINER_SURGE_SUFFIX to each word of the command that is 'word'. */
 static void rename_word(struct unit_option *option, const char *word)
 {
     const size_t size = strlen(word);
@@ -123,7 +121,7 @@ static void rename_word(struct unit_option *option, const char *word)
         const bool is_name = !streq(option->name, "ExecStart") || word[0] == '-' ||
                              (line.size > 0 && str_has_suffix(line.text, " --name "));
 
-        strbuf_addf(&line, "%.*s%s%s", (int)length, rest, is_it && is_name ? SURGE_SUFFIX : "",
+        strbuf_addf(&line, "%.*s%s%s", (int)length, rest, is_it && is_name ? CONTAINER_SURGE_SUFFIX : "",
                     rest[length] == ' ' ? " " : "");
         rest += length + (rest[length] == ' ');
     }

@@ -15,6 +15,8 @@ char *container_service(const struct unit_file *generated, const struct unit_fil
 struct unit_file *container_resource_service(const struct unit_file *generated, const struct input_file *file,
                                              const char *directory);
 
+#define CONTAINER_SURGE_SUFFIX "-surge"
+
 /* Gives the container of a surge copy a name and an id file of its own: otherwise it would replace the
  * unit's. */
 void container_rename_surge(struct unit_file *written);

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/log.h"
+#include "fleetd/agent/containers/cleanup.h"
 #include "fleetd/agent/containers/service.h"
 #include "fleetd/agent/lease/lease.h"
 #include "fleetd/agent/ports/listener.h"
@@ -168,6 +169,9 @@ static uint64_t advance(struct surge *surge)
     const uint64_t now_ms = uv_now(surge->agent->loop);
 
     if (surge->state == SURGE_STOPPING && surge->helper->state == HELPER_STOPPED) {
+        /* The lease keeper may have killed its "podman rm". */
+        if (surge->is_leased && !container_cleanup_surge(surge->agent, surge->unit, surge->helper))
+            return now_ms + POLL_MS;
         if (surge->is_leased)
             agent_dropin_remove(surge->agent->dropin_directory, surge->helper->name, NULL);
         surge_free(surge);
