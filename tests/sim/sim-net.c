@@ -30,6 +30,7 @@ enum frame_kind { FRAME_HELLO, FRAME_WELCOME, FRAME_REFUSAL, FRAME_DATA, FRAME_E
 
 struct frame {
     enum frame_kind kind;
+    uint32_t level; /* The feature level in a welcome. */
     uint8_t *bytes;
     size_t size;
     char *text;   /* END, REFUSAL: the reason. */
@@ -372,7 +373,7 @@ static void hello(struct conn *dialled)
     struct port *port = dialled->at->port;
     const struct port_identity *identity = &dialled->port->identity;
     struct conn *conn;
-    struct frame answer = {.kind = FRAME_WELCOME};
+    struct frame answer = {.kind = FRAME_WELCOME, .level = port->identity.level};
     char leader[ADDRESS_MAX + 1] = "";
     struct err err = {0};
     int r = 0;
@@ -387,6 +388,7 @@ static void hello(struct conn *dialled)
     message.cluster_id.data = (uint8_t *)identity->cluster_id;
     message.cluster_id.len = identity->has_cluster ? sizeof identity->cluster_id : 0;
     message.server_id = identity->server_id;
+    message.level = identity->level;
     message.machine_id = (char *)identity->machine_id;
     message.boot_id.data = (uint8_t *)identity->boot_id;
     message.boot_id.len = sizeof identity->boot_id;
@@ -442,6 +444,7 @@ static void welcome(struct conn *conn, const struct frame *frame)
     message.accepted = frame->kind == FRAME_WELCOME;
     message.server_id = conn->at->port != NULL ? conn->at->port->identity.server_id : 0;
     message.machine_id = conn->at->machine_id;
+    message.level = frame->level;
     if (frame->kind == FRAME_WELCOME) {
         conn->open = true;
         conn->callbacks->on_open(conn, &message, conn->data);
