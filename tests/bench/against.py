@@ -4,7 +4,8 @@
 
     against.py COMMIT RUNS EARLIER_BUILD PRESENT_BUILD COMMAND...
 
-"{build}" in the command stands for the build directory. A row is a line of the command's output.
+"{build}" in the command stands for the build directory. A row is a line of the command's output. If COMMIT is empty,
+only the present build runs, and each figure gets its range: tools/bench --runs=N.
 """
 
 from __future__ import annotations
@@ -40,9 +41,11 @@ def read_rows(output: str) -> Rows:
 
 def describe(earlier: list[float], present: list[float]) -> str:
     """A figure that never differs, such as the number of hosts, gets no ratio."""
-    now, before = (f"{statistics.median(values):.10g}" for values in (present, earlier))
+    now, before = (f"{statistics.median(values):.10g}" for values in (present, earlier or present))
     if len({*earlier, *present}) == 1:
         return now
+    if not earlier:
+        return f"{now} [{min(present):.10g} to {max(present):.10g}]"
     if 0 in earlier:
         return f"{now} [was {before}]"
     ratios = [new / old for old, new in zip(earlier, present)]
@@ -64,14 +67,15 @@ def main(commit: str, runs: str, earlier: str, present: str, *command: str) -> i
     sides: list[tuple[str, str, list[Rows]]] = [(commit, earlier, []), ("this tree", present, [])]
     failures = []
     for run in range(1, int(runs) + 1):
-        for name, build, results in sides if run % 2 else reversed(sides):
+        for name, build, results in sides[1:] if not commit else sides if run % 2 else sides[::-1]:
             print(f"Run {run} of {runs}: {name}", file=sys.stderr, flush=True)
             done = subprocess.run([word.replace("{build}", build) for word in command], stdout=subprocess.PIPE, text=True)
             print(done.stdout, file=sys.stderr, flush=True)
             results.append(read_rows(done.stdout))
             if done.returncode != 0:
                 failures.append(f"tools/bench: run {run} of {name} has exited with {done.returncode}; its output is above")
-    print(f"Medians of this tree [the median of {commit}: the median ratio of the pairs of runs, and its range]")
+    legend = f"the median of {commit}: the median ratio of the pairs of runs, and its range" if commit else "the range"
+    print(f"Medians of this tree [{legend}]")
     print(*compare(sides[0][2], sides[1][2]), sep="\n", flush=True)
     for failure in failures:
         print(failure, file=sys.stderr)

@@ -19,7 +19,8 @@ def against(b: Bench, old: list[str], new: list[str]) -> subprocess.CompletedPro
     for build, scripts in (("old", old), ("new", new)):
         for number, script in enumerate(scripts, 1):
             Path(b.folder, f"{build}{number}").write_text(script)
-    command = [sys.executable, "-B", str(AGAINST), "v1", str(len(old)), "old", "new", "sh", "-c", BENCHMARK, "{build}"]
+    command = [sys.executable, "-B", str(AGAINST), "v1" if old else "", str(len(new)), "old", "new",
+               "sh", "-c", BENCHMARK, "{build}"]
     return subprocess.run(command, cwd=b.folder, capture_output=True, text=True, timeout=60)
 
 
@@ -30,6 +31,11 @@ def test_against_gives_the_median_ratio_of_the_pairs(b: Bench) -> None:
     assert done.stdout.splitlines()[1:] == ["50 units, p99: 3 [was 2: 0.50 times, 0.25 to 3.00] s", "    lost 2 [was 0]",
                                             "idle", "    lost 7"], done
     assert Path(b.folder, "order").read_text().split() == ["old", "new", "new", "old", "old", "new"]
+
+
+def test_runs_give_the_median_and_the_range(b: Bench) -> None:
+    done = against(b, [], [f"echo 50 units: {seconds} s" for seconds in (9, 0.5, 2)])
+    assert done.returncode == 0 and done.stdout.splitlines()[1:] == ["50 units: 2 [0.5 to 9] s"], done
 
 
 def test_against_names_a_failed_run(b: Bench) -> None:
