@@ -138,6 +138,17 @@ def test_start_first_on_one_host_loses_no_request(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "web.service")
 
 
+@lab_test(tier="long", deadline_s=60)
+def test_the_watch_of_a_surge_copy_is_no_problem(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    use_service_network(cluster)
+    assert apply(cluster, "calm.service", "first", "UpdateOrder=start-first").returncode == 0
+    applied = apply(cluster, "calm.service", "second", "UpdateOrder=start-first", "UpdateWatchSec=5")
+    assert applied.returncode == 0 and "watching the surge copy" in applied.stdout + applied.stderr, applied
+    assert "calm.service" not in cluster.ctl(one, "events", "--kind=problem.began").stdout
+    wait_until(lambda: not has_surge_copy(one), 20, "the surge copy to go")
+
+
 @lab_test(tier="long", deadline_s=120)
 def test_a_broken_release_a_rollback_and_a_restart_lose_no_request(cluster: Cluster) -> None:
     one = cluster.hosts[0]

@@ -136,7 +136,7 @@ void prepare_fill_report(const struct local_unit *unit, Fleet__UnitReport *repor
     if (report->generation >= p->assignment->generation) /* Only its stop was carried out. */
         report->generation = p->assignment->generation - 1;
     report->preparing = p->progress != NULL ? p->progress : p->tie != NULL ? p->tie : "";
-    if (p->unlimited &&
-        p->progress != NULL) /* No deadline ends this wait, so the leader must not take it for progress. */
+    /* If neither a deadline nor a timer ends the wait, the leader must not take it for progress. */
+    if (p->unlimited && p->wake_ms == 0 && p->progress != NULL)
         report->error = p->progress;
 }

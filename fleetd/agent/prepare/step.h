@@ -95,7 +95,8 @@ enum prepare_result prepare_wait(struct preparation *p, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 enum prepare_result prepare_fail(struct preparation *p, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Waits for something that only a user can supply. PrepareTimeoutSec= begins again afterwards. */
+/* Waits for the time of prepare_wake_in(), or else for something that only a user can supply, which is
+ * reported as an error. PrepareTimeoutSec= begins again afterwards. */
 enum prepare_result prepare_wait_unlimited(struct preparation *p, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 

@@ -14,6 +14,7 @@
 #include "fleetd/agent/jobs/systemd_runs.h"
 #include "fleetd/agent/local_unit.h"
 #include "fleetd/agent/plan.h"
+#include "fleetd/agent/prepare/step.h"
 #include "fleetd/agent/prepare/tokens.h"
 #include "fleetd/agent/systemd/bus.h"
 #include "fleetd/agent/systemd/failure_reason.h"
@@ -364,6 +365,21 @@ static void test_a_new_error_does_not_wait_for_the_reason_of_the_last_one(void *
     failure_reason_drop(&w->agent);
 }
 
+static void test_only_a_wait_without_an_end_is_reported_as_an_error(void **state)
+{
+    Fleet__ShareUnit assignment = {.generation = 2};
+    struct preparation p = {.assignment = &assignment, .progress = "waiting", .unlimited = true};
+    const struct local_unit unit = {.pending = &p};
+    Fleet__UnitReport endless = FLEET__UNIT_REPORT__INIT, timed = FLEET__UNIT_REPORT__INIT;
+
+    prepare_fill_report(&unit, &endless);
+    assert_string_equal(endless.error, "waiting");
+    p.wake_ms = 10000; /* The watch of a surge copy ends by itself. */
+    prepare_fill_report(&unit, &timed);
+    assert_string_equal(timed.preparing, "waiting");
+    assert_string_equal(timed.error, "");
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -393,6 +409,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_a_loaded_unit_recovers_from_an_error, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_failed_run_that_nobody_has_told_is_told, set_up, tear_down),
+        cmocka_unit_test(test_only_a_wait_without_an_end_is_reported_as_an_error),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
