@@ -168,6 +168,9 @@ class Database:
         began = time.time()
         self.away = [victim]
         begin()
+        if fault == "freeze":  # The machine is hung, not lost, so a client of its proxy must give up by itself.
+            for host in self.present:
+                host.systemctl("restart", "client.service")
         self.wait_writes(time.time() + 1)
         print(f"{fault} of the {role}: no writes for {self.longest_pause(began, self.present):.1f} s", flush=True)
         end()
