@@ -49,11 +49,9 @@ int verb_init(struct ctl *ctl, const struct strlist *args)
         return ctl_fail(&err, r, "Error creating a cluster");
     print_line("Started cluster %s; this host (%s) is its first machine",
                short_of(ctl, ctl_api_text(reply, "cluster"), shortened), ctl_api_text(reply, "machineID"));
-    if (isatty(STDERR_FILENO)) {
-        print_error("To add a host, copy the output of \"fleetctl join-token\" to a file there, and run:");
-        print_error("  fleetctl join %s --token-file FILE",
-                    *ctl_api_text(reply, "address") != '\0' ? ctl_api_text(reply, "address") : "THIS-HOST");
-    }
+    print_error("To add a host, copy the output of \"fleetctl join-token\" to a file there, and run:");
+    print_error("  fleetctl join %s --token-file FILE",
+                *ctl_api_text(reply, "address") != '\0' ? ctl_api_text(reply, "address") : "THIS-HOST");
     return CTL_EXIT_DONE;
 }
 

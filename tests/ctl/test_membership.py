@@ -26,9 +26,10 @@ def bodies(b: Bench, method: str, path: str) -> list[Any]:
 # --- init ---
 
 def test_init(b: Bench) -> None:
-    b.fake.on("POST", "/init", json={"cluster": CLUSTER, "machineID": MACHINE, "machines": 1})
-    b.expect(["init"], 0, f"Started cluster 01234567...; this host ({MACHINE}) is its first machine\n", "")
-    b.expect(["init", "--voters=3", "--full"], 0, [f"Started cluster {CLUSTER}; "], "")
+    b.fake.on("POST", "/init", json={"cluster": CLUSTER, "machineID": MACHINE, "machines": 1, "address": "10.0.0.1:7390"})
+    hint = ["fleetctl join 10.0.0.1:7390 --token-file FILE"]
+    b.expect(["init"], 0, f"Started cluster 01234567...; this host ({MACHINE}) is its first machine\n", hint)
+    b.expect(["init", "--voters=3", "--full"], 0, [f"Started cluster {CLUSTER}; "], hint)
     assert bodies(b, "POST", "/init") == [{}, {"voters": 3}]
 
 
