@@ -39,7 +39,7 @@ char *mirror_text(const json_t *mirror)
     return strbuf_take(&text);
 }
 
-char *mirror_cost_text(const json_t *mirror)
+static char *cost_text(const json_t *mirror)
 {
     const char *failover = ctl_api_text(mirror, "failover");
     _cleanup_(freep) char *loss = seconds_text(mirror, "lossSeconds");
@@ -47,6 +47,16 @@ char *mirror_cost_text(const json_t *mirror)
     if (streq(failover, "automatic"))
         return xasprintf("fails over%s%s", loss[0] != '\0' ? ", and loses at most " : "", loss);
     return xstrdup(streq(failover, "manual") ? "waits for a person" : "waits for its home");
+}
+
+char *mirror_cost_text(const json_t *mirror)
+{
+    const char *reason = ctl_api_flag(mirror, "hasCopy") ? ctl_api_text(mirror, "reason") : "";
+    _cleanup_(freep) char *cost = cost_text(mirror);
+    char *text = xasprintf("%s%s%s", cost, reason[0] != '\0' ? ": " : "", reason);
+
+    utf8_make_plain(text);
+    return text;
 }
 
 void mirrors_add_rows(struct ctl *ctl, struct strlist *rows)
@@ -89,7 +99,7 @@ static char *cell_age(struct ctl *ctl, const json_t *entity)
 
 static char *cell_cost(struct ctl *ctl, const json_t *entity)
 {
-    return mirror_cost_text(entity);
+    return cost_text(entity);
 }
 
 static char *cell_pause(struct ctl *ctl, const json_t *entity)

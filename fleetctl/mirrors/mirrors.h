@@ -6,7 +6,8 @@
 
 /* "mirror on node2, 12s old", or "no mirror". The caller owns the text. */
 char *mirror_text(const json_t *mirror);
-/* What the loss of the home would cost: "fails over, and loses at most 25s". The caller owns the text. */
+/* What the loss of the home would cost: "fails over, and loses at most 25s", or "waits for a person" with the
+ * reason. The caller owns the text. */
 char *mirror_cost_text(const json_t *mirror);
 
 /* Adds the rows for the status of the cluster: each mirror, and the number of units without one. An older

@@ -266,15 +266,12 @@ static void print_image(const json_t *answer)
 static void print_data(const json_t *answer)
 {
     const json_t *mirror = json_object_get(answer, "mirror");
-    _cleanup_(freep) char *text = mirror_text(mirror), *cost = mirror_cost_text(mirror),
-                          *reason = plain(mirror, "reason");
-    const bool tells_why = ctl_api_flag(mirror, "hasCopy") && reason[0] != '\0';
+    _cleanup_(freep) char *text = mirror_text(mirror), *cost = mirror_cost_text(mirror);
 
     if (mirror == NULL)
         return;
     print_line("       Data: %s", text);
-    print_line("             without %s it %s%s%s", ctl_api_text(mirror, "home"), cost, tells_why ? ": " : "",
-               tells_why ? reason : "");
+    print_line("             without %s it %s", ctl_api_text(mirror, "home"), cost);
 }
 
 static void print_journal(const json_t *machine)

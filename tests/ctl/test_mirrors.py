@@ -55,10 +55,10 @@ def test_mirrors_in_the_status(b: Bench) -> None:
                        (PLAIN, "Data: no mirror\n             without node1 it waits for its home\n")):
         b.fake.on("GET", "/status/db.service", times=1, json={"name": "db.service", "machines": machines, "mirror": item})
         b.expect(["status", "db"], 0, [text], "")
-    lists(b, mirror(), PLAIN)
+    lists(b, mirror(), PLAIN, MANUAL)
     b.fake.on("GET", "/problems", json={"state": "running", "problems": []})
     b.fake.on("GET", "/members", json={"members": []})
-    b.expect(["status"], 0, ["Data: 1 unit has no mirror",
+    b.expect(["status"], 0, ["Data: 1 unit has no mirror", "it waits for a person: it has no FailoverMaxLossSec=\n",
                              "db.service: mirror on node2, 12s old; without node1 it fails over"], "")
 
 
