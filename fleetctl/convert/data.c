@@ -489,9 +489,37 @@ static bool can_mirror(struct draft *d)
     return true;
 }
 
+static bool may_stick(const struct draft *d)
+{
+    return !d->is_job && !d->is_global && !d->has_replicas;
+}
+
+/* Separate mirrors would return a database and its uploads to different points in time. */
+static void offer_shared_mirror(struct draft *d)
+{
+    struct draft *owner = NULL;
+    bool is_anchor_of_data = false;
+
+    NAME_MAP_FOREACH (struct draft, other, &d->project->services) {
+        if (!other->keeps_data || !may_stick(other) || !can_mirror(other))
+            continue;
+        is_anchor_of_data |= draft_anchor(other) == d;
+        if (owner == NULL || (other->is_server && !owner->is_server))
+            owner = other;
+    }
+    if (!is_anchor_of_data || draft_anchor(owner) == d)
+        return;
+    name_set_add(
+        &d->lines[IN_FLEET],
+        "# With this line, both services share one mirror, and fail over to the same point in time.");
+    name_set_add(&d->lines[IN_FLEET],
+                 "# If they already run on two machines, first bring them together with \"fleetctl move\".");
+    name_set_add(&d->lines[IN_FLEET],
+                 project_text(d->project, "#MachineOf=%s.service", draft_anchor(owner)->name));
+}
+
 void data_write(struct draft *d)
 {
-    const bool may_stick = !d->is_job && !d->is_global && !d->has_replicas;
     _cleanup_(strbuf_done) struct strbuf only_read = {0};
     bool has_import = false;
 
@@ -506,13 +534,14 @@ void data_write(struct draft *d)
     /* The line also tells "apply" that only one machine needs the path. */
     if (only_read.size > 0)
         draft_add(d, d->node->at, IN_FLEET, "Sticky", only_read.text + 1);
-    else if (may_stick && d->keeps_data ? d->has_data_path : has_import)
+    else if (may_stick(d) && d->keeps_data ? d->has_data_path : has_import)
         draft_add(d, d->node->at, IN_FLEET, "Sticky", "yes");
-    if (may_stick && (d->keeps_data || has_import) && can_mirror(d)) {
+    if (may_stick(d) && (d->keeps_data || has_import) && can_mirror(d)) {
         name_set_add(&d->lines[IN_FLEET], "# The data is on one machine. With these lines, the service "
                                           "starts on a mirror if that machine is lost,");
         name_set_add(&d->lines[IN_FLEET], "# and loses its last writes:");
         name_set_add(&d->lines[IN_FLEET], "#MirrorIntervalSec=30s");
         name_set_add(&d->lines[IN_FLEET], "#FailoverMaxLossSec=2min");
     }
+    offer_shared_mirror(d);
 }

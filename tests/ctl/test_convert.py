@@ -299,10 +299,10 @@ def test_convert_hides_no_data_from_a_backup(b: Bench) -> None:
                            ("./data:/a, ./other:/a/db", []), (".:/a, /a/data", [])):
         files, _ = convert(b, text % (mounts, "./data/db:/db"), {"data/db/rows": "1"})
         assert re.findall("Volume=shop-data-db.volume:(.*)", files["shop-web.container"]) == wanted, files
-        assert ("MachineOf=" in str(files)) == bool(wanted) and "files/data/db/rows" not in files, files
+        assert (r"\nMachineOf=" in str(files)) == bool(wanted) and "files/data/db/rows" not in files, files
     has(convert(b, text % ("./ca:/etc/all", "./ca/a:/etc/a"))[0]["shop-web.container"], "Volume=shop-ca-a.volume:/etc/all/a")
-    assert "MachineOf=" not in str(convert(b, text % (".:/a", "../db:/db"))[0])
-    assert "MachineOf=" in str(convert(b, text % ("/srv/a/:/a:ro", "/srv/a/db:/db"))[0])
+    assert r"\nMachineOf=" not in str(convert(b, text % (".:/a", "../db:/db"))[0])
+    assert r"\nMachineOf=" in str(convert(b, text % ("/srv/a/:/a:ro", "/srv/a/db:/db"))[0])
 
 
 def test_convert_makes_no_silent_copy_of_what_another_service_writes(b: Bench) -> None:
@@ -328,6 +328,22 @@ def test_convert_warns_once_of_absolute_paths_and_offers_no_mirror_of_them(b: Be
     assert "Mirror" not in str(files), files
     b.expect(["verify", "--fatal-warnings", "d"], 0, None, "")
     has(convert(b, text % "/srv/fleet-test-a:/a")[0]["shop-db.container"], "#MirrorIntervalSec=30s", "#FailoverMaxLossSec=2min")
+
+
+def test_convert_offers_one_mirror_for_a_database_and_its_uploads(b: Bench) -> None:
+    text = """services:
+  app: {image: web, expose: [1], volumes: ["uploads:/u%s"]}
+  db: {image: mariadb, volumes: ["rows:/var/lib/mysql"]}
+  front: {image: web, expose: [1]}
+  worker: {image: web, volumes: ["uploads:/u"]}
+volumes: {rows: {}, uploads: {}}
+"""
+    for mode in ("", ":ro"):
+        files = convert(b, text % mode)[0]
+        assert [name for name in files if "#MachineOf=" in files[name]] == ["shop-app.container"], files
+        has(files["shop-app.container"], "#MachineOf=shop-db.service")
+    for old, new in (("rows:/", "/srv/fleet-test-a:/"), ("mariadb,", "mariadb, deploy: {replicas: 2},")):
+        assert "#MachineOf=" not in str(convert(b, text.replace(old, new) % "")[0])
 
 
 def test_convert_prints_commands_that_end_at_the_first_failure(b: Bench) -> None:
