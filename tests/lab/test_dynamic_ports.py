@@ -245,3 +245,27 @@ def test_a_new_port_is_not_named_before_the_restart(cluster: Cluster) -> None:
     assert set(named.values()) <= {old}, named
     wait_until(lambda: set(ports(cluster, "early").values()) - {old}, 20, "the new port")
     cluster.ctl(one, "destroy", "early.service")
+
+
+@lab_test(tier="long", deadline_s=60)
+def test_a_worker_that_has_waited_goes_back_with_its_service(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+
+    def release(version: str) -> subprocess.CompletedProcess[str]:
+        one.write("/root/worker.service", f"[Service]\nEnvironment=V={version}\nExecStart=/bin/sleep infinity\n"
+                  "[X-Fleet]\nUpdateWatchSec=500ms\nExecPrepare=/bin/true\nMachineOf=web.service\nNeeds=web\n")
+        return apply(cluster, "web.service", version, "UpdateOrder=start-first", "UpdateOnFailure=rollback",
+                     options=("/root/worker.service",))
+
+    use_service_network(cluster)
+    first = release("first")
+    assert first.returncode == 0, first
+    pid = one.main_pid("worker.service")
+    failed = release("broken")
+    assert failed.returncode == 1 and "journal entries of worker" not in failed.stdout, failed
+    wait_until(lambda: cluster.ctl(one, "list-rollouts").stdout, 15, "the end of both rollbacks",
+               accept=lambda rows: "paused" not in rows and "running" not in rows)
+    assert one.main_pid("worker.service") == pid, failed
+    assert "V=first" in cluster.ctl(one, "cat", "worker.service").stdout
+    assert release("second").returncode == 0 and one.main_pid("worker.service") != pid
+    cluster.ctl(one, "destroy", "worker.service", "web.service")

@@ -340,17 +340,43 @@ static void find_pod_units(const struct registry *registry, const struct registr
     }
 }
 
+static void add_rollbacks(const struct review *r, const struct strlist *names, const char *reason,
+                          struct steps *steps)
+{
+    for (size_t i = 0; i < names->count; i++) {
+        const struct registry_unit *other = registry_unit(r->scheduler->registry, names->items[i]);
+
+        add_step_of(other, registry_newest_revision(other), steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK,
+                    reason);
+    }
+}
+
 static void take_pod_back(const struct review *r, const char *reason, struct steps *steps)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
 
     find_pod_units(r->scheduler->registry, r->unit, &names);
-    for (size_t i = 0; i < names.count; i++) {
-        const struct registry_unit *other = registry_unit(r->scheduler->registry, names.items[i]);
+    add_rollbacks(r, &names, reason, steps);
+}
 
-        add_step_of(other, registry_newest_revision(other), steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK,
-                    reason);
-    }
+/* A machine holds the new revision of a co-located unit back only until the failed unit is rolled back. So
+ * that unit goes back, too. If the checks refuse this, the failed unit goes back alone. */
+static void take_waiting_back(const struct review *r, const char *reason, struct steps *steps)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(changes_done) struct unit_changes changes = {0};
+    struct err err = {0};
+
+    scheduler_tied_waiting(r->scheduler, r->unit, &names);
+    if (names.count == 0)
+        return;
+    changes_init(&changes, WAY_AUTOMATIC, r->scheduler->registry, r->scheduler,
+                 names.count + steps->body.n_changes);
+    changes_add_rollbacks(&changes, &steps->body);
+    for (size_t i = 0; i < names.count; i++)
+        changes_add_rollback(&changes, names.items[i], 0);
+    if (changes_check(&changes, &err) >= 0)
+        add_rollbacks(r, &names, reason, steps);
 }
 
 /* Why a failed rollout pauses instead of going back; NULL: it goes back. The other rollbacks of the command
@@ -412,6 +438,7 @@ static void carry_out(const struct review *r, const struct rollout_step *step, s
         }
         add_failed(r, add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, step->reason));
         take_pod_back(r, step->reason, steps);
+        take_waiting_back(r, step->reason, steps);
         add_news(r, LOG_WARNING, step->reason, "failed; rolling back to revision %u", before->number);
         break;
     }

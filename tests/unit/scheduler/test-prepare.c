@@ -9,6 +9,8 @@
 
 #include <cmocka.h>
 
+#include "base/alloc.h"
+#include "base/cleanup.h"
 #include "fleetd/scheduler/prepare/old_copy.h"
 #include "tests/unit/support/rollout-world.h"
 
@@ -87,6 +89,52 @@ static void a_failure_rolls_back_without_a_restart(void **state)
     assert_int_equal(registry_unit(w.registry, "web@1.service")->generation, generation);
     assert_false(is_asked(&w, "a", "web@1.service"));
     world_done(&w);
+}
+
+#define TIED_TO(unit) "[X-Fleet]\nMachineOf=" unit "\n"
+#define GOES_BACK     "[X-Fleet]\nUpdateOnFailure=rollback\n"
+
+static void a_tied_unit_that_has_only_waited_goes_back_too(void **state)
+{
+    static const struct {
+        const char *failing, *tied;
+        bool has_started, pauses_first, goes_back;
+    } cases[] = {
+        {"", TIED_TO(UNIT), false, false, true},
+        {TIED_TO("t.service"), "", false, false, true},
+        {"", TIED_TO(UNIT), true, false, false},
+        {"", TIED_TO(UNIT) "UpdateOnFailure=continue\n", false, false, false},
+        {"", "", false, false, false},
+        {"", TIED_TO(UNIT), false, true, true},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *good = xasprintf(PLAIN "%s", cases[i].failing),
+                              *bad = xasprintf(OTHER GOES_BACK "%s", cases[i].failing),
+                              *first = xasprintf(PLAIN "%s", cases[i].tied),
+                              *second = xasprintf(OTHER "%s", cases[i].tied);
+        struct world w;
+
+        three_machines(&w);
+        raise_level(&w);
+        user_applies_both(&w, UNIT, good, "t.service", first);
+        all_report(&w, "active");
+        advance(&w, 15000);
+        user_applies_both(&w, UNIT, bad, "t.service", second);
+        if (cases[i].has_started)
+            reports(&w, "a", "t.service", "active");
+        if (cases[i].pauses_first) {
+            has_no_room(&w, "a", "t.service"); /* An error, with the hash of the old revision. */
+            advance(&w, 6000);
+            assert_int_equal(registry_rollout(registry_unit(w.registry, "t.service"))->state, ROLLOUT_PAUSED);
+        }
+        refuses(&w, "a", UNIT, "active");
+        advance(&w, 6000);
+        assert_string_equal(registry_unit(w.registry, UNIT)->content->text, good);
+        assert_string_equal(registry_unit(w.registry, "t.service")->content->text,
+                            cases[i].goes_back ? first : second);
+        world_done(&w);
+    }
 }
 
 static void the_progress_deadline_allows_for_the_preparation(void **state)
@@ -312,6 +360,7 @@ int main(void)
         cmocka_unit_test(the_other_machines_prepare_after_the_first),
         cmocka_unit_test(a_failure_pauses_and_resume_asks_again),
         cmocka_unit_test(a_failure_rolls_back_without_a_restart),
+        cmocka_unit_test(a_tied_unit_that_has_only_waited_goes_back_too),
         cmocka_unit_test(the_progress_deadline_allows_for_the_preparation),
         cmocka_unit_test(a_new_leader_asks_again),
         cmocka_unit_test(only_the_asked_machine_is_believed),
