@@ -340,6 +340,20 @@ static void find_pod_units(const struct registry *registry, const struct registr
     }
 }
 
+/* Checks the rollback of these units together with the other rollbacks of the command. */
+static int check_rollbacks(const struct review *r, const struct strlist *names, const struct steps *steps,
+                           struct err *err)
+{
+    _cleanup_(changes_done) struct unit_changes changes = {0};
+
+    changes_init(&changes, WAY_AUTOMATIC, r->scheduler->registry, r->scheduler,
+                 names->count + steps->body.n_changes);
+    changes_add_rollbacks(&changes, &steps->body);
+    for (size_t i = 0; i < names->count; i++)
+        changes_add_rollback(&changes, names->items[i], 0);
+    return changes_check(&changes, err);
+}
+
 static void add_rollbacks(const struct review *r, const struct strlist *names, const char *reason,
                           struct steps *steps)
 {
@@ -364,27 +378,17 @@ static void take_pod_back(const struct review *r, const char *reason, struct ste
 static void take_waiting_back(const struct review *r, const char *reason, struct steps *steps)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
-    _cleanup_(changes_done) struct unit_changes changes = {0};
     struct err err = {0};
 
     scheduler_tied_waiting(r->scheduler, r->unit, &names);
-    if (names.count == 0)
-        return;
-    changes_init(&changes, WAY_AUTOMATIC, r->scheduler->registry, r->scheduler,
-                 names.count + steps->body.n_changes);
-    changes_add_rollbacks(&changes, &steps->body);
-    for (size_t i = 0; i < names.count; i++)
-        changes_add_rollback(&changes, names.items[i], 0);
-    if (changes_check(&changes, &err) >= 0)
+    if (names.count > 0 && check_rollbacks(r, &names, steps, &err) >= 0)
         add_rollbacks(r, &names, reason, steps);
 }
 
-/* Why a failed rollout pauses instead of going back; NULL: it goes back. The other rollbacks of the command
- * are checked with it. The caller owns the text. */
+/* Why a failed rollout pauses instead of going back; NULL: it goes back. The caller owns the text. */
 static char *rollback_obstacle(const struct review *r, const struct steps *steps)
 {
     _cleanup_(strlist_done) struct strlist names = {0};
-    _cleanup_(changes_done) struct unit_changes changes = {0};
     struct err err = {0};
 
     if (registry_revision_before(r->unit) == NULL)
@@ -393,12 +397,7 @@ static char *rollback_obstacle(const struct review *r, const struct steps *steps
         return xstrdup("not rolling back: this is a restart of a revision that was healthy");
     strlist_add(&names, r->unit->name);
     find_pod_units(r->scheduler->registry, r->unit, &names);
-    changes_init(&changes, WAY_AUTOMATIC, r->scheduler->registry, r->scheduler,
-                 names.count + steps->body.n_changes);
-    changes_add_rollbacks(&changes, &steps->body);
-    for (size_t i = 0; i < names.count; i++)
-        changes_add_rollback(&changes, names.items[i], 0);
-    return changes_check(&changes, &err) < 0 ? xasprintf("not rolling back: %s", err.text) : NULL;
+    return check_rollbacks(r, &names, steps, &err) < 0 ? xasprintf("not rolling back: %s", err.text) : NULL;
 }
 
 static void carry_out(const struct review *r, const struct rollout_step *step, struct steps *steps)
