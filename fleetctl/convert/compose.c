@@ -191,6 +191,7 @@ void compose_convert(struct project *p, const char *file_name)
         keys_convert_volume(d);
     links_connect(p);
     run_steps(p, writing, ARRAY_SIZE(writing));
+    data_offer_shared_mirror(p);
     data_note_paths(p);
     note_top_level(p, &top);
     NAME_MAP_FOREACH (struct draft, d, &p->services) {

@@ -494,28 +494,31 @@ static bool may_stick(const struct draft *d)
     return !d->is_job && !d->is_global && !d->has_replicas;
 }
 
-/* Separate mirrors would return a database and its uploads to different points in time. */
-static void offer_shared_mirror(struct draft *d)
+static bool has_data_to_mirror(struct draft *d)
+{
+    return d->keeps_data && may_stick(d) && can_mirror(d);
+}
+
+void data_offer_shared_mirror(struct project *p)
 {
     struct draft *owner = NULL;
-    bool is_anchor_of_data = false;
 
-    NAME_MAP_FOREACH (struct draft, other, &d->project->services) {
-        if (!other->keeps_data || !may_stick(other) || !can_mirror(other))
+    NAME_MAP_FOREACH (struct draft, d, &p->services)
+        if (has_data_to_mirror(d) && (owner == NULL || (d->is_server && !owner->is_server)))
+            owner = d;
+    NAME_MAP_FOREACH (struct draft, d, &p->services) {
+        struct name_set *lines = &draft_anchor(d)->lines[IN_FLEET];
+
+        if (!has_data_to_mirror(d) || draft_anchor(d) == draft_anchor(owner))
             continue;
-        is_anchor_of_data |= draft_anchor(other) == d;
-        if (owner == NULL || (other->is_server && !owner->is_server))
-            owner = other;
+        name_set_add(
+            lines,
+            "# With this line, both services share one mirror, and fail over to the same point in time.");
+        name_set_add(
+            lines,
+            "# If they already run on two machines, first bring them together with \"fleetctl move\".");
+        name_set_add(lines, project_text(p, "#MachineOf=%s.service", draft_anchor(owner)->name));
     }
-    if (!is_anchor_of_data || draft_anchor(owner) == d)
-        return;
-    name_set_add(
-        &d->lines[IN_FLEET],
-        "# With this line, both services share one mirror, and fail over to the same point in time.");
-    name_set_add(&d->lines[IN_FLEET],
-                 "# If they already run on two machines, first bring them together with \"fleetctl move\".");
-    name_set_add(&d->lines[IN_FLEET],
-                 project_text(d->project, "#MachineOf=%s.service", draft_anchor(owner)->name));
 }
 
 void data_write(struct draft *d)
@@ -543,5 +546,4 @@ void data_write(struct draft *d)
         name_set_add(&d->lines[IN_FLEET], "#MirrorIntervalSec=30s");
         name_set_add(&d->lines[IN_FLEET], "#FailoverMaxLossSec=2min");
     }
-    offer_shared_mirror(d);
 }

@@ -62,3 +62,7 @@ void data_note_paths(struct project *p);
 
 /* Adds the last lines of [X-Fleet]: those that keep a service with its data, or mirror it. */
 void data_write(struct draft *d);
+
+/* Suggests MachineOf= in a comment, because separate mirrors would return a database and its uploads to
+ * different points in time. Comes after data_write(). */
+void data_offer_shared_mirror(struct project *p);
