@@ -34,9 +34,8 @@
  * the leader. */
 #define ASKED_MAX 64u
 
-/* fleetd/worker/discovery/names_note.h has the other side of these files. */
+/* fleetd/worker/discovery/names_note.h has the other side of this file. */
 #define NETWORK_FILE     "/run/fleet/service-network"
-#define READY_FILE       "/run/fleet-forward/ready"
 #define NETWORK_TEXT_MAX 64u
 
 /* A change of many services costs one look at all connections. */
@@ -221,7 +220,7 @@ static void on_done(bool works, const char *answer, void *data)
     if (works)
         return;
     log_error("Cannot install all nftables rules for service addresses: %s", answer);
-    unlink(READY_FILE);
+    unlink(FORWARD_READY_FILE);
 }
 
 /* From now on, the kernel reports the first connection to each service address, and its client tries again.
@@ -229,8 +228,9 @@ static void on_done(bool works, const char *answer, void *data)
 static void on_begun(bool works, const char *answer, void *data)
 {
     on_done(works, answer, NULL);
-    if (works && mknod(READY_FILE, S_IFREG | 0600, 0) < 0 && errno != EEXIST)
-        log_warn("Cannot create " READY_FILE ": %s. The first lookup of a name may get an instance's address",
+    if (works && mknod(FORWARD_READY_FILE, S_IFREG | 0600, 0) < 0 && errno != EEXIST)
+        log_warn("Cannot create " FORWARD_READY_FILE
+                 ": %s. The first lookup of a name may get an instance's address",
                  strerror(errno));
     sd_notify(false, "READY=1");
 }

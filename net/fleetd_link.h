@@ -8,6 +8,8 @@
 #include "protocol/fleet.pb-c.h"
 
 #define FLEETD_LINK_SOCKET "/run/fleet/names.sock"
+/* fleet-forward tells fleetd with this file that it would serve any service address. */
+#define FORWARD_READY_FILE "/run/fleet-forward/ready"
 
 struct fleetd_link_callbacks {
     void (*on_connected)(void *data);

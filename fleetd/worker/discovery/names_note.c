@@ -16,10 +16,10 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "dns/client/names_conf.h"
+#include "net/fleetd_link.h"
 
 #define DIRECTORY    "/run/fleet"
 #define NETWORK_FILE "service-network"
-#define READY_FILE   "/run/fleet-forward/ready"
 
 static void write_network(const char *path, const char *network, const char *consequence)
 {
@@ -44,7 +44,7 @@ void names_note_network(const struct config *config, const char *network)
 
 bool names_forwarder_is_ready(void)
 {
-    return access(READY_FILE, F_OK) == 0;
+    return access(FORWARD_READY_FILE, F_OK) == 0;
 }
 
 /* The address to put before those of dns_listen, so that programs ask a privileged port. NULL: none is
