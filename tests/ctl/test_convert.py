@@ -672,6 +672,19 @@ def test_import_and_the_options_of_exec_need_a_new_cluster(b: Bench) -> None:
     assert not b.posted() and not b.fake.requests("POST", "/streams")
 
 
+def test_import_refuses_a_path_inside_another(b: Bench) -> None:
+    b.file("d/web.container", "[Container]\nImage=r.test/web\nVolume=/srv/a:/a\nVolume=/srv/a/b:/b\nVolume=/srv/ab:/c\n"
+                              "[X-Fleet]\nSticky=yes\n")
+    b.file("old/file", "")
+    b.fake.on("GET", "/level", json={"level": 13})
+    b.fake.on("GET", "/homes", json={"homes": []})
+    b.fake.on("POST", "/units", json={"units": [{"name": "web.service", "action": "created", "plannedMachineID": "a" * 32}]})
+    for outer in ("/srv/a", "/srv/a/"):
+        for first, second in ((outer, "/srv/a/b"), ("/srv/a/b", outer)):
+            b.expect(["import", "d", "/srv/ab=old", f"{first}=old", f"{second}=old"], 1, "",
+                     [f"{second}: it overlaps with {first}: "])
+
+
 def test_convert_merges_the_files_of_compose_file(b: Bench) -> None:
     others = {"sub/b.yml": "name: b\nservices: {web: {env_file: vars, environment: {A: b, B: b}}}", "vars": "C=top",
               "c.yml": "name: c\nservices: {web: {environment: {A: c}, build: {network: host}}}",
