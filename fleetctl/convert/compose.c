@@ -18,7 +18,6 @@
 #include "fleetctl/convert/variables.h"
 #include "units/check.h"
 #include "units/quadlet/quadlet.h"
-#include "units/service.h"
 
 #define SERVICES_MAX 256u
 
@@ -37,19 +36,6 @@ static bool is_active(struct project *p, struct node *service)
     return node_step(profiles, NULL) == NULL;
 }
 
-/* The unit's name is also a label in DNS. A checksum replaces the middle of a name that is too long. */
-static const char *unit_name_for(struct project *p, const char *service)
-{
-    const char *name = project_name(p, "container", service);
-    const size_t size = strlen(name);
-    char hash[UNIT_HASH_SIZE];
-
-    if (size <= SERVICE_NAME_MAX)
-        return name;
-    unit_hash(name, size, hash);
-    return project_label(p, project_text(p, "%.20s-%.8s-%s", name, hash, name + size - 20));
-}
-
 static void add_service(struct project *p, struct node *service)
 {
     struct draft *d = NAME_MAP_ENSURE(&p->services, service->key, struct draft);
@@ -58,7 +44,7 @@ static void add_service(struct project *p, struct node *service)
     const char *mode = node_get_text(p, service, "deploy.mode");
     unsigned count = 1;
 
-    *d = (struct draft){.project = p, .node = service, .name = unit_name_for(p, service->key)};
+    *d = (struct draft){.project = p, .node = service, .name = project_name(p, "container", service->key)};
     if (name_map_count(&p->services) > SERVICES_MAX)
         project_fail(p, service->at, "there are more services than the limit of %u", SERVICES_MAX);
     if (service->key[0] == '\0' || service->key[strspn(service->key, WORD_CHARACTERS ".-")] != '\0')

@@ -11,6 +11,7 @@
 #include "fleetctl/convert/networks.h"
 #include "fleetctl/convert/passwords.h"
 #include "fleetctl/convert/variables.h"
+#include "units/file.h"
 #include "units/service.h"
 
 #define HOST_CHARACTERS WORD_CHARACTERS ".-"
@@ -438,6 +439,29 @@ const char *links_port_name(const struct draft *d, const char *port)
                : project_text(d->project, "p%s", project_label(d->project, port));
 }
 
+/* The name of an announced unit is a label in DNS. A checksum replaces the middle of one that is too long.
+ * Returns false if the name must stay, because 3.0.0 may have written the unit with it, without Announce=. */
+static bool fit_name(struct draft *d, bool is_routed)
+{
+    struct project *p = d->project;
+    const bool has_peers = name_map_count(&p->services) > 1;
+    const size_t size = strlen(d->name);
+    char hash[UNIT_HASH_SIZE];
+
+    if (size <= SERVICE_NAME_MAX)
+        return true;
+    if (!is_routed && !(has_peers && (d->is_server || node_child(d->node, "expose") != NULL))) {
+        draft_note(d, NOTE_WARNING, d->node->at,
+                   "%s is not announced, because its unit's name is too long for DNS: if services on other "
+                   "machines must reach it, %s, and convert again",
+                   d->node->key, has_peers ? "add expose" : "shorten its name");
+        return false;
+    }
+    unit_hash(d->name, size, hash);
+    d->name = project_label(p, project_text(p, "%.20s-%.8s-%s", d->name, hash, d->name + size - 20));
+    return true;
+}
+
 /* Also if no line names the service: many programs get an address on their settings page. */
 static void announce(struct draft *d)
 {
@@ -447,7 +471,7 @@ static void announce(struct draft *d)
                    !d->has_other_network && (name_map_count(&p->services) > 1 || networks_shared(d) != NULL);
     unsigned count = 0;
 
-    if ((!is_offered && !is_routed) || name_set_count(&d->ports) == 0 || d->is_job)
+    if ((!is_offered && !is_routed) || name_set_count(&d->ports) == 0 || d->is_job || !fit_name(d, is_routed))
         return;
     NAME_SET_FOREACH (port, &d->ports)
         if (++count > ANNOUNCED_PORTS_MAX)

@@ -191,6 +191,23 @@ def test_convert_shortens_names_that_dns_cannot_hold(b: Bench) -> None:
     assert len(names) == 4 and "a" * 60 + "-db" in names
 
 
+def test_convert_keeps_the_long_names_that_3_0_0_wrote(b: Bench) -> None:
+    name = "a" * 62
+    files, output = convert(b, f"""name: {name}
+services:
+  web: {{image: web, ports: ['81:81'], depends_on: {{api: {{}}, job: {{condition: service_completed_successfully}}}}}}
+  api: {{image: api, healthcheck: {{test: 'curl http://localhost:82'}}}}
+  job: {{image: postgres}}
+  worker: {{image: web, volumes: [/data]}}
+""")
+    assert {f"{name}-{key}.container" for key in ("web", "api", "job", "worker")} < set(files), list(files)
+    has(files[f"{name}-api.container"], "NetworkAlias=api")
+    assert f"{name}-worker-data.volume" in files and "web is not announced" in output, (list(files), output)
+    alone = f"name: {name}\n{WEB}    expose: [81]\n    networks: [n]\nnetworks: {{n: {{external: true}}}}\n"
+    assert list(convert(b, alone)[0]) == [f"{name}-web.container"]
+    has("".join(convert(b, alone, options=["--publish=web=https://a.example.com"])[0].values()), "Announce=81")
+
+
 def test_convert_keeps_a_loopback_port_beside_the_announced_one(b: Bench) -> None:
     files, _ = convert(b, WEB + "    depends_on: [db]\n  db: {image: db, ports: ['127.0.0.1:81:81']}\n")
     has(files["shop-db.container"], "PublishPort=127.0.0.1:81:81", "Announce=81")
