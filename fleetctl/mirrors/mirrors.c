@@ -27,7 +27,8 @@ char *mirror_text(const json_t *mirror)
     struct strbuf text = {0};
 
     if (host[0] == '\0')
-        strbuf_add(&text, streq(ctl_api_text(mirror, "state"), "none") ? "no mirror" : "no mirror yet");
+        strbuf_add(&text,
+                   streq(ctl_api_text(mirror, "state"), "none") ? "no mirror" : "waiting for a new mirror");
     else if (age[0] != '\0')
         strbuf_addf(&text, "mirror on %s, %s old", host, age);
     else

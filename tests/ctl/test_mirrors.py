@@ -52,6 +52,7 @@ def test_mirrors_in_the_status(b: Bench) -> None:
                         "Data: mirror on node2, 12s old\n             without node1 it fails over, and loses at most 25s\n"),
                        (MANUAL, "it waits for a person: it has no FailoverMaxLossSec=\n"),
                        (without_copy("failing", fault="no rsync"), "Data: mirror on node2, no copy yet (no rsync)\n"),
+                       (without_copy("copying", mirror=""), "Data: waiting for a new mirror\n"),
                        (PLAIN, "Data: no mirror\n             without node1 it waits for its home\n")):
         b.fake.on("GET", "/status/db.service", times=1, json={"name": "db.service", "machines": machines, "mirror": item})
         b.expect(["status", "db"], 0, [text], "")

@@ -89,7 +89,11 @@ static const char *state_of(const struct scheduler *scheduler, const char *name,
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
     const struct registry_home *home = unit != NULL ? registry_home_of(scheduler->registry, unit) : NULL;
     const struct mirror_run *run = mirror_run_find(scheduler, status->mirror);
+    const struct registry_move *move = registry_move_of(scheduler->registry, name);
 
+    /* A failover uses up the mirror, which the unit may share without asking for one itself. */
+    if (status->mirror == NULL && move != NULL && move_is_failover(move))
+        return "copying";
     if (status->mirror == NULL && (home == NULL || unit->requirements->mirror.interval_ms == 0))
         return "none";
     if (status->mirror == NULL && home->stage != HOME_USED &&

@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/mirrors/failover.h"
 #include "fleetd/scheduler/mirrors/health.h"
 #include "fleetd/scheduler/mirrors/mirrors.h"
+#include "fleetd/scheduler/mirrors/outlook.h"
 #include "fleetd/scheduler/mirrors/tag.h"
 #include "fleetd/scheduler/move/mover.h"
 #include "fleetd/scheduler/problems/problems.h"
@@ -420,6 +421,18 @@ static void test_a_copy_that_lacks_a_directory_needs_a_person(void **state)
     assert_waits("lacks /var/lib/files");
 }
 
+static void test_a_unit_that_shares_a_mirror_awaits_a_new_one_in_a_failover(void **state)
+{
+    begin(AUTOMATIC);
+    user_applies(w, "files.service", DATA("files") WITH_DB);
+    pass(25000);
+    host("b")->delay_ms[MOVE_TASK_TAKE_OVER] = 2 * LOST_MS;
+    loses_power(w, "a");
+    pass(LOST_MS);
+    assert_string_equal(records(), "ob");
+    assert_string_equal(mirror_outlook_of(w->scheduler, "files.service").state, "copying");
+}
+
 /* ---- a mirror that cannot keep up ---- */
 
 static void test_failed_rounds_back_off_and_are_a_problem(void **state)
@@ -805,6 +818,7 @@ int main(void)
         TEST(test_a_copy_from_before_a_removed_job_needs_a_person),
         TEST(test_a_round_follows_a_job_at_once),
         TEST(test_a_copy_that_lacks_a_directory_needs_a_person),
+        TEST(test_a_unit_that_shares_a_mirror_awaits_a_new_one_in_a_failover),
         TEST(test_failed_rounds_back_off_and_are_a_problem),
         TEST(test_slow_rounds_are_one_problem),
         TEST(test_a_reboot_waits_for_a_round),
