@@ -31,15 +31,20 @@ paths:
             action: {type: string, enum: [pause, resume, rollback]}
             toRevision: {$ref: Count, description: "For a rollback. The default is the last healthy revision."}
             message: {type: string, description: "A message for the history."}
-            warnings: {type: boolean, description: "Asks for status 200 if a rollback overfills machines."}
-            group: {type: boolean, description: "Also resumes the rollouts that began together, of co-located and required units."}
+            warnings: {type: boolean, description: "Asks for status 200 if a rollback has warnings, for example that it overfills machines."}
+            group:
+              type: boolean
+              description: >-
+                Also resumes the rollouts that began together, of co-located and required units. A rollback includes the co-located
+                units that still wait to start their new revision, if the caller may roll them back.
       responses:
         200:
-          description: The rollback has begun, and overfills machines; or a group was resumed.
+          description: The rollback has warnings, or includes other units; or a group was resumed.
           schema:
             type: object
             properties:
               resumed: {$ref: Strings}
+              alsoRolledBack: {$ref: Strings}
               warnings: {$ref: Strings}
         204: {$ref: Done}
         400: {$ref: Failure, description: "One of the units has no such rollout or revision."}

@@ -140,7 +140,7 @@ static const char *advice(enum step step)
                             : " (fleetctl list-rollouts shows the states)";
 }
 
-/* Adds the units that the cluster resumes together with 'names'. */
+/* Adds the units that the cluster resumes or rolls back together with 'names'. */
 static int change(struct ctl *ctl, struct strlist *names, enum step step)
 {
     _cleanup_(json_decrefp)
@@ -155,12 +155,13 @@ static int change(struct ctl *ctl, struct strlist *names, enum step step)
         json_object_set_new(body, "toRevision", json_integer(ctl->options.to));
     if (step == ROLLBACK)
         json_object_set_new(body, "warnings", json_true());
-    if (step == RESUME)
+    if (step != PAUSE)
         json_object_set_new(body, "group", json_true());
     r = ctl_api_call(ctl->api, "POST", "rollouts", body, 0, &reply, &err);
-    JSON_FOREACH (name, json_object_get(reply, "resumed"))
+    JSON_FOREACH (name, json_object_get(reply, step == RESUME ? "resumed" : "alsoRolledBack"))
         if (json_is_string(name) && !strlist_has(names, json_string_value(name))) {
-            print_line("The rollout of %s is resumed, too", json_string_value(name));
+            print_line("The rollout of %s is %s, too", json_string_value(name),
+                       step == RESUME ? "resumed" : "rolled back");
             strlist_add(names, json_string_value(name));
         }
     JSON_FOREACH (warning, json_object_get(reply, "warnings"))

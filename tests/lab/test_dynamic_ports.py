@@ -247,25 +247,31 @@ def test_a_new_port_is_not_named_before_the_restart(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "early.service")
 
 
-@lab_test(tier="long", deadline_s=60)
+@lab_test(tier="long", deadline_s=90)
 def test_a_worker_that_has_waited_goes_back_with_its_service(cluster: Cluster) -> None:
     one = cluster.hosts[0]
 
-    def release(version: str) -> subprocess.CompletedProcess[str]:
+    def release(version: str, on_failure: str = "pause") -> subprocess.CompletedProcess[str]:
         one.write("/root/worker.service", f"[Service]\nEnvironment=V={version}\nExecStart=/bin/sleep infinity\n"
-                  "[X-Fleet]\nUpdateWatchSec=500ms\nExecPrepare=/bin/true\nMachineOf=web.service\nNeeds=web\n")
-        return apply(cluster, "web.service", version, "UpdateOrder=start-first", "UpdateOnFailure=rollback",
+                  "[X-Fleet]\nUpdateWatchSec=500ms\nMachineOf=web.service\nNeeds=web\n")
+        return apply(cluster, "web.service", version, "UpdateOrder=start-first", f"UpdateOnFailure={on_failure}",
                      options=("/root/worker.service",))
 
     use_service_network(cluster)
-    first = release("first")
-    assert first.returncode == 0, first
+    for version in ("older", "first"):
+        done = release(version)
+        assert done.returncode == 0, done
     pid = one.main_pid("worker.service")
-    failed = release("broken")
-    assert failed.returncode == 1 and "journal entries of worker" not in failed.stdout, failed
-    wait_until(lambda: cluster.ctl(one, "list-rollouts").stdout, 15, "the end of both rollbacks",
-               accept=lambda rows: "paused" not in rows and "running" not in rows)
-    assert one.main_pid("worker.service") == pid, failed
-    assert "V=first" in cluster.ctl(one, "cat", "worker.service").stdout
+    for rollback in (["web"], ["--to=2", "web"], []):
+        failed = release("broken", "pause" if rollback else "rollback")
+        said = cluster.ctl(one, "rollback", *rollback).stdout if rollback else ""
+        wait_until(lambda: cluster.ctl(one, "list-rollouts").stdout, 15, "the end of the rollbacks",
+                   accept=lambda rows: "running" not in rows)
+        assert one.main_pid("worker.service") == pid, failed
+        assert failed.returncode == 1 and "journal entries of worker" not in failed.stdout + failed.stderr, failed
+        assert not rollback or "worker.service is rolled back, too" in said and "Rolled back worker.service" in said, said
+        # A script that rolls back one unit after the other must not reach the revision "older".
+        assert "already rolled back" in cluster.ctl(one, "rollback", "worker").stderr
+        assert "V=first" in cluster.ctl(one, "cat", "worker.service").stdout
     assert release("second").returncode == 0 and one.main_pid("worker.service") != pid
     cluster.ctl(one, "destroy", "worker.service", "web.service")

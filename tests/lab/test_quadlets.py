@@ -104,6 +104,33 @@ def test_a_pod_is_scaled_rolled_back_and_moved_as_a_whole(cluster: Cluster) -> N
     assert cluster.units(one) == [] and [podman(host, "ps", "-aq") for host in cluster.hosts] == ["", "", ""]
 
 
+@lab_test(tier="long", hosts=1, deadline_s=240)
+def test_a_missing_image_restarts_no_container_that_has_waited(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    image = give_podman(cluster).push("app:1", Image("one"))
+    units = ("shop-pod.service", "app.service", "worker.service")
+
+    def apply(app_image: str, on_failure: str) -> subprocess.CompletedProcess[str]:
+        write_quadlet(one, "shop/shop.pod", "[X-Fleet]", "UpdateWatchSec=1s", f"UpdateOnFailure={on_failure}")
+        write_quadlet(one, "shop/app.container", f"Image={app_image}", "Pod=shop.pod", *SLEEPS)
+        write_quadlet(one, "shop/worker.container", f"Image={image}", f"Environment=APP={app_image}", *SLEEPS,
+                      "[X-Fleet]", "UpdateWatchSec=1s", "MachineOf=shop-pod.service")
+        return ctl(cluster, "apply", "/root/shop", check=False)
+
+    first = apply(image, "pause")
+    assert first.returncode == 0, first
+    pids = [one.main_pid(unit) for unit in units]
+    for on_failure in ("pause", "rollback"):
+        failed = apply(image + "-missing", on_failure)
+        assert failed.returncode == 1, failed
+        if on_failure == "pause":
+            assert "worker.service is rolled back, too" in ctl(cluster, "rollback", "app.container").stdout
+        wait_until(lambda: ctl(cluster, "list-rollouts", "--no-legend", "--fields=state").stdout.split(), 30,
+                   "the rollbacks to end", accept=lambda states: set(states) == {"done"})
+        assert [one.main_pid(unit) for unit in units] == pids, failed
+    assert ctl(cluster, "list-rollouts", "--no-legend", "--fields=revision").stdout.split() == ["5"] * 3
+
+
 @lab_test(tier="long", hosts=3, deadline_s=400)
 def test_a_volume_of_one_container_binds_its_pod(cluster: Cluster) -> None:
     one = cluster.hosts[0]

@@ -4,6 +4,7 @@
 #include "fleetd/api/units/rollout_group.h"
 
 #include "base/cleanup.h"
+#include "fleetd/scheduler/rollouts/rollback_group.h"
 #include "raftstore/registry/replicas.h"
 
 /* 'unit' may be NULL. */
@@ -78,4 +79,35 @@ json_t *rollout_group_to_resume(const struct registry *registry, const json_t *n
                 json_array_append_new(result, json_string(entry->name));
     }
     return result;
+}
+
+/* The unit's newest revision, if a rollback of this kind has made it; or NULL. 'unit' may be NULL. */
+static const struct registry_revision *find_rollback(const struct registry_unit *unit, bool with_another)
+{
+    const struct registry_revision *newest =
+        unit != NULL && unit->revision_count > 1 ? registry_newest_revision(unit) : NULL;
+
+    if (newest == NULL || !newest->back)
+        return NULL;
+    return str_has_prefix(newest[-1].reason, ROLLBACK_GROUP_REASON) == with_another ? newest : NULL;
+}
+
+bool rollout_group_is_back(const struct registry *registry, const char *name, uint64_t to,
+                           const struct strlist *names)
+{
+    const struct registry_unit *unit = registry_unit(registry, name);
+    const struct registry_revision *own = find_rollback(unit, true), *other;
+
+    if (own == NULL || to > own->number)
+        return false;
+    if (to > 0) {
+        other = registry_revision(unit, (unsigned)to);
+        return other != NULL && other->content == own->content;
+    }
+    for (size_t i = 0; i < names->count; i++) {
+        other = find_rollback(registry_unit(registry, names->items[i]), false);
+        if (other != NULL && other->since == own->since)
+            return false;
+    }
+    return true;
 }

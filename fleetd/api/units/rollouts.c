@@ -26,6 +26,7 @@
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/checks/checks.h"
 #include "fleetd/scheduler/jobs/expiry.h"
+#include "fleetd/scheduler/rollouts/rollback_group.h"
 #include "protocol/api_reasons.h"
 #include "protocol/limits.h"
 #include "raftstore/registry/replicas.h"
@@ -53,9 +54,9 @@ static void set_count(json_t *json, const char *key, bool known, uint64_t count)
 }
 
 /* Whether the instance runs an older revision, and has not started this one: either the rollout has not
- * updated it, or its machine could not prepare the revision. 'machine_id': of a global unit; otherwise "". */
-static bool keeps_older(const struct api_request *request, const struct registry_unit *owner,
-                        const struct registry_revision *revision, const char *name, const char *machine_id)
+ * updated it, or its machine has refused the revision. 'machine_id': of a global unit; otherwise "". */
+static bool keeps_older(const struct api_request *request, const struct registry_revision *revision,
+                        const char *name, const char *machine_id)
 {
     const struct registry_unit *instance = registry_unit(api_registry(request), name);
     const bool is_global = machine_id[0] != '\0';
@@ -67,8 +68,7 @@ static bool keeps_older(const struct api_request *request, const struct registry
     if (!copy_is_up(report) || streq(report->hash, revision->content->hash))
         return false;
     return (is_global ? copy_is_behind(report, revision->since) : instance->generation < revision->since) ||
-           (copy_result(report) == JOB_RESULT_ERROR &&
-            registry_requirements(owner, revision->content)->prepare.needed);
+           copy_result(report) == JOB_RESULT_ERROR;
 }
 
 /* The registry has names of units, or ids of machines if 'unit' is global. */
@@ -86,7 +86,7 @@ static json_t *failed_json(const struct api_request *request, const struct regis
 
         http_json_set_text_or_empty(instance, "name", name);
         http_json_set_text_or_empty(instance, "machineID", machine_id);
-        http_json_set_if_true(instance, "keepsOlder", keeps_older(request, unit, revision, name, machine_id));
+        http_json_set_if_true(instance, "keepsOlder", keeps_older(request, revision, name, machine_id));
         json_array_append_new(list, instance);
     }
     return list;
@@ -194,7 +194,7 @@ static json_t *instance_json(const struct api_request *request, const struct reg
     json_object_set_new(json, "updated", json_boolean(updated));
     http_json_set_text_or_empty(json, "state", instance->state);
     http_json_set_text_or_empty(json, "reason", instance->why);
-    if (streq(instance->state, "failed") && keeps_older(request, owner, registry_newest_revision(owner), name,
+    if (streq(instance->state, "failed") && keeps_older(request, registry_newest_revision(owner), name,
                                                         owner->requirements->global ? machine_id : ""))
         json_object_set_new(json, "keepsOlder", json_true());
     return json;
@@ -421,7 +421,7 @@ struct wish {
     Fleet__RolloutStep step;
     uint64_t back_to;
     bool warns; /* The client takes a response with warnings. */
-    bool resumes_group;
+    bool with_group;
 };
 
 static void wish_done(struct wish *wish)
@@ -444,7 +444,7 @@ static int read_wish(const Fleet__ApiRequest *message, struct wish *wish, const 
         {"message", .text = &wish->message},
         {"toRevision", .count = &wish->back_to},
         {"warnings", .flag = &wish->warns},
-        {"group", .flag = &wish->resumes_group},
+        {"group", .flag = &wish->with_group},
         {"units", .array = ret_units},
     };
     int i, r = api_read_body(message, members, ARRAY_SIZE(members), &wish->body, err);
@@ -455,26 +455,24 @@ static int read_wish(const Fleet__ApiRequest *message, struct wish *wish, const 
     if (i < 0)
         return err_set(err, -EINVAL, "\"action\" must be one of pause, resume, rollback");
     wish->step = (Fleet__RolloutStep)i;
-    wish->resumes_group = wish->resumes_group && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME;
     return api_check_list(*ret_units, "units", CHANGES_PER_COMMAND_MAX, err);
 }
 
 /* The registry checks whether the step makes sense for the revision that is the newest now. */
-static int fill_change(const struct api_request *request, const struct wish *wish, const json_t *name,
+static int fill_change(const struct api_request *request, const struct wish *wish, const char *name,
                        Fleet__RolloutChange *change, struct err *err)
 {
-    const struct registry_unit *unit =
-        json_is_string(name) ? registry_unit(api_registry(request), json_string_value(name)) : NULL;
+    const struct registry_unit *unit = registry_unit(api_registry(request), name);
     const struct registry_revision *newest = unit != NULL ? registry_newest_revision(unit) : NULL;
 
     if (unit == NULL)
-        return err_set(err, -ENOENT, "unit %s does not exist",
-                       json_is_string(name) ? json_string_value(name) : "(no string)");
+        return err_set(err, -ENOENT, "unit %s does not exist", name);
     if (newest == NULL) {
         _cleanup_(freep) char *why = no_history_text(api_registry(request), unit);
 
         return err_set(err, -EINVAL, "%s", why);
     }
+    fleet__rollout_change__init(change);
     change->unit = unit->name;
     change->revision = newest->number;
     change->step = wish->step;
@@ -499,24 +497,40 @@ static char *make_reason(const struct api_request *request, const struct wish *w
                      wish->message);
 }
 
-static void free_list(void *list)
+static void free_response(void *response)
 {
-    json_decref(list);
+    json_decref(response);
+}
+
+/* Appends to a list of the response, which is the request's work. */
+static void tell(struct api_request *request, const char *key, const char *text)
+{
+    if (json_object_get(request->work, key) == NULL)
+        json_object_set_new(request->work, key, json_array());
+    json_array_append_new(json_object_get(request->work, key), http_json_text(text));
+}
+
+static void __attribute__((format(printf, 3, 4)))
+add_warning(struct api_request *request, const struct wish *wish, const char *format, ...)
+{
+    _cleanup_(freep) char *text = NULL;
+    va_list ap;
+
+    va_start(ap, format);
+    text = xvasprintf(format, ap);
+    va_end(ap);
+    if (wish->warns)
+        tell(request, "warnings", text);
 }
 
 static int on_applied(struct api_request *request, struct err *err)
 {
-    if (json_array_size(request->work) > 0)
-        return api_answer_json(request, json_pack("{s:O}", "warnings", request->work));
+    if (json_object_size(request->work) > 0)
+        return api_answer_json(request, json_incref(request->work));
     return api_answer_empty(request, 204);
 }
 
-static int on_resumed(struct api_request *request, struct err *err)
-{
-    return api_answer_json(request, json_pack("{s:O}", "resumed", request->work));
-}
-
-/* Checks the rollbacks, and keeps their warnings for the response. */
+/* Checks the rollbacks. If they pass, keeps their warnings for the response. */
 static int check_rollbacks(struct api_request *request, const struct wish *wish,
                            const Fleet__ChangeRollouts *body, struct err *err)
 {
@@ -530,14 +544,6 @@ static int check_rollbacks(struct api_request *request, const struct wish *wish,
     r = changes_check(&changes, err);
     if (r < 0)
         return r;
-    request->work = json_array();
-    request->work_free = free_list;
-    CHANGES_FOREACH (change, &changes)
-        for (size_t i = 0; i < change->warnings.count && wish->warns; i++) {
-            _cleanup_(freep) char *text = xasprintf("unit %s: %s", change->name, change->warnings.items[i]);
-
-            json_array_append_new(request->work, http_json_text(text));
-        }
     /* A revision that came without steps goes back without them, and so does that of a stopped template. */
     for (size_t i = 0; i < body->n_changes; i++) {
         const struct registry_unit *unit = registry_unit(api_registry(request), body->changes[i]->unit);
@@ -545,43 +551,92 @@ static int check_rollbacks(struct api_request *request, const struct wish *wish,
         if (registry_newest_revision(unit)->at_once || registry_wanted_state(unit) != UNIT_STATE_LAUNCHED)
             replicas += unit->replicas.number_count;
     }
-    return api_check_load(api_registry(request), api_scheduler(request), replicas, err);
+    r = api_check_load(api_registry(request), api_scheduler(request), replicas, err);
+    CHANGES_FOREACH (change, &changes)
+        for (size_t i = 0; i < change->warnings.count && r >= 0; i++)
+            add_warning(request, wish, "unit %s: %s", change->name, change->warnings.items[i]);
+    return r;
 }
 
-static int propose(struct api_request *request, const struct wish *wish, const json_t *units, struct err *err)
+/* Adds the waiting units that the caller could also roll back by name, and checks all rollbacks. If the
+ * checks refuse them, the named units go back alone. 'body' has room for the steps, and borrows 'reason'. */
+static int complete_rollback(struct api_request *request, const struct wish *wish,
+                             const struct strlist *waiting, char *reason, Fleet__ChangeRollouts *body,
+                             struct err *err)
 {
-    const size_t count = json_array_size(units);
-    _cleanup_(freep) Fleet__RolloutChange *changes = xcalloc(count, sizeof *changes);
-    _cleanup_(freep) Fleet__RolloutChange **list = xcalloc(count, sizeof *list);
-    Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
+    const struct wish along = {.step = wish->step, .reason = reason};
+    const size_t named = body->n_changes;
+    struct err why = {0};
     int r;
 
-    for (size_t i = 0; i < count; i++) {
-        fleet__rollout_change__init(&changes[i]);
-        list[i] = &changes[i];
-        r = fill_change(request, wish, json_array_get(units, i), &changes[i], err);
-        if (r < 0)
-            return r;
+    for (size_t i = 0; i < waiting->count; i++) {
+        const char *name = waiting->items[i];
+
+        if (!api_sees(request, name))
+            add_warning(request, wish, ROLLBACK_GROUP_REFUSED, "a co-located unit",
+                        "only an operator may roll it back");
+        else if (fill_change(request, &along, name, body->changes[body->n_changes], &why) < 0)
+            add_warning(request, wish, ROLLBACK_GROUP_REFUSED, name, why.text);
+        else
+            body->n_changes++;
     }
-    body.changes = list;
-    body.n_changes = count;
-    body.message = (char *)wish->message;
-    r = wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK ? check_rollbacks(request, wish, &body, err) : 0;
-    if (r < 0)
-        return r;
-    return api_propose(request, &body.base, wish->resumes_group ? on_resumed : on_applied);
+    r = body->n_changes > named ? check_rollbacks(request, wish, body, &why) : -ENOENT;
+    for (size_t i = named; i < body->n_changes; i++) {
+        if (r < 0)
+            add_warning(request, wish, ROLLBACK_GROUP_REFUSED, body->changes[i]->unit, why.text);
+        else
+            tell(request, "alsoRolledBack", body->changes[i]->unit);
+    }
+    if (r >= 0)
+        return 0;
+    body->n_changes = named;
+    return check_rollbacks(request, wish, body, err);
 }
 
-static bool take_turn(struct api_request *request, const Fleet__ApiRequest *message, const json_t *units)
+/* The first 'count' units are the request's own. The rest have only waited for them. */
+static int propose(struct api_request *request, const struct wish *wish, const struct strlist *units,
+                   size_t count, struct err *err)
+{
+    const bool goes_back = wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK;
+    const struct strlist waiting = {.items = units->items + count, .count = units->count - count};
+    _cleanup_(freep) Fleet__RolloutChange *changes = xcalloc(units->count, sizeof *changes);
+    _cleanup_(freep) Fleet__RolloutChange **list = xcalloc(units->count, sizeof *list);
+    _cleanup_(freep) char *group_reason = xasprintf(ROLLBACK_GROUP_REASON "%s", wish->reason);
+    Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
+    int r = 0;
+
+    for (size_t i = 0; i < units->count; i++)
+        list[i] = &changes[i];
+    body.changes = list;
+    body.message = (char *)wish->message;
+    for (size_t i = 0; i < count && r >= 0; i++) {
+        const char *name = units->items[i];
+
+        if (goes_back && api_sees(request, name) &&
+            rollout_group_is_back(api_registry(request), name, wish->back_to, units))
+            add_warning(request, wish,
+                        "unit %s was already rolled back with a co-located unit; to go further back, use "
+                        "--to with an earlier revision",
+                        name);
+        else
+            r = fill_change(request, wish, name, list[body.n_changes++], err);
+    }
+    if (body.n_changes == 0)
+        return on_applied(request, err);
+    if (r >= 0 && goes_back)
+        r = complete_rollback(request, wish, &waiting, group_reason, &body, err);
+    return r < 0 ? r : api_propose(request, &body.base, on_applied);
+}
+
+static bool take_turn(struct api_request *request, const Fleet__ApiRequest *message,
+                      const struct strlist *units)
 {
     _cleanup_(strlist_done) struct strlist turns = {0};
 
     strlist_add(&turns, API_LARGE_TURN);
-    for (size_t i = 0; i < json_array_size(units); i++) {
-        const char *name = json_string_value(json_array_get(units, i)) ?: "";
-
-        strlist_add(&turns, name);
-        api_add_rollback_turns(api_registry(request), name, &turns);
+    for (size_t i = 0; i < units->count; i++) {
+        strlist_add(&turns, units->items[i]);
+        api_add_rollback_turns(api_registry(request), units->items[i], &turns);
     }
     return api_request_take_turn(request, message, &turns);
 }
@@ -589,7 +644,9 @@ static bool take_turn(struct api_request *request, const Fleet__ApiRequest *mess
 int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(wish_done) struct wish wish = {0};
+    _cleanup_(strlist_done) struct strlist names = {0};
     const json_t *units;
+    json_t *resumed = NULL;
     int r = read_wish(message, &wish, &units, err);
 
     if (r < 0)
@@ -598,14 +655,19 @@ int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *mess
         return -EACCES;
     if (api_earlier(request) != NULL)
         return api_answer_earlier(request, api_answer_done);
-    if (wish.step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK && !take_turn(request, message, units))
-        return 0;
-    wish.reason = make_reason(request, &wish);
-    if (wish.resumes_group) {
-        units = request->work = rollout_group_to_resume(api_registry(request), units);
-        request->work_free = free_list;
-        if (json_array_size(units) == 0)
-            return on_resumed(request, err);
+    if (wish.with_group && wish.step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME)
+        units = resumed = rollout_group_to_resume(api_registry(request), units);
+    for (size_t i = 0; i < json_array_size(units); i++)
+        strlist_add(&names, json_string_value(json_array_get(units, i)) ?: "(no string)");
+    if (wish.step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK) {
+        if (wish.with_group)
+            scheduler_rollback_group(api_scheduler(request), false, &names);
+        if (!take_turn(request, message, &names))
+            return 0;
     }
-    return propose(request, &wish, units, err);
+    wish.reason = make_reason(request, &wish);
+    request->work = resumed != NULL ? json_pack("{s:o}", "resumed", resumed) : json_object();
+    request->work_free = free_response;
+    return names.count > 0 ? propose(request, &wish, &names, json_array_size(units), err)
+                           : on_applied(request, err);
 }

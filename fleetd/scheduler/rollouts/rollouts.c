@@ -11,7 +11,6 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetd/scheduler/checks/checks.h"
-#include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/drains/budget.h"
 #include "fleetd/scheduler/drains/handover.h"
@@ -23,6 +22,7 @@
 #include "fleetd/scheduler/rollouts/instances.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
 #include "fleetd/scheduler/rollouts/prepare_gate.h"
+#include "fleetd/scheduler/rollouts/rollback_group.h"
 #include "fleetd/scheduler/rollouts/room.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/rollouts/tied_updates.h"
@@ -312,34 +312,6 @@ static char *with_missed(const struct review *r, const char *reason)
     return strbuf_take(&text);
 }
 
-/* The units of a pod that one request has changed go back together (docs/design/containers.md). If 'unit' is
- * a pod or one of its containers, appends the names of the pod's other units that got their newest revision
- * with it, and have an earlier one that was healthy. */
-static void find_pod_units(const struct registry *registry, const struct registry_unit *unit,
-                           struct strlist *ret)
-{
-    const struct registry_revision *own = registry_rollout(unit);
-
-    if (registry_requirements(unit, own->content)->quadlet == NULL)
-        return;
-    for (const struct registry_unit *pod = registry_first_rollout(registry); pod != NULL;
-         pod = registry_next_rollout(pod)) {
-        _cleanup_(strlist_done) struct strlist names = {0};
-
-        if (registry_rollout(pod)->since == own->since)
-            pod_list_members(pod, registry_wanted_content(pod), &names);
-        if (names.count > 0)
-            strlist_add(&names, pod->name);
-        for (size_t i = 0; i < names.count && strlist_has(&names, unit->name); i++) {
-            const struct registry_unit *other = registry_unit(registry, names.items[i]);
-
-            if (other != NULL && other != unit && registry_revision_before(other) != NULL &&
-                registry_newest_revision(other)->since == own->since)
-                strlist_add(ret, other->name);
-        }
-    }
-}
-
 /* Checks the rollback of these units together with the other rollbacks of the command. */
 static int check_rollbacks(const struct review *r, const struct strlist *names, const struct steps *steps,
                            struct err *err)
@@ -354,56 +326,62 @@ static int check_rollbacks(const struct review *r, const struct strlist *names, 
     return changes_check(&changes, err);
 }
 
-static void add_rollbacks(const struct review *r, const struct strlist *names, const char *reason,
-                          struct steps *steps)
-{
-    for (size_t i = 0; i < names->count; i++) {
-        const struct registry_unit *other = registry_unit(r->scheduler->registry, names->items[i]);
-
-        add_step_of(other, registry_newest_revision(other), steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK,
-                    reason);
-    }
-}
-
-static void take_pod_back(const struct review *r, const char *reason, struct steps *steps)
-{
-    _cleanup_(strlist_done) struct strlist names = {0};
-
-    find_pod_units(r->scheduler->registry, r->unit, &names);
-    add_rollbacks(r, &names, reason, steps);
-}
-
-/* A machine holds the new revision of a co-located unit back only until the failed unit is rolled back. So
- * that unit goes back, too. If the checks refuse this, the failed unit goes back alone. */
-static void take_waiting_back(const struct review *r, const char *reason, struct steps *steps)
-{
-    _cleanup_(strlist_done) struct strlist names = {0};
-    struct err err = {0};
-
-    scheduler_tied_waiting(r->scheduler, r->unit, &names);
-    if (names.count > 0 && check_rollbacks(r, &names, steps, &err) >= 0)
-        add_rollbacks(r, &names, reason, steps);
-}
-
 /* Why a failed rollout pauses instead of going back; NULL: it goes back. The caller owns the text. */
-static char *rollback_obstacle(const struct review *r, const struct steps *steps)
+static char *rollback_obstacle(const struct review *r, const struct strlist *names, const struct steps *steps)
 {
-    _cleanup_(strlist_done) struct strlist names = {0};
     struct err err = {0};
 
     if (registry_revision_before(r->unit) == NULL)
         return xstrdup("cannot roll back: no earlier revision was healthy");
     if (restarts_healthy(r))
         return xstrdup("not rolling back: this is a restart of a revision that was healthy");
-    strlist_add(&names, r->unit->name);
-    find_pod_units(r->scheduler->registry, r->unit, &names);
-    return check_rollbacks(r, &names, steps, &err) < 0 ? xasprintf("not rolling back: %s", err.text) : NULL;
+    return check_rollbacks(r, names, steps, &err) < 0 ? xasprintf("not rolling back: %s", err.text) : NULL;
+}
+
+static void take_along(const struct registry_unit *unit, const char *failure, struct steps *steps)
+{
+    const struct registry_revision *newest = registry_newest_revision(unit);
+    const bool goes_anyway =
+        registry_requirements(unit, newest->content)->update.on_failure == UPDATE_ON_FAILURE_ROLLBACK;
+    _cleanup_(freep) char *reason = xasprintf("%s%s", goes_anyway ? "" : ROLLBACK_GROUP_REASON, failure);
+
+    add_step_of(unit, newest, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, reason);
+}
+
+static void go_back(const struct review *r, const char *failure, struct steps *steps)
+{
+    _cleanup_(strlist_done) struct strlist group = {0};
+    _cleanup_(freep) char *obstacle = NULL, *reason = NULL;
+    struct err err = {0};
+    size_t count;
+
+    strlist_add(&group, r->unit->name);
+    count = scheduler_rollback_group(r->scheduler, true, &group);
+    obstacle = rollback_obstacle(r, &(struct strlist){.items = group.items, .count = count}, steps);
+    if (obstacle != NULL) {
+        reason = xasprintf("%s; %s", failure, obstacle);
+        pause_rollout(r, steps, reason);
+        return;
+    }
+    if (group.count > count && check_rollbacks(r, &group, steps, &err) < 0) {
+        _cleanup_(freep) char *left =
+            strlist_join(&(struct strlist){.items = group.items + count, .count = group.count - count}, ", ");
+
+        reason = xasprintf("%s; " ROLLBACK_GROUP_REFUSED, failure, left, err.text);
+    } else {
+        reason = xstrdup(failure);
+        count = group.count;
+    }
+    add_failed(r, add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, reason));
+    for (size_t i = 1; i < count; i++)
+        take_along(registry_unit(r->scheduler->registry, group.items[i]), failure, steps);
+    add_news(r, LOG_WARNING, reason, "failed; rolling back to revision %u",
+             registry_revision_before(r->unit)->number);
 }
 
 static void carry_out(const struct review *r, const struct rollout_step *step, struct steps *steps)
 {
-    const struct registry_revision *before = registry_revision_before(r->unit);
-    _cleanup_(freep) char *missed = NULL, *obstacle = NULL;
+    _cleanup_(freep) char *missed = NULL;
     Fleet__RolloutChange *end;
 
     switch (step->verdict) {
@@ -427,19 +405,7 @@ static void carry_out(const struct review *r, const struct rollout_step *step, s
         else
             pause_rollout(r, steps, step->reason);
         break;
-    case ROLLOUT_GOES_BACK:
-        obstacle = rollback_obstacle(r, steps);
-        if (obstacle != NULL) {
-            _cleanup_(freep) char *reason = xasprintf("%s; %s", step->reason, obstacle);
-
-            pause_rollout(r, steps, reason);
-            break;
-        }
-        add_failed(r, add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, step->reason));
-        take_pod_back(r, step->reason, steps);
-        take_waiting_back(r, step->reason, steps);
-        add_news(r, LOG_WARNING, step->reason, "failed; rolling back to revision %u", before->number);
-        break;
+    case ROLLOUT_GOES_BACK: go_back(r, step->reason, steps); break;
     }
 }
 

@@ -143,25 +143,26 @@ static void add_if_waiting(const struct scheduler *scheduler, const struct regis
         strlist_add(group, other->name);
 }
 
-void scheduler_tied_waiting(const struct scheduler *scheduler, const struct registry_unit *root,
-                            struct strlist *ret)
+void scheduler_tied_waiting(const struct scheduler *scheduler, struct strlist *group)
 {
     _cleanup_(strlist_done) struct strlist seen = {0};
     const struct registry_unit *unit;
-    size_t next = ret->count;
     const char *name;
 
-    strlist_add(&seen, root->name);
-    while (root != NULL) {
+    strlist_copy(&seen, group);
+    for (size_t next = 0; next < group->count; next++) {
+        const struct registry_unit *root = registry_unit(scheduler->registry, group->items[next]);
+
+        if (root == NULL || registry_rollout(root) == NULL)
+            continue;
         for (size_t i = 0; (unit = registry_rollout_instance(scheduler->registry, root, i)) != NULL; i++) {
             if (!is_tied(scheduler, unit))
                 continue;
             for (size_t j = 0; j < unit->requirements->machine_of.count; j++)
-                add_if_waiting(scheduler, unit, unit->requirements->machine_of.items[j], &seen, ret);
+                add_if_waiting(scheduler, unit, unit->requirements->machine_of.items[j], &seen, group);
             for (size_t j = 0; (name = plan_follower(scheduler_plan(scheduler), unit->name, j)) != NULL; j++)
-                add_if_waiting(scheduler, unit, name, &seen, ret);
+                add_if_waiting(scheduler, unit, name, &seen, group);
         }
-        root = next < ret->count ? registry_unit(scheduler->registry, ret->items[next++]) : NULL;
     }
 }
 

@@ -19,10 +19,9 @@ const struct registry_unit *scheduler_tied_follower(const struct scheduler *sche
                                                     const struct registry_unit **ret_root,
                                                     const struct registry_revision **ret_rollout);
 
-/* Appends the units and templates that are tied to the rollout of 'root', directly or through each other, and
+/* Appends the units and templates that are tied to a rollout of 'group', directly or through each other, and
  * still have the revision on their machines that a rollback would restore. */
-void scheduler_tied_waiting(const struct scheduler *scheduler, const struct registry_unit *root,
-                            struct strlist *ret);
+void scheduler_tied_waiting(const struct scheduler *scheduler, struct strlist *group);
 
 /* The state of the first unit that comes with this healthy one, and is not healthy with its own new content.
  * INSTANCE_GOOD: there is none. The caller owns 'ret_why'. */

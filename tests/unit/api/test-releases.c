@@ -409,6 +409,87 @@ static void a_releaser_rolls_out_no_paused_file(void **state)
     assert_int_equal(commit(world, "v6", DIGEST("d"), ticket, ""), 200);
 }
 
+#define WORKER      "worker.service"
+#define WORKER_FILE CONTAINER("worker", "worker:1") BY_CI
+#define CHANGED     "[Container]\nReadOnly=yes\n"
+
+static unsigned newest_of(const struct world *world, const char *name)
+{
+    return registry_newest_revision(registry_unit(world->registry, name))->number;
+}
+
+/* The unit was healthy with its present file, and waits with this one for a release of WEB. */
+static void waits_with(struct world *world, const char *name, const char *file)
+{
+    ((struct registry_revision *)registry_newest_revision(registry_unit(world->registry, name)))->healthy =
+        true;
+    apply(world, "/shop", name, file, NULL);
+    release(world, "v2", DIGEST("b"));
+    world->scheduler.waiting = name;
+}
+
+static unsigned roll_back_group(struct world *world, const struct access_caller *caller, const char *units,
+                                unsigned to)
+{
+    _cleanup_(freep) char *body = xasprintf(
+        "{\"action\":\"rollback\",\"group\":true,\"warnings\":true,\"toRevision\":%u,\"units\":[\"%s\"]}", to,
+        units);
+
+    return send_as(world, caller, "POST", "rollouts", body);
+}
+
+static void a_waiting_unit_goes_back_once(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, "/shop", WORKER, WORKER_FILE "UpdateWatchSec=1\n", NULL);
+    waits_with(world, WORKER, WORKER_FILE);
+    waits_with(world, WORKER, WORKER_FILE CHANGED);
+    assert_int_equal(roll_back_group(world, &root, WEB, 1), 200);
+    assert_has(world, "\"alsoRolledBack\":[\"" WORKER "\"]");
+    assert_string_equal(registry_newest_revision(registry_unit(world->registry, WORKER))->message,
+                        "back to revision 2");
+    for (unsigned to = 0; to <= 2; to += 2) {
+        assert_int_equal(roll_back_group(world, &root, WORKER, to), 200);
+        assert_has(world, "already rolled back");
+        assert_int_equal(newest_of(world, WORKER), 4);
+    }
+    registry_unit(world->registry, WEB)->revisions[1].healthy = true;
+    roll_back_group(world, &root, WORKER "\",\"" WEB, 0);
+    assert_int_equal(newest_of(world, WORKER), 5);
+}
+
+static void a_waiting_unit_that_the_checks_refuse_is_named(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, "/shop", "x.service", OTHER_FILE("x"), WORKER, WORKER_FILE "MachineOf=x.service\n", NULL);
+    waits_with(world, WORKER, WORKER_FILE "MachineOf=x.service\n");
+    apply(world, "/shop", "x.service", OTHER_FILE("x") "MachineOf=" WORKER "\n", WORKER, WORKER_FILE, NULL);
+    assert_int_equal(roll_back_group(world, &root, WEB, 1), 200);
+    assert_has(world, "not rolling back " WORKER);
+    assert_has(world, "cycle");
+    assert_int_equal(newest_of(world, WORKER), 2);
+    assert_int_equal(newest_of(world, WEB), 3);
+}
+
+static void a_waiting_unit_gives_a_releaser_no_rights(void **state)
+{
+    struct world *world = *state;
+
+    waits_with(world, HIDDEN "-db.service", OTHER_FILE(HIDDEN "-db") CHANGED);
+    assert_int_equal(roll_back_group(world, &ci, WEB, 1), 200);
+    assert_has(world, "not rolling back a co-located unit");
+    assert_lacks(world, HIDDEN);
+    assert_int_equal(newest_of(world, HIDDEN "-db.service"), 2);
+
+    apply(world, "/shop", WORKER, WORKER_FILE, NULL);
+    waits_with(world, WORKER, WORKER_FILE CHANGED);
+    assert_int_equal(roll_back_group(world, &ci, WEB, 1), 200);
+    assert_has(world, "revision 1 has another unit file");
+    assert_int_equal(newest_of(world, WORKER), 2);
+}
+
 static void revocation_ends_a_request_that_waits(void **state)
 {
     struct world *world = *state;
@@ -586,6 +667,9 @@ int main(void)
         SHOP(a_releaser_rolls_back_only_among_releases),
         SHOP(a_releaser_rolls_no_release_past_its_canary),
         SHOP(a_releaser_rolls_out_no_paused_file),
+        SHOP(a_waiting_unit_goes_back_once),
+        SHOP(a_waiting_unit_that_the_checks_refuse_is_named),
+        SHOP(a_waiting_unit_gives_a_releaser_no_rights),
         SHOP(revocation_ends_a_request_that_waits),
         SHOP(a_unit_without_the_name_is_gone),
         SHOP(every_route_keeps_a_releaser_to_its_units),

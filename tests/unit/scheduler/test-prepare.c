@@ -137,6 +137,27 @@ static void a_tied_unit_that_has_only_waited_goes_back_too(void **state)
     }
 }
 
+static void a_tied_unit_that_cannot_go_back_is_named(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_applies(&w, "x.service", PLAIN);
+    user_applies_both(&w, UNIT, PLAIN TIED_TO("t.service"), "t.service", PLAIN TIED_TO("x.service"));
+    all_report(&w, "active");
+    advance(&w, 15000);
+    user_applies_both(&w, UNIT, OTHER GOES_BACK TIED_TO("t.service"), "t.service", OTHER);
+    user_applies(&w, "x.service", PLAIN TIED_TO("t.service")); /* The old t.service would close a cycle. */
+    refuses(&w, "a", UNIT, "active");
+    advance(&w, 6000);
+    assert_true(registry_newest_revision(registry_unit(w.registry, UNIT))->back);
+    assert_false(registry_newest_revision(registry_unit(w.registry, "t.service"))->back);
+    assert_non_null(strstr(registry_revision(registry_unit(w.registry, UNIT), 2)->reason,
+                           "not rolling back t.service, which may now start the new revision: unresolvable"));
+    world_done(&w);
+}
+
 static void the_progress_deadline_allows_for_the_preparation(void **state)
 {
     struct world w;
@@ -361,6 +382,7 @@ int main(void)
         cmocka_unit_test(a_failure_pauses_and_resume_asks_again),
         cmocka_unit_test(a_failure_rolls_back_without_a_restart),
         cmocka_unit_test(a_tied_unit_that_has_only_waited_goes_back_too),
+        cmocka_unit_test(a_tied_unit_that_cannot_go_back_is_named),
         cmocka_unit_test(the_progress_deadline_allows_for_the_preparation),
         cmocka_unit_test(a_new_leader_asks_again),
         cmocka_unit_test(only_the_asked_machine_is_believed),

@@ -23,6 +23,7 @@
 #include "fleetd/scheduler/reboots/stops.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
 #include "fleetd/scheduler/rollouts/retry.h"
+#include "fleetd/scheduler/rollouts/rollback_group.h"
 #include "fleetd/scheduler/scenarios/scenario.h"
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/route_table.h"
@@ -385,6 +386,15 @@ unsigned reported_port(const struct reported_ports *ports, unsigned announced)
 char *scheduler_pause_text(const struct scheduler *scheduler, const char *unit, const char *reason)
 {
     return xstrdup(reason);
+}
+
+size_t scheduler_rollback_group(const struct scheduler *scheduler, bool whole_pods, struct strlist *names)
+{
+    const size_t required = names->count;
+
+    if (scheduler->waiting != NULL && !strlist_has(names, scheduler->waiting))
+        strlist_add(names, scheduler->waiting);
+    return required;
 }
 
 enum retry_verdict scheduler_retry_verdict(const struct scheduler *scheduler,

@@ -49,6 +49,7 @@ struct scheduler {
     struct plan_pending queue[4];   /* Jobs that wait. */
     size_t queue_count;
     const struct problem *problems[PROBLEM_KIND_COUNT]; /* A list for each kind. */
+    const char *waiting;                                /* A unit that goes back with every other one. */
     const char *affected; /* A unit that suffers from each problem of a machine. */
 };
 

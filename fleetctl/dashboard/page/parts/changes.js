@@ -83,13 +83,14 @@ export function unitChanges({ name, rollout, replicas, canRollBack, state }) {
   const step = (verb, action, effect) => ({
     verb, effect, subject: name,
     words: () => [action, name],
-    send: () => post("rollouts", { units: [name], action, warnings: true }),
+    send: () => post("rollouts", { units: [name], action, warnings: true, group: action === "rollback" }),
   });
   const canRestart = isTemplate(name) ? Boolean(replicas) : state !== "inactive";
   return buttons([
     rollout?.state === "running" && step("Pause", "pause", "Instances that are already updated keep the new revision."),
     rollout?.state === "paused" && step("Resume", "resume", "The rollout continues, and retries failed instances."),
-    canRollBack && step("Roll back", "rollback", "The last healthy revision is rolled out again."),
+    canRollBack && step("Roll back", "rollback",
+      "The last healthy revision is rolled out again. Co-located units that wait for this update go back, too."),
     replicas !== undefined && {
       verb: "Scale", subject: name,
       effect: "The number applies until the Replicas= line of the unit file changes.",
