@@ -199,6 +199,18 @@ def test_units_of_one_command_are_placed_together(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "hub@*", "slave@*")
 
 
+@lab_test(tier="ci", deadline_s=60)
+def test_a_start_does_not_hide_the_failure_of_a_start_that_is_under_way(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    cluster.ctl(one, "load", write_service(one, "ending.service", on(one), execstart="/bin/false", service={
+        "Type": "oneshot", "RemainAfterExit": "yes", "ExecStopPost": "/bin/sleep 3"}))
+    one.systemctl("start", "--no-block", "ending.service")
+    wait_until(lambda: one.show("ending.service", "SubState") == "stop-post", 10, "ExecStopPost=")
+    started = cluster.ctl(one, "start", "ending.service", check=False)
+    assert (started.returncode, one.show("ending.service", "Result")) == (1, "exit-code"), started
+    cluster.ctl(one, "destroy", "ending.service")
+
+
 def at_a_terminal(host: Host, *arguments: str) -> str:
     """What fleetctl prints where both of its outputs are one terminal."""
     ours, theirs = pty.openpty()

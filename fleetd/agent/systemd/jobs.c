@@ -93,12 +93,23 @@ static void note_first_start(struct agent *agent, struct local_unit *unit, bool 
     agent_unit_save_record(agent, unit);
 }
 
+/* Whether systemd may merge a start into one that is under way, for example for Restart= or a timer. A start
+ * that has failed is under way until its processes and ExecStopPost= have ended. */
+static bool may_join_start(const struct local_unit *unit)
+{
+    if (unit->state.active == ACTIVE_STATE_ACTIVATING)
+        return !sub_state_is_auto_restart(unit->state.sub);
+    return unit->state.active == ACTIVE_STATE_DEACTIVATING && unit->job.type != AGENT_JOB_STOP;
+}
+
 /* Starts or restarts the unit. A person or a new placement is behind every start, so earlier failures,
  * perhaps of another content, must not make systemd refuse it: the start limit is reset. Restarts by
- * systemd itself stay limited. */
+ * systemd itself stay limited. The reset also clears the result of the present run, so it would turn a failed
+ * start that is still under way into a success. */
 static void send_start(struct agent *agent, struct local_unit *unit, bool restart)
 {
-    systemd_reset_failed(agent, unit->name);
+    if (restart || !may_join_start(unit))
+        systemd_reset_failed(agent, unit->name);
     agent_unit_set_busy(agent, unit, false);
     /* Without a leader, the agent ends only what it had begun for this generation. */
     unit->job.generation =
