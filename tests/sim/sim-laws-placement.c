@@ -3,6 +3,7 @@
  * here a second time, so that no law depends on the planner. */
 #include <config.h>
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
@@ -211,16 +212,30 @@ void sim_law_shut_down(const struct sim_host *host)
     laws.hosts[host->index].drained_version = registry_version(laws.truth);
 }
 
-/* Whether the same decision places a unit there that replaces this one. */
-static bool brings_replacer(const Fleet__Schedule *schedule, const struct registry_unit *unit)
+/* Whether the same decision places a unit on the machine that replaces this one. */
+static bool brings_replacer(const Fleet__Schedule *schedule, const struct registry_unit *unit,
+                            const char *machine_id)
 {
     for (size_t i = 0; i < schedule->n_placements; i++) {
         const struct registry_unit *other = registry_unit(laws.truth, schedule->placements[i]->unit);
 
-        if (other != NULL && replaces(other, unit) && streq(schedule->placements[i]->to, unit->target))
+        if (other != NULL && replaces(other, unit) && streq(schedule->placements[i]->to, machine_id))
             return true;
     }
     return false;
+}
+
+/* Whether the replacer that 'reason' names was replaced there in turn, within the same decision. */
+static bool brings_chain(const Fleet__Schedule *schedule, const struct registry_unit *unit,
+                         const char *reason)
+{
+    const struct registry_unit *between;
+    char name[256];
+
+    if (sscanf(reason, "replaced by %255[^,; ]", name) != 1)
+        return false;
+    between = registry_unit(laws.truth, name);
+    return between != NULL && replaces(between, unit) && brings_replacer(schedule, between, unit->target);
 }
 
 /* Whether the unit is moved to balance the load. Only its co-located units move with it. */
@@ -300,9 +315,8 @@ static bool may_leave(const struct registry_unit *unit, const char *reason, cons
         return true;
     return is_machine_given_up(unit, term) ||
            (moves_on_failure && sim_assigned(sim_host_by_id(unit->target), unit->name)->failed_ms > 0) ||
-           sim_history_of(unit->name)->misplaced_version >= unit->generation ||
-           brings_replacer(schedule, unit) || follows(rules) || rules->placement.scheduler != NULL ||
-           is_checked_again(unit);
+           sim_history_of(unit->name)->misplaced_version >= unit->generation || follows(rules) ||
+           rules->placement.scheduler != NULL || is_checked_again(unit);
 }
 
 void sim_check_schedule(const Fleet__Schedule *schedule, uint64_t term)
@@ -319,7 +333,7 @@ void sim_check_schedule(const Fleet__Schedule *schedule, uint64_t term)
             sim_fail("law 15: the job %s is handed over", placement->unit);
         if (unit->target[0] == '\0' || streq(unit->target, placement->to))
             continue;
-        if (brings_replacer(schedule, unit))
+        if (brings_replacer(schedule, unit, unit->target) || brings_chain(schedule, unit, placement->reason))
             sim_history_of(unit->name)->misplaced_version = registry_version(laws.truth) + 1;
         if (!is_rebalanced(schedule, placement) && !may_leave(unit, placement->reason, schedule, term))
             sim_fail("law 6: %s is moved away from %s without a reason", unit->name,

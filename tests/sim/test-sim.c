@@ -307,6 +307,7 @@ static void test_swarm(void **state)
     static const uint64_t found[] = {
         252,    /* A new leader closes the problem of a credential that a restore has lost. */
         658,    /* A rollback ends the restart for a new value. */
+        886,    /* Law 6: one plan places a replacer, and replaces that in turn. */
         896,    /* An old copy with an old value is not listed as outdated. */
         927,    /* A new leader closes the problem of a disputed home whose fleetd is stopped. */
         1022,   /* The launched service of a timer never gets a new value. */
