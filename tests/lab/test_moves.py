@@ -217,7 +217,7 @@ def test_the_last_pass_reads_only_changed_files_and_finds_all(cluster: Cluster) 
     wait_until(lambda: len(acknowledged(source)) > before, 10, "a write after the first copy")
     release(cluster)
     assert settle(cluster) is target and sh(target, LISTING, data) == expected
-    _, _, total_bytes = memoryview((source.root / f"run/fleet/moves/{move}").read_bytes()).cast("Q")
+    _, _, total_bytes, *_ = memoryview((source.root / f"run/fleet/moves/{move}").read_bytes()).cast("Q")
     assert 0 < total_bytes < 100, total_bytes
 
 
