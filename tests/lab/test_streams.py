@@ -46,7 +46,8 @@ assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 9 and termios.tcgetat
 def box(cluster: Cluster) -> tuple[Host, Host]:
     """Starts box@1.service. Returns a client's host and the unit's; neither leads."""
     client, home = cluster.others_of(cluster.wait_leader())
-    cluster.ctl(client, "set", "host_role=operator")  # Neither becomes a standby, which has every role.
+    cluster.ctl(client, "demote", client.name, home.name)  # A standby has every role.
+    cluster.ctl(cluster.wait_leader(), "set", "host_role=operator")
     home.run(["mount", "--make-rshared", "/"])
     home.write("/usr/local/bin/probe", PROBE + "grep _filters /proc/self/status; cat /proc/self/cgroup /proc/self/limits\n"
                "readlink /proc/self/ns/*; env | sort; cat $CREDENTIALS_DIRECTORY/key\n", 0o755)
