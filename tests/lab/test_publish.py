@@ -463,7 +463,7 @@ def test_entry_host_without_service_addresses(cluster: Cluster) -> None:
     site.host.systemctl("stop", "fleet-forward.path", "fleet-forward.service")
     site.host.run(["sed", "-i", "s/a.test/b.test/", "/root/web/web@.service"])
     assert "Not all proxies serve" in site.ctl("apply", "/root/web", status=1)
-    assert "does not serve service addresses" in site.ctl("journal", "publish-config")
+    assert "does not serve service addresses" in site.ctl("journal", "--lines=100", "publish-config")
     proxy = lives([site.host], "publish-proxy.service")
     site.host.systemctl("kill", "--signal=KILL", "publish-proxy")
     wait_until(lambda: lives([site.host], "publish-proxy.service") != proxy
