@@ -58,7 +58,8 @@ def wait_status(cluster: Cluster, unit: str, text: str, deadline_s: float = 30) 
 
 
 def wait_idle(host: Host) -> None:
-    wait_until(lambda: host.run(["ls", "/run/systemd/system"]).stdout, 30, "the temporary services to go",
+    """A sweep of the images may begin at any time. If fleetd restarts then, the sweep's service stays for 30 s."""
+    wait_until(lambda: host.run(["ls", "/run/systemd/system"]).stdout, 60, "the temporary services to go",
                accept=lambda names: "fleetd-prepare" not in names)
 
 
