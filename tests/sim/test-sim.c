@@ -314,6 +314,7 @@ static void test_swarm(void **state)
         1058,   /* A drain brings a unit to one that conflicts with it, and is yet to be replaced. */
         1158,   /* A new fleetd joins a task of Podman whose output is gone. */
         1328,   /* Law 25: a unit whose global peer cannot be prepared tries other machines again later. */
+        1360,   /* Law 23: beside a surge copy, a unit has the reservation of its new revision. */
         2226,   /* A new fleetd restarts a unit before systemd has read the file with its new value. */
         3155,   /* Two replicas with MaxPer=machine=1 swap machines, and wait for each other. */
         3611,   /* A new value during a preparation restarts a start-first unit in place. */

@@ -119,12 +119,13 @@ static bool has_current_copy(const struct registry_unit *unit, const struct sim_
 }
 
 /* The process of the earlier revision runs on while the host prepares the one that it was assigned. The room
- * for that one must be reserved by then. */
+ * for that one must be reserved by then. A surge copy is the last step of that preparation. */
 static const struct requirements *reserving_rules(const struct sim_host *host, const struct sim_unit *process)
 {
     const struct registry_unit *unit = registry_unit(sim_truth(), process->name);
 
-    if (unit != NULL && has_current_copy(unit, host) && unit->requirements->prepare.commands.count > 0 &&
+    if (unit != NULL && has_current_copy(unit, host) &&
+        (unit->requirements->prepare.commands.count > 0 || has_surge_copy(host, unit->name)) &&
         !streq(process->hash, unit->content->hash))
         return unit->requirements;
     if (unit != NULL && registry_is_held_back(unit, host->machine_id) &&
