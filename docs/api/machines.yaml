@@ -52,7 +52,7 @@ paths:
       operationId: claimMetadata
       summary: Give a key of the own machine's metadata a value that no other machine has
       description: >-
-        Only for the process of a unit. A unit whose MayClaim= has the key needs no role on /run/fleet/units.sock.
+        Only on /run/fleet/units.sock, for a process of a unit whose MayClaim= has the key. That unit needs no role.
       x-role: operator
       x-retries: true
       requestBody:

@@ -59,6 +59,7 @@ for path in status cluster file-store homes targets cluster-metrics discovery le
 for path in metrics metrics/units healthz readyz; do api GET /$path; done
 api GET /fleet/v1/openapi.json | cmp - openapi.json
 api PATCH /fleet/v1/machines '[{"op": "add", "path": "/'$(cat /etc/machine-id)'/metadata/rack", "value": "b7"}]'
+fleetctl run --wait --machine=node1 -p MayClaim=slot sh /root/claim
 api PUT /fleet/v1/units/a.service '{"options": [{"section": "X-Fleet", "name": "Scheduler", "value": "own"}]}'
 api POST /fleet/v1/placements '{"index": 1, "scheduler": "own", "placements": [{"unit": "a.service", "machine": "node2"}]}'
 api DELETE /fleet/v1/units/a.service
@@ -70,6 +71,11 @@ fleetctl destroy web@ && fleetctl remove-credential password
 PRELUDE = f"""set -e; cd /root; export FLEETCTL_ENDPOINT=unix://{SOCKET}
 api() {{ curl -sSf --unix-socket {SOCKET} -X "$1" "http://fleet$2" -H 'Content-Type: application/json' ${{3:+-d "$3"}}; }}
 """
+# Only a unit of the cluster can make a claim, so that unit runs its own recorder.
+CLAIM = f"""/root/recorder /run/claim.sock /root/openapi.json >>{RECORDS} &
+curl -sSf --retry 30 --retry-delay 1 --retry-all-errors --unix-socket /run/claim.sock -X PUT --json '{{"value": "7"}}' \\
+    http://fleet/fleet/v1/claims/slot
+"""
 
 
 def record(host: Host) -> None:
@@ -77,7 +83,7 @@ def record(host: Host) -> None:
         raise NotHere("python3-jsonschema is missing: tools/setup automation")
     host.install(TOP / "tests/lab/harness/api_recorder.py", "/root/recorder")
     host.install(DESCRIPTION, "/root/openapi.json", 0o644)
-    host.run(["systemd-run", "--quiet", "-p", f"StandardOutput=file:{RECORDS}", "-p", "StandardError=journal", "/root/recorder",
+    host.run(["systemd-run", "--quiet", "-p", f"StandardOutput=append:{RECORDS}", "-p", "StandardError=journal", "/root/recorder",
               SOCKET, "/root/openapi.json"])
     wait_until(lambda: host.run(["test", "-S", SOCKET]), 30, "the recorder")
 
@@ -100,6 +106,7 @@ def test_real_requests_and_responses_match_the_description(lab: Lab) -> None:
     cluster.wait_voters(3)
     for name, text in FILES.items():
         one.write(f"/root/shop/{name}", text)
+    one.write("/root/claim", CLAIM)
     for line in STORY.strip().splitlines():
         run(one, line)
     records = [json.loads(line) for line in three.read(RECORDS).splitlines()]

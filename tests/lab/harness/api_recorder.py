@@ -26,7 +26,7 @@ import jsonschema  # type: ignore
 def ask_fleetd(method: str, path: str, body: bytes, headers: dict[str, str]) -> tuple[http.client.HTTPResponse, bytes]:
     connection = http.client.HTTPConnection("fleet")
     connection.sock = socket.socket(socket.AF_UNIX)
-    connection.sock.connect("/run/fleet.sock")
+    connection.sock.connect("/run/fleet/units.sock" if path.startswith("/fleet/v1/claims/") else "/run/fleet.sock")
     connection.request(method, path, body or None, headers)
     response = connection.getresponse()
     content = response.read()
