@@ -128,14 +128,10 @@ static const struct requirements *reserving_rules(const struct sim_host *host, c
         (unit->requirements->prepare.commands.count > 0 || has_surge_copy(host, unit->name)) &&
         !streq(process->hash, unit->content->hash))
         return unit->requirements;
+    /* The cluster cannot know what a revision reserves that a restore has lost. */
     if (unit != NULL && registry_is_held_back(unit, host->machine_id) &&
-        registry_find_content(sim_truth(), unit, process->running_hash) == NULL) {
-        const struct requirements *held =
-            registry_requirements(unit, registry_content_on(sim_truth(), unit, host->machine_id, ""));
-
-        if (sim_cannot_prepare(held, host))
-            return held;
-    }
+        registry_find_content(sim_truth(), unit, process->running_hash) == NULL)
+        return registry_requirements(unit, registry_content_on(sim_truth(), unit, host->machine_id, ""));
     return swarm_rules_of(process);
 }
 
