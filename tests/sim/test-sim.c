@@ -315,7 +315,9 @@ static void test_swarm(void **state)
         1158,   /* A new fleetd joins a task of Podman whose output is gone. */
         1328,   /* Law 25: a unit whose global peer cannot be prepared tries other machines again later. */
         1360,   /* Law 23: beside a surge copy, a unit has the reservation of its new revision. */
+        1962,   /* Law 23: a held back copy runs on with a revision that a restore has lost. */
         2226,   /* A new fleetd restarts a unit before systemd has read the file with its new value. */
+        2341,   /* A start repeats the restart of a held back copy. */
         3155,   /* Two replicas with MaxPer=machine=1 swap machines, and wait for each other. */
         3611,   /* A new value during a preparation restarts a start-first unit in place. */
         3669,   /* Law 36: a volume in PodmanArgs= with start-first gets a warning, and no home. */

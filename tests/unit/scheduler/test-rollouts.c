@@ -418,7 +418,7 @@ static bool agent_restarts_on(struct world *w, const char *name)
     return asked < part.restart;
 }
 
-static void restart_reaches_a(struct world *w)
+static void agent_runs_everywhere(struct world *w)
 {
     three_machines(w);
     raise_level(w);
@@ -427,6 +427,11 @@ static void restart_reaches_a(struct world *w)
     for (const char *name = "abc"; *name != '\0'; name++)
         agent_restarts_on(w, (char[]){*name, '\0'});
     advance(w, 5000);
+}
+
+static void restart_reaches_a(struct world *w)
+{
+    agent_runs_everywhere(w);
     user_asks_agent(w, true);
     for (const char *name = "abc"; *name != '\0'; name++)
         assert_int_equal(agent_restarts_on(w, (char[]){*name, '\0'}), *name == 'a');
@@ -463,6 +468,36 @@ static void a_replaced_global_restart_stays_held_back(void **state)
     user_restarts(&w, "agent.service"); /* All at once. */
     assert_true(agent_restarts_on(&w, "c"));
     world_done(&w);
+}
+
+static void a_held_back_copy_restarts_once(void **state)
+{
+    enum { START, RESUME, ROLLBACK, APPLY, RESTART, COUNT };
+
+    for (int i = 0; i < 2 * COUNT; i++) {
+        const int next = i / 2;
+        const bool is_late = i % 2; /* The machine hears of the restart only after the next command. */
+        struct world w;
+
+        agent_runs_everywhere(&w);
+        user_applies(&w, "agent.service", OTHER AGENT);
+        user_changes_rollout(&w, "agent.service", FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE);
+        user_restarts(&w, "agent.service");
+        assert_true(is_late || agent_restarts_on(&w, "c"));
+        switch (next) {
+        case START: user_asks_agent(&w, false); break;
+        case RESUME:
+            user_changes_rollout(&w, "agent.service", FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME);
+            break;
+        case ROLLBACK:
+            user_changes_rollout(&w, "agent.service", FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK);
+            break;
+        case APPLY: user_applies(&w, "agent.service", OTHER "Nice=1\n" AGENT); break;
+        default: user_restarts(&w, "agent.service");
+        }
+        assert_int_equal(agent_restarts_on(&w, "c"), is_late || next == RESTART);
+        world_done(&w);
+    }
 }
 
 static void a_lost_home_gets_no_unchecked_reservation(void **state)
@@ -819,6 +854,7 @@ int main(void)
         cmocka_unit_test(a_global_unit_rolls_over_machines),
         cmocka_unit_test(a_start_does_not_count_as_a_global_restart),
         cmocka_unit_test(a_replaced_global_restart_stays_held_back),
+        cmocka_unit_test(a_held_back_copy_restarts_once),
         cmocka_unit_test(a_lost_home_gets_no_unchecked_reservation),
         cmocka_unit_test(a_global_unit_fails_on_one_machine_only),
         cmocka_unit_test(a_rollback_makes_a_unit_global_again),
