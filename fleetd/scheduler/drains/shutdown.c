@@ -66,6 +66,9 @@ static void update_brake(struct scheduler *scheduler, struct effects *out)
     if (are_most_shut_down(scheduler, &down, &of) == scheduler->brakes.shutdown)
         return;
     scheduler->brakes.shutdown = !scheduler->brakes.shutdown;
+    HOST_FOREACH (host, &scheduler->index.busy)
+        if (host->shutdown > SHUTDOWN_BEGUN) /* The brake decides whether its units count as drained. */
+            scheduler_mark_host(scheduler, host);
     scheduler_replan(scheduler);
     if (scheduler->brakes.shutdown)
         effects_add_log(out, NEWS_SHUTDOWN, LOG_NOTICE, "", NULL, "",
