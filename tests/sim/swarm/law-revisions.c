@@ -119,13 +119,15 @@ static bool has_current_copy(const struct registry_unit *unit, const struct sim_
 }
 
 /* The process of the earlier revision runs on while the host prepares the one that it was assigned. The room
- * for that one must be reserved by then. A surge copy is the last step of that preparation. */
+ * for that one must be reserved by then. A surge copy is the last step of that preparation, and is tried
+ * again if it fails. */
 static const struct requirements *reserving_rules(const struct sim_host *host, const struct sim_unit *process)
 {
     const struct registry_unit *unit = registry_unit(sim_truth(), process->name);
 
     if (unit != NULL && has_current_copy(unit, host) &&
-        (unit->requirements->prepare.commands.count > 0 || has_surge_copy(host, unit->name)) &&
+        (unit->requirements->prepare.commands.count > 0 || has_surge_copy(host, unit->name) ||
+         sim_surge_fails(unit, host)) &&
         !streq(process->hash, unit->content->hash))
         return unit->requirements;
     /* The cluster cannot know what a revision reserves that a restore has lost. */
