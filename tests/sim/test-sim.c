@@ -325,6 +325,7 @@ static void test_swarm(void **state)
         5026,   /* Replicas whose older revision follows one unit are all updated with it. */
         5452,   /* Law 23: the new revision keeps its reservation between the tries of a surge copy. */
         5661,   /* A paused global unit starts a revision that a restore has lost. */
+        5884,   /* A job goes ahead of its peer, which waits for a silent machine. */
         6160,   /* A failed restart with start-first falls back, and restarts the old copy. */
         8224,   /* A new fleetd removes a timer without reporting its last run. */
         8394,   /* The brake for shutdowns leaves outdated facts in the kept plan. */

@@ -159,22 +159,43 @@ static bool add_planned_moves(struct scheduler *scheduler, struct schedule *sche
     return true;
 }
 
+static bool ends_with_change(const Fleet__Schedule *body, const struct plan_change *change)
+{
+    const Fleet__Placement *last = body->n_placements > 0 ? body->placements[body->n_placements - 1] : NULL;
+
+    return last != NULL && streq(last->unit, change->unit) && streq(last->to, change->to);
+}
+
+/* A unit that waits or falls back does not get its planned machine. Its followers come later in the plan, and
+ * must not go there without it: 'held' collects them. */
+static bool add_change(struct scheduler *scheduler, struct schedule *schedule,
+                       const struct plan_change *change, struct name_set *held)
+{
+    const struct registry_unit *unit = registry_unit(scheduler->registry, change->unit);
+    const char *follower;
+
+    if (!name_set_has(held, unit->name) &&
+        !add_move(scheduler, schedule, unit, change->to, change->reason, continues_handover(scheduler, unit)))
+        return false;
+    if (change->to != NULL && !ends_with_change(&schedule->body, change))
+        for (size_t i = 0; (follower = plan_follower(scheduler_plan(scheduler), unit->name, i)) != NULL; i++)
+            name_set_add(held, follower);
+    return true;
+}
+
 /* Adds the changes of the plan or, if there are none, the planned moves: those assume that the plan was
  * carried out. A plan names each unit once. */
 static bool add_moves(struct scheduler *scheduler, struct schedule *schedule)
 {
     const struct plan *plan = scheduler_plan(scheduler);
     const bool is_growing = registry_is_growing(scheduler->registry);
-    _cleanup_(name_set_done) struct name_set early = {0};
+    _cleanup_(name_set_done) struct name_set early = {0}, held = {0};
 
     scheduler_find_early_users(scheduler, plan, &early);
     for (size_t i = 0; i < plan->change_count; i++) {
-        const struct registry_unit *unit = registry_unit(scheduler->registry, plan->changes[i].unit);
-
-        if (name_set_has(&early, unit->name) || (is_growing && plan->changes[i].from == NULL))
+        if (name_set_has(&early, plan->changes[i].unit) || (is_growing && plan->changes[i].from == NULL))
             continue;
-        if (!add_move(scheduler, schedule, unit, plan->changes[i].to, plan->changes[i].reason,
-                      continues_handover(scheduler, unit)))
+        if (!add_change(scheduler, schedule, &plan->changes[i], &held))
             return false;
     }
     scheduler->budget.spent = false;
