@@ -327,6 +327,7 @@ static void test_swarm(void **state)
         5661,   /* A paused global unit starts a revision that a restore has lost. */
         5884,   /* A job goes ahead of its peer, which waits for a silent machine. */
         6160,   /* A failed restart with start-first falls back, and restarts the old copy. */
+        7427,   /* A follower is updated with its peer while another replica of it is down. */
         8224,   /* A new fleetd removes a timer without reporting its last run. */
         8394,   /* The brake for shutdowns leaves outdated facts in the kept plan. */
         900010, /* The leader grants a stream. */

@@ -142,12 +142,14 @@ static char *waiting_reason(const struct rollout_facts *facts)
 }
 
 /* The order of updates. Another try comes first, so that no further instance gets an unproven content. */
-enum rank { RANK_RETRIED, RANK_AWAY, RANK_FOREIGN, RANK_OTHER, RANK_COUNT };
+enum rank { RANK_RETRIED, RANK_AWAY, RANK_PARTLY_AWAY, RANK_FOREIGN, RANK_OTHER, RANK_COUNT };
 
 static enum rank rank_of(const struct rollout_instance *instance)
 {
     if (instance->state != INSTANCE_GOOD && instance->state != INSTANCE_UNHEARD)
         return instance->retried ? RANK_RETRIED : RANK_AWAY;
+    if (instance->partly_away)
+        return RANK_PARTLY_AWAY;
     return instance->foreign ? RANK_FOREIGN : RANK_OTHER;
 }
 

@@ -36,6 +36,7 @@ struct rollout_instance {
     bool foreign;       /* It has neither the new content nor the one before: it is updated before others. */
     bool retried;       /* The instance failed on the new revision, and is outdated again for a retry. */
     bool is_tied;       /* It has MachineOf=, or another unit names it. */
+    bool partly_away;   /* A unit that is updated together with it is away already. */
     enum instance_state state;
     const char *why; /* Of its state, for people; "": it is good. */
 };

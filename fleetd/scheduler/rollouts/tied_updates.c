@@ -108,6 +108,21 @@ const struct registry_unit *scheduler_tied_follower(const struct scheduler *sche
     return NULL;
 }
 
+bool scheduler_tied_is_away(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_revision *rollout;
+    const struct registry_unit *follower, *root;
+    size_t next = 0;
+
+    while ((follower = scheduler_tied_follower(scheduler, unit, &next, &root, &rollout)) != NULL) {
+        const struct instance_watch *watch = instance_watch_find(scheduler, follower->name, "");
+
+        if (watch != NULL && watch->state != INSTANCE_GOOD)
+            return true;
+    }
+    return false;
+}
+
 /* A job is left out, because a rollback would run it again. */
 static bool has_only_waited(const struct scheduler *scheduler, const struct registry_unit *root)
 {

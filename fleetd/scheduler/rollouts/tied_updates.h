@@ -19,6 +19,9 @@ const struct registry_unit *scheduler_tied_follower(const struct scheduler *sche
                                                     const struct registry_unit **ret_root,
                                                     const struct registry_revision **ret_rollout);
 
+/* Whether one of these followers is unavailable. */
+bool scheduler_tied_is_away(const struct scheduler *scheduler, const struct registry_unit *unit);
+
 /* Appends the units and templates that are tied to a rollout of 'group', directly or through each other, and
  * still have the revision on their machines that a rollback would restore. */
 void scheduler_tied_waiting(const struct scheduler *scheduler, struct strlist *group);
