@@ -289,6 +289,8 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
     if (silence != NULL)
         return silence;
     wait = scheduler_wait_to_assign(scheduler, host, unit);
+    if (wait.kind == WAIT_DATA && scheduler_home_is_gone(scheduler, unit))
+        return scheduler_home_gone_text(scheduler, unit);
     if (wait.kind != WAIT_NONE)
         return wait_text(scheduler, host, &wait);
     if (report == NULL)

@@ -14,6 +14,7 @@
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/move/mover.h"
+#include "fleetd/scheduler/status.h"
 #include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/homes/lost_uses.h"
 #include "tests/unit/support/rollout-world.h"
@@ -834,6 +835,12 @@ static void test_a_restore_starts_no_unit_on_old_data(void **state)
         assert_int_equal(is_assigned(&w, "a", DB), !has_moved);
         assert_nowhere_else(&w);
         if (has_moved) {
+            _cleanup_(freep) char *why = NULL; /* What a rolling reboot says. */
+
+            scheduler_outcome_on(w.scheduler, registry_unit(w.registry, DB),
+                                 host_find(w.scheduler->hosts, registry_unit(w.registry, DB)->target), &why,
+                                 NULL);
+            assert_non_null(strstr(why, "host-b has used the data since"));
             assert_reason(
                 &w, DB, "its home, host-a, is from a backup or recovery, and host-b has used the data since");
             user_moves(&w, DB, "b");
