@@ -321,10 +321,12 @@ static void test_swarm(void **state)
         3155,   /* Two replicas with MaxPer=machine=1 swap machines, and wait for each other. */
         3611,   /* A new value during a preparation restarts a start-first unit in place. */
         3669,   /* Law 36: a volume in PodmanArgs= with start-first gets a warning, and no home. */
+        4570,   /* Law 21: a lost machine finishes a preparation, and starts the copy. */
         4733,   /* A revision that has taken over a restart falls back, and restarts the old copy. */
         5026,   /* Replicas whose older revision follows one unit are all updated with it. */
         5452,   /* Law 23: the new revision keeps its reservation between the tries of a surge copy. */
         5661,   /* A paused global unit starts a revision that a restore has lost. */
+        5880,   /* Law 21: a unit with a disputed home waits for "move" after a reboot. */
         5884,   /* A job goes ahead of its peer, which waits for a silent machine. */
         6160,   /* A failed restart with start-first falls back, and restarts the old copy. */
         7427,   /* A follower is updated with its peer while another replica of it is down. */

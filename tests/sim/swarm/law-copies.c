@@ -165,7 +165,8 @@ static bool fits_on(const char *name, const struct requirements *rules, const st
     size_t count;
     const struct registry_unit *const *units = registry_units(sim_truth(), &count);
 
-    if (home != NULL && !streq(home->machine_id, host->machine_id))
+    if (home != NULL && (!streq(home->machine_id, host->machine_id) ||
+                         (home->rival_id[0] != '\0' && registry_is_sticky(sim_truth(), rules))))
         return false;
     if (!sim_fleetd_acts(host) || swarm.restart_ms[host->index] > sim.now_ms || machine == NULL ||
         (machine_availability_in_effect(machine) != MACHINE_ACTIVE && !rules->global) ||
@@ -352,10 +353,14 @@ static bool has_moved_in_one_piece(const struct instance *instance)
 }
 
 /* Whether a fault has made fleet stop the copy: it has given up the copy's machine, or the lease; or it
- * relied on another copy, which a fault has ended. */
+ * relied on another copy, which a fault has ended. A lost machine may finish a preparation, and start the
+ * copy only then. */
 static bool is_lost(const struct instance *instance)
 {
-    return swarm_was_given_up(instance->copy_host, instance->began_ms, instance->generation) ||
+    const uint64_t told_ms = sim_assigned(instance->copy_host, instance->name)->at_ms,
+                   since_ms = told_ms < instance->began_ms ? told_ms : instance->began_ms;
+
+    return swarm_was_given_up(instance->copy_host, since_ms, instance->generation) ||
            instance->fault_ms > instance->began_ms ||
            (may_have_lease(instance->name, sim_rules(instance->hash, instance->name)) &&
             !swarm_is_quiet_since(sim.now_ms));
