@@ -323,6 +323,7 @@ static void test_swarm(void **state)
         3669,   /* Law 36: a volume in PodmanArgs= with start-first gets a warning, and no home. */
         4570,   /* Law 21: a lost machine finishes a preparation, and starts the copy. */
         4733,   /* A revision that has taken over a restart falls back, and restarts the old copy. */
+        4982,   /* A drain waits on after a replica's UpdateWatchSec= is over. */
         5026,   /* Replicas whose older revision follows one unit are all updated with it. */
         5452,   /* Law 23: the new revision keeps its reservation between the tries of a surge copy. */
         5661,   /* A paused global unit starts a revision that a restore has lost. */

@@ -47,12 +47,20 @@ void instance_watch_set_unproven(struct scheduler *scheduler, struct instance_wa
         timetable_add(&scheduler->moves.handovers, watch->key, scheduler->now_ms);
 }
 
+/* A drain may wait for the instance (drains/budget.h), and no report tells of the end of UpdateWatchSec=. */
+static void wake_drains(struct scheduler *scheduler)
+{
+    scheduler->budget.due_ms = scheduler->now_ms;
+}
+
 void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *watch)
 {
     struct prepare_request *request = prepare_request_find(scheduler, watch->key, ""); /* It has that key. */
 
     if (request != NULL && request->since != 0)
         prepare_request_end(scheduler, request);
+    if (watch->state == INSTANCE_STARTING)
+        wake_drains(scheduler);
     instance_watch_set_unproven(scheduler, watch, false);
     scheduler_outdate(scheduler, watch->key);
     DL_DELETE(watch->view->watches, watch);
@@ -333,11 +341,12 @@ static bool is_steady(const struct instance *instance, const struct instance_wat
     return host_report(instance->host, instance->unit->name) == NULL || is_as_wanted(instance, watch);
 }
 
-void instance_watch_update(const struct scheduler *scheduler, const struct registry_revision *rollout,
+void instance_watch_update(struct scheduler *scheduler, const struct registry_revision *rollout,
                            uint64_t watch_ms, const struct instance *instance, struct instance_watch *watch)
 {
     const struct host *host = instance->host;
     const bool steady = host != NULL && is_steady(instance, watch);
+    const bool was_starting = watch->state == INSTANCE_STARTING;
 
     if (watch->since != rollout->since) {
         watch->since = rollout->since;
@@ -360,4 +369,6 @@ void instance_watch_update(const struct scheduler *scheduler, const struct regis
         observe_outdated(scheduler, instance, watch);
     else
         observe_updated(scheduler, watch_ms, instance, watch);
+    if (was_starting && watch->state != INSTANCE_STARTING)
+        wake_drains(scheduler);
 }

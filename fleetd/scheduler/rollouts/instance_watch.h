@@ -29,5 +29,5 @@ void instance_watch_remove(struct scheduler *scheduler, struct instance_watch *w
 bool instance_runs(const struct scheduler *scheduler, const struct registry_unit *unit);
 
 /* Brings the watch up to date. 'watch_ms': the new content's UpdateWatchSec=. */
-void instance_watch_update(const struct scheduler *scheduler, const struct registry_revision *rollout,
+void instance_watch_update(struct scheduler *scheduler, const struct registry_revision *rollout,
                            uint64_t watch_ms, const struct instance *instance, struct instance_watch *watch);
