@@ -330,6 +330,7 @@ static void test_swarm(void **state)
         5880,   /* Law 21: a unit with a disputed home waits for "move" after a reboot. */
         5884,   /* A job goes ahead of its peer, which waits for a silent machine. */
         6160,   /* A failed restart with start-first falls back, and restarts the old copy. */
+        6815,   /* A new leader starts a unit whose leased peer cannot be prepared. */
         7427,   /* A follower is updated with its peer while another replica of it is down. */
         8224,   /* A new fleetd removes a timer without reporting its last run. */
         8394,   /* The brake for shutdowns leaves outdated facts in the kept plan. */

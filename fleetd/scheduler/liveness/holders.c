@@ -203,6 +203,15 @@ static const struct host *find_leased_holder(const struct scheduler *scheduler,
     return NULL;
 }
 
+/* Whether the machine has failed to carry out the unit's present assignment. The leader that made it has
+ * waited for all other leases. That proves nothing if a restore may have lost a later placement. */
+static bool retries_assignment(const struct scheduler *scheduler, const struct registry_unit *unit,
+                               const struct scheduler_report *report)
+{
+    return copy_is_at(report, unit->generation) && copy_result(report) == JOB_RESULT_ERROR &&
+           unit->generation > registry_lost_since(scheduler->registry);
+}
+
 const struct host *scheduler_holder(const struct scheduler *scheduler, const struct registry_unit *unit,
                                     const char *machine_id)
 {
@@ -222,7 +231,7 @@ const struct host *scheduler_holder(const struct scheduler *scheduler, const str
     if (copy_is_up(own) ||
         (copy_is_launched(own) && (!scheduler_needs_lease(unit) || copy_is_at(own, unit->generation))))
         return NULL;
-    holder = find_leased_holder(scheduler, unit, target);
+    holder = retries_assignment(scheduler, unit, own) ? NULL : find_leased_holder(scheduler, unit, target);
     if (holder == NULL)
         holder = scheduler_lost_holder(scheduler, unit, target);
     if (holder != NULL)
