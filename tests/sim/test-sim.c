@@ -334,6 +334,7 @@ static void test_swarm(void **state)
         7427,   /* A follower is updated with its peer while another replica of it is down. */
         8224,   /* A new fleetd removes a timer without reporting its last run. */
         8394,   /* The brake for shutdowns leaves outdated facts in the kept plan. */
+        8941,   /* A new fleetd ends the problem of a global unit whose update cannot be prepared. */
         900010, /* The leader grants a stream. */
     };
 

@@ -372,13 +372,24 @@ static void find_serving_fault(const struct registry_unit *unit, const struct ho
     }
 }
 
+/* Of the revision that the host is to get. It keeps an older one until that is prepared. */
+static const struct requirements *wanted_requirements(const struct scheduler *scheduler,
+                                                      const struct host *host,
+                                                      const struct registry_unit *unit)
+{
+    struct scheduler_part part;
+
+    scheduler_wanted_part(scheduler, host->id, unit, &part);
+    return part.requirements;
+}
+
 static bool any_has_prepare_command(const struct scheduler *scheduler, const struct host *host,
                                     const struct strlist *names)
 {
     for (size_t i = 0; i < names->count; i++) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, names->items[i]);
 
-        if (unit != NULL && scheduler_requirements_on(scheduler, host, unit)->prepare.commands.count > 0 &&
+        if (unit != NULL && wanted_requirements(scheduler, host, unit)->prepare.commands.count > 0 &&
             !copy_is_up(host_report(host, unit->name)))
             return true;
     }
@@ -389,7 +400,7 @@ static bool any_has_prepare_command(const struct scheduler *scheduler, const str
 static bool needs_prepare_command(const struct scheduler *scheduler, const struct host *host,
                                   const struct registry_unit *unit)
 {
-    const struct requirements *own = scheduler_requirements_on(scheduler, host, unit);
+    const struct requirements *own = wanted_requirements(scheduler, host, unit);
 
     return own->prepare.commands.count > 0 || any_has_prepare_command(scheduler, host, &own->machine_of) ||
            any_has_prepare_command(scheduler, host, &own->dependencies.required);
