@@ -185,10 +185,10 @@ bool mirror_find_problems(const struct scheduler *scheduler, const struct regist
                           struct findings *out)
 {
     const bool is_behind = unit->requirements->mirror.interval_ms > 0 && find_behind(scheduler, unit, out);
+    const bool may_have_data = registry_is_sticky(scheduler->registry, unit->requirements) ||
+                               registry_recorded_home(scheduler->registry, unit->name) != NULL;
 
-    return (registry_recorded_home(scheduler->registry, unit->name) != NULL &&
-            find_kept(scheduler, unit, out)) ||
-           is_behind;
+    return (may_have_data && find_kept(scheduler, unit, out)) || is_behind;
 }
 
 /* ---- rollouts and reboots ---- */
