@@ -5,6 +5,7 @@
 
 #include "fleetd/leader/state.h"
 #include "fleetd/scheduler/homes/restore.h"
+#include "raftstore/registry/homes/data.h"
 
 #define CATCH_UP_MAX 1024u /* A host records no more uses. */
 
@@ -27,19 +28,35 @@ void left_homes_announce(struct leader *leader, const struct registry_changes *c
 }
 
 /* A home that is new or in doubt must not erase the record of its rival. */
+static bool supersedes(const struct registry_home *home, const char *machine_id, const Fleet__DataUse *use)
+{
+    return home != NULL && !streq(home->machine_id, machine_id) && home->since > use->generation &&
+           home->stage == HOME_USED && home->backup_version == 0 && home->rival_id[0] == '\0';
+}
+
+/* A lost use under the name of the data would dispute the unit's next home after a clean. */
+static bool is_superseded(const struct registry *registry, const char *machine_id, const Fleet__DataUse *use)
+{
+    const struct strlist *owners = registry_data_owners(registry, use->name);
+
+    if (owners->count == 0 || !registry_is_lost_version(registry, use->generation))
+        return supersedes(registry_recorded_home(registry, use->name), machine_id, use);
+    for (size_t i = 0; i < owners->count; i++)
+        if (!supersedes(registry_recorded_home(registry, owners->items[i]), machine_id, use))
+            return false;
+    return true;
+}
+
 void left_homes_catch_up(struct leader *leader, const char *machine_id, const Fleet__SessionOpen *open)
 {
     for (size_t i = 0; i < open->n_data_uses && i < CATCH_UP_MAX; i++) {
         const Fleet__DataUse *use = open->data_uses[i];
-        const struct registry_home *home = registry_recorded_home(store_registry(leader->store), use->name);
         const char *interim = scheduler_interim_home(leader->scheduler, machine_id, use);
 
         /* The home's next assignment overwrites its record, so the next leader would see a rival. */
         if (interim != NULL)
             tell(leader, interim, use->name);
-        if (!use->left && home != NULL && !streq(home->machine_id, machine_id) &&
-            home->since > use->generation && home->stage == HOME_USED && home->backup_version == 0 &&
-            home->rival_id[0] == '\0')
+        if (!use->left && is_superseded(store_registry(leader->store), machine_id, use))
             tell(leader, machine_id, use->name);
     }
 }
