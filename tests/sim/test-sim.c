@@ -370,6 +370,7 @@ static void test_mirrors(void **state)
         3710, /* The same, with a home that counts as used because of a boot. */
         3456, /* A backup has a move whose copy was discarded later. */
         4626, /* After a clean, a new leader reopens a dispute that a move has settled. */
+        6312, /* The clean of a new mirror deletes the copy of the replaced one, too. */
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(found); i++)

@@ -137,7 +137,7 @@ static int choose(struct registry *registry, const Fleet__ChangeMove *command)
     return 0;
 }
 
-/* The mirrors that this one has replaced end with it. */
+/* The mirrors that this one has replaced are kept, because they may have the only copy. */
 static void end(struct registry *registry, struct registry_move *ended, enum move_phase phase)
 {
     struct registry_move *mirror;
@@ -145,7 +145,7 @@ static void end(struct registry *registry, struct registry_move *ended, enum mov
     DL_FOREACH (registry->mirrors, mirror)
         if (ended->phase == MOVE_MIRRORING && mirror->phase == MOVE_REPLACED &&
             mirror_has_data(mirror, ended->from, &ended->group.directories))
-            set_phase(registry, mirror, phase);
+            set_phase(registry, mirror, MOVE_KEPT);
     set_phase(registry, ended, phase);
 }
 

@@ -714,6 +714,16 @@ static void test_an_unwanted_mirror_goes_only_after_a_good_round(void **state)
     assert_string_equal(records(), "kb");
 }
 
+static void test_a_replaced_mirror_is_not_deleted_with_its_successor(void **state)
+{
+    begin(MANUAL);
+    is_being_replaced();
+    user_submits(w, DB, DATA("db"), LAUNCHED);
+    pass(20000);
+    assert_string_equal(records(), "kb");
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "host-b");
+}
+
 static void test_a_replaced_mirror_without_a_successor_is_kept(void **state)
 {
     begin(MANUAL);
@@ -860,6 +870,7 @@ int main(void)
         TEST(test_a_failover_names_other_data_on_its_mirror),
         TEST(test_a_lost_session_is_no_failed_check),
         TEST(test_an_unwanted_mirror_goes_only_after_a_good_round),
+        TEST(test_a_replaced_mirror_is_not_deleted_with_its_successor),
         TEST(test_a_replaced_mirror_without_a_successor_is_kept),
         TEST(test_a_renamed_unit_continues_the_mirror_of_its_group),
         TEST(test_a_machine_that_has_failed_a_check_is_the_last_choice),
