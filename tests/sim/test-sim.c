@@ -368,6 +368,7 @@ static void test_mirrors(void **state)
         9610, /* After a restore, a new leader does not know the data of a lost machine. */
         7994, /* A renamed unit returns to a home on which it has never started. */
         3710, /* The same, with a home that counts as used because of a boot. */
+        8908, /* A unit that was global restarts as the only copy while another one still stops. */
         3456, /* A backup has a move whose copy was discarded later. */
         4626, /* After a clean, a new leader reopens a dispute that a move has settled. */
         6312, /* The clean of a new mirror deletes the copy of the replaced one, too. */

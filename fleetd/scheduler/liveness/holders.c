@@ -3,6 +3,7 @@
 
 #include "fleetd/scheduler/liveness/holders.h"
 
+#include "fleetd/scheduler/copies.h"
 #include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/liveness/leases.h"
 
@@ -212,6 +213,14 @@ static bool retries_assignment(const struct scheduler *scheduler, const struct r
            unit->generation > registry_lost_since(scheduler->registry);
 }
 
+/* Whether the machine still has its copy from when the unit was global. The assignment would restart that as
+ * the only copy, so it waits for the other machines like a first start. */
+static bool has_global_copy(const struct scheduler *scheduler, const struct host *host,
+                            const struct registry_unit *unit)
+{
+    return unit->was_global && host != NULL && scheduler_requirements_on(scheduler, host, unit)->global;
+}
+
 const struct host *scheduler_holder(const struct scheduler *scheduler, const struct registry_unit *unit,
                                     const char *machine_id)
 {
@@ -227,7 +236,7 @@ const struct host *scheduler_holder(const struct scheduler *scheduler, const str
      * the assignment. Assigning the unit starts no second copy. If a lease has stopped the unit, assigning
      * does start it, and the machine reports no generation. A unit that has failed or finished keeps its
      * generation: it must not be taken away, because the next assignment would start it again. */
-    own = host_report(target, unit->name);
+    own = has_global_copy(scheduler, target, unit) ? NULL : host_report(target, unit->name);
     if (copy_is_up(own) ||
         (copy_is_launched(own) && (!scheduler_needs_lease(unit) || copy_is_at(own, unit->generation))))
         return NULL;
