@@ -78,6 +78,7 @@ static const struct {
     {4669, 0, "a unit that fleetd has stopped, and was killed, counts as stopped by an operator"},
     {5803, 0, "a restart is forgotten, for fleetd was killed when it had just started the unit"},
     {5982, 0, "a machine that stops a destroyed job is to finish its run, and starts the job of that name"},
+    {5990, 0, "a job runs twice, for a full disk has left it the drop-in of its older content"},
     {6703, 0, "a unit that was not wanted for a moment is stopped, and is not started again"},
     {7443, 10, "a lease and the time to stop, by a slow clock, outlast what a fast one waits for"},
     {7596, 0, "a removed voter discards its data too early, because a copy of it has joined"},

@@ -199,6 +199,16 @@ static bool was_edited(const struct local_unit *unit)
            unit->record.generation == unit->generation && streq(unit->record.hash, unit->hash);
 }
 
+/* The drop-in of another content would have a success noted for that content, and the job would run again. */
+static void remove_outdated_dropin(struct agent *agent, struct local_unit *unit)
+{
+    const struct agent_dropin left = agent_dropin_read(agent->dropin_directory, unit->name);
+
+    if (agent_dropin_notes(&left) && !streq(left.hash, unit->hash) &&
+        agent_dropin_remove(agent->dropin_directory, unit->name, NULL) >= 0)
+        unit->link.stale = AGENT_STALE_YES;
+}
+
 /* Writes or removes the drop-in beside the unit's file. */
 static void write_dropin(struct agent *agent, struct local_unit *unit)
 {
@@ -220,6 +230,7 @@ static void write_dropin(struct agent *agent, struct local_unit *unit)
         /* With systemd_user, the sandbox of fleetd may forbid it. */
         agent_log(unit->name, LOG_WARNING,
                   "%s: its success is recorded only if fleetd is running when it ends", err_text(&err, r));
+        remove_outdated_dropin(agent, unit);
         unit->is_noted = false;
         unit->dropin = (struct agent_dropin){0};
         return;
