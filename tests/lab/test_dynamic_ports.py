@@ -262,7 +262,7 @@ def test_a_worker_that_has_waited_goes_back_with_its_service(cluster: Cluster) -
         done = release(version)
         assert done.returncode == 0, done
     pid = one.main_pid("worker.service")
-    for rollback in (["web"], ["--to=2", "web"], []):
+    for rollback in map(str.split, ("web", "--to=2 web", "")):
         failed = release("broken", "pause" if rollback else "rollback")
         said = cluster.ctl(one, "rollback", *rollback).stdout if rollback else ""
         wait_until(lambda: cluster.ctl(one, "list-rollouts").stdout, 15, "the end of the rollbacks",
