@@ -80,6 +80,7 @@ static const struct {
     {5982, 0, "a machine that stops a destroyed job is to finish its run, and starts the job of that name"},
     {5990, 0, "a job runs twice, for a full disk has left it the drop-in of its older content"},
     {6703, 0, "a unit that was not wanted for a moment is stopped, and is not started again"},
+    {7250, 0, "a running job counts as failed, because its machine is silent but not yet late"},
     {7443, 10, "a lease and the time to stop, by a slow clock, outlast what a fast one waits for"},
     {7596, 0, "a removed voter discards its data too early, because a copy of it has joined"},
 };

@@ -95,14 +95,15 @@ static void give_up_waiting(struct scheduler *scheduler, const struct registry_u
 }
 
 /* Whether the machine may have told of a run in reports that have not been read yet: it is silent, or this
- * leader has stood still. */
+ * leader has stood still. With a long agent_ttl, a machine can be silent for the whole wait, and not late. */
 static bool may_have_told(const struct scheduler *scheduler, const struct registry_unit *unit,
                           struct job_try *next)
 {
+    const struct host *host = host_find(scheduler->hosts, unit->target);
     const bool was_in_time = next->in_time;
 
-    next->in_time = !scheduler_host_is_late(scheduler, host_find(scheduler->hosts, unit->target));
-    return !next->in_time || !was_in_time;
+    next->in_time = !scheduler_host_is_late(scheduler, host);
+    return !next->in_time || !was_in_time || scheduler->now_ms > host->heard_ms + JOB_SILENT_MS / 2;
 }
 
 void scheduler_review_tries(struct scheduler *scheduler, struct effects *out)
