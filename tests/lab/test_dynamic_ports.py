@@ -266,7 +266,7 @@ def test_a_worker_that_has_waited_goes_back_with_its_service(cluster: Cluster) -
         failed = release("broken", "pause" if rollback else "rollback")
         said = cluster.ctl(one, "rollback", *rollback).stdout if rollback else ""
         wait_until(lambda: cluster.ctl(one, "list-rollouts").stdout, 15, "the end of the rollbacks",
-                   accept=lambda rows: "running" not in rows)
+                   accept=lambda rows: "paused" not in rows and "running" not in rows)
         assert one.main_pid("worker.service") == pid, failed
         assert failed.returncode == 1 and "journal entries of worker" not in failed.stdout + failed.stderr, failed
         assert not rollback or "worker.service is rolled back, too" in said and "Rolled back worker.service" in said, said
