@@ -10,6 +10,7 @@
 #include "fleetctl/convert/image.h"
 #include "fleetctl/convert/networks.h"
 #include "fleetctl/convert/passwords.h"
+#include "fleetctl/convert/route.h"
 #include "fleetctl/convert/variables.h"
 #include "units/file.h"
 #include "units/service.h"
@@ -439,27 +440,39 @@ const char *links_port_name(const struct draft *d, const char *port)
                : project_text(d->project, "p%s", project_label(d->project, port));
 }
 
-/* The name of an announced unit is a label in DNS. A checksum replaces the middle of one that is too long.
- * Returns false if the name must stay, because 3.0.0 may have written the unit with it, without Announce=. */
+/* The name of an announced unit is a label in DNS. A checksum replaces the middle of one that is too long,
+ * but only on request: an earlier conversion may run under the long name. Returns false if that name stays.
+ */
 static bool fit_name(struct draft *d, bool is_routed)
 {
     struct project *p = d->project;
-    const bool has_peers = name_map_count(&p->services) > 1;
-    const size_t size = strlen(d->name);
+    const bool has_peers = name_map_count(&p->services) > 1 && !d->has_other_network;
+    const char *name = d->name;
+    const size_t size = strlen(name);
     char hash[UNIT_HASH_SIZE];
 
     if (size <= SERVICE_NAME_MAX)
         return true;
-    if (!is_routed && !(has_peers && (d->is_server || node_child(d->node, "expose") != NULL))) {
+    if (name_set_count(&d->replaced_ports) > 0 || (has_peers && node_child(d->node, "expose") != NULL)) {
+        unit_hash(name, size, hash);
+        d->name = project_label(p, project_text(p, "%.20s-%.8s-%s", name, hash, name + size - 20));
+        draft_note(d, NOTE_WARNING, d->node->at,
+                   "%s is too long for DNS, and becomes %s: if the cluster has a unit with the long name, "
+                   "destroy it first, or both will run",
+                   name, d->name);
+        return true;
+    }
+    if (is_routed)
+        route_refuse(
+            d, d->node->at,
+            "its unit's name is too long for DNS: to get a shorter one, convert with --publish=%s:PORT=URL",
+            d->node->key);
+    else
         draft_note(d, NOTE_WARNING, d->node->at,
                    "%s is not announced, because its unit's name is too long for DNS: if services on other "
                    "machines must reach it, %s, and convert again",
                    d->node->key, has_peers ? "add expose" : "shorten its name");
-        return false;
-    }
-    unit_hash(d->name, size, hash);
-    d->name = project_label(p, project_text(p, "%.20s-%.8s-%s", d->name, hash, d->name + size - 20));
-    return true;
+    return false;
 }
 
 /* Also if no line names the service: many programs get an address on their settings page. */

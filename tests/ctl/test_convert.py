@@ -198,14 +198,21 @@ services:
   web: {{image: web, ports: ['81:81'], depends_on: {{api: {{}}, job: {{condition: service_completed_successfully}}}}}}
   api: {{image: api, healthcheck: {{test: 'curl http://localhost:82'}}}}
   job: {{image: postgres}}
+  model: {{image: ollama/ollama}}
   worker: {{image: web, volumes: [/data]}}
 """)
-    assert {f"{name}-{key}.container" for key in ("web", "api", "job", "worker")} < set(files), list(files)
+    assert {f"{name}-{key}.container" for key in ("web", "api", "job", "model", "worker")} < set(files), list(files)
     has(files[f"{name}-api.container"], "NetworkAlias=api")
     assert f"{name}-worker-data.volume" in files and "web is not announced" in output, (list(files), output)
     alone = f"name: {name}\n{WEB}    expose: [81]\n    networks: [n]\nnetworks: {{n: {{external: true}}}}\n"
     assert list(convert(b, alone)[0]) == [f"{name}-web.container"]
     has("".join(convert(b, alone, options=["--publish=web=https://a.example.com"])[0].values()), "Announce=81")
+    routed = alone.replace(WEB, WEB + "    labels: ['traefik.http.routers.a.rule=Host(`a.example.com`)']\n")
+    files, output = convert(b, routed, code=1)
+    assert list(files) == [f"{name}-web.container"] and "--publish=web:PORT=URL" in output, (list(files), output)
+    files, output = convert(b, routed, options=["--publish=web:81=http://a.example.com"])
+    has("".join(files.values()), "Announce=81", "Publish=http://a.example.com")
+    assert f"{name}-web is too long" in output and "destroy it first" in output, output
 
 
 def test_convert_keeps_a_loopback_port_beside_the_announced_one(b: Bench) -> None:
