@@ -111,27 +111,6 @@ static void keep_reported(const struct scheduler *scheduler, const struct host *
     part->stop_ms = 0;
 }
 
-/* Whether a rollout may have held the copy back when a user restarted all copies at once. Its machine has
- * then restarted it for the generation before the unit's, and must not do so again for a later one. */
-static bool was_held_back_at_restart(const struct host *host, const struct registry_unit *unit)
-{
-    const struct registry_revision *revision;
-    size_t begun = 0;
-
-    if (unit->restart == 0 || restart_rolls(unit))
-        return false;
-    while (begun < unit->revision_count && unit->revisions[begun].since <= unit->restart)
-        begun++;
-    if (begun < unit->revision_count && rollout_has_begun_again(&unit->revisions[begun]))
-        begun++; /* Its 'since' no longer says when it first began. */
-    if (begun == 0)
-        return false;
-    revision = &unit->revisions[begun - 1];
-    if (revision == registry_newest_revision(unit))
-        return scheduler_holds_back(host, unit);
-    return revision->state == ROLLOUT_FAILED || revision->state == ROLLOUT_REPLACED;
-}
-
 static void describe_global(const struct scheduler *scheduler, const struct host *host,
                             const struct registry_unit *unit, struct scheduler_part *part)
 {
@@ -142,12 +121,12 @@ static void describe_global(const struct scheduler *scheduler, const struct host
     part->generation = scheduler_generation_on(host, unit);
     if (reached != NULL && rollout->restart > 0 && reached->generation > unit->restart)
         part->restart = reached->generation;
-    else if (was_held_back_at_restart(host, unit))
-        part->restart = unit->restart - 1;
     if (!scheduler_holds_back(host, unit))
         return;
     if (restart_rolls(unit))
         part->restart = 0;
+    else if (unit->restart > part->generation) /* It is from below FEATURE_LEVEL_EXACT_RESTARTS. */
+        part->restart = part->generation;
     /* A revision that a restore has lost may run on, but does not start again. */
     if (report != NULL && report->hash[0] != '\0' &&
         (copy_may_run(report) || registry_find_content(scheduler->registry, unit, report->hash) != NULL))

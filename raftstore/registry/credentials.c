@@ -140,7 +140,7 @@ bool credential_restarts_replicas(const struct registry *registry, const struct 
 {
     const struct registry_unit *replica;
 
-    if (registry->level < FEATURE_LEVEL_STOPPED_RESTARTS || unit->replicas.desired != UNIT_STATE_LOADED)
+    if (registry->level < FEATURE_LEVEL_EXACT_RESTARTS || unit->replicas.desired != UNIT_STATE_LOADED)
         return false;
     for (size_t i = 0; (replica = registry_rollout_instance(registry, unit, i)) != NULL; i++)
         if (credential_restarts(replica))

@@ -126,8 +126,8 @@
 #define FEATURE_LEVEL_NOTICES 13u
 /* UnitChange.retries_rollout and UnitChange.retried. */
 #define FEATURE_LEVEL_RETRIES 13u
-/* A stopped template may have a rolling restart (credential_restarts_replicas()). */
-#define FEATURE_LEVEL_STOPPED_RESTARTS 13u
+/* Exact restarts of stopped templates (credential_restarts_replicas()), and of held back copies. */
+#define FEATURE_LEVEL_EXACT_RESTARTS 13u
 /* ReleasedBy=, SharedState=, and the role "releaser". */
 #define FEATURE_LEVEL_RELEASES 13u
 /* Mirrors and failovers (move/moves.h). */

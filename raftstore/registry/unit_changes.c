@@ -267,7 +267,7 @@ static bool begins_anew(const struct registry *registry, const struct registry_u
 /* See credential_restarts_replicas(). The rollout's steps restart only launched replicas. */
 static bool restarts_only_launched(const struct registry *registry, const Fleet__UnitChange *change)
 {
-    return registry->level >= FEATURE_LEVEL_STOPPED_RESTARTS && change->restart && change->roll &&
+    return registry->level >= FEATURE_LEVEL_EXACT_RESTARTS && change->restart && change->roll &&
            !change->has_text && change->desired == FLEET__DESIRED_STATE__DESIRED_LOADED &&
            unit_name_is_template(change->name);
 }
@@ -358,21 +358,33 @@ static bool has_history(const struct registry *registry, const Fleet__UnitChange
            registry_replica_template(registry, change->name) == NULL;
 }
 
+/* Held back copies get the generation before the unit's, so that must be the generation of their restart. The
+ * command skips a version for it, because no machine may have started its copy for that generation yet. */
+static bool restarts_held_back(const struct registry *registry, const Fleet__UnitChange *change)
+{
+    const struct registry_unit *unit =
+        change->restart && !change->roll ? registry_unit(registry, change->name) : NULL;
+
+    return registry->level >= FEATURE_LEVEL_EXACT_RESTARTS && unit != NULL && registry_is_held_back(unit, "");
+}
+
 int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUnits *command)
 {
     struct registry_revision about = {.user = command->user, .message = command->message, .reason = ""};
     unsigned replicas_left = REPLICAS_PER_COMMAND;
+    bool skips_version = false;
     int r;
 
     for (size_t i = 0; i < command->n_changes; i++) {
         r = registry_unit_check_change(registry, command->changes[i]);
         if (r < 0)
             return r;
+        skips_version = skips_version || restarts_held_back(registry, command->changes[i]);
     }
     r = registry_files_begin_command(registry, command);
     if (r < 0)
         return r;
-    registry->version++;
+    registry->version += skips_version ? 2 : 1;
     if (command->adds_replicas)
         add_deferred(registry);
     registry->replicas_left = registry->level >= FEATURE_LEVEL_LARGE ? &replicas_left : NULL;
@@ -396,6 +408,8 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
             registry_change_content(registry, change, &about);
         else
             change_any(registry, &now);
+        if (skips_version && restarts_held_back(registry, change))
+            find_unit(registry, change->name)->restart = registry->version - 1;
         registry_pin_change(registry, change);
         registry_retry(registry, change);
         /* A request that stops a unit is two changes (fleetd/api/units/batch.c), but one event. */

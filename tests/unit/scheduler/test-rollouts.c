@@ -500,6 +500,23 @@ static void a_held_back_copy_restarts_once(void **state)
     }
 }
 
+static void an_updated_copy_makes_up_for_a_missed_restart(void **state)
+{
+    struct world w;
+
+    agent_runs_everywhere(&w);
+    user_applies(&w, "agent.service", OTHER AGENT);
+    user_changes_rollout(&w, "agent.service", FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE);
+    user_asks_agent(&w, false);
+    assert_false(agent_restarts_on(&w, "a")); /* It has the version just before the restart. */
+    user_restarts(&w, "agent.service");
+    user_applies(&w, "agent.service", OTHER "Nice=1\n" AGENT);
+    assert_true(agent_restarts_on(&w, "a"));
+    user_asks_agent(&w, false);
+    assert_false(agent_restarts_on(&w, "a"));
+    world_done(&w);
+}
+
 static void a_lost_home_gets_no_unchecked_reservation(void **state)
 {
     struct world w;
@@ -855,6 +872,7 @@ int main(void)
         cmocka_unit_test(a_start_does_not_count_as_a_global_restart),
         cmocka_unit_test(a_replaced_global_restart_stays_held_back),
         cmocka_unit_test(a_held_back_copy_restarts_once),
+        cmocka_unit_test(an_updated_copy_makes_up_for_a_missed_restart),
         cmocka_unit_test(a_lost_home_gets_no_unchecked_reservation),
         cmocka_unit_test(a_global_unit_fails_on_one_machine_only),
         cmocka_unit_test(a_rollback_makes_a_unit_global_again),
