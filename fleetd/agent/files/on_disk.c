@@ -199,14 +199,16 @@ static bool was_edited(const struct local_unit *unit)
            unit->record.generation == unit->generation && streq(unit->record.hash, unit->hash);
 }
 
-/* The drop-in of another content would have a success noted for that content, and the job would run again. */
-static void remove_outdated_dropin(struct agent *agent, struct local_unit *unit)
+/* With the drop-in of another content or an earlier start, a success would not count, and the job would run
+ * again. */
+static int remove_outdated_dropin(struct agent *agent, struct local_unit *unit, struct err *err)
 {
     const struct agent_dropin left = agent_dropin_read(agent->dropin_directory, unit->name);
 
-    if (agent_dropin_notes(&left) && !streq(left.hash, unit->hash) &&
-        agent_dropin_remove(agent->dropin_directory, unit->name, NULL) >= 0)
-        unit->link.stale = AGENT_STALE_YES;
+    if (!agent_dropin_notes(&left) || (streq(left.hash, unit->hash) && left.job >= unit->launch))
+        return 0;
+    unit->link.stale = AGENT_STALE_YES;
+    return agent_dropin_remove(agent->dropin_directory, unit->name, err);
 }
 
 /* Writes or removes the drop-in beside the unit's file. */
@@ -226,11 +228,10 @@ static void write_dropin(struct agent *agent, struct local_unit *unit)
         r = agent_dropin_remove(agent->dropin_directory, unit->name, &err);
     else
         r = agent_dropin_write(agent->dropin_directory, unit->name, &wanted, &err);
-    if (r < 0 && wanted.stop_ms == 0 && wanted.job > 0) {
+    if (r < 0 && wanted.stop_ms == 0 && wanted.job > 0 && remove_outdated_dropin(agent, unit, &err) >= 0) {
         /* With systemd_user, the sandbox of fleetd may forbid it. */
         agent_log(unit->name, LOG_WARNING,
                   "%s: its success is recorded only if fleetd is running when it ends", err_text(&err, r));
-        remove_outdated_dropin(agent, unit);
         unit->is_noted = false;
         unit->dropin = (struct agent_dropin){0};
         return;

@@ -18,6 +18,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 #include "fleetd/agent/files/edited_files.h"
+#include "fleetd/agent/files/on_disk.h"
 #include "fleetd/agent/local_unit.h"
 
 #define OURS   "[Service]\nEnvironment=V=3\n"
@@ -231,6 +232,57 @@ static void test_its_drop_in(void **state)
     assert_int_equal(access(path, F_OK), 0);
 }
 
+/* As a user who cannot write the directories, also if the test runs as root. */
+static enum agent_op writes_without_privileges(struct world *w)
+{
+    const uid_t uid = geteuid();
+    struct agent_facts facts;
+    uv_loop_t loop;
+
+    if (uid == 0 && seteuid(65534) < 0)
+        skip();
+    assert_int_equal(uv_loop_init(&loop), 0);
+    w->agent.loop = &loop;
+    uv_timer_init(&loop, &w->agent.retry);
+    agent_units_write(&w->agent, &w->unit, 1);
+    assert_int_equal(seteuid(uid), 0);
+    uv_close((uv_handle_t *)&w->agent.retry, NULL);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    assert_int_equal(uv_loop_close(&loop), 0);
+    w->agent.loop = NULL;
+    agent_unit_reset_retry(w->unit);
+    facts = agent_facts(w->unit);
+    return agent_plan_unit(&facts);
+}
+
+static void test_no_job_starts_with_an_outdated_drop_in(void **state)
+{
+    struct world *w = *state;
+    _cleanup_(freep) char *path = xasprintf("%s/x.service.d", w->agent.directory);
+
+    w->agent.dropin_directory = w->agent.directory;
+    w->unit->generation = 2;
+    agent_unit_set_states(&w->agent, w->unit, NULL, "inactive", NULL);
+    umask(022);
+    for (unsigned has_same_content = 0; has_same_content < 2; has_same_content++) {
+        w->unit->is_noted = true;
+        w->unit->launch = has_same_content ? 2 : 1;
+        w->unit->dropin = (struct agent_dropin){.job = 1, .notes = "/notes"};
+        memcpy(w->unit->dropin.hash, w->unit->hash, sizeof w->unit->hash);
+        if (!has_same_content)
+            memset(w->unit->dropin.hash, '0', 8);
+        assert_int_equal(agent_dropin_write(w->agent.directory, "x.service", &w->unit->dropin, NULL), 0);
+        assert_int_equal(chmod(w->agent.directory, 0555), 0);
+        assert_int_equal(chmod(path, 0555), 0);
+        assert_int_equal(writes_without_privileges(w), AGENT_OP_WRITE);
+        assert_non_null(strstr(w->unit->error.text, "50-fleet.conf: Permission denied"));
+        assert_int_equal(chmod(path, 0777), 0); /* The drop-in can go, but no recorder can be written. */
+        assert_int_equal(writes_without_privileges(w), AGENT_OP_RELOAD);
+        assert_int_equal(agent_dropin_read(w->agent.directory, "x.service").job, 0);
+        assert_int_equal(chmod(w->agent.directory, 0755), 0);
+    }
+}
+
 static void test_a_template(void **state)
 {
     struct world *w = *state;
@@ -264,6 +316,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_another_kind_of_file, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_nobody_says_what_is_wanted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_its_drop_in, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_no_job_starts_with_an_outdated_drop_in, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_template, set_up, tear_down),
     };
 
