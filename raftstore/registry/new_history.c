@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/name_index.h"
+#include "raftstore/registry/homes/lost_uses.h"
 #include "raftstore/registry/state.h"
 
 /* Forgets what was true only of a member of the old cluster. Metadata and availability stay, because they are
@@ -109,6 +110,9 @@ void registry_renew(struct registry *registry, const struct registry_renewal *re
         lapse_awaited(registry);
     renew_tokens(registry);
     doubt_homes(registry);
+    NAME_MAP_FOREACH (struct lost_use, use, &registry->lost_uses)
+        if (lost_use_is_settled(use))
+            name_map_remove(&registry->lost_uses, use);
     registry_moves_restored(registry);
     registry->wall_ms = renewal->wall_ms;
     if (renewal->cluster_id != NULL)

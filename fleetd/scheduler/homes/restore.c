@@ -52,6 +52,8 @@ void scheduler_find_restored_homes(struct scheduler *scheduler)
     NAME_MAP_FOREACH (const struct lost_use, use, registry_lost_uses(scheduler->registry)) {
         const char *name = name_map_name(use);
 
+        if (lost_use_is_settled(use))
+            continue;
         keep_later(name_map_get(&scheduler->unverified_homes, name), use->machine_id, use->generation);
         keep_later(NAME_MAP_ENSURE(&scheduler->lost_uses, name, struct last_use), use->machine_id,
                    use->generation);
@@ -114,7 +116,15 @@ struct rival_query {
     const char *unit, *machine_id;
     const struct strlist *data;
     uint64_t since;
+    bool is_new; /* The unit creates its data, so an earlier home may have settled the use. */
 };
+
+static bool was_settled(const struct registry *registry, const struct last_use *last)
+{
+    const struct lost_use *use = name_map_get(registry_lost_uses(registry), name_map_name(last));
+
+    return use != NULL && lost_use_is_settled(use) && use->generation >= last->generation;
+}
 
 /* NULL: there is none. A machine whose own home has data of the same name is no rival. */
 static const char *rival_for(const struct registry *registry, const struct rival_query *query,
@@ -123,7 +133,8 @@ static const char *rival_for(const struct registry *registry, const struct rival
     const struct last_use *last = name_map_get(query->uses, name);
     const struct strlist *owners = registry_data_owners(registry, name);
 
-    if (last == NULL || last->generation <= query->since || streq(last->machine_id, query->machine_id))
+    if (last == NULL || last->generation <= query->since || streq(last->machine_id, query->machine_id) ||
+        (query->is_new && was_settled(registry, last)))
         return NULL;
     for (size_t i = 0; i < owners->count; i++)
         if (streq(registry_recorded_home(registry, owners->items[i])->machine_id, last->machine_id))
@@ -147,7 +158,7 @@ static const char *find_rival(const struct registry *registry, const struct riva
 static const char *rival_of_restored(const struct scheduler *scheduler, const struct registry_home *home)
 {
     const struct rival_query query = {&scheduler->unverified_homes, home->unit, home->machine_id, &home->data,
-                                      home->backup_version};
+                                      home->backup_version,         false};
     const struct last_use *last = name_map_get(query.uses, home->unit);
 
     return find_rival(scheduler->registry, &query)
@@ -157,7 +168,8 @@ static const char *rival_of_restored(const struct scheduler *scheduler, const st
 
 static const char *rival_in_lost_uses(const struct scheduler *scheduler, const struct registry_home *home)
 {
-    const struct rival_query query = {&scheduler->lost_uses, home->unit, home->machine_id, &home->data, 0};
+    const struct rival_query query = {&scheduler->lost_uses, home->unit, home->machine_id,
+                                      &home->data,           0,          false};
 
     return find_rival(scheduler->registry, &query);
 }
@@ -195,8 +207,8 @@ static bool awaits_uses(const struct scheduler *scheduler, const struct registry
 
 const char *scheduler_rival_of_new(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
-    const struct rival_query query = {&scheduler->lost_uses, unit->name, unit->target,
-                                      &unit->requirements->state.written, 0};
+    const struct rival_query query = {
+        &scheduler->lost_uses, unit->name, unit->target, &unit->requirements->state.written, 0, true};
 
     return may_start_anew(scheduler, unit) && !awaits_uses(scheduler, unit)
                ? find_rival(scheduler->registry, &query)
@@ -228,8 +240,10 @@ const char *scheduler_lost_owner(const struct scheduler *scheduler, const char *
 {
     const struct last_use *last = name_map_get(&scheduler->lost_uses, data);
 
-    return last != NULL && registry_data_owners(scheduler->registry, data)->count == 0 ? last->machine_id
-                                                                                       : NULL;
+    return last != NULL && !was_settled(scheduler->registry, last) &&
+                   registry_data_owners(scheduler->registry, data)->count == 0
+               ? last->machine_id
+               : NULL;
 }
 
 bool scheduler_doubts_data(const struct scheduler *scheduler, const struct host *host,

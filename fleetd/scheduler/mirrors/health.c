@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/size.h"
 #include "base/times.h"
+#include "fleetd/scheduler/homes/reasons.h"
 #include "fleetd/scheduler/liveness/leases.h"
 #include "fleetd/scheduler/mirrors/failover.h"
 #include "fleetd/scheduler/mirrors/tag.h"
@@ -234,6 +235,9 @@ bool mirror_can_carry(const struct scheduler *scheduler, const struct registry_m
         move_group_find(registry, owner->name, &group, &(struct err){0}) < 0 ||
         registry_check_new_move(registry, &group, mirror->to, &(struct err){0}) < 0)
         return false;
+    for (size_t i = 0; i < group.units.count; i++) /* The move would settle a dispute without a user. */
+        if (scheduler_home_is_disputed(scheduler, registry_unit(registry, group.units.items[i])))
+            return false;
     obstacle =
         move_misfit(scheduler, &group, mirror->to) ?: move_broken_dependency(registry, &group, mirror->from);
     return obstacle == NULL;

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/drains/drain.h"
+#include "fleetd/scheduler/homes/reasons.h"
 #include "fleetd/scheduler/mirrors/health.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/reboots/instances.h"
@@ -85,7 +86,8 @@ static void add_stops(const struct scheduler *scheduler, const struct host *host
              (drain_find_move(drain, unit->name) != NULL ||
               mirror_can_carry(scheduler, registry_mirror_of(scheduler->registry, unit->name)))))
             continue;
-        lost = lost_credential(scheduler, host, unit);
+        lost = scheduler_home_is_disputed(scheduler, unit) ? scheduler_home_gone_text(scheduler, unit)
+                                                           : lost_credential(scheduler, host, unit);
         GROW(to->items, to->capacity, to->count + 1);
         to->items[to->count++] = (struct reboot_stop){
             .unit = unit,

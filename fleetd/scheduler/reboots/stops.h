@@ -15,7 +15,7 @@ struct scheduler;
 struct reboot_stop {
     const struct registry_unit *unit; /* Borrowed until the registry changes. */
     char *reason;                     /* Why it cannot leave; or why it is stranded. */
-    bool is_stranded;                 /* It would not start again, because it would lack a credential. */
+    bool is_stranded;                 /* It would not start again: a lost credential, or a disputed home. */
     bool is_downtime;                 /* No other instance is active meanwhile. */
 };
 

@@ -21,10 +21,7 @@ static bool is_settled(const struct registry_home *home)
 bool registry_lacks_lost_use(const struct registry *registry, const char *name, uint64_t generation)
 {
     const struct lost_use *use = name_map_get(&registry->lost_uses, name);
-    const struct strlist *owners = registry_data_owners(registry, name);
 
-    if (is_settled(registry_recorded_home(registry, owners->count > 0 ? owners->items[0] : name)))
-        return false;
     return use != NULL ? use->generation < generation
                        : name_map_count(&registry->lost_uses) < STORED_USES_MAX;
 }
@@ -44,16 +41,23 @@ void registry_lost_uses_add(struct registry *registry, const Fleet__LostUse *mes
         store(registry, message);
 }
 
+static void settle(struct registry *registry, const char *name)
+{
+    struct lost_use *use = name_map_get(&registry->lost_uses, name);
+
+    if (use != NULL)
+        use->machine_id[0] = '\0';
+}
+
 void registry_lost_uses_settle(struct registry *registry, const char *unit)
 {
     const struct registry_home *home = registry_recorded_home(registry, unit);
-    struct name_map *uses = &registry->lost_uses;
 
     if (!is_settled(home))
         return;
-    name_map_remove(uses, name_map_get(uses, unit));
+    settle(registry, unit);
     for (size_t i = 0; i < home->data.count; i++)
-        name_map_remove(uses, name_map_get(uses, home->data.items[i]));
+        settle(registry, home->data.items[i]);
 }
 
 void registry_write_lost_uses(const struct registry *registry, struct snapshot_writer *writer)

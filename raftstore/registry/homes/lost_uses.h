@@ -11,8 +11,14 @@
 
 struct lost_use {
     uint64_t generation;
-    char machine_id[MACHINE_ID_SIZE];
+    char machine_id[MACHINE_ID_SIZE]; /* "": it is settled. */
 };
+
+/* Whether the data has had a settled home since. Machines may still report that use, or earlier ones. */
+static inline bool lost_use_is_settled(const struct lost_use *use)
+{
+    return use->machine_id[0] == '\0';
+}
 
 /* The values are of struct lost_use, by the name of a unit or of its data. */
 const struct name_map *registry_lost_uses(const struct registry *registry);

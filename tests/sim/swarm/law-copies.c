@@ -165,8 +165,7 @@ static bool fits_on(const char *name, const struct requirements *rules, const st
     size_t count;
     const struct registry_unit *const *units = registry_units(sim_truth(), &count);
 
-    if (home != NULL && (!streq(home->machine_id, host->machine_id) ||
-                         (home->rival_id[0] != '\0' && registry_is_sticky(sim_truth(), rules))))
+    if (home != NULL && !streq(home->machine_id, host->machine_id))
         return false;
     if (!sim_fleetd_acts(host) || swarm.restart_ms[host->index] > sim.now_ms || machine == NULL ||
         (machine_availability_in_effect(machine) != MACHINE_ACTIVE && !rules->global) ||

@@ -14,6 +14,7 @@
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/move/mover.h"
+#include "fleetd/scheduler/reboots/obstacles.h"
 #include "fleetd/scheduler/status.h"
 #include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/homes/lost_uses.h"
@@ -686,7 +687,8 @@ static void test_a_new_leader_knows_the_data_of_a_lost_machine(void **state)
             user_moves(&w, DB, "a");
             assert_true(is_assigned(&w, "a", DB));
         }
-        assert_int_equal(name_map_count(registry_lost_uses(w.registry)), 0);
+        NAME_MAP_FOREACH (const struct lost_use, use, registry_lost_uses(w.registry))
+            assert_true(lost_use_is_settled(use));
         world_done(&w);
     }
 }
@@ -938,6 +940,67 @@ static void test_a_rename_among_many_owners(void **state)
     world_done(&w);
 }
 
+static void user_cleans(struct world *w, const char *machine)
+{
+    Fleet__HomeChange change = FLEET__HOME_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeHomes body = FLEET__CHANGE_HOMES__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.step = FLEET__HOME_STEP__HOME_STEP_CLEANED;
+    change.unit = DB;
+    change.from = machine_of(w, machine)->id;
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_HOMES;
+    command.change_homes = &body;
+    applies(w, &command);
+}
+
+static void test_a_clean_reopens_no_dispute(void **state)
+{
+    enum { SAME_LEADER, NEW_LEADER, LATER_USE, NO_MOVE, COUNT };
+
+    for (unsigned i = 0; i < 2 * COUNT; i++) {
+        const unsigned variant = i / 2;
+        const bool is_late = i % 2;
+        struct world w;
+        uint64_t backup;
+
+        begin(&w, STICKY);
+        backup = restore_on_a(&w);
+        joins_with_use(&w, "a", 0);
+        joins_with_use(&w, "b", is_late ? 0 : backup + 1);
+        joins_with_use(&w, "c", 0);
+        joins_with_use(&w, "d", is_late ? backup + 1 : 0);
+        if (variant != NO_MOVE)
+            user_moves(&w, DB, "a");
+        user_destroys(&w, DB);
+        if (variant != NO_MOVE || is_late)
+            lets_go(&w, "a", DB);
+        user_cleans(&w, "a");
+        if (variant == NEW_LEADER) {
+            leads(&w);
+            for (const char *name = "abcd"; *name != '\0'; name++)
+                joins_with_use(&w, (char[]){*name, '\0'}, *name == (is_late ? 'd' : 'b') ? backup + 1 : 0);
+        }
+        if (variant == LATER_USE)
+            joins_with_use(&w, "e", backup + 2);
+        user_submits(&w, DB, STICKY, LAUNCHED);
+        assert_int_equal(is_assigned(&w, "a", DB), variant < LATER_USE);
+        world_done(&w);
+    }
+}
+
+static bool reboot_waits_for_move(struct world *w, const char *machine)
+{
+    _cleanup_(reboot_stops_done) struct reboot_stops stops = {0};
+    _cleanup_(freep) char *why = NULL;
+
+    reboot_predict_stops(w->scheduler, machine_of(w, machine)->id, &stops);
+    why = reboot_stranded_obstacle(&stops);
+    return why != NULL && strstr(why, "fleetctl move " DB) != NULL;
+}
+
 static void test_a_late_machine_disputes_a_home_once(void **state)
 {
     struct world w;
@@ -956,6 +1019,7 @@ static void test_a_late_machine_disputes_a_home_once(void **state)
         joins_with_use(&w, "d", has_moved ? backup + 2 : backup);
         assert_true(is_assigned(&w, "a", DB));
         assert_int_equal(registry_recorded_home(w.registry, DB)->rival_id[0] != '\0', has_moved);
+        assert_int_equal(reboot_waits_for_move(&w, "a"), has_moved);
         if (has_moved) {
             assert_reason(&w, DB, "host-d has used the data since");
             loses_power(&w, "a");
@@ -1038,6 +1102,7 @@ int main(void)
         cmocka_unit_test(test_a_subdirectory_is_part_of_the_data),
         cmocka_unit_test(test_a_drain_says_why_a_skipped_unit_stays),
         cmocka_unit_test(test_a_rename_among_many_owners),
+        cmocka_unit_test(test_a_clean_reopens_no_dispute),
         cmocka_unit_test(test_a_late_machine_disputes_a_home_once),
         cmocka_unit_test(test_no_automatic_rollback_to_data_that_stayed_behind),
     };

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/mirrors/failover.h"
 #include "fleetd/scheduler/mirrors/health.h"
 #include "fleetd/scheduler/mirrors/mirrors.h"
@@ -836,6 +837,24 @@ static void test_no_copy_from_before_a_restore_is_trusted(void **state)
     assert_true(mirror_tag_needed(w->registry, mirror()) != before);
 }
 
+static void test_a_reboot_moves_no_disputed_home(void **state)
+{
+    Fleet__DataUse *use = &(Fleet__DataUse){.name = DB};
+
+    begin(MANUAL);
+    use->generation = registry_version(w->registry) + 1;
+    is_restored(w, "a");
+    registers(w, "b", NULL);
+    registers(w, "c", NULL);
+    gets_new_leader("abc");
+    pass(60000);
+    assert_true(mirror_can_carry(w->scheduler, mirror()));
+    registers(w, "d", NULL);
+    scheduler_take_data_uses(w->scheduler, machine_of(w, "d")->id,
+                             &(Fleet__SessionOpen){.data_uses = &use, .n_data_uses = 1});
+    assert_false(mirror_can_carry(w->scheduler, mirror()));
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -854,6 +873,7 @@ int main(void)
         TEST(test_a_unit_that_shares_a_mirror_awaits_a_new_one_in_a_failover),
         TEST(test_failed_rounds_back_off_and_are_a_problem),
         TEST(test_slow_rounds_are_one_problem),
+        TEST(test_a_reboot_moves_no_disputed_home),
         TEST(test_a_reboot_waits_for_a_round),
         TEST(test_a_planned_reboot_puts_no_mirror_behind),
         TEST(test_busy_mirrors_let_the_others_have_rounds),
