@@ -329,7 +329,7 @@ static void test_swarm(void **state)
         5026,   /* Replicas whose older revision follows one unit are all updated with it. */
         5452,   /* Law 23: the new revision keeps its reservation between the tries of a surge copy. */
         5661,   /* A paused global unit starts a revision that a restore has lost. */
-        5880,   /* Law 21: a unit with a disputed home waits for "move" after a reboot. */
+        5880,   /* A rolling reboot stops a unit with a disputed home, which does not start again. */
         5884,   /* A job goes ahead of its peer, which waits for a silent machine. */
         6160,   /* A failed restart with start-first falls back, and restarts the old copy. */
         6815,   /* A new leader starts a unit whose leased peer cannot be prepared. */
