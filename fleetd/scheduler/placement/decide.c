@@ -120,20 +120,31 @@ static bool awaits_machine(const struct scheduler *scheduler, const struct regis
     return false;
 }
 
+enum move_result {
+    MOVE_ADDED,
+    MOVE_HELD, /* The unit waits or falls back, and does not get the planned machine. */
+    MOVE_COMMAND_FULL,
+};
+
 /* A new revision replaces the old copy on its own machine only as a last resort, and only in a running
  * rollout. */
-static bool add_move(struct scheduler *scheduler, struct schedule *schedule, const struct registry_unit *unit,
-                     const char *to, const char *reason, bool handover)
+static enum move_result add_move(struct scheduler *scheduler, struct schedule *schedule,
+                                 const struct registry_unit *unit, const char *to, const char *reason,
+                                 bool handover)
 {
     const bool replaces =
         to != NULL && scheduler_keeps_old_revision(unit) && streq(to, registry_kept_copy(unit)->machine_id);
 
     if (scheduler_may_fall_back(scheduler, unit) &&
-        (to == NULL || replaces || (unit->target[0] != '\0' && scheduler_must_fall_back(scheduler, unit))))
-        return add_fall_back(scheduler, schedule, unit);
+        (to == NULL || replaces || (unit->target[0] != '\0' && scheduler_must_fall_back(scheduler, unit)))) {
+        if (!add_fall_back(scheduler, schedule, unit))
+            return MOVE_COMMAND_FULL;
+        return replaces ? MOVE_ADDED : MOVE_HELD;
+    }
     if (replaces && awaits_machine(scheduler, unit))
-        return true;
-    return add_placement(scheduler, schedule, unit, to, reason, handover) != NULL;
+        return MOVE_HELD;
+    return add_placement(scheduler, schedule, unit, to, reason, handover) != NULL ? MOVE_ADDED
+                                                                                  : MOVE_COMMAND_FULL;
 }
 
 static bool add_planned_moves(struct scheduler *scheduler, struct schedule *schedule)
@@ -152,18 +163,12 @@ static bool add_planned_moves(struct scheduler *scheduler, struct schedule *sche
         if (!drain->leaves[i] || scheduler_move_wait(scheduler, unit->name) != NULL)
             continue;
         reason = scheduler_leave_reason(scheduler, unit, change);
-        if (!add_move(scheduler, schedule, unit, change->to, reason,
-                      continues_handover(scheduler, unit) || scheduler_may_hand_over(scheduler, unit)))
+        if (add_move(scheduler, schedule, unit, change->to, reason,
+                     continues_handover(scheduler, unit) || scheduler_may_hand_over(scheduler, unit)) ==
+            MOVE_COMMAND_FULL)
             return false;
     }
     return true;
-}
-
-static bool ends_with_change(const Fleet__Schedule *body, const struct plan_change *change)
-{
-    const Fleet__Placement *last = body->n_placements > 0 ? body->placements[body->n_placements - 1] : NULL;
-
-    return last != NULL && streq(last->unit, change->unit) && streq(last->to, change->to);
 }
 
 /* A unit that waits or falls back does not get its planned machine. Its followers come later in the plan, and
@@ -172,15 +177,16 @@ static bool add_change(struct scheduler *scheduler, struct schedule *schedule,
                        const struct plan_change *change, struct name_set *held)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, change->unit);
+    enum move_result result = MOVE_HELD;
     const char *follower;
 
-    if (!name_set_has(held, unit->name) &&
-        !add_move(scheduler, schedule, unit, change->to, change->reason, continues_handover(scheduler, unit)))
-        return false;
-    if (change->to != NULL && !ends_with_change(&schedule->body, change))
+    if (!name_set_has(held, unit->name))
+        result = add_move(scheduler, schedule, unit, change->to, change->reason,
+                          continues_handover(scheduler, unit));
+    if (change->to != NULL && result == MOVE_HELD)
         for (size_t i = 0; (follower = plan_follower(scheduler_plan(scheduler), unit->name, i)) != NULL; i++)
             name_set_add(held, follower);
-    return true;
+    return result != MOVE_COMMAND_FULL;
 }
 
 /* Adds the changes of the plan or, if there are none, the planned moves: those assume that the plan was
