@@ -14,7 +14,8 @@
 
 void update_policy_init(struct update_policy *policy)
 {
-    *policy = (struct update_policy){.parallel = 1, .watch_ms = UPDATE_WATCH_DEFAULT_MS};
+    /* 'parallel' stays 0, which counts as 1: in a joint update, only a limit that is set binds the peer. */
+    *policy = (struct update_policy){.watch_ms = UPDATE_WATCH_DEFAULT_MS};
 }
 
 /* Reads a number from 'min' to 'max'. Another text changes nothing. */

@@ -69,7 +69,7 @@ static void tie(struct review *r, struct rollout_instance *instance)
     if (instance->outdated) {
         why = scheduler_tied_wait(r->scheduler, unit, &instance->halted);
         instance->blocked = why != NULL;
-        instance->partly_away = scheduler_tied_is_away(r->scheduler, unit);
+        scheduler_tied_review_followers(r->scheduler, unit, instance);
     } else if (instance->state == INSTANCE_GOOD) {
         instance->state = scheduler_tied_state(r->scheduler, unit, &why);
     }

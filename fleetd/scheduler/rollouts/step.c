@@ -156,7 +156,7 @@ static enum rank rank_of(const struct rollout_instance *instance)
 static void choose(const struct rollout_facts *facts, const struct tally *n, size_t room,
                    struct rollout_step *ret)
 {
-    const size_t parallel = facts->alone ? 1 : update_policy_parallel(facts->policy, (unsigned)facts->count);
+    size_t parallel = facts->alone ? 1 : update_policy_parallel(facts->policy, (unsigned)facts->count);
     size_t away = n->away;
 
     ret->update = xcalloc(facts->count, sizeof *ret->update);
@@ -167,6 +167,8 @@ static void choose(const struct rollout_facts *facts, const struct tally *n, siz
             if (!instance->outdated || instance->blocked || instance->state == INSTANCE_UNHEARD ||
                 instance->state == INSTANCE_AWAY || rank_of(instance) != rank)
                 continue;
+            if (instance->parallel != 0 && instance->parallel < parallel)
+                parallel = instance->parallel;
             if (n->trying + ret->update_count >= parallel || ret->update_count >= room ||
                 (rank > RANK_AWAY && away >= parallel))
                 return;

@@ -37,6 +37,7 @@ struct rollout_instance {
     bool retried;       /* The instance failed on the new revision, and is outdated again for a retry. */
     bool is_tied;       /* It has MachineOf=, or another unit names it. */
     bool partly_away;   /* A unit that is updated together with it is away already. */
+    size_t parallel;    /* The lowest UpdateParallel= of those units; 0: they set none. */
     enum instance_state state;
     const char *why; /* Of its state, for people; "": it is good. */
 };

@@ -34,15 +34,27 @@ static bool is_tied(const struct scheduler *scheduler, const struct registry_uni
            !plan_leads_into_circle(scheduler_plan(scheduler), unit->name);
 }
 
-/* Replicas that all follow one unit are updated after it, within their own UpdateParallel= and UpdateCanary=.
+/* The template's UpdateParallel=; 0: it allows all replicas, or is not set and leaves the pace to the peer.
  */
+static size_t own_limit(const struct registry_unit *template)
+{
+    const struct update_policy *policy = &template->requirements->update;
+    const size_t count = template->replicas.number_count,
+                 limit = update_policy_parallel(policy, (unsigned)count);
+
+    return policy->parallel != 0 && limit < count ? limit : 0;
+}
+
+/* Replicas that all follow one unit are updated after it, within their own UpdateParallel= and UpdateCanary=.
+ * So are replicas with a limit whose peers have separate rollouts. */
 static bool is_one_of_many(const struct registry *registry, const struct registry_unit *follower,
-                           const char *peer)
+                           const struct registry_unit *peer)
 {
     const struct registry_unit *template = registry_history_owner(registry, follower);
 
     return template->replicas.number_count > 1 &&
-           strlist_has(&registry_requirements(template, follower->content)->machine_of, peer);
+           (strlist_has(&registry_requirements(template, follower->content)->machine_of, peer->name) ||
+            (own_limit(template) != 0 && registry_history_owner(registry, peer) == peer));
 }
 
 /* The next follower that is updated together with the unit; NULL behind the last one. */
@@ -56,7 +68,7 @@ static const struct registry_unit *next_follower(const struct scheduler *schedul
         const struct registry_unit *follower = registry_unit(scheduler->registry, name);
 
         *ret_rollout = find_tied_rollout(scheduler, unit, follower);
-        if (*ret_rollout != NULL && !is_one_of_many(scheduler->registry, follower, unit->name))
+        if (*ret_rollout != NULL && !is_one_of_many(scheduler->registry, follower, unit))
             return follower;
     }
     return NULL;
@@ -108,7 +120,8 @@ const struct registry_unit *scheduler_tied_follower(const struct scheduler *sche
     return NULL;
 }
 
-bool scheduler_tied_is_away(const struct scheduler *scheduler, const struct registry_unit *unit)
+void scheduler_tied_review_followers(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                     struct rollout_instance *instance)
 {
     const struct registry_revision *rollout;
     const struct registry_unit *follower, *root;
@@ -116,11 +129,13 @@ bool scheduler_tied_is_away(const struct scheduler *scheduler, const struct regi
 
     while ((follower = scheduler_tied_follower(scheduler, unit, &next, &root, &rollout)) != NULL) {
         const struct instance_watch *watch = instance_watch_find(scheduler, follower->name, "");
+        const size_t limit = own_limit(root);
 
         if (watch != NULL && watch->state != INSTANCE_GOOD)
-            return true;
+            instance->partly_away = true;
+        if (limit != 0 && (instance->parallel == 0 || limit < instance->parallel))
+            instance->parallel = limit;
     }
-    return false;
 }
 
 /* A job is left out, because a rollback would run it again. */

@@ -19,8 +19,9 @@ const struct registry_unit *scheduler_tied_follower(const struct scheduler *sche
                                                     const struct registry_unit **ret_root,
                                                     const struct registry_revision **ret_rollout);
 
-/* Whether one of these followers is unavailable. */
-bool scheduler_tied_is_away(const struct scheduler *scheduler, const struct registry_unit *unit);
+/* Sets 'partly_away' and 'parallel' of the unit's instance from these followers. */
+void scheduler_tied_review_followers(const struct scheduler *scheduler, const struct registry_unit *unit,
+                                     struct rollout_instance *instance);
 
 /* Appends the units and templates that are tied to a rollout of 'group', directly or through each other, and
  * still have the revision on their machines that a rollback would restore. */

@@ -628,6 +628,46 @@ static void replicas_of_one_peer_keep_their_own_pace(void **state)
     world_done(&w);
 }
 
+#define LOG      "log@.service"
+#define TWO      "[X-Fleet]\nReplicas=2\nUpdateWatchSec=5\n"
+#define WITH_WEB TWO "MachineOf=web@%i.service\n"
+
+static bool is_second_log_new(const struct world *w)
+{
+    return registry_unit(w->registry, "log@2.service")->content == registry_unit(w->registry, LOG)->content;
+}
+
+static void a_joint_update_keeps_the_limit_of_each_unit(void **state)
+{
+    static const struct {
+        const char *text;
+        bool at_once;
+    } cases[] = {
+        {OTHER WITH_WEB "UpdateParallel=1\n", false},
+        {OTHER WITH_WEB "UpdateParallel=50%\n", false},
+        {OTHER WITH_WEB "UpdateParallel=2\n", true},
+        {OTHER WITH_WEB, true},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct world w;
+
+        three_machines(&w);
+        raise_level(&w);
+        user_applies_both(&w, WEB, PLAIN TWO, LOG, PLAIN WITH_WEB);
+        all_report(&w, "active");
+        advance(&w, 6000);
+        user_applies_both(&w, WEB, OTHER TWO "UpdateParallel=2\n", LOG, cases[i].text);
+        reports(&w, "a", "web@1.service", "active");
+        advance(&w, 6000);
+        assert_int_equal(is_second_log_new(&w), cases[i].at_once);
+        all_report(&w, "active");
+        advance(&w, 6000);
+        assert_true(is_second_log_new(&w));
+        world_done(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -661,6 +701,7 @@ int main(void)
         cmocka_unit_test(an_instance_that_has_ended_counts_as_away),
         cmocka_unit_test(a_program_that_ends_again_and_again_fails_after_each_resume),
         cmocka_unit_test(an_instance_that_moves_keeps_its_content),
+        cmocka_unit_test(a_joint_update_keeps_the_limit_of_each_unit),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
