@@ -72,6 +72,12 @@ static bool awaits_result(const struct scheduler *scheduler, const struct host *
                                                      scheduler_would_repeat_start(scheduler, host, unit));
 }
 
+/* A host also reports a unit whose first file waits for a preparation. */
+static bool has_arrived(const struct scheduler_report *report)
+{
+    return report != NULL && (report->hash[0] != '\0' || copy_may_run(report));
+}
+
 /* Whether the unit is a timer whose service is yet to come. A job may be in the queue meanwhile. */
 static bool awaits_service(const struct scheduler *scheduler, const struct host *host,
                            const struct registry_unit *timer)
@@ -80,7 +86,7 @@ static bool awaits_service(const struct scheduler *scheduler, const struct host 
     const struct registry_unit *service = name != NULL ? registry_unit(scheduler->registry, name) : NULL;
 
     if (service == NULL || service->desired == UNIT_STATE_INACTIVE ||
-        host_report(host, timer->name) != NULL || host_is_assigned(host, name, 0))
+        has_arrived(host_report(host, timer->name)) || host_is_assigned(host, name, 0))
         return false;
     if (service->requirements->global || timer->requirements->global)
         return service->requirements->global && scheduler_would_repeat_start(scheduler, host, service);
@@ -89,22 +95,56 @@ static bool awaits_service(const struct scheduler *scheduler, const struct host 
            plan_timer_service(scheduler_plan(scheduler), timer->name) != NULL;
 }
 
-/* The unit from its MachineOf that must be assigned to the host first, so that systemd there knows what the
- * unit requires; NULL: none. */
+/* Whether the unit's latest change is yet to be sent, and can wait for a peer. A stop never waits, and the
+ * wait must not end a running copy. */
+static bool may_await_peer(const struct scheduler *scheduler, const struct host *host,
+                           const struct registry_unit *unit)
+{
+    const struct scheduler_report *report;
+
+    if (unit == NULL || unit->requirements->machine_of.count == 0 || !streq(unit->target, host->id) ||
+        host_is_assigned(host, unit->name, unit->generation))
+        return false;
+    report = host_report(host, unit->name);
+    if (copy_was_started_for(report, unit->generation) ||
+        (copy_has_reached(report, unit->generation) && copy_result(report) != JOB_RESULT_ERROR))
+        return false;
+    if (unit->desired != UNIT_STATE_LAUNCHED)
+        return !has_arrived(report) && !host_is_assigned(host, unit->name, 0);
+    return !copy_may_run(report) || scheduler_repeatable_generation(scheduler, host, unit) != 0;
+}
+
+/* The unit from its MachineOf, or from that of a waiting peer, that must be assigned to the host first; NULL:
+ * none. Only then systemd knows what the unit requires, and the agent which preparations it must wait for. A
+ * unit that the host has waits only for peers that are to come there. */
 static const char *awaited_peer(const struct scheduler *scheduler, const struct host *host,
                                 const struct registry_unit *unit)
 {
-    const struct strlist *peers = &unit->requirements->machine_of;
+    _cleanup_(name_set_done) struct name_set waiting = {0};
 
-    if (peers->count == 0 || unit->requirements->global || host_report(host, unit->name) != NULL)
+    /* The units of a circle would wait for each other for ever. */
+    if (!may_await_peer(scheduler, host, unit) ||
+        plan_leads_into_circle(scheduler_plan(scheduler), unit->name))
         return NULL;
-    if (plan_leads_into_circle(scheduler_plan(scheduler), unit->name))
-        return NULL; /* The units of a circle would wait for each other for ever. */
-    for (size_t i = 0; i < peers->count; i++)
-        if (!host_is_assigned(host, peers->items[i], 0) &&
-            !scheduler_job_has_ended(scheduler, peers->items[i]) &&
-            !scheduler_peer_awaits(scheduler, peers->items[i], unit))
-            return peers->items[i];
+    name_set_add(&waiting, unit->name);
+    NAME_SET_FOREACH (entry, &waiting) {
+        const struct strlist *peers =
+            &registry_unit(scheduler->registry, entry->name)->requirements->machine_of;
+
+        for (size_t i = 0; i < peers->count; i++) {
+            const char *name = peers->items[i];
+            const struct registry_unit *peer = registry_unit(scheduler->registry, name);
+
+            if (host_is_assigned(host, name, 0)) {
+                if (may_await_peer(scheduler, host, peer))
+                    name_set_add(&waiting, name);
+            } else if ((!host_may_have(host, entry->name) || wanted_generation(scheduler, host, peer) != 0) &&
+                       !scheduler_job_has_ended(scheduler, name) &&
+                       !scheduler_peer_awaits(scheduler, name, unit)) {
+                return name;
+            }
+        }
+    }
     return NULL;
 }
 
@@ -234,9 +274,11 @@ struct wait_reason scheduler_wait_to_assign(const struct scheduler *scheduler, c
         return (struct wait_reason){.kind = WAIT_MOVE};
     /* Other copies no longer hold back a unit that was assigned once. */
     if (scheduler_doubts_data(scheduler, host, unit))
-        return (struct wait_reason){.kind = WAIT_DATA};
+        return (struct wait_reason){.kind = WAIT_DATA, .unit = unit->name};
     if (!is_assigned && !keeps_old_copy(scheduler, host, unit))
         wait = wait_to_arrive(scheduler, host, unit);
+    else if ((wait.unit = awaited_peer(scheduler, host, unit)) != NULL)
+        wait.kind = WAIT_PEER;
     if (wait.kind != WAIT_NONE)
         return wait;
     need = scheduler_awaited_need(scheduler, host, unit);
@@ -348,7 +390,6 @@ static void add_followers(struct scheduler *scheduler, struct host *host, struct
         for (size_t j = 0; (follower = plan_timer(plan, share->names.items[i], j)) != NULL; j++)
             add_to_share(scheduler, host, registry_unit(scheduler->registry, follower), share);
     }
-    strlist_sort(&share->names);
 }
 
 /* Adds the templates that the units of the share need. */
@@ -372,22 +413,23 @@ void scheduler_mark_unassigned(struct scheduler *scheduler, struct host *host)
 
 /* ---- the first share of a session ---- */
 
-/* Repeats an earlier session's assignment of a loaded unit whose start waits for its Needs=. A timer or a
- * socket may be running the unit. Returns false for any other unit. */
-static bool keep_loaded(const struct scheduler *scheduler, struct host *host, const char *name,
-                        struct effect *share)
+/* Repeats an earlier session's assignment of a unit whose change waits for its Needs= or for a peer, because
+ * the unit may be running. Returns false for any other unit. */
+static bool keep_reported(struct scheduler *scheduler, struct host *host, const char *name,
+                          struct effect *share)
 {
     const struct registry_unit *unit = registry_unit(scheduler->registry, name);
-    const struct scheduler_report *report = host_report(host, name);
+    const uint64_t wanted = wanted_generation(scheduler, host, unit),
+                   generation = wanted != 0 ? scheduler_repeatable_generation(scheduler, host, unit) : 0;
     _cleanup_(wait_reason_done) struct wait_reason wait = {0};
 
-    if (copy_has_reached(report, 1) && !copy_is_launched(report) &&
-        copy_is_behind(report, wanted_generation(scheduler, host, unit)))
-        wait = scheduler_wait_to_assign(scheduler, host, unit);
-    if (wait.kind != WAIT_NEED || registry_find_content(scheduler->registry, unit, report->hash) == NULL)
+    if (generation == 0)
         return false;
-    host_assign(host, name, scheduler_requirements_on(scheduler, host, unit),
-                scheduler_reported_generation(NULL, report));
+    wait = scheduler_wait_to_assign(scheduler, host, unit);
+    if (wait.kind != WAIT_NEED && wait.kind != WAIT_PEER && wait.kind != WAIT_NONE)
+        return false;
+    scheduler_mark_on(scheduler, name, host); /* The wait ends if this share keeps the peer, too. */
+    host_assign(host, name, scheduler_requirements_on(scheduler, host, unit), generation);
     strlist_add(&share->names, name);
     return true;
 }
@@ -407,7 +449,7 @@ static void send_first_share(struct scheduler *scheduler, struct host *host, str
         add_to_share(scheduler, host, unit, share);
     add_followers(scheduler, host, share);
     for (const struct host_report *entry = host->reports; entry != NULL; entry = entry->hh.next)
-        if (!host_is_assigned(host, entry->unit, 0) && !keep_loaded(scheduler, host, entry->unit, share))
+        if (!host_is_assigned(host, entry->unit, 0) && !keep_reported(scheduler, host, entry->unit, share))
             host_unassign(host, entry->unit);
     strlist_sort(&share->names);
     add_templates(scheduler, share);
@@ -459,23 +501,25 @@ void scheduler_send_held_shares(struct scheduler *scheduler, struct effects *out
 
 /* ---- the following shares ---- */
 
-/* Also a service that goes to another machine ends the wait of its timer. */
-static void mark_waiting_timers(struct scheduler *scheduler, const char *service)
+/* Also a unit that goes to another machine ends the wait of its timer, and of a co-located unit that stays.
+ */
+static void mark_waiting(struct scheduler *scheduler, const char *name)
 {
-    const struct registry_unit *timer;
+    const struct registry_unit *unit;
 
-    REGISTRY_FOREACH (timer, scheduler->registry, INDEX_NAMING, service) {
-        const struct host *host =
-            timer->requirements->timer_starts != NULL ? host_find(scheduler->hosts, timer->target) : NULL;
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_NAMING, name) {
+        const struct host *host = host_find(scheduler->hosts, unit->target);
+        const uint64_t assigned = host != NULL ? host_assigned_generation(host, unit->name) : 0;
 
-        if (host != NULL ? !host_is_assigned(host, timer->name, 0)
-                         : timer->requirements->timer_starts != NULL && timer->requirements->global)
-            scheduler_mark(scheduler, timer->name);
+        if (assigned != 0
+                ? assigned != unit->generation
+                : unit->requirements->timer_starts != NULL && (host != NULL || unit->requirements->global))
+            scheduler_mark(scheduler, unit->name);
     }
 }
 
-/* Marks the peers (MachineOf) of marked units, the services of marked timers, and the timers of marked
- * services: they may have waited for the marked units. */
+/* Marks the peers (MachineOf) of marked units, the services of marked timers, and the units that name marked
+ * units: they may have waited for the marked units. */
 static void mark_peers(struct scheduler *scheduler)
 {
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next) {
@@ -493,7 +537,7 @@ static void mark_peers(struct scheduler *scheduler)
         if (unit != NULL && mark->everywhere)
             scheduler_mark_awaited(scheduler, unit);
         if (mark->everywhere)
-            mark_waiting_timers(scheduler, mark->unit);
+            mark_waiting(scheduler, mark->unit);
     }
 }
 
@@ -503,7 +547,7 @@ static int compare_marks(const struct mark *a, const struct mark *b)
 }
 
 /* A unit whose latest change waits would get that change, too. The exception is a loaded unit whose start
- * waits for its Needs=, because a timer or a socket starts it meanwhile. */
+ * waits for its Needs= or a peer, because a timer or a socket starts it meanwhile. */
 static bool can_repeat_assignment(const struct scheduler *scheduler, const struct host *host,
                                   const struct registry_unit *unit)
 {
@@ -512,7 +556,8 @@ static bool can_repeat_assignment(const struct scheduler *scheduler, const struc
 
     if (generation != 0 && scheduler_is_still_loaded(host, unit))
         wait = scheduler_wait_to_assign(scheduler, host, unit);
-    return wait.kind == WAIT_NEED || host_assigned_generation(host, unit->name) == generation;
+    return wait.kind == WAIT_NEED || wait.kind == WAIT_PEER ||
+           host_assigned_generation(host, unit->name) == generation;
 }
 
 /* Adds assigned units again that must get to know more of a service, a job or a credential. */
@@ -567,8 +612,9 @@ static void update_share(struct scheduler *scheduler, struct host *host, struct 
         remove_from_share(scheduler, host, marks[i]->unit, marks[i]->found, &share);
     for (size_t i = 0; i < host->mark_count; i++)
         add_to_share(scheduler, host, marks[i]->found, &share);
-    add_environments(scheduler, host, &share);
     add_followers(scheduler, host, &share);
+    add_environments(scheduler, host, &share);
+    strlist_sort(&share.names);
     add_templates(scheduler, &share);
     for (size_t i = 0; i < host->mark_count; i++)
         if (marks[i]->templates && marks[i]->found != NULL && host_is_assigned(host, marks[i]->unit, 0))

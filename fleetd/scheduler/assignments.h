@@ -23,7 +23,7 @@ struct wait_reason {
         WAIT_NONE,
         WAIT_MOVE,       /* A new revision is not started on a machine that it is about to leave. */
         WAIT_RUN,        /* The registry lacks a run of the job, which may have succeeded elsewhere. */
-        WAIT_DATA,       /* The unit's data on the host may be outdated (homes/restore.h). */
+        WAIT_DATA,       /* The data of 'unit' on the host may be outdated (homes/restore.h). */
         WAIT_HOLDER,     /* 'holder' must let go of the unit. */
         WAIT_PEER,       /* 'unit' must be assigned to the host first. */
         WAIT_SERVICE,    /* The timer starts 'unit', and systemd refuses it without that. */

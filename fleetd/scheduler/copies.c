@@ -185,15 +185,37 @@ bool scheduler_is_still_loaded(const struct host *host, const struct registry_un
            copy_is_at(report, host_assigned_generation(host, unit->name));
 }
 
+/* After a failed preparation, the report of a running copy has the new generation. Only 'asked' has its own.
+ */
+uint64_t scheduler_repeatable_generation(const struct scheduler *scheduler, const struct host *host,
+                                         const struct registry_unit *unit)
+{
+    const struct scheduler_report *report = host_report(host, unit->name);
+
+    if (report == NULL || unit->desired != UNIT_STATE_LAUNCHED ||
+        registry_find_content(scheduler->registry, unit, report->hash) == NULL)
+        return 0;
+    if (!copy_is_launched(report))
+        return copy_is_behind(report, scheduler_generation_on(host, unit)) ? report->generation : 0;
+    if (!copy_may_run(report) || !streq(unit->target, host->id) || unit->requirements->job.run_once)
+        return 0;
+    return copy_was_started_for(report, unit->generation) ? 0 : report->asked;
+}
+
 void scheduler_part(const struct scheduler *scheduler, const char *machine_id,
                     const struct registry_unit *unit, struct scheduler_part *ret)
 {
     const struct host *host = host_find(scheduler->hosts, machine_id);
+    const uint64_t assigned = host != NULL ? host_assigned_generation(host, unit->name) : 0;
 
     scheduler_wanted_part(scheduler, machine_id, unit, ret);
-    if (!scheduler_is_still_loaded(host, unit) || host_is_assigned(host, unit->name, ret->generation))
+    if (assigned == 0 || assigned == ret->generation)
         return;
-    *ret = (struct scheduler_part){.desired = UNIT_STATE_LOADED,
-                                   .generation = host_assigned_generation(host, unit->name)};
+    if (scheduler_is_still_loaded(host, unit))
+        *ret = (struct scheduler_part){.desired = UNIT_STATE_LOADED, .generation = assigned};
+    else if (assigned == scheduler_repeatable_generation(scheduler, host, unit))
+        *ret = (struct scheduler_part){.desired = UNIT_STATE_LAUNCHED, .generation = assigned};
+    else
+        return;
     keep_reported(scheduler, host, unit, ret);
 }

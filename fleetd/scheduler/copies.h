@@ -29,6 +29,11 @@ bool scheduler_is_still_loaded(const struct host *host, const struct registry_un
 void scheduler_wanted_part(const struct scheduler *scheduler, const char *machine_id,
                            const struct registry_unit *unit, struct scheduler_part *ret);
 
+/* The earlier generation with which the host can keep its loaded or running copy while a change waits; 0:
+ * none. If that is assigned, scheduler_part() has the reported revision. */
+uint64_t scheduler_repeatable_generation(const struct scheduler *scheduler, const struct host *host,
+                                         const struct registry_unit *unit);
+
 /* The generation to which the unit file in the report belongs. A machine reports a file as soon as it is
  * written, but its generation only when that is carried out. 'copy' is the one on that machine, or NULL. */
 uint64_t scheduler_reported_generation(const struct registry_copy *copy,

@@ -90,19 +90,23 @@ static char *wait_text(const struct scheduler *scheduler, const struct host *hos
                        const struct wait_reason *wait)
 {
     const char *name = scheduler_hostname(scheduler, host->id);
+    const struct registry_unit *unit =
+        wait->unit != NULL ? registry_unit(scheduler->registry, wait->unit) : NULL;
 
     switch (wait->kind) {
     case WAIT_NONE: break;
     case WAIT_MOVE: return xasprintf("about to leave %s, so the change is not applied there", name);
     case WAIT_RUN: return xstrdup("the run has ended; recording its result");
     case WAIT_DATA:
+        if (scheduler_home_is_gone(scheduler, unit))
+            return scheduler_home_gone_text(scheduler, unit);
         return xasprintf("its data on %s may have moved before the restore or recovery, so it waits until "
                          "all machines have joined or are lost (fleetctl confirm-lost)",
                          name);
     case WAIT_HOLDER:
         if (wait->holder == host)
             return xasprintf("waiting for the old copy on %s to stop", name);
-        return holder_text(scheduler, wait->holder, registry_unit(scheduler->registry, wait->unit));
+        return holder_text(scheduler, wait->holder, unit);
     case WAIT_PEER:
         return xasprintf("waiting for %s to be loaded on %s first (MachineOf=)", wait->unit, name);
     case WAIT_SERVICE:
@@ -289,8 +293,6 @@ static char *waiting_text(const struct scheduler *scheduler, const struct regist
     if (silence != NULL)
         return silence;
     wait = scheduler_wait_to_assign(scheduler, host, unit);
-    if (wait.kind == WAIT_DATA && scheduler_home_is_gone(scheduler, unit))
-        return scheduler_home_gone_text(scheduler, unit);
     if (wait.kind != WAIT_NONE)
         return wait_text(scheduler, host, &wait);
     if (report == NULL)

@@ -10,7 +10,7 @@
 
 #include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/state.h"
-#include "tests/unit/support/scheduler-world.h"
+#include "tests/unit/support/rollout-world.h"
 
 #define LEASE_MS (TTL_MS - TTL_MS / 10)
 /* What the leader's clock counts while another host counts 'ms': that clock may be slower by a tenth. */
@@ -455,6 +455,68 @@ static void test_an_expired_lease_needs_a_session(void **state)
     world_done(&w);
 }
 
+#define WITH(unit) "[X-Fleet]\nMachineOf=" unit "\n"
+
+/* "b" and "c" may still hold leases, so the new leader takes the unit away from "a". */
+static void new_leader_withholds(struct world *w, const char *unit)
+{
+    leads(w);
+    opens_session(w, "a");
+    assert_false(is_assigned(w, "a", unit));
+    lets_go(w, "a", unit);
+}
+
+static void a_first_start_waits_for_a_withheld_peer(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    user_submits(&w, "w.service", PLAIN WITH("x.service"), LAUNCHED);
+    new_leader_withholds(&w, "x.service");
+    assert_false(is_assigned(&w, "a", "w.service"));
+    lets_go(&w, "a", "w.service");
+    opens_session(&w, "b");
+    opens_session(&w, "c");
+    assert_true(is_assigned(&w, "a", "x.service") && is_assigned(&w, "a", "w.service"));
+    world_done(&w);
+}
+
+static void an_update_waits_for_a_withheld_peer(void **state)
+{
+    static const char *const names[] = {"v.service", "w.service"};
+    struct world w;
+    struct item *item;
+
+    three_machines(&w);
+    w.hashes = true;
+    raise_level(&w);
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    user_applies_both(&w, "w.service", PLAIN WITH("x.service"), "v.service", PLAIN WITH("w.service"));
+    all_report(&w, "active");
+    advance(&w, 11000);
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        item = item_of(machine_of(&w, "a"), names[i]);
+        item->asked = item->wanted;
+    }
+    user_applies_both(&w, "w.service", OTHER WITH("x.service"), "v.service", OTHER WITH("w.service"));
+    is_stopped_by_its_lease(&w, "a", "x.service");
+    new_leader_withholds(&w, "x.service");
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        item = item_of(machine_of(&w, "a"), names[i]);
+        assert_int_equal(item->wanted, item->asked);
+        assert_string_equal(item->wanted_hash, item->hash);
+        assert_non_null(strstr(reason_of(&w, names[i]), "waiting for x.service"));
+    }
+    opens_session(&w, "b");
+    opens_session(&w, "c");
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        item = item_of(machine_of(&w, "a"), names[i]);
+        assert_string_not_equal(item->wanted_hash, item->hash);
+    }
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -481,6 +543,8 @@ int main(void)
         cmocka_unit_test(test_a_lease_that_was_extended_without_a_session_is_waited_for),
         cmocka_unit_test(test_extensions_end_when_the_machine_is_lost),
         cmocka_unit_test(test_an_expired_lease_needs_a_session),
+        cmocka_unit_test(a_first_start_waits_for_a_withheld_peer),
+        cmocka_unit_test(an_update_waits_for_a_withheld_peer),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
