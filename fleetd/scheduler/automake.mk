@@ -138,6 +138,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/rollouts/prepare_gate.c fleetd/scheduler/rollouts/prepare_gate.h \
 	fleetd/scheduler/rollouts/retry.c fleetd/scheduler/rollouts/retry.h \
 	fleetd/scheduler/rollouts/rollback_group.c fleetd/scheduler/rollouts/rollback_group.h \
+	fleetd/scheduler/rollouts/rollback_search.c \
 	fleetd/scheduler/rollouts/rollouts.c fleetd/scheduler/rollouts/rollouts.h \
 	fleetd/scheduler/rollouts/room.c fleetd/scheduler/rollouts/room.h \
 	fleetd/scheduler/rollouts/state.h \

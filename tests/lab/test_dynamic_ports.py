@@ -272,6 +272,27 @@ def test_a_worker_that_has_waited_goes_back_with_its_service(cluster: Cluster) -
         assert not rollback or "worker.service is rolled back, too" in said and "Rolled back worker.service" in said, said
         # A script that rolls back one unit after the other must not reach the revision "older".
         assert "already rolled back" in cluster.ctl(one, "rollback", "worker").stderr
+        assert "is not resumed" in cluster.ctl(one, "resume", "worker").stderr
         assert "V=first" in cluster.ctl(one, "cat", "worker.service").stdout
     assert release("second").returncode == 0 and one.main_pid("worker.service") != pid
     cluster.ctl(one, "destroy", "worker.service", "web.service")
+
+
+@lab_test(tier="long", deadline_s=60)
+def test_a_worker_that_requires_a_service_goes_back_with_it(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+
+    def release(version: str) -> subprocess.CompletedProcess[str]:
+        one.write("/root/mail.service", f"[Unit]\nRequires=shop.service\n[Service]\nEnvironment=V={version}\n"
+                  "ExecStart=/bin/sleep infinity\n[X-Fleet]\nUpdateWatchSec=500ms\n")
+        return apply(cluster, "shop.service", version, f"ExecPrepare=/usr/bin/test {version} != broken",
+                     options=("--all-at-once", "/root/mail.service"))
+
+    use_service_network(cluster)
+    done = release("first")
+    assert done.returncode == 0, done
+    pid = one.main_pid("mail.service")
+    failed = release("broken")
+    said = cluster.ctl(one, "rollback", "shop")
+    assert "mail.service is rolled back, too" in said.stdout and one.main_pid("mail.service") == pid, (failed, said)
+    cluster.ctl(one, "destroy", "mail.service", "shop.service")

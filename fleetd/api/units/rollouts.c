@@ -78,6 +78,8 @@ static json_t *failed_json(const struct api_request *request, const struct regis
     const struct strlist *failed = &revision->failed;
     json_t *list = json_array();
 
+    if (rollout_group_took_along(unit, revision))
+        return list;
     for (size_t i = 0; i < failed->count; i++) {
         const bool is_unit = unit_name_check(failed->items[i], NULL) == 0;
         const char *name = is_unit ? failed->items[i] : unit->name,
@@ -455,6 +457,8 @@ static int read_wish(const Fleet__ApiRequest *message, struct wish *wish, const 
     if (i < 0)
         return err_set(err, -EINVAL, "\"action\" must be one of pause, resume, rollback");
     wish->step = (Fleet__RolloutStep)i;
+    if (wish->with_group && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME)
+        wish->warns = true; /* The response has a body in any case. */
     return api_check_list(*ret_units, "units", CHANGES_PER_COMMAND_MAX, err);
 }
 
@@ -530,14 +534,25 @@ static int on_applied(struct api_request *request, struct err *err)
     return api_answer_empty(request, 204);
 }
 
-/* Checks the rollbacks. If they pass, keeps their warnings for the response. */
-static int check_rollbacks(struct api_request *request, const struct wish *wish,
-                           const Fleet__ChangeRollouts *body, struct err *err)
+struct rollback_context {
+    struct api_request *request;
+    const struct wish *wish;
+    Fleet__ChangeRollouts *body;
+    size_t named; /* The steps before those of the waiting units. */
+};
+
+/* Cuts the steps to those of the group, and checks them. If they pass, keeps their warnings for the response.
+ */
+static int check_rollbacks(void *data, const struct rollback_group *group, struct err *err)
 {
+    const struct rollback_context *context = data;
+    struct api_request *request = context->request;
+    Fleet__ChangeRollouts *body = context->body;
     _cleanup_(changes_done) struct unit_changes changes;
     size_t replicas = 0;
     int r;
 
+    body->n_changes = context->named + group->names.count - group->required;
     changes_init(&changes, WAY_ROLLBACK, api_registry(request), api_scheduler(request), body->n_changes);
     changes.wall_ms = api_wall_ms(request->api);
     changes_add_rollbacks(&changes, body);
@@ -554,51 +569,79 @@ static int check_rollbacks(struct api_request *request, const struct wish *wish,
     r = api_check_load(api_registry(request), api_scheduler(request), replicas, err);
     CHANGES_FOREACH (change, &changes)
         for (size_t i = 0; i < change->warnings.count && r >= 0; i++)
-            add_warning(request, wish, "unit %s: %s", change->name, change->warnings.items[i]);
+            add_warning(request, context->wish, "unit %s: %s", change->name, change->warnings.items[i]);
     return r;
 }
 
-/* Adds the waiting units that the caller could also roll back by name, and checks all rollbacks. If the
- * checks refuse them, the named units go back alone. 'body' has room for the steps, and borrows 'reason'. */
+/* Adds the waiting units that the caller could also roll back by name, and checks all rollbacks. 'body' has
+ * room for the steps, and borrows 'reason'. */
 static int complete_rollback(struct api_request *request, const struct wish *wish,
-                             const struct strlist *waiting, char *reason, Fleet__ChangeRollouts *body,
+                             struct rollback_group *group, char *reason, Fleet__ChangeRollouts *body,
                              struct err *err)
 {
     const struct wish along = {.step = wish->step, .reason = reason};
-    const size_t named = body->n_changes;
-    struct err why = {0};
+    struct rollback_context context = {request, wish, body, body->n_changes};
     int r;
 
-    for (size_t i = 0; i < waiting->count; i++) {
-        const char *name = waiting->items[i];
+    for (size_t i = group->required; i < group->names.count;) {
+        Fleet__RolloutChange *change = body->changes[context.named + i - group->required];
+        struct err why = {0};
 
-        if (!api_sees(request, name))
+        if (!wish->with_group) {
+            rollback_group_leave(group, i, "the request does not include it");
+        } else if (fill_change(request, &along, group->names.items[i], change, &why) < 0) {
+            rollback_group_leave(group, i, why.text);
+        } else {
+            change->failed = &body->changes[0]->unit; /* For rollout_group_took_along(). */
+            change->n_failed = 1;
+            i++;
+        }
+    }
+    r = rollback_group_check(group, check_rollbacks, &context, err);
+    for (size_t i = group->required; i < group->names.count; i++)
+        tell(request, "alsoRolledBack", group->names.items[i]);
+    for (size_t i = 0; i < group->left.count; i++) {
+        if (api_sees(request, group->left.items[i]))
+            add_warning(request, wish, ROLLBACK_GROUP_REFUSED, group->left.items[i], group->causes.items[i]);
+        else
             add_warning(request, wish, ROLLBACK_GROUP_REFUSED, "a co-located unit",
                         "only an operator may roll it back");
-        else if (fill_change(request, &along, name, body->changes[body->n_changes], &why) < 0)
-            add_warning(request, wish, ROLLBACK_GROUP_REFUSED, name, why.text);
-        else
-            body->n_changes++;
     }
-    r = body->n_changes > named ? check_rollbacks(request, wish, body, &why) : -ENOENT;
-    for (size_t i = named; i < body->n_changes; i++) {
-        if (r < 0)
-            add_warning(request, wish, ROLLBACK_GROUP_REFUSED, body->changes[i]->unit, why.text);
-        else
-            tell(request, "alsoRolledBack", body->changes[i]->unit);
-    }
-    if (r >= 0)
-        return 0;
-    body->n_changes = named;
-    return check_rollbacks(request, wish, body, err);
+    return r;
 }
 
-/* The first 'count' units are the request's own. The rest have only waited for them. */
-static int propose(struct api_request *request, const struct wish *wish, const struct strlist *units,
-                   size_t count, struct err *err)
+/* Warns if the unit went back with another one. Returns whether that leaves nothing to do for it. */
+static bool warn_if_back(struct api_request *request, const struct wish *wish, const char *name,
+                         const struct strlist *names)
 {
-    const bool goes_back = wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK;
-    const struct strlist waiting = {.items = units->items + count, .count = units->count - count};
+    const struct registry *registry = api_registry(request);
+    const struct registry_unit *unit = registry_unit(registry, name);
+
+    if (wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK && api_sees(request, name) &&
+        rollout_group_is_back(registry, name, wish->back_to, names)) {
+        add_warning(request, wish,
+                    "unit %s was already rolled back with a co-located unit; to go further back, use "
+                    "--to with an earlier revision",
+                    name);
+        return true;
+    }
+    /* Without the warning, a success would say that the rejected revision runs. */
+    if (wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME && wish->warns &&
+        rollout_group_is_back(registry, name, 0, &(struct strlist){0})) {
+        add_warning(request, wish,
+                    "unit %s: revision %u is not resumed, because it was rolled back with a co-located "
+                    "unit; to run that revision, apply or release it again",
+                    name, registry_newest_revision(unit)->number - 1);
+        return !api_rollout_is_open(unit);
+    }
+    return false;
+}
+
+/* The required units of 'group' are the request's own. Only a rollback has others. */
+static int propose(struct api_request *request, const struct wish *wish, struct rollback_group *group,
+                   struct err *err)
+{
+    const struct strlist *units = &group->names;
     _cleanup_(freep) Fleet__RolloutChange *changes = xcalloc(units->count, sizeof *changes);
     _cleanup_(freep) Fleet__RolloutChange **list = xcalloc(units->count, sizeof *list);
     _cleanup_(freep) char *group_reason = xasprintf(ROLLBACK_GROUP_REASON "%s", wish->reason);
@@ -609,22 +652,13 @@ static int propose(struct api_request *request, const struct wish *wish, const s
         list[i] = &changes[i];
     body.changes = list;
     body.message = (char *)wish->message;
-    for (size_t i = 0; i < count && r >= 0; i++) {
-        const char *name = units->items[i];
-
-        if (goes_back && api_sees(request, name) &&
-            rollout_group_is_back(api_registry(request), name, wish->back_to, units))
-            add_warning(request, wish,
-                        "unit %s was already rolled back with a co-located unit; to go further back, use "
-                        "--to with an earlier revision",
-                        name);
-        else
-            r = fill_change(request, wish, name, list[body.n_changes++], err);
-    }
+    for (size_t i = 0; i < group->required && r >= 0; i++)
+        if (!warn_if_back(request, wish, units->items[i], units))
+            r = fill_change(request, wish, units->items[i], list[body.n_changes++], err);
     if (body.n_changes == 0)
         return on_applied(request, err);
-    if (r >= 0 && goes_back)
-        r = complete_rollback(request, wish, &waiting, group_reason, &body, err);
+    if (r >= 0 && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK)
+        r = complete_rollback(request, wish, group, group_reason, &body, err);
     return r < 0 ? r : api_propose(request, &body.base, on_applied);
 }
 
@@ -644,7 +678,7 @@ static bool take_turn(struct api_request *request, const Fleet__ApiRequest *mess
 int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(wish_done) struct wish wish = {0};
-    _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(rollback_group_done) struct rollback_group group = {0};
     const json_t *units;
     json_t *resumed = NULL;
     int r = read_wish(message, &wish, &units, err);
@@ -658,16 +692,15 @@ int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *mess
     if (wish.with_group && wish.step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME)
         units = resumed = rollout_group_to_resume(api_registry(request), units);
     for (size_t i = 0; i < json_array_size(units); i++)
-        strlist_add(&names, json_string_value(json_array_get(units, i)) ?: "(no string)");
+        strlist_add(&group.names, json_string_value(json_array_get(units, i)) ?: "(no string)");
+    group.required = group.names.count;
     if (wish.step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK) {
-        if (wish.with_group)
-            scheduler_rollback_group(api_scheduler(request), false, &names);
-        if (!take_turn(request, message, &names))
+        scheduler_rollback_group(api_scheduler(request), false, &group);
+        if (!take_turn(request, message, &group.names))
             return 0;
     }
     wish.reason = make_reason(request, &wish);
     request->work = resumed != NULL ? json_pack("{s:o}", "resumed", resumed) : json_object();
     request->work_free = free_response;
-    return names.count > 0 ? propose(request, &wish, &names, json_array_size(units), err)
-                           : on_applied(request, err);
+    return group.required > 0 ? propose(request, &wish, &group, err) : on_applied(request, err);
 }

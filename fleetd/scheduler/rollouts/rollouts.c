@@ -34,7 +34,7 @@
  * the next one. The steps of one rollout need less than the rest. */
 #define STEPS_BYTES (COMMAND_MAX / 2)
 #define STEP_BYTES  32 /* Of a step, besides its texts. */
-#define MISSED_MAX  5  /* Machines that a reason names. */
+#define MISSED_MAX  5  /* Machines or causes that a reason names. */
 
 /* ---- what is remembered ---- */
 
@@ -312,69 +312,88 @@ static char *with_missed(const struct review *r, const char *reason)
     return strbuf_take(&text);
 }
 
-/* Checks the rollback of these units together with the other rollbacks of the command. */
-static int check_rollbacks(const struct review *r, const struct strlist *names, const struct steps *steps,
-                           struct err *err)
+struct rollback_context {
+    const struct scheduler *scheduler;
+    const Fleet__ChangeRollouts *command;
+};
+
+/* Checks the rollback of the group together with the other rollbacks of the command. */
+static int check_rollbacks(void *data, const struct rollback_group *group, struct err *err)
 {
+    const struct rollback_context *context = data;
     _cleanup_(changes_done) struct unit_changes changes = {0};
 
-    changes_init(&changes, WAY_AUTOMATIC, r->scheduler->registry, r->scheduler,
-                 names->count + steps->body.n_changes);
-    changes_add_rollbacks(&changes, &steps->body);
-    for (size_t i = 0; i < names->count; i++)
-        changes_add_rollback(&changes, names->items[i], 0);
+    changes_init(&changes, WAY_AUTOMATIC, context->scheduler->registry, context->scheduler,
+                 group->names.count + context->command->n_changes);
+    changes_add_rollbacks(&changes, context->command);
+    for (size_t i = 0; i < group->names.count; i++)
+        changes_add_rollback(&changes, group->names.items[i], 0);
     return changes_check(&changes, err);
 }
 
 /* Why a failed rollout pauses instead of going back; NULL: it goes back. The caller owns the text. */
-static char *rollback_obstacle(const struct review *r, const struct strlist *names, const struct steps *steps)
+static char *rollback_obstacle(const struct review *r, struct rollback_group *group,
+                               const struct steps *steps)
 {
+    struct rollback_context context = {r->scheduler, &steps->body};
     struct err err = {0};
 
     if (registry_revision_before(r->unit) == NULL)
         return xstrdup("cannot roll back: no earlier revision was healthy");
     if (restarts_healthy(r))
         return xstrdup("not rolling back: this is a restart of a revision that was healthy");
-    return check_rollbacks(r, names, steps, &err) < 0 ? xasprintf("not rolling back: %s", err.text) : NULL;
+    return rollback_group_check(group, check_rollbacks, &context, &err) < 0
+               ? xasprintf("not rolling back: %s", err.text)
+               : NULL;
 }
 
-static void take_along(const struct registry_unit *unit, const char *failure, struct steps *steps)
+/* A unit that goes back only because it has waited records for which unit. */
+static void take_along(const struct review *r, const char *name, bool has_waited, const char *failure,
+                       struct steps *steps)
 {
+    const struct registry_unit *unit = registry_unit(r->scheduler->registry, name);
     const struct registry_revision *newest = registry_newest_revision(unit);
-    const bool goes_anyway =
-        registry_requirements(unit, newest->content)->update.on_failure == UPDATE_ON_FAILURE_ROLLBACK;
-    _cleanup_(freep) char *reason = xasprintf("%s%s", goes_anyway ? "" : ROLLBACK_GROUP_REASON, failure);
+    _cleanup_(freep) char *reason = xasprintf("%s%s", has_waited ? ROLLBACK_GROUP_REASON : "", failure);
+    Fleet__RolloutChange *step =
+        add_step_of(unit, newest, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, reason);
 
-    add_step_of(unit, newest, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, reason);
+    if (has_waited &&
+        registry_requirements(unit, newest->content)->update.on_failure != UPDATE_ON_FAILURE_ROLLBACK) {
+        PROPOSAL_APPEND(step, failed) = xstrdup(r->unit->name);
+        steps->bytes += strlen(r->unit->name) + 3;
+    }
+}
+
+/* Appends the waiting units that do not go back. The caller owns the text. */
+static char *with_left(const struct rollback_group *group, const char *reason)
+{
+    struct strbuf text = {0};
+
+    strbuf_add(&text, reason);
+    for (size_t i = 0; i < group->left.count && i < MISSED_MAX; i++)
+        strbuf_addf(&text, "; " ROLLBACK_GROUP_REFUSED, group->left.items[i], group->causes.items[i]);
+    for (size_t i = MISSED_MAX; i < group->left.count; i++)
+        strbuf_addf(&text, "%s%s", i == MISSED_MAX ? "; also not rolling back " : ", ", group->left.items[i]);
+    return strbuf_take(&text);
 }
 
 static void go_back(const struct review *r, const char *failure, struct steps *steps)
 {
-    _cleanup_(strlist_done) struct strlist group = {0};
+    _cleanup_(rollback_group_done) struct rollback_group group = {0};
     _cleanup_(freep) char *obstacle = NULL, *reason = NULL;
-    struct err err = {0};
-    size_t count;
 
-    strlist_add(&group, r->unit->name);
-    count = scheduler_rollback_group(r->scheduler, true, &group);
-    obstacle = rollback_obstacle(r, &(struct strlist){.items = group.items, .count = count}, steps);
+    strlist_add(&group.names, r->unit->name);
+    scheduler_rollback_group(r->scheduler, true, &group);
+    obstacle = rollback_obstacle(r, &group, steps);
     if (obstacle != NULL) {
         reason = xasprintf("%s; %s", failure, obstacle);
         pause_rollout(r, steps, reason);
         return;
     }
-    if (group.count > count && check_rollbacks(r, &group, steps, &err) < 0) {
-        _cleanup_(freep) char *left =
-            strlist_join(&(struct strlist){.items = group.items + count, .count = group.count - count}, ", ");
-
-        reason = xasprintf("%s; " ROLLBACK_GROUP_REFUSED, failure, left, err.text);
-    } else {
-        reason = xstrdup(failure);
-        count = group.count;
-    }
+    reason = with_left(&group, failure);
     add_failed(r, add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, reason));
-    for (size_t i = 1; i < count; i++)
-        take_along(registry_unit(r->scheduler->registry, group.items[i]), failure, steps);
+    for (size_t i = 1; i < group.names.count; i++)
+        take_along(r, group.names.items[i], i >= group.required, failure, steps);
     add_news(r, LOG_WARNING, reason, "failed; rolling back to revision %u",
              registry_revision_before(r->unit)->number);
 }

@@ -4,8 +4,6 @@
 #include "fleetd/scheduler/rollouts/tied_updates.h"
 
 #include "base/alloc.h"
-#include "base/cleanup.h"
-#include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 
@@ -138,62 +136,20 @@ void scheduler_tied_review_followers(const struct scheduler *scheduler, const st
     }
 }
 
-/* A job is left out, because a rollback would run it again. */
-static bool has_only_waited(const struct scheduler *scheduler, const struct registry_unit *root)
+void scheduler_tied_units(const struct scheduler *scheduler, const struct registry_unit *unit,
+                          struct strlist *ret)
 {
-    const struct registry_revision *rollout = registry_rollout(root),
-                                   *before = registry_revision_before(root);
-    const struct registry_unit *unit;
-
-    if (before == NULL || rollout->back)
-        return false;
-    for (size_t i = 0; (unit = registry_rollout_instance(scheduler->registry, root, i)) != NULL; i++) {
-        const struct scheduler_report *report =
-            host_report(host_find(scheduler->hosts, unit->target), unit->name);
-
-        if (report == NULL || !streq(report->hash, before->content->hash) || scheduler_is_job(unit) ||
-            registry_requirements(unit, rollout->content)->update.on_failure == UPDATE_ON_FAILURE_CONTINUE)
-            return false;
-    }
-    return true;
-}
-
-static void add_if_waiting(const struct scheduler *scheduler, const struct registry_unit *unit,
-                           const char *name, struct strlist *seen, struct strlist *group)
-{
-    const struct registry_unit *other = registry_unit(scheduler->registry, name);
-
-    if (find_tied_rollout(scheduler, unit, other) == NULL)
-        return;
-    other = registry_history_owner(scheduler->registry, other);
-    if (strlist_has(seen, other->name))
-        return;
-    strlist_add(seen, other->name);
-    if (has_only_waited(scheduler, other))
-        strlist_add(group, other->name);
-}
-
-void scheduler_tied_waiting(const struct scheduler *scheduler, struct strlist *group)
-{
-    _cleanup_(strlist_done) struct strlist seen = {0};
-    const struct registry_unit *unit;
+    const struct strlist *peers = &unit->requirements->machine_of;
     const char *name;
 
-    strlist_copy(&seen, group);
-    for (size_t next = 0; next < group->count; next++) {
-        const struct registry_unit *root = registry_unit(scheduler->registry, group->items[next]);
-
-        if (root == NULL || registry_rollout(root) == NULL)
-            continue;
-        for (size_t i = 0; (unit = registry_rollout_instance(scheduler->registry, root, i)) != NULL; i++) {
-            if (!is_tied(scheduler, unit))
-                continue;
-            for (size_t j = 0; j < unit->requirements->machine_of.count; j++)
-                add_if_waiting(scheduler, unit, unit->requirements->machine_of.items[j], &seen, group);
-            for (size_t j = 0; (name = plan_follower(scheduler_plan(scheduler), unit->name, j)) != NULL; j++)
-                add_if_waiting(scheduler, unit, name, &seen, group);
-        }
-    }
+    if (!is_tied(scheduler, unit))
+        return;
+    for (size_t i = 0; i < peers->count; i++)
+        if (find_tied_rollout(scheduler, unit, registry_unit(scheduler->registry, peers->items[i])) != NULL)
+            strlist_add(ret, peers->items[i]);
+    for (size_t i = 0; (name = plan_follower(scheduler_plan(scheduler), unit->name, i)) != NULL; i++)
+        if (find_tied_rollout(scheduler, unit, registry_unit(scheduler->registry, name)) != NULL)
+            strlist_add(ret, name);
 }
 
 enum instance_state scheduler_tied_state(const struct scheduler *scheduler, const struct registry_unit *unit,

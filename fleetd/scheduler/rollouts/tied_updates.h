@@ -23,9 +23,9 @@ const struct registry_unit *scheduler_tied_follower(const struct scheduler *sche
 void scheduler_tied_review_followers(const struct scheduler *scheduler, const struct registry_unit *unit,
                                      struct rollout_instance *instance);
 
-/* Appends the units and templates that are tied to a rollout of 'group', directly or through each other, and
- * still have the revision on their machines that a rollback would restore. */
-void scheduler_tied_waiting(const struct scheduler *scheduler, struct strlist *group);
+/* Appends the instances whose rollouts are directly tied to that of this instance. */
+void scheduler_tied_units(const struct scheduler *scheduler, const struct registry_unit *unit,
+                          struct strlist *ret);
 
 /* The state of the first unit that comes with this healthy one, and is not healthy with its own new content.
  * INSTANCE_GOOD: there is none. The caller owns 'ret_why'. */

@@ -6,6 +6,7 @@
 #include "fleetd/api/routes.h"
 #include "raftstore/registry/clients.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/state.h"
 #include "tests/unit/support/api-world.h"
 
 #define WEB       "web@.service"
@@ -449,6 +450,7 @@ static void a_waiting_unit_goes_back_once(void **state)
     assert_has(world, "\"alsoRolledBack\":[\"" WORKER "\"]");
     assert_string_equal(registry_newest_revision(registry_unit(world->registry, WORKER))->message,
                         "back to revision 2");
+    registry_unit(world->registry, WORKER)->revisions[2].reason = ""; /* No text decides. */
     for (unsigned to = 0; to <= 2; to += 2) {
         assert_int_equal(roll_back_group(world, &root, WORKER, to), 200);
         assert_has(world, "already rolled back");
@@ -457,6 +459,43 @@ static void a_waiting_unit_goes_back_once(void **state)
     registry_unit(world->registry, WEB)->revisions[1].healthy = true;
     roll_back_group(world, &root, WORKER "\",\"" WEB, 0);
     assert_int_equal(newest_of(world, WORKER), 5);
+}
+
+static void resume_warns_of_a_unit_that_went_back(void **state)
+{
+    struct world *world = *state;
+    Fleet__RolloutChange done = FLEET__ROLLOUT_CHANGE__INIT, *list = &done;
+    Fleet__ChangeRollouts steps = FLEET__CHANGE_ROLLOUTS__INIT;
+
+    apply(world, "/shop", WORKER, WORKER_FILE, NULL);
+    waits_with(world, WORKER, WORKER_FILE CHANGED);
+    assert_int_equal(roll_back_group(world, &root, WEB, 1), 200);
+    done.unit = WORKER;
+    done.revision = 3;
+    done.step = FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE;
+    steps.changes = &list;
+    steps.n_changes = 1;
+    assert_int_equal(registry_apply_change_rollouts(world->registry, &steps), 0);
+    assert_int_equal(send_as(world, &root, "POST", "rollouts",
+                             "{\"action\":\"resume\",\"group\":true,\"units\":[\"" WORKER "\"]}"),
+                     200);
+    assert_has(world, "revision 2 is not resumed");
+    assert_int_equal(
+        send_as(world, &root, "POST", "rollouts", "{\"action\":\"resume\",\"units\":[\"" WORKER "\"]}"), 400);
+}
+
+static void an_older_client_is_warned_of_a_waiting_unit(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, "/shop", WORKER, WORKER_FILE, NULL);
+    waits_with(world, WORKER, WORKER_FILE CHANGED);
+    assert_int_equal(send_as(world, &root, "POST", "rollouts",
+                             "{\"action\":\"rollback\",\"warnings\":true,\"toRevision\":1,\"units\":[\"" WEB
+                             "\"]}"),
+                     200);
+    assert_has(world, "not rolling back " WORKER);
+    assert_int_equal(newest_of(world, WORKER), 2);
 }
 
 static void a_waiting_unit_that_the_checks_refuse_is_named(void **state)
@@ -668,6 +707,8 @@ int main(void)
         SHOP(a_releaser_rolls_no_release_past_its_canary),
         SHOP(a_releaser_rolls_out_no_paused_file),
         SHOP(a_waiting_unit_goes_back_once),
+        SHOP(resume_warns_of_a_unit_that_went_back),
+        SHOP(an_older_client_is_warned_of_a_waiting_unit),
         SHOP(a_waiting_unit_that_the_checks_refuse_is_named),
         SHOP(a_waiting_unit_gives_a_releaser_no_rights),
         SHOP(revocation_ends_a_request_that_waits),

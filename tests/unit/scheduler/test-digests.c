@@ -448,6 +448,7 @@ static void a_pod_takes_a_container_back_whose_rollout_is_done(void **state)
     pod = registry_newest_revision(registry_unit(w.registry, POD));
     app = registry_newest_revision(registry_unit(w.registry, APP));
     assert_true(pod->back && app->back && pod->since == app->since);
+    assert_int_equal(app[-1].failed.count, 0); /* It has not waited, so a later rollback goes further back. */
     world_done(&w);
 }
 

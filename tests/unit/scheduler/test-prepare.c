@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/prepare/old_copy.h"
+#include "fleetd/scheduler/rollouts/rollback_group.h"
 #include "tests/unit/support/rollout-world.h"
 
 #define UNIT     "s.service"
@@ -156,6 +157,78 @@ static void a_tied_unit_that_cannot_go_back_is_named(void **state)
     assert_non_null(strstr(registry_revision(registry_unit(w.registry, UNIT), 2)->reason,
                            "not rolling back t.service, which may now start the new revision: unresolvable"));
     world_done(&w);
+}
+
+/* The cluster has one machine, which has got both new revisions and started neither. */
+static void both_wait(struct world *w, const char *name, const char *text)
+{
+    _cleanup_(freep) char *second = xasprintf("%s[Unit]\nConditionPathExists=/\n", text);
+
+    world_init(w);
+    registers(w, "a", NULL);
+    leads(w);
+    opens_session(w, "a");
+    raise_level(w);
+    w->hashes = true; /* Also of global units. */
+    user_applies_both(w, UNIT, PLAIN, name, text);
+    advance(w, 15000);
+    all_report(w, "active");
+    advance(w, 15000);
+    w->hashes = false;
+    user_applies_both(w, UNIT, OTHER GOES_BACK, name, second);
+    advance(w, 300);
+}
+
+#define REQUIRES PLAIN "[Unit]\nRequires=" UNIT "\n"
+
+static void a_unit_that_its_machine_holds_back_goes_back_or_is_named(void **state)
+{
+    static const struct {
+        const char *name, *text;
+        bool goes_back, is_named;
+    } cases[] = {
+        {"t.service", REQUIRES, true, false},
+        {"t.service", REQUIRES "[X-Fleet]\nGlobal=yes\n", true, false},
+        {"s.socket", "[Socket]\nListenStream=80\n", true, false},
+        {"t.path", "[Path]\nPathExists=/x\nUnit=" UNIT "\n", true, false},
+        {"s.timer", "[Timer]\nOnCalendar=daily\n", true, false},
+        {"t.service", REQUIRES "[X-Fleet]\nUpdateOnFailure=continue\n", false, true},
+        {"t.socket", "[Socket]\nListenStream=80\n", false, false},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        const struct registry_revision *own, *other;
+        struct world w;
+
+        both_wait(&w, cases[i].name, cases[i].text);
+        has_no_room(&w, "a", UNIT); /* An error, with the hash of the old revision. */
+        advance(&w, 6000);
+        own = registry_newest_revision(registry_unit(w.registry, UNIT));
+        other = registry_newest_revision(registry_unit(w.registry, cases[i].name));
+        if (!own->back || other->back != cases[i].goes_back)
+            fail_msg("case %zu: %s", i, own[-1].reason);
+        assert_int_equal(strlist_has(&other[-1].failed, UNIT), cases[i].goes_back);
+        assert_int_equal(strstr(own[-1].reason, "not rolling back") != NULL, cases[i].is_named);
+        world_done(&w);
+    }
+}
+
+static void a_new_leader_names_a_unit_that_may_wait(void **state)
+{
+    const char *const texts[] = {REQUIRES, REQUIRES "[X-Fleet]\nGlobal=yes\n", PLAIN TIED_TO(UNIT)};
+
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        _cleanup_(rollback_group_done) struct rollback_group group = {0};
+        struct world w;
+
+        both_wait(&w, "t.service", texts[i]);
+        leads(&w);
+        strlist_add(&group.names, UNIT);
+        scheduler_rollback_group(w.scheduler, false, &group);
+        assert_true(strlist_has(&group.left, "t.service"));
+        assert_has(group.causes.items[0], "no machine has reported");
+        world_done(&w);
+    }
 }
 
 static void the_progress_deadline_allows_for_the_preparation(void **state)
@@ -383,6 +456,8 @@ int main(void)
         cmocka_unit_test(a_failure_rolls_back_without_a_restart),
         cmocka_unit_test(a_tied_unit_that_has_only_waited_goes_back_too),
         cmocka_unit_test(a_tied_unit_that_cannot_go_back_is_named),
+        cmocka_unit_test(a_unit_that_its_machine_holds_back_goes_back_or_is_named),
+        cmocka_unit_test(a_new_leader_names_a_unit_that_may_wait),
         cmocka_unit_test(the_progress_deadline_allows_for_the_preparation),
         cmocka_unit_test(a_new_leader_asks_again),
         cmocka_unit_test(only_the_asked_machine_is_believed),

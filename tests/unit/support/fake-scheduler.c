@@ -388,13 +388,12 @@ char *scheduler_pause_text(const struct scheduler *scheduler, const char *unit, 
     return xstrdup(reason);
 }
 
-size_t scheduler_rollback_group(const struct scheduler *scheduler, bool whole_pods, struct strlist *names)
+void scheduler_rollback_group(const struct scheduler *scheduler, bool whole_pods,
+                              struct rollback_group *group)
 {
-    const size_t required = names->count;
-
-    if (scheduler->waiting != NULL && !strlist_has(names, scheduler->waiting))
-        strlist_add(names, scheduler->waiting);
-    return required;
+    group->required = group->names.count;
+    if (scheduler->waiting != NULL && !strlist_has(&group->names, scheduler->waiting))
+        strlist_add(&group->names, scheduler->waiting);
 }
 
 enum retry_verdict scheduler_retry_verdict(const struct scheduler *scheduler,
