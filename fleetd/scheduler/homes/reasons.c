@@ -40,13 +40,6 @@ static bool is_member(const struct scheduler *scheduler, const struct registry_h
     return machine != NULL && machine->registered;
 }
 
-bool scheduler_home_is_disputed(const struct scheduler *scheduler, const struct registry_unit *unit)
-{
-    const struct registry_home *home = scheduler_binding(scheduler, unit);
-
-    return home != NULL && scheduler_rival(scheduler, home) != NULL;
-}
-
 bool scheduler_home_is_gone(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct registry_home *home = scheduler->leads ? scheduler_binding(scheduler, unit) : NULL;

@@ -5,9 +5,6 @@
 
 #include "fleetd/scheduler/state.h"
 
-/* Whether the unit's home has a rival (restore.h). That stops no unit, but prevents its next start. */
-bool scheduler_home_is_disputed(const struct scheduler *scheduler, const struct registry_unit *unit);
-
 /* Whether the unit is bound to a home that is lost, removed or outdated; and that in words. */
 bool scheduler_home_is_gone(const struct scheduler *scheduler, const struct registry_unit *unit);
 char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct registry_unit *unit);

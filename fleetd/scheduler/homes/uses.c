@@ -144,6 +144,13 @@ const struct registry_home *scheduler_binding(const struct scheduler *scheduler,
     return registry_binding(scheduler->registry, unit);
 }
 
+bool scheduler_home_is_disputed(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct registry_home *home = scheduler_binding(scheduler, unit);
+
+    return home != NULL && scheduler_rival(scheduler, home) != NULL;
+}
+
 /* ---- new data ---- */
 
 /* NULL unless the change gives a machine to a unit that has none. */

@@ -19,6 +19,9 @@ extern const struct unit_batch home_stages_batch;
 const struct registry_home *scheduler_binding(const struct scheduler *scheduler,
                                               const struct registry_unit *unit);
 
+/* Whether the unit's home has a rival (restore.h). That stops no unit, but prevents its next start. */
+bool scheduler_home_is_disputed(const struct scheduler *scheduler, const struct registry_unit *unit);
+
 /* A unit that has data in common with 'unit', and that the host is yet to stop; NULL: there is none. */
 const char *scheduler_leaving_writer(const struct scheduler *scheduler, const struct host *host,
                                      const struct registry_unit *unit);

@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/size.h"
 #include "base/times.h"
-#include "fleetd/scheduler/homes/reasons.h"
+#include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/liveness/leases.h"
 #include "fleetd/scheduler/mirrors/failover.h"
 #include "fleetd/scheduler/mirrors/tag.h"

@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/drains/drain.h"
 #include "fleetd/scheduler/homes/reasons.h"
+#include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/mirrors/health.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/reboots/instances.h"
