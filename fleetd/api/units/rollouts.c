@@ -659,6 +659,9 @@ static int propose(struct api_request *request, const struct wish *wish, struct 
         return on_applied(request, err);
     if (r >= 0 && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK)
         r = complete_rollback(request, wish, group, group_reason, &body, err);
+    if (r >= 0 && wish->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME && wish->with_group)
+        for (size_t i = 0; i < body.n_changes; i++)
+            tell(request, "resumed", changes[i].unit);
     return r < 0 ? r : api_propose(request, &body.base, on_applied);
 }
 
@@ -680,7 +683,7 @@ int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *mess
     _cleanup_(wish_done) struct wish wish = {0};
     _cleanup_(rollback_group_done) struct rollback_group group = {0};
     const json_t *units;
-    json_t *resumed = NULL;
+    _cleanup_(json_decrefp) json_t *resumed = NULL;
     int r = read_wish(message, &wish, &units, err);
 
     if (r < 0)
@@ -700,7 +703,7 @@ int api_rollouts_post(struct api_request *request, const Fleet__ApiRequest *mess
             return 0;
     }
     wish.reason = make_reason(request, &wish);
-    request->work = resumed != NULL ? json_pack("{s:o}", "resumed", resumed) : json_object();
+    request->work = resumed != NULL ? json_pack("{s:[]}", "resumed") : json_object();
     request->work_free = free_response;
     return group.required > 0 ? propose(request, &wish, &group, err) : on_applied(request, err);
 }

@@ -470,6 +470,10 @@ static void resume_warns_of_a_unit_that_went_back(void **state)
     apply(world, "/shop", WORKER, WORKER_FILE, NULL);
     waits_with(world, WORKER, WORKER_FILE CHANGED);
     assert_int_equal(roll_back_group(world, &root, WEB, 1), 200);
+    assert_int_equal(send_as(world, &root, "POST", "rollouts",
+                             "{\"action\":\"resume\",\"group\":true,\"units\":[\"" WEB "\"]}"),
+                     200);
+    assert_has(world, "\"resumed\":[\"" WEB "\"]");
     done.unit = WORKER;
     done.revision = 3;
     done.step = FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE;
@@ -480,6 +484,7 @@ static void resume_warns_of_a_unit_that_went_back(void **state)
                              "{\"action\":\"resume\",\"group\":true,\"units\":[\"" WORKER "\"]}"),
                      200);
     assert_has(world, "revision 2 is not resumed");
+    assert_has(world, "\"resumed\":[]");
     assert_int_equal(
         send_as(world, &root, "POST", "rollouts", "{\"action\":\"resume\",\"units\":[\"" WORKER "\"]}"), 400);
 }
