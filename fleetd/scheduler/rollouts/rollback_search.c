@@ -60,6 +60,13 @@ static void add_place(struct places *places, const struct registry_unit *unit, c
     places->items[places->count++] = (struct place){unit, machine_id};
 }
 
+/* 'host' may be NULL. */
+static bool may_have(const struct host *host, const struct registry_unit *unit)
+{
+    return host != NULL && host->state != MACHINE_LOST &&
+           (host->state != MACHINE_READY || host_is_assigned(host, unit->name, 0));
+}
+
 static void find_places(const struct scheduler *scheduler, const struct registry_unit *root,
                         struct places *ret)
 {
@@ -71,8 +78,7 @@ static void find_places(const struct scheduler *scheduler, const struct registry
             continue;
         }
         for (const struct host *host = scheduler->hosts; host != NULL; host = host->hh.next)
-            if (host->state != MACHINE_LOST &&
-                (host->state != MACHINE_READY || host_is_assigned(host, unit->name, 0)))
+            if (may_have(host, unit))
                 add_place(ret, unit, host->id);
     }
 }
@@ -116,32 +122,49 @@ static bool is_pending(const struct scheduler *scheduler, struct place place, ui
                         : newest->since == since && newest->state != ROLLOUT_DONE;
 }
 
-/* Wants= is left out, because a failure does not hold such a unit back. */
-static bool names_unit(const struct registry_unit *unit, const char *name)
+/* The units that this one names. Wants= is left out, because a failure does not hold such a unit back. */
+static void list_named(const struct registry_unit *unit, struct strlist *ret)
 {
-    const struct requirements *r = unit->requirements;
     _cleanup_(unit_file_freep) struct unit_file *file =
         str_has_suffix(unit->name, ".service") ? NULL : registry_content_parse(unit->content);
     _cleanup_(freep) char *service = file != NULL ? instances_activated(file, unit->name) : NULL;
 
-    return strlist_has(&r->machine_of, name) || strlist_has(&r->dependencies.required, name) ||
-           streq(service ?: "", name);
+    strlist_copy(ret, &unit->requirements->dependencies.required);
+    for (size_t i = 0; i < unit->requirements->machine_of.count; i++)
+        strlist_add(ret, unit->requirements->machine_of.items[i]);
+    if (service != NULL)
+        strlist_add(ret, service);
 }
 
-/* Appends the units that the machine may hold back together with this one. */
-static void find_held(const struct scheduler *scheduler, struct place place, uint64_t since,
-                      struct strlist *ret)
+/* Appends the units that the machine may hold back together with an instance of 'root'. */
+static void find_held(const struct scheduler *scheduler, const struct registry_unit *root,
+                      const char *machine_id, struct strlist *ret)
 {
-    const struct registry_unit *other;
+    const struct registry *registry = scheduler->registry;
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+    const uint64_t since = registry_newest_revision(root)->since;
+    _cleanup_(name_set_done) struct name_set pending = {0};
+    const struct registry_unit *unit;
 
-    if (!is_pending(scheduler, place, since))
-        return;
     for (int global = 0; global <= 1; global++)
-        REGISTRY_FOREACH (other, scheduler->registry, global ? INDEX_GLOBAL : INDEX_ON_MACHINE,
-                          global ? "" : place.machine_id)
-            if (is_pending(scheduler, (struct place){other, place.machine_id}, since) &&
-                (names_unit(place.unit, other->name) || names_unit(other, place.unit->name)))
-                strlist_add(ret, other->name);
+        REGISTRY_FOREACH (unit, registry, global ? INDEX_GLOBAL : INDEX_ON_MACHINE, global ? "" : machine_id)
+            if ((!global || may_have(host, unit)) &&
+                is_pending(scheduler, (struct place){unit, machine_id}, since))
+                name_set_add(&pending, unit->name);
+    NAME_SET_FOREACH (entry, &pending) {
+        _cleanup_(strlist_done) struct strlist named = {0};
+
+        unit = registry_unit(registry, entry->name);
+        list_named(unit, &named);
+        for (size_t i = 0; i < named.count; i++) {
+            if (!name_set_has(&pending, named.items[i]))
+                continue;
+            if (registry_history_owner(registry, unit) == root)
+                strlist_add(ret, named.items[i]);
+            else if (registry_history_owner(registry, registry_unit(registry, named.items[i])) == root)
+                strlist_add(ret, unit->name);
+        }
+    }
 }
 
 /* Why this instance keeps its unit 'root' from going back with a revision of the version 'since'; or NULL. */
@@ -206,13 +229,16 @@ static void find_waiting(const struct scheduler *scheduler, struct rollback_grou
         const struct registry_revision *newest = root != NULL ? registry_newest_revision(root) : NULL;
         _cleanup_(places_done) struct places places = {0};
         _cleanup_(strlist_done) struct strlist tied = {0};
+        _cleanup_(name_set_done) struct name_set machines = {0};
 
         if (newest == NULL)
             continue;
         find_places(scheduler, root, &places);
         for (size_t i = 0; i < places.count; i++) {
             scheduler_tied_units(scheduler, places.items[i].unit, &tied);
-            find_held(scheduler, places.items[i], newest->since, &tied);
+            if (is_pending(scheduler, places.items[i], newest->since) &&
+                name_set_add(&machines, places.items[i].machine_id))
+                find_held(scheduler, root, places.items[i].machine_id, &tied);
         }
         for (size_t i = 0; i < tied.count; i++) {
             const struct registry_unit *other =

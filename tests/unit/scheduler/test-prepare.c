@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <string.h>
+#include <time.h>
 
 #include <cmocka.h>
 
@@ -229,6 +230,50 @@ static void a_new_leader_names_a_unit_that_may_wait(void **state)
         assert_has(group.causes.items[0], "no machine has reported");
         world_done(&w);
     }
+}
+
+#define ON_ALL_WEB "[X-Fleet]\nGlobal=yes\nMachineMetadata=role=web\n"
+
+static void a_global_unit_of_other_machines_has_not_waited(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    gets_metadata(&w, "b", "role", "web");
+    raise_level(&w);
+    w.hashes = true;
+    user_applies_both(&w, UNIT, ON_A, "s.socket", "[Socket]\nListenStream=80\n" ON_ALL_WEB);
+    advance(&w, 15000);
+    all_report(&w, "active");
+    advance(&w, 15000);
+    w.hashes = false;
+    w.at_once = true;
+    user_applies_both(&w, UNIT, OTHER GOES_BACK, "s.socket", "[Socket]\nListenStream=81\n" ON_ALL_WEB);
+    advance(&w, 300);
+    has_no_room(&w, "a", UNIT);
+    advance(&w, 6000);
+    assert_true(registry_newest_revision(registry_unit(w.registry, UNIT))->back);
+    assert_false(registry_newest_revision(registry_unit(w.registry, "s.socket"))->back);
+    world_done(&w);
+}
+
+static void the_search_does_not_compare_all_pairs_of_replicas(void **state)
+{
+    _cleanup_(rollback_group_done) struct rollback_group group = {0};
+    struct world w;
+    clock_t began;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_applies_both(&w, WEB, PLAIN "[X-Fleet]\nReplicas=1000\n", "web@.socket",
+                      "[Socket]\nListenStream=/run/%i\n" TIED_TO("web@%i.service") "Replicas=1000\n");
+    advance(&w, 1000);
+    strlist_add(&group.names, WEB);
+    began = clock();
+    scheduler_rollback_group(w.scheduler, false, &group);
+    assert_true(clock() - began < CLOCKS_PER_SEC / 2);
+    assert_true(strlist_has(&group.left, "web@.socket"));
+    world_done(&w);
 }
 
 static void the_progress_deadline_allows_for_the_preparation(void **state)
@@ -458,6 +503,8 @@ int main(void)
         cmocka_unit_test(a_tied_unit_that_cannot_go_back_is_named),
         cmocka_unit_test(a_unit_that_its_machine_holds_back_goes_back_or_is_named),
         cmocka_unit_test(a_new_leader_names_a_unit_that_may_wait),
+        cmocka_unit_test(a_global_unit_of_other_machines_has_not_waited),
+        cmocka_unit_test(the_search_does_not_compare_all_pairs_of_replicas),
         cmocka_unit_test(the_progress_deadline_allows_for_the_preparation),
         cmocka_unit_test(a_new_leader_asks_again),
         cmocka_unit_test(only_the_asked_machine_is_believed),

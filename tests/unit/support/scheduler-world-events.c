@@ -574,6 +574,7 @@ static Fleet__UnitChange apply_change(const struct world *w, const char *unit, c
     change.desired = registry_unit(w->registry, unit) != NULL ? FLEET__DESIRED_STATE__DESIRED_UNCHANGED
                                                               : FLEET__DESIRED_STATE__DESIRED_LAUNCHED;
     change.roll = true;
+    change.at_once = w->at_once;
     return change;
 }
 

@@ -88,6 +88,7 @@ struct world {
     struct machine machines[MACHINES_ALL];
     bool slow;           /* Messages and agents take a random time. */
     bool hashes;         /* Machines get and report the hash that each share names. */
+    bool at_once;        /* The user applies with --all-at-once. */
     unsigned failing;    /* If agents work by themselves, one of that many starts fails; 0: none. */
     unsigned level;      /* The feature level of machines that register. */
     bool unchecked;      /* There are many machines that are not in 'machines', and no laws are checked. */
