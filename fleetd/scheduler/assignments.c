@@ -358,6 +358,26 @@ static void add_leaving_units(struct scheduler *scheduler, struct host *host, st
     }
 }
 
+/* If the follower's change still waits, as for its Needs=, its own followers may have waited only for its
+ * peer. */
+static void add_follower(struct scheduler *scheduler, struct host *host, const char *name,
+                         struct effect *share)
+{
+    _cleanup_(name_set_done) struct name_set names = {0};
+    const char *next;
+
+    name_set_add(&names, name);
+    NAME_SET_FOREACH (entry, &names) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, entry->name);
+
+        add_to_share(scheduler, host, unit, share);
+        if (!host_is_assigned(host, entry->name, 0) || !may_await_peer(scheduler, host, unit))
+            continue;
+        for (size_t i = 0; (next = plan_follower(scheduler_plan(scheduler), entry->name, i)) != NULL; i++)
+            name_set_add(&names, next);
+    }
+}
+
 /* A global unit may have followers on all machines, so this begins with the units of the host. */
 static void add_followers_of_global(struct scheduler *scheduler, struct host *host, const char *global,
                                     struct effect *share)
@@ -366,7 +386,7 @@ static void add_followers_of_global(struct scheduler *scheduler, struct host *ho
 
     REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, host->id)
         if (strlist_has(&unit->requirements->machine_of, global))
-            add_to_share(scheduler, host, unit, share);
+            add_follower(scheduler, host, unit->name, share);
 }
 
 /* Adds units that have waited for a unit of the share (MachineOf, and timers), and units that have waited for
@@ -386,7 +406,7 @@ static void add_followers(struct scheduler *scheduler, struct host *host, struct
         plan = scheduler_plan(scheduler);
 
         for (size_t j = 0; (follower = plan_follower(plan, share->names.items[i], j)) != NULL; j++)
-            add_to_share(scheduler, host, registry_unit(scheduler->registry, follower), share);
+            add_follower(scheduler, host, follower, share);
         for (size_t j = 0; (follower = plan_timer(plan, share->names.items[i], j)) != NULL; j++)
             add_to_share(scheduler, host, registry_unit(scheduler->registry, follower), share);
     }

@@ -517,6 +517,33 @@ static void an_update_waits_for_a_withheld_peer(void **state)
     world_done(&w);
 }
 
+static void a_wait_through_a_loaded_peer_ends(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    w.hashes = true;
+    raise_level(&w);
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    user_submits(&w, "w.service", PLAIN WITH("x.service") "Needs=absent\n", LOADED);
+    reports(&w, "a", "x.service", "active");
+    reports(&w, "a", "w.service", "inactive");
+    item_of(machine_of(&w, "a"), "w.service")->launched = false;
+    session_ends(&w, "a");
+    opens_session(&w, "a");
+    user_starts(&w, "w.service");
+    is_stopped_by_its_lease(&w, "a", "x.service");
+    user_submits(&w, "v.service", PLAIN WITH("w.service"), LAUNCHED);
+    new_leader_withholds(&w, "x.service");
+    lets_go(&w, "a", "v.service");
+    assert_true(is_assigned(&w, "a", "w.service"));
+    assert_non_null(strstr(reason_of(&w, "v.service"), "waiting for x.service"));
+    opens_session(&w, "b");
+    opens_session(&w, "c");
+    assert_true(is_assigned(&w, "a", "v.service"));
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -545,6 +572,7 @@ int main(void)
         cmocka_unit_test(test_an_expired_lease_needs_a_session),
         cmocka_unit_test(a_first_start_waits_for_a_withheld_peer),
         cmocka_unit_test(an_update_waits_for_a_withheld_peer),
+        cmocka_unit_test(a_wait_through_a_loaded_peer_ends),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
