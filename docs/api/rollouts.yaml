@@ -31,15 +31,15 @@ paths:
             action: {type: string, enum: [pause, resume, rollback]}
             toRevision: {$ref: Count, description: "For a rollback. The default is the last healthy revision."}
             message: {type: string, description: "A message for the history."}
-            warnings: {type: boolean, description: "Asks for status 200 if a rollback has warnings, for example that it overfills machines."}
+            warnings: {type: boolean, description: "Asks for status 200 if there are warnings, for example that a rollback overfills machines."}
             group:
               type: boolean
               description: >-
-                Also resumes the rollouts that began together, of co-located and required units. A rollback includes the co-located
-                units that still wait to start their new revision, if the caller may roll them back.
+                Also resumes the rollouts that began together, of co-located and required units. A rollback includes the
+                units that still wait for a named unit to start their new revision, if the caller may roll them back.
       responses:
         200:
-          description: The rollback has warnings, or includes other units; or a group was resumed.
+          description: There are warnings, a rollback includes other units, or a group was resumed.
           schema:
             type: object
             properties:
