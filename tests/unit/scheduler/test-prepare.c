@@ -257,23 +257,38 @@ static void a_global_unit_of_other_machines_has_not_waited(void **state)
     world_done(&w);
 }
 
-static void the_search_does_not_compare_all_pairs_of_replicas(void **state)
+/* The least processor time of three searches. */
+static clock_t search_time(unsigned replicas)
 {
-    _cleanup_(rollback_group_done) struct rollback_group group = {0};
+    _cleanup_(freep) char *service = xasprintf(PLAIN "[X-Fleet]\nReplicas=%u\n", replicas);
+    _cleanup_(freep) char *socket =
+        xasprintf("%sReplicas=%u\n", "[Socket]\nListenStream=/run/%i\n" TIED_TO("web@%i.service"), replicas);
     struct world w;
-    clock_t began;
+    clock_t least = 0;
 
     three_machines(&w);
     raise_level(&w);
-    user_applies_both(&w, WEB, PLAIN "[X-Fleet]\nReplicas=1000\n", "web@.socket",
-                      "[Socket]\nListenStream=/run/%i\n" TIED_TO("web@%i.service") "Replicas=1000\n");
+    user_applies_both(&w, WEB, service, "web@.socket", socket);
     advance(&w, 1000);
-    strlist_add(&group.names, WEB);
-    began = clock();
-    scheduler_rollback_group(w.scheduler, false, &group);
-    assert_true(clock() - began < CLOCKS_PER_SEC / 2);
-    assert_true(strlist_has(&group.left, "web@.socket"));
+    for (int i = 0; i < 3; i++) {
+        _cleanup_(rollback_group_done) struct rollback_group group = {0};
+        clock_t used = -clock();
+
+        strlist_add(&group.names, WEB);
+        scheduler_rollback_group(w.scheduler, false, &group);
+        used += clock();
+        assert_true(strlist_has(&group.left, "web@.socket"));
+        if (i == 0 || used < least)
+            least = used;
+    }
     world_done(&w);
+    return least;
+}
+
+/* Twenty times as many replicas have 400 times as many pairs. */
+static void the_search_does_not_compare_all_pairs_of_replicas(void **state)
+{
+    assert_in_range(search_time(1000) / search_time(50), 1, 100);
 }
 
 static void the_progress_deadline_allows_for_the_preparation(void **state)
