@@ -282,13 +282,14 @@ static void audit_request(struct api_request *request, unsigned status)
 static void answer_now(struct api_request *request, const struct api_answer *given)
 {
     struct api_answer answer = *given;
-    _cleanup_(freep) char *screened = request->screen != NULL ? request->screen(request, &answer) : NULL;
+    char *screened = request->screen != NULL ? request->screen(request, &answer) : NULL;
 
     assert(!request->answered);
     request->answered = true;
     audit_request(request, answer.status);
     request_unlink(request);
     request->done(&answer, request->done_data);
+    free(screened);
     if (!request->held)
         request_free(request);
 }

@@ -187,15 +187,15 @@ void move_tasks_begin(struct worker *worker, const Fleet__HostRequest *request)
 {
     const Fleet__MoveTask *wanted = request->move;
     struct copy *queue = copy_of(move_query_queue(wanted));
-    struct task task = {
-        worker,
-        sim.current,
-        moves.sessions[sim.current->index],
-        request->id,
-        wanted->kind,
-        copy_of(wanted->move_id),
-        queue,
-        .slots = {wanted->kind, wanted->move_id, wanted->mirror_id, wanted->tag, sim.current, sim.now_ms}};
+    struct task task = {worker,
+                        sim.current,
+                        moves.sessions[sim.current->index],
+                        request->id,
+                        wanted->kind,
+                        copy_of(wanted->move_id),
+                        queue,
+                        .slots = {wanted->kind, wanted->move_id, wanted->mirror_id, wanted->tag,
+                                  .host = sim.current, .began_ms = sim.now_ms}};
     uint64_t ms = sim_random(move_task_has_stream(task.kind) || task.kind == MOVE_TASK_INSTALL ||
                                      task.kind == MOVE_TASK_TAKE_OVER
                                  ? 2000
