@@ -1055,23 +1055,40 @@ static void test_a_stored_cycle_is_a_problem_until_it_ends(void **state)
     world_done(&w);
 }
 
+/* X has followed y.service. One request reverses that, and X fails. Returns the newest revision of X. */
+static const struct registry_revision *reverse_and_fail(struct world *w, const char *follower)
+{
+    const struct registry_unit *x;
+
+    begin(w);
+    user_applies(w, "y.service", PLAIN);
+    user_applies(w, X, FOLLOWS("y.service"));
+    all_report(w, "active");
+    advance(w, TTL_MS);
+    user_applies_both(w, X, OTHER "[X-Fleet]\nUpdateOnFailure=rollback\n", "y.service", follower);
+    x = registry_unit(w->registry, X);
+    start_fails(w, (char[]){x->target[0], '\0'}, X);
+    advance(w, 2000);
+    return registry_newest_revision(x);
+}
+
 static void test_an_automatic_rollback_closes_no_cycle(void **state)
 {
     struct world w;
-    const struct registry_unit *x;
+    const struct registry_revision *newest = reverse_and_fail(&w, FOLLOWS(X) "UpdateOnFailure=continue\n");
 
-    begin(&w);
-    user_applies(&w, "y.service", PLAIN);
-    user_applies(&w, X, FOLLOWS("y.service"));
-    all_report(&w, "active");
-    advance(&w, TTL_MS);
-    user_applies_both(&w, X, OTHER "[X-Fleet]\nUpdateOnFailure=rollback\n", "y.service", FOLLOWS(X));
-    x = registry_unit(w.registry, X);
-    start_fails(&w, (char[]){x->target[0], '\0'}, X);
-    advance(&w, 2000);
-    assert_int_equal(registry_newest_revision(x)->state, ROLLOUT_PAUSED);
-    assert_non_null(strstr(registry_newest_revision(x)->reason,
-                           "not rolling back: unresolvable requirements: MachineOf forms a cycle"));
+    assert_int_equal(newest->state, ROLLOUT_PAUSED);
+    assert_non_null(
+        strstr(newest->reason, "not rolling back: unresolvable requirements: MachineOf forms a cycle"));
+    world_done(&w);
+}
+
+static void test_a_rollback_of_both_units_is_no_cycle(void **state)
+{
+    struct world w;
+
+    assert_true(reverse_and_fail(&w, FOLLOWS(X))->back);
+    assert_int_equal(registry_unit(w.registry, "y.service")->requirements->machine_of.count, 0);
     world_done(&w);
 }
 
@@ -1080,6 +1097,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_stored_cycle_is_a_problem_until_it_ends),
         cmocka_unit_test(test_an_automatic_rollback_closes_no_cycle),
+        cmocka_unit_test(test_a_rollback_of_both_units_is_no_cycle),
         cmocka_unit_test(test_failed_unit),
         cmocka_unit_test(test_condition_agrees_with_the_problems),
         cmocka_unit_test(test_service_that_has_exited_is_down),
