@@ -28,3 +28,4 @@ dns_libnss_fleet_so_2_CFLAGS = $(AM_CFLAGS) -fPIC -fvisibility=hidden
 dns_libnss_fleet_so_2_LDFLAGS = $(AM_LDFLAGS) -shared -Wl,-soname,libnss_fleet.so.2 -Wl,-z,defs
 dns_libnss_fleet_so_2_LDADD = -lresolv
 dns/libnss_%.so.2: CFLAGS += -fno-sanitize=all -fno-profile-arcs -fno-test-coverage
+dns/libnss_%.so.2: LDFLAGS += -fno-sanitize=all
