@@ -16,6 +16,10 @@ ENVIRONMENT = {"ASAN_OPTIONS": OPTIONS, "UBSAN_OPTIONS": f"print_stacktrace=1:lo
 DROP_IN = "[Service]\n" + "".join(f"Environment={name}={value}\n" for name, value in ENVIRONMENT.items())
 # Only for a service with a sandbox: for any other, these two lists would be all that it may do.
 OPEN_SANDBOX = f"SystemCallFilter=@debug\nCapabilityBoundingSet=CAP_SYS_PTRACE\nReadWritePaths={REPORTS}\nMemoryMax=infinity\n"
+# systemd sends SIGCONT after SIGTERM. If that comes late, it discards the SIGSTOP with which the leak checker attaches at exit,
+# and the checker waits forever. So fleetd gets the two signals in the opposite order.
+STOP = ("[Service]\nExecStop=-/bin/sh -c '[ -z \"$$MAINPID\" ] || "
+        "{ kill -CONT $$MAINPID && kill $$MAINPID && exec tail -f -s 0.02 --pid=$$MAINPID /dev/null; }'\n")
 
 
 @cache
@@ -32,6 +36,7 @@ def install(host: Host) -> None:
                     "fleet-ports.service", "fleet-stand-in.service"):
         host.write(f"/etc/systemd/system/{service}.d/sanitizers.conf", DROP_IN + OPEN_SANDBOX)
     host.write("/etc/systemd/system/fleet-stream@.service.d/sanitizers.conf", DROP_IN)
+    host.write("/etc/systemd/system/fleetd.service.d/sanitizers-stop.conf", STOP)
 
 
 def reports(host: Host) -> str:
