@@ -290,7 +290,7 @@ static void test_silent_server(void **state)
     assert_int_equal(uv_listen((uv_stream_t *)&silent, 8, on_silent_connection), 0);
     uv_tcp_getsockname(&silent, (struct sockaddr *)&address, &size);
     snprintf(text, sizeof(text), "127.0.0.1:%u", ntohs(address.sin_port));
-    port_set_greeting_ms(f->client, 50);
+    port_set_greeting_ms(f->client, patient_ms(50));
     dial_to(f, &end, text, 0);
     WAIT(f, end.closed);
     assert_string_equal(end.reason, "no response in time");
