@@ -85,7 +85,7 @@ void utf8_cut(char *text, size_t size)
 
 char *utf8_plain(const char *text, size_t max)
 {
-    const size_t size = strnlen(text, max);
+    const size_t size = max == SIZE_MAX ? strlen(text) : strnlen(text, max);
     char *copy = xstrndup(text, size);
 
     if (text[size] != '\0')
