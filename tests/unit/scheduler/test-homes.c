@@ -940,22 +940,6 @@ static void test_a_rename_among_many_owners(void **state)
     world_done(&w);
 }
 
-static void user_cleans(struct world *w, const char *machine)
-{
-    Fleet__HomeChange change = FLEET__HOME_CHANGE__INIT, *list[] = {&change};
-    Fleet__ChangeHomes body = FLEET__CHANGE_HOMES__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
-
-    change.step = FLEET__HOME_STEP__HOME_STEP_CLEANED;
-    change.unit = DB;
-    change.from = machine_of(w, machine)->id;
-    body.changes = list;
-    body.n_changes = 1;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_HOMES;
-    command.change_homes = &body;
-    applies(w, &command);
-}
-
 static void test_a_clean_reopens_no_dispute(void **state)
 {
     enum { SAME_LEADER, NEW_LEADER, LATER_USE, NO_MOVE, COUNT };
@@ -977,7 +961,7 @@ static void test_a_clean_reopens_no_dispute(void **state)
         user_destroys(&w, DB);
         if (variant != NO_MOVE || is_late)
             lets_go(&w, "a", DB);
-        user_cleans(&w, "a");
+        user_cleans(&w, DB, "a");
         if (variant == NEW_LEADER) {
             leads(&w);
             for (const char *name = "abcd"; *name != '\0'; name++)

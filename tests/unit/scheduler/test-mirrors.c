@@ -522,22 +522,6 @@ static void test_busy_mirrors_let_the_others_have_rounds(void **state)
 
 /* ---- the machine of a mirror ---- */
 
-static void user_cleans(const char *machine)
-{
-    Fleet__HomeChange change = FLEET__HOME_CHANGE__INIT, *list[] = {&change};
-    Fleet__ChangeHomes body = FLEET__CHANGE_HOMES__INIT;
-    Fleet__Command command = FLEET__COMMAND__INIT;
-
-    change.unit = (char *)DB;
-    change.step = FLEET__HOME_STEP__HOME_STEP_CLEANED;
-    change.from = machine_of(w, machine)->id;
-    body.changes = list;
-    body.n_changes = 1;
-    command.body_case = FLEET__COMMAND__BODY_CHANGE_HOMES;
-    command.change_homes = &body;
-    applies(w, &command);
-}
-
 static void test_the_old_home_keeps_its_data_and_gets_a_new_mirror(void **state)
 {
     uint64_t first;
@@ -558,7 +542,7 @@ static void test_the_old_home_keeps_its_data_and_gets_a_new_mirror(void **state)
 
     user_stops(w, DB);
     pass(5000);
-    user_cleans("b");
+    user_cleans(w, DB, "b");
     pass(60000);
     assert_null(registry_recorded_home(w->registry, DB));
     assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "host-a keeps the data from before the failover");

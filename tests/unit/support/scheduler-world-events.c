@@ -643,6 +643,22 @@ void user_stops(struct world *w, const char *unit)
     user_changes(w, unit, NULL, FLEET__DESIRED_STATE__DESIRED_INACTIVE, false);
 }
 
+void user_cleans(struct world *w, const char *unit, const char *machine)
+{
+    Fleet__HomeChange change = FLEET__HOME_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeHomes body = FLEET__CHANGE_HOMES__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.step = FLEET__HOME_STEP__HOME_STEP_CLEANED;
+    change.unit = (char *)unit;
+    change.from = machine_of(w, machine)->id;
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_HOMES;
+    command.change_homes = &body;
+    applies(w, &command);
+}
+
 void user_destroys(struct world *w, const char *unit)
 {
     user_changes(w, unit, NULL, FLEET__DESIRED_STATE__DESIRED_UNCHANGED, true);

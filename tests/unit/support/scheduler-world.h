@@ -219,6 +219,7 @@ void user_starts(struct world *w, const char *unit); /* A new unit gets the text
 void user_loads(struct world *w, const char *unit);
 void user_restarts(struct world *w, const char *unit);
 void user_stops(struct world *w, const char *unit);
+void user_cleans(struct world *w, const char *unit, const char *machine);
 void user_destroys(struct world *w, const char *unit);
 
 /* Another scheduler, "packer", places one unit, or two. machine "": takes it off its machine. 'index': the
