@@ -82,7 +82,7 @@ static enum store_role current_role(struct store *store, uint64_t leader_id)
 {
     switch (raft_state(&store->raft)) {
     case RAFT_LEADER: return STORE_LEADER;
-    case RAFT_CANDIDATE: return STORE_CANDIDATE;
+    case RAFT_CANDIDATE: return store->guard.retired ? STORE_IDLE : STORE_CANDIDATE;
     default: return leader_id != 0 ? STORE_FOLLOWER : STORE_IDLE;
     }
 }

@@ -25,14 +25,15 @@ raft_time guard_stuck_ms(const struct guard *guard)
     return guard->appends_in_flight > 0 ? guard->inner->time(guard->inner) - guard->progress_ms : 0;
 }
 
-/* A voter forgets a silent leader when it campaigns. A server that does not vote never campaigns, so the
- * guard makes it forget the leader. Otherwise it would refuse its vote (dissertation §4.2.3), which
- * GUARD_RULE_VOTE_LENT lets it give. */
+/* A voter forgets a silent leader when it campaigns. A server that is retired or does not vote never
+ * campaigns, so the guard makes it forget the leader. Otherwise it would keep naming that leader, and refuse
+ * its vote (dissertation §4.2.3), which GUARD_RULE_VOTE_LENT lets it give. */
 static void forget_silent_leader(struct guard *guard, raft_time now)
 {
-    if (raft_state(guard->raft) != RAFT_FOLLOWER || !raft_compat_has_leader(guard->raft) ||
-        guard_is_voter(&guard->raft->configuration, guard->raft->id) || guard_is_writing(guard) ||
-        !raft_compat_is_leader_silent(guard->raft, now))
+    const bool campaigns = !guard->retired && guard_is_voter(&guard->raft->configuration, guard->raft->id);
+
+    if (raft_state(guard->raft) != RAFT_FOLLOWER || !raft_compat_has_leader(guard->raft) || campaigns ||
+        guard_is_writing(guard) || !raft_compat_is_leader_silent(guard->raft, now))
         return;
     guard_fire(guard, GUARD_RULE_LEADER_FORGOTTEN);
     raft_compat_forget_leader(guard->raft);
@@ -110,7 +111,9 @@ static void on_tick(struct raft_io *inner)
         guard_fire(guard, GUARD_RULE_ELECTION_HELD);
         raft_compat_postpone_election(guard->raft, inner->time(inner));
     }
-    if (RAFT_COMPAT_IS_015 && raft_state(guard->raft) == RAFT_FOLLOWER && guard->retired) {
+    /* The timer must expire first, for forget_silent_leader(). */
+    if (RAFT_COMPAT_IS_015 && raft_state(guard->raft) == RAFT_FOLLOWER && guard->retired &&
+        raft_compat_is_leader_silent(guard->raft, inner->time(inner))) {
         guard_fire(guard, GUARD_RULE_RETIRED);
         raft_compat_postpone_election(guard->raft, inner->time(inner));
     }

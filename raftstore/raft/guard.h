@@ -52,7 +52,7 @@ enum guard_rule {
     GUARD_RULE_SNAPSHOT_TERM,      /* InstallSnapshot got the term of the snapshot that it carries (0.22). */
     GUARD_RULE_SNAPSHOT_UNREAD,    /* Not sent: a snapshot that could not be read. */
     GUARD_RULE_RETIRED,            /* Did not campaign or ask for votes: see guard_retire(). */
-    GUARD_RULE_LEADER_FORGOTTEN,   /* This server does not vote, and forgot a silent leader. */
+    GUARD_RULE_LEADER_FORGOTTEN,   /* This server does not campaign, and forgot a silent leader. */
     GUARD_RULE_LEADER_GONE,        /* This server campaigned early: see guard_server_gone(). */
     GUARD_RULE_LEADER_STUCK,       /* Not sent: AppendEntries of a leader whose disk hangs. */
     GUARD_RULE_VOTE_LENT,          /* This server voted, although it is no voter in its own log. */

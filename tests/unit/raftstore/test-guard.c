@@ -1074,6 +1074,22 @@ static void test_retired(void **state)
     raft_cluster_done(&c);
 }
 
+static void test_retired_forgets_a_silent_leader(void **state)
+{
+    raft_cluster_init(&c, 3, true);
+    assert_true(cluster_elect(&c, 0));
+    raft_set_pre_vote(cluster_raft(&c, 1), true); /* As the store does. */
+    c.favourite = 1;
+    cluster_run(&c, 300);
+    assert_true(raft_compat_has_leader(cluster_raft(&c, 1)));
+    guard_retire(&c.servers[1].guard);
+    cluster_cut(&c, 0, 1);
+    cluster_run(&c, 3 * cluster_raft(&c, 1)->election_timeout);
+    assert_false(raft_compat_has_leader(cluster_raft(&c, 1)));
+    assert_int_equal(cluster_term(&c, 1), cluster_term(&c, 0));
+    raft_cluster_done(&c);
+}
+
 /* ---- membership changes while servers are lost ---- */
 
 /* S1 is the only voter and makes S2 a voter, which does not receive the change. Then S1 stops leading, and
@@ -1259,6 +1275,7 @@ int main(void)
         TWINS(odd_command),
         TWINS_015(close_while_writing),
         cmocka_unit_test(test_retired),
+        cmocka_unit_test(test_retired_forgets_a_silent_leader),
         TWINS(promotion_unheard),
         TWINS(promotion_unheard_restart),
         cmocka_unit_test(test_lent_vote),

@@ -636,6 +636,26 @@ static void test_server_is_removed_and_joins_anew(void **state)
     propose_many(w, 100, 10, NODE_TEXT_SMALL);
 }
 
+/* Its own log still lists it as a voter, so it campaigns until its owner learns of the removal. */
+static void test_voter_that_missed_its_removal_becomes_idle(void **state)
+{
+    struct world *w = *state;
+    struct node *gone = &w->nodes[2];
+
+    found_three(w);
+    propose_many(w, 0, 1, NODE_TEXT_SMALL);
+    assert_equal_everywhere(w, 1);
+    world_close(w, gone);
+    change(w, gone, SERVER_REMOVED);
+    open_node(gone);
+    WAIT(w, store_role(gone->store) == STORE_CANDIDATE);
+    store_retire(gone->store);
+    WAIT(w, store_role(gone->store) == STORE_IDLE);
+
+    change(w, gone, SERVER_STANDBY);
+    WAIT(w, store_role(gone->store) == STORE_FOLLOWER);
+}
+
 static void test_bad_members_are_refused(void **state)
 {
     static const struct {
@@ -1348,6 +1368,7 @@ int main(void)
         TEST(test_new_commands_wait_for_all_hosts),
         TEST(test_lost_majority),
         TEST(test_server_is_removed_and_joins_anew),
+        TEST(test_voter_that_missed_its_removal_becomes_idle),
         TEST(test_bad_members_are_refused),
         TEST(test_late_joiner_gets_the_snapshot),
         TEST(test_an_unreadable_snapshot_is_replaced),
