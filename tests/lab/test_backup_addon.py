@@ -143,7 +143,7 @@ def test_deleted_directories_return(cluster: Cluster) -> None:
     users = {"plain": "User=daemon", "dynamic": "DynamicUser=yes"}
     for name, user in users.items():
         host.write(f"/root/kv/{name}.service",
-                   f"[Service]\n{user}\nStateDirectory={name} {name}-all/one\nExecStart=sleep infinity\n{QUICK}")
+                   f"[Service]\nType=exec\n{user}\nStateDirectory={name} {name}-all/one\nExecStart=sleep infinity\n{QUICK}")
     cluster.ctl(host, "apply", "/root/kv")
     host.run(["sh", "-ec", "cd /var/lib; echo saved | tee plain/row plain-all/one/row dynamic/row dynamic-all/one/row"])
     add_backup(cluster)
