@@ -52,6 +52,13 @@ static uint64_t reserve_of(const struct statvfs *disk, bool has_begun)
     return has_begun ? reserve - reserve / (DISK_RESERVE_BYTES / DISK_WATCH_SLACK_BYTES) : reserve;
 }
 
+bool local_copy_is_disk_low(int fd)
+{
+    struct statvfs disk;
+
+    return fstatvfs(fd, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < reserve_of(&disk, false) / 2;
+}
+
 int local_copy_check_space(int copy, uint64_t size, struct scan *scan, struct err *err)
 {
     _cleanup_(freep) char *needed = size_format(size), *left = NULL, *kept = NULL;
@@ -100,6 +107,12 @@ static off_t next_data(int fd, off_t at, off_t size)
 
 static bool write_differences(int to, const char *wanted, const char *present, size_t size, off_t offset)
 {
+    if (memcmp(wanted, present, size) == 0)
+        return true;
+    if (local_copy_is_disk_low(to)) {
+        errno = ENOSPC;
+        return false;
+    }
     for (size_t at = 0, end; at < size; at = end + PAGE_BYTES) {
         for (end = at; end < size && memcmp(wanted + end, present + end, MIN(PAGE_BYTES, size - end)) != 0;)
             end = MIN(end + PAGE_BYTES, size);

@@ -17,3 +17,7 @@ void local_copy_catch_up(int source, int copy);
 /* Fails with -ENOSPC unless the copy can grow to 'size' bytes, and leave a reserve. Fills 'scan' with what
  * the copy has. */
 int local_copy_check_space(int copy, uint64_t size, struct scan *scan, struct err *err);
+
+/* Whether less than half of that reserve is left on the disk of 'fd'. The data may grow after the check
+ * above, and other copies may share the disk. So a copy must watch this while it writes. */
+bool local_copy_is_disk_low(int fd);

@@ -7,9 +7,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/mman.h>
-#include <sys/param.h>
 #include <sys/socket.h>
-#include <sys/statvfs.h>
 #include <sys/wait.h>
 
 #include "base/alloc.h"
@@ -17,8 +15,8 @@
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/str.h"
-#include "fleetd/filestore/disk.h"
 #include "fleetd/worker/move/jail.h"
+#include "fleetd/worker/move/local_copy.h"
 
 #define EXIT_NOT_FOUND 127
 #define RSYNC_PARTIAL  23 /* RSYNC_PRUNE cannot look below a file that has become a directory. */
@@ -198,16 +196,6 @@ static void read_output(const struct rsync_run *run, int fd, struct err *cause)
     }
 }
 
-/* The sender has named its size before, but may send more. */
-static bool is_almost_full(int directory)
-{
-    struct statvfs disk;
-
-    return fstatvfs(directory, &disk) == 0 &&
-           (uint64_t)disk.f_bavail * disk.f_frsize <
-               MIN(DISK_RESERVE_BYTES / 2, (uint64_t)disk.f_blocks * disk.f_frsize / 8);
-}
-
 /* Keeps the disk at work while rsync receives, so that the sync at the end is short. The process opens the
  * directory again, because each open file reports a failed write only once. It ends rsync's link, and fails,
  * before the disk is full. */
@@ -219,7 +207,7 @@ static pid_t start_flusher(const struct rsync_run *run, int link, int rsync_outp
     if (pid != 0)
         return pid;
     directory = openat(run->directory, ".", O_RDONLY | O_CLOEXEC);
-    while (run->mode == RSYNC_PRUNE || !is_almost_full(directory)) {
+    while (run->mode == RSYNC_PRUNE || !local_copy_is_disk_low(directory)) {
         if (poll(&(struct pollfd){.fd = rsync_output}, 1, FLUSH_MS) != 0)
             _exit(EXIT_SUCCESS);
         syncfs(directory);

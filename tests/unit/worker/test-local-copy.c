@@ -6,11 +6,15 @@
 
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/fs.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/param.h>
+#include <sys/statvfs.h>
 #include <sys/xattr.h>
 #include <time.h>
 
@@ -183,12 +187,49 @@ static void no_link_in_the_copy_is_followed(void **state)
     free(stamps.items);
 }
 
+#define DISK_BYTES (64 << 20)
+
+static off_t free_bytes(void)
+{
+    struct stat data = {0}, copy = {0};
+
+    (void)stat("data/large", &data);
+    (void)stat("copy/large", &copy);
+    return DISK_BYTES - (data.st_blocks + copy.st_blocks) * S_BLKSIZE;
+}
+
+/* A small disk, on which only the file "large" counts. */
+int fstatvfs(int fd, struct statvfs *ret)
+{
+    *ret = (struct statvfs){.f_frsize = 1, .f_blocks = DISK_BYTES, .f_bavail = MAX(free_bytes(), 0)};
+    return 0;
+}
+
+/* The data grows between the first pass and the pause. */
+static void a_copy_does_not_fill_the_disk(void **state)
+{
+    struct stamps stamps = {0};
+    _cleanup_(closep) int fd = open("data/large", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    static char chunk[1 << 20];
+
+    if (ioctl(fd, FICLONE, fd) == 0) /* A reflink takes no space. */
+        skip();
+    assert_int_equal(update(&stamps, UINT64_MAX), 0);
+    memset(chunk, 'x', sizeof chunk);
+    for (size_t size = 0; size < DISK_BYTES / 2; size += sizeof chunk)
+        assert_int_equal(write(fd, chunk, sizeof chunk), sizeof chunk);
+    assert_int_equal(update(&stamps, UINT64_MAX - 1), -ENOSPC);
+    assert_true(free_bytes() > DISK_BYTES / 16);
+    free(stamps.items);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(copies_are_equal, setup, teardown),
         cmocka_unit_test_setup_teardown(holes_stay_and_a_late_update_ends, setup, teardown),
         cmocka_unit_test_setup_teardown(no_link_in_the_copy_is_followed, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_copy_does_not_fill_the_disk, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
