@@ -317,7 +317,7 @@ def options_of(arguments: argparse.Namespace) -> list[str]:
 
 def file_of(tests: list[Test]) -> File:
     return File(tests[0].module.__name__, [test.name for test in tests], sum(test.needs.deadline_s for test in tests),
-                tests[0].is_alone)
+                any(test.is_alone for test in tests))
 
 
 def run_jobs(arguments: argparse.Namespace, files: list[File], meter: Meter) -> tuple[int, int]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import importlib.util
 import inspect
+import os
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -29,7 +30,8 @@ class Test:
 
     @property
     def is_alone(self) -> bool:
-        return getattr(self.module, "ALONE", False)
+        """Each virtual machine needs a processor."""
+        return getattr(self.module, "ALONE", False) or self.needs.vms >= len(os.sched_getaffinity(0))
 
 
 def load(path: Path) -> ModuleType:
