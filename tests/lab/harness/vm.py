@@ -158,8 +158,11 @@ class VM(Host):
             "-serial", "stdio", "-qmp", f"unix:{self._socket('qmp')},server=on,wait=off"]))
         self.lab.save()
         self._wait_for_socket("shell")
+        # The serial port can leave a message unread until the next one arrives. The keepalives send that next one, and never
+        # end the connection, because a test may pause the VM.
         self._spawn(self._ssh("-M", "-N", f"-oProxyCommand=socat - UNIX-CONNECT:{self._socket('shell')}", "-oBatchMode=yes",
-                              "-oStrictHostKeyChecking=no", "-oUserKnownHostsFile=/dev/null", "-oLogLevel=ERROR"))
+                              "-oStrictHostKeyChecking=no", "-oUserKnownHostsFile=/dev/null", "-oLogLevel=ERROR",
+                              "-oServerAliveInterval=5", "-oServerAliveCountMax=1000000"))
 
     def _wait_for_socket(self, purpose: str) -> None:
         wait_until(lambda: self._socket(purpose).exists() or any(process.poll() is not None for process in self._supervisors),
