@@ -30,7 +30,7 @@ class Test:
 
     @property
     def is_alone(self) -> bool:
-        """Each virtual machine needs a processor."""
+        """Whether nothing may run beside it: its file says ALONE = True, or its virtual machines take all processors."""
         return getattr(self.module, "ALONE", False) or self.needs.vms >= len(os.sched_getaffinity(0))
 
 

@@ -158,8 +158,8 @@ class VM(Host):
             "-serial", "stdio", "-qmp", f"unix:{self._socket('qmp')},server=on,wait=off"]))
         self.lab.save()
         self._wait_for_socket("shell")
-        # The serial port can leave a message unread until the next one arrives. The keepalives send that next one, and never
-        # end the connection, because a test may pause the VM.
+        # A command to an idle VM can hang until the next message arrives on the serial port; the cause is not known. The
+        # keepalives send that message. They never end the connection, because a test may pause the VM.
         self._spawn(self._ssh("-M", "-N", f"-oProxyCommand=socat - UNIX-CONNECT:{self._socket('shell')}", "-oBatchMode=yes",
                               "-oStrictHostKeyChecking=no", "-oUserKnownHostsFile=/dev/null", "-oLogLevel=ERROR",
                               "-oServerAliveInterval=5", "-oServerAliveCountMax=1000000"))
