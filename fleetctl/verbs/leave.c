@@ -44,7 +44,7 @@ static int check_others(struct ctl *ctl)
         return CTL_EXIT_DONE;
     return ctl_error(
         "This host is the only machine of its cluster, and has the only copy of its data. To delete "
-        "the cluster permanently, stop fleetd and remove /var/lib/fleet");
+        "the cluster permanently, destroy its units, and then stop fleetd and remove /var/lib/fleet");
 }
 
 static int drain(struct ctl *ctl, const char *machine)

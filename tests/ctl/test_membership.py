@@ -281,7 +281,7 @@ def test_leave_refused(b: Bench) -> None:
 def test_leave_of_the_only_machine(b: Bench) -> None:
     leaving(b)
     b.fake.machines = b.fake.machines[:1]
-    b.expect(["leave"], 1, "", ["This host is the only machine of its cluster"])
+    b.expect(["leave"], 1, "", ["This host is the only machine of its cluster", "destroy its units"])
     assert not [entry for entry in b.fake.log if entry[0] != "GET"]
 
 
