@@ -18,6 +18,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/convert/defaults.c fleetctl/convert/defaults.h \
 	fleetctl/convert/docker.c fleetctl/convert/docker.h \
 	fleetctl/convert/draft.c fleetctl/convert/draft.h \
+	fleetctl/convert/drift.c fleetctl/convert/drift.h \
 	fleetctl/convert/image.c fleetctl/convert/image.h \
 	fleetctl/convert/keys.c fleetctl/convert/keys.h \
 	fleetctl/convert/links.c fleetctl/convert/links.h \

@@ -7,6 +7,7 @@
 #include "fleetctl/convert/commands.h"
 #include "fleetctl/convert/data.h"
 #include "fleetctl/convert/docker.h"
+#include "fleetctl/convert/drift.h"
 #include "fleetctl/convert/keys.h"
 #include "fleetctl/convert/links.h"
 #include "fleetctl/convert/merge.h"
@@ -157,7 +158,7 @@ void compose_convert(struct project *p, const char *file_name)
     static step_fn *const reading[] = {links_read, links_read_ports, mounts_read, process_read,
                                        except_public_names};
     static step_fn *const converting[] = {keys_convert_service, mounts_add_nested};
-    static step_fn *const writing[] = {routes_write, data_write};
+    static step_fn *const writing[] = {drift_check_service, routes_write, data_write};
     _cleanup_(draft_done) struct draft top = {.project = p};
 
     name_set_add(&p->names, QUADLET_REGISTRY_AUTH ".credential"); /* It belongs to the cluster. */
@@ -179,6 +180,7 @@ void compose_convert(struct project *p, const char *file_name)
     run_steps(p, writing, ARRAY_SIZE(writing));
     data_offer_shared_mirror(p);
     data_note_paths(p);
+    drift_check_project(p, &top);
     note_top_level(p, &top);
     NAME_MAP_FOREACH (struct draft, d, &p->services) {
         NAME_SET_FOREACH (line, &top.lines[IN_COMMENT])
@@ -200,6 +202,7 @@ void compose_done(struct project *p)
     name_set_done(&p->remarks);
     name_set_done(&p->warnings);
     name_set_done(&p->unset);
+    name_set_done(&p->defaulted);
     name_set_done(&p->blockers);
     name_map_done(&p->files, project_file_done);
     name_map_done(&p->credentials, NULL);
@@ -219,6 +222,8 @@ void compose_done(struct project *p)
     name_set_done(&p->written);
     name_set_done(&p->data_paths);
     strlist_done(&p->commands);
+    strlist_done(&p->compose_files);
+    strlist_done(&p->environment_files);
     json_decref(p->containers);
     name_set_done(&p->names);
     strlist_done(&p->texts);

@@ -35,14 +35,14 @@ static const char *ask(struct project *p, const char *command, const char *argum
     return p->ask_docker != NULL ? p->ask_docker(p, &words) : NULL;
 }
 
-static const json_t *config_of(const json_t *container, const char *key)
+const json_t *docker_config(const json_t *container, const char *key)
 {
     return json_object_get(json_object_get(container, "Config"), key);
 }
 
-static const char *label_of(struct project *p, const json_t *container, const char *key)
+const char *docker_label(struct project *p, const json_t *container, const char *key)
 {
-    return text_of(config_of(container, "Labels"), project_text(p, "com.docker.compose.%s", key));
+    return text_of(docker_config(container, "Labels"), project_text(p, "com.docker.compose.%s", key));
 }
 
 static const char *name_of(const json_t *container)
@@ -73,15 +73,15 @@ static void check_name(struct project *p, struct draft *top)
     size_t i;
 
     json_array_foreach (p->containers, i, container) {
-        const char *name = label_of(p, container, "project"),
-                   *directory = label_of(p, container, "project.working_dir");
+        const char *name = docker_label(p, container, "project"),
+                   *directory = docker_label(p, container, "project.working_dir");
         const bool has_name = streq(name, p->docker_name), is_here = is_own_directory(p, directory);
 
         if (has_name && is_here)
             return;
         if (has_name && directory[0] != '\0')
             other_directory = directory;
-        else if (is_here && strstr(label_of(p, container, "project.config_files"), p->file_name) != NULL)
+        else if (is_here && strstr(docker_label(p, container, "project.config_files"), p->file_name) != NULL)
             other_name = name;
     }
     if (other_name != NULL)
@@ -99,7 +99,7 @@ static void check_name(struct project *p, struct draft *top)
 /* The name of the container's service; NULL: it is no service of this project. */
 static const char *service_of(struct project *p, const json_t *container)
 {
-    const json_t *labels = config_of(container, "Labels");
+    const json_t *labels = docker_config(container, "Labels");
 
     return streq(text_of(labels, "com.docker.compose.project"), p->docker_name) &&
                    !streq(text_of(labels, "com.docker.compose.oneoff"), "True")
@@ -174,14 +174,14 @@ static struct node *as_service(struct project *p, const json_t *container)
 {
     json_t *variables = json_array(), *volumes = json_array(), *ports = json_array(), *item, *bindings;
     json_auto_t *service =
-        json_pack("{s:O*, s:O*, s:O*, s:o, s:o, s:o}", "image", config_of(container, "Image"), "command",
-                  json_object_get(container, "Args"), "labels", config_of(container, "Labels"), "environment",
-                  variables, "volumes", volumes, "ports", ports);
+        json_pack("{s:O*, s:O*, s:O*, s:o, s:o, s:o}", "image", docker_config(container, "Image"), "command",
+                  json_object_get(container, "Args"), "labels", docker_config(container, "Labels"),
+                  "environment", variables, "volumes", volumes, "ports", ports);
     const char *name = project_text(p, "the container %s", name_of(container)), *port, *text;
     struct node *node;
     size_t i;
 
-    json_array_foreach (config_of(container, "Env"), i, item)
+    json_array_foreach (docker_config(container, "Env"), i, item)
         if (str_has_prefix(json_string_value(item) ?: "", "TRAEFIK_"))
             json_array_append(variables, item);
     json_array_foreach (json_object_get(container, "Mounts"), i, item)
@@ -212,7 +212,7 @@ void docker_find_running(struct project *p, const char *image, struct name_map *
 
     json_array_foreach (p->containers, i, container) {
         _cleanup_(freep) char *repository =
-            quadlet_repository(json_string_value(config_of(container, "Image")) ?: "");
+            quadlet_repository(json_string_value(docker_config(container, "Image")) ?: "");
         struct node *node =
             is_running(container) && streq(basename(repository), image) ? as_service(p, container) : NULL;
 
@@ -227,7 +227,7 @@ bool docker_copy_health_check(struct draft *d)
         {"Interval", "interval"}, {"Timeout", "timeout"}, {"StartPeriod", "start_period"}};
     enum { NS_PER_MS = 1000000 };
     struct project *p = d->project;
-    const json_t *given = config_of(d->container, "Healthcheck");
+    const json_t *given = docker_config(d->container, "Healthcheck");
     json_auto_t *check = json_pack("{s:O, s:O*}", "test", json_object_get(given, "Test"), "retries",
                                    json_object_get(given, "Retries"));
     struct node *node, *own = node_child(d->node, "healthcheck");
@@ -282,6 +282,13 @@ const char *docker_named_volume(struct project *p, const char *name)
     return r == 0 || r == -EACCES ? path : NULL;
 }
 
+const char *docker_volume_device(struct project *p, const char *name)
+{
+    const char *device = ask(p, "volume inspect --format {{.Options.device}} --", name) ?: "";
+
+    return device[0] == '/' ? project_keep(p, xstrndup(device, strcspn(device, "\n"))) : NULL;
+}
+
 const char *docker_mounted_volume(const struct draft *d, const char *target)
 {
     const json_t *mount;
@@ -322,7 +329,7 @@ bool docker_has_mount(const struct draft *d, const char *real_path)
 static bool is_other_user(struct project *p, const json_t *container)
 {
     const char *service = service_of(p, container),
-               *project = text_of(config_of(container, "Labels"), "com.docker.compose.project");
+               *project = text_of(docker_config(container, "Labels"), "com.docker.compose.project");
 
     if (service != NULL &&
         (name_map_get(&p->services, service) != NULL || name_map_get(&p->proxies, service) != NULL))

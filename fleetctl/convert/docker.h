@@ -8,6 +8,10 @@
 /* The name as Compose normalises it. */
 const char *docker_project_name(struct project *p, const char *name);
 
+/* A member of a container's "Config", or NULL; its label "com.docker.compose.KEY", or "". */
+const json_t *docker_config(const json_t *container, const char *key);
+const char *docker_label(struct project *p, const json_t *container, const char *key);
+
 /* Finds the container of each service, and notes those that run. 'top' takes the notes. */
 void docker_read(struct project *p, struct draft *top);
 
@@ -24,6 +28,9 @@ void docker_list_added_files(struct draft *d, struct strlist *ret);
 /* The directory with the data of a volume, or of the one at 'target' in the service. NULL: there is none. */
 const char *docker_named_volume(struct project *p, const char *name);
 const char *docker_mounted_volume(const struct draft *d, const char *target);
+
+/* The directory or device that a volume's driver_opts mount. NULL: they mount none. */
+const char *docker_volume_device(struct project *p, const char *name);
 
 /* Whether the service's container mounts the path, so that the user has trusted its image with these files.
  */

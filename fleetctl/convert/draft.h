@@ -26,8 +26,9 @@ struct draft {
     struct draft *peer;
 
     /* Only for volumes. */
-    struct draft *writer; /* A service that writes it, and no job if possible; NULL: all only read it. */
-    const char *target;   /* The path at which 'peer' mounts it; NULL: it is a single file. */
+    struct draft *writer;    /* A service that writes it, and no job if possible; NULL: all only read it. */
+    const char *target;      /* The path at which 'peer' mounts it; NULL: it is a single file. */
+    const char *docker_name; /* Of a named volume; otherwise NULL. */
     bool has_owner, is_imported;
 
     /* Only for services. */

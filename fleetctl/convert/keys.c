@@ -413,9 +413,10 @@ void keys_convert_volume(struct draft *d)
 
     if (external != NULL && (external->kind == NODE_MAP || node_is_true(p, external)) && name[0] == '\0')
         name = external->kind == NODE_MAP ? node_get_text(p, external, "name") : d->node->key;
+    if (d->node != NULL)
+        d->docker_name = name[0] != '\0' ? name : project_text(p, "%s_%s", p->docker_name, d->node->key);
     if (d->node != NULL && node_get(p, d->node, "driver_opts") == NULL) {
-        source = docker_named_volume(
-            p, name[0] != '\0' ? name : project_text(p, "%s_%s", p->docker_name, d->node->key));
+        source = docker_named_volume(p, d->docker_name);
         data_import(d, d->node->key, source);
     }
     if (source != NULL)

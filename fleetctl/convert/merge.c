@@ -184,6 +184,36 @@ static void complete(struct project *p, struct node *root, unsigned depth)
 
 /* ---- the project ---- */
 
+static struct node *load_compose_file(struct project *p, const char *path)
+{
+    strlist_add(&p->compose_files, path);
+    return node_load(p, path);
+}
+
+/* Reads the files of COMPOSE_ENV_FILES, or else .env. As in Compose, a "$" in a file finds the variables of
+ * the earlier files before the file's own. */
+static void read_variables(struct project *p)
+{
+    struct strlist *files = &p->environment_files;
+
+    strlist_add_split(files, variable_get(p, "COMPOSE_ENV_FILES") ?: "", ',');
+    for (size_t i = 0; i < files->count; i++) {
+        struct name_map own = {0};
+
+        if (!variables_read(p, files->items[i], false, &own))
+            project_fail(p, (struct position){files->items[i], 0},
+                         "there is no such file: correct COMPOSE_ENV_FILES, whose paths begin at the Compose "
+                         "file's directory");
+        NAME_MAP_FOREACH (struct variable, variable, &own)
+            variable_set(&p->variables, name_map_name(variable), variable->value, variable->at);
+        name_map_done(&own, NULL);
+    }
+    if (files->count == 0) {
+        strlist_add(files, ".env");
+        variables_read(p, ".env", false, &p->variables);
+    }
+}
+
 /* NULL: the file has no override file, or an empty one. */
 static struct node *load_override(struct project *p, const char *file_name)
 {
@@ -203,7 +233,7 @@ static struct node *load_override(struct project *p, const char *file_name)
             name_set_add(
                 &p->warnings,
                 project_text(p, "%s is merged, as by docker compose: to leave it out, rename it", name));
-            return node_load(p, name);
+            return load_compose_file(p, name);
         }
     return NULL;
 }
@@ -240,15 +270,15 @@ void merge_read_project(struct project *p, const char *file_name)
     size_t count = 0;
     bool is_listed;
 
-    variables_read(p, ".env", false, &p->variables);
+    read_variables(p);
     is_listed = list_merged(p, file_name);
-    p->root = node_load(p, file_name);
+    p->root = load_compose_file(p, file_name);
     overrides = xcalloc(name_set_count(&p->merged) + 1, sizeof(struct node *));
     if (!is_listed)
         overrides[count++] = load_override(p, file_name);
     NAME_SET_FOREACH (path, &p->merged)
         if (p->error == NULL)
-            overrides[count++] = node_load(p, path->name);
+            overrides[count++] = load_compose_file(p, path->name);
     name = node_get(p, p->root, "name");
     for (size_t i = 0; i < count; i++)
         name = node_get(p, overrides[i], "name") ?: name;

@@ -62,6 +62,7 @@ struct project {
     struct name_set remarks; /* What is left out, and needs nothing from the user. */
     struct name_set warnings;
     struct name_set unset;           /* The variables that have their warning. */
+    struct name_set defaulted;       /* The variables that are not set, and have a default in the files. */
     struct name_set blockers;        /* The application cannot work until the user has resolved these. */
     struct name_map files;           /* Path -> struct project_file */
     struct name_map credentials;     /* Name -> struct project_credential */
@@ -80,6 +81,8 @@ struct project {
     const char *docker_name; /* The project's name in Compose, which allows underscores. */
     json_t *containers; /* All of this computer, from "docker inspect"; NULL: Docker has not responded. */
     struct node *root;
+    /* The files that were read, without those that they name. */
+    struct strlist compose_files, environment_files;
     struct name_set merged;     /* The later files of COMPOSE_FILE. Their paths are relative to the first. */
     struct name_map proxies;    /* Like 'services': those that the cluster's proxies replace. */
     struct name_map addresses;  /* A fixed address -> struct variable: its service */

@@ -54,6 +54,8 @@ static const char *modify(struct expansion *e, const char *name, const char *val
             project_fail(e->project, e->at,
                          "the variable %s is required (%s): set it in .env or in the environment", name,
                          word[0] != '\0' ? word : "it has no value");
+        if (counts && value == NULL)
+            name_set_add(&e->project->defaulted, name);
         value = is_taken ? word : value ?: "";
     }
     if (*e->next == '}' && name[0] != '\0')

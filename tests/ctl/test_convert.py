@@ -21,7 +21,7 @@ WEB = "services:\n  web:\n    image: web\n"
 
 
 def convert(b: Bench, text: str | bytes, files: Mapping[str, str] = {}, code: int = 0, options: Sequence[str] = (),
-            verifies: bool = True) -> tuple[dict[str, str], str]:
+            verifies: bool = True, env: Mapping[str, str] = {}) -> tuple[dict[str, str], str]:
     """The written files, and all output. A success must pass verify. The only Docker is the file "docker", if it is given."""
     b.clean()
     b.file("shop/compose.yaml", text)
@@ -30,7 +30,7 @@ def convert(b: Bench, text: str | bytes, files: Mapping[str, str] = {}, code: in
     if "docker" in files:
         Path(b.folder, "shop/docker").chmod(0o755)
     _, out, err = b.expect(["convert", *options, "shop/compose.yaml", "d"], code, None, None,
-                           env={"FROM_SHELL": "shell", "PATH": f"{b.folder}/shop"})
+                           env={"FROM_SHELL": "shell", "PATH": f"{b.folder}/shop", **env})
     if code == 0 and verifies:
         b.expect(["verify", "d"], 0, None, None)
     top = Path(b.folder, "d")
@@ -470,9 +470,9 @@ def test_convert_grants_dockers_capabilities_unless_they_are_dropped(b: Bench) -
 
 
 def container(project: str, service: str, directory: str = "", config: Mapping[str, object] = {},
-              **members: object) -> dict[str, object]:
+              files: Mapping[str, str] = {}, **members: object) -> dict[str, object]:
     labels = {"project": project, "service": service, "project.working_dir": directory,
-              "project.config_files": f"{directory}/compose.yaml"}
+              "project.config_files": f"{directory}/compose.yaml", **{f"project.{key}": value for key, value in files.items()}}
     whole: dict[str, object] = {**config, "Labels": {f"com.docker.compose.{key}": value for key, value in labels.items()}}
     return {"Name": f"/{project}-{service}-1", "State": {"Running": True}, "Config": whole, **members}
 
@@ -483,6 +483,8 @@ def docker(*containers: object, diff: str = "") -> str:
 case "$*" in
 ps*) echo 12 ;;
 "container inspect 12") printf %s '{json.dumps(containers)}' ;;
+volume*device*shop_bound) echo "${{0%/*}}/live" ;;
+volume*device*) echo "<no value>" ;;
 volume*shop_rows) echo /docker/rows ;;
 "diff -- shop-web-1") echo '{diff}' ;;
 *) exit 1 ;;
@@ -507,6 +509,68 @@ def test_convert_notices_that_docker_has_another_project_of_the_file_or_name(b: 
 
 def mounting(*sources: str, writes: bool = True) -> list[dict[str, object]]:
     return [{"Type": "bind", "Source": source, "Destination": "/a", "RW": writes} for source in sources]
+
+
+def test_convert_warns_if_dockers_containers_are_from_other_files(b: Bench) -> None:
+    here = f"{b.folder}/shop"
+    text = WEB + "    environment: {MODE: '${MODE:-test}', DB_PASSWORD: $PW, FIRST: $FIRST}\n  db: {image: redis}"
+    labels = {"config_files": f"{here}/compose.yaml,{here}/prod.yaml", "environment_file": f"{here}/a.env,{b.folder}/b;c.env"}
+    stale = container("shop", "db", here, files={"environment_file": f"{here}/.env"}, Created="2026-01-01T00:00:00Z")
+    files = {"prod.yaml": "services: {web: {environment: {A: prod}}}", ".env": "PW=hunter-1\nFIRST=", "a.env": "MODE=a\nPW=hunter-2",
+             "../b;c.env": "MODE=live\nFIRST=$MODE",
+             "docker": docker(stale, container("shop", "web", here, files=labels, Created="2026-02-01T00:00:00Z"))}
+    _, output = convert(b, text, files)
+    assert re.findall(r"^WARNING.* other files \((.*?)\) .* \((.*)\): .* in (\w+), and", output, re.M) == [
+        ("compose.yaml, prod.yaml", "compose.yaml", "COMPOSE_FILE"),
+        (f"a.env, {b.folder}/b;c.env", ".env", "COMPOSE_ENV_FILES")], output
+    has(output, "compose.yaml: these variables are not set, so they have their defaults: MODE")
+    written, output = convert(b, text, files, env={"COMPOSE_FILE": "compose.yaml:prod.yaml", "COMPOSE_ENV_FILES": "a.env,../b;c.env"})
+    has(written["shop-web.container"], "Environment=MODE=live", "Environment=FIRST=a", "Environment=A=prod")
+    assert "other files" not in output and "defaults" not in output and '"${COMPOSE_ENV_FILES?}"' in output, output
+    assert "gone.env: there is no such file" in convert(b, text, files, 1, env={"COMPOSE_ENV_FILES": "gone.env"})[1]
+    for label in ("compose.yaml", "shop/compose.yaml", f"{here}/renamed.yml", "-"):
+        old = docker(container("shop", "web", here, files={"config_files": label, "environment_file": f"{here}/.env"}))
+        assert "WARNING" not in convert(b, WEB, {"docker": old, ".env": ""})[1], label
+    old = docker(container("shop", "web", here))
+    assert "(compose.yaml, compose.override.yaml)" in convert(b, WEB, {"docker": old, "compose.override.yaml": WEB})[1]
+
+
+def test_convert_warns_if_dockers_container_has_other_values(b: Bench) -> None:
+    text = """services:
+  web:
+    image: web:${TAG:-latest}
+    user: ${ID:-1}
+    entrypoint: [/init]
+    command: serve '${MODE:-a b}'
+    environment: [SAME=a=b, EMPTY=, "DB_PASSWORD=${PW:-hunter-1}", PASSED]
+    volumes: ["${DATA:-./data}:/a/"]
+volumes: {rows: , bound: {driver_opts: {type: none, o: bind, device: "${DEVICE:-./data}"}}}
+"""
+    variables = ["PATH=/bin", "SAME=a=b", "EMPTY=", "DB_PASSWORD=hunter-1"]
+    same = {"Image": "web", "User": "1", "Entrypoint": ["/init"], "Cmd": ["serve", "a b"], "Env": variables}
+
+    def differences(config: Mapping[str, object], source: str, env: Mapping[str, str]) -> str:
+        mounts = ([{"Type": "volume", "Name": source, "Destination": "/a"}] if source.startswith("shop_")
+                  else mounting(f"{b.folder}/shop/{source}"))
+        files = {"data/a": "a", "live/a": "a", "docker": docker(container("shop", "web", config={**same, **config}, Mounts=mounts))}
+        written, output = convert(b, text, files, env=env)
+        assert "hunter" not in output + written["shop-web.container"], output
+        return "".join(re.findall(r"^WARNING.* container of web has other values \((.*)\): see", output, re.M))
+
+    assert not differences({"Image": "docker.io/library/web:latest", "Env": [*variables, "PASSED"]}, "../shop/data", {})
+    assert not differences({}, "missing", {"DATA": "./missing"})
+    assert differences({"Entrypoint": None}, "data", {"DATA": "rows"}) == "entrypoint, mount at /a"
+    assert differences({}, "shop_bound", {"DATA": "bound"}) == differences({}, "shop_other", {"DATA": "rows"}) == "mount at /a"
+    cases: list[tuple[dict[str, object], str, str, dict[str, str]]] = [
+        ({"Image": "web:2", "User": "2"}, "data", "image, user", {"TAG": "2", "ID": "2"}),
+        ({"Cmd": ["serve", "a"]}, "data", "command", {"MODE": "a"}),
+        ({"Env": [*variables[:-1], "DB_PASSWORD=hunter-2"]}, "data", "DB_PASSWORD", {"PW": "hunter-2"}),
+        ({"Env": [*variables, "PASSED=on"]}, "live", "mount at /a, PASSED", {"PASSED": "on", "DATA": "./live"}),
+        ({}, "shop_rows", "mount at /a", {"DATA": "rows"}),
+        ({}, "shop_bound", "mount at /a", {"DATA": "bound", "DEVICE": "./live"})]
+    for config, source, wanted, remedy in cases:
+        assert differences(config, source, {}) == wanted, (config, source)
+        assert not differences(config, source, remedy), remedy
 
 
 def test_convert_keeps_the_old_containers_down_after_a_boot(b: Bench) -> None:
@@ -551,7 +615,7 @@ def test_convert_brings_paths_silently_that_are_new_or_that_the_container_has(b:
                 assert output.count("WARNING") == (0 if mounted or is_new else 1), output
         Path(top, "link").symlink_to("/etc")
         assert "fleetctl import" not in convert(b, f"{WEB}    volumes: ['{top}/link:/a']")[1]
-    files = {"docker": docker(container("shop", "web", Mounts=mounting("/docker/rows")))}
+    files = {"docker": docker(container("shop", "web", Mounts=[{**mounting("/docker/rows")[0], "Type": "volume", "Name": "my_shop_rows"}]))}
     assert "WARNING" not in convert(b, f"{WEB}    {with_volume('name: my_shop_rows')}", files)[1]
 
 
