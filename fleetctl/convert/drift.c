@@ -157,7 +157,9 @@ static void compare_words(struct draft *d, const char *key, const char *member, 
     const json_t *theirs = docker_config(d->container, member);
 
     process_read_words(d, node_get(d->project, d->node, key), &ours);
-    for (size_t i = 0; theirs != NULL && i < ours.count; i++)
+    if (theirs == NULL || (ours.count == 1 && ours.items[0][0] == '\0')) /* Docker stores [""] as null. */
+        return;
+    for (size_t i = 0; i < ours.count; i++)
         if (json_array_size(theirs) != ours.count ||
             !streq(json_string_value(json_array_get(theirs, i)) ?: "", ours.items[i]))
             name_set_add(ret, key);

@@ -28,6 +28,8 @@ static void split(struct draft *d, const struct node *node, struct strlist *word
         struct strbuf word = {0};
         char quote = '\0';
 
+        if (c[strspn(c, DIGITS)] == '>') /* The digits of "2>" are no word. */
+            c += strspn(c, DIGITS);
         if (strchr(OPERATORS, *c) != NULL) {
             draft_note(d, NOTE_WARNING, node->at, "%s ends at \"%c\", as in Compose: run it by sh -c",
                        node->key, *c);

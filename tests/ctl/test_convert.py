@@ -470,7 +470,7 @@ def test_convert_grants_dockers_capabilities_unless_they_are_dropped(b: Bench) -
 
 
 def container(project: str, service: str, directory: str = "", config: Mapping[str, object] = {},
-              files: Mapping[str, str] = {}, **members: object) -> dict[str, object]:
+              files: Mapping[str, str] = {}, /, **members: object) -> dict[str, object]:
     labels = {"project": project, "service": service, "project.working_dir": directory,
               "project.config_files": f"{directory}/compose.yaml", **{f"project.{key}": value for key, value in files.items()}}
     whole: dict[str, object] = {**config, "Labels": {f"com.docker.compose.{key}": value for key, value in labels.items()}}
@@ -492,7 +492,7 @@ esac
 """
 
 
-DOCKER = docker(container("shop", "web", config={"ExposedPorts": {"3000/tcp": {}}},
+DOCKER = docker(container("shop", "web", "", {"ExposedPorts": {"3000/tcp": {}}},
                           Mounts=[{"Type": "volume", "Source": "/docker/1f", "Destination": "/of-the-image"}]),
                 container("blog", "db"))
 
@@ -515,21 +515,22 @@ def test_convert_warns_if_dockers_containers_are_from_other_files(b: Bench) -> N
     here = f"{b.folder}/shop"
     text = WEB + "    environment: {MODE: '${MODE:-test}', DB_PASSWORD: $PW, FIRST: $FIRST}\n  db: {image: redis}"
     labels = {"config_files": f"{here}/compose.yaml,{here}/prod.yaml", "environment_file": f"{here}/a.env,{b.folder}/b;c.env"}
-    stale = container("shop", "db", here, files={"environment_file": f"{here}/.env"}, Created="2026-01-01T00:00:00Z")
-    files = {"prod.yaml": "services: {web: {environment: {A: prod}}}", ".env": "PW=hunter-1\nFIRST=", "a.env": "MODE=a\nPW=hunter-2",
-             "../b;c.env": "MODE=live\nFIRST=$MODE",
-             "docker": docker(stale, container("shop", "web", here, files=labels, Created="2026-02-01T00:00:00Z"))}
+    stale = container("shop", "db", here, {}, {"environment_file": f"{here}/.env"}, Created="2026-01-01T00:00:00Z")
+    files = {"prod.yaml": "services: {web: {environment: {A: prod}}}", ".env": "PW=hunter-1\nFIRST=",
+             "a.env": "MODE=a\nPW=hunter-2", "../b;c.env": "MODE=live\nFIRST=$MODE",
+             "docker": docker(stale, container("shop", "web", here, {}, labels, Created="2026-02-01T00:00:00Z"))}
     _, output = convert(b, text, files)
     assert re.findall(r"^WARNING.* other files \((.*?)\) .* \((.*)\): .* in (\w+), and", output, re.M) == [
         ("compose.yaml, prod.yaml", "compose.yaml", "COMPOSE_FILE"),
         (f"a.env, {b.folder}/b;c.env", ".env", "COMPOSE_ENV_FILES")], output
     has(output, "compose.yaml: these variables are not set, so they have their defaults: MODE")
-    written, output = convert(b, text, files, env={"COMPOSE_FILE": "compose.yaml:prod.yaml", "COMPOSE_ENV_FILES": "a.env,../b;c.env"})
+    exported = {"COMPOSE_FILE": "compose.yaml:prod.yaml", "COMPOSE_ENV_FILES": "a.env,../b;c.env"}
+    written, output = convert(b, text, files, env=exported)
     has(written["shop-web.container"], "Environment=MODE=live", "Environment=FIRST=a", "Environment=A=prod")
     assert "other files" not in output and "defaults" not in output and '"${COMPOSE_ENV_FILES?}"' in output, output
     assert "gone.env: there is no such file" in convert(b, text, files, 1, env={"COMPOSE_ENV_FILES": "gone.env"})[1]
     for label in ("compose.yaml", "shop/compose.yaml", f"{here}/renamed.yml", "-"):
-        old = docker(container("shop", "web", here, files={"config_files": label, "environment_file": f"{here}/.env"}))
+        old = docker(container("shop", "web", here, {}, {"config_files": label, "environment_file": f"{here}/.env"}))
         assert "WARNING" not in convert(b, WEB, {"docker": old, ".env": ""})[1], label
     old = docker(container("shop", "web", here))
     assert "(compose.yaml, compose.override.yaml)" in convert(b, WEB, {"docker": old, "compose.override.yaml": WEB})[1]
@@ -552,8 +553,8 @@ volumes: {rows: , bound: {driver_opts: {type: none, o: bind, device: "${DEVICE:-
     def differences(config: Mapping[str, object], source: str, env: Mapping[str, str]) -> str:
         mounts = ([{"Type": "volume", "Name": source, "Destination": "/a"}] if source.startswith("shop_")
                   else mounting(f"{b.folder}/shop/{source}"))
-        files = {"data/a": "a", "live/a": "a", "docker": docker(container("shop", "web", config={**same, **config}, Mounts=mounts))}
-        written, output = convert(b, text, files, env=env)
+        old = docker(container("shop", "web", "", {**same, **config}, Mounts=mounts))
+        written, output = convert(b, text, {"data/a": "a", "live/a": "a", "docker": old}, env=env)
         assert "hunter" not in output + written["shop-web.container"], output
         return "".join(re.findall(r"^WARNING.* container of web has other values \((.*)\): see", output, re.M))
 
@@ -571,6 +572,14 @@ volumes: {rows: , bound: {driver_opts: {type: none, o: bind, device: "${DEVICE:-
     for config, source, wanted, remedy in cases:
         assert differences(config, source, {}) == wanted, (config, source)
         assert not differences(config, source, remedy), remedy
+
+
+def test_convert_reads_commands_as_compose_does(b: Bench) -> None:
+    old = docker(container("shop", "web", "", {"Entrypoint": None, "Cmd": ["sleep", "1"]}))
+    for command in ("sleep 1 2>&1", "sleep 1 >/dev/null"):
+        files, output = convert(b, f"{WEB}    entrypoint: ['']\n    command: {command}", {"docker": old})
+        has(files["shop-web.container"], "Exec=sleep 1")
+        assert "other values" not in output, output
 
 
 def test_convert_keeps_the_old_containers_down_after_a_boot(b: Bench) -> None:
@@ -615,7 +624,8 @@ def test_convert_brings_paths_silently_that_are_new_or_that_the_container_has(b:
                 assert output.count("WARNING") == (0 if mounted or is_new else 1), output
         Path(top, "link").symlink_to("/etc")
         assert "fleetctl import" not in convert(b, f"{WEB}    volumes: ['{top}/link:/a']")[1]
-    files = {"docker": docker(container("shop", "web", Mounts=[{**mounting("/docker/rows")[0], "Type": "volume", "Name": "my_shop_rows"}]))}
+    volume = {"Type": "volume", "Name": "my_shop_rows", "Source": "/docker/rows", "Destination": "/a"}
+    files = {"docker": docker(container("shop", "web", Mounts=[volume]))}
     assert "WARNING" not in convert(b, f"{WEB}    {with_volume('name: my_shop_rows')}", files)[1]
 
 
@@ -641,7 +651,7 @@ def test_convert_names_the_files_that_a_restart_deletes(b: Bench) -> None:
 def test_convert_waits_for_the_health_check_of_an_image(b: Bench) -> None:
     text = WEB + "    healthcheck: {interval: 5s}\n  app: {image: app, depends_on: {web: {condition: service_healthy}}}"
     check = {"Test": ["CMD-SHELL", "test $A"], "Interval": 5 * 10**9, "Retries": 7}
-    files, output = convert(b, text, {"docker": docker(container("shop", "web", config={"Healthcheck": check}))})
+    files, output = convert(b, text, {"docker": docker(container("shop", "web", "", {"Healthcheck": check}))})
     has(files["shop-web.container"], "HealthCmd=test $$A", "HealthInterval=5000ms", "HealthRetries=7", "Notify=healthy")
     assert "service_healthy" not in output and "waits only for the start of web" in convert(b, text)[1], output
 
