@@ -243,11 +243,13 @@ def test_a_renamed_file_and_an_earlier_directory_arrive(cluster: Cluster) -> Non
 def test_a_process_outlives_its_unit(cluster: Cluster) -> None:
     cluster.ctl(cluster.hosts[0], "start", write(
         cluster, DB, "[Service]", "StateDirectory=db", "KillMode=process",
-        "ExecStart=/bin/sh -c '(until test -e /run/end; do sleep 0.1; done; echo late >>/var/lib/db/log) & exec sleep inf'"))
+        "ExecStart=/bin/sh -c '(echo >>/run/began; until test -e /run/end; do sleep 0.1; done; echo late >>/var/lib/db/log) & "
+        "exec sleep inf'"))
     [source] = cluster.wait_active(DB)
     [target] = cluster.others_of(source)
     ctl(cluster, "move", DB, status=1, says="has outlived db.service")
     assert cluster.where_truly(DB) == [source]
+    wait_until(lambda: source.read("/run/began") == "\n\n", 30, "the second start to fork its process")
     ctl(cluster, "unload", DB)
     source.systemctl("daemon-reload")
     ctl(cluster, "move", DB, status=1, says="has outlived db.service")
