@@ -60,20 +60,12 @@ static bool is_data_path(const char *path)
            !matches_any(path, SYSTEM_PATHS);
 }
 
-const char *data_real_path(struct project *p, const char *path)
-{
-    _cleanup_(project_file_done) struct project_file file = {0};
-
-    p->read(project_path(p, path), 0, &file);
-    return file.real_path != NULL ? project_keep(p, TAKE_PTR(file.real_path)) : path;
-}
-
 /* A container that mounts the host's system is a monitor, and one that mounts all projects saves or manages
  * them. Neither is a part of the application. */
 void data_check_sharers(struct draft *d, const struct mount *m, const char *path)
 {
     struct project *p = d->project;
-    const char *real = data_real_path(p, path);
+    const char *real = project_real_path(p, path) ?: path;
     struct name_map sharers = {0};
 
     docker_list_sharers(p, real, !m->is_read_only, &sharers);
@@ -215,7 +207,7 @@ void data_add_implied(struct draft *d)
     if (d->is_job || d->has_replicas || d->is_global)
         return;
     json_array_foreach (json_object_get(d->container, "Mounts"), i, mount) {
-        m.target = json_string_value(json_object_get(mount, "Destination")) ?: "";
+        m.target = docker_text(mount, "Destination");
         if (docker_mounted_volume(d, m.target) != NULL && !is_mounted(d, m.target, false))
             data_add_anonymous(d, &m);
     }
@@ -460,7 +452,7 @@ void data_add_path(struct draft *d, const struct mount *m, const char *path)
         return;
     }
     data_add_line(d, m, m->source);
-    if (is_plain && is_data_path(path) && is_data_path(data_real_path(d->project, path)) &&
+    if (is_plain && is_data_path(path) && is_data_path(project_real_path(d->project, path) ?: path) &&
         strchr(path, '=') == NULL) {
         import_path(d, m, path);
         return;

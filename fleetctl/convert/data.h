@@ -50,9 +50,6 @@ bool data_can_send(struct project *p, const char *path);
 /* Records where this computer has the volume's data; NULL: it has none. 'what' is its name for people. */
 void data_import(struct draft *volume, const char *what, const char *source);
 
-/* The path without links, or the path itself if this computer lacks it. */
-const char *data_real_path(struct project *p, const char *path);
-
 /* Names Docker's other containers that would lose touch with the mount, whose files are copied from 'path'.
  */
 void data_check_sharers(struct draft *d, const struct mount *m, const char *path);

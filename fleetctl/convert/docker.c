@@ -20,7 +20,7 @@ const char *docker_project_name(struct project *p, const char *name)
     return project_keep(p, strbuf_take(&result));
 }
 
-static const char *text_of(const json_t *object, const char *key)
+const char *docker_text(const json_t *object, const char *key)
 {
     return json_string_value(json_object_get(object, key)) ?: "";
 }
@@ -42,12 +42,12 @@ const json_t *docker_config(const json_t *container, const char *key)
 
 const char *docker_label(struct project *p, const json_t *container, const char *key)
 {
-    return text_of(docker_config(container, "Labels"), project_text(p, "com.docker.compose.%s", key));
+    return docker_text(docker_config(container, "Labels"), project_text(p, "com.docker.compose.%s", key));
 }
 
 static const char *name_of(const json_t *container)
 {
-    const char *name = text_of(container, "Name");
+    const char *name = docker_text(container, "Name");
 
     return name + (name[0] == '/');
 }
@@ -101,9 +101,9 @@ static const char *service_of(struct project *p, const json_t *container)
 {
     const json_t *labels = docker_config(container, "Labels");
 
-    return streq(text_of(labels, "com.docker.compose.project"), p->docker_name) &&
-                   !streq(text_of(labels, "com.docker.compose.oneoff"), "True")
-               ? text_of(labels, "com.docker.compose.service")
+    return streq(docker_text(labels, "com.docker.compose.project"), p->docker_name) &&
+                   !streq(docker_text(labels, "com.docker.compose.oneoff"), "True")
+               ? docker_text(labels, "com.docker.compose.service")
                : NULL;
 }
 
@@ -114,7 +114,7 @@ static void read_restart_policy(struct draft *d)
     struct project *p = d->project;
     const json_t *policy = json_object_get(json_object_get(d->container, "HostConfig"), "RestartPolicy");
     const json_int_t attempts = json_integer_value(json_object_get(policy, "MaximumRetryCount"));
-    const char *name = policy != NULL ? text_of(policy, "Name") : node_get_text(p, d->node, "restart");
+    const char *name = policy != NULL ? docker_text(policy, "Name") : node_get_text(p, d->node, "restart");
 
     if (streq(name, "always") || streq(name, "on-failure"))
         variable_set(&p->revived, name_of(d->container),
@@ -130,8 +130,8 @@ static void read_gateways(struct draft *d)
     const char *name;
 
     json_object_foreach (networks, name, network)
-        if (!streq(name, "bridge") && text_of(network, "Gateway")[0] != '\0')
-            variable_set(&d->project->addresses, text_of(network, "Gateway"), "host.docker.internal",
+        if (!streq(name, "bridge") && docker_text(network, "Gateway")[0] != '\0')
+            variable_set(&d->project->addresses, docker_text(network, "Gateway"), "host.docker.internal",
                          d->node->at);
 }
 
@@ -185,17 +185,17 @@ static struct node *as_service(struct project *p, const json_t *container)
         if (str_has_prefix(json_string_value(item) ?: "", "TRAEFIK_"))
             json_array_append(variables, item);
     json_array_foreach (json_object_get(container, "Mounts"), i, item)
-        json_array_append_new(volumes, json_pack("{s:s, s:s}", "source", text_of(item, "Source"), "target",
-                                                 text_of(item, "Destination")));
+        json_array_append_new(volumes, json_pack("{s:s, s:s}", "source", docker_text(item, "Source"),
+                                                 "target", docker_text(item, "Destination")));
     json_object_foreach (json_object_get(json_object_get(container, "HostConfig"), "PortBindings"), port,
                          bindings)
         json_array_foreach (bindings, i, item)
             json_array_append_new(
                 ports,
-                json_sprintf(strchr(text_of(item, "HostIp"), ':') != NULL ? "[%s]:0:%.*s" : "%s:0:%.*s",
-                             text_of(item, "HostIp"), (int)strcspn(port, "/"), port));
+                json_sprintf(strchr(docker_text(item, "HostIp"), ':') != NULL ? "[%s]:0:%.*s" : "%s:0:%.*s",
+                             docker_text(item, "HostIp"), (int)strcspn(port, "/"), port));
     json_object_set_new(service, "network_mode",
-                        json_string(text_of(json_object_get(container, "HostConfig"), "NetworkMode")));
+                        json_string(docker_text(json_object_get(container, "HostConfig"), "NetworkMode")));
     text = project_keep(p, json_dumps(service, JSON_INDENT(1)));
     node = node_parse(p, name, text, strlen(text));
     if (node != NULL) {
@@ -266,6 +266,14 @@ void docker_list_added_files(struct draft *d, struct strlist *ret)
     strlist_sort(ret);
 }
 
+/* NULL: Docker's answer is no path. */
+static const char *ask_for_path(struct project *p, const char *command, const char *argument)
+{
+    const char *path = ask(p, command, argument) ?: "";
+
+    return path[0] == '/' ? project_keep(p, xstrndup(path, strcspn(path, "\n"))) : NULL;
+}
+
 const char *docker_named_volume(struct project *p, const char *name)
 {
     _cleanup_(project_file_done) struct project_file file = {0};
@@ -274,19 +282,15 @@ const char *docker_named_volume(struct project *p, const char *name)
 
     if (strchr("._-", name[0]) != NULL || name[strspn(name, WORD_CHARACTERS "._-")] != '\0')
         return NULL;
-    if (p->containers != NULL) {
-        path = ask(p, "volume inspect --format {{.Mountpoint}}", name) ?: "";
-        return path[0] == '/' ? project_keep(p, xstrndup(path, strcspn(path, "\n"))) : NULL;
-    }
+    if (p->containers != NULL)
+        return ask_for_path(p, "volume inspect --format {{.Mountpoint}}", name);
     r = p->read(path, 0, &file); /* Docker may be stopped, or closed to this user. */
     return r == 0 || r == -EACCES ? path : NULL;
 }
 
 const char *docker_volume_device(struct project *p, const char *name)
 {
-    const char *device = ask(p, "volume inspect --format {{.Options.device}} --", name) ?: "";
-
-    return device[0] == '/' ? project_keep(p, xstrndup(device, strcspn(device, "\n"))) : NULL;
+    return ask_for_path(p, "volume inspect --format {{.Options.device}} --", name);
 }
 
 const char *docker_mounted_volume(const struct draft *d, const char *target)
@@ -295,9 +299,9 @@ const char *docker_mounted_volume(const struct draft *d, const char *target)
     size_t i;
 
     json_array_foreach (json_object_get(d->container, "Mounts"), i, mount)
-        if (streq(text_of(mount, "Type"), "volume") && text_of(mount, "Source")[0] == '/' &&
-            streq(text_of(mount, "Destination"), target))
-            return text_of(mount, "Source");
+        if (streq(docker_text(mount, "Type"), "volume") && docker_text(mount, "Source")[0] == '/' &&
+            streq(docker_text(mount, "Destination"), target))
+            return docker_text(mount, "Source");
     return NULL;
 }
 
@@ -305,13 +309,13 @@ const char *docker_mounted_volume(const struct draft *d, const char *target)
 static const char *real_source(struct project *p, json_t *mount)
 {
     _cleanup_(project_file_done) struct project_file file = {0};
-    const char *source = text_of(mount, "Source");
+    const char *source = docker_text(mount, "Source");
 
     if (json_object_get(mount, "RealSource") == NULL) {
         p->read(source, 0, &file);
         json_object_set_new(mount, "RealSource", json_string_nocheck(file.real_path ?: source));
     }
-    return text_of(mount, "RealSource");
+    return docker_text(mount, "RealSource");
 }
 
 bool docker_has_mount(const struct draft *d, const char *real_path)
@@ -329,7 +333,7 @@ bool docker_has_mount(const struct draft *d, const char *real_path)
 static bool is_other_user(struct project *p, const json_t *container)
 {
     const char *service = service_of(p, container),
-               *project = text_of(docker_config(container, "Labels"), "com.docker.compose.project");
+               *project = docker_text(docker_config(container, "Labels"), "com.docker.compose.project");
 
     if (service != NULL &&
         (name_map_get(&p->services, service) != NULL || name_map_get(&p->proxies, service) != NULL))

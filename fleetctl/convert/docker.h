@@ -8,6 +8,9 @@
 /* The name as Compose normalises it. */
 const char *docker_project_name(struct project *p, const char *name);
 
+/* A member of an object of "docker inspect", or "". */
+const char *docker_text(const json_t *object, const char *key);
+
 /* A member of a container's "Config", or NULL; its label "com.docker.compose.KEY", or "". */
 const json_t *docker_config(const json_t *container, const char *key);
 const char *docker_label(struct project *p, const json_t *container, const char *key);

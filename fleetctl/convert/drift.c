@@ -9,16 +9,6 @@
 #include "fleetctl/convert/process.h"
 #include "fleetctl/convert/variables.h"
 
-static const char *without_prefix(const char *text, const char *prefix)
-{
-    return str_has_prefix(text, prefix) ? text + strlen(prefix) : text;
-}
-
-static const char *text_of(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key)) ?: "";
-}
-
 static const char *joined(struct project *p, const struct name_set *names)
 {
     struct strbuf text = {0};
@@ -26,15 +16,6 @@ static const char *joined(struct project *p, const struct name_set *names)
     NAME_SET_FOREACH (name, names)
         strbuf_addf(&text, "%s%s", text.size > 0 ? ", " : "", name->name);
     return project_keep(p, strbuf_take(&text));
-}
-
-/* NULL: this computer has no such file. */
-static const char *real_path(struct project *p, const char *path)
-{
-    _cleanup_(project_file_done) struct project_file file = {0};
-
-    p->read(project_path(p, path), 0, &file);
-    return file.real_path != NULL ? project_keep(p, TAKE_PTR(file.real_path)) : NULL;
 }
 
 /* ---- the project ---- */
@@ -45,7 +26,8 @@ static const json_t *newest_container(struct project *p)
     const json_t *newest = NULL;
 
     NAME_MAP_FOREACH (struct draft, d, &p->services)
-        if (newest == NULL || strcmp(text_of(d->container, "Created"), text_of(newest, "Created")) > 0)
+        if (newest == NULL ||
+            strcmp(docker_text(d->container, "Created"), docker_text(newest, "Created")) > 0)
             newest = d->container;
     return newest;
 }
@@ -57,23 +39,23 @@ static const char *describe_files(struct project *p, const struct strlist *paths
     const char *prefix = project_text(p, "%s/", p->real_directory);
 
     for (size_t i = 0; i < paths->count; i++) {
-        const char *real = real_path(p, paths->items[i]);
+        const char *real = project_real_path(p, paths->items[i]);
 
         if (real != NULL)
-            name_set_add(&files, without_prefix(real, prefix));
+            name_set_add(&files, project_strip(p, prefix, real, ""));
     }
     return joined(p, &files);
 }
 
 /* An image can forge a label, so the warning has no assignment that the user could paste into a shell. */
-static void compare_files(struct draft *top, const char *label, const struct strlist *read,
+static void compare_files(struct draft *top, const char *label_value, const struct strlist *read,
                           const char *option, const char *variable)
 {
     struct project *p = top->project;
     _cleanup_(strlist_done) struct strlist labelled = {0};
     const char *theirs, *ours = describe_files(p, read);
 
-    strlist_add_split(&labelled, docker_label(p, newest_container(p), label), ',');
+    strlist_add_split(&labelled, label_value, ',');
     theirs = describe_files(p, &labelled);
     if (theirs[0] != '\0' && !streq(theirs, ours))
         draft_note(top, NOTE_WARNING, (struct position){p->file_name, 0},
@@ -84,20 +66,23 @@ static void compare_files(struct draft *top, const char *label, const struct str
 
 void drift_check_project(struct project *p, struct draft *top)
 {
-    compare_files(top, "project.config_files", &p->compose_files, "--file", "COMPOSE_FILE");
-    compare_files(top, "project.environment_file", &p->environment_files, "--env-file", "COMPOSE_ENV_FILES");
+    const json_t *newest = newest_container(p);
+
+    compare_files(top, docker_label(p, newest, "project.config_files"), &p->compose_files, "--file",
+                  "COMPOSE_FILE");
+    compare_files(top, docker_label(p, newest, "project.environment_file"), &p->environment_files,
+                  "--env-file", "COMPOSE_ENV_FILES");
     if (name_set_count(&p->defaulted) > 0)
         draft_note(top, NOTE_REMARK, (struct position){p->file_name, 0},
-                   "these variables are not set, so they have their defaults: %s", joined(p, &p->defaulted));
+                   "these variables are not set, so they are empty or have their defaults: %s",
+                   joined(p, &p->defaulted));
 }
 
 /* ---- services ---- */
 
 static const char *short_image(struct project *p, const char *image)
 {
-    image = without_prefix(without_prefix(image, "docker.io/"), "library/");
-    return project_keep(
-        p, xstrndup(image, strlen(image) - (str_has_suffix(image, ":latest") ? strlen(":latest") : 0)));
+    return project_strip(p, "library/", project_strip(p, "docker.io/", image, ":latest"), "");
 }
 
 static void compare_image(struct draft *d, struct name_set *ret)
@@ -168,18 +153,18 @@ static void compare_words(struct draft *d, const char *key, const char *member, 
 static bool has_other_source(struct project *p, const struct mount *ours, const json_t *theirs)
 {
     const struct draft *volume = name_map_get(&p->volumes, ours->source);
-    const char *path = text_of(theirs, "Source");
+    const char *path = docker_text(theirs, "Source");
 
     if (volume != NULL && volume->docker_name != NULL)
-        return !streq(text_of(theirs, "Name"), volume->docker_name);
+        return !streq(docker_text(theirs, "Name"), volume->docker_name);
     if (ours->source[0] != '/' && ours->source[0] != '.')
         return false;
-    if (streq(text_of(theirs, "Type"), "volume"))
-        path = docker_volume_device(p, text_of(theirs, "Name"));
+    if (streq(docker_text(theirs, "Type"), "volume"))
+        path = docker_volume_device(p, docker_text(theirs, "Name"));
     if (path == NULL)
         return true;
-    path = real_path(p, path); /* A path that does not exist has no data to leave behind. */
-    return path != NULL && !streq(path, real_path(p, ours->source) ?: "");
+    path = project_real_path(p, path); /* A path that does not exist has no data to leave behind. */
+    return path != NULL && !streq(path, project_real_path(p, ours->source) ?: "");
 }
 
 static void compare_mounts(struct draft *d, struct name_set *ret)
@@ -191,7 +176,7 @@ static void compare_mounts(struct draft *d, struct name_set *ret)
 
     mounts_list(d, &mounts);
     json_array_foreach (json_object_get(d->container, "Mounts"), i, theirs) {
-        const char *target = text_of(theirs, "Destination");
+        const char *target = docker_text(theirs, "Destination");
         const struct mount *ours =
             name_map_get(&mounts, target) ?: name_map_get(&mounts, project_text(p, "%s/", target));
 

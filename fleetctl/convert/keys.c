@@ -410,11 +410,13 @@ void keys_convert_volume(struct draft *d)
     struct project *p = d->project;
     struct node *external = node_get(p, d->node, "external"), *driver = node_get(p, d->node, "driver");
     const char *name = node_get_text(p, d->node, "name"), *source = NULL;
+    const char *default_name =
+        d->node != NULL ? project_text(p, "%s_%s", p->docker_name, d->node->key) : NULL;
 
     if (external != NULL && (external->kind == NODE_MAP || node_is_true(p, external)) && name[0] == '\0')
         name = external->kind == NODE_MAP ? node_get_text(p, external, "name") : d->node->key;
     if (d->node != NULL)
-        d->docker_name = name[0] != '\0' ? name : project_text(p, "%s_%s", p->docker_name, d->node->key);
+        d->docker_name = name[0] != '\0' ? name : default_name;
     if (d->node != NULL && node_get(p, d->node, "driver_opts") == NULL) {
         source = docker_named_volume(p, d->docker_name);
         data_import(d, d->node->key, source);
@@ -423,11 +425,11 @@ void keys_convert_volume(struct draft *d)
         data_check_sharers(d, &(struct mount){.at = d->node->at, .source = d->node->key}, source);
     if (d->node != NULL && name[0] != '\0') {
         /* The import refuses a volume that has files on the machine. */
-        const bool is_own = source != NULL && docker_has_mount(d->peer, data_real_path(p, source));
+        const bool is_own =
+            source != NULL && docker_has_mount(d->peer, project_real_path(p, source) ?: source);
 
         draft_add_text(d, d->node->at, "VolumeName", name);
-        if (!streq(name,
-                   project_text(p, "%s_%s", p->docker_name, d->node->key))) /* That is Compose's default. */
+        if (!streq(name, default_name))
             draft_note(d, is_own ? NOTE_COMMENT : NOTE_WARNING, d->node->at,
                        "the volume name %s gives the container the data of any application with such a "
                        "volume: keep VolumeName= only if that is meant",

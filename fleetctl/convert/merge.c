@@ -26,13 +26,6 @@ static const char *child_text(struct project *p, const struct node *map, const c
     return node_text(p, node_child(map, key));
 }
 
-static const char *strip(struct project *p, const char *prefix, const char *text, const char *suffix)
-{
-    text += str_has_prefix(text, prefix) ? strlen(prefix) : 0;
-    return project_keep(p,
-                        xstrndup(text, strlen(text) - (str_has_suffix(text, suffix) ? strlen(suffix) : 0)));
-}
-
 /* The same text for all spellings of a port, or of a mount's path in the container. */
 static const char *identity_of(struct project *p, const char *key, const struct node *item)
 {
@@ -42,16 +35,16 @@ static const char *identity_of(struct project *p, const char *key, const struct 
 
     if (streq(key, "ports")) {
         if (item->kind == NODE_MAP)
-            text =
-                strip(p, ":",
-                      project_text(p, "%s:%s:%s/%s", child_text(p, item, "host_ip"),
-                                   child_text(p, item, "published"), text, child_text(p, item, "protocol")),
-                      "/");
-        return strip(p, "0.0.0.0:", text, "/tcp");
+            text = project_strip(p, ":",
+                                 project_text(p, "%s:%s:%s/%s", child_text(p, item, "host_ip"),
+                                              child_text(p, item, "published"), text,
+                                              child_text(p, item, "protocol")),
+                                 "/");
+        return project_strip(p, "0.0.0.0:", text, "/tcp");
     }
     if (colon != NULL)
         text = project_keep(p, xstrndup(colon + 1, strcspn(colon + 1, ":")));
-    return strip(p, streq(key, "secrets") ? "/run/secrets/" : "/", text, "/");
+    return project_strip(p, streq(key, "secrets") ? "/run/secrets/" : "/", text, "/");
 }
 
 /* The base's items come first. A port or mount replaces the base's one with the same identity. */
@@ -248,7 +241,7 @@ static bool list_merged(struct project *p, const char *file_name)
                       *(separator[0] != '\0' ? separator : ":"));
     if (paths.count == 0)
         return false;
-    if (!streq(strip(p, "./", paths.items[0], ""), file_name) &&
+    if (!streq(project_strip(p, "./", paths.items[0], ""), file_name) &&
         !streq(paths.items[0], project_text(p, "%s/%s", p->real_directory, file_name))) {
         name_set_add(
             &p->warnings,

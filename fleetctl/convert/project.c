@@ -65,6 +65,14 @@ const char *project_path(struct project *p, const char *path)
     return path[0] == '/' ? path : project_text(p, "%s%s", p->directory, path + (has_dot ? strlen("./") : 0));
 }
 
+const char *project_real_path(struct project *p, const char *path)
+{
+    _cleanup_(project_file_done) struct project_file file = {0};
+
+    p->read(project_path(p, path), 0, &file);
+    return file.real_path != NULL ? project_keep(p, TAKE_PTR(file.real_path)) : NULL;
+}
+
 const char *project_locate(struct project *p, struct position at, const char *path)
 {
     return path[0] == '/' || name_set_has(&p->merged, at.file)
@@ -80,6 +88,13 @@ void project_check_inside(struct project *p, const char *path, const struct proj
                      project_text(p,
                                   "%s is outside of the project (%s): check that the application may have it",
                                   path, file->real_path));
+}
+
+const char *project_strip(struct project *p, const char *prefix, const char *text, const char *suffix)
+{
+    text += str_has_prefix(text, prefix) ? strlen(prefix) : 0;
+    return project_keep(p,
+                        xstrndup(text, strlen(text) - (str_has_suffix(text, suffix) ? strlen(suffix) : 0)));
 }
 
 char *project_lower(struct project *p, const char *text)

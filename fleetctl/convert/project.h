@@ -62,7 +62,7 @@ struct project {
     struct name_set remarks; /* What is left out, and needs nothing from the user. */
     struct name_set warnings;
     struct name_set unset;           /* The variables that have their warning. */
-    struct name_set defaulted;       /* The variables that are not set, and have a default in the files. */
+    struct name_set defaulted;       /* The variables that are not set, and that the files make optional. */
     struct name_set blockers;        /* The application cannot work until the user has resolved these. */
     struct name_map files;           /* Path -> struct project_file */
     struct name_map credentials;     /* Name -> struct project_credential */
@@ -115,12 +115,17 @@ char *project_keep(struct project *p, char *text);
 const char *project_where(struct project *p, struct position at);
 const char *project_path(struct project *p, const char *path); /* For a path in the Compose file. */
 
+/* The path without links. NULL: this computer has no such file. */
+const char *project_real_path(struct project *p, const char *path);
+
 /* A path that the file of 'at' names, as the first Compose file would name it. */
 const char *project_locate(struct project *p, struct position at, const char *path);
 
 /* Warns of a file outside of the project: a stranger's Compose file may name the user's private files. */
 void project_check_inside(struct project *p, const char *path, const struct project_file *file);
 
+/* The text without this prefix and this suffix, if it has them. */
+const char *project_strip(struct project *p, const char *prefix, const char *text, const char *suffix);
 char *project_lower(struct project *p, const char *text);
 /* The text in lower case, with hyphens for the characters that a service's name cannot have. */
 char *project_label(struct project *p, const char *text);

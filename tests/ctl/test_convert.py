@@ -513,17 +513,17 @@ def mounting(*sources: str, writes: bool = True) -> list[dict[str, object]]:
 
 def test_convert_warns_if_dockers_containers_are_from_other_files(b: Bench) -> None:
     here = f"{b.folder}/shop"
-    text = WEB + "    environment: {MODE: '${MODE:-test}', DB_PASSWORD: $PW, FIRST: $FIRST}\n  db: {image: redis}"
+    text = WEB + "    environment: {MODE: '${MODE:-test}${TRACE:+-v}', DB_PASSWORD: $PW, FIRST: $FIRST}\n  db: {image: redis}"
     labels = {"config_files": f"{here}/compose.yaml,{here}/prod.yaml", "environment_file": f"{here}/a.env,{b.folder}/b;c.env"}
     stale = container("shop", "db", here, {}, {"environment_file": f"{here}/.env"}, Created="2026-01-01T00:00:00Z")
     files = {"prod.yaml": "services: {web: {environment: {A: prod}}}", ".env": "PW=hunter-1\nFIRST=",
-             "a.env": "MODE=a\nPW=hunter-2", "../b;c.env": "MODE=live\nFIRST=$MODE",
+             "a.env": "MODE=a\nPW=hunter-2\nTRACE=", "../b;c.env": "MODE=live\nFIRST=$MODE",
              "docker": docker(stale, container("shop", "web", here, {}, labels, Created="2026-02-01T00:00:00Z"))}
     _, output = convert(b, text, files)
     assert re.findall(r"^WARNING.* other files \((.*?)\) .* \((.*)\): .* in (\w+), and", output, re.M) == [
         ("compose.yaml, prod.yaml", "compose.yaml", "COMPOSE_FILE"),
         (f"a.env, {b.folder}/b;c.env", ".env", "COMPOSE_ENV_FILES")], output
-    has(output, "compose.yaml: these variables are not set, so they have their defaults: MODE")
+    has(output, "compose.yaml: these variables are not set, so they are empty or have their defaults: MODE, TRACE")
     exported = {"COMPOSE_FILE": "compose.yaml:prod.yaml", "COMPOSE_ENV_FILES": "a.env,../b;c.env"}
     written, output = convert(b, text, files, env=exported)
     has(written["shop-web.container"], "Environment=MODE=live", "Environment=FIRST=a", "Environment=A=prod")
