@@ -74,15 +74,12 @@ static bool seek_last(sd_journal *journal, const char *first_match, const char *
            sd_journal_add_match(journal, "_UID=0", 0) >= 0 && sd_journal_seek_tail(journal) >= 0;
 }
 
-/* Moves to the last health check of the unit's container. Podman runs each check in a service of its own, so
- * the event names the unit only in a label. */
-static bool seek_check(sd_journal *journal, const char *unit, uint64_t since_us, bool stops_at_start)
+/* Moves to the previous event of the unit's container. Podman runs each health check in a service of its own,
+ * so the event names the unit only in a label. */
+static bool previous_event(sd_journal *journal, const char *unit, uint64_t since_us)
 {
     _cleanup_(freep) char *label = xasprintf("\"PODMAN_SYSTEMD_UNIT\":\"%s\"", unit);
 
-    if (!seek_last(journal, "SYSLOG_IDENTIFIER=podman", "PODMAN_EVENT=health_status") ||
-        (stops_at_start && sd_journal_add_match(journal, "PODMAN_EVENT=start", 0) < 0))
-        return false;
     for (unsigned i = 0; i < ENTRIES_MAX && step_back(journal, since_us); i++) {
         _cleanup_(freep) char *labels = read_value(journal, "PODMAN_LABELS");
 
@@ -92,11 +89,38 @@ static bool seek_check(sd_journal *journal, const char *unit, uint64_t since_us,
     return false;
 }
 
+/* Moves to the last health check of the unit's container. */
+static bool seek_check(sd_journal *journal, const char *unit, uint64_t since_us, bool stops_at_start)
+{
+    return seek_last(journal, "SYSLOG_IDENTIFIER=podman", "PODMAN_EVENT=health_status") &&
+           (!stops_at_start || sd_journal_add_match(journal, "PODMAN_EVENT=start", 0) >= 0) &&
+           previous_event(journal, unit, since_us);
+}
+
 static char *read_check(sd_journal *journal)
 {
     _cleanup_(freep) char *log = read_value(journal, "PODMAN_HEALTH_LOG");
 
     return container_describe_check(log);
+}
+
+static bool has_output(sd_journal *journal)
+{
+    _cleanup_(freep) char *log = read_value(journal, "PODMAN_HEALTH_LOG");
+    json_auto_t *check = json_loads(log, JSON_ALLOW_NUL, NULL);
+
+    return json_string_length(json_object_get(check, "Output")) > 0;
+}
+
+/* A check that the container's end interrupts has no output. Then the check before it has the cause. */
+static char *find_failed_check(sd_journal *journal, const char *unit, uint64_t since_us)
+{
+    _cleanup_(freep) char *last = seek_check(journal, unit, since_us, false) ? read_check(journal) : NULL;
+    char *earlier = last != NULL && !has_output(journal) && previous_event(journal, unit, since_us)
+                        ? read_check(journal)
+                        : NULL;
+
+    return earlier != NULL ? earlier : TAKE_PTR(last);
 }
 
 char *container_health_fault(sd_journal *journal, const char *unit, uint64_t since_us)
@@ -130,7 +154,7 @@ static char *find_error(sd_journal *journal, const char *unit, uint64_t since_us
 char *container_last_words(sd_journal *journal, const char *unit, uint64_t since_us, uint64_t start_us)
 {
     const uint64_t checks_us = since_us > start_us + CHECK_AGE_US ? since_us - CHECK_AGE_US : start_us;
-    char *check = seek_check(journal, unit, checks_us, false) ? read_check(journal) : NULL;
+    char *check = find_failed_check(journal, unit, checks_us);
 
     return check != NULL ? check : find_error(journal, unit, since_us);
 }
