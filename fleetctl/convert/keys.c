@@ -409,14 +409,14 @@ void keys_convert_volume(struct draft *d)
 {
     struct project *p = d->project;
     struct node *external = node_get(p, d->node, "external"), *driver = node_get(p, d->node, "driver");
-    const char *name = node_get_text(p, d->node, "name"), *source = NULL;
-    const char *default_name =
-        d->node != NULL ? project_text(p, "%s_%s", p->docker_name, d->node->key) : NULL;
+    const char *name = node_get_text(p, d->node, "name"), *default_name = "", *source = NULL;
 
     if (external != NULL && (external->kind == NODE_MAP || node_is_true(p, external)) && name[0] == '\0')
         name = external->kind == NODE_MAP ? node_get_text(p, external, "name") : d->node->key;
-    if (d->node != NULL)
+    if (d->node != NULL) {
+        default_name = project_text(p, "%s_%s", p->docker_name, d->node->key);
         d->docker_name = name[0] != '\0' ? name : default_name;
+    }
     if (d->node != NULL && node_get(p, d->node, "driver_opts") == NULL) {
         source = docker_named_volume(p, d->docker_name);
         data_import(d, d->node->key, source);
