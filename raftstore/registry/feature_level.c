@@ -43,6 +43,7 @@ static const struct feature_level levels[] = {
                      "MayRead=; ReleasedBy=, the role releaser "
                      "and SharedState=; paths in Sticky=; "
                      "exec --user and --env, import, ServiceAlias= and FleetVariables="},
+    [14] = {"3.2.0", "rollouts that wait for announced ports; the probe of published URLs"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");

@@ -18,7 +18,7 @@
  * - Let level_of_command() return N for the commands that need it.
  * - Give new fields of SnapshotHeader (protocol/fleet.proto) higher numbers than all existing ones. An older
  *   version computes the snapshot's checksum with unknown fields last. */
-#define FEATURE_LEVEL 13u /* Of this version. */
+#define FEATURE_LEVEL 14u /* Of this version. */
 /* A secure cluster begins with this level, because older hosts cannot be in one. */
 #define FEATURE_LEVEL_SECURE 1u
 #define FEATURE_LEVEL_TRUST  2u /* Each machine is trusted with the data separately. */
@@ -132,6 +132,8 @@
 #define FEATURE_LEVEL_RELEASES 13u
 /* Mirrors and failovers (move/moves.h). */
 #define FEATURE_LEVEL_MIRRORS 13u
+/* A rollout waits until a new copy serves its ports, and machines probe published URLs. */
+#define FEATURE_LEVEL_SERVING 14u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */
