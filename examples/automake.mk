@@ -19,8 +19,9 @@ dist_publish_DATA = \
 	examples/publish/publish-issue.service examples/publish/publish-issue.timer
 publishprogramsdir = $(publishdir)/bin
 dist_publishprograms_DATA = \
-	examples/publish/bin/attempts.sh examples/publish/bin/common.sh examples/publish/bin/lego.sh examples/publish/bin/rules.sh
-dist_publishprograms_SCRIPTS = examples/publish/bin/configure examples/publish/bin/issue
+	examples/publish/bin/attempts.sh examples/publish/bin/common.sh examples/publish/bin/lego.sh examples/publish/bin/rules.sh \
+	examples/publish/bin/failures.awk
+dist_publishprograms_SCRIPTS = examples/publish/bin/configure examples/publish/bin/issue examples/publish/bin/watch
 publishsnippetsdir = $(publishdir)/conf.d
 dist_publishsnippets_DATA = examples/publish/conf.d/frontend.cfg examples/publish/conf.d/global.cfg
 

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/utf8.h"
+#include "raftstore/registry/route_claims.h"
 #include "raftstore/registry/state.h"
 #include "units/grants.h"
 #include "units/name.h"
@@ -32,6 +33,20 @@ const struct registry_notice *registry_notice(const struct registry *registry, c
         if (streq(notices->items[i]->topic, topic))
             return notices->items[i];
     return NULL;
+}
+
+bool notice_is_from_proxy(const struct registry *registry, const struct registry_notice *notice)
+{
+    const struct registry_unit *author = registry_unit(registry, notice->author);
+
+    return author != NULL && !streq(notice->author, notice->unit) && notice->ttl_ms == NOTICE_PROXY_TTL_MS &&
+           route_table_is_loaded_by(author);
+}
+
+bool notice_has_lapsed(const struct registry *registry, const struct registry_notice *notice,
+                       uint64_t wall_ms)
+{
+    return notice_is_overdue(notice, wall_ms) && notice_is_from_proxy(registry, notice);
 }
 
 int registry_check_notice(const struct registry *registry, const Fleet__Notice *message, struct err *err)

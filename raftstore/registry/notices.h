@@ -13,6 +13,7 @@
 #define NOTICES_MAX          10000u
 #define NOTICES_PER_UNIT_MAX 8u
 #define NOTICE_TEXT_MAX      400u /* Bytes. With its topic, it fits into the reason of a problem. */
+#define NOTICE_PROXY_TTL_MS  45000u
 
 struct registry;
 
@@ -39,6 +40,13 @@ const struct registry_notice *registry_notice(const struct registry *registry, c
 
 /* Maps the names of units to their struct unit_notices. */
 const struct name_map *registry_notices(const struct registry *registry);
+
+/* Whether a proxy has sent the notice about a site. All proxies share it, and it holds only while one of them
+ * repeats it. So it also ends if the proxy's host dies, or the site loses its Publish=. */
+bool notice_is_from_proxy(const struct registry *registry, const struct registry_notice *notice);
+/* Whether no proxy has repeated its notice in time. It stays stored, but counts for nothing. */
+bool notice_has_lapsed(const struct registry *registry, const struct registry_notice *notice,
+                       uint64_t wall_ms);
 
 /* Why the registry would refuse the command: -EINVAL, -ENOENT or -ENOSPC. */
 int registry_check_notice(const struct registry *registry, const Fleet__Notice *message, struct err *err);

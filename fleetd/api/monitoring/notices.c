@@ -10,7 +10,9 @@
 #include "base/utf8.h"
 #include "fleetd/api/routes.h"
 #include "raftstore/registry/applications.h"
+#include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/notices.h"
+#include "raftstore/registry/route_claims.h"
 
 #define TOPICS_LISTED_MAX 16u /* For one application. */
 
@@ -33,6 +35,11 @@ static enum notice_state state_of(const struct api_request *request, const struc
     if (notice->severity != SEVERITY_INFO)
         return notice->severity == SEVERITY_ERROR ? NOTICE_ERROR : NOTICE_WARNING;
     return notice_is_overdue(notice, api_wall_ms(request->api)) ? NOTICE_OVERDUE : NOTICE_GOOD;
+}
+
+static bool is_listed(const struct api_request *request, const struct registry_notice *notice)
+{
+    return !notice_has_lapsed(api_registry(request), notice, api_wall_ms(request->api));
 }
 
 static json_t *common_json(const struct api_request *request, const struct registry_notice *notice,
@@ -77,7 +84,7 @@ int api_notices_get(struct api_request *request, struct err *err)
         for (size_t j = 0; j < notices->count; j++) {
             _cleanup_(freep) char *key = xasprintf("%s %s", units.items[i], notices->items[j]->topic);
 
-            if (api_page_wants(&page, key))
+            if (is_listed(request, notices->items[j]) && api_page_wants(&page, key))
                 api_page_add(&page, notice_json(request, notices->items[j]));
         }
     }
@@ -114,8 +121,9 @@ json_t *api_application_notices_json(const struct api_request *request, const ch
         const struct unit_notices *notices = registry_notices_of(registry, units.items[i]);
 
         for (size_t j = 0; notices != NULL && j < notices->count; j++)
-            add_to_topic(request, notices->items[j],
-                         NAME_MAP_ENSURE(&topics, notices->items[j]->topic, struct topic_summary));
+            if (is_listed(request, notices->items[j]))
+                add_to_topic(request, notices->items[j],
+                             NAME_MAP_ENSURE(&topics, notices->items[j]->topic, struct topic_summary));
     }
     NAME_MAP_FOREACH (const struct topic_summary, topic, &topics)
         if (json_array_size(json) < TOPICS_LISTED_MAX)
@@ -138,6 +146,45 @@ static int check_subject(const struct api_request *request, const char *name, st
     return err_set(err, -EACCES,
                    "unit %s may send notices only about itself, and about the sticky units of its machine",
                    request->caller.unit);
+}
+
+/* The unit that a proxy's warning is about, or NULL if the notice is of another kind. A proxy knows only the
+ * service, so "web.service" also stands for web@.service. */
+static const struct registry_unit *find_site(const struct api_request *request, const Fleet__Notice *notice)
+{
+    const struct registry *registry = api_registry(request);
+    const struct registry_unit *author = registry_unit(registry, notice->author), *unit, *site = NULL;
+    _cleanup_(freep) char *service = service_name_of(notice->unit);
+
+    if (author == NULL || !route_table_is_loaded_by(author) || service == NULL ||
+        streq(notice->unit, notice->author) || notice->severity != SEVERITY_WARNING || notice->removed ||
+        registry_level(registry) < FEATURE_LEVEL_SERVING)
+        return NULL;
+    REGISTRY_FOREACH (unit, registry, INDEX_ANNOUNCING, service) {
+        _cleanup_(freep) char *own = service_name_of(unit->name);
+
+        if (unit->requirements->publish.count > 0 && streq(own ?: "", service) &&
+            (site == NULL || strcmp(unit->name, site->name) < 0))
+            site = unit;
+    }
+    return site != NULL ? registry_history_owner(registry, site) : NULL;
+}
+
+/* However many proxies repeat a warning, it is stored only often enough not to lapse. */
+static int put_about_site(struct api_request *request, const struct registry_unit *site,
+                          Fleet__Notice *notice, struct err *err)
+{
+    const struct registry_notice *old = registry_notice(api_registry(request), site->name, notice->topic);
+
+    if (old != NULL && !streq(old->author, notice->author) &&
+        !notice_is_from_proxy(api_registry(request), old))
+        return err_set(err, -EACCES, "%s has another sender's notice on this topic: clear it first",
+                       site->name);
+    if (old != NULL && api_wall_ms(request->api) - old->wall_ms < NOTICE_PROXY_TTL_MS / 3)
+        return api_answer_empty(request, 204);
+    notice->unit = site->name;
+    notice->ttl_ms = NOTICE_PROXY_TTL_MS;
+    return registry_check_notice(api_registry(request), notice, err) ?: api_take_unit_change(request, false, err) ?: api_propose(request, &notice->base, api_answer_done);
 }
 
 int api_take_unit_change(const struct api_request *request, bool is_repeated, struct err *err)
@@ -178,6 +225,7 @@ int api_notice_put(struct api_request *request, const Fleet__ApiRequest *message
         {"clear", .flag = &clears},
     };
     const struct registry_notice *old;
+    const struct registry_unit *site;
     _cleanup_(freep) char *plain = NULL;
     int r = api_read_body(message, members, ARRAY_SIZE(members), &body, err);
 
@@ -199,6 +247,9 @@ int api_notice_put(struct api_request *request, const Fleet__ApiRequest *message
         notice.author = request->caller.unit;
         notice.machine_id = request->via;
     }
+    site = find_site(request, &notice);
+    if (site != NULL)
+        return put_about_site(request, site, &notice, err);
     r = (is_unit ? check_subject(request, notice.unit, err) : 0)
             ?: registry_check_notice(api_registry(request), &notice, err);
     if (r < 0)

@@ -8,11 +8,14 @@
 #include "base/times.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "fleetd/scheduler/state.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/notices.h"
 
 static bool causes(const struct scheduler *scheduler, const struct registry_notice *notice,
                    enum problem_kind kind)
 {
+    if (notice_has_lapsed(scheduler->registry, notice, scheduler_wall_ms(scheduler)))
+        return false;
     switch (notice->severity) {
     case SEVERITY_ERROR: return kind == PROBLEM_NOTICE_ERROR;
     case SEVERITY_WARNING: return kind == PROBLEM_NOTICE_WARNING;
@@ -31,6 +34,16 @@ static void add_reason(struct strbuf *reason, const struct registry_notice *noti
         strbuf_add(reason, notice->text[0] != '\0' ? notice->text : "no reason was given");
 }
 
+/* The requests are in the journal of the unit that the author reloads, if there is one. */
+static char *advice_of_proxy(const struct registry_unit *author)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(author->content);
+    _cleanup_(strlist_done) struct strlist parts = {0};
+
+    xfleet_split_words(unit_file_last(file, "Unit", "PropagatesReloadTo"), &parts);
+    return problem_advice("fleetctl journal %s", parts.count > 0 ? parts.items[0] : author->name);
+}
+
 static void find_kind(const struct scheduler *scheduler, const struct unit_notices *notices,
                       enum problem_kind kind, struct findings *out)
 {
@@ -46,6 +59,12 @@ static void find_kind(const struct scheduler *scheduler, const struct unit_notic
         }
     if (first == NULL)
         return;
+    if (notice_is_from_proxy(scheduler->registry,
+                             first)) { /* It is one problem, whichever host repeats it. */
+        findings_add(out, kind, "", strbuf_take(&reason))->advice =
+            advice_of_proxy(registry_unit(scheduler->registry, first->author));
+        return;
+    }
     /* The problem's event is charged to the unit's machine, or else to the author's. */
     is_placed = registry_unit(scheduler->registry, first->unit)->target[0] != '\0';
     finding = findings_add(out, kind, is_placed ? "" : first->machine_id, strbuf_take(&reason));

@@ -205,6 +205,36 @@ static void test_notices_have_limits(void **state)
     assert_in_range(world->proposals - before, 100, 500);
 }
 
+#define WARNING ",\"severity\":\"warning\""
+
+static void test_a_proxy_only_warns_of_sites_and_only_for_a_while(void **state)
+{
+    static const struct access_caller proxy = {.kind = ACCESS_LOCAL, .unit = "proxy.service"};
+    struct world *world = *state;
+    unsigned before;
+
+    set_setting(world, "service_network", "10.96.0.0/16");
+    add_unit(world, "proxy.service",
+             OPTION("Service", "LoadCredential", "fleet.routes") "," FLEET("MayNotify", "backup*"), ID_B);
+    add_unit(world, "Web.service", FLEET("Announce", "80") "," FLEET("Publish", "http://a.test"), ID_A);
+    add_unit(world, "db.service", FLEET("Announce", "81"), ID_A);
+    assert_int_equal(notify(world, &saver, "backup", "Web.service", WARNING), 403);
+    assert_int_equal(notify(world, &proxy, "backup", "db.service", WARNING), 403);
+    assert_int_equal(notify(world, &proxy, "backup", "Web.service", ",\"severity\":\"error\""), 403);
+    assert_int_equal(notify(world, &root, "backup.own", "Web.service", ""), 204);
+    assert_int_equal(notify(world, &proxy, "backup.own", "Web.service", WARNING), 403);
+
+    before = world->proposals;
+    for (unsigned i = 0; i < 60; i++, world->now_ms += 1000)
+        assert_int_equal(notify(world, &proxy, "backup", "web.service", WARNING), 204);
+    assert_int_equal(world->proposals - before, 4);
+    call(world, &root, "GET", V1 "/notices", NULL);
+    assert_has(world, "warning");
+    world->now_ms += NOTICE_PROXY_TTL_MS;
+    call(world, &root, "GET", V1 "/notices", NULL);
+    assert_lacks(world, "warning");
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -218,6 +248,7 @@ int main(void)
         CASE(test_notices_end_with_their_unit_and_their_author),
         CASE(test_a_snapshot_has_the_notices),
         CASE(test_notices_have_limits),
+        CASE(test_a_proxy_only_warns_of_sites_and_only_for_a_while),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+# Decides which backends mostly fail. The variable "now" is a time in seconds. The input is the previous output, a line
+# "probed BACKEND STATUS" for each finished probe, and HAProxy's response to "show info" and "show stat". The output has these lines:
+#
+#   counted ..., streak ...    the state for the next run
+#   probe BACKEND              its URL is to be requested
+#   failing BACKEND TEXT       it is to be reported
+#
+# A streak begins with a sample in which at least half of the requests have failed, or none has got its response yet.
+
+BEGIN {
+	LASTING_S = 25 # A shorter streak may be a restart.
+	FAILURES_MIN = 3
+	SUCCESSES_MIN = 3
+	RECOVERY_S = 15 # With SUCCESSES_MIN; with fewer, it takes four times as long.
+	SILENCE_S = 300
+}
+
+function min(a, b) { return a < b ? a : b }
+function max(a, b) { return a > b ? a : b }
+function value(name) { return cells[column[name]] }
+
+$1 == "counted" { counted[$2] = $0 }
+$1 == "streak" { first[$2] = $3; last[$2] = $4; failed[$2] = $5; good[$2] = $6; good_since[$2] = $7; down[$2] = $8; is_failing[$2] = $9 }
+$1 == "probe" { wanted_probe[$2] = 1 }
+$1 == "probed" { probed[$2] = $3 ~ /^[1-4]/ ? "up" : "down" }
+$1 == "Pid:" { worker = $2 }
+/^# pxname,/ { for (i = split(substr($0, 3), cells, ","); i > 0; i--) column[cells[i]] = i }
+
+# The counters of servers leave out the proxy's own responses, such as a demand for a password.
+/^[a-z0-9_-]+\.[0-9]+,/ && split($0, cells, ",") && value("svname") != "probe" {
+	b = value("pxname")
+	sent[b] += value("stot") - value("wretr")
+	successes[b] += value("hrsp_1xx") + value("hrsp_2xx") + value("hrsp_3xx") + value("hrsp_4xx")
+	errors[b] += value("hrsp_5xx") + value("hrsp_other") + value("econ") + value("eresp")
+	aborts[b] += value("cli_abrt")
+	current[b] += value("scur")
+}
+
+# Sets new_good, new_failed and has_new_waiting. Each worker counts from 0. A request also fails if its visitor stops waiting, or if it
+# is gone without a response: in HTTP/2, HAProxy passes an instance's close on, and counts no error.
+function count(b,    old, waiting, abandoned) {
+	split(counted[b], old)
+	if (old[3] != worker) split("", old)
+	new_good = successes[b] - old[5]
+	new_failed = errors[b] - old[6]
+	waiting = max(old[8] + sent[b] - old[4] - new_good - new_failed, 0)
+	abandoned = max(min(aborts[b] - old[7], waiting), waiting - current[b])
+	new_failed += abandoned
+	has_new_waiting = waiting > old[8] + 0
+	printf "counted %s %s %.0f %.0f %.0f %.0f %.0f\n", b, worker, sent[b], successes[b], errors[b], aborts[b], waiting - abandoned
+}
+
+function has_recovered(b,    calm_s) {
+	calm_s = now - last[b]
+	if (good_since[b] > 0 && calm_s >= RECOVERY_S * (good_since[b] < SUCCESSES_MIN ? 4 : 1)) return 1
+	if (probed[b] == "up") return down[b] || !failed[b]
+	return !down[b] && calm_s >= SILENCE_S
+}
+
+# Failures are proven by their number, or by a probe.
+function has_lasted(b) {
+	if (down[b] > 1 && !good[b]) return now - first[b] >= LASTING_S
+	return failed[b] - good[b] >= FAILURES_MIN && last[b] - first[b] >= LASTING_S
+}
+
+function judge(b,    is_bad, is_unanswered) {
+	is_bad = new_failed > 0 && new_failed >= new_good
+	is_unanswered = !new_good && (is_bad || has_new_waiting)
+	if (!(b in first)) {
+		if (!is_bad && !is_unanswered) return
+		first[b] = last[b] = now
+	}
+	failed[b] += new_failed
+	good[b] += new_good
+	good_since[b] = is_bad ? 0 : good_since[b] + new_good
+	if (is_bad) last[b] = now
+	else if (good[b] > failed[b] || has_recovered(b)) return
+	if (probed[b] == "down") down[b]++
+	else if (probed[b] == "up") down[b] = min(down[b], 1) # If the next sample is calm, too, the site has recovered.
+	if (has_lasted(b)) is_failing[b] = 1
+
+	printf "streak %s %d %d %.0f %.0f %.0f %d %d\n", b, first[b], last[b], failed[b], good[b], good_since[b], down[b], is_failing[b]
+	if (is_unanswered || down[b] || (wanted_probe[b] && !probed[b])) print "probe", b
+	if (is_failing[b] && failed[b]) printf "failing %s %.0f of %.0f requests have failed\n", b, failed[b], failed[b] + good[b]
+	else if (is_failing[b]) print "failing", b, "no request has got a response"
+}
+
+END {
+	if (!("svname" in column)) exit 1
+	for (b in sent) {
+		count(b)
+		judge(b)
+	}
+}
