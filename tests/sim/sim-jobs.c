@@ -215,6 +215,21 @@ static size_t count_listed(const struct registry_unit *unit, uint32_t after, con
     return count;
 }
 
+/* The registry does not list the run of a job that the loss of its home has interrupted. */
+void sim_law_failed_over(const struct sim_host *old_home, const char *unit)
+{
+    const struct registry_unit *job = registry_unit(laws.truth, unit);
+    struct history *history = sim_history_of(unit);
+    const size_t count = history->begun_count;
+
+    if (job == NULL || count == 0 || count > RUNS_MAX || history->begun[count - 1] != old_home->index ||
+        history->done_launch == history->begun_launch)
+        return;
+    if (count_begun(history, old_home->index) >
+        count_listed(job, history->launched_after, old_home->machine_id))
+        history->begun[count - 1] = UINT_MAX;
+}
+
 const char *sim_unlisted_job(void)
 {
     size_t count;

@@ -327,7 +327,7 @@ bool sim_text_fails_on(const struct sim_host *host, const char *text);
 /* The unit file that the unit's last process was started from. */
 const char *sim_process_text(const struct sim_unit *unit);
 
-/* Further laws, which follow a run. A run without oneshots and reboots needs only 'began'. */
+/* Further laws, which follow a run. A run without reboots needs only 'began'. */
 struct sim_observer {
     /* The unit has left the state 'before'. A power cut makes all units inactive. */
     void (*changed)(const struct sim_host *host, const struct sim_unit *unit, enum sim_state before);
@@ -456,6 +456,7 @@ const char *sim_content_text(const char *hash); /* "": there is none. */
 void sim_law_job_started(const struct sim_host *host, const struct sim_unit *unit);
 void sim_law_job_stopped(const struct sim_host *host, const struct sim_unit *unit);
 void sim_law_job_succeeded(const struct sim_host *host, const struct sim_unit *unit);
+void sim_law_failed_over(const struct sim_host *old_home, const char *unit);
 void sim_law_failed(const struct sim_host *host, const struct sim_unit *unit); /* Its process has failed. */
 void sim_law_unwritten(const struct sim_host *host,
                        const char *unit);            /* The disk has no room for its file. */

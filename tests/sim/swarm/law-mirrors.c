@@ -319,9 +319,8 @@ static void check_failover(const struct registry_move *move)
                  move_unit(move), written_ms - slot->moment_ms, move->loss_ms);
     if (move->kind == MOVE_FAILOVER)
         check_automatic(move, slot);
-    for (size_t i = 0; i < move->group.units.count;
-         i++) /* The registry does not list a job's run on the lost home. */
-        sim_history_of(move->group.units.items[i])->begun_count = RUNS_MAX + 1;
+    for (size_t i = 0; i < move->group.units.count; i++)
+        sim_law_failed_over(sim_host_by_id(move->from), move->group.units.items[i]);
 }
 
 /* ---- commands ---- */
