@@ -55,8 +55,8 @@ if HAVE_CMOCKA
 check_PROGRAMS += tests/sim/test-sim
 TESTS += tests/sim/test-sim
 endif
-tests_sim_test_sim_SOURCES = \
-	tests/sim/test-sim.c \
+tests_sim_test_sim_SOURCES = tests/sim/test-sim.c $(SIMULATOR)
+SIMULATOR = \
 	tests/sim/sim-backup.c \
 	tests/sim/sim-bus.c \
 	tests/sim/sim-calls.c \

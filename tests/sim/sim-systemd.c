@@ -251,7 +251,7 @@ static void on_oneshot_done(void *data, bool lost)
     if (!lost && step->unit->job_id == step->id) {
         if (sim_is_job(step->unit->name))
             sim_law_job_succeeded(step->systemd->host, step->unit);
-        if (sim.observer != NULL)
+        if (sim.observer != NULL && sim.observer->succeeded != NULL)
             sim.observer->succeeded(step->systemd->host, step->unit);
         sim_job_done(step->systemd->host, step->unit);
         end_process(step->systemd, step->unit, SIM_INACTIVE);

@@ -53,7 +53,7 @@
 #define RUN_SECONDS    120u
 #define HOUR_MS        3600000u
 
-/* Seeds that have found a fault once, and the fault. */
+/* Seeds that have found a fault once, and the fault. They are no regression tests (README.md). */
 static const struct {
     uint64_t seed;
     unsigned hours; /* The hours over which its deeds are spread; 0: the usual time. */

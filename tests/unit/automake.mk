@@ -15,6 +15,7 @@ include tests/unit/fleetctl/automake.mk
 include tests/unit/fleetd/automake.mk
 include tests/unit/forward/automake.mk
 include tests/unit/http/automake.mk
+include tests/unit/incidents/automake.mk
 include tests/unit/leader/automake.mk
 include tests/unit/membership/automake.mk
 include tests/unit/net/automake.mk

@@ -201,6 +201,22 @@ static void a_job_of_a_silent_machine_has_not_failed(void **state)
     world_done(&w);
 }
 
+/* With a long agent_ttl, the machine is not even late when the wait for its run ends. */
+static void a_job_of_a_briefly_silent_machine_has_not_failed(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    scheduler_set_ttl(w.scheduler, UINT64_C(6) * TTL_MS, w.now_ms);
+    user_submits(&w, "job.service", JOB, LAUNCHED);
+    refuses(&w, "a", "job.service", "inactive");
+    falls_silent(&w, "a");
+    advance(&w, JOB_SILENT_MS + JOB_SILENT_AGAIN_MS);
+    assert_int_equal(job_of(&w)->runs.count, 0);
+    world_done(&w);
+}
+
 /* systemd cannot make a process for it, for example. */
 static void a_job_for_which_its_machine_has_no_resources_is_tried_elsewhere(void **state)
 {
@@ -736,6 +752,7 @@ int main(void)
         cmocka_unit_test(a_job_that_systemd_does_not_start_has_failed),
         cmocka_unit_test(a_job_that_systemd_refuses_has_failed),
         cmocka_unit_test(a_job_of_a_silent_machine_has_not_failed),
+        cmocka_unit_test(a_job_of_a_briefly_silent_machine_has_not_failed),
         cmocka_unit_test(a_job_for_which_its_machine_has_no_resources_is_tried_elsewhere),
         cmocka_unit_test(a_job_that_is_interrupted_again_and_again_slows_down),
         cmocka_unit_test(a_job_leaves_a_machine_that_cannot_start_it),

@@ -544,6 +544,21 @@ static void a_wait_through_a_loaded_peer_ends(void **state)
     world_done(&w);
 }
 
+/* Otherwise the units that wait for it on its host would start without it. */
+static void test_a_new_leader_withdraws_no_unit_that_its_machine_retries(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    user_submits(&w, "x.service", STOP_3S, LAUNCHED);
+    has_no_room(&w, "a", "x.service");
+    item_of(machine_of(&w, "a"), "x.service")->launched = false;
+    leads(&w);
+    opens_session(&w, "a");
+    assert_true(is_assigned(&w, "a", "x.service"));
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -573,6 +588,7 @@ int main(void)
         cmocka_unit_test(a_first_start_waits_for_a_withheld_peer),
         cmocka_unit_test(an_update_waits_for_a_withheld_peer),
         cmocka_unit_test(a_wait_through_a_loaded_peer_ends),
+        cmocka_unit_test(test_a_new_leader_withdraws_no_unit_that_its_machine_retries),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

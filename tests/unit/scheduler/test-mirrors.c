@@ -375,6 +375,44 @@ static void test_a_copy_from_before_an_update_needs_a_person(void **state)
     assert_piece(failover_judge(w->scheduler, mirror(), true).warning.text, "repeat any migration");
 }
 
+static void joins_application(const char *unit)
+{
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.name = (char *)unit;
+    change.set = 1;
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    applies(w, &command);
+}
+
+/* The other replicas run, but only the updated one migrates the data. */
+static void test_a_copy_from_before_the_start_of_a_paused_update_needs_a_person(void **state)
+{
+    begin(AUTOMATIC);
+    user_applies(w, WEB, FIRST);
+    joins_application(DB);
+    joins_application(WEB);
+    pass(20000);
+    lab.is_slow_to_start = true;
+    user_applies(w, WEB, SECOND);
+    pass(1000);
+    assert_int_equal(count_updated(w), 1);
+    begins(w, placed_on(w, "web@1.service"), "web@1.service");
+    user_changes_rollout(w, WEB, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE);
+    pass(12000);
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = true;
+    lab.is_slow_to_start = false;
+    pass(2000);
+    loses_power(w, "a");
+    pass(LOST_MS);
+    assert_waits("may lack a migration");
+}
+
 static void job_succeeds_on(const char *name)
 {
     user_submits(w, "job.service", JOB WITH_DB, LAUNCHED);
@@ -851,6 +889,7 @@ int main(void)
         TEST(test_an_unknown_or_large_loss_needs_a_person),
         TEST(test_a_rollout_waits_for_a_round_after_the_first_start),
         TEST(test_a_copy_from_before_an_update_needs_a_person),
+        TEST(test_a_copy_from_before_the_start_of_a_paused_update_needs_a_person),
         TEST(test_a_copy_from_before_a_removed_job_needs_a_person),
         TEST(test_a_round_follows_a_job_at_once),
         TEST(test_a_copy_that_lacks_a_directory_needs_a_person),

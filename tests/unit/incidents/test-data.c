@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Incidents with restored backups, and with units that could run apart from their data. */
+#include <config.h>
+
+#include "tests/unit/support/incident.h"
+
+#define DB     "db.service"
+#define READER "reader.service"
+#define STICKY SERVICE(1) "StateDirectory=db\n" X_FLEET "Sticky=yes\n"
+#define WRITES CONTAINER("db") "Volume=rows:/data\n"
+#define READS  CONTAINER("reader") "Volume=rows:/data:ro\n"
+
+static void running_on_3(const char *unit, const char *text)
+{
+    allow_only("3");
+    apply(unit, text);
+    pass(REST_MS);
+    allow_only("0123");
+}
+
+static void move_to(unsigned host)
+{
+    request("POST", "homes",
+            json_pack("{s:s, s:s, s:s}", "unit", DB, "state", "empty", "machineID", HOST(host)->machine_id));
+    pass(REST_MS);
+    assert_non_null(process_on(host, DB));
+}
+
+/* Without the lease, the unit would run twice after a split. */
+static void a_restore_brings_a_lease_back(unsigned variant)
+{
+    struct strbuf backup = {0};
+
+    running_on_3(DB, SERVICE(1) X_FLEET "OnDisconnect=stop\n");
+    restart(DB, true);
+    pass(REST_MS);
+    sim_backup_make(&backup);
+    apply(DB, SERVICE(1) X_FLEET);
+    pass(REST_MS);
+    restore(&backup, "123");
+    assert_non_null(process_on(3, DB));
+    assert_true(process_on(3, DB)->under_lease);
+}
+
+static void a_unit_that_has_returned_since_the_backup_keeps_its_home(unsigned variant)
+{
+    struct strbuf backup = {0};
+
+    for (unsigned i = 2; i <= 3; i++)
+        sim_file_write(HOST(i), SIM_DIRECTORIES, "db", "");
+    running_on_3(DB, STICKY);
+    sim_backup_make(&backup);
+    move_to(2);
+    sim_power_cut(HOST(2)); /* So it does not hear that the unit has left. */
+    pass(REST_MS);
+    move_to(3);
+    restore(&backup, variant == 0 ? "231" : "321");
+    reboot(0);
+    reboot(3);
+    assert_non_null(process_on(3, DB));
+}
+
+static void start_writer_on_2(void)
+{
+    sim_file_write(HOST(2), SIM_VOLUMES, "rows", "");
+    apply(DB, WRITES X_FLEET "MachineID=h02\n");
+    pass(REST_MS);
+}
+
+static void a_drain_brings_a_reader_to_its_data(unsigned variant)
+{
+    running_on_3(READER, READS);
+    start_writer_on_2();
+    assert_non_null(process_on(3, READER));
+    set_availability(3, "draining");
+    pass(REST_MS);
+    assert_non_null(process_on(2, READER));
+}
+
+static void a_timer_follows_data_that_is_first_written_after_a_restore(unsigned variant)
+{
+    struct strbuf backup = {0};
+
+    allow_only("3");
+    change_units(unit_to_apply(READER, READS "[Service]\nType=oneshot\n", "loaded"),
+                 unit_to_apply("reader.timer", "[Timer]\nOnCalendar=*:*:0/30\n", "launched"));
+    pass(REST_MS);
+    allow_only("23");
+    apply(DB, WRITES X_FLEET "MachineID=h02\nNeeds=cache\n");
+    pass(5000);
+    sim_backup_make(&backup);
+    restore(&backup, "321");
+    assert_string_equal(registry_unit(sim_truth(), READER)->target, HOST(3)->machine_id);
+    start_writer_on_2();
+    assert_string_equal(registry_unit(sim_truth(), READER)->target, HOST(2)->machine_id);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        INCIDENT(a_restore_brings_a_lease_back, 2),
+        INCIDENT(a_unit_that_has_returned_since_the_backup_keeps_its_home, 2),
+        INCIDENT(a_drain_brings_a_reader_to_its_data, 2),
+        INCIDENT(a_timer_follows_data_that_is_first_written_after_a_restore, 2),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
