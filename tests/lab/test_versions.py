@@ -30,6 +30,7 @@ LEVEL_1 = "065ffde"  # 2.1.0
 LEVEL_6 = "e162bde8"  # 2.6.0
 LEVEL_10 = "efdbcc76"  # 2.10.2
 LEVEL_12 = "4a1052d6"  # 3.0.0
+LEVEL_13 = "db375a6d"  # 3.1.0
 CONF = {"insecure": "true", "agent_ttl": "3s"}
 NAMES = [f"job@{number}.service" for number in range(10)]
 
@@ -167,9 +168,9 @@ def check_ledger(cluster: Cluster) -> None:
     wait_once_each(cluster.hosts, started, 20)
 
 
-def start_old(lab: Lab, commit: str, conf: dict[str, str]) -> tuple[Cluster, dict[str, list[Life]]]:
+def start_old(lab: Lab, commit: str, conf: dict[str, str], spare: int = 0) -> tuple[Cluster, dict[str, list[Life]]]:
     """A cluster of the older version, with units."""
-    cluster = Cluster(lab, conf=conf)
+    cluster = Cluster(lab, conf=conf, hosts=lab.hosts[:len(lab.hosts) - spare])
     new = cluster.build
     cluster.build = previous_build(commit)
     cluster.start()

@@ -21,6 +21,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "base/times.h"
 #include "pki/pki.h"
@@ -38,6 +39,7 @@
 #include "raftstore/registry/images/digests.h"
 #include "raftstore/registry/job_state.h"
 #include "raftstore/registry/move/moves.h"
+#include "raftstore/registry/notices.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/state.h"
@@ -1073,26 +1075,46 @@ static size_t count_further_records(struct registry *registry, const uint8_t *da
     return further;
 }
 
-/* The snapshot with the log behind it, and the backup, each give all that 3.0.0 has had. */
-static void test_a_store_with_its_log_and_its_backup(void **state)
+/* The snapshot with the log behind it, and the backup, must each give all records that their writer has had.
+ * 'stopped_id': a machine whose stop the log has after the backup, or NULL. Returns the backup's registry. */
+static struct registry *open_whole(const char *name, const char *cluster_id, uint64_t server_id,
+                                   const char *stopped_id, struct offline_log *log)
 {
-    static const uint8_t cluster[CLUSTER_ID_SIZE] = {0xa6, 0xa8, 0x65, 0x27, 0x98, 0x28, 0xdb, 0x95,
-                                                     0x74, 0xfd, 0x5c, 0x02, 0x38, 0x5f, 0x89, 0x36};
+    const size_t later =
+        1 + (stopped_id != NULL); /* The backup and the stop: each is a change with an event. */
+    _cleanup_(freep) char *directory = xasprintf(SOURCE_DIR "/tests/data/%s", name),
+                          *backup = xasprintf("%s/fleet.backup", directory);
     struct registry *restored = registry_new();
     _cleanup_(freep) uint8_t *data = NULL;
+    uint8_t cluster[CLUSTER_ID_SIZE];
     struct backup_header header;
-    struct offline_log log;
     struct err err = {0};
 
-    if (offline_read(SOURCE_DIR "/tests/data/store-12-log", cluster, 0x4885eba815facf57, &log, &err) < 0)
+    id_from_hex(cluster_id, cluster, sizeof cluster);
+    if (offline_read(directory, cluster, server_id, log, &err) < 0)
         fail_msg("%s", err.text);
-    if (backup_read(SOURCE_DIR "/tests/data/store-12-log/fleet.backup", &header, &data, &err) < 0 ||
+    if (backup_read(backup, &header, &data, &err) < 0 ||
         registry_restore(restored, data, header.size, &err) < 0)
         fail_msg("%s", err.text);
     assert_int_equal(count_further_records(restored, data, header.size), 0);
-    assert_int_equal(count_further_records(log.registry, data, header.size), 1); /* The backup's event. */
+    if (stopped_id != NULL) {
+        struct registry_machine *machine =
+            (struct registry_machine *)registry_machine(log->registry, stopped_id);
 
-    assert_int_equal(registry_version(log.registry), header.changes + 1);
+        assert_true(machine->daemon_stopped);
+        machine->daemon_stopped = false;
+    }
+    assert_int_equal(count_further_records(log->registry, data, header.size), later);
+    assert_int_equal(registry_version(log->registry), header.changes + later);
+    return restored;
+}
+
+static void test_a_store_with_its_log_and_its_backup(void **state)
+{
+    struct offline_log log;
+    struct registry *restored =
+        open_whole("store-12-log", "a6a865279828db9574fd5c02385f8936", 0x4885eba815facf57, NULL, &log);
+
     assert_int_equal(registry_level(restored), 12);
     assert_true(registry_is_secure(log.registry));
     assert_string_equal(registry_unit(log.registry, "web@.service")->directory,
@@ -1102,6 +1124,24 @@ static void test_a_store_with_its_log_and_its_backup(void **state)
     assert_string_equal(registry_recorded_home(log.registry, "db.service")->machine_id,
                         "583834dc53e344c687b3a5dce2eb44cf");
     assert_non_null(registry_credential(restored, "fleet.routes"));
+    registry_free(restored);
+    offline_log_done(&log);
+}
+
+static void test_a_store_with_a_mirror_notices_and_a_release(void **state)
+{
+    struct offline_log log;
+    struct registry *restored = open_whole("store-13-log", "9919b71ee9aa6a40f92b45ab15d39155",
+                                           0x41311fb35d5b0a20, "29f57742cbcc4567840e691b4d16a64d", &log);
+    const struct registry_move *mirror = registry_mirror_of(log.registry, "db.service");
+
+    assert_int_equal(registry_level(restored), 13);
+    assert_int_equal(mirror->id, 27); /* It is in the names of the copy's files. */
+    assert_string_equal(mirror->to, "f9688be197604cc18a3d42aff53279eb");
+    assert_non_null(strstr(mirror->reason, "migrate.service"));
+    assert_string_equal(registry_notice(log.registry, "wiki.service", "export")->text, "no space");
+    assert_string_equal(registry_notice(log.registry, "db.service", "backup")->author, "backup-data.service");
+    assert_non_null(strstr(registry_unit(log.registry, "web.service")->content->text, "\nRelease=v2\n"));
     registry_free(restored);
     offline_log_done(&log);
 }
@@ -1133,6 +1173,7 @@ int main(void)
         cmocka_unit_test(test_a_store_with_moves_and_routes),
         cmocka_unit_test(test_a_store_with_a_prefix_and_events_of_units),
         cmocka_unit_test(test_a_store_with_its_log_and_its_backup),
+        cmocka_unit_test(test_a_store_with_a_mirror_notices_and_a_release),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
