@@ -234,7 +234,7 @@ def test_every_kind_of_file_arrives(cluster: Cluster) -> None:
     assert 20 << 20 < sent_bytes(home) - sent < 25 << 20
 
 
-@lab_test(tier="long", hosts=2, deadline_s=400)
+@lab_test(tier="ci", hosts=2, deadline_s=400)
 def test_a_home_without_its_data_spoils_nothing(cluster: Cluster) -> None:
     home, mirror = start_ledger(cluster)
     ctl(cluster, "stop", DB)

@@ -6,7 +6,7 @@ from __future__ import annotations
 import json
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
@@ -405,11 +405,12 @@ def test_privileged_files_in_a_volume_stay_on_a_worker(cluster: Cluster) -> None
     assert podman(voter, "exec", "systemd-db", "stat", "-c", "%a", "/data/x") == "4755"
 
 
-def in_each_phase(cluster: Cluster, fault: Callable[[Host, Host], None], directory: str = "db") -> list[str]:
+def in_each_phase(cluster: Cluster, fault: Callable[[Host, Host], None], directory: str = "db",
+                  phases: Iterable[str] = PHASES) -> list[str]:
     """Causes the fault in one move for each phase. Returns the phases whose moves have succeeded all the same."""
     source = start_counter(cluster, f"StateDirectory={directory}")
     succeeded = []
-    for phase in PHASES:
+    for phase in phases:
         target = cluster.others_of(source)[-1]
         hold_move(cluster, target, phase)
         fault(source, target)
@@ -440,6 +441,12 @@ def cut_power(cluster: Cluster, host: Host) -> None:
     wait_until(lambda: cluster.where_truly(DB) or host.name in ctl(cluster, "explain", DB).splitlines()[0], 60,
                "the unit to run, or to name the machine that it waits for")
     host.boot()
+
+
+@lab_test(tier="ci", hosts=3, deadline_s=300)
+def test_the_target_loses_power_before_it_installs_the_copy(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    assert in_each_phase(cluster, lambda source, target: cut_power(cluster, target), phases=["install"]) == ["install"]
 
 
 @lab_test(tier="long", hosts=3, deadline_s=600)
