@@ -264,7 +264,7 @@ def situation(cluster: Cluster, name: str) -> Iterator[tuple[Host, Host]]:
     cluster.ctl(cluster.hosts[0], "destroy", "*")
 
 
-@lab_test(tier="ci", deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_a_lost_machine(cluster: Cluster) -> None:
     with situation(cluster, "lost") as (home, asked):
         home.cut()
@@ -301,14 +301,14 @@ def test_a_fleetd_that_was_stopped(cluster: Cluster) -> None:
         check(cluster, "stopped", home, asked)
 
 
-@lab_test(tier="ci", deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_the_leader_has_just_changed(cluster: Cluster) -> None:
     with situation(cluster, "leaderless") as (home, asked):
         cluster.wait_leader().systemctl("kill", "--signal=KILL", "fleetd")
         check(cluster, "leaderless", home, asked)
 
 
-@lab_test(tier="ci", deadline_s=60)
+@lab_test(tier="slow", deadline_s=60)
 def test_destroyed_by_somebody_else(cluster: Cluster) -> None:
     with situation(cluster, "destroyed") as (home, asked):
         cluster.ctl(cluster.hosts[0], "destroy", "*")

@@ -63,7 +63,7 @@ def is_refused(cluster: Cluster, clone: Host, original: Host) -> None:
     assert original.is_active("after.service") and not clone.is_active("after.service")
 
 
-@lab_test(tier="ci", deadline_s=90)
+@lab_test(tier="slow", deadline_s=90)
 def test_a_copied_machine_id(cluster: Cluster) -> None:
     before = start_jobs(cluster, NAMES)
     original, clone = cluster.hosts[1], cluster.lab.hosts[3]
@@ -120,7 +120,7 @@ def test_a_copied_disk_has_no_vote(cluster: Cluster) -> None:
     assert "another host responds as this server at" in third.journal("fleetd", 1000)
 
 
-@lab_test(tier="ci", deadline_s=120)
+@lab_test(tier="slow", deadline_s=120)
 def test_a_copy_takes_the_place_of_a_dead_original(cluster: Cluster) -> None:
     """A disk that was moved into another case is that host; the old case, if it is switched on, is not any more."""
     before = start_jobs(cluster, NAMES)

@@ -43,7 +43,7 @@ def followers(cluster: Cluster) -> list[Host]:
 # --- What went wrong once --------------------------------------------------------------------------------------------
 
 
-@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="slow", hosts=3, conf=CONF, deadline_s=120)
 def test_changes_at_once_leave_what_somebody_asked_for(cluster: Cluster) -> None:
     history: History = {}
     one, two, three = (Caller(str(number), host, history) for number, host in enumerate(cluster.hosts))
@@ -108,7 +108,7 @@ def test_a_repeated_request_is_not_applied_again(cluster: Cluster) -> None:
     raise NotHere(f"this machine makes no {REMEMBERED} changes in the {REPEATED_FOR_S} s in which a request is repeated")
 
 
-@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="slow", hosts=3, conf=CONF, deadline_s=120)
 def test_a_leader_that_is_cut_off_refuses_nothing(cluster: Cluster) -> None:
     """It stands still until there is another leader, and then goes on without hearing of it."""
     cluster.wait_voters(3)
@@ -158,7 +158,7 @@ def test_a_wait_for_what_is_gone_ends_with_the_last_host(cluster: Cluster) -> No
         cluster.wait_ready()
 
 
-@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="slow", hosts=3, conf=CONF, deadline_s=120)
 def test_a_wait_keeps_its_deadline_with_other_leaders(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     assert Caller("one", cluster.hosts[0], {}).call("stays.service", "put", "a") == DONE

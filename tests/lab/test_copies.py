@@ -60,7 +60,7 @@ def reserved_mib(cluster: Cluster, host: Host, unit: str) -> list[int]:
     return [item.get("reservedMemory", 0) // MIB for item in machine["units"] if item["name"] == unit]
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_the_old_copy_keeps_its_process_port_and_memory(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     home = pause(cluster, "s.service", {"Announce": "http:8001"}, {"Announce": "web:8002"})

@@ -51,7 +51,7 @@ def follow(host: Host, name: str) -> None:
               "fleetctl", "events", "-f", "-n", "all", "-o", "json"])
 
 
-@lab_test(tier="ci", deadline_s=300)
+@lab_test(tier="slow", deadline_s=300)
 def test_crashes_and_the_actions_of_users_are_listed(cluster: Cluster) -> None:
     one, two = cluster.hosts[:2]
     crashing = write_service(one, "crashing.service", execstart="/bin/sh -c 'sleep 0.2; exit 7'",

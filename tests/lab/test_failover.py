@@ -15,7 +15,7 @@ SHARED = True
 ALONE = True
 
 
-@lab_test(tier="ci", deadline_s=60)
+@lab_test(tier="slow", deadline_s=60)
 def test_leader_killed_while_100_units_run(cluster: Cluster) -> None:
     before = start_jobs(cluster, 100)
     leader = cluster.wait_leader()
@@ -37,7 +37,7 @@ def test_leader_killed_while_100_units_run(cluster: Cluster) -> None:
     assert_nothing_bounced(cluster, before)
 
 
-@lab_test(tier="ci", deadline_s=60)
+@lab_test(tier="slow", deadline_s=60)
 def test_network_cut_of_a_follower(cluster: Cluster) -> None:
     before = start_jobs(cluster, 12)
     leader = cluster.wait_leader()
@@ -58,7 +58,7 @@ def test_network_cut_of_a_follower(cluster: Cluster) -> None:
     assert nothing_left_over(lone)
 
 
-@lab_test(tier="ci", deadline_s=90)
+@lab_test(tier="slow", deadline_s=90)
 def test_majority_lost(cluster: Cluster) -> None:
     before = start_jobs(cluster, 12)
     survivor = others_of(cluster, cluster.wait_leader())[0]

@@ -118,7 +118,7 @@ def start_growing(cluster: Cluster, slow: str) -> tuple[Host, Host, Host, dict[s
     return one, second, third, running
 
 
-@lab_test(tier="ci", conf=CONF | {"voters": "1"}, deadline_s=90)
+@lab_test(tier="slow", conf=CONF | {"voters": "1"}, deadline_s=90)
 def test_three_listed_voters_survive_the_leader(cluster: Cluster) -> None:
     """The leader sends a promotion only when it is on its own disk, which is slow."""
     one, two, _ = cluster.hosts

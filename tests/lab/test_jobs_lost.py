@@ -21,7 +21,7 @@ def runners(cluster: Cluster) -> list[Host]:
     return [host for host in cluster.hosts if host.show("job.service", "ActiveState") == "activating"]
 
 
-@lab_test(tier="ci", deadline_s=120, conf={})
+@lab_test(tier="slow", deadline_s=120, conf={})
 def test_a_late_success_stops_the_second_copy(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     cluster.wait_voters(3)  # Any host may be lost.
@@ -40,7 +40,7 @@ def test_a_late_success_stops_the_second_copy(cluster: Cluster) -> None:
     assert home.read("/root/job.runs") == "x\n"
 
 
-@lab_test(tier="ci", deadline_s=120, conf={})
+@lab_test(tier="slow", deadline_s=120, conf={})
 def test_a_power_cut_of_the_majority_hides_no_run(cluster: Cluster) -> None:
     """The leader that had heard of the run is gone, and the machine knows nothing of it after its boot."""
     one = cluster.hosts[0]
@@ -88,7 +88,7 @@ def test_a_success_after_the_backup_counts_in_the_restored_cluster(cluster: Clus
     assert home.read("/root/job.runs") == "x\nx\n"
 
 
-@lab_test(tier="ci", deadline_s=120, conf={})
+@lab_test(tier="slow", deadline_s=120, conf={})
 def test_a_success_outlives_a_drain_a_new_leader_and_a_reboot(cluster: Cluster) -> None:
     """The job succeeds on the draining leader while its fleetd is stopped. It cannot run elsewhere."""
     cluster.wait_voters(3)

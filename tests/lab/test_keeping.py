@@ -14,7 +14,7 @@ NEEDS = Needs(hosts=3)
 LOG = "/run/replicas.log"
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_scaling_down_starts_the_remaining_replica_first(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     command = '/bin/sh -c "test ! -e /run/broken-%i && exec sleep infinity"'
@@ -81,7 +81,7 @@ def test_a_pinned_unit_returns_with_its_drained_machine(cluster: Cluster) -> Non
     cluster.ctl(leader, "uncordon", home.name)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_crash_loop_is_visible(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     command = '/bin/sh -c "echo >>/run/starts; test $$(wc -l </run/starts) -gt 3 && exec sleep infinity; sleep 0.2; exit 1"'

@@ -46,7 +46,7 @@ def kill_and_wait(host: Host, unit: str) -> None:
     wait_until(lambda: host.main_pid(unit), 15, f"systemd to restart {unit}", accept=lambda pid: pid not in (0, before))
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_release_waits_for_its_migration(cluster: Cluster) -> None:
     one = cluster.hosts[0]
 
@@ -81,7 +81,7 @@ def start_with_job(cluster: Cluster, name: str, host: Host, dependency: str, *xf
                       "[Service]", SLEEPS, "Restart=always", "[X-Fleet]", *xfleet))
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_required_job_runs_once(cluster: Cluster) -> None:
     one, two = cluster.hosts
     start_with_job(cluster, "app", two, "Requires", "MachineOf=app-job.service")

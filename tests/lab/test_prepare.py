@@ -53,7 +53,7 @@ def wait_no_helpers(host: Host) -> None:
                accept=lambda names: "fleetd-prepare" not in names)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_failed_preparation_stops_nothing(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     here = f"MachineID={one.name}"

@@ -88,7 +88,7 @@ def refused(cluster: Cluster, *words: str) -> str:
     return result.stdout + result.stderr
 
 
-@lab_test(tier="ci", deadline_s=90, conf=QUICK)
+@lab_test(tier="slow", deadline_s=90, conf=QUICK)
 def test_a_machine_that_asks_for_it_is_drained_and_rebooted_once(cluster: Cluster) -> None:
     first, host, _ = cluster.hosts
     cluster.wait_voters(3)

@@ -52,7 +52,7 @@ def hosts_of(cluster: Cluster, names: list[str]) -> set[str]:
     return {host for copies in homes(cluster.hosts, *names).values() for host in copies}
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_new_content_starts_first_on_another_machine(cluster: Cluster) -> None:
     one, options = cluster.hosts[0], {"Scheduler": "packer", "UpdateOrder": "start-first", "UpdateWatchSec": "1s"}
     with scheduler(one, "packer"):
@@ -63,7 +63,7 @@ def test_new_content_starts_first_on_another_machine(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "db")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_packing_beside_spreading(cluster: Cluster) -> None:
     packed, spread = ([f"{kind}{number}.service" for number in range(6)] for kind in ("packed", "spread"))
     with scheduler(cluster.hosts[0], "packer") as said:
@@ -83,7 +83,7 @@ def test_packing_beside_spreading(cluster: Cluster) -> None:
         cluster.ctl(home, "undrain", home.name)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_scheduler_that_is_gone(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     before = lives(cluster.hosts, "packed*")
@@ -118,7 +118,7 @@ def test_a_scheduler_with_a_certificate(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "far.service")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_the_role_scheduler(cluster: Cluster) -> None:
     """The example works with this role, which allows nothing else."""
     one, two, _ = cluster.hosts

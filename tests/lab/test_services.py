@@ -40,7 +40,7 @@ def when(host: Host, unit: str, word: str) -> int:
     return max(int(at) for what, at in zip(lines[::2], lines[1::2]) if what == word)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_name_leads_to_what_is_active(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     units = [write_service(one, f"web@{number}.service", on(host, Announce=f"http:80{number}"))
@@ -66,7 +66,7 @@ def test_a_name_leads_to_what_is_active(cluster: Cluster) -> None:
     wait_until(lambda: told(three, "web")["web"]["exists"], 15, "web to be forgotten", accept=lambda exists: not exists)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_port_has_a_name_of_its_own(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.ctl(one, "start", "--no-block", write_service(one, "shop.service", on(one, Needs="redis")))
@@ -83,7 +83,7 @@ def test_a_port_has_a_name_of_its_own(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "shop.service", "cache.service")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_names_stay_while_there_is_no_leader(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     cluster.ctl(one, "start", write_service(one, "db.service", on(three, Announce="5432")))
@@ -99,7 +99,7 @@ def test_names_stay_while_there_is_no_leader(cluster: Cluster) -> None:
     cluster.ctl(one, "destroy", "db.service")
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_units_start_and_stop_in_order(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     slow = NOTES | {"ExecStartPre": "/bin/sleep 1"}
@@ -133,7 +133,7 @@ def test_units_start_and_stop_in_order(cluster: Cluster) -> None:
     assert not two.run(["sh", "-c", "ls -d /run/systemd/system/api.service.d"], check=False).stdout
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_circle_is_refused(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     files = [write_service(one, f"{name}.service", {"Announce": "80", "Needs": other})

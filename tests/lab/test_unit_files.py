@@ -58,7 +58,7 @@ def remove(cluster: Cluster, *units: str) -> None:
         wait_until(lambda host=host: trees(host), 15, f"the files to leave {host.name}", accept=lambda left: not left)
 
 
-@lab_test(tier="ci")
+@lab_test(tier="slow")
 def test_a_changed_file_is_a_rollout(cluster: Cluster) -> None:
     one, two = cluster.hosts
     path = write(cluster, "web", {"web@.service": f"{WEB}SyslogIdentifier=web\n{QUICK}Replicas=2\n", "bin/web": PROGRAM,

@@ -334,7 +334,7 @@ def test_people_choose_who_votes(cluster: Cluster) -> None:
     assert_stays(lambda: voters(cluster, one), 2, "who votes")
 
 
-@lab_test(tier="ci", hosts=3, conf=CONF, deadline_s=120)
+@lab_test(tier="slow", hosts=3, conf=CONF, deadline_s=120)
 def test_a_machine_that_leaves_gives_up_leadership_and_vote(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     running = start_jobs(cluster)
