@@ -215,6 +215,7 @@ components:
         warnings: {$ref: Count}
         leftOut: {$ref: Count, description: "The problems beyond the first 1000."}
         problems: {type: array, items: {$ref: Problem}}
+        failovers: {type: array, items: {$ref: Event}, description: "Only in GET /problems: the latest 100 events unit.failed-over of the last 24 hours, if any."}
 
     Notice:
       type: object
@@ -245,6 +246,7 @@ components:
         summary: {type: string}
         reason: {type: string}
         advice: {type: string, description: "A command."}
+        parts: {$ref: Strings, description: "What the problem combines: the topics of its notices, or the IDs of its kept copies."}
         affectedCount: {$ref: Count}
         affectedUnits: {$ref: Strings, description: "Up to ten units that suffer only from the absence of this machine."}
 

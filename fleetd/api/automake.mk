@@ -18,7 +18,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/credentials/users.c fleetd/api/credentials/users.h \
 	fleetd/api/discovery_document.c \
 	fleetd/api/events/cursor.c fleetd/api/events/cursor.h \
-	fleetd/api/events/events.c \
+	fleetd/api/events/events.c fleetd/api/events/events.h \
 	fleetd/api/events/filter.c fleetd/api/events/filter.h \
 	fleetd/api/files/check.c fleetd/api/files/check.h \
 	fleetd/api/files/file_store.c fleetd/api/files/file_store.h \

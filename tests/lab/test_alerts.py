@@ -10,12 +10,17 @@ from typing import Any
 from fleet import TOP, Cluster
 from lab import Host, wait_until
 from pages import Reader
+from publishing import PUBLISH
+from test_mirrors import AUTOMATIC, problem, start_ledger, wait_rounds
+from test_publish import Site
+from test_publish_failures import SERVER, visit
 from testing import Needs, lab_test
 
 TOPIC = "observing"
 NEEDS = Needs(hosts=4, spare=1, deadline_s=300)
 
 # Records each HTTP request and each mail. /root/status has the status of the responses.
+# The mail server refuses gone@, hangs at slow@, and rejects the text for unverified@. Both servers reject the word "spam".
 RECEIVER = r"""
 import http.server, json, socketserver, threading, time
 
@@ -27,6 +32,7 @@ class Web(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
         status = int(open("/root/status").read()) if self.path.startswith("/hook") else 200
+        status = 400 if "spam" in body else status
         if status == 200:
             record(path=self.path, body=body, headers=dict(self.headers))
         self.send_response(status)
@@ -39,10 +45,16 @@ class Mail(socketserver.StreamRequestHandler):
         orders = ""
         for line in self.rfile:
             orders += line.decode()
+            is_refused = b"<gone@" in line
+            if b"<slow@" in line:
+                self.rfile.read()
             if line.startswith(b"DATA"):
                 self.wfile.write(b"354 go on\r\n")
-                record(path="mail", body=b"".join(iter(self.rfile.readline, b".\r\n")).decode(), headers=orders)
-            self.wfile.write(b"221 bye\r\n" if line.startswith(b"QUIT") else b"250 ok\r\n")
+                body = b"".join(iter(self.rfile.readline, b".\r\n")).decode()
+                is_refused = "<unverified@" in orders or "spam" in body
+                if not is_refused:
+                    record(path="mail", body=body, headers=orders)
+            self.wfile.write(b"221 bye\r\n" if line.startswith(b"QUIT") else b"550 no\r\n" if is_refused else b"250 ok\r\n")
 
 threading.Thread(target=socketserver.ThreadingTCPServer(("", 2525), Mail).serve_forever).start()
 http.server.ThreadingHTTPServer(("", 8000), Web).serve_forever()
@@ -98,7 +110,7 @@ def test_the_page(cluster: Cluster) -> None:
     receiver.wait("[fleet] RESOLVED: web.service has failed")
 
 
-@lab_test(tier="long")
+@lab_test(tier="ci")
 def test_its_host_loses_power(cluster: Cluster) -> None:
     """The host is the leader, too, and all timeouts are the defaults."""
     receiver = Receiver(cluster)
@@ -182,3 +194,81 @@ def test_all_receivers_on_a_worker(cluster: Cluster) -> None:
     result = cluster.ctl(first, "apply", "/root/alerts", check=False)
     assert result.returncode == 1 and "SEVERITY must be" in result.stdout + result.stderr, result
     assert cluster.where_truly("alerts.service")
+
+
+@lab_test(tier="long", hosts=2, deadline_s=500)
+def test_broken_receivers_hold_up_no_other(cluster: Cluster) -> None:
+    receiver, first = Receiver(cluster), cluster.hosts[0]
+    apply_alerts(cluster, MAIL_TO="gone@lab.test,slow@lab.test,unverified@lab.test,ops@lab.test", MAIL_FROM="fleet@lab.test",
+                 MAIL_SERVER=f"smtp://{receiver.host.ip}:2525", WEBHOOK_URL=f"{receiver.url}/hook", SEVERITY="error",
+                 NTFY_URL=f"http://{receiver.host.ip}:8001/closed", HEARTBEAT_URL=f"{receiver.url}/beat", WEBHOOK_FORMAT="json")
+    fail_unit(cluster, first, "web.service")
+    assert "<ops@lab.test>" in receiver.wait("web.service has failed", "mail")["headers"]
+    cluster.ctl(first, "notify", "--unit=web.service", "--severity=error", "scan", "spam")
+    for path in ("mail", "/hook"):
+        receiver.wait("web.service needs attention: see fleetctl journal alerts", path)
+        for broken in ("alerts.ntfy: it", "<gone@lab.test>", "<unverified@lab.test>", "<slow@lab.test>"):
+            receiver.wait(f"{broken} gets nothing", path, deadline_s=200)
+        assert sum("web.service has failed" in request["body"] for request in receiver.requests(path)) == 1
+    beats = len(receiver.requests("/beat"))
+    wait_until(lambda: receiver.requests("/beat")[beats:], 60, "a further heartbeat")
+
+
+@lab_test(tier="long", hosts=2)
+def test_no_heartbeat_while_no_receiver_works(cluster: Cluster) -> None:
+    receiver = Receiver(cluster)
+    receiver.respond(500)
+    apply_alerts(cluster, WEBHOOK_URL=f"{receiver.url}/hook", HEARTBEAT_URL=f"{receiver.url}/beat")
+    wait_until(lambda: problem(cluster, "notice-warning"), 60, "the warning")
+    since = time.monotonic()
+    wait_until(lambda: time.monotonic() > since + 35, 60, "the time of a heartbeat")
+    assert not [beat for beat in receiver.requests("/beat") if beat["at"] > since]
+    receiver.respond(200)
+    wait_until(lambda: [beat for beat in receiver.requests("/beat") if beat["at"] > since], 90, "the next heartbeat")
+
+
+@lab_test(tier="long", deadline_s=600)
+def test_lost_writes(cluster: Cluster) -> None:
+    """The lost host has the data and the alerts, and is the leader."""
+    receiver = Receiver(cluster)
+    cluster.wait_voters(3)
+    home, mirror = start_ledger(cluster, *AUTOMATIC)
+    others = [host.name for host in cluster.others_of(home)]
+    cluster.ctl(home, "cordon", *others)
+    apply_alerts(cluster, WEBHOOK_URL=f"{receiver.url}/hook")
+    cluster.ctl(home, "undrain", *others)
+    cluster.ctl(home, "transfer-leadership", home.name, check=False)
+    assert cluster.wait_leader() is home and cluster.where_truly("alerts.service") == [home]
+    wait_rounds(cluster)
+    home.power_cut()
+    receiver.wait(f"from {home.name} to its mirror; the writes of at most", deadline_s=120)
+
+    wait_rounds(cluster, besides=mirror)
+    home.boot()
+    receiver.wait(f"{home.name} keeps the data from before the failover", deadline_s=120)
+    cluster.ctl(mirror, "stop", "db.service")
+    cluster.ctl(mirror, "move", "--mirror", "db.service")
+    receiver.wait(f"from {mirror.name} to its mirror; the writes of at most")
+    receiver.wait(f"-* on {mirror.name}, so look at all 2 copies first")
+    assert sum(request["body"].count("has failed over") for request in receiver.requests("/hook")) == 2
+
+    receiver.host.write("/root/received", "")
+    cluster.ctl(mirror, "restart", "alerts.service")
+    receiver.wait(f"from {home.name} to its mirror")
+
+
+@lab_test(tier="long", topic="publishing", hosts=2, deadline_s=500)
+def test_a_failing_site_is_sent_beside_another_warning(cluster: Cluster) -> None:
+    site, receiver, first = Site(cluster, interval="1h"), Receiver(cluster), cluster.hosts[0]
+    site.ctl("apply", PUBLISH)
+    apply_alerts(cluster, WEBHOOK_URL=f"{receiver.url}/hook")
+    first.write("/root/site/server.py", SERVER)
+    first.write("/root/site/web.service", "[Service]\nExecStart=/usr/bin/python3 -S %Y/server.py 500 /\n"
+                "[X-Fleet]\nAnnounce=http:8080\nDynamicPort=yes\nPublish=http://web.test\n")
+    site.ctl("apply", "/root/site")
+    site.ctl("notify", "backup", "--unit=web", "--severity=warning", "a file was skipped")
+    receiver.wait("a file was skipped")
+    first.write("/run/broken", "")
+    begin = time.monotonic()
+    visit(site, "web", first, "1/s")
+    print(f"       the alert came after {receiver.wait('http://web.test', deadline_s=120)['at'] - begin:.0f} s")

@@ -3,6 +3,8 @@
  * the position of a waiting reader. */
 #include <config.h>
 
+#include "fleetd/api/events/events.h"
+
 #include <errno.h>
 
 #include "base/alloc.h"
@@ -35,7 +37,7 @@ static void set_cursor(json_t *json, const struct event_cursor *cursor)
     http_json_set_text(json, "cursor", text);
 }
 
-static json_t *event_json(const struct registry *registry, const struct registry_event *event)
+json_t *api_event_json(const struct registry *registry, const struct registry_event *event)
 {
     const struct event_cursor cursor = event_cursor_at(registry, event);
     _cleanup_(freep) char *plain = utf8_plain(event->reason, EVENT_REASON_MAX);
@@ -73,7 +75,7 @@ static bool read_page(struct api_events_read *read, json_t *events)
         if (event_filter_matches(&read->filter, registry, event)) {
             if (json_array_size(events) == API_EVENTS_MAX || size > PAGE_TEXT_MAX)
                 return true;
-            json_array_append_new(events, event_json(registry, event));
+            json_array_append_new(events, api_event_json(registry, event));
             size += strlen(event->unit) + strlen(event->user) + strlen(event->reason);
         }
         read->cursor = event_cursor_at(registry, event);

@@ -4,12 +4,15 @@
 #include "fleetd/api/monitoring/problems.h"
 
 #include "base/cleanup.h"
+#include "fleetd/api/events/events.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "protocol/limits.h"
 
 #define AFFECTED_NAMED_MAX 10u
+#define FAILOVERS_MAX      100u
+#define FAILOVER_LISTED_MS (UINT64_C(24) * 3600 * 1000)
 #define LIST_BYTES_MAX     (API_BODY_MAX / 6) /* The escape of a character may take six bytes. */
 
 struct problem_list {
@@ -18,7 +21,7 @@ struct problem_list {
     bool settled;
 };
 
-/* All members are always there. */
+/* All members but "parts" are always there. */
 static json_t *problem_json(const struct problem *problem, const char *hostname)
 {
     const struct problem_kind_row *row = problem_kind_row(problem->kind);
@@ -37,6 +40,8 @@ static json_t *problem_json(const struct problem *problem, const char *hostname)
     http_json_set_text_or_empty(json, "advice", problem->advice);
     http_json_set_count(json, "affectedCount", 0);
     json_object_set_new(json, "affectedUnits", json_array());
+    if (problem->parts.count > 0)
+        json_object_set_new(json, "parts", http_json_texts(&problem->parts));
     return json;
 }
 
@@ -100,13 +105,35 @@ json_t *api_problems_json(const struct api_request *request, size_t max, size_t 
     return list_json(&list);
 }
 
+/* Lost writes are no problem, because nothing ends them. But whoever alerts must learn of them, even if it
+ * was down at that time. */
+static json_t *recent_failovers(const struct api_request *request)
+{
+    const uint64_t now_wall_ms = api_wall_ms(request->api);
+    json_t *list = json_array();
+
+    for (const struct registry_event *event = registry_events(api_registry(request)); event != NULL;
+         event = event->next) {
+        if (event->kind != EVENT_FAILED_OVER || event->wall_ms + FAILOVER_LISTED_MS < now_wall_ms)
+            continue;
+        if (json_array_size(list) == FAILOVERS_MAX)
+            json_array_remove(list, 0);
+        json_array_append_new(list, api_event_json(api_registry(request), event));
+    }
+    return list;
+}
+
 int api_problems_get(struct api_request *request, struct err *err)
 {
     const struct scheduler *scheduler = api_scheduler(request);
+    json_t *json, *failovers;
 
     /* Below this level, a new leader knows only what the machines have told it. The asked host retries. */
     if (registry_level(api_registry(request)) < FEATURE_LEVEL_EVENTS &&
         scheduler_is_gathering(scheduler, api_now_ms(request->api)))
         return api_answer_no_leader(request, "the new leader has not heard from all machines yet");
-    return api_answer_json(request, api_problems_json(request, API_PROBLEMS_MAX, LIST_BYTES_MAX));
+    failovers = recent_failovers(request);
+    json = api_problems_json(request, API_PROBLEMS_MAX, LIST_BYTES_MAX - http_json_size(failovers));
+    http_json_set_array(json, "failovers", failovers);
+    return api_answer_json(request, json);
 }

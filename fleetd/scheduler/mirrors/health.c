@@ -152,11 +152,31 @@ static bool find_behind(const struct scheduler *scheduler, const struct registry
     return is_behind;
 }
 
+static void describe_kept(const struct registry_move *move, const char *hostname, size_t index,
+                          struct strbuf *reason)
+{
+    if (index > 0)
+        strbuf_addf(reason, "%s .fleet-move-%" PRIu64 "-* on %s",
+                    index == 1 ? "; the same command deletes" : ",", move->id, hostname);
+    else
+        strbuf_addf(reason,
+                    "%s keeps %s, in .fleet-move-%" PRIu64
+                    "-* beside the state directory or among Podman's volumes; save what you need from "
+                    "it, and delete it",
+                    hostname,
+                    move_is_mirror(move)
+                        ? "the copy of an earlier mirror, which may have data that the home lacks"
+                        : "the data from before the failover, with the writes that the mirror lacked",
+                    move->id);
+}
+
 static bool find_kept(const struct scheduler *scheduler, const struct registry_unit *unit,
                       struct findings *out)
 {
     const struct registry_move *const lists[] = {registry_past_moves(scheduler->registry),
                                                  registry_mirrors(scheduler->registry)};
+    struct strbuf reason = {0};
+    struct strlist ids = {0};
 
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         for (const struct registry_move *move = lists[i]; move != NULL; move = move->next) {
@@ -165,21 +185,17 @@ static bool find_kept(const struct scheduler *scheduler, const struct registry_u
             if ((move->phase != MOVE_KEPT && (move->phase != MOVE_DONE || !move_is_failover(move))) ||
                 !streq(move_unit(move), unit->name) || attempt_machine_is_removed(scheduler, machine_id))
                 continue;
-            if (out != NULL)
-                findings_add(
-                    out, PROBLEM_OLD_DATA_KEPT, "",
-                    xasprintf(
-                        "%s keeps %s, in .fleet-move-%" PRIu64
-                        "-* beside the state directory or among Podman's volumes; save what you need from "
-                        "it, and delete it",
-                        scheduler_hostname(scheduler, machine_id),
-                        move_is_mirror(move)
-                            ? "the copy of an earlier mirror, which may have data that the home lacks"
-                            : "the data from before the failover, with the writes that the mirror lacked",
-                        move->id));
-            return true;
+            if (out == NULL)
+                return true;
+            describe_kept(move, scheduler_hostname(scheduler, machine_id), ids.count, &reason);
+            strlist_take(&ids, xasprintf("%" PRIu64, move->id));
         }
-    return false;
+    if (ids.count == 0)
+        return false;
+    if (ids.count > 1)
+        strbuf_addf(&reason, ", so look at all %zu copies first", ids.count);
+    findings_add(out, PROBLEM_OLD_DATA_KEPT, "", strbuf_take(&reason))->parts = ids;
+    return true;
 }
 
 bool mirror_find_problems(const struct scheduler *scheduler, const struct registry_unit *unit,

@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/str.h"
 #include "fleetd/scheduler/problems/kinds.h"
 
 #define PROBLEM_REASON_MAX 512u /* Bytes. */
@@ -18,6 +19,7 @@ struct finding {
     /* NULL: the leader cannot tell. Then an open problem stays open, and none begins. */
     char *reason;
     char *advice;           /* NULL: that of the kind. */
+    struct strlist parts;   /* As in struct problem. */
     uint64_t grace_ms;      /* It is a problem when it has lasted this long. */
     uint64_t since_wall_ms; /* When it began, if the registry knows that; otherwise 0. */
 };

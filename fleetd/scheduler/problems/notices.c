@@ -49,6 +49,7 @@ static void find_kind(const struct scheduler *scheduler, const struct unit_notic
 {
     const struct registry_notice *first = NULL;
     struct strbuf reason = {0};
+    struct strlist topics = {0};
     struct finding *finding;
     bool is_placed;
 
@@ -56,6 +57,7 @@ static void find_kind(const struct scheduler *scheduler, const struct unit_notic
         if (causes(scheduler, notices->items[i], kind)) {
             first = first ?: notices->items[i];
             add_reason(&reason, notices->items[i]);
+            strlist_add(&topics, notices->items[i]->topic);
         }
     if (first == NULL)
         return;
@@ -68,6 +70,7 @@ static void find_kind(const struct scheduler *scheduler, const struct unit_notic
     /* The problem's event is charged to the unit's machine, or else to the author's. */
     is_placed = registry_unit(scheduler->registry, first->unit)->target[0] != '\0';
     finding = findings_add(out, kind, is_placed ? "" : first->machine_id, strbuf_take(&reason));
+    finding->parts = topics;
     if (first->author[0] != '\0')
         finding->advice = problem_advice("fleetctl journal %s", first->author);
 }

@@ -20,6 +20,7 @@ struct problem {
     const char *unit, *machine_id; /* "": none. */
     uint64_t since_wall_ms;
     char *reason, *advice;
+    struct strlist parts;        /* What it combines: the topics of notices, or the IDs of kept copies. */
     struct problem *prev, *next; /* Of the same kind, the oldest first. */
 };
 

@@ -165,6 +165,7 @@ void tracked_remove(struct problems *problems, struct subject *subject, struct t
     HASH_DEL(subject->tracked, tracked);
     free(problem->reason);
     free(problem->advice);
+    strlist_done(&problem->parts);
     free(tracked);
 }
 

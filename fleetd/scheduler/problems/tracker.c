@@ -76,6 +76,7 @@ static uint64_t track(struct scheduler *scheduler, struct subject *subject, stru
     free(problem->advice);
     problem->reason = TAKE_PTR(finding->reason);
     problem->advice = finding->advice != NULL ? TAKE_PTR(finding->advice) : advice_of(scheduler, problem);
+    strlist_copy(&problem->parts, &finding->parts);
     if (!tracked->is_open)
         tracked_open(scheduler->problems, tracked);
     store(scheduler, problem);

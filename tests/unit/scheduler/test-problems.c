@@ -330,6 +330,20 @@ static void test_rare_restarts_are_no_problem(void **state)
 }
 
 /* With a long RestartSec=, a service is down nearly all the time, and never flaps. */
+static void test_a_long_reason_keeps_its_remedy(void **state)
+{
+    _cleanup_(findings_done) struct findings findings = {0};
+    struct strbuf text = {0};
+    const char *reason;
+
+    for (size_t i = 0; i < PROBLEM_REASON_MAX; i++)
+        strbuf_add(&text, "ä");
+    strbuf_add(&text, ": run fleetctl apply --pull");
+    reason = findings_add(&findings, PROBLEM_UNIT_FAILED, "", strbuf_take(&text))->reason;
+    assert_true(strlen(reason) <= PROBLEM_REASON_MAX && str_has_suffix(reason, "run fleetctl apply --pull"));
+    assert_non_null(strstr(reason, "ä...ä"));
+}
+
 static void test_long_wait_for_a_restart(void **state)
 {
     struct world w;
@@ -1113,6 +1127,7 @@ int main(void)
         cmocka_unit_test(test_service_that_does_not_come_back),
         cmocka_unit_test(test_active_unit_that_does_not_serve),
         cmocka_unit_test(test_rare_restarts_are_no_problem),
+        cmocka_unit_test(test_a_long_reason_keeps_its_remedy),
         cmocka_unit_test(test_long_wait_for_a_restart),
         cmocka_unit_test(test_flapping_ends_with_a_new_start_or_a_failure),
         cmocka_unit_test(test_stop_ends_flapping_and_failure),

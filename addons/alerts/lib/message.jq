@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: Apache-2.0
+# The text that people get. $name is that of the cluster.
+
+def line($name):
+    (if .hostname != "" and .unit != "" then " on \(.hostname)" else "" end) as $where
+    | if .state == "started" then "Alerts now run on \(.hostname). Open problems: \(.open)."
+      elif .state == "ended" then "RESOLVED: \(.summary)\($where)"
+          + (if .kind | startswith("notice-") then " (it was: \(.reason))" else "" end)
+      else "\(.severity | ascii_upcase): \(.summary)"
+          + (if .state == "happened" then " to \(.hostname) at \(.since / 1000 | floor | todate)" else $where end)
+          + ": \(.reason)"
+          + (if .affectedCount > 0 then "; it affects \(.affectedUnits | join(", ") | .[:200])" else "" end)
+          + " (try: \(.advice))"
+      end
+    | "[\($name)] \(.)";
+
+# The first changes of a backlog. Their size counts with the escapes of Slack's format.
+def first_changes($name; $max):
+    .[:1] + [foreach .[] as $change (0; . + ($change | line($name) | @html | utf8bytelength) + 1; select(. <= $max) | $change)][1:];
+
+# The input is a backlog.
+def message($name; $max):
+    .changes |= first_changes($name; $max)
+    | {text: ([(.changes[] | line($name)),
+               (.leftOut | select(. > 0) | "[\($name)] \(.) more changes; fleetctl status lists the open problems.")] | join("\n")),
+       cluster: $name, changes};
+
+# The shortest message that advances a backlog. The reason of a problem may quote any program.
+def bare_message($name):
+    .changes[0] |= (if .state | IN("began", "ended") then .reason = "see fleetctl journal alerts for the text" else . end)
+    | message($name; 0);
