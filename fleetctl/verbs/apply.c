@@ -51,7 +51,7 @@ static void add_file_goals(struct goals *goals, const struct apply_files *files,
         const json_t *unit = json_object_get(by_name, file->name);
 
         if (r->prepare.needed && r->era >= REQUIREMENTS_APPLICATIONS &&
-            json_object_get(unit, "revision") == NULL && streq(ctl_api_text(unit, "desiredState"), "loaded"))
+            streq(ctl_api_text(unit, "desiredState"), "loaded"))
             goals_add(goals, GOAL_PREPARED, file->name);
         if (r->service.announces || r->quadlet != NULL)
             goals_add(goals, GOAL_PROBED, file->name);

@@ -192,7 +192,7 @@ static int follow(struct release *release)
     JSON_FOREACH (unit, release->request.change.replies) {
         const char *name = ctl_api_text(unit, "name");
 
-        if (json_object_get(unit, "revision") == NULL && streq(ctl_api_text(unit, "desiredState"), "loaded"))
+        if (streq(ctl_api_text(unit, "desiredState"), "loaded"))
             goals_add(&goals, GOAL_PREPARED, name);
         goals_add(&goals, GOAL_PROBED, name);
         goals_add(&goals, GOAL_PUBLISHED, name);

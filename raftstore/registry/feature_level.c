@@ -43,7 +43,8 @@ static const struct feature_level levels[] = {
                      "MayRead=; ReleasedBy=, the role releaser "
                      "and SharedState=; paths in Sticky=; "
                      "exec --user and --env, import, ServiceAlias= and FleetVariables="},
-    [14] = {"3.2.0", "rollouts that wait for announced ports; the probe of published URLs"},
+    [14] = {"3.2.0", "rollouts that wait for announced ports; the probe of published URLs; revisions of "
+                     "activated units that wait for jobs"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");
@@ -81,6 +82,8 @@ static unsigned level_of_changes(const Fleet__ChangeMachines *command)
 
 static unsigned level_of_unit(const Fleet__UnitChange *change)
 {
+    if (change->defers)
+        return FEATURE_LEVEL_DEFERRED_REVISIONS;
     if (change->has_releases)
         return FEATURE_LEVEL_RELEASES;
     if (change->retries_rollout || change->n_retried > 0)

@@ -134,6 +134,8 @@
 #define FEATURE_LEVEL_MIRRORS 13u
 /* A rollout waits until a new copy serves its ports, and machines probe published URLs. */
 #define FEATURE_LEVEL_SERVING 14u
+/* The new revision of an activated unit waits for its jobs. */
+#define FEATURE_LEVEL_DEFERRED_REVISIONS 14u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -40,6 +40,11 @@ const struct registry_revision *registry_rollout(const struct registry_unit *uni
                : NULL;
 }
 
+bool registry_is_deferred(const struct registry_unit *unit)
+{
+    return registry_rollout(unit) != NULL && registry_rollout(unit)->deferred;
+}
+
 const struct registry_unit *registry_first_rollout(const struct registry *registry)
 {
     return registry->rollouts;

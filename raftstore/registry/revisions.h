@@ -47,6 +47,7 @@ struct registry_revision {
     bool healthy;     /* All instances were healthy with this content: a rollback may bring it back. */
     bool back;        /* It brings an earlier content back. */
     bool at_once;     /* All instances got the content at once, and the rollout only watches them. */
+    bool deferred;    /* The unit keeps its content until the first step, which waits for its jobs. */
     bool unfinished;  /* It is DONE, but for instances on machines that do not answer. */
     bool canary;      /* The rollout pauses after the first instances, unless it was resumed. */
     bool resumed;     /* A user has resumed the rollout. */
@@ -87,6 +88,9 @@ const struct registry_revision *registry_revision(const struct registry_unit *un
 
 /* The newest revision, if its rollout is running, paused, or done but unfinished; or NULL. */
 const struct registry_revision *registry_rollout(const struct registry_unit *unit);
+
+/* Whether that rollout is deferred (docs/design/rollouts.md). */
+bool registry_is_deferred(const struct registry_unit *unit);
 
 /* The units that have such a rollout: the first one, and the one after 'unit'; NULL: none. */
 const struct registry_unit *registry_first_rollout(const struct registry *registry);

@@ -189,6 +189,10 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
             update_instance(registry, unit, change, i);
     }
     switch (change->step) {
+    case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE:
+        if (newest->deferred)
+            registry_end_deferral(registry, unit);
+        break;
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE:
         newest->healthy = newest->healthy || change->healthy;
         end_rollout(registry, unit, change);

@@ -287,6 +287,9 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
  * 'about' says all of the revision that the change does not. */
 void registry_change_content(struct registry *registry, const Fleet__UnitChange *change,
                              const struct registry_revision *about);
+/* Gives the unit its deferred revision. That ends the rollout, unless a user has started the unit meanwhile.
+ */
+void registry_end_deferral(struct registry *registry, struct registry_unit *unit);
 
 /* ---- events.c ---- */
 

@@ -15,6 +15,16 @@ static bool starts(const struct registry_unit *timer, const char *name)
            timer->requirements->timer_starts != NULL && streq(timer->requirements->timer_starts, name);
 }
 
+bool registry_has_timer(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct registry_unit *other;
+
+    REGISTRY_FOREACH (other, registry, INDEX_NAMING, unit->name)
+        if (streq(other->requirements->timer_starts ?: "", unit->name))
+            return true;
+    return unit->timer != NULL;
+}
+
 bool registry_has_lost_timer(const struct registry *registry, const struct registry_unit *unit)
 {
     return unit->timer != NULL && !starts(registry_unit(registry, unit->timer), unit->name);

@@ -9,6 +9,9 @@
 
 #include "raftstore/registry/registry.h"
 
+/* Whether a stored timer names the unit. */
+bool registry_has_timer(const struct registry *registry, const struct registry_unit *unit);
+
 /* Whether the unit was added for a timer that does not start it any more. */
 bool registry_has_lost_timer(const struct registry *registry, const struct registry_unit *unit);
 

@@ -7,6 +7,8 @@
  */
 #include <config.h>
 
+#include <string.h>
+
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "protocol/limits.h"
@@ -314,6 +316,76 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
         registry_content_put(registry, content);
 }
 
+/* A restart, or another "apply" of the same file, does not end the wait of a deferred revision. */
+static bool keeps_content(const struct registry_unit *unit, const Fleet__UnitChange *change)
+{
+    const struct registry_content *wanted;
+
+    if (unit == NULL)
+        return false;
+    wanted = registry_wanted_content(unit);
+    return change->defers ||
+           (registry_is_deferred(unit) && change->roll &&
+            (!change->has_text || (change->text.len == wanted->text_size &&
+                                   memcmp(change->text.data, wanted->text, wanted->text_size) == 0)));
+}
+
+/* Makes the change, but only stores its content. The revision in use counts as healthy, so that a rollback
+ * returns to it. */
+static void defer_content(struct registry *registry, const Fleet__UnitChange *change,
+                          const struct registry_revision *about)
+{
+    struct registry_unit *unit = find_unit(registry, change->name);
+    struct registry_revision revision = *about;
+    Fleet__UnitChange rest = *change;
+
+    revision.content =
+        change->has_text ? registry_content_get(registry, change->text.data, change->text.len) : NULL;
+    revision.state = ROLLOUT_RUNNING;
+    revision.deferred = revision.at_once = true;
+    revision.file_replicas = change->file_replicas;
+    revision.legacy = change->legacy;
+    if (revision.content != NULL && revision.content != registry_wanted_content(unit))
+        registry_revision_begin(registry, unit, &revision, true);
+    rest.has_text = rest.roll = false;
+    rest.file_replicas = 0;
+    change_any(registry, &rest);
+    registry_update_copies(registry, unit);
+    registry_content_put(registry, revision.content);
+}
+
+void registry_end_deferral(struct registry *registry, struct registry_unit *unit)
+{
+    struct registry_revision *rollout = &unit->revisions[unit->revision_count - 1];
+    const bool is_global = registry_requirements(unit, rollout->content)->global;
+    const bool is_job = unit->requirements->job.run_once;
+    enum unit_state state = registry_wanted_state(unit);
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
+
+    /* A command that a user has started would run again with the new content. */
+    if (state == UNIT_STATE_LAUNCHED && unit->requirements->job.ends && !unit->requirements->job.remains &&
+        !is_job)
+        state = UNIT_STATE_LOADED;
+    change.name = unit->name;
+    change.keep_run = change.keeps_result = true;
+    if (is_global && unit->target[0] != '\0') { /* It gives up its machine first. */
+        change.desired = FLEET__DESIRED_STATE__DESIRED_INACTIVE;
+        change_any(registry, &change);
+    }
+    change.desired = state != registry_wanted_state(unit) ? registry_desired_of(state)
+                                                          : FLEET__DESIRED_STATE__DESIRED_UNCHANGED;
+    change.has_text = true;
+    change.text = registry_text_of(rollout->content);
+    change.file_replicas = rollout->file_replicas;
+    change.roll = state == UNIT_STATE_LAUNCHED && !is_job && !is_global && !unit->requirements->global;
+    rollout->deferred = false;
+    rollout->at_once = !change.roll;
+    if (state != UNIT_STATE_LAUNCHED || is_job)
+        registry_rollout_set_state(registry, unit, ROLLOUT_DONE, "");
+    change_any(registry, &change);
+    strlist_add(&registry->changes.units, unit->name);
+}
+
 /* What the change means to people; EVENT_KIND_COUNT: nothing but new content. 'unit' is NULL if it was
  * destroyed. */
 static enum registry_event_kind event_of(const struct registry *registry, const struct registry_unit *unit,
@@ -404,10 +476,12 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
         about.at_once = change->at_once;
         about.canary = change->canary;
         now.roll = false; /* Without a history there is no rollout that would bring the change. */
-        if (has_history(registry, change))
-            registry_change_content(registry, change, &about);
-        else
+        if (!has_history(registry, change))
             change_any(registry, &now);
+        else if (keeps_content(unit, change))
+            defer_content(registry, change, &about);
+        else
+            registry_change_content(registry, change, &about);
         if (skips_version && restarts_held_back(registry, change))
             find_unit(registry, change->name)->restart = registry->version - 1;
         registry_pin_change(registry, change);

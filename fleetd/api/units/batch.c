@@ -324,17 +324,19 @@ static int batch_propose(struct batch *batch, struct api_request *request)
 
     for (size_t i = 0; i < batch->count; i++) {
         struct item *item = &batch->items[i];
+        const bool defers = batch_defers(batch, item);
 
         if (item->apply && item->action == APPLY_NOTHING) {
             count += fill_unchanged(item, &changes[count]);
             continue;
         }
-        if (api_change_becomes_global(item->before, item->requirements))
+        if (!defers && api_change_becomes_global(item->before, item->requirements))
             fill_release(item, &changes[count++]);
         if (item->stop)
             fill_stop(item, &changes[count++]);
         fill_change(batch, item, &changes[count++]);
         fill_scaling(batch, item, &changes[count - 1]);
+        changes[count - 1].defers = defers;
         if (batch_rolls(batch, item))
             fill_rollout(batch, item, &changes[count - 1]);
         if (!batch->dry_run)

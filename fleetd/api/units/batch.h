@@ -115,6 +115,8 @@ const struct registry_unit *batch_find_released(const struct batch *batch, const
 
 /* With "apply": loads the services of timers again. */
 void batch_load_timers(struct batch *batch);
+/* Whether the item is a new revision of an activated unit that needs a job. */
+bool batch_defers(const struct batch *batch, const struct item *item);
 
 /* Sets 'retries_rollout', 'retried' and 'stays_paused' of the items that "apply" leaves unchanged, and
  * 'retried' of scaled ones. */

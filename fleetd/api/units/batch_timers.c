@@ -7,6 +7,8 @@
 #include "fleetd/scheduler/status.h"
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/timer_instances.h"
+#include "units/name.h"
 
 /* Whether the service runs a command with an end, and no daemon that a user wants to keep running. */
 static bool is_command(const struct batch *batch, const struct registry_unit *service)
@@ -60,4 +62,44 @@ void batch_load_timers(struct batch *batch)
         if (service != NULL && keeps_runs)
             load_again(batch, service);
     }
+}
+
+/* Whether an event starts the unit or its instances. A unit that is only stopped waits at its next start. */
+static bool is_activated(const struct batch *batch, const struct item *item)
+{
+    const struct registry_unit *unit = item->before;
+    const bool is_template = unit_name_is_template(unit->name);
+
+    if (item->desired == FLEET__DESIRED_STATE__DESIRED_LAUNCHED)
+        return false;
+    if (registry_wanted_state(unit) == UNIT_STATE_INACTIVE)
+        return is_template && scheduler_template_is_needed(batch->scheduler, unit->name);
+    if (registry_wanted_state(unit) == UNIT_STATE_LAUNCHED)
+        return item->desired == FLEET__DESIRED_STATE__DESIRED_LOADED;
+    /* A single file does not show what activates it. */
+    return streq(item->state, unit_state_to_string(UNIT_STATE_LOADED)) ||
+           (!is_template && unit->runs.launch == 0) || registry_has_timer(batch->registry, unit);
+}
+
+static bool needs_job(const struct batch *batch, const struct requirements *r)
+{
+    for (size_t i = 0; i < r->dependencies.required.count; i++) {
+        const char *name = r->dependencies.required.items[i];
+        const struct registry_unit *stored = registry_unit(batch->registry, name);
+        const struct item *other;
+
+        HASH_FIND_STR(batch->by_name, name, other);
+        if (other != NULL && other->requirements != NULL
+                ? other->requirements->job.run_once
+                : stored != NULL && stored->requirements->job.run_once)
+            return true;
+    }
+    return r->service.jobs.count > 0;
+}
+
+bool batch_defers(const struct batch *batch, const struct item *item)
+{
+    return registry_level(batch->registry) >= FEATURE_LEVEL_DEFERRED_REVISIONS && item->apply &&
+           item->before != NULL && !streq(item->before->content->hash, item->text.hash) &&
+           needs_job(batch, item->requirements) && is_activated(batch, item);
 }

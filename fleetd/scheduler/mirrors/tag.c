@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "raftstore/registry/applications.h"
+#include "raftstore/registry/timer_instances.h"
 
 #define TAG_BITS 52 /* It is a number in JSON. */
 
@@ -19,20 +20,10 @@ static uint64_t hash_of(const char *text)
 }
 
 /* Regular work is no migration. */
-static bool has_timer(const struct registry *registry, const struct registry_unit *unit)
-{
-    const struct registry_unit *other;
-
-    REGISTRY_FOREACH (other, registry, INDEX_NAMING, unit->name)
-        if (streq(other->requirements->timer_starts ?: "", unit->name))
-            return true;
-    return unit->timer != NULL;
-}
-
 static void add_owner(const struct registry *registry, const struct registry_unit *unit,
                       struct name_set *owners)
 {
-    if (unit != NULL && !has_timer(registry, unit))
+    if (unit != NULL && !registry_has_timer(registry, unit))
         name_set_add(owners, registry_history_owner(registry, unit)->name);
 }
 
@@ -73,8 +64,8 @@ static const struct registry_unit *replica_of(const struct registry *registry,
 {
     const struct registry_unit *unit = registry_unit(registry, mirror->group.units.items[index]);
 
-    return unit != NULL && registry_history_owner(registry, unit) != unit && !has_timer(registry, unit) &&
-                   !unit->requirements->job.run_once
+    return unit != NULL && registry_history_owner(registry, unit) != unit &&
+                   !registry_has_timer(registry, unit) && !unit->requirements->job.run_once
                ? unit
                : NULL;
 }

@@ -141,7 +141,7 @@ static struct instance_watch *review_machine(struct review *r, const struct host
 {
     const struct registry_revision *before = registry_revision_before(r->unit);
     const struct scheduler_report *report = host_report(host, r->unit->name);
-    const bool held = scheduler_holds_back(host, r->unit);
+    const bool held = r->rollout->deferred || scheduler_holds_back(host, r->unit);
     const struct instance instance = {
         .unit = r->unit,
         .host = host,

@@ -12,6 +12,8 @@
 #include "fleetd/scheduler/placement/plan.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
+#include "units/instances.h"
+#include "units/name.h"
 
 #define TIED_MAX 64u /* Units that are updated together. Groups are small. */
 
@@ -36,7 +38,8 @@ static bool is_exempt(const struct registry_unit *unit, const struct registry_re
 /* Whether a step of the rollout is yet to give the instance another unit file. */
 static bool gets_revision(const struct registry_revision *rollout, const struct registry_unit *instance)
 {
-    return instance->requirements->global ? !rollout->at_once : instance->content != rollout->content;
+    return instance->requirements->global && !rollout->deferred ? !rollout->at_once
+                                                                : instance->content != rollout->content;
 }
 
 /* Returns whether other instances may have other needs. */
@@ -45,10 +48,28 @@ static bool add_revision(struct search *search, const struct registry_revision *
     _cleanup_(requirements_freep) struct requirements *r =
         registry_content_requirements(rollout->content, instance);
 
-    scheduler_add_missing_services(search->scheduler, r, search->since, &search->needs);
+    if (!rollout->deferred)
+        scheduler_add_missing_services(search->scheduler, r, search->since, &search->needs);
     scheduler_add_unfinished_jobs(search->scheduler, instance, r, &search->needs);
     service_add_names(&r->service, instance, &search->announced);
     return r->dependencies.vary;
+}
+
+/* The instances that timers, sockets and other units activate are no replicas of their template. */
+static void add_activated(struct search *search, const struct registry_unit *template)
+{
+    const struct registry_unit *user;
+
+    REGISTRY_FOREACH (user, search->scheduler->registry, INDEX_WITH_INSTANCES, template->name)
+        for (size_t i = 0; i < user->instances.count; i++) {
+            _cleanup_(freep) char *name = instances_template(user->instances.items[i]);
+
+            if (streq(name, template->name) &&
+                (!unit_name_is_template(user->name) ||
+                 !registry_requirements(template, registry_wanted_content(template))->dependencies.vary) &&
+                !add_revision(search, registry_rollout(template), user->instances.items[i]))
+                return;
+        }
 }
 
 static void add_if_tied(struct search *search, const char *name, struct strlist *group)
@@ -124,6 +145,8 @@ void rollout_find_need(const struct scheduler *scheduler, const struct registry_
             first = first != NULL ? first : instance;
         }
     }
+    if (rollout->deferred && unit->content != rollout->content)
+        add_activated(&search, unit);
     if (first != NULL)
         add_tied(&search, first);
     for (size_t i = 0; i < search.needs.count; i++)
@@ -150,7 +173,8 @@ bool rollout_may_continue(const struct scheduler *scheduler, const struct regist
 {
     const struct registry_revision *rollout = registry_rollout(unit);
 
-    if (rollout->paused_for_needs == 0 || registry_wanted_state(unit) != UNIT_STATE_LAUNCHED)
+    if (rollout->paused_for_needs == 0 ||
+        (registry_wanted_state(unit) != UNIT_STATE_LAUNCHED && !rollout->deferred))
         return false;
     if (cause->state != NEED_COMING || cause->is_running)
         return cause->state == NEED_MET || cause->state == NEED_COMING;

@@ -596,6 +596,15 @@ static void decide(struct review *r, struct steps *steps)
     rollout_step_done(&step);
 }
 
+/* No instance need run, so there is nothing to pace or to watch. */
+static void decide_deferred(const struct review *r, struct steps *steps)
+{
+    if (waits_for_needs(r, &(struct rollout_step){.verdict = ROLLOUT_WAITS}, steps))
+        return;
+    add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, "");
+    add_news(r, LOG_INFO, "", "takes effect");
+}
+
 /* Updates the instances that were left out, as their machines answer. What becomes of them does not change
  * how the rollout has ended. */
 static void finish_later(const struct review *r, struct steps *steps)
@@ -656,6 +665,8 @@ static void take_step(struct review *r, struct steps *steps)
     rollout_review_requests(r);
     if (registry_is_growing(r->scheduler->registry) || name_set_count(&r->scheduler->rollouts->postponed) > 0)
         review_again_at(r, r->scheduler->now_ms + SCHEDULER_RETRY_MS);
+    else if (r->rollout->state == ROLLOUT_RUNNING && may_step && r->rollout->deferred)
+        decide_deferred(r, steps);
     else if (r->rollout->state == ROLLOUT_RUNNING && may_step)
         decide(r, steps);
     else if (r->rollout->paused_for_needs != 0 && may_step)

@@ -111,7 +111,8 @@ const struct registry_unit *scheduler_tied_follower(const struct scheduler *sche
     if (!is_tied(scheduler, unit))
         return NULL;
     while ((follower = next_follower(scheduler, unit, index, ret_rollout)) != NULL)
-        if ((*ret_rollout)->state == ROLLOUT_RUNNING && registry_is_outdated(*ret_rollout, follower)) {
+        if ((*ret_rollout)->state == ROLLOUT_RUNNING && !(*ret_rollout)->deferred &&
+            registry_is_outdated(*ret_rollout, follower)) {
             *ret_root = registry_history_owner(scheduler->registry, follower);
             return follower;
         }

@@ -743,10 +743,68 @@ static void the_middle_of_a_chain_may_come_last(void **state)
     world_done(&w);
 }
 
+/* ---- deferred revisions ---- */
+
+static void defers(struct world *w, const char *text)
+{
+    Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT, *list[] = {&change};
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.name = APP;
+    change.has_text = change.defers = true;
+    change.text = (ProtobufCBinaryData){.len = strlen(text), .data = (uint8_t *)text};
+    body.changes = list;
+    body.n_changes = 1;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    applies(w, &command);
+}
+
+static void a_deferred_revision_waits_for_its_job(void **state)
+{
+    static const struct {
+        const char *before, *after;
+        bool is_started; /* By a user, during the wait. */
+        enum rollout_state state;
+        enum unit_state desired;
+    } rows[] = {
+        {PLAIN, PLAIN NEEDS_JOB NEEDS_DB, false, ROLLOUT_DONE, UNIT_STATE_LOADED},
+        {PLAIN, PLAIN REQUIRES_JOB, false, ROLLOUT_DONE, UNIT_STATE_LOADED},
+        {PLAIN, PLAIN NEEDS_JOB "Global=yes\n", false, ROLLOUT_DONE, UNIT_STATE_LOADED},
+        {PLAIN, PLAIN NEEDS_JOB, true, ROLLOUT_RUNNING, UNIT_STATE_LAUNCHED},
+        {PLAIN "Type=oneshot\n", PLAIN "Type=oneshot\n" NEEDS_JOB, true, ROLLOUT_DONE, UNIT_STATE_LOADED},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        struct world w;
+
+        begin(&w);
+        user_submits(&w, APP, rows[i].before, FLEET__DESIRED_STATE__DESIRED_LOADED);
+        runs_job(&w, JOB(1), FAILED);
+        defers(&w, rows[i].after);
+        if (rows[i].is_started) {
+            user_starts(&w, APP);
+            comes_up(&w, APP);
+        }
+        gets_new_leader(&w);
+        advance(&w, WATCH_MS);
+        assert_int_equal(revision_of(&w, APP)->state, ROLLOUT_PAUSED);
+        assert_false(is_updated(&w, APP));
+        runs_job(&w, JOB(2), SUCCEEDED);
+        advance(&w, 1000);
+        assert_true(is_updated(&w, APP));
+        assert_int_equal(revision_of(&w, APP)->state, rows[i].state);
+        assert_int_equal(registry_unit(w.registry, APP)->desired, rows[i].desired);
+        world_done(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_unit_starts_after_its_job),
+        cmocka_unit_test(a_deferred_revision_waits_for_its_job),
         cmocka_unit_test(the_success_of_an_older_revision_does_not_count),
         cmocka_unit_test(a_chain_leads_to_the_failed_unit),
         cmocka_unit_test(a_service_that_keeps_restarting_has_failed),
