@@ -342,3 +342,29 @@ def test_updates_do_not_run_into_the_start_limit(cluster: Cluster) -> None:
                   f"[Unit]\nStartLimitBurst=2\nStartLimitIntervalSec=1h\n[Service]\nExecStart=/bin/sleep 900{version}\n")
         cluster.ctl(one, "start", "--replace", f"{directory}/lim.service")
         assert one.is_active("lim.service")
+
+
+@lab_test(tier="long", hosts=2, deadline_s=300)
+def test_a_hung_run_is_a_problem(cluster: Cluster) -> None:
+    def overdue() -> dict[str, str]:
+        problems = json.loads(cluster.ctl(one, "status", "-o", "json", check=False).stdout)["problems"]
+        return {each["unit"].removesuffix(".service"): each["advice"] for each in problems if each["kind"] == "run-overdue"}
+
+    one, directory = begin(cluster, "hung")
+    hung = {"hung": (OFTEN, "Type=oneshot", ""), "hung-job": (OFTEN, "Type=oneshot", "RunOnce=yes"),
+            "hung-plain": (f"{ONCE}\nOnUnitActiveSec=5s", "", ""), "hung-all": ("OnCalendar=*:*:0/5", "Type=oneshot", "Global=yes")}
+    patient = {"limited": (OFTEN, "Type=oneshot\nTimeoutStartSec=1h", ""), "daemon": (OFTEN, "Restart=always", ""),
+               "daily": (f"{ONCE}\nOnCalendar=daily", "Type=oneshot", "")}
+    for units in (patient, hung):
+        for name, (times, options, fleet) in units.items():
+            hold(one, name)
+            write_timer(one, directory, name, times, fleet if name == "hung-all" else "")
+            write_service(one, directory, name, 1, options, fleet)
+        cluster.ctl(one, "apply", directory)
+    remedies = wait_until(overdue, 90, "the warnings", accept=lambda found: found.keys() >= hung.keys())
+    assert remedies.keys() == hung.keys(), remedies
+    for name, remedy in remedies.items():
+        one.run(remedy.removeprefix(f"fleetctl ssh {one.name} ").split())
+        assert wait_log(one, name, 3)[2] == "begin 1"
+        release(one, name)
+    wait_until(lambda: not overdue(), 30, "the end of the warnings")

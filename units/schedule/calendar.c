@@ -51,6 +51,17 @@ long calendar_last_day(const struct calendar *calendar)
     return last;
 }
 
+double calendar_per_year(const struct calendar *calendar)
+{
+    unsigned dates = 0;
+
+    for (int month = 1; month <= 12; month++)
+        for (int day = 1; day <= days_of_month(2000, month); day++)
+            dates += (calendar->months >> month & 1) && (calendar->days >> day & 1);
+    return dates * (__builtin_popcount(calendar->weekdays) / 7.0) * __builtin_popcount(calendar->hours) *
+           calendar->per_hour;
+}
+
 /* ---- lists of numbers ---- */
 
 struct field {
@@ -138,7 +149,7 @@ static bool read_series(const char **text, const struct field *field, struct ser
     return s.last <= field->most;
 }
 
-/* Reads "*", or series with commas. Sets members[N - least] for each number N, unless 'members' is NULL. */
+/* Reads "*", or series with commas. Sets members[N - least] for each whole number N. */
 static bool read_list(const char **text, const struct field *field, bool *members)
 {
     const bool is_all = skip(text, "*");
@@ -147,8 +158,8 @@ static bool read_list(const char **text, const struct field *field, bool *member
     do {
         if (!is_all && !read_series(text, field, &s))
             return false;
-        for (int64_t n = s.first; members != NULL && n <= s.last; n += s.step)
-            members[n - field->least] = true;
+        for (int64_t n = s.first; n <= s.last; n += s.step > field->unit ? s.step : field->unit)
+            members[(n - field->least) / field->unit] = true;
     } while (!is_all && skip(text, ","));
     return true;
 }
@@ -162,6 +173,20 @@ static bool read_set(const char **text, const struct field *field, uint32_t *ret
     *ret = 0;
     for (int64_t n = field->least; n <= field->most; n++)
         *ret |= (uint32_t)members[n - field->least] << n;
+    return true;
+}
+
+/* Reads minutes or seconds, and multiplies by their number. */
+static bool read_factor(const char **text, const struct field *field, unsigned *product)
+{
+    bool members[60] = {0};
+    unsigned count = 0;
+
+    if (!read_list(text, field, members))
+        return false;
+    for (size_t i = 0; i < ARRAY_SIZE(members); i++)
+        count += members[i];
+    *product *= count;
     return true;
 }
 
@@ -220,8 +245,9 @@ static bool parse_date(const char *text, struct calendar *to)
 
 static bool parse_time(const char *text, struct calendar *to)
 {
-    return read_set(&text, &hours, &to->hours) && skip(&text, ":") && read_list(&text, &minutes, NULL) &&
-           (!skip(&text, ":") || read_list(&text, &seconds, NULL)) && *text == '\0';
+    return read_set(&text, &hours, &to->hours) && skip(&text, ":") &&
+           read_factor(&text, &minutes, &to->per_hour) &&
+           (!skip(&text, ":") || read_factor(&text, &seconds, &to->per_hour)) && *text == '\0';
 }
 
 /* Seconds since 1970, after the "@". */
@@ -309,7 +335,8 @@ static bool parse_words(char *text, struct calendar *to)
 
 bool calendar_parse(const char *text, struct calendar *ret)
 {
-    struct calendar calendar = {.weekdays = ALL_WEEKDAYS, .months = ~0u, .days = ~0u, .hours = 1};
+    struct calendar calendar = {
+        .weekdays = ALL_WEEKDAYS, .months = ~0u, .days = ~0u, .hours = 1, .per_hour = 1};
     _cleanup_(freep) char *head = xstrdup(text), *words = NULL;
     char *blank = strrchr(head, ' ');
 

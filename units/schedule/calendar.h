@@ -20,7 +20,8 @@ struct calendar {
     uint8_t weekdays; /* Monday is 0. */
     bool years[CALENDAR_LAST_YEAR - CALENDAR_FIRST_YEAR + 1];
     uint32_t months, days, hours;
-    bool days_from_end;            /* Day 1 is the last one of the month. */
+    unsigned per_hour;  /* How often it elapses in each of these hours, counting at most once a second. */
+    bool days_from_end; /* Day 1 is the last one of the month. */
     char zone[CALENDAR_ZONE_SIZE]; /* "UTC", "Europe/Berlin"; "": the machine's zone counts. */
 };
 
@@ -29,3 +30,6 @@ bool calendar_parse(const char *text, struct calendar *ret);
 
 /* The last day on which it elapses, in days since 1970; -1: there is none, as for February 30. */
 long calendar_last_day(const struct calendar *calendar);
+
+/* About how often it elapses in a leap year, whichever years it names. */
+double calendar_per_year(const struct calendar *calendar);

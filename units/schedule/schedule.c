@@ -10,6 +10,8 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/str.h"
+#include "base/times.h"
+#include "units/name.h"
 #include "units/requirements.h"
 #include "units/schedule/calendar.h"
 #include "units/schedule/cron.h"
@@ -18,6 +20,7 @@
 #define CHANGE_HOURS   0xfu      /* Clocks are changed between 00:00 and 04:00. */
 #define JANUARY        (1u << 1) /* They are not changed in this month, so "yearly" is safe. */
 #define HOUR_MS        UINT64_C(3600000)
+#define LEAP_YEAR_MS   (HOUR_MS * 24 * 366)
 #define ZONE_BEHIND_MS (12 * HOUR_MS) /* The most by which a time zone is behind UTC. */
 
 static bool is_calendar(const struct unit_option *option)
@@ -39,6 +42,26 @@ static const char *why_never(const struct calendar *calendar, uint64_t now_wall_
     if (day < 0)
         return "there is no such date";
     return (uint64_t)(day + 1) * 24 * HOUR_MS + ZONE_BEHIND_MS <= now_wall_ms ? "its date has passed" : NULL;
+}
+
+uint64_t schedule_interval_ms(const struct unit_file *timer, const char *name)
+{
+    uint64_t interval_ms = UINT64_MAX, span_ms;
+    double per_year = 0;
+
+    for (const struct unit_option *o = timer_next_time(timer, NULL); o != NULL;
+         o = timer_next_time(timer, o)) {
+        _cleanup_(freep) char *value = unit_name_expand(name, o->value);
+        struct calendar calendar;
+
+        if (is_calendar(o) && calendar_parse(value, &calendar))
+            per_year += calendar_per_year(&calendar);
+        else if (str_has_prefix(o->name, "OnUnit") && duration_parse(value, &span_ms, NULL) >= 0 &&
+                 span_ms < interval_ms)
+            interval_ms = span_ms;
+    }
+    span_ms = per_year > 0 ? (uint64_t)((double)LEAP_YEAR_MS / per_year) : UINT64_MAX;
+    return span_ms < interval_ms ? span_ms : interval_ms;
 }
 
 /* ---- errors ---- */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Mistakes in the times of a timer (systemd.timer(5)). systemd logs a wrong time and ignores it, so the timer
- * would silently never elapse for it. Pure. */
+/* The times of a timer (systemd.timer(5)), and mistakes in them. systemd logs a wrong time and ignores it, so
+ * the timer would silently never elapse for it. Pure. */
 #pragma once
 
 #include <stdbool.h>
@@ -17,3 +17,6 @@ int schedule_check(const struct unit_file *timer, uint64_t now_wall_ms, struct e
 /* Appends warnings about valid times that surprise their authors. */
 void schedule_warnings_find(const struct unit_file *timer, const struct job_surroundings *around,
                             struct unit_warnings *ret);
+
+/* The average time between two elapses of the timer 'name'; UINT64_MAX: it does not repeat. */
+uint64_t schedule_interval_ms(const struct unit_file *timer, const char *name);

@@ -29,6 +29,7 @@ struct findings {
     size_t count, capacity;
     /* The unit suffers only from the absence of this machine, whose problem lists it; NULL: it does not. */
     const char *absent_machine;
+    bool depends_on_time;     /* A later search may find more, although nothing has changed. */
     size_t machines_examined; /* What the search has cost. */
 };
 

@@ -178,7 +178,7 @@ static bool may_change_unmarked(const struct subject *subject, const struct find
 {
     if (subject->type != SUBJECT_UNIT)
         return tracked_find(subject, PROBLEM_DISK_LOW, subject->name) != NULL;
-    return subject->tracked != NULL || name_map_count(&subject->restarts) > 0 ||
+    return findings->depends_on_time || subject->tracked != NULL || name_map_count(&subject->restarts) > 0 ||
            (subject->absent_machine != NULL && findings->machines_examined > 0);
 }
 

@@ -20,6 +20,7 @@
 #include "fleetd/scheduler/need_cause.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/problems/legacy.h"
+#include "fleetd/scheduler/problems/overdue_runs.h"
 #include "fleetd/scheduler/problems/restarts.h"
 #include "fleetd/scheduler/reboots/instances.h"
 #include "fleetd/scheduler/rollouts/rollouts.h"
@@ -149,9 +150,9 @@ static struct finding *add_for_copy(struct findings *out, enum problem_kind kind
 /* The machine cannot tell how the unit is. */
 static void add_unknown(const struct host *host, struct findings *out)
 {
-    static const enum problem_kind kinds[] = {PROBLEM_UNIT_FAILED,      PROBLEM_UNIT_FLAPPING,
-                                              PROBLEM_UNIT_WAITING,     PROBLEM_UNIT_UNHEALTHY,
-                                              PROBLEM_UNIT_NOT_SERVING, PROBLEM_RUN_FAILED};
+    static const enum problem_kind kinds[] = {
+        PROBLEM_UNIT_FAILED,      PROBLEM_UNIT_FLAPPING, PROBLEM_UNIT_WAITING, PROBLEM_UNIT_UNHEALTHY,
+        PROBLEM_UNIT_NOT_SERVING, PROBLEM_RUN_FAILED,    PROBLEM_RUN_OVERDUE};
 
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
         findings_add_unknown(out, kinds[i], host->id);
@@ -462,6 +463,8 @@ static void find_in_copy(const struct scheduler *scheduler, const struct registr
         findings_add_unknown(out, PROBLEM_UNIT_FAILED, copy->host->id);
         findings_add_unknown(out, PROBLEM_RUN_FAILED, copy->host->id);
     }
+    if (has_report)
+        problems_find_overdue_run(scheduler, unit, copy->host, out);
     if (has_report && find_flapping(scheduler, unit, copy->host, out) && !copy->blocked)
         return;
     if (has_report)
@@ -691,7 +694,7 @@ bool problems_unit_is_plainly_well(const struct scheduler *scheduler, const char
     if (unit->desired == UNIT_STATE_INACTIVE)
         return registry_first_copy(unit) == NULL && !unit->was_global && !unit->requirements->global;
     if (host == NULL || is_absent(host) || copy_serving_fault(host_report(host, name)) != NULL ||
-        (home != NULL && scheduler_rival(scheduler, home) != NULL))
+        copy_has_run(host_report(host, name)) || (home != NULL && scheduler_rival(scheduler, home) != NULL))
         return false;
     return host->state != MACHINE_READY || runs_newest(unit, host_report(host, name));
 }

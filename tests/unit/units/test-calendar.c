@@ -227,10 +227,36 @@ static void systemd_agrees(void **state)
     assert_true(valid > EXPRESSIONS / 3 && valid < EXPRESSIONS && never > 0);
 }
 
+static void a_timer_has_an_average_interval(void **state)
+{
+    static const struct {
+        const char *option, *value;
+        uint64_t seconds;
+    } rows[] = {
+        {"OnCalendar", "minutely", 60},
+        {"OnCalendar", "*:0/15", 900},
+        {"OnCalendar", "*:*:0/0.000001", 1},
+        {"OnCalendar", "02:00,05 Europe/Berlin", 43200},
+        {"OnCalendar", "weekly", 604800},
+        {"OnCalendar", "*-*~01", 2635200},
+        {"OnCalendar", "%i", 3600},
+        {"OnUnitInactiveSec", "5min", 300},
+        {"OnBootSec", "5min", UINT64_MAX / 1000},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
+
+        unit_file_add(file, "Timer", rows[i].option, rows[i].value);
+        assert_int_equal(schedule_interval_ms(file, "x@hourly.timer") / 1000, rows[i].seconds);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_timer_that_never_elapses_is_refused),
+        cmocka_unit_test(a_timer_has_an_average_interval),
         cmocka_unit_test(cron_is_translated),
         cmocka_unit_test(systemd_agrees),
     };
