@@ -30,7 +30,8 @@ def test_alerts_find_the_changes(b: Bench) -> None:
     well: Json = {"problems": []}
     lost, blind = well | {"failovers": [FAILOVER]}, {"problems": [problem("no-leader", "no leader")]}
     overdue = warning("notice-overdue", "backup")
-    mail = [warning("notice-warning", "alerts.mail", unit="alerts.service", reason=text) for text in ("<a> 1", "<a> 2", "<a> <b>")]
+    mail = [warning("notice-warning", "alerts.mail", unit="alerts.service", reason=text)
+            for text in ("<a> 1", "<a> 2", "<a> <b>")]
     rows: list[tuple[Json, list[Json], list[str]]] = [
         ({}, [lost, lost, blind, lost, well], ["happened", "", "began", "ended", ""]),
         ({}, [lost, well | {"failovers": [FAILOVER | {"at": 5}]}], ["happened", "happened"]),

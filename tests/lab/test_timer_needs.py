@@ -96,8 +96,8 @@ def test_activated_units_wait_for_the_migration(cluster: Cluster) -> None:
 def test_a_timers_container_keeps_its_release(lab: Lab) -> None:
     def wait_tag(tag: str) -> set[str]:
         count = log_of(shop.host, "out/cron").count(tag)
-        return set(wait_until(lambda: log_of(shop.host, "out/cron"), 120, f"two runs of {tag}",
-                              accept=lambda tags: tags.count(tag) >= count + 2))
+        wait_until(lambda: log_of(shop.host, "out/cron").count(tag) >= count + 2, 120, f"two runs of {tag}")
+        return set(log_of(shop.host, "out/cron"))
 
     shop = Shop(lab)
     shop.host.write("/root/out/run", 'echo "$(cat /www/index.html)" >>/out/cron.log\n')

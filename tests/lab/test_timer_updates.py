@@ -352,7 +352,8 @@ def test_a_hung_run_is_a_problem(cluster: Cluster) -> None:
 
     one, directory = begin(cluster, "hung")
     hung = {"hung": (OFTEN, "Type=oneshot", ""), "hung-job": (OFTEN, "Type=oneshot", "RunOnce=yes"),
-            "hung-plain": (f"{ONCE}\nOnUnitActiveSec=5s", "", ""), "hung-all": ("OnCalendar=*:*:0/5", "Type=oneshot", "Global=yes")}
+            "hung-plain": (f"{ONCE}\nOnUnitActiveSec=5s", "", ""),
+            "hung-all": ("OnCalendar=*:*:0/5", "Type=oneshot", "Global=yes")}
     patient = {"limited": (OFTEN, "Type=oneshot\nTimeoutStartSec=1h", ""), "daemon": (OFTEN, "Restart=always", ""),
                "daily": (f"{ONCE}\nOnCalendar=daily", "Type=oneshot", "")}
     for units in (patient, hung):
