@@ -24,7 +24,7 @@ TIERS = (
 )
 # "./tools/check --long=lab-TOPIC" runs a topic, and "--long=help" describes them. Compose, containers and streams run on Debian 13.
 TOPICS = ("applications", "automation", "compose", "consensus", "containers", "dashboard", "faults", "features", "observing",
-          "packages", "publishing", "speed", "streams", "survive", "upgrades", "vms")
+          "packages", "publishing", "speed", "streams", "survive", "upgrades", "vms", "year")
 
 
 class NotHere(Exception):

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A team lives through a year of ordinary days, and a visitor judges it: see year/README.md."""
+
+from __future__ import annotations
+
+import os
+import re
+
+from lab import Lab
+from test_versions import previous_build
+from testing import Needs, lab_test
+from year.acts import ACTS
+from year.draw import draw
+from year.play import Year
+from year.site import HERE, Site
+
+TOPIC = "year"
+NEEDS = Needs(hosts=5, deadline_s=3600)  # Three servers, one to replace a server, and the world outside.
+RELEASE_3_1_0 = "db375a6d"
+
+
+@lab_test(tier="long")
+def test_the_laws_hold(lab: Lab) -> None:
+    year = Year(Site(lab), os.environ.get("FLEET_YEAR_SCRIPT") or draw(ACTS, os.environ.get("FLEET_YEAR_SEED", "1")))
+    year.site.set_up()
+    year.require_laws()
+
+
+@lab_test(tier="long")
+def test_an_older_version_breaks_each_law(lab: Lab) -> None:
+    """The control: a judge that finds nothing here is blind. Expected failures count as breaches."""
+    script = (HERE / "scripts/control").read_text()
+    lab.build = previous_build(RELEASE_3_1_0)
+    year = Year(Site(lab), script)
+    year.site.set_up()
+    year.play()
+    wanted = {(line, int(law)) for line, law in re.findall(r"^(.*?) +# law (\d)$", script, re.MULTILINE)}
+    assert {law for _, law in wanted} == {1, 2, 3, 4, 5}
+    unnoticed = wanted - {(breach.line, breach.law) for breach in year.breaches}
+    assert not unnoticed, unnoticed

@@ -1,0 +1,318 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a team does, and what happens to it. An act begins with a cluster at rest, and leaves three servers and good releases."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+
+from lab import Host
+from year.draw import Act
+from year.judge import RECOVER_S, SERVE_S, Judge
+from year.site import holds_within
+from year.visitor import SITES
+
+ACTS: dict[str, Act] = {}
+HOSTS = (*SITES, "leader", "primary")  # See Site.host().
+RELEASES = ("release shop", "release blog")
+TIMER = "[Timer]\nOnCalendar={}\nAccuracySec=1s\n[X-Fleet]\nUpdateWatchSec=1s\n"
+JOB = "[Service]\nType=oneshot\n{}\n[X-Fleet]\nRunOnce=yes\n"
+
+
+def act(*choices: Sequence[str], overlaps: Sequence[str] = (),
+        times: int = 1) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    def register(function: Callable[..., None]) -> Callable[..., None]:
+        ACTS[function.__name__.replace("_", "-")] = Act(function, choices, overlaps, times)
+        return function
+    return register
+
+
+# Steps that several acts share.
+
+@contextmanager
+def blog_with(judge: Judge, files: dict[str, str], may_fail: bool = False) -> Iterator[None]:
+    for name, text in files.items():
+        judge.site.write(f"blog/{name}", text)
+    judge.run("fleetctl apply blog/", may_fail)
+    yield
+    judge.run(f"(cd blog; rm {' '.join(files)}; find -type d -empty -delete); fleetctl apply --prune blog/")
+
+
+def database_drop_in(judge: Judge, text: str) -> dict[str, str]:
+    return {f"{judge.site.data_unit('blog')}.d/act.conf": text}
+
+
+def require_version(judge: Judge, site: str) -> None:
+    seen, good = judge.site.get(site, "/"), str(judge.site.good_version[site])
+    judge.require(2, seen == good, f"{site} serves version {seen}, and not {good}")
+
+
+def release_flaw(judge: Judge, site: str, flaw: str) -> int | None:
+    return judge.run(judge.site.prepare_release(site, judge.site.build(site, flaw), flaw), may_fail=True).status
+
+
+def revert(judge: Judge, site: str) -> None:
+    judge.run(judge.site.prepare_release(site, judge.site.good_version[site]))
+    require_version(judge, site)
+
+
+def shut_down(judge: Judge, host: Host, verb: str) -> None:
+    judge.site.step_away_from(host)
+    host.systemctl(verb, check=False)  # The shutdown may end it before it exits.
+    assert holds_within(RECOVER_S, lambda: not host.is_up, 0.2), f"{host.name} does not shut down"
+
+
+def boot(judge: Judge) -> None:
+    for host in judge.site.servers:
+        if not host.is_up:
+            host.boot()
+    judge.site.cluster.wait_ready(3, RECOVER_S)
+
+
+def replace(judge: Judge, old: Host) -> None:
+    judge.site.servers.remove(old)
+    judge.site.servers.append(judge.site.spares.pop(0))
+    judge.site.join(judge.site.servers[-1])
+    judge.site.cluster.wait_voters(3, RECOVER_S)
+
+
+def have_backup(judge: Judge) -> None:
+    if judge.site.saved_at is None:
+        judge.site.saved_at = time.monotonic()
+        judge.run("fleetctl run --like=backup-data save-now")
+
+
+def require_round(judge: Judge, site: str, since: float) -> None:
+    def has_ended() -> bool:
+        mirror.update(judge.site.mirror(site))
+        return bool(mirror["fault"]) or time.monotonic() - mirror["ageSeconds"] > since + 1
+
+    mirror = judge.site.mirror(site)
+    judge.require(3, holds_within(RECOVER_S, has_ended) and not mirror["fault"], f"the mirror has stopped: {mirror['fault']}")
+
+
+# Releases.
+
+@act(SITES, times=2, overlaps=["change-leader"])
+def release(judge: Judge, site: str) -> None:
+    judge.site.good_version[site] = judge.site.build(site)
+    with judge.undisturbed(site), judge.running(judge.site.prepare_release(site, judge.site.good_version[site])):
+        judge.meanwhile()
+    require_version(judge, site)
+
+
+@act(SITES)
+def rollback(judge: Judge, site: str) -> None:
+    with judge.undisturbed(site):
+        judge.run(judge.site.prepare_release(site, judge.site.build(site)))
+        judge.run(f"fleetctl rollback {'shop/' if site == 'shop' else 'blog-web@'}")
+        require_version(judge, site)
+        revert(judge, site)
+
+
+@act(SITES, ["crash", "never-listens", "wrong-port", "unhealthy", "localhost"])
+def release_broken(judge: Judge, site: str, flaw: str) -> None:
+    with judge.undisturbed(site):
+        judge.require(2, release_flaw(judge, site, flaw) == 1, f"the release with the flaw '{flaw}' does not exit with 1")
+        revert(judge, site)
+
+
+@act(SITES)
+def release_on_localhost(judge: Judge, site: str) -> None:
+    release_broken(judge, site, "localhost")
+
+
+@act()
+def release_absent_tag(judge: Judge) -> None:
+    release_broken(judge, "shop", "absent")
+
+
+@act()
+def release_behind_redirect(judge: Judge) -> None:
+    """Only a request that came by HTTPS gets the error."""
+    release_broken(judge, "blog", "redirect")
+
+
+@act(SITES, ["errors", "hangs-up"])
+def release_failing_later(judge: Judge, site: str, flaw: str) -> None:
+    """The release passes its health check."""
+    judge.rest(is_thorough=True)
+    since = time.monotonic()
+    with judge.without(site):
+        release_flaw(judge, site, flaw)
+    if not judge.serves(site):
+        judge.require_alert(site, next(visit.began for visit in judge.site.visits(site, since) if not visit.is_acknowledged))
+    revert(judge, site)
+
+
+@act()
+def release_broken_migration(judge: Judge) -> None:
+    with judge.undisturbed("shop"):
+        judge.require(2, release_flaw(judge, "shop", "migration") == 1, "a release whose migration fails does not exit with 1")
+        count = len(judge.site.get("shop", "/reports"))
+        judge.require(2, holds_within(RECOVER_S, lambda: judge.site.get("shop", "/reports")[count:]), "the timer has stopped")
+        judge.require(2, str(judge.site.last_version) not in judge.site.get("shop", "/reports"),
+                      "the timer has run the release whose migration has failed")
+        revert(judge, "shop")
+
+
+@act()
+def release_broken_database(judge: Judge) -> None:
+    """Its old copy must stop first, and its rollout pauses."""
+    with blog_with(judge, database_drop_in(judge, "[Service]\nEnvironment=FLAW=crash\n"), may_fail=True):
+        judge.type_remedies("blog")
+
+
+@act()
+def rename(judge: Judge) -> None:
+    old = judge.site.data_unit("blog")
+    judge.run(f"mv blog/{old} blog/{old.replace('.', '-new.')}; fleetctl apply --prune blog/")
+    judge.site.saved_at = None  # A restore finds only the snapshots with the unit's present name.
+
+
+# Passwords, certificates and alerts.
+
+@act(SITES, times=2)
+def change_database_password(judge: Judge, site: str) -> None:
+    judge.run(f"printf %s $(openssl rand -hex 16) | fleetctl set-credential --no-restart postgres.password.{site}")
+    judge.run("fleetctl start postgres-admin; sleep 5")  # Until program.py has closed its old connections.
+
+
+@act()
+def protect_and_roll_back(judge: Judge) -> None:
+    with blog_with(judge, {"blog-web@.service.d/staff.conf": "[X-Fleet]\nPublishPassword=/admin staff\n"}):
+        judge.require(2, not judge.site.get("blog", "/admin"), "the protected page is open")
+        judge.run(f"printf ann:{judge.began} | fleetctl set-credential publish.password.staff")
+        judge.require(2, judge.site.get("blog", "/admin", "-u", f"ann:{judge.began}"), "the new password does not work")
+        output = judge.run("fleetctl rollback blog-web@").output
+        judge.require(2, "password" in output.lower(), "a rollback removes the password, and does not say so")
+
+
+@act()
+def store_expired_certificate(judge: Judge) -> None:
+    judge.site.make_certificate("expired.pem", "-not_before 20200101000000Z -not_after 20210101000000Z")
+    with judge.undisturbed("shop"):
+        judge.run("fleetctl set-credential publish.own.team --file=expired.pem", may_fail=True)
+        judge.run("fleetctl set-credential publish.own.team --file=valid.pem")
+
+
+@act()
+def colleague_leaves(judge: Judge) -> None:
+    """The mail server refuses one of two addresses."""
+    judge.run("echo MAIL_TO=gone@team.test ops@team.test >>alerts/alerts.env; fleetctl apply alerts/")
+    with blog_with(judge, {"blog-import.service": JOB.format("ExecStart=/bin/false")}, may_fail=True):
+        judge.require_alert("blog-import", judge.began)
+    judge.run("sed -i /gone@/d alerts/alerts.env; fleetctl apply alerts/")
+
+
+@act(overlaps=["release shop", "move shop"])
+def timer_hangs(judge: Judge) -> None:
+    with blog_with(judge, {"blog-feed.timer": TIMER.format("*:*:0/5"),
+                           "blog-feed.service": JOB.format("ExecStart=/bin/sleep infinity")}):
+        since = time.monotonic()
+        judge.meanwhile()
+        judge.require_alert("blog-feed", since)
+
+
+# Data.
+
+@act(SITES, times=2, overlaps=["release blog", "store-expired-certificate"])
+def console(judge: Judge, site: str) -> None:
+    with judge.running(f"fleetctl {'exec ' if site == 'shop' else 'run --like='}{judge.site.data_unit(site)} cat"):
+        opened_by = time.monotonic() + 5
+        judge.meanwhile()
+        require_round(judge, site, opened_by)
+
+
+@act(SITES, times=2, overlaps=["change-leader"])
+def move(judge: Judge, site: str) -> None:
+    mirror, earlier = judge.site.mirror(site), judge.site.events("move.started")[-1:]
+    with judge.running(f"fleetctl move {mirror['unit']}"), judge.without(site):
+        holds_within(SERVE_S, lambda: judge.site.events("move.started")[-1:] != earlier, 0.5)
+        judge.meanwhile()
+    judge.require(4, judge.site.mirror(site)["home"] == mirror["mirror"], f"{mirror['unit']} has not moved to its mirror")
+
+
+@act()
+def restore_deleted_posts(judge: Judge) -> None:
+    have_backup(judge)
+    judge.run(f"fleetctl exec {judge.site.data_unit('blog')} python3 -m sqlite3 /var/lib/posts/posts.db 'DELETE FROM posts'")
+    judge.restore(f"--replace {judge.site.data_unit('blog')}", ["posts"])
+    judge.require_serving(2, "the restore")
+
+
+@act()
+def restore_dropped_table(judge: Judge) -> None:
+    """As emergency.md says."""
+    have_backup(judge)
+    with judge.without("shop"):
+        judge.run("fleetctl run -q --like=postgres-admin connect shop psql -c 'DROP TABLE orders'")
+    judge.restore("--replace shop/", ["orders", "uploads"])
+    judge.require_serving(2, "the restore")
+
+
+# Hosts.
+
+@act()
+def change_leader(judge: Judge) -> None:
+    judge.run(f"fleetctl transfer-leadership {judge.site.cluster.others_of(judge.site.host('leader'))[0].name}")
+
+
+@act(HOSTS, overlaps=["release blog"])
+def drain(judge: Judge, role: str) -> None:
+    host = judge.site.host(role)
+    before, plan = judge.site.places(), judge.site.listed(f"plan --drain={host.name}")
+    status = judge.run(f"fleetctl drain {host.name}", may_fail=True).status
+    judge.require(4, (status == 0) == plan["ok"], f"contrary to the plan, the drain exits with {status}")
+    judge.require_plan(plan, before)
+    judge.require_serving(4, "the drain")
+    judge.meanwhile()
+    judge.run(f"fleetctl uncordon {host.name}")
+
+
+@act(HOSTS)
+def reboot(judge: Judge, role: str) -> None:
+    host = judge.site.host(role)
+    host.hold_reboots()
+    shut_down(judge, host, "reboot")
+    host.hold_reboots(False)
+    assert holds_within(SERVE_S, lambda: host.is_up), f"{host.name} does not boot"
+    judge.require_serving(2, "systemctl reboot", RECOVER_S)
+
+
+@act(SITES)
+def poweroff(judge: Judge, role: str) -> None:
+    shut_down(judge, judge.site.host(role), "poweroff")
+    judge.require_serving(2, "systemctl poweroff", RECOVER_S)
+    boot(judge)
+
+
+@act(HOSTS, overlaps=RELEASES)
+def power_cut(judge: Judge, role: str) -> None:
+    host = judge.site.host(role)
+    with judge.losing(host):
+        judge.require_alert(host.name, time.monotonic())
+    judge.meanwhile()
+    boot(judge)
+
+
+@act()
+def power_cut_with_cleanup_timer(judge: Judge) -> None:
+    job = JOB.format("DynamicUser=yes\nUser=posts\nStateDirectory=posts\nExecStart=/bin/true")
+    with blog_with(judge, {"blog-clean.timer": TIMER.format("yearly"), "blog-clean.service": job}):
+        power_cut(judge, "blog")
+
+
+@act()
+def replace_dead_host(judge: Judge) -> None:
+    """The blog's database has no automatic failover, and so needs a person."""
+    have_backup(judge)
+    with blog_with(judge, database_drop_in(judge, "[X-Fleet]\nFailoverMaxLossSec=\nFailoverDelaySec=\n")):
+        home = judge.site.host("blog")
+        with judge.losing(home):
+            judge.require_alert(judge.site.data_unit("blog"), time.monotonic())
+        with judge.without("blog"):
+            judge.run(f"fleetctl remove-machine {home.name}")
+        replace(judge, home)
+        judge.type_remedies("blog")

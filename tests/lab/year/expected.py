@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The faults that fleet is known to have. This list is empty at a release."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import NamedTuple
+
+from year.judge import Judge
+
+
+class Expected(NamedTuple):
+    """Excuses only a breach of this law, in this act, whose complaint matches the pattern."""
+
+    act: str
+    law: int
+    pattern: str
+    fault: str
+    repair: Callable[[Judge], object] = lambda judge: None  # Runs at the breach, so that the act can go on.
+
+
+def give_orders_up(judge: Judge) -> None:
+    judge.taken_back["orders"] = (0, time.monotonic())
+    judge.run("fleetctl start shop-migrate")
+
+
+def restore_lost_posts(judge: Judge) -> None:
+    judge.restore("--lost --replace blog/", ["posts"])
+    judge.require_serving(2, "restoring blog/")
+
+
+LOST_FROM_MIRROR = r"^\d+ acknowledged (uploads|posts) of [1-3]?\d s are lost$"
+EXPECTED = [
+    Expected("poweroff", 1, LOST_FROM_MIRROR, "a home that shuts down does not bring its mirror up to date"),
+    Expected("reboot", 1, LOST_FROM_MIRROR, "a unit fails over to an older copy while its home reboots slowly"),
+    Expected("console", 3, r"the mirror has stopped: .* shares its state with run-",
+             "run --like suspends the mirror of a unit with MachineMetadata="),
+    Expected("power-cut-with-cleanup-timer", 4, r"plan(, blog-[\w. -]+)+: .*blog-clean\.\w+ may still run",
+             "a timer that uses the data prevents the promised failover", lambda judge: judge.type_remedies("blog")),
+    Expected("replace-dead-host", 5, r"--mirror.*Device or resource busy",
+             "after remove-machine, the advised move to the mirror fails", restore_lost_posts),
+    Expected("change-database-password", 2, r"^blog does not serve .*password authentication failed",
+             "a new password does not restart the users of postgres.password.*",
+             lambda judge: judge.run("fleetctl restart blog-web@")),
+    Expected("restore-dropped-table", 2, r'^shop does not serve after the restore.*orders\W+ does not exist',
+             "the restore of an application leaves its database out", give_orders_up),
+]

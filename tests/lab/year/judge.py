@@ -1,0 +1,244 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Applies the five laws (README.md) to one line of a script. An act does everything through its Judge."""
+
+from __future__ import annotations
+
+import subprocess
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Any
+
+import patience
+from lab import Host
+from year import laws
+from year.site import COMMAND_DEADLINE_S, Site, holds_within
+from year.visitor import SITES
+
+RECEIVERS = ("/hook", "mail")
+MIRRORED = {"shop": "uploads", "blog": "posts"}
+SERVE_S = 20  # After a command. It covers a visit that still waits for its timeout.
+RECOVER_S = 120  # After a host has gone.
+REST_S = 240
+REMEDY_ROUNDS = 3
+
+
+@dataclass
+class Command:
+    text: str
+    status: int | None = None
+    output: str = ""
+
+
+@dataclass
+class Judge:
+    site: Site
+    on_breach: Callable[[Judge, int, str], None]
+    written_off: set[tuple[str, str]]  # The store and the name of each lost write that an earlier line has judged.
+    meanwhile: Callable[[], None] = lambda: None  # Plays the overlapping act, if the line has one.
+    began: float = field(default_factory=time.monotonic)
+    commands: list[Command] = field(default_factory=list)
+    down: set[str] = field(default_factory=set)  # Sites that no command has to keep serving at present.
+    taken_back: dict[str, tuple[float, float]] = field(default_factory=dict)  # By store.
+    fault_at: float | None = None
+    forecast_s: dict[str, float] = field(default_factory=dict)  # By site: the loss that was forecast for that fault.
+
+    def __post_init__(self) -> None:
+        self.last_event = max((event["number"] for event in self.site.events("unit.failed-over")), default=0)
+
+    def require(self, law: int, holds: object, complaint: str) -> bool:
+        if not holds:
+            self.on_breach(self, law, complaint)
+        return bool(holds)
+
+    # Law 2.
+
+    def serves(self, site: str, within_s: float = SERVE_S) -> bool:
+        since = time.monotonic()
+        return holds_within(within_s, lambda: laws.serves(self.site.visits(site, since)), 0.5)
+
+    def require_serving(self, law: int, occasion: str, within_s: float = SERVE_S) -> None:
+        def failing() -> list[str]:
+            return [site for site in SITES if site not in self.down and not laws.serves(self.site.visits(site, since))]
+
+        since = time.monotonic()
+        if not holds_within(within_s, lambda: not failing(), 0.5):
+            for site in failing():
+                last = self.site.visits(site)[-1]
+                self.require(law, False, f"{site} does not serve after {occasion}: {last.status} {last.text}")
+
+    @contextmanager
+    def without(self, *sites: str) -> Iterator[None]:
+        before, self.down = self.down, self.down | set(sites)
+        yield
+        self.down = before
+
+    @contextmanager
+    def undisturbed(self, site: str) -> Iterator[None]:
+        since = time.monotonic()
+        yield
+        failed = [visit for visit in self.site.visits(site, since) if not visit.is_acknowledged]
+        self.require(2, not failed, f"{site} has lost {len(failed)} requests, first {failed[:1]}")
+
+    @contextmanager
+    def running(self, text: str, may_fail: bool = False) -> Iterator[Command]:
+        """The command runs beside the block. Its input ends with the block."""
+        command, process = Command(text), self.site.start(text)
+        self.commands.append(command)
+        yield command
+        try:
+            command.output = process.communicate("", COMMAND_DEADLINE_S * patience.FACTOR)[0]
+        except subprocess.TimeoutExpired as error:
+            command.output = (error.output or b"").decode()
+            raise
+        command.status = process.returncode
+        assert may_fail or command.status == 0, f"'{text}' has failed"
+        if command.status == 0:
+            self.require_serving(2, f"'{text}'")
+
+    def run(self, text: str, may_fail: bool = False) -> Command:
+        with self.running(text, may_fail) as command:
+            return command
+
+    # Law 3.
+
+    def require_alert(self, words: str, since: float) -> None:
+        """A problem with these words must be listed, and reach all receivers."""
+        def is_told() -> bool:
+            summaries.update(problem["summary"] for problem in self.site.problems() if words in problem["summary"])
+            return all(any(summary in text for _, text in self.site.alerts(receiver, since) for summary in summaries)
+                       for receiver in RECEIVERS)
+
+        summaries: set[str] = set()
+        self.require(3, holds_within(since + laws.ALERT_S - time.monotonic(), is_told, 3),
+                     f"after two minutes, a receiver has no alert about {words}; its problems are {sorted(summaries)}")
+
+    def unrest(self, is_thorough: bool) -> list[str]:
+        def is_fading(problem: dict[str, Any]) -> bool:
+            return not is_thorough and problem["kind"] == "notice-warning" and problem["unit"].startswith(SITES)
+
+        return ([f"{problem['kind']}: {problem['summary']}: {problem['reason']}" for problem in self.site.problems()
+                 if problem["kind"] != "old-data-kept" and not is_fading(problem)]
+                or [f"{row['name']} is {row['state']}: {row['reason']}" for row in self.site.listed("list-applications")
+                    if row["state"] != "running"]
+                or [f"the mirror of {row['unit']} is {row['state']}" for row in self.site.listed("list-mirrors shop/ blog/")
+                    if row["state"] != "ready"]
+                or [f"the proxy of {host.name} does not serve {site}" for host in self.site.servers for site in SITES
+                    if not self.site.get(site, "/", "--resolve", f"{site}.test:443:{host.ip}")])
+
+    def rest(self, is_thorough: bool = False) -> None:
+        """The warning about a failing site outlasts the failure by a minute. Only a thorough rest waits for that."""
+        if not holds_within(REST_S, lambda: not self.unrest(is_thorough), 3):
+            self.require(3, False, f"the cluster does not come to rest: {self.unrest(is_thorough)}")
+            assert holds_within(SERVE_S, lambda: not self.unrest(is_thorough)), "the year cannot go on"
+
+    # Law 4.
+
+    def require_plan(self, plan: dict[str, Any], before: set[tuple[str, str]]) -> None:
+        def is_decided() -> bool:
+            """An application that asks for a person will not move later."""
+            found[:] = laws.departures(plan, before, self.site.places())
+            return not found or any(all(text.startswith(site) for text in found) and "--mirror" in " ".join(self.remedies(site))
+                                    and any(move["unit"].startswith(site) and move.get("failover") for move in plan["moves"])
+                                    for site in SITES)
+
+        found: list[str] = []
+        holds_within(RECOVER_S, is_decided, 3)
+        reasons = [problem["reason"] for problem in self.site.problems() if problem["unit"].startswith(SITES)]
+        self.require(4, not found, f"contrary to the plan, {', '.join(found)}: {reasons}")
+
+    def cut_power(self, host: Host) -> None:
+        self.site.step_away_from(host)
+        host.power_cut()
+        self.fault_at = time.monotonic()
+
+    @contextmanager
+    def losing(self, host: Host) -> Iterator[None]:
+        """Cuts the power before the block. After it, the forecasts must come true."""
+        self.site.step_away_from(host)
+        before, asked = self.site.places(), time.monotonic()
+        plan = self.site.listed(f"plan --lose={host.name}")
+        mirrors = {site: mirror for site in SITES if (mirror := self.site.mirror(site))["home"] == host.name}
+        self.cut_power(host)
+        planned = {move["unit"]: move["to"] for move in plan["moves"] if move.get("failover")}
+        for site, mirror in mirrors.items():
+            target = mirror["mirrorID"] if mirror["failover"] == "automatic" else None
+            self.require(4, planned.get(mirror["unit"]) == target, f"plan and list-mirrors differ: {planned}, {mirror}")
+            if target:
+                self.forecast_s[site] = mirror["lossSeconds"] + time.monotonic() - asked
+        with self.without(*SITES):
+            yield
+        self.require_plan(plan, before)
+        with self.without(*mirrors.keys() - self.forecast_s.keys()):
+            self.require_serving(4, f"the loss of {host.name}", RECOVER_S)
+
+    # Law 5.
+
+    def remedies(self, site: str) -> list[str]:
+        return laws.remedies("\n".join(f"{problem['reason']}\n{problem['advice']}" for problem in self.site.problems()
+                                       if problem["unit"].startswith(site) and problem["severity"] == "error"))
+
+    def type_remedies(self, site: str) -> None:
+        """Types what the site's problems advise, in their order, until the site serves."""
+        holds_within(laws.ALERT_S, lambda: self.remedies(site) or self.serves(site, 3))
+        typed = []
+        with self.without(site):
+            for _ in range(REMEDY_ROUNDS):
+                typed += [self.run(remedy, may_fail=True) for remedy in self.remedies(site)]
+                if self.serves(site, SERVE_S / 2):
+                    return
+        results = {command.text: command.output.strip()[-300:] if command.status else "done" for command in typed}
+        self.require(5, False, f"{site} does not serve after the remedies {results}")
+
+    # Law 1.
+
+    def restore(self, arguments: str, stores: Sequence[str]) -> None:
+        """'stores' are those that the team has named."""
+        assert self.site.saved_at
+        with self.without(*SITES):
+            self.run(f"fleetctl run --like=backup-data restore {arguments}")
+        self.taken_back |= dict.fromkeys(stores, (self.site.saved_at, time.monotonic()))
+
+    def check_writes(self, site: str) -> None:
+        visits, stores = self.site.visits(site), self.site.get(site, "/stored")
+        assert stores, f"the data of {site} cannot be read"
+        for store, names in stores.items():
+            lost = [visit for visit in laws.lost_writes(visits, set(names), None) if (store, visit.name) not in self.written_off]
+            self.written_off |= {(store, visit.name) for visit in lost}
+            lost = laws.lost_writes(lost, (), self.taken_back.get(store))
+            if not lost:
+                continue
+            complaint = f"{len(lost)} acknowledged {store} of {lost[-1].began - lost[0].began:.0f} s are lost"
+            if self.fault_at is None or store != MIRRORED[site]:
+                self.require(1, False, complaint)
+            else:
+                self.check_failover(site, lost, self.fault_at, complaint)
+
+    def check_failover(self, site: str, lost: list[laws.Visit], fault_at: float, complaint: str) -> None:
+        def is_told(receiver: str) -> bool:
+            return any(unit in text and "failed over" in text and laws.reported_loss_s(text) == reported_s
+                       for _, text in self.site.alerts(receiver, fault_at))
+
+        unit = self.site.data_unit(site)
+        reported_s = laws.reported_loss_s(" ".join(event["reason"] for event in self.site.events("unit.failed-over")
+                                                   if event["number"] > self.last_event and event["unit"] == unit))
+        print(f"        {complaint}; fleet reports at most {reported_s} s", flush=True)
+        if self.require(1, not laws.exceeds(lost, reported_s, fault_at), f"{complaint}, but the report says {reported_s}"):
+            self.require(1, holds_within(SERVE_S, lambda: all(map(is_told, RECEIVERS))), f"no alert tells that {complaint}")
+        if site in self.forecast_s:
+            self.require(4, not laws.exceeds(lost, self.forecast_s[site], fault_at), f"{complaint}, more than was forecast")
+
+    # After the act.
+
+    def conclude(self) -> None:
+        self.rest()
+        for problem in self.site.problems():
+            if problem["kind"] == "old-data-kept":
+                self.run(problem["advice"], may_fail=True)  # It cannot clean a removed machine.
+        self.require_serving(3, "the end of all problems")
+        alerts_at = [at for at, _ in self.site.alerts(RECEIVERS[0], self.began)]
+        for site in SITES:
+            self.check_writes(site)
+            silent = laws.silent_outages(self.site.visits(site, self.began), alerts_at)
+            self.require(3, not silent, f"{site} has failed for two minutes without an alert, from {silent[:1]}")

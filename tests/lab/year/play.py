@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Plays a script on a site, and reports the breaches of the laws."""
+
+from __future__ import annotations
+
+import re
+import time
+from textwrap import indent
+from typing import NamedTuple
+
+from year.acts import ACTS
+from year.draw import parse
+from year.expected import EXPECTED, Expected
+from year.judge import Judge
+from year.site import Site
+
+
+class Breach(NamedTuple):
+    line: str
+    law: int
+    complaint: str
+    expected: Expected | None
+
+
+class Year:
+    def __init__(self, site: Site, script: str) -> None:
+        self.site = site
+        self.lines = parse(ACTS, script)
+        self.played: list[str] = []
+        self.breaches: list[Breach] = []
+        self.written_off: set[tuple[str, str]] = set()
+
+    def play_line(self, steps: list[list[str]]) -> None:
+        def on_breach(judge: Judge, law: int, complaint: str) -> None:
+            expected = next((entry for entry in excuses if entry.law == law and re.search(entry.pattern, complaint)), None)
+            self.breaches.append(Breach(self.played[-1], law, complaint, expected))
+            print(f"        {'expected' if expected else 'BREACH'}: law {law}: {complaint}", flush=True)
+            if expected not in handled:
+                handled.append(expected)
+                (expected.repair if expected else self.explain)(judge)
+
+        def play_next() -> None:
+            if waiting:
+                name, *arguments = waiting.pop(0)
+                ACTS[name].function(judge, *arguments)
+
+        waiting, excuses = list(steps), [entry for entry in EXPECTED if any(entry.act == step[0] for step in steps)]
+        handled: list[Expected | None] = []
+        judge = Judge(self.site, on_breach, self.written_off, play_next)
+        try:
+            play_next()
+            judge.conclude()
+            if steps is self.lines[-1]:
+                judge.rest(is_thorough=True)
+        except Exception:
+            self.explain(judge)
+            raise
+
+    def explain(self, judge: Judge) -> None:
+        text = "".join(f"$ {command.text}\n{command.output}(exit status {command.status})\n" for command in judge.commands)
+        judge.commands.clear()
+        text += self.site.shell(f"set +e; fleetctl status; fleetctl events --since=-{time.monotonic() - judge.began:.0f}s; true")
+        print(indent(text, " " * 12), end="", flush=True)
+
+    def play(self) -> None:
+        """Goes on after a breach, for as long as the cluster comes to rest."""
+        began = time.monotonic()
+        first_day: list[list[str]] = []
+        for steps in [first_day, *self.lines]:
+            self.played.append(" + ".join(map(" ".join, steps)) or "# the first day")
+            print(f"{time.monotonic() - began:5.0f} s {self.played[-1]}", flush=True)
+            self.play_line(steps)
+        names = {step[0] for steps in self.lines for step in steps}
+        for entry in EXPECTED:
+            if entry.act in names:
+                outcome = "Failed as expected" if any(breach.expected is entry for breach in self.breaches) else "Did NOT fail"
+                print(f"{outcome}: {entry.act}, law {entry.law}: {entry.fault}")
+
+    def require_laws(self) -> None:
+        try:
+            self.play()
+            found = [f"{line}: law {law}: {complaint}" for line, law, complaint, expected in self.breaches if not expected]
+            assert not found, "\n".join(["the laws are broken:", *found])
+        except BaseException:
+            print("To replay these acts:\n\nFLEET_YEAR_SCRIPT='", *self.played[1:], "' ./tools/check --long=year\n", sep="\n")
+            raise
