@@ -36,6 +36,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/convert/traefik.c fleetctl/convert/traefik.h \
 	fleetctl/convert/variables.c fleetctl/convert/variables.h \
 	fleetctl/credentials/list.c \
+	fleetctl/credentials/logins.c fleetctl/credentials/logins.h \
 	fleetctl/credentials/set.c \
 	fleetctl/credentials/proxy_value.c fleetctl/credentials/proxy_value.h \
 	fleetctl/credentials/value.c fleetctl/credentials/value.h \
@@ -63,6 +64,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/files/local_tree.c fleetctl/files/local_tree.h \
 	fleetctl/files/overlay.c fleetctl/files/overlay.h \
 	fleetctl/files/progress.c fleetctl/files/progress.h \
+	fleetctl/files/proxy_snippets.c fleetctl/files/proxy_snippets.h \
 	fleetctl/files/read_meter.c fleetctl/files/read_meter.h \
 	fleetctl/files/store_upload.c fleetctl/files/store_upload.h \
 	fleetctl/files/stored.c fleetctl/files/stored.h \

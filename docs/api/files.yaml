@@ -217,6 +217,7 @@ paths:
               version: {$ref: Count}
               valueChanged: {type: boolean}
               machinesChanged: {type: boolean}
+              uncovered: {$ref: Strings, description: "In a dry run: the published names that would lose their valid certificate. Since 3.2.0."}
               moves: {$ref: Strings, description: "The units that the new limit takes off their machines."}
               warnings: {$ref: Strings}
               units:

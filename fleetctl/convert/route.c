@@ -3,6 +3,7 @@
 
 #include "fleetctl/convert/route.h"
 
+#include "fleetctl/credentials/logins.h"
 #include "units/publish.h"
 
 void route_refuse(struct draft *d, struct position at, const char *format, ...)
@@ -77,7 +78,7 @@ void route_ask_password(struct draft *d, struct route *route, const char *users)
     split_items(users, ", \n", &items);
     is_usable = items.count > 0;
     for (size_t i = 0; i < items.count; i++)
-        is_usable = is_usable && matches_any(strchrnul(items.items[i], ':'), ":$2[aby]$?* :$[156y]$?*");
+        is_usable = is_usable && login_kind_of(items.items[i]) == LOGIN_HASH;
     value = is_usable ? project_text(p, "%s\n", project_keep(p, strlist_join(&items, "\n"))) : NULL;
     NAME_MAP_FOREACH (struct project_credential, credential, &p->credentials)
         if (str_has_prefix(name_map_name(credential), "publish.") &&
@@ -93,7 +94,8 @@ void route_ask_password(struct draft *d, struct route *route, const char *users)
     if (!is_usable)
         draft_note(d, NOTE_BLOCKER, route->at,
                    "%s stays offline until it has a new password, because the proxies read only hashes of "
-                   "crypt(3), such as bcrypt, and no file of users: set the credential publish.password.%s",
+                   "crypt(3), such as bcrypt with a cost of up to 12, and no file of users: set the "
+                   "credential publish.password.%s",
                    d->node->key, name);
     add_guard(d, route, project_text(p, "PublishPassword=%s", name));
 }

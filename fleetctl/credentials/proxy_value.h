@@ -5,6 +5,9 @@
 
 #include "base/err.h"
 #include "base/str.h"
+#include "fleetctl/ctl.h"
 
-/* Returns -EINVAL, or warns, if a proxy could not use the value. No text has a part of the value. */
-int proxy_value_check(const char *name, const struct strbuf *value, bool is_forced, struct err *err);
+/* Returns -EINVAL, or warns, if a proxy could not use the value, or if a published name would lose its valid
+ * certificate. 'base64' is the encoded value. No text has a part of the value. */
+int proxy_value_check(struct ctl *ctl, const char *name, const struct strbuf *value, const char *base64,
+                      struct err *err);

@@ -63,8 +63,7 @@ static int add_readmitted(struct ctl *ctl, json_t *body)
     return machine_read_ids(ctl, &words, json_object_get(body, "readmit"));
 }
 
-static int add_value(const struct ctl *ctl, const char *name, const char *given, json_t *body,
-                     struct err *err)
+static int add_value(struct ctl *ctl, const char *name, const char *given, json_t *body, struct err *err)
 {
     _cleanup_(credential_value_done) struct strbuf value = {0}, text = {0};
     const int r = given == NULL ? credential_value_read(ctl->options.file, name, &value, err) : 0;
@@ -76,8 +75,6 @@ static int add_value(const struct ctl *ctl, const char *name, const char *given,
     /* Most likely the command before a pipe has failed. */
     if (value.size == 0 && !ctl->options.force)
         return err_set(err, -EINVAL, "the value is empty (to store it anyway: --force)");
-    if (proxy_value_check(name, &value, ctl->options.force, err) < 0)
-        return -EINVAL;
     if (given == NULL && !str_has_prefix(name, PUBLISH_PASSWORD_PREFIX) && value.size > 0 &&
         memchr(value.text, '\n', value.size) == value.text + value.size - 1)
         print_warning("the value ends in a newline, which is part of it (without one: printf %%s)");
@@ -85,7 +82,7 @@ static int add_value(const struct ctl *ctl, const char *name, const char *given,
     text.text = xcalloc(text.capacity, 1);
     base64_encode_raw(text.text, value.size, (const uint8_t *)value.text);
     json_object_set_new(body, ctl->options.dry_run ? "trialValue" : "value", json_string(text.text));
-    return 0;
+    return proxy_value_check(ctl, name, &value, text.text, err);
 }
 
 static void print_outcome(const json_t *answer)

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/dropin_files.h"
+#include "fleetctl/files/proxy_snippets.h"
 #include "fleetctl/files/tree_checks.h"
 #include "fleetctl/quadlet/companions.h"
 #include "fleetctl/quadlet/local_names.h"
@@ -53,8 +54,10 @@ static int attach(struct ctl *ctl, struct local_file *unit, const char *name, st
     if (r == 0 && unit->tree.manifest.count > 0)
         manifest_set_in_unit(unit->file, unit->tree.hash);
     local_file_update_hash(unit);
-    if (r == 0)
+    if (r == 0) {
+        proxy_snippets_check(ctl, unit);
         return tree_check(unit, err);
+    }
     if (ctl->api == NULL || !named_paths_predate_files(unit->file) ||
         !is_accepted_without_files(ctl->api, name))
         return err_set(err, r, "%s", why.text);

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from bench import Bench
 from test_convert import commands_of, container, convert, docker, has
 
-HASH = "$$2y$$05$$abcdefghijklmnopqrstuv"
+HASH = "$$2y$$05$$abcdefghijklmnopqrstuv" + "w" * 31
 SOCKET = "/var/run/docker.sock:/var/run/docker.sock"
 HOST = "routers.a.rule=Host(`a.test`)"
 SITE = [HOST, "routers.a.tls=true", "services.a.loadbalancer.server.port=8080"]
@@ -111,7 +111,7 @@ def test_convert_keeps_a_site_offline_without_its_protection(b: Bench) -> None:
     for web, reason in cases:
         lines, output = routes(b, web, 1)
         assert not lines and "web stays offline" in output and reason in output, (web, lines, output)
-    for users in ("a:$$apr1$$abcdefgh", "a:abcdefgh", ""):
+    for users in ("a:$$apr1$$abcdefgh", "a:abcdefgh", "", f"a:{HASH.replace('05', '14')}", f"a:{HASH[:-1]}", f"a/b:{HASH}"):
         lines, output = routes(b, guarded(f"basicauth.users={users}"), 1)
         assert "PublishPassword=shop-web" in lines and "until it has a new password" in output and "--compose" not in output
 

@@ -46,6 +46,7 @@ import test_membership
 import test_mirrors
 import test_plan
 import test_problems
+import test_proxy
 import test_quadlets
 import test_rebalance
 import test_reboots
@@ -1453,7 +1454,7 @@ def main() -> int:
                test_completions, test_directories, test_events, test_habits, test_hostile, test_labels, test_lists,
                test_membership, test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top,
                test_convert, test_credentials, test_dashboard, test_homes, test_plan, test_problems, test_quadlets, test_reboots,
-               test_convert_routes, test_mirrors, test_against, test_slips, test_unit_files, test_alert_decisions)
+               test_convert_routes, test_mirrors, test_against, test_proxy, test_slips, test_unit_files, test_alert_decisions)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):
         if not name.startswith("test_") or not callable(test) or (sys.argv[2:] and not any(part in name for part in sys.argv[2:])):

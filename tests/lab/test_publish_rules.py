@@ -83,6 +83,10 @@ def check_passwords(site: Site) -> None:
 
     site.ctl("set-credential", "--force", "publish.password.staff", text="bob:$apr1$a$b\nnonsense\nann:$6$\n")
     assert [site.code("http://shop.test/admin", f"-u{login}") for login in ("bob:$apr1$a$b", "bob:password")] == ["401", "401"]
+    site.wait_problem("no visitor can log in to shop")
+    site.ctl("set-credential", "publish.password.staff", text="ann:secret\nold:!\n")
+    assert [site.code("http://shop.test/admin", f"-u{login}") for login in ("ann:secret", "old:!")] == ["200", "401"]
+    wait_until(lambda: "no visitor" not in site.problems(), DEADLINE_S, "another run of the issuer")
     site.ctl("set-credential", "publish.password.staff", text="bob:new")
     assert site.code("http://shop.test/admin", "-ubob:new") == "200"
     site.ctl("remove-credential", "publish.password.staff")
@@ -115,7 +119,8 @@ def check_allow_lists(site: Site) -> None:
         assert site.get(f"http://{name}/.well-known/acme-challenge/a").startswith("a.t")
     assert [code(), code("192.0.2.1")] == ["403", "401"]
     apply(site, "Publish=http://shop.test", f"PublishAllow={site.visitor.ip}")
-    assert [code(), code("192.0.2.1"), code("unknown")] == ["200", "403", "403"]
+    assert [code(), code("192.0.2.1"), code("unknown"), code(",")] == ["403"] * 4
+    site.append("publish.env", "TRUSTED_PROXIES=\n")
 
 
 def check_journal(site: Site) -> None:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash disable=SC2034
-# The route table and the certificates, as both scripts read them.
+# The route table, the certificates and the logins, as all scripts read them.
 set -euo pipefail
 shopt -s nullglob
 umask 077
@@ -77,4 +77,18 @@ read_certificates() {
 find_covering() {
 	local wildcard="*.${1#*.}"
 	covering="${holders[$1]:-} ${holders[$wildcard]:-}"
+}
+
+is_valid() { [[ $1 ]] && ((begin[$1] <= EPOCHSECONDS && EPOCHSECONDS < end[$1])); } # CREDENTIAL
+
+# Sets "user", "password" and HAProxy's "option" for a line USER:PASSWORD, or fails. HAProxy checks a hash for each request, so a costly
+# one is left out. Whatever else has the form of a hash or of a locked account must not count as a password. fleetctl has the same rule.
+read_login() {
+	local s='[./A-Za-z0-9]' salted usable_hash hash_or_lock
+	salted="[$](rounds=[1-9][0-9]{3,4}[$])?$s{1,16}[$]$s"
+	usable_hash="^[$](2[aby][$](0[4-9]|1[0-2])[$]$s{53}|1$salted{22}|5$salted{43}|6$salted{86}|y[$]j9T[$]$s+[$]$s{43})$"
+	hash_or_lock='^([$][a-z0-9]+[$]|[{](SHA|PLAIN)[}]|[!* ]*([$]+[A-Za-z0-9,=_-]+[$].{20}|[{][A-Za-z0-9._-]+[}].{13})|[!*]+([A-Z]+[*])?$)'
+	[[ ${1%$'\r'} =~ ^([A-Za-z0-9._@+-]{1,64}):(.{1,128})$ ]] || return 1
+	user=${BASH_REMATCH[1]} password=${BASH_REMATCH[2]} option=password
+	[[ $password =~ $usable_hash ]] || { option=insecure-password && [[ ! $password =~ $hash_or_lock ]]; }
 }

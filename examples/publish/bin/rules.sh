@@ -54,18 +54,15 @@ print_rules() { # SERVICE
 	echo "    http-request del-header Authorization if { var(txn.has_password) -m found }"
 }
 
-# HAProxy checks a hash for each request, so a costly one is left out. So is one that it would refuse, which would hold up all sites.
+# A line that HAProxy would refuse would hold up all sites.
 print_users() { # CREDENTIAL
-	local user password option number=0 s='[./A-Za-z0-9]'
-	local hash="^\\\$(2[aby]\\\$(0[4-9]|1[0-2])\\\$$s{53}|[156]\\\$(rounds=[1-9][0-9]{3,4}\\\$)?$s{1,16}\\\$$s{22,86}|y\\\$j9T\\\$$s+\\\$$s{43})\$"
-	while IFS=: read -r user password || [[ $user ]]; do
-		password=${password%$'\r'} option=insecure-password number=$((number + 1))
-		[[ ! $password =~ $hash ]] || option=password
-		if [[ $user =~ ^[A-Za-z0-9._@+-]{1,64}$ && $password && ${#password} -le 128 &&
-			($option == password || ! $password =~ ^(\$[a-z0-9]+\$|\{SHA\})) ]]; then
+	local line user password option number=0
+	while IFS= read -r line || [[ $line ]]; do
+		number=$((number + 1))
+		if read_login "$line"; then
 			echo "    user $user $option $(printf %s "$password" | od -An -v -tx1 | tr -d '\n' | sed 's/ /\\x/g')"
-		elif [[ ${user%$'\r'} ]]; then
-			echo "Skipping line $number of $1: it is no USER:PASSWORD, or its hash is of another kind or too costly" >&2
+		elif [[ ${line%$'\r'} == [!#]* ]]; then
+			echo "Skipping line $number of $1: it is no USER:PASSWORD, its account is locked, or its hash is of another kind or too costly" >&2
 		fi
 	done <"$credentials/$1"
 }

@@ -78,21 +78,58 @@ static bool is_for_proxies(const char *credential)
            str_has_prefix(credential, "publish.own.");
 }
 
-uint64_t api_certificate_end_ms(struct api *api, const char *name)
+/* 0: the certificate has not begun, or is not for this name. */
+static uint64_t end_for(const struct foreign_certificate *certificate, const char *name, uint64_t wall_ms)
+{
+    return certificate->has_key && certificate->begin_wall_ms <= wall_ms &&
+                   foreign_certificate_covers(certificate, name)
+               ? certificate->end_wall_ms
+               : 0;
+}
+
+static uint64_t latest_end_ms(struct api *api, const char *name, const struct held *except)
 {
     const uint64_t wall_ms = api_wall_ms(api);
     uint64_t end_ms = 0;
 
-    refresh(api);
-    NAME_MAP_FOREACH (const struct held, held, &api->certificates) {
-        const struct foreign_certificate *certificate = &held->certificate;
-
-        if (certificate->has_key && certificate->begin_wall_ms <= wall_ms &&
-            certificate->end_wall_ms > end_ms && is_for_proxies(name_map_name(held)) &&
-            foreign_certificate_covers(certificate, name))
-            end_ms = certificate->end_wall_ms;
-    }
+    NAME_MAP_FOREACH (const struct held, held, &api->certificates)
+        if (held != except && held->certificate.end_wall_ms > end_ms && is_for_proxies(name_map_name(held)))
+            end_ms = end_for(&held->certificate, name, wall_ms) ?: end_ms;
     return end_ms;
+}
+
+uint64_t api_certificate_end_ms(struct api *api, const char *name)
+{
+    refresh(api);
+    return latest_end_ms(api, name, NULL);
+}
+
+void api_certificates_find_uncovered(struct api *api, const char *credential, const void *value, size_t size,
+                                     struct strlist *ret)
+{
+    const struct registry_credential *table =
+        registry_credential(api->backend.registry(api->data), CREDENTIAL_ROUTES);
+    const uint64_t wall_ms = api_wall_ms(api);
+    _cleanup_(foreign_certificate_done) struct foreign_certificate next = {0};
+    _cleanup_(strlist_done) struct strlist routes = {0};
+    _cleanup_(freep) char *text = NULL;
+    const struct held *old;
+
+    refresh(api);
+    old = name_map_get(&api->certificates, credential);
+    if (old == NULL || !is_for_proxies(credential) || !registry_credential_is_set(table) || table->size == 0)
+        return;
+    foreign_certificate_read(value, size, &next);
+    text = xstrndup((const char *)table->value, table->size);
+    strlist_add_split(&routes, text, '\n');
+    for (size_t i = 0; i < routes.count; i++) {
+        char name[256];
+
+        if (sscanf(routes.items[i], "https %255s", name) == 1 &&
+            end_for(&old->certificate, name, wall_ms) > wall_ms && end_for(&next, name, wall_ms) <= wall_ms &&
+            !strlist_has(ret, name) && latest_end_ms(api, name, old) <= wall_ms)
+            strlist_add(ret, name);
+    }
 }
 
 void api_certificates_find_ending(struct api *api, char *ret, size_t size)

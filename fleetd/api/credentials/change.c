@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/api/authorize.h"
+#include "fleetd/api/credentials/certificates.h"
 #include "fleetd/api/credentials/unit_budget.h"
 #include "fleetd/api/credentials/users.h"
 #include "fleetd/api/routes.h"
@@ -253,8 +254,16 @@ static int answer_dry_run(struct api_request *request, const struct credential_c
                           struct err *err)
 {
     const int r = change->is_new_value ? unit_budget_take(request, change, err) : 0;
+    _cleanup_(strlist_done) struct strlist uncovered = {0};
+    json_t *json;
 
-    return r < 0 ? r : api_answer_json(request, json_pack("{s:s}", "name", change->name));
+    if (r < 0)
+        return r;
+    if (request->caller.unit[0] == '\0') /* A unit may not read the cluster's URLs. */
+        api_certificates_find_uncovered(request->api, change->name, change->value, change->size, &uncovered);
+    json = json_pack("{s:s}", "name", change->name);
+    http_json_set_array(json, "uncovered", http_json_texts(&uncovered));
+    return api_answer_json(request, json);
 }
 
 int api_credential_put(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
