@@ -118,8 +118,7 @@ int health_target_expand(const char *url, char *(*lookup)(const char *name), cha
     return 0;
 }
 
-/* Returns 0 if the line is no status line. */
-static unsigned status_of(const char *line)
+unsigned health_response_status(const char *line)
 {
     const char *digits = line + strcspn(line, " \r\n");
     unsigned status;
@@ -132,7 +131,7 @@ static unsigned status_of(const char *line)
 enum health_response health_response_judge(const char *text, const char **ret_line)
 {
     for (*ret_line = text; strchr(*ret_line, '\n') != NULL;) {
-        const unsigned status = status_of(*ret_line);
+        const unsigned status = health_response_status(*ret_line);
         const char *end = strstr(*ret_line, "\r\n\r\n");
 
         if (status < 100 || status >= 200)

@@ -36,3 +36,5 @@ enum health_response {
 /* Judges the beginning of an HTTP response. Interim responses are skipped. *ret_line is the status line
  * within 'text', up to its line end. */
 enum health_response health_response_judge(const char *text, const char **ret_line);
+/* Returns 0 if the line is no status line. */
+unsigned health_response_status(const char *line);

@@ -27,6 +27,8 @@
 #define EXIT_POLL_MS 10
 #define SLICE_MS     UINT64_C(50) /* The longest single wait. */
 
+#define FORWARDED_HTTPS "X-Forwarded-Proto: https"
+
 /* A clock that almost stands still while the unit is frozen for a copy of its data, as this process is then.
  */
 static uint64_t running_ms(void)
@@ -115,11 +117,13 @@ static void read_body(int fd)
         ;
 }
 
-static int request(int fd, const struct health_target *target, uint64_t deadline, struct err *err)
+/* Sets *ret_status if there is a response. */
+static int request(int fd, const struct health_target *target, const char *headers, uint64_t deadline,
+                   unsigned *ret_status, struct err *err)
 {
     _cleanup_(freep) char *head = xasprintf("GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: fleet-health\r\n"
-                                            "Accept: */*\r\nConnection: close\r\n\r\n",
-                                            target->path, target->authority);
+                                            "Accept: */*\r\nConnection: close\r\n%s\r\n",
+                                            target->path, target->authority, headers);
     enum health_response response = HEALTH_RESPONSE_INCOMPLETE;
     char text[TEXT_MAX] = "", quoted[QUOTED_MAX];
     const char *line = text;
@@ -140,8 +144,22 @@ static int request(int fd, const struct health_target *target, uint64_t deadline
         response = health_response_judge(text, &line);
     }
     read_body(fd);
+    *ret_status = health_response_status(line);
     quote_line(line, quoted);
     return response == HEALTH_RESPONSE_GOOD ? 0 : err_set(err, -EPROTO, "the response is \"%s\"", quoted);
+}
+
+/* A program that forces HTTPS redirects a plain request before it runs the page. So the check asks again, as
+ * a proxy would. Only a server error counts: the program may refuse the check's host name there. */
+static int look_behind_redirect(const struct health_target *target, uint64_t deadline, struct err *err)
+{
+    _cleanup_(closep) int fd = connect_to_target(target, deadline);
+    struct err why = {0};
+    unsigned status = 0;
+
+    if (fd >= 0)
+        request(fd, target, FORWARDED_HTTPS "\r\n", deadline, &status, &why);
+    return status < 500 ? 0 : err_set(err, -EPROTO, "with " FORWARDED_HTTPS ", %s", why.text);
 }
 
 int probe_target(const struct health_target *target, uint64_t timeout_ms, struct err *err)
@@ -149,13 +167,18 @@ int probe_target(const struct health_target *target, uint64_t timeout_ms, struct
     const uint64_t deadline = running_ms() + timeout_ms;
     int r = connect_to_target(target, deadline);
     _cleanup_(closep) int fd = r >= 0 ? r : -1;
+    unsigned status = 0;
 
     if (r == -EAFNOSUPPORT)
         return err_set(err, r, "cannot connect: RestrictAddressFamilies= needs AF_INET or AF_INET6");
     if (r < 0)
         return r == -ETIMEDOUT ? timed_out(timeout_ms, "no connection", err)
                                : err_set(err, r, "cannot connect: %s", strerror(-r));
-    r = target->is_http ? request(fd, target, deadline, err) : 0;
+    r = target->is_http ? request(fd, target, "", deadline, &status, err) : 0;
+    if (r == 0 && status >= 300) {
+        close(TAKE_FD(fd)); /* The program may serve one connection at a time. */
+        return look_behind_redirect(target, deadline, err);
+    }
     return r == -ETIMEDOUT ? timed_out(timeout_ms, "no response", err) : r;
 }
 
