@@ -16,6 +16,7 @@ protocol_libprotocol_a_SOURCES = \
 	protocol/metrics_port.h \
 	protocol/pipe.h \
 	protocol/port_check.h \
+	protocol/url_probe.h \
 	protocol/move_task.h \
 	protocol/private_ports.c protocol/private_ports.h \
 	protocol/record_queue.c protocol/record_queue.h \

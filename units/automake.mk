@@ -61,6 +61,7 @@ units_libunits_a_SOURCES = \
 	units/schedule/cron.c units/schedule/cron.h \
 	units/schedule/schedule.c units/schedule/schedule.h \
 	units/selector.c units/selector.h \
+	units/port_set.c units/port_set.h \
 	units/publish.c units/publish.h \
 	units/service.c units/service.h \
 	units/slips.c units/slips.h \

@@ -286,7 +286,7 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"AddOn", NULL, XFLEET_LINE, addon_parse, .era = REQUIREMENTS_RELEASES},
     [XFLEET_REQUIRES_PROGRAM] =
         {"RequiresProgram", NULL, XFLEET_LINE, addon_parse_program, .era = REQUIREMENTS_RELEASES, .is_list = true},
-    /* These two and UpdateFailsOn= have no era, because examples/publish must work during an upgrade. */
+    /* These two and UpdateFailsOn= have no era, so that older copies of examples/publish work during an upgrade. */
     [XFLEET_MOUNT_CREDENTIALS] =
         {"MountCredentials", NULL, XFLEET_LINE, parse_mount_credentials, .era = FIRST},
     [XFLEET_PROXY_RULES] =
@@ -301,6 +301,9 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"ServiceAlias", NULL, XFLEET_WORDS, service_parse_alias, .era = REQUIREMENTS_RELEASES, .is_list = true},
     [XFLEET_FLEET_VARIABLES] =
         {"FleetVariables", NULL, XFLEET_LINE, service_parse_variables, .era = REQUIREMENTS_RELEASES},
+    /* It needs no feature level: to older versions, all ports are optional. */
+    [XFLEET_OPTIONAL_PORTS] =
+        {"OptionalPorts", NULL, XFLEET_INSTANCE_WORDS, service_parse_optional, .era = FIRST, .is_list = true},
     [XFLEET_PUBLISH] =
         {"Publish", NULL, XFLEET_LINE, publish_parse, .era = REQUIREMENTS_NAMES, .is_list = true},
     [XFLEET_MAY_SET_CREDENTIAL] =

@@ -436,3 +436,43 @@ int publish_check(const struct requirements *r, struct err *err)
     }
     return 0;
 }
+
+bool published_path_is_within(const char *path, const char *parent)
+{
+    const size_t size = streq(parent, "/") ? 0 : strlen(parent);
+
+    return strncasecmp(path, parent, size) == 0 && (path[size] == '/' || path[size] == '\0');
+}
+
+bool publish_guards_path(const struct publish_rules *rules, enum proxy_rule kind, const char *path)
+{
+    for (size_t i = 0; i < rules->guard_count; i++)
+        if (rules->guards[i].kind == kind && published_path_is_within(path, rules->guards[i].path))
+            return true;
+    return false;
+}
+
+static bool has_guard(const struct publish_rules *rules, const struct publish_guard *guard)
+{
+    for (size_t i = 0; i < rules->guard_count; i++)
+        if (rules->guards[i].kind == guard->kind && streq(rules->guards[i].value, guard->value) &&
+            published_path_is_within(guard->path, rules->guards[i].path))
+            return true;
+    return false;
+}
+
+char *publish_name_lost_guards(const struct publish_rules *before, const struct publish_rules *after,
+                               bool with_changed)
+{
+    struct strbuf text = {0};
+
+    for (size_t i = 0; i < before->guard_count && after->count > 0; i++) {
+        const struct publish_guard *guard = &before->guards[i];
+        const bool is_removed = !publish_guards_path(after, guard->kind, guard->path);
+
+        if (is_removed || (with_changed && !has_guard(after, guard)))
+            strbuf_addf(&text, "%s%s the %s= of the path %s", text.size > 0 ? ", and " : "",
+                        is_removed ? "removes" : "changes", proxy_rule_option(guard->kind), guard->path);
+    }
+    return text.text;
+}

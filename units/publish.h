@@ -77,3 +77,12 @@ unsigned published_url_port(const struct published_url *url, const struct servic
 
 /* Refuses a URL without a port, with -EINVAL. */
 int publish_check(const struct requirements *r, struct err *err);
+
+/* Whether 'path' is 'parent', or lies below it. */
+bool published_path_is_within(const char *path, const char *parent);
+/* Whether a rule of this kind holds for the whole path. */
+bool publish_guards_path(const struct publish_rules *rules, enum proxy_rule kind, const char *path);
+/* What a new revision does to the protections: "removes the PublishPassword= of the path /". NULL: it keeps
+ * them, or publishes nothing. The caller owns the text. */
+char *publish_name_lost_guards(const struct publish_rules *before, const struct publish_rules *after,
+                               bool with_changed);

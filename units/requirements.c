@@ -173,26 +173,42 @@ static void read_option(struct reader *rd, const char *line)
     }
 }
 
-static bool is_stop_timeout(const struct unit_option *option)
+static bool is_timeout(const struct unit_option *option, const char *name)
 {
-    if (streq(option->section, "Service") && streq(option->name, "TimeoutStopSec"))
+    if (streq(option->section, "Service") && streq(option->name, name))
         return true;
     return streq(option->name, "TimeoutSec") &&
            (streq(option->section, "Service") || streq(option->section, "Socket") ||
             streq(option->section, "Mount") || streq(option->section, "Swap"));
 }
 
-/* Reads how long the unit may take to stop. The last option counts, and an empty one means the default
- * (systemd.service(5)). */
+/* The last option counts, and an empty one means the default (systemd.service(5)). */
+static const char *find_timeout(const struct unit_file *file, const char *name)
+{
+    for (size_t i = file->count; i-- > 0;)
+        if (is_timeout(&file->options[i], name))
+            return file->options[i].value;
+    return "";
+}
+
+static uint64_t read_start_timeout(const struct unit_file *file)
+{
+    const char *text = find_timeout(file, "TimeoutStartSec");
+    uint64_t ms = 0;
+
+    if (!streq(text, "infinity") && (text[0] == '\0' || duration_parse(text, &ms, NULL) < 0))
+        return REQUIREMENTS_START_DEFAULT_MS;
+    return ms == 0 || ms > REQUIREMENTS_START_MAX_MS ? REQUIREMENTS_START_MAX_MS : ms;
+}
+
+/* Reads how long the unit may take to stop. */
 static void read_stop_timeout(struct requirements *r, const struct unit_file *file)
 {
-    const char *text = "";
+    const char *text;
 
     if (r->stop_ms == 0)
         return;
-    for (size_t i = 0; i < file->count; i++)
-        if (is_stop_timeout(&file->options[i]))
-            text = file->options[i].value;
+    text = find_timeout(file, "TimeoutStopSec");
     if (text[0] == '\0' && r->quadlet != NULL)
         r->stop_ms = quadlet_stop_ms(file);
     if (text[0] == '\0')
@@ -244,6 +260,7 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
             read_option(&rd, option->value);
     imply_lease(rd.r, file);
     publish_add_redirects(&rd.r->publish);
+    rd.r->start_ms = read_start_timeout(file);
     read_stop_timeout(rd.r, file);
     reservation_read_limits(&rd.r->reservation, file);
     health_read_service(&rd.r->health, file);

@@ -41,6 +41,9 @@
 #define FAILURE_INTERVAL_MAX_MS (24u * 3600 * 1000)
 #define REPLICAS_MAX            1000
 
+#define REQUIREMENTS_START_DEFAULT_MS 90000u /* DefaultTimeoutStartSec= in systemd-system.conf(5). */
+#define REQUIREMENTS_START_MAX_MS     (24u * 3600 * 1000)
+
 /* For units with OnDisconnect=stop. */
 #define REQUIREMENTS_STOP_DEFAULT_MS 10000
 #define REQUIREMENTS_STOP_MAX_MS     300000
@@ -86,6 +89,7 @@ struct requirements {
     uint64_t failure_interval_ms; /* The time within which they count; 0: the cluster's setting applies. */
     uint64_t stop_ms;             /* With OnDisconnect=stop: how long the unit may take to stop, never 0. With
                                      OnDisconnect=keep: 0. */
+    uint64_t start_ms;            /* TimeoutStartSec=: how long an active copy may take to serve its ports. */
     bool override_host_unit;      /* The unit may replace a host's own unit of the same name. */
     bool has_replicas;            /* Of a template: Replicas= is set. */
     unsigned replicas;

@@ -123,6 +123,21 @@ const char *service_parse_announce(struct requirements *r, const char *value)
     return NULL;
 }
 
+const char *service_parse_optional(struct requirements *r, const char *value)
+{
+    struct service_rules *service = &r->service;
+    struct announced_port port = {0};
+
+    if (service->optional_count >= ANNOUNCED_PORTS_MAX)
+        return "a unit announces at most 32 ports";
+    if (strchr(value, ':') != NULL || read_port(value, &port) != NULL)
+        return "expected ports of Announce= without their names, as in OptionalPorts=8443 53/udp";
+    free(TAKE_PTR(port.name));
+    GROW(service->optional, service->optional_capacity, service->optional_count + 1);
+    service->optional[service->optional_count++] = port;
+    return NULL;
+}
+
 const char *service_parse_alias(struct requirements *r, const char *value)
 {
     _cleanup_(freep) char *name = lower(value, strlen(value));
@@ -314,6 +329,7 @@ void service_done(struct service_rules *service)
     }
     free(service->ports);
     free(service->published);
+    free(service->optional);
     strlist_done(&service->names);
     strlist_done(&service->needs);
     strlist_done(&service->known);

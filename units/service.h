@@ -37,6 +37,8 @@ struct service_rules {
     size_t port_count, port_capacity;
     struct announced_port *published; /* The further ports that a container takes on its host. No names. */
     size_t published_count, published_capacity;
+    struct announced_port *optional; /* OptionalPorts=. No names. */
+    size_t optional_count, optional_capacity;
     bool hides_variables;   /* FleetVariables=no */
     struct strlist names;   /* ServiceAlias=: further services with all its ports. */
     struct strlist needs;   /* The services in Needs= for which the unit waits. */
@@ -47,6 +49,7 @@ struct service_rules {
 
 /* Parsers for the table in options.h. */
 const char *service_parse_announce(struct requirements *r, const char *value);
+const char *service_parse_optional(struct requirements *r, const char *value);
 const char *service_parse_need(struct requirements *r, const char *value);
 const char *service_parse_dynamic(struct requirements *r, const char *value);
 const char *service_parse_alias(struct requirements *r, const char *value);

@@ -22,6 +22,7 @@ void draft_done(void *draft)
     name_map_done(&d->environment, NULL);
     name_set_done(&d->host_names);
     name_set_done(&d->ports);
+    name_set_done(&d->guessed_ports);
     name_set_done(&d->targets);
     name_map_done(&d->links, NULL);
     name_map_done(&d->routes, NULL);

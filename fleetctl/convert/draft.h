@@ -35,6 +35,7 @@ struct draft {
     struct name_map environment;    /* Name -> struct variable */
     struct name_set host_names;     /* Other services reach it by these. */
     struct name_set ports;          /* It listens on these: "80", "53/udp". */
+    struct name_set guessed_ports;  /* Those that only the image's EXPOSE names. */
     struct name_set targets;        /* The paths of its mounts in the container. */
     struct name_map links;          /* Name of another service -> struct link */
     struct strbuf mentions;         /* Its variables, commands and files, which may name other services. */

@@ -63,7 +63,7 @@ static const char *read_range(const char *text, uint64_t *first, uint64_t *last)
 }
 
 /* Takes RANGE[/PROTOCOL], and returns its number of ports; 0: it is invalid. */
-static uint64_t add_ports(struct draft *d, const char *text)
+static uint64_t add_range(struct draft *d, const char *text, bool is_guess)
 {
     static const char *const protocols[] = {"", "/tcp", "/udp"};
     uint64_t first, last;
@@ -71,10 +71,21 @@ static uint64_t add_ports(struct draft *d, const char *text)
 
     if (protocol == NULL || STR_INDEX(protocols, protocol) < 0)
         return 0;
-    for (uint64_t port = first; port <= last && name_set_count(&d->ports) <= ANNOUNCED_PORTS_MAX; port++)
-        name_set_add(&d->ports, project_text(d->project, "%u%s", (unsigned)port,
-                                             streq(protocol, "/udp") ? protocol : ""));
+    for (uint64_t port = first; port <= last && name_set_count(&d->ports) <= ANNOUNCED_PORTS_MAX; port++) {
+        const char *name =
+            project_text(d->project, "%u%s", (unsigned)port, streq(protocol, "/udp") ? protocol : "");
+
+        if (name_set_add(&d->ports, name) && is_guess)
+            name_set_add(&d->guessed_ports, name);
+        if (!is_guess)
+            name_set_remove(&d->guessed_ports, name);
+    }
     return last - first + 1;
+}
+
+static uint64_t add_ports(struct draft *d, const char *text)
+{
+    return add_range(d, text, false);
 }
 
 static bool add_known_ports(struct draft *d, const char *name, size_t size)
@@ -175,7 +186,7 @@ void links_read_ports(struct draft *d)
         add_ports(d, cut_last(p, project_lower(p, short_port(p, item))));
     json_object_foreach (json_object_get(json_object_get(d->container, "Config"), "ExposedPorts"), port,
                          unused)
-        add_ports(d, port);
+        add_range(d, port, true);
     d->is_server = add_known_ports(d, name, strlen(name));
     NODE_FOREACH (word, node_get(p, d->node, "healthcheck.test")) {
         const char *text = node_text(p, word),
@@ -189,7 +200,7 @@ void links_read_ports(struct draft *d)
     if (name_set_count(&d->ports) == 0)
         image_list_exposed(d, &exposed);
     for (size_t i = 0; i < exposed.count; i++)
-        add_ports(d, exposed.items[i]);
+        add_range(d, exposed.items[i], true);
 }
 
 /* ---- declared names and dependencies ---- */
@@ -496,6 +507,9 @@ static void announce(struct draft *d)
                       count == 1
                           ? port->name
                           : project_text(p, "%s:%s:%s", d->name, links_port_name(d, port->name), port->name));
+    NAME_SET_FOREACH (port, &d->guessed_ports)
+        if (count <= ANNOUNCED_PORTS_MAX)
+            draft_add(d, d->node->at, IN_FLEET, "OptionalPorts", port->name);
     p->needs_service_network = true;
     d->is_announced = !d->has_other_network;
     if (!d->is_announced)

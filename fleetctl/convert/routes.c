@@ -149,6 +149,7 @@ static void settle_ports(struct draft *d)
         }
         route->port = project_text(d->project, "%u", number);
         name_set_add(&ports, route->port);
+        name_set_remove(&d->guessed_ports, route->port);
         if (route->is_option)
             name_set_add(&d->replaced_ports, route->port);
     }

@@ -35,6 +35,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/discovery/ports.c fleetd/scheduler/discovery/ports.h \
 	fleetd/scheduler/discovery/records.c fleetd/scheduler/discovery/records.h \
 	fleetd/scheduler/discovery/routes.c fleetd/scheduler/discovery/routes.h \
+	fleetd/scheduler/discovery/served_ports.c fleetd/scheduler/discovery/served_ports.h \
 	fleetd/scheduler/discovery/services.c fleetd/scheduler/discovery/services.h \
 	fleetd/scheduler/discovery/starts.c fleetd/scheduler/discovery/starts.h \
 	fleetd/scheduler/discovery/withdrawal.c fleetd/scheduler/discovery/withdrawal.h \
@@ -136,6 +137,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/rollouts/instance_watch.c fleetd/scheduler/rollouts/instance_watch.h \
 	fleetd/scheduler/rollouts/instances.c fleetd/scheduler/rollouts/instances.h \
 	fleetd/scheduler/rollouts/needs_gate.c fleetd/scheduler/rollouts/needs_gate.h \
+	fleetd/scheduler/rollouts/port_pause.c fleetd/scheduler/rollouts/port_pause.h \
 	fleetd/scheduler/rollouts/prepare_gate.c fleetd/scheduler/rollouts/prepare_gate.h \
 	fleetd/scheduler/rollouts/retry.c fleetd/scheduler/rollouts/retry.h \
 	fleetd/scheduler/rollouts/rollback_group.c fleetd/scheduler/rollouts/rollback_group.h \

@@ -27,6 +27,25 @@ void pod_list_members(const struct registry_unit *pod, const struct registry_con
         strlist_take(ret, unit_name_instance(members.items[i], instance));
 }
 
+void pod_list_units(const struct registry *registry, const struct registry_unit *unit, struct strlist *ret)
+{
+    const struct strlist *peers = &unit->requirements->machine_of;
+    const struct registry_unit *pod = unit;
+
+    if (unit->requirements->quadlet == NULL)
+        return;
+    pod_list_members(pod, pod->content, ret);
+    for (size_t i = 0; i < peers->count && ret->count == 0; i++) {
+        pod = registry_unit(registry, peers->items[i]);
+        if (pod != NULL)
+            pod_list_members(pod, pod->content, ret);
+        if (!strlist_has(ret, unit->name))
+            strlist_done(ret);
+    }
+    if (ret->count > 0)
+        strlist_add(ret, pod->name);
+}
+
 /* A rollback to any revision of the history finds its image on the machine. */
 static void add_kept_images(const struct registry_unit *owner, const char *machine_id, struct strlist *ret)
 {

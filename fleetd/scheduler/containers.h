@@ -8,6 +8,8 @@
 /* Appends the units of the containers in this revision of the pod; nothing if the unit is no pod. */
 void pod_list_members(const struct registry_unit *pod, const struct registry_content *content,
                       struct strlist *ret);
+/* If the unit is a pod or one of its containers, appends all its containers, and then the pod. */
+void pod_list_units(const struct registry *registry, const struct registry_unit *unit, struct strlist *ret);
 
 /* The lists that a ShareUnit borrows. */
 struct share_container {

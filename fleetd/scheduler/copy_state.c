@@ -119,6 +119,28 @@ bool copy_has_stopped_serving(const struct scheduler_report *report)
     return copy_serving_fault(report) != NULL && report->serving == FLEET__SERVING__SERVING_STOPPED;
 }
 
+uint32_t copy_unserved_ports(const struct scheduler_report *report, uint32_t ports)
+{
+    return copy_serves(report) && report->serving != FLEET__SERVING__SERVING_NO_FAULT
+               ? ports & ~report->serving_ports
+               : 0;
+}
+
+bool copy_lacks_port(const struct scheduler_report *report, const struct registry_unit *unit)
+{
+    return copy_unserved_ports(report, unit->served_ports) != 0 && streq(report->hash, unit->content->hash);
+}
+
+bool copy_is_ready(const struct scheduler_report *report, const struct registry_unit *unit)
+{
+    return copy_serves(report) && !copy_lacks_port(report, unit);
+}
+
+bool copy_has_late_surge(const struct scheduler_report *report, uint64_t generation)
+{
+    return copy_is_behind(report, generation) && report->details->late_surge == generation;
+}
+
 /* ---- generations ---- */
 
 bool copy_has_reached(const struct scheduler_report *report, uint64_t generation)

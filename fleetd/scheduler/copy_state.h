@@ -50,6 +50,14 @@ bool copy_failed_before_process(const struct scheduler_report *report, const str
 bool copy_awaits_probe(const struct scheduler_report *report);
 const char *copy_serving_fault(const struct scheduler_report *report); /* NULL: none. Borrowed. */
 bool copy_has_stopped_serving(const struct scheduler_report *report);
+/* Those of 'ports' (units/port_set.h) that have not passed the probe of this active copy. */
+uint32_t copy_unserved_ports(const struct scheduler_report *report, uint32_t ports);
+/* The active copy has the unit's revision, and does not serve a port that has served before. */
+bool copy_lacks_port(const struct scheduler_report *report, const struct registry_unit *unit);
+/* The copy is active, and lacks no port. Only such a copy can take over from another one. */
+bool copy_is_ready(const struct scheduler_report *report, const struct registry_unit *unit);
+/* The surge copy for this generation has not served a port within TimeoutStartSec=. */
+bool copy_has_late_surge(const struct scheduler_report *report, uint64_t generation);
 
 /* ---- generations ---- */
 

@@ -17,6 +17,7 @@ enum proposal_kind {
     PROPOSAL_RUNS,       /* Ended runs of jobs and timers (jobs/runs.h). */
     PROPOSAL_TIMER_JOBS, /* Jobs of timers that are loaded or started again (jobs/timer_jobs.h). */
     PROPOSAL_STARTS,     /* First starts of units that wait for others (discovery/starts.h). */
+    PROPOSAL_SERVED,     /* Ports that have served (discovery/served_ports.h). */
     PROPOSAL_PORTS,      /* Dynamic ports of copies (discovery/ports.h). */
     PROPOSAL_ADDRESSES,  /* Addresses of services (discovery/addresses.h). */
     PROPOSAL_ROUTES,     /* The route table, and restarts of the units that load it (discovery/routes.h). */

@@ -88,12 +88,25 @@ uint64_t unit_batch_deadline_ms(const struct scheduler *scheduler, const struct 
     return first_ms != NULL ? later_ms(*first_ms, proposal_next_ms(proposal)) : UINT64_MAX;
 }
 
+static void review_at_level(struct scheduler *scheduler, const struct unit_batch *batch)
+{
+    struct proposal *proposal = &scheduler->proposals[batch->kind];
+    const bool has_lacked = proposal->lacks_level;
+    const struct registry_unit *unit;
+
+    proposal->lacks_level = registry_level(scheduler->registry) < batch->level;
+    if (has_lacked && !proposal->lacks_level)
+        REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ALL, "")
+            enqueue_if_due(scheduler, batch, unit);
+}
+
 void unit_batch_review(struct scheduler *scheduler, const struct unit_batch *batch, struct effects *out)
 {
     struct name_map *due = &scheduler->proposals[batch->kind].due;
     _cleanup_(freep) ProtobufCMessage *body = NULL;
     size_t added = 0;
 
+    review_at_level(scheduler, batch);
     for (const struct mark *mark = scheduler->marks.table; mark != NULL; mark = mark->hh.next)
         enqueue_if_due(scheduler, batch, mark->found);
     if (scheduler->now_ms < unit_batch_deadline_ms(scheduler, batch))

@@ -23,6 +23,7 @@ struct scheduler;
 /* The state of one kind of proposal. */
 struct proposal {
     bool in_flight;     /* A command was proposed, and its outcome is not known yet. */
+    bool lacks_level;   /* Of a batch, at its last review. */
     uint64_t retry_ms;  /* When to retry, because the store refused the last command; 0: it did not. */
     struct effects log; /* The EFFECT_LOGs about the command in flight, for when it is applied. */
     struct name_map
@@ -62,6 +63,7 @@ void *proposal_grow(void *items, size_t count, size_t item_size);
 struct unit_batch {
     enum proposal_kind kind;
     const ProtobufCMessageDescriptor *body;
+    unsigned level;    /* All units are reviewed when the cluster reaches this feature level. */
     uint64_t delay_ms; /* Before each call of add() for a unit. */
     bool (*is_due)(const struct scheduler *scheduler, const struct registry_unit *unit);
     /* Adds a unit that is due to the command's body. Only a batch with a delay may return false: not yet. */

@@ -35,6 +35,7 @@ static const struct field numbers[] = {
     {OFFSETS(restarts), sizeof(uint32_t)},
     {OFFSETS(launched), sizeof(protobuf_c_boolean)},
     {OFFSETS(serving), sizeof(Fleet__Serving)},
+    {OFFSETS(serving_ports), sizeof(uint32_t)},
     {0},
 };
 
@@ -45,6 +46,7 @@ static const struct field detail_texts[] = {
 };
 
 static const struct field detail_numbers[] = {
+    {DETAIL(late_surge), sizeof(uint64_t)},
     {DETAIL(deferred), sizeof(uint64_t)},
     {DETAIL(restarted_wall_ms), sizeof(uint64_t)},
     {DETAIL(credentials_since), sizeof(uint64_t)},

@@ -36,6 +36,7 @@ unsigned reported_port(const struct reported_ports *ports, unsigned announced);
  * share one allocation, which 'preparing' owns. */
 struct report_details {
     uint64_t deferred;          /* This generation waits only for the end of the present run; 0: none does. */
+    uint64_t late_surge;        /* The surge copy for this generation has not served a port in time. */
     char *preparing;            /* The progress of the preparation of a newer generation, or "". */
     uint64_t restarted_wall_ms; /* The latest restart, by the machine's clock; 0: unknown. */
     char *last_exit;            /* How its main process has last ended: "exit status 1"; "": unknown. */
@@ -74,6 +75,7 @@ struct scheduler_report {
                       "". */
     uint32_t restarts; /* By Restart=. */
     Fleet__Serving serving;
+    uint32_t serving_ports;               /* Of the revision 'hash' (units/port_set.h). */
     const struct report_details *details; /* Never NULL. */
 };
 

@@ -17,6 +17,7 @@
 #include "fleetd/scheduler/drains/drain.h"
 #include "fleetd/scheduler/drains/failure_limit.h"
 #include "fleetd/scheduler/drains/handover.h"
+#include "fleetd/scheduler/drains/start_result.h"
 #include "fleetd/scheduler/homes/reasons.h"
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/jobs/moves.h"
@@ -231,7 +232,11 @@ char *scheduler_failure_text(const struct scheduler *scheduler, const char *mach
 {
     _cleanup_(freep) char *apart = scheduler_separated_text(scheduler, unit, machine_id, report->error);
     const size_t size = strlen(report->error);
+    char *port =
+        size == 0 ? scheduler_port_text(scheduler, host_find(scheduler->hosts, machine_id), unit) : NULL;
 
+    if (port != NULL)
+        return port;
     if (copy_has_ended(report, unit))
         return report->skipped[0] != '\0' ? xasprintf("%s is not met", report->skipped)
                                           : xstrdup("it exited immediately");

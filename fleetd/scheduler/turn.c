@@ -8,6 +8,7 @@
 #include "fleetd/scheduler/discovery/index.h"
 #include "fleetd/scheduler/discovery/ports.h"
 #include "fleetd/scheduler/discovery/routes.h"
+#include "fleetd/scheduler/discovery/served_ports.h"
 #include "fleetd/scheduler/discovery/services.h"
 #include "fleetd/scheduler/discovery/starts.h"
 #include "fleetd/scheduler/drains/budget.h"
@@ -224,6 +225,7 @@ static const struct controller controllers[] = {
     /* PUBLISH: tells the registry, the machines and waiting clients the results. No row here marks a unit. */
     {.batch = &first_starts_batch},
     {.batch = &copy_ports_batch},
+    {.batch = &served_ports_batch},
     {.batch = &home_stages_batch},
     {.batch = &home_uses_batch},
     {.review = scheduler_store_uses, .deadline_ms = scheduler_store_uses_deadline_ms},

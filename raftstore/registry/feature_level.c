@@ -134,6 +134,9 @@ static unsigned level_of_units(const Fleet__ChangeUnits *command)
 static unsigned level_of_rollouts(const Fleet__ChangeRollouts *command)
 {
     for (size_t i = 0; i < command->n_changes; i++)
+        if (command->changes[i]->for_ports)
+            return FEATURE_LEVEL_SERVING;
+    for (size_t i = 0; i < command->n_changes; i++)
         if (command->changes[i]->for_needs)
             return FEATURE_LEVEL_NEEDED_JOBS;
     for (size_t i = 0; i < command->n_changes; i++)
@@ -205,6 +208,8 @@ unsigned level_of_command(const Fleet__Command *command)
         return command->add_client->role == CLIENT_ROLE_SCHEDULER ? FEATURE_LEVEL_SCHEDULER_ROLE : 1;
     case FLEET__COMMAND__BODY_SCHEDULE: return level_of_schedule(command->schedule);
     case FLEET__COMMAND__BODY_RECORD_RUNS:
+        if (command->record_runs->n_served > 0)
+            return FEATURE_LEVEL_SERVING;
         if (command->record_runs->n_ports > 0)
             return FEATURE_LEVEL_COPY_PORTS;
         return command->record_runs->n_starts > 0 ? FEATURE_LEVEL_NEEDED_JOBS : FEATURE_LEVEL_JOBS;

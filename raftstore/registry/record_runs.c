@@ -3,6 +3,7 @@
 #include <config.h>
 
 #include "raftstore/registry/state.h"
+#include "units/port_set.h"
 
 static void record_run(struct registry *registry, const Fleet__Run *message)
 {
@@ -63,6 +64,35 @@ static void record_ports(struct registry *registry, const Fleet__CopyPorts *mess
     strlist_add(&registry->changes.units, unit->name);
 }
 
+/* Also forgets the URLs that the unit no longer has, which limits the list. */
+static void record_url(struct registry_unit *unit, const char *url)
+{
+    const struct publish_rules *rules = &registry_requirements(unit, registry_wanted_content(unit))->publish;
+    struct strlist urls = {0};
+
+    for (size_t i = 0; i < rules->count; i++) {
+        _cleanup_(freep) char *text = published_url_text(&rules->urls[i]);
+
+        if (streq(text, url) || strlist_has(&unit->served_urls, text))
+            strlist_add(&urls, text);
+    }
+    strlist_done(&unit->served_urls);
+    unit->served_urls = urls;
+}
+
+/* The unit is not listed as changed: its copy serves, so no decision is due. */
+static void record_served(struct registry *registry, const Fleet__Served *message)
+{
+    struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, message->unit);
+
+    if (unit == NULL || registry->level < FEATURE_LEVEL_SERVING)
+        return;
+    if (streq(message->hash, unit->content->hash))
+        unit->served_ports |= message->ports & port_set_vital(unit->requirements);
+    if (message->url[0] != '\0')
+        record_url(unit, message->url);
+}
+
 int registry_apply_record_runs(struct registry *registry, const Fleet__RecordRuns *command)
 {
     registry->version++;
@@ -74,5 +104,7 @@ int registry_apply_record_runs(struct registry *registry, const Fleet__RecordRun
         record_start(registry, command->starts[i]);
     for (size_t i = 0; i < command->n_ports; i++)
         record_ports(registry, command->ports[i]);
+    for (size_t i = 0; i < command->n_served; i++)
+        record_served(registry, command->served[i]);
     return 0;
 }

@@ -98,6 +98,9 @@ struct registry_unit {
     /* Of its snapshot record (snapshots/unit_records.h). A command that has looked the unit up renews that.
      */
     uint32_t record_slot;
+    /* The ports of 'requirements' that have served, or that take over from such ones (units/port_set.h). */
+    uint32_t served_ports;
+    struct strlist served_urls; /* Of a unit with a history: the published URLs that have passed a probe. */
     /* Where the unit is to run, and where it may still run. No previous copy is on the target. The leader
      * knows which previous copies have stopped; a new leader waits for the sessions of their machines. */
     struct registry_copies copies;

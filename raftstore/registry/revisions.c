@@ -367,6 +367,7 @@ void registry_rollout_set_state(struct registry *registry, struct registry_unit 
 
     newest->unfinished = false;
     newest->paused_for_needs = 0;
+    newest->paused_for_ports = false;
     if (newest->state != state) {
         newest->state = state;
         newest->changed_wall_ms = registry->wall_ms;

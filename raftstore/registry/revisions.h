@@ -67,6 +67,7 @@ struct registry_revision {
     /* The registry's version when the rollout paused for its Needs=; 0: it has not. The leader continues it.
      */
     uint64_t paused_for_needs;
+    bool paused_for_ports; /* Its failed instances lack a port. The leader continues it, too. */
 };
 
 /* A pause by a user, or after the canary step, is no fault. */

@@ -24,13 +24,17 @@ static int check_state(struct registry *registry, const struct registry_unit *un
     const enum rollout_state state = rollout != NULL ? rollout->state : ROLLOUT_NONE;
     const bool goes_on = state == ROLLOUT_RUNNING || (rollout != NULL && rollout->unfinished);
     const bool waits_for_needs = rollout != NULL && rollout->paused_for_needs != 0;
+    const bool waits_for_ports = rollout != NULL && rollout->paused_for_ports;
 
     /* A user's pause keeps the leader from continuing the rollout. */
-    if (waits_for_needs && change->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE)
+    if ((waits_for_needs || waits_for_ports) && change->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE)
         return 0;
     if (!waits_for_needs && change->for_needs && change->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME)
         return registry_refuse(registry, -ESTALE,
                                "the rollout of unit %s is not paused for its Needs=", unit->name);
+    if (!waits_for_ports && change->for_ports && change->step == FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME)
+        return registry_refuse(registry, -ESTALE, "the rollout of unit %s is not paused for a port",
+                               unit->name);
     switch (change->step) {
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE:
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE:
@@ -200,10 +204,11 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE:
         registry_rollout_set_state(registry, unit, ROLLOUT_PAUSED, change->reason);
         newest->paused_for_needs = change->for_needs ? registry->version : 0;
+        newest->paused_for_ports = change->for_ports;
         note_failed(unit, change);
         break;
     case FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME:
-        if (!change->for_needs) {
+        if (!change->for_needs && !change->for_ports) {
             registry_excuse_untouched(registry, unit);
             newest->since = registry->version;
             newest->resumed = true;

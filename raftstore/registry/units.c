@@ -16,6 +16,7 @@
 #include "raftstore/registry/state.h"
 #include "units/instances.h"
 #include "units/name.h"
+#include "units/port_set.h"
 
 /* For an instance that follows its timer. Other options could keep it from the timer's machine. */
 static void replace_rules(struct unit_file *file, const char *text)
@@ -88,6 +89,7 @@ void registry_unit_remove(struct registry *registry, struct registry_unit *unit)
     requirements_free(unit->requirements);
     strlist_done(&unit->instances);
     registry_copies_clear(registry, unit);
+    strlist_done(&unit->served_urls);
     free(unit->replicas.numbers);
     registry_runs_done(&unit->runs);
     shared_texts_release(unit->reason);
@@ -290,6 +292,7 @@ static bool unit_set_text(struct registry *registry, struct registry_unit *unit,
                           const ProtobufCBinaryData *text)
 {
     struct registry_content *content = registry_content_get(registry, text->data, text->len);
+    _cleanup_(requirements_freep) struct requirements *before = requirements_ref(unit->requirements);
 
     if (content == unit->content) {
         registry_content_put(registry, content);
@@ -302,6 +305,7 @@ static bool unit_set_text(struct registry *registry, struct registry_unit *unit,
     registry_copies_end_handover(registry, unit); /* The previous copies have an outdated content. */
     unit->was_global = unit->was_global || unit->requirements->global;
     unit_read_content(registry, unit);
+    unit->served_ports = port_set_inherit(before, unit->served_ports, unit->requirements);
     unit_update_stop_ms(unit);
     unit_update_lease(registry, unit);
     return true;

@@ -37,6 +37,11 @@ void inspection_init(struct inspection *inspection, const char *unit, struct rev
     abort();
 }
 
+void inspection_init_ports(struct inspection *inspection, const char *unit, const struct unit_file *file,
+                           const struct service_rules *service, const struct agent_ports *dynamic)
+{
+}
+
 void inspection_run(struct inspection_round *round)
 {
     abort();

@@ -31,6 +31,20 @@ static bool is_translated(const struct unit_file *file, const char *unit)
            !str_has_prefix(network, "slirp4netns") && !str_has_prefix(network, "pasta");
 }
 
+void inspection_init_ports(struct inspection *inspection, const char *unit, const struct unit_file *file,
+                           const struct service_rules *service, const struct agent_ports *dynamic)
+{
+    inspection->is_translated = inspection->is_container && is_translated(file, unit);
+    for (size_t i = 0; i < service->port_count && i < ANNOUNCED_PORTS_MAX; i++) {
+        const struct announced_port *port = &service->ports[i];
+
+        inspection->ports[i].announced = (uint16_t)port->port;
+        inspection->ports[i].on_host = (uint16_t)(port_map_find(dynamic, port->port) ?: port->port);
+        inspection->ports[i].udp = port->udp;
+        inspection->port_count++;
+    }
+}
+
 void inspection_init(struct inspection *inspection, const char *unit, struct revision *written)
 {
     const struct agent_ports dynamic = port_map_of_tokens(revision_tokens(written), PORTS_STEP);
@@ -41,18 +55,10 @@ void inspection_init(struct inspection *inspection, const char *unit, struct rev
     if (r == NULL)
         return;
     inspection->is_container = container_is_unit(written);
-    inspection->is_translated = inspection->is_container && is_translated(file, unit);
+    inspection_init_ports(inspection, unit, file, &r->service, &dynamic);
     /* PAM moves the checker out of the unit's control group. */
     inspection->has_checker =
         revision_contains(written, HEALTH_COMMAND) && unit_file_last(file, "Service", "PAMName")[0] == '\0';
-    for (size_t i = 0; i < r->service.port_count && i < ANNOUNCED_PORTS_MAX; i++) {
-        const struct announced_port *port = &r->service.ports[i];
-
-        inspection->ports[i].announced = (uint16_t)port->port;
-        inspection->ports[i].on_host = (uint16_t)(port_map_find(&dynamic, port->port) ?: port->port);
-        inspection->ports[i].udp = port->udp;
-        inspection->port_count++;
-    }
 }
 
 /* Keeps the first fault, but prefers a regression. Takes over 'text'. */
@@ -70,7 +76,9 @@ static void add_fault(struct inspection *inspection, uint64_t probe, char *text)
 
 static void probe_ports(struct inspection *inspection, const char *address)
 {
-    for (size_t i = 0; i < inspection->port_count && !inspection->is_regression; i++) {
+    if (inspection->is_regression) /* An unhealthy container serves no port. */
+        return;
+    for (size_t i = 0; i < inspection->port_count; i++) {
         const unsigned announced = inspection->ports[i].announced, port = inspection->ports[i].on_host;
         const bool udp = inspection->ports[i].udp;
         const char *why = udp ? reach_udp(port) : reach_tcp(address, port, inspection->is_translated);
@@ -79,12 +87,13 @@ static void probe_ports(struct inspection *inspection, const char *address)
         if (port != announced)
             snprintf(dynamic, sizeof dynamic, " (dynamic port %u)", port);
         if (why == NULL)
-            inspection->passed |= UINT64_C(1) << i;
+            inspection->serving |= 1u << i;
         else
             add_fault(inspection, UINT64_C(1) << i,
                       xasprintf("announced port %u%s%s leads nowhere: %s", announced, udp ? "/udp" : "",
                                 dynamic, why));
     }
+    inspection->passed |= inspection->serving;
 }
 
 static void probe_container(struct inspection *inspection, sd_journal *journal)
@@ -132,6 +141,7 @@ void inspection_run(struct inspection_round *round)
             return;
         inspection->fault[0] = '\0';
         inspection->is_regression = false;
+        inspection->serving = 0;
         if (inspection->is_container &&
             (journal != NULL || sd_journal_open(&journal, SD_JOURNAL_LOCAL_ONLY | SD_JOURNAL_SYSTEM) >= 0))
             probe_container(inspection, journal);

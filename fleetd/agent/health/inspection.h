@@ -6,6 +6,7 @@
 #include <sys/types.h>
 
 #include "base/name_map.h"
+#include "fleetd/agent/agent.h"
 #include "fleetd/agent/revision.h"
 #include "units/service.h"
 
@@ -23,6 +24,7 @@ struct inspection {
     pid_t checker;       /* 0: it was not found. */
     uint64_t healthy_us; /* When Podman was last known to have no complaint (CLOCK_MONOTONIC). */
     uint64_t passed;     /* The probes that have ever passed. */
+    uint32_t serving;    /* The ports that have passed this time. */
     char fault[256];     /* "": all probes have passed this time. */
     bool is_regression;  /* The probe with that fault is in 'passed'. */
 };
@@ -34,6 +36,10 @@ struct inspection_round {
 };
 
 void inspection_init(struct inspection *inspection, const char *unit, struct revision *written);
+/* Adds the ports to an inspection that has only 'is_container'. 'file' is the written one, and 'dynamic' has
+ * the host's ports. */
+void inspection_init_ports(struct inspection *inspection, const char *unit, const struct unit_file *file,
+                           const struct service_rules *service, const struct agent_ports *dynamic);
 
 /* Blocks: call it in a thread. */
 void inspection_run(struct inspection_round *round);

@@ -3,15 +3,18 @@
 
 #include "fleetd/agent/health/serving.h"
 
+#include <sys/param.h>
+
 #include "base/alloc.h"
 #include "fleetd/agent/containers/notes.h"
-#include "fleetd/agent/health/inspection.h"
 #include "fleetd/agent/health/status.h"
 
 #define INTERVAL_MS  10000u
 #define PAUSE_MIN_MS 50u
-#define NOT_YET_MS   3000u  /* How long a new program may take to listen. */
-#define STOPPED_MS   20000u /* How long a regression must last: a program may reload, or restart. */
+#define PAUSE_MAX_MS 2000u
+#define HURRY_MS     120000u /* For this long, a failed probe is soon repeated: a rollout may wait for it. */
+#define NOT_YET_MS   3000u   /* How long a new program may take to listen. */
+#define STOPPED_MS   20000u  /* How long a regression must last: a program may reload, or restart. */
 
 #define EARLIER_FAULT "it did not serve at its last probe"
 
@@ -20,7 +23,9 @@ struct serving_unit {
     uint64_t asked, run; /* As in the unit's report. */
     struct inspection inspection;
     Fleet__Serving state;
+    uint32_t ports; /* Those that have served since its start, and have not stopped for STOPPED_MS. */
     bool is_active, is_in_round;
+    bool is_surge; /* It has no local unit, and no report. */
     uint64_t due_ms;
     uint64_t failing_ms; /* Since when it has its kind of fault; 0: it has none. */
 };
@@ -65,6 +70,7 @@ static bool has_same_ports(const struct inspection *before, const struct local_u
 static bool take_result(struct serving_unit *unit, const struct inspection *result, uint64_t now_ms)
 {
     const Fleet__Serving before = unit->state;
+    const uint32_t ports = unit->ports;
     const bool is_new = !streq(unit->inspection.fault, result->fault);
 
     unit->due_ms = (now_ms / INTERVAL_MS + 1) * INTERVAL_MS; /* All steady units share a round. */
@@ -77,11 +83,13 @@ static bool take_result(struct serving_unit *unit, const struct inspection *resu
         if (now_ms - unit->failing_ms >= (result->is_regression ? STOPPED_MS : NOT_YET_MS))
             unit->state =
                 result->is_regression ? FLEET__SERVING__SERVING_STOPPED : FLEET__SERVING__SERVING_NOT_YET;
-        if (now_ms - unit->failing_ms < STOPPED_MS)
-            unit->due_ms = now_ms + PAUSE_MIN_MS + (now_ms - unit->failing_ms) / 4;
+        if (now_ms - unit->failing_ms < HURRY_MS)
+            unit->due_ms = now_ms + MIN(PAUSE_MIN_MS + (now_ms - unit->failing_ms) / 4, PAUSE_MAX_MS);
     }
+    unit->ports = result->serving | (unit->state == FLEET__SERVING__SERVING_STOPPED ? 0 : ports);
     unit->inspection = *result;
-    return unit->state != before || (is_new && before >= FLEET__SERVING__SERVING_NOT_YET);
+    return unit->state != before || unit->ports != ports ||
+           (is_new && before >= FLEET__SERVING__SERVING_NOT_YET);
 }
 
 static void on_timer(uv_timer_t *timer);
@@ -101,7 +109,10 @@ static void on_done(uv_work_t *work, int status)
         struct serving_unit *watched = name_map_get(&serving->units, name_map_name(result));
         struct local_unit *unit = agent_find(agent, name_map_name(result));
 
-        if (unit == NULL) {
+        if (watched != NULL && watched->is_surge) {
+            if (watched->is_in_round)
+                take_result(watched, result, uv_now(agent->loop));
+        } else if (unit == NULL) {
             name_map_remove(&serving->units, watched);
         } else if (watched != NULL && watched->is_in_round && !agent->closing) {
             if (take_result(watched, result, uv_now(agent->loop)))
@@ -145,6 +156,7 @@ static void on_timer(uv_timer_t *timer)
 static void begin_probing(struct serving *serving, struct serving_unit *unit)
 {
     unit->state = FLEET__SERVING__SERVING_PROBING;
+    unit->ports = 0;
     unit->is_in_round = false;
     unit->due_ms = unit->failing_ms = 0;
     if (!serving->is_working)
@@ -157,10 +169,13 @@ static void renew_pod(struct agent *agent, const struct local_unit *member)
     const char *name = unit_file_last(revision_file(member->written), "Install", "WantedBy");
     struct serving_unit *watched = name_map_get(&agent->serving->units, name);
     struct local_unit *pod = agent_find(agent, name);
+    uint64_t failing_ms;
 
-    if (pod == NULL || watched == NULL || watched->inspection.is_regression)
+    if (pod == NULL || watched == NULL || watched->state == FLEET__SERVING__SERVING_STOPPED)
         return;
+    failing_ms = watched->inspection.is_regression ? watched->failing_ms : 0;
     begin_probing(agent->serving, watched);
+    watched->failing_ms = failing_ms; /* A container that restarts again and again hides no regression. */
     agent_unit_mark_unreported(agent, pod);
 }
 
@@ -176,7 +191,7 @@ void serving_review(struct agent *agent, struct local_unit *unit)
                            !agent_unit_is_foreign(unit);
     struct serving *serving = agent->serving;
     struct serving_unit *watched;
-    bool had_stopped = false;
+    struct agent_served before = {0}; /* Of a process that has run before this watch. */
 
     if (serving == NULL)
         return;
@@ -192,16 +207,17 @@ void serving_review(struct agent *agent, struct local_unit *unit)
         watched = NAME_MAP_ENSURE(&serving->units, unit->name, struct serving_unit);
         memcpy(watched->hash, unit->written->hash, sizeof watched->hash);
         watched->asked = unit->record.asked;
-        had_stopped = unit->record.served.has_stopped;
+        before = unit->record.served;
     }
     if (is_active && (!watched->is_active || watched->run != unit->state.run)) {
         inspection_init(&watched->inspection, unit->name, unit->written);
         watched->inspection.passed |= unit->record.served.ports; /* These must serve again. */
         begin_probing(serving, watched);
+        watched->ports = before.has_stopped ? 0 : (uint32_t)before.ports;
         if (watched->inspection.is_container)
             renew_pod(agent, unit);
     }
-    if (had_stopped) { /* It gets no clients until a probe passes. */
+    if (before.has_stopped) { /* It gets no clients until a probe passes. */
         watched->state = FLEET__SERVING__SERVING_STOPPED;
         watched->inspection.is_regression = true;
         snprintf(watched->inspection.fault, sizeof watched->inspection.fault, EARLIER_FAULT);
@@ -218,11 +234,43 @@ void serving_fill_report(const struct agent *agent, Fleet__UnitReport *report)
 
     if (unit != NULL && unit->is_active) {
         report->serving = unit->state;
+        report->serving_ports = unit->ports;
         report->serving_fault = unit->state >= FLEET__SERVING__SERVING_NOT_YET ? unit->inspection.fault : "";
     } else if (unit == NULL && local != NULL && local->record.served.has_stopped && is_probed(local)) {
         report->serving = FLEET__SERVING__SERVING_STOPPED; /* A full report may precede the first review. */
         report->serving_fault = EARLIER_FAULT;
     }
+}
+
+uint32_t serving_ports(const struct agent *agent, const char *name, const char **ret_fault)
+{
+    const struct serving_unit *unit =
+        agent->serving != NULL ? name_map_get(&agent->serving->units, name) : NULL;
+    const struct local_unit *local = agent_find(agent, name);
+
+    if (ret_fault != NULL)
+        *ret_fault =
+            unit != NULL && unit->state >= FLEET__SERVING__SERVING_NOT_YET ? unit->inspection.fault : "";
+    if (unit == NULL || !unit->is_active || (local != NULL && unit->run != local->state.run))
+        return 0;
+    return unit->ports;
+}
+
+void serving_add_surge(struct agent *agent, const char *helper, const struct inspection *inspection)
+{
+    struct serving_unit *unit;
+
+    if (agent->serving == NULL || name_map_get(&agent->serving->units, helper) != NULL)
+        return;
+    unit = NAME_MAP_ENSURE(&agent->serving->units, helper, struct serving_unit);
+    *unit = (struct serving_unit){.inspection = *inspection, .is_active = true, .is_surge = true};
+    begin_probing(agent->serving, unit);
+}
+
+void serving_remove_surge(struct agent *agent, const char *helper)
+{
+    if (agent->serving != NULL)
+        name_map_remove(&agent->serving->units, name_map_get(&agent->serving->units, helper));
 }
 
 void serving_start(struct agent *agent, const struct agent_config *config)

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "fleetd/agent/containers/cleanup.h"
 #include "fleetd/agent/containers/service.h"
+#include "fleetd/agent/health/serving.h"
 #include "fleetd/agent/lease/lease.h"
 #include "fleetd/agent/ports/listener.h"
 #include "fleetd/agent/ports/port_map.h"
@@ -18,6 +19,7 @@
 #include "fleetd/agent/prepare/helper_unit.h"
 #include "fleetd/agent/prepare/settings.h"
 #include "fleetd/agent/sandbox.h"
+#include "units/port_set.h"
 #include "units/restart.h"
 
 /* A report needs some milliseconds to reach the rules of all hosts. The rest is for a busy cluster, and for
@@ -48,6 +50,10 @@ struct surge {
     uint64_t until_ms; /* The end of a state that lasts for a fixed time. */
     char hash[UNIT_HASH_SIZE];
     struct agent_ports ports;
+    struct inspection inspection;
+    uint32_t required; /* The ports that take over from those that the unit has served (units/port_set.h). */
+    uint64_t up_ms;    /* When its start has ended; 0: not yet. */
+    uint64_t late;     /* The generation for which it has not served those ports in time; 0: none. */
     bool has_outside_sockets; /* Its sockets cannot be told from a stranger's. */
     bool is_leased;           /* It has the unit's drop-in, so it ends with the host's lease. */
     struct surge *prev, *next;
@@ -70,6 +76,8 @@ static void on_change(void *data)
 static void set_state(struct surge *surge, enum surge_state state, uint64_t ms)
 {
     surge->state = state;
+    surge->late = 0;
+    serving_remove_surge(surge->agent, surge->helper->name);
     surge->until_ms = uv_now(surge->agent->loop) + ms;
     agent_unit_mark_unreported(surge->agent, surge->unit);
     if (state == SURGE_STOPPING)
@@ -138,8 +146,9 @@ static bool is_at_rest(const struct local_unit *unit)
 
 /* Whether the unit can serve its clients itself, or has been stopped on this host. A unit that fails leaves
  * them to its surge copy. */
-static bool needs_no_surge(const struct local_unit *unit)
+static bool needs_no_surge(const struct surge *surge)
 {
+    const struct local_unit *unit = surge->unit;
     const struct unit_file *file = revision_file(unit->written);
     _cleanup_(requirements_freep) struct requirements *requirements = NULL;
     struct agent_ports ports;
@@ -148,6 +157,9 @@ static bool needs_no_surge(const struct local_unit *unit)
         return is_at_rest(unit) && unit->state.active == ACTIVE_STATE_INACTIVE;
     if (file == NULL)
         return true;
+    if (revision_has_hash(unit->written, surge->hash) &&
+        (surge->required & ~serving_ports(surge->agent, unit->name, NULL)) != 0)
+        return false;
     requirements = requirements_new(file, unit->name);
     ports = port_map_of_tokens(revision_tokens(unit->written), PORTS_STEP);
     return listens(&ports, &requirements->service, unit->name) &&
@@ -184,7 +196,7 @@ static uint64_t advance(struct surge *surge)
         set_state(surge, SURGE_STOPPING, 0);
         return UINT64_MAX;
     }
-    if (serves(surge) && needs_no_surge(unit))
+    if (serves(surge) && needs_no_surge(surge))
         set_state(surge, SURGE_RETIRING, SWITCH_MS);
     if (surge->state == SURGE_RETIRING)
         return surge->until_ms;
@@ -212,6 +224,7 @@ void surge_fill_report(const struct local_unit *unit, struct unit_report *report
 
     if (surge == NULL)
         return;
+    message->late_surge = surge->late;
     if (serves(surge)) {
         message->surge = unit_report_part(report, &fleet__surge_report__descriptor);
         message->surge->hash = surge->hash;
@@ -275,6 +288,16 @@ static enum prepare_result bind_to_lease(struct preparation *p)
     return r < 0 ? prepare_fail(p, "%s", err_text(&err, r)) : PREPARE_DONE;
 }
 
+static void plan_probe(const struct preparation *p, struct surge *surge, const struct unit_file *written)
+{
+    _cleanup_(requirements_freep) struct requirements *present =
+        requirements_new(revision_file(p->unit->written), p->name);
+
+    surge->required = port_set_inherit(present, (uint32_t)p->unit->record.served.ports, p->requirements);
+    surge->inspection.is_container = p->requirements->quadlet != NULL;
+    inspection_init_ports(&surge->inspection, p->name, written, &p->requirements->service, &surge->ports);
+}
+
 /* The ports are the helper's tokens, not the unit's. Until it starts, the preparation keeps them. */
 static enum prepare_result start(struct preparation *p, struct unit_settings *settings, void **state)
 {
@@ -327,7 +350,7 @@ static enum prepare_result begin(struct preparation *p, void **state)
     if (r < 0)
         return prepare_fail(p, "%s", err_text(&err, r));
     if (!interrupts_service(p, written) ||
-        (p->unit->surge != NULL && serves(p->unit->surge) && !needs_no_surge(p->unit)))
+        (p->unit->surge != NULL && serves(p->unit->surge) && !needs_no_surge(p->unit->surge)))
         return PREPARE_DONE;
     result = settings_get(p, &settings);
     if (result != PREPARE_DONE)
@@ -341,7 +364,32 @@ static enum prepare_result begin(struct preparation *p, void **state)
     }
     if (p->unit->surge != NULL)
         return prepare_wait(p, "waiting for the previous surge copy to stop");
-    return start(p, &settings, state);
+    result = start(p, &settings, state);
+    if (*state != NULL)
+        plan_probe(p, *state, written);
+    return result;
+}
+
+/* A late surge copy runs on until PrepareTimeoutSec=. The leader decides whether the rollout waits for it. */
+static enum prepare_result await_ports(struct preparation *p, struct surge *surge)
+{
+    const uint64_t now_ms = uv_now(p->agent->loop);
+    _cleanup_(freep) char *why = NULL;
+    const char *fault;
+    const uint32_t serving = serving_ports(p->agent, surge->helper->name, &fault);
+
+    if ((surge->required & ~serving) == 0)
+        return PREPARE_DONE;
+    serving_add_surge(p->agent, surge->helper->name, &surge->inspection);
+    surge->up_ms = surge->up_ms ?: now_ms;
+    if (now_ms - surge->up_ms >= p->requirements->start_ms && fault[0] != '\0' &&
+        surge->late != p->assignment->generation) {
+        surge->late = p->assignment->generation;
+        agent_unit_mark_unreported(p->agent, surge->unit);
+    }
+    why = port_set_explain(&p->requirements->service, surge->required, serving, fault);
+    prepare_wake_in(p, surge->late != 0 ? IDLE_POLL_MS : POLL_MS);
+    return (surge->late != 0 ? prepare_wait : prepare_wait_unlimited)(p, "the surge copy's %s", why);
 }
 
 static enum prepare_result wait_until_due(struct preparation *p, const struct surge *surge, const char *text)
@@ -364,6 +412,7 @@ static enum prepare_result prepare(struct preparation *p, void **state)
 {
     const struct requirements *requirements = p->requirements;
     struct surge *surge = *state;
+    enum prepare_result result;
     bool is_listening;
     unsigned stolen;
 
@@ -386,6 +435,8 @@ static enum prepare_result prepare(struct preparation *p, void **state)
         return prepare_fail(p, "the new revision failed beside the old one: %s", surge->helper->failure);
     if (surge->helper->state != HELPER_UP)
         return prepare_wait(p, "starting a surge copy");
+    if (surge->state == SURGE_STARTING && (result = await_ports(p, surge)) != PREPARE_DONE)
+        return result;
     if (surge->state == SURGE_STARTING && !is_listening) {
         prepare_wake_in(p, POLL_MS);
         return prepare_wait(p, "waiting for the surge copy to listen on port %u ($PORT)",

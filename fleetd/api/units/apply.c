@@ -79,7 +79,8 @@ bool apply_is_healthy(const struct registry *registry, const struct scheduler *s
             scheduler_status_brief(scheduler, instance->name);
 
         if ((status->outcome != OUTCOME_ACTIVE && status->outcome != OUTCOME_FINISHED) ||
-            is_skipped(instance, status))
+            is_skipped(instance, status) ||
+            copy_lacks_port(scheduler_report(scheduler, instance->target, instance->name), instance))
             return false;
     }
     return registry_rollout_instance(registry, unit, 0) != NULL;

@@ -27,7 +27,8 @@ enum presence {
     ABSENT,
     STARTING,     /* It is not active yet. */
     UNRESPONSIVE, /* It was active when its machine responded last (pings.h). */
-    LEAVING,      /* It is active, but only for now, or it has stopped serving. */
+    NOT_SERVING,  /* It is active, but has not passed its probe. */
+    LEAVING,      /* It is active, but only for now. */
     PRESENT,
 };
 
@@ -85,6 +86,15 @@ static const struct service_rules *surge_rules(const struct scheduler *scheduler
     return rules != NULL && rules->dynamic ? rules : NULL;
 }
 
+/* A port that has never served is no reason to avoid a copy, unless the copy serves no port at all. */
+static bool fails_probe(const struct registry_machine *machine, const struct scheduler_report *report,
+                        const struct registry_unit *unit)
+{
+    return copy_has_stopped_serving(report) || copy_lacks_port(report, unit) ||
+           (machine->level >= FEATURE_LEVEL_SERVING && unit->requirements->service.port_count > 0 &&
+            copy_unserved_ports(report, UINT32_MAX) == UINT32_MAX);
+}
+
 static enum presence own_presence(const struct scheduler *scheduler, const struct registry_unit *unit,
                                   const struct host *host)
 {
@@ -98,8 +108,10 @@ static enum presence own_presence(const struct scheduler *scheduler, const struc
         return ABSENT;
     if (!active && !surges)
         return is_starting(host, unit, report) ? STARTING : ABSENT;
+    if (!surges && fails_probe(machine, report, unit))
+        return NOT_SERVING;
     if (host->state == MACHINE_MISSING || scheduler_drain_cause(scheduler, machine) != NULL ||
-        host_withdrawn_ms(host, unit->name) != 0 || (!surges && copy_has_stopped_serving(report)) ||
+        host_withdrawn_ms(host, unit->name) != 0 ||
         (!surges && copy_is_behind(report, host_assigned_generation(host, unit->name))) ||
         (!unit->requirements->global && !streq(unit->target, host->id)))
         return LEAVING;
@@ -143,8 +155,8 @@ static enum presence presence_on(const struct scheduler *scheduler, const struct
             (content != unit->content && !strlist_has(&older, member->name)))
             continue;
         its = own_presence(scheduler, member, host);
-        if (its != PRESENT)
-            presence = its == LEAVING ? LEAVING : STARTING;
+        if (its < presence)
+            presence = its == ABSENT ? STARTING : its;
     }
     return presence;
 }

@@ -14,11 +14,11 @@ bool scheduler_conflicts_with_itself(const struct registry_unit *unit)
     return requirements_glob_any(&unit->requirements->conflicts, unit->name);
 }
 
-static bool is_active_on(const struct host *host, const char *unit)
+static bool is_active_on(const struct host *host, const struct registry_unit *unit)
 {
-    const struct scheduler_report *report = host_report(host, unit);
+    const struct scheduler_report *report = host_report(host, unit->name);
 
-    return host->state == MACHINE_READY && copy_is_launched(report) && copy_serves(report);
+    return host->state == MACHINE_READY && copy_is_launched(report) && copy_is_ready(report, unit);
 }
 
 bool scheduler_may_hand_over(const struct scheduler *scheduler, const struct registry_unit *unit)
@@ -27,8 +27,7 @@ bool scheduler_may_hand_over(const struct scheduler *scheduler, const struct reg
 
     /* Two active timers would both start their service. */
     return host != NULL && !scheduler_is_job(unit) && unit->requirements->timer_starts == NULL &&
-           is_active_on(host, unit->name) && !scheduler_conflicts_with_itself(unit) &&
-           !scheduler_needs_lease(unit);
+           is_active_on(host, unit) && !scheduler_conflicts_with_itself(unit) && !scheduler_needs_lease(unit);
 }
 
 static bool is_down(const struct host *host, const char *unit)
@@ -62,7 +61,7 @@ const struct host *scheduler_keeper(const struct scheduler *scheduler, const str
 
         if (!runs_on(host, copy))
             continue;
-        if (is_active_on(host, unit->name))
+        if (is_active_on(host, unit))
             return host;
         if (keeper == NULL)
             keeper = host;
@@ -75,7 +74,7 @@ const struct host *scheduler_home(const struct scheduler *scheduler, const struc
     const struct host *keeper = scheduler_keeper(scheduler, unit);
     const struct scheduler_report *report = host_report(keeper, unit->name);
 
-    return report != NULL && is_active_on(keeper, unit->name) && streq(report->hash, unit->content->hash) &&
+    return report != NULL && is_active_on(keeper, unit) && streq(report->hash, unit->content->hash) &&
                    copy_was_started_for(report, unit->restart)
                ? keeper
                : NULL;
@@ -106,27 +105,6 @@ static bool has_taken_over(const struct scheduler *borrowed, const struct regist
     return fate == FATE_GOOD && !scheduler_is_unproven(scheduler, unit->name);
 }
 
-/* If the unit is a pod or one of its containers, appends the pod and all its containers. */
-static void list_pod_units(const struct registry *registry, const struct registry_unit *unit,
-                           struct strlist *ret)
-{
-    const struct strlist *peers = &unit->requirements->machine_of;
-    const struct registry_unit *pod = unit;
-
-    if (unit->requirements->quadlet == NULL)
-        return;
-    pod_list_members(pod, pod->content, ret);
-    for (size_t i = 0; i < peers->count && ret->count == 0; i++) {
-        pod = registry_unit(registry, peers->items[i]);
-        if (pod != NULL)
-            pod_list_members(pod, pod->content, ret);
-        if (!strlist_has(ret, unit->name))
-            strlist_done(ret);
-    }
-    if (ret->count > 0)
-        strlist_add(ret, pod->name);
-}
-
 /* The old copy of a pod serves only as a whole. So none of its units stops before all have a successor. */
 bool scheduler_handover_is_done(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
@@ -134,7 +112,7 @@ bool scheduler_handover_is_done(const struct scheduler *scheduler, const struct 
 
     if (!has_taken_over(scheduler, unit))
         return false;
-    list_pod_units(scheduler->registry, unit, &names);
+    pod_list_units(scheduler->registry, unit, &names);
     for (size_t i = 0; i < names.count; i++) {
         const struct registry_unit *other = registry_unit(scheduler->registry, names.items[i]);
 
@@ -157,7 +135,7 @@ bool scheduler_handover_is_unsteady(const struct scheduler *scheduler, const str
 {
     _cleanup_(strlist_done) struct strlist names = {0};
 
-    list_pod_units(scheduler->registry, unit, &names);
+    pod_list_units(scheduler->registry, unit, &names);
     return scheduler_needs_lease(unit) || unit->was_global || names.count > 0;
 }
 
@@ -173,7 +151,7 @@ void scheduler_review_handovers(struct scheduler *scheduler, struct effects *out
         timetable_remove(&scheduler->moves.handovers, due.items[i]);
         if (unit == NULL)
             continue;
-        list_pod_units(scheduler->registry, unit, &names);
+        pod_list_units(scheduler->registry, unit, &names);
         for (size_t j = 0; j < names.count; j++)
             scheduler_mark(scheduler, names.items[j]);
         scheduler_mark(scheduler, unit->name);
@@ -254,10 +232,10 @@ static bool is_no_substitute(const struct scheduler *scheduler, const struct reg
     if (host == NULL || host->state != MACHINE_READY)
         return host == NULL || host->state == MACHINE_LOST;
     if (rollout_state_of(scheduler, unit) == ROLLOUT_PAUSED)
-        return !is_active_on(host, unit->name);
+        return !is_active_on(host, unit);
     return copy_has_reached(report, unit->generation) &&
            (copy_is_failing(report) || copy_outcome(report, unit) == OUTCOME_FAILED ||
-            copy_has_ended(report, unit));
+            copy_has_ended(report, unit) || copy_lacks_port(report, unit));
 }
 
 bool scheduler_must_fall_back(const struct scheduler *scheduler, const struct registry_unit *unit)

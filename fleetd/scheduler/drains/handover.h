@@ -11,7 +11,7 @@
  * If the copy on A has an older revision and must leave A while the new one does not work, the unit falls
  * back: the copy on A is the current one again, and moves like any other.
  *
- * "Active" means for a second (start_result.h), and in a rollout for UpdateWatchSec=.
+ * "Active" means with its ports, for a second (start_result.h), and in a rollout for UpdateWatchSec=.
  *
  * There is no handover, and the old machine lets go of the unit first, as in every other move, if the unit is
  * not active there, conflicts with itself (its Conflicts= matches its own name), has OnDisconnect=stop, or is

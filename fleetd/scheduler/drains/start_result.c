@@ -3,7 +3,12 @@
 
 #include "fleetd/scheduler/drains/start_result.h"
 
+#include "base/times.h"
+#include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/drains/failure_limit.h"
+#include "units/port_set.h"
+
+#define POD_POLL_MS 1000u /* A report marks only its own unit, and not the others of its pod. */
 
 /* A state that began at 'since_ms' counts after 'ms'. */
 static enum unit_fate settle(const struct scheduler *scheduler, uint64_t since_ms, uint64_t ms,
@@ -15,6 +20,63 @@ static enum unit_fate settle(const struct scheduler *scheduler, uint64_t since_m
     return FATE_OPEN;
 }
 
+/* The ports of a container in a pod are those of the pod. Appends the pod's units. */
+static const struct registry_unit *port_owner(const struct scheduler *scheduler,
+                                              const struct registry_unit *unit, struct strlist *pod)
+{
+    pod_list_units(scheduler->registry, unit, pod);
+    return pod->count > 0 && !unit->requirements->job.ends
+               ? registry_unit(scheduler->registry, pod->items[pod->count - 1])
+               : unit;
+}
+
+/* The end of the unit's time to serve. That time begins when its start has ended. */
+static uint64_t port_deadline_ms(const struct host *host, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report;
+
+    if (unit == NULL || unit->desired != UNIT_STATE_LAUNCHED)
+        return 0;
+    report = host_report(host, unit->name);
+    if (!copy_is_launched(report) || copy_phase(report) == PHASE_STARTING)
+        return UINT64_MAX;
+    return host_report_since_ms(host, unit->name) + unit->requirements->start_ms;
+}
+
+enum unit_fate scheduler_port_fate(const struct scheduler *scheduler, const struct host *host,
+                                   const struct registry_unit *unit, uint64_t *ret_due_ms)
+{
+    _cleanup_(strlist_done) struct strlist pod = {0};
+    const struct registry_unit *owner = port_owner(scheduler, unit, &pod);
+    const struct scheduler_report *report = owner->served_ports != 0 ? host_report(host, owner->name) : NULL;
+    uint64_t end_ms;
+
+    *ret_due_ms = UINT64_MAX;
+    if (unit->desired != UNIT_STATE_LAUNCHED || !copy_lacks_port(report, owner))
+        return FATE_GOOD;
+    end_ms = pod.count == 0 ? port_deadline_ms(host, unit) : 0;
+    for (size_t i = 0; i + 1 < pod.count; i++)
+        end_ms = later_ms(end_ms, port_deadline_ms(host, registry_unit(scheduler->registry, pod.items[i])));
+    if (pod.count > 0)
+        *ret_due_ms = scheduler->now_ms + POD_POLL_MS;
+    else if (scheduler->now_ms < end_ms)
+        *ret_due_ms = end_ms;
+    return scheduler->now_ms < end_ms || copy_awaits_probe(report) ? FATE_OPEN : FATE_DOWN;
+}
+
+char *scheduler_port_text(const struct scheduler *scheduler, const struct host *host,
+                          const struct registry_unit *unit)
+{
+    _cleanup_(strlist_done) struct strlist pod = {0};
+    const struct registry_unit *owner = port_owner(scheduler, unit, &pod);
+    const struct scheduler_report *report = host_report(host, owner->name);
+
+    if (!copy_serves(host_report(host, unit->name)) || !copy_lacks_port(report, owner))
+        return NULL;
+    return port_set_explain(&owner->requirements->service, owner->served_ports, report->serving_ports,
+                            copy_serving_fault(report) ?: "");
+}
+
 enum unit_fate scheduler_unit_fate(const struct scheduler *scheduler, const struct host *host,
                                    const struct registry_unit *unit, uint64_t generation,
                                    uint64_t *ret_due_ms)
@@ -22,12 +84,15 @@ enum unit_fate scheduler_unit_fate(const struct scheduler *scheduler, const stru
     const struct scheduler_report *report = host_report(host, unit->name);
     const uint64_t since_ms = host_report_since_ms(host, unit->name);
     const enum unit_outcome outcome = copy_outcome_for(report, unit, generation);
+    enum unit_fate fate;
 
     *ret_due_ms = UINT64_MAX;
     if (outcome == OUTCOME_WAITING || copy_awaits_restart(report))
         return FATE_OPEN;
     if (outcome == OUTCOME_FAILED || copy_has_ended(report, unit))
         return settle(scheduler, since_ms, FAILED_FOR_GOOD_MS, FATE_DOWN, ret_due_ms);
-    return outcome == OUTCOME_ACTIVE ? settle(scheduler, since_ms, FATE_ACTIVE_MS, FATE_GOOD, ret_due_ms)
-                                     : FATE_GOOD;
+    if (outcome != OUTCOME_ACTIVE)
+        return FATE_GOOD;
+    fate = scheduler_port_fate(scheduler, host, unit, ret_due_ms);
+    return fate == FATE_GOOD ? settle(scheduler, since_ms, FATE_ACTIVE_MS, FATE_GOOD, ret_due_ms) : fate;
 }

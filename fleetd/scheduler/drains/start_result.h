@@ -11,7 +11,7 @@
 enum unit_fate {
     FATE_OPEN, /* Not known yet. */
     FATE_GOOD, /* It is as wanted. */
-    FATE_DOWN, /* It has failed or ended, and systemd does not start it again. */
+    FATE_DOWN, /* It has failed or ended, and systemd does not start it again; or it lacks a port. */
 };
 
 /* 'generation': what the machine was told last. 'ret_due_ms': when to ask again if the machine tells nothing
@@ -19,3 +19,11 @@ enum unit_fate {
 enum unit_fate scheduler_unit_fate(const struct scheduler *scheduler, const struct host *host,
                                    const struct registry_unit *unit, uint64_t generation,
                                    uint64_t *ret_due_ms);
+
+/* The part of that for the ports of an active copy, or of its pod: FATE_OPEN while it lacks one
+ * (copy_state.h), and FATE_DOWN after TimeoutStartSec=. */
+enum unit_fate scheduler_port_fate(const struct scheduler *scheduler, const struct host *host,
+                                   const struct registry_unit *unit, uint64_t *ret_due_ms);
+/* Which port the copy lacks, and why; NULL: it lacks none. The caller owns the text. */
+char *scheduler_port_text(const struct scheduler *scheduler, const struct host *host,
+                          const struct registry_unit *unit);

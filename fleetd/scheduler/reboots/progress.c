@@ -42,7 +42,9 @@ static char *unit_trouble(const struct scheduler *scheduler, const struct host *
     if (fate == FATE_GOOD &&
         (unit->requirements->job.ends || !str_has_suffix(unit->name, ".service") || lasted_ms >= watch_ms))
         return NULL;
-    scheduler_outcome_on(scheduler, unit, host, &why, NULL);
+    why = scheduler_port_text(scheduler, host, unit);
+    if (why == NULL)
+        scheduler_outcome_on(scheduler, unit, host, &why, NULL);
     if (why[0] != '\0')
         return xasprintf("%s: %s", unit->name, why);
     return xasprintf("%s has only just started on %s", unit->name, scheduler_hostname(scheduler, host->id));

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/drains/drain.h"
+#include "fleetd/scheduler/drains/start_result.h"
 #include "fleetd/scheduler/homes/reasons.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/mirrors/health.h"
@@ -23,6 +24,7 @@ void reboot_add_active_units(const struct scheduler *scheduler, const struct hos
 
         if (unit != NULL && unit->desired == UNIT_STATE_LAUNCHED &&
             copy_outcome(&entry->report, unit) == OUTCOME_ACTIVE &&
+            scheduler_port_fate(scheduler, host, unit, &(uint64_t){0}) != FATE_DOWN &&
             scheduler_machine_wants(scheduler, host->id, unit))
             strlist_add(to, unit->name);
     }

@@ -277,6 +277,34 @@ static void observe_up(const struct scheduler *scheduler, uint64_t watch_ms, con
               xasprintf("it must run for %s to count as healthy (UpdateWatchSec=)", time));
 }
 
+/* Returns whether the instance, or its surge copy, lacks a port. */
+static bool observe_ports(const struct scheduler *scheduler, const struct instance *instance,
+                          struct instance_watch *watch)
+{
+    const struct scheduler_report *report = host_report(instance->host, instance->unit->name);
+    _cleanup_(freep) char *why = NULL;
+    enum unit_fate fate = FATE_DOWN;
+
+    if (!instance->outdated && copy_has_late_surge(report, instance->generation))
+        why = xstrdup(report->details->preparing);
+    else if (outcome_of(instance) == OUTCOME_ACTIVE &&
+             (fate = scheduler_port_fate(scheduler, instance->host, instance->unit, &watch->due_ms)) !=
+                 FATE_GOOD)
+        why = scheduler_port_text(scheduler, instance->host, instance->unit);
+    else
+        return false;
+    watch->up_ms = 0;
+    if (watch->attempts >= INSTANCE_ATTEMPTS_MAX) {
+        fail_by_attempts(watch, why);
+        return true;
+    }
+    watch->lacks_port = true;
+    set_state(watch, fate == FATE_DOWN ? INSTANCE_FAILED : INSTANCE_STARTING,
+              xasprintf("not serving on %s %s: %s", scheduler_hostname(scheduler, instance->host->id),
+                        fate == FATE_DOWN ? "after its TimeoutStartSec=" : "yet", why));
+    return true;
+}
+
 /* Otherwise a failover just after the rollout could not use the mirror. */
 static void await_mirror(const struct scheduler *scheduler, const struct registry_unit *unit,
                          struct instance_watch *watch)
@@ -302,6 +330,8 @@ static void observe_updated(const struct scheduler *scheduler, uint64_t watch_ms
     /* An instance without a machine is about to get another one, and a new generation. */
     if (unit->target[0] != '\0' || unit->requirements->global)
         count_attempts(instance, watch);
+    if (observe_ports(scheduler, instance, watch))
+        return;
     if (!is_as_wanted(instance, watch)) {
         observe_trouble(scheduler, instance, watch);
         return;
@@ -327,6 +357,8 @@ static void observe_outdated(const struct scheduler *scheduler, const struct ins
     watch->attempts = 0;
     watch->placed = false;
     watch->was_active = outcome_of(instance) == OUTCOME_ACTIVE;
+    if (!moves && observe_ports(scheduler, instance, watch))
+        return;
     if (is_as_wanted(instance, watch) || (moves && instance_runs(scheduler, unit)))
         set_state(watch, INSTANCE_GOOD, xstrdup(""));
     else
@@ -356,7 +388,7 @@ void instance_watch_update(struct scheduler *scheduler, const struct registry_re
         if (!rollout_has_begun_again(rollout) || watch->outdated || watch->state != INSTANCE_GOOD)
             watch->generation = watch->run = watch->up_ms = 0;
     }
-    watch->stale = false;
+    watch->stale = watch->lacks_port = false;
     watch->outdated = instance->outdated;
     watch->due_ms = UINT64_MAX;
     if (steady && host->state == MACHINE_HUNG && !scheduler_lease_runs_out(host, instance->unit))

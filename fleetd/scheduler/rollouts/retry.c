@@ -94,7 +94,7 @@ static bool cause_lasts(const struct registry_revision *rollout, const struct pa
         return has_stalled && watch->up_ms == 0 &&
                (watch->outdated || rollout->stalled_ms >= ROLLOUT_STALL_START_MS);
     default:
-        return !watch->outdated && (instance->machine_id[0] == '\0' ||
+        return !watch->outdated && (watch->lacks_port || instance->machine_id[0] == '\0' ||
                                     (instance->has_revision && (!copy_is_up(instance->report) ||
                                                                 copy_awaits_restart(instance->report))));
     }

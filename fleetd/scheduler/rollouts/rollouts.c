@@ -21,6 +21,7 @@
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/instances.h"
 #include "fleetd/scheduler/rollouts/needs_gate.h"
+#include "fleetd/scheduler/rollouts/port_pause.h"
 #include "fleetd/scheduler/rollouts/prepare_gate.h"
 #include "fleetd/scheduler/rollouts/rollback_group.h"
 #include "fleetd/scheduler/rollouts/room.h"
@@ -281,6 +282,7 @@ static void pause_rollout(const struct review *r, struct steps *steps, const cha
 
     if (registry_level(r->scheduler->registry) >= FEATURE_LEVEL_NOTES)
         step->stalled_ms = 1 + r->view->before_ms + r->scheduler->now_ms - r->view->changed_ms;
+    step->for_ports = rollout_fails_by_ports(r);
 }
 
 /* Whether the rollout restarts the instances with the content that was healthy last: an older one would not
@@ -364,12 +366,28 @@ static void take_along(const struct review *r, const char *name, bool has_waited
     }
 }
 
-/* Appends the waiting units that do not go back. The caller owns the text. */
-static char *with_left(const struct rollback_group *group, const char *reason)
+static void add_lost_guards(struct strbuf *text, const struct registry_unit *unit)
+{
+    const struct registry_revision *to = registry_revision_before(unit);
+    _cleanup_(freep) char *lost =
+        to == NULL
+            ? NULL
+            : publish_name_lost_guards(&registry_requirements(unit, registry_wanted_content(unit))->publish,
+                                       &registry_requirements(unit, to->content)->publish, true);
+
+    if (lost != NULL)
+        strbuf_addf(text, "; the rollback of %s %s", unit->name, lost);
+}
+
+/* Appends the protections that end, and the waiting units that do not go back. The caller owns the text. */
+static char *with_left(const struct registry *registry, const struct rollback_group *group,
+                       const char *reason)
 {
     struct strbuf text = {0};
 
     strbuf_add(&text, reason);
+    for (size_t i = 0; i < group->names.count; i++)
+        add_lost_guards(&text, registry_unit(registry, group->names.items[i]));
     for (size_t i = 0; i < group->left.count && i < MISSED_MAX; i++)
         strbuf_addf(&text, "; " ROLLBACK_GROUP_REFUSED, group->left.items[i], group->causes.items[i]);
     for (size_t i = MISSED_MAX; i < group->left.count; i++)
@@ -390,7 +408,7 @@ static void go_back(const struct review *r, const char *failure, struct steps *s
         pause_rollout(r, steps, reason);
         return;
     }
-    reason = with_left(&group, failure);
+    reason = with_left(r->scheduler->registry, &group, failure);
     add_failed(r, add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_BACK, reason));
     for (size_t i = 1; i < group.names.count; i++)
         take_along(r, group.names.items[i], i >= group.required, failure, steps);
@@ -479,6 +497,13 @@ static bool waits_for_needs(const struct review *r, const struct rollout_step *s
     return true;
 }
 
+static Fleet__RolloutChange *add_continuation(const struct review *r, struct steps *steps)
+{
+    restart_deadline(r);
+    add_news(r, LOG_INFO, "", "continues");
+    return add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME, "");
+}
+
 static void continue_after_needs(const struct review *r, struct steps *steps)
 {
     _cleanup_(need_cause_done) struct need_cause cause = {0};
@@ -492,9 +517,7 @@ static void continue_after_needs(const struct review *r, struct steps *steps)
     }
     if (!rollout_may_continue(r->scheduler, r->unit, &cause))
         return;
-    restart_deadline(r);
-    add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_RESUME, "")->for_needs = true;
-    add_news(r, LOG_INFO, "", "continues");
+    add_continuation(r, steps)->for_needs = true;
 }
 
 /* Whether the updates wait a moment for more, up to the number that may be updated at a time. */
@@ -671,6 +694,8 @@ static void take_step(struct review *r, struct steps *steps)
         decide(r, steps);
     else if (r->rollout->paused_for_needs != 0 && may_step)
         continue_after_needs(r, steps);
+    else if (may_step && rollout_ports_serve_now(r))
+        add_continuation(r, steps)->for_ports = true;
     else if (r->rollout->unfinished && may_step)
         finish_later(r, steps);
     if (!may_step || steps->body.n_changes > before)

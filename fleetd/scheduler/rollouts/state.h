@@ -26,6 +26,7 @@ struct instance_watch {
     bool placed;     /* A machine has carried out the new content. */
     bool outdated;   /* The rollout has not updated the instance. */
     bool was_active; /* It was active with the old content. */
+    bool lacks_port; /* That is the reason for its state. */
     uint64_t due_ms; /* When the state changes if nothing happens; UINT64_MAX: never. */
     /* With the new content, since the rollout began or was resumed: */
     uint64_t since;      /* registry_revision.since. */

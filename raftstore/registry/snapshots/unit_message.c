@@ -16,11 +16,11 @@
 /* A restored unit must own its texts, so they cannot be in this list. */
 #define UNIT_FIELDS(F)                                                                       \
     F(excused), F(generation), F(token), F(restart), F(stop_ms), F(leased), F(leased_since), \
-        F(placed_wall_ms), F(set), F(has_run), F(shares_ports)
+        F(placed_wall_ms), F(set), F(has_run), F(shares_ports), F(served_ports)
 #define REVISION_FIELDS(F)                                                                                  \
     F(number), F(healthy), F(back), F(at_once), F(canary), F(unfinished), F(resumed), F(since), F(restart), \
         F(file_replicas), F(wall_ms), F(changed_wall_ms), F(user), F(message), F(reason), F(stalled_ms),    \
-        F(good), F(paused_for_needs), F(legacy), F(retried), F(deferred)
+        F(good), F(paused_for_needs), F(legacy), F(retried), F(deferred), F(paused_for_ports)
 #define RUNS_FIELDS(F) \
     F(finished_wall_ms), F(launch), F(stop), F(calendar_wall_ms), F(failures), F(first_start_wall_ms)
 #define TIMER_FIELDS(F) F(planned_wall_ms), F(triggered_wall_ms)
@@ -125,6 +125,8 @@ static uint8_t *pack_unit(const struct registry *registry, const struct registry
         fill_copies(unit, &message);
     message.anywhere = unit->was_global;
     message.reason = unit->reason;
+    message.served_urls = unit->served_urls.items;
+    message.n_served_urls = unit->served_urls.count;
     if (unit->directory != NULL)
         message.directory = unit->directory;
     if (unit->timer != NULL) {
@@ -287,6 +289,8 @@ int registry_restore_unit(struct registry *registry, const Fleet__SnapshotRecord
     unit->replicas.file = message->file_replicas;
     for (size_t i = 0; i < message->n_replica_numbers; i++)
         registry_replicas_add_number(&unit->replicas, message->replica_numbers[i]);
+    for (size_t i = 0; i < message->n_served_urls; i++)
+        strlist_add(&unit->served_urls, message->served_urls[i]);
     shared_text_set(&unit->reason, message->reason);
     if (message->directory[0] != '\0')
         registry_set_string(&unit->directory, message->directory);

@@ -119,6 +119,7 @@ Fleet__UnitReport *report_new(const struct item *item, bool gone, uint64_t share
     report->launched = item->launched;
     report->restarts = item->restarts;
     report->serving = item->serving;
+    report->serving_ports = item->serving_ports;
     if (item->serving >= FLEET__SERVING__SERVING_NOT_YET)
         report->serving_fault = xstrdup("nothing listens");
     report->gone = gone;

@@ -28,6 +28,7 @@ struct item {
     bool wants_unleased;                  /* The assigned generation needs none. */
     bool launched;
     Fleet__Serving serving;
+    uint32_t serving_ports;
     unsigned restarts;         /* By systemd. */
     uint64_t run;              /* Which start of the unit it is; 0: unknown. */
     uint64_t asked;            /* As in its report; 0: this fleetd is too old to report it. */

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An entry host's request to its own proxy (HOST_QUESTION_URL). The answer is {"status": N}: the status of
+ * the response, or one of the numbers below. */
+#pragma once
+
+#define URL_PROBE_MS       10000u /* A proxy tries to reach an instance for some seconds. */
+#define URL_PROBE_REPLY_MS (URL_PROBE_MS + 5000u)
+
+/* A proxy may let this source pass PublishAllow=. Only a process of the host can use it. */
+#define URL_PROBE_SOURCE "127.70.76.84"
+
+#define URL_PROBE_NO_PROXY  0u /* The proxy has not accepted the request. */
+#define URL_PROBE_TIMED_OUT 1u
