@@ -435,7 +435,8 @@ static void check_option(struct finder *f, enum xfleet_option kind, const struct
         option->value[0] != '\0' && unit_file_get(f->file, XFLEET_SECTION, "Publish") == NULL)
         warn(f, option, xasprintf("%s= has no effect: the unit has no Publish=", option->name),
              xstrdup("write it in the unit that has the URL"));
-    if (kind == XFLEET_PUBLISH)
+    /* The probe of a URL ends at its password, and finds this fault everywhere else. */
+    if (kind == XFLEET_PUBLISH && unit_file_get(f->file, XFLEET_SECTION, "PublishPassword") != NULL)
         check_published_port(f, option);
     if (is_checked_strictly(kind) || check_notation(f, kind, option) || check_first(f, kind, option))
         return;

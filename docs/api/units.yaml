@@ -204,7 +204,30 @@ paths:
             required: [urls]
             properties:
               urls: {type: array, items: {$ref: PublishedURL}}
+              expected:
+                type: array
+                items: {type: string}
+                description: The URLs that have passed a probe before. It is empty while the unit is not to run. Since feature level 14.
+              startTimeoutMs: {type: integer, description: The unit's TimeoutStartSec=. Since feature level 14.}
+              rollbackTo: {type: integer, description: "After a rollback, the next older revision to try."}
+              lostProxies:
+                type: string
+                description: If the unit has PublishPassword= or PublishAllow=, the lost machines whose proxies may lack these rules.
         404: {$ref: Failure, description: "The unit does not exist."}
+    post:
+      operationId: probeURL
+      summary: Request one of a unit's URLs through a proxy
+      description: An entry host sends one GET to its own proxy. The cluster records the first success of each URL. Since 3.2.0.
+      x-role: operator
+      x-releaser: true
+      requestBody:
+        schema:
+          type: object
+          properties:
+            url: {type: string, description: The default is the first URL that has never passed a probe.}
+      responses:
+        200: {description: The result., schema: {$ref: URLProbe}}
+        404: {$ref: Failure, description: "No unit of this name publishes the given URL."}
 
 components:
   schemas:
@@ -486,6 +509,18 @@ components:
           description: Of the credentials publish.cert.* and publish.own.*. The chain is not verified. It is "none" for http.
         certificateEnd: {type: integer, description: Milliseconds since 1970.}
         reason: {type: string, description: What the URL lacks. Absent if it is served as it should be.}
+
+    URLProbe:
+      type: object
+      required: [result]
+      properties:
+        result:
+          type: string
+          enum: [served, failed, open, unknown, skipped]
+          description: >-
+            It is "served" for a status below 500, but "open" if the proxy has not asked for the URL's PublishPassword=. It is
+            "unknown" if no request can be sent at the moment, and "skipped" if another attempt would not help.
+        reason: {type: string}
 
     DeliveryState:
       type: string

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 class Visits(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
-        if self.path != "/":
+        if self.path != "/" or self.headers["User-Agent"] == "fleet-probe":
             self.send_error(404)
             return
         with closing(sqlite3.connect(sys.argv[1], isolation_level=None)) as database:

@@ -13,6 +13,7 @@
 #include "fleetctl/output/output.h"
 #include "fleetctl/quadlet/pull.h"
 #include "fleetctl/verbs.h"
+#include "fleetctl/wait/url_probe.h"
 #include "protocol/api_reasons.h"
 #include "units/quadlet/release.h"
 #include "units/requirements.h"
@@ -158,6 +159,8 @@ static int begin(struct release *release, const struct strlist *args)
         code = add_units(release, args->items[i]);
     if (code != CTL_EXIT_DONE)
         return code;
+    for (size_t i = 0; i < release->names.count; i++)
+        url_probe_before_change(ctl, release->names.items[i]);
     r = send_release(release, &err);
     for (unsigned i = 1; i < ATTEMPTS_MAX && r < 0 && streq(ctl_api_reason(ctl->api), API_REASON_NOT_PULLED);
          i++)

@@ -5,16 +5,20 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <sys/param.h>
 
+#include "base/alloc.h"
 #include "base/times.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/wait/interrupt.h"
 #include "fleetctl/wait/results.h"
 #include "fleetctl/wait/retry.h"
 #include "fleetctl/wait/rollout.h"
+#include "fleetctl/wait/url_probe.h"
 #include "fleetctl/wait/wait.h"
 
-#define POLL_MS 250u
+#define POLL_MS     250u
+#define NEW_SITE_MS 2000u /* How long the probe of a URL that has never served is repeated. */
 
 static bool has_state(const json_t *item, const char *state)
 {
@@ -80,25 +84,101 @@ int delivery_wait(struct ctl *ctl, const char *credential)
     return exit_of(answer);
 }
 
-static int print_url(const struct ctl *ctl, const char *unit, const json_t *item)
+/* The URLs of one unit. */
+struct site {
+    struct ctl *ctl;
+    const char *unit;
+    const json_t *answer; /* Of GET /urls/NAME. */
+    uint64_t begin_ms;
+};
+
+/* 'unprobed': why no request was sent, or "". */
+static void print_published(const struct site *site, const json_t *item, const char *unprobed)
+{
+    const char *url = ctl_api_text(item, "url"), *lost = ctl_api_text(site->answer, "lostProxies"),
+               *certificate = ctl_api_text(item, "certificate");
+    _cleanup_(freep) char *where = xasprintf("%s%s%s", url, lost[0] != '\0' ? " except on " : "", lost);
+
+    if (streq(certificate, "pending") || streq(certificate, "expired"))
+        print_line("Published %s: %s (apply does not wait for one; see fleetctl status)", where,
+                   streq(certificate, "pending") ? "no certificate yet" : "its certificate has expired");
+    else
+        print_line("Published %s%s", where, streq(certificate, "valid") ? ", with a valid certificate" : "");
+    if (unprobed[0] != '\0')
+        print_warning("%s was not probed: %s", url, unprobed);
+    if (lost[0] != '\0')
+        print_warning(
+            "the proxy of a lost machine may still serve %s without its present PublishPassword= or "
+            "PublishAllow=: reconnect %s, or switch it off",
+            url, lost);
+}
+
+static int fail_url(const struct site *site, const char *reason, int code)
+{
+    results_note(site->ctl, site->unit, result_of_exit(code), reason);
+    return code;
+}
+
+/* Only a URL that has served before changes the exit status. Its program gets TimeoutStartSec= to warm up. */
+static int probe_url(const struct site *site, const json_t *item)
+{
+    const bool is_expected =
+        ctl_api_contains(json_object_get(site->answer, "expected"), json_object_get(item, "url"));
+    const uint64_t patience_ms = is_expected ? (uint64_t)ctl_api_number(site->answer, "startTimeoutMs")
+                                 : has_state(item, "active") ? NEW_SITE_MS
+                                                             : 0;
+    const uint64_t deadline_ms = MIN(site->begin_ms + patience_ms, wait_deadline_ms(site->ctl, patience_ms));
+    const char *url = ctl_api_text(item, "url"), *result, *reason;
+    _cleanup_(json_decrefp) json_t *probe = NULL;
+    struct err err = {0};
+    const int r = url_probe_until(site->ctl, site->unit, url, deadline_ms, &probe, &err);
+
+    if (r == -EINTR)
+        return fail_wait(&err, r, url);
+    result = r < 0 ? "unknown" : ctl_api_text(probe, "result");
+    reason = r < 0 ? err_text(&err, r) : ctl_api_text(probe, "reason");
+    if (streq(result, "open")) {
+        print_error("%s is open to all: %s", url, reason);
+        return fail_url(site, reason, CTL_EXIT_FAILED);
+    }
+    if (is_expected && streq(result, "failed")) {
+        const json_int_t number = ctl_api_number(site->answer, "rollbackTo");
+        _cleanup_(freep) char *to = number > 0 ? xasprintf(" --to=%" JSON_INTEGER_FORMAT, number) : NULL;
+
+        print_error("%s is no longer served: %s. If the unit's revision is the cause: fleetctl rollback%s %s",
+                    url, reason, to ?: "", site->unit);
+        return fail_url(site, reason, CTL_EXIT_FAILED);
+    }
+    if (is_expected && streq(result, "unknown")) {
+        print_error("Cannot tell whether %s is still served: %s", url, reason);
+        return fail_url(site, reason, CTL_EXIT_UNKNOWN);
+    }
+    if (streq(result, "failed"))
+        print_warning("%s is not served: %s", url, reason);
+    else
+        print_published(site, item, reason);
+    return CTL_EXIT_DONE;
+}
+
+static int check_url(const struct site *site, const json_t *item)
 {
     const char *url = ctl_api_text(item, "url"), *reason = ctl_api_text(item, "reason");
+    const bool is_routed = has_state(item, "active") || has_state(item, "unserved"),
+               can_probe = json_object_get(site->answer, "expected") != NULL;
 
     if (has_state(item, "unused")) {
         print_warning("%s is not served: %s; run \"fleetctl add publish\", and apply publish/", url, reason);
-    } else if (has_state(item, "active") && reason[0] != '\0') {
-        print_line("Published %s: %s (apply does not wait for one; see fleetctl status)", url, reason);
-    } else if (has_state(item, "active")) {
-        print_line("Published %s%s", url,
-                   streq(ctl_api_text(item, "certificate"), "valid") ? ", with a valid certificate" : "");
-    } else if (ctl->options.no_block) {
+    } else if (has_state(item, "active") && !can_probe) {
+        print_published(site, item, "");
+    } else if (site->ctl->options.no_block) {
         print_line("Publishing %s (fleetctl list-services shows the progress)", url);
-    } else if (has_state(item, "unserved")) {
+    } else if (is_routed && can_probe) {
+        return probe_url(site, item);
+    } else if (is_routed) {
         print_warning("%s is not served: %s", url, reason);
     } else {
         print_error("Not all proxies serve %s: %s", url, reason);
-        results_note(ctl, unit, result_of_exit(exit_of(item)), reason);
-        return exit_of(item);
+        return fail_url(site, reason, exit_of(item));
     }
     return CTL_EXIT_DONE;
 }
@@ -108,17 +188,19 @@ int delivery_wait_for_routes(struct ctl *ctl, const struct strlist *units)
     const uint64_t deadline_ms = deadline_of(ctl);
     int code = CTL_EXIT_DONE;
 
-    for (size_t i = 0; i < units->count; i++) {
+    for (size_t i = 0; i < units->count && code != CTL_EXIT_INTERRUPTED; i++) {
         _cleanup_(json_decrefp) json_t *answer = NULL;
         struct err err = {0};
         const int r = read_settled(ctl, "urls", units->items[i], deadline_ms, &answer, &err);
+        const struct site site = {ctl, units->items[i], answer, now_ms()};
 
         if (r == -ENOENT) /* The leader is too old for URLs, or the unit is gone. */
             continue;
         if (r < 0)
             return fail_wait(&err, r, units->items[i]);
         JSON_FOREACH (url, json_object_get(answer, "urls"))
-            code = rollout_worse_status(code, print_url(ctl, units->items[i], url));
+            if (code != CTL_EXIT_INTERRUPTED)
+                code = rollout_worse_status(code, check_url(&site, url));
     }
     return code;
 }

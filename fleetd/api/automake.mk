@@ -116,6 +116,8 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/units/states.c \
 	fleetd/api/units/timers.c \
 	fleetd/api/units/units.c \
+	fleetd/api/units/proxies.c fleetd/api/units/proxies.h \
+	fleetd/api/units/url_probes.c \
 	fleetd/api/units/urls.c fleetd/api/units/urls.h \
 	fleetd/api/units/wait.c fleetd/api/units/wait.h
 fleetd/api/openapi.$(OBJEXT): data/openapi.inc

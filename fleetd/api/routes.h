@@ -160,6 +160,7 @@ api_step api_timers_get;
 
 /* services.c */
 api_step api_services_get;
+api_begin api_urls_post;
 api_step api_urls_get, api_delivery_get;
 
 /* settings.c */

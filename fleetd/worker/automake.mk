@@ -35,6 +35,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/pipe/buffers.c fleetd/worker/pipe/buffers.h \
 	fleetd/worker/pipe/message.c fleetd/worker/pipe/message.h \
 	fleetd/worker/pipe/query.c fleetd/worker/pipe/query.h \
+	fleetd/worker/queries/url_probe.c fleetd/worker/queries/url_probe.h \
 	fleetd/worker/queries/connect.c fleetd/worker/queries/connect.h \
 	fleetd/worker/queries/journal_entry.c fleetd/worker/queries/journal_entry.h \
 	fleetd/worker/queries/journal_streams.c fleetd/worker/queries/journal_streams.h \

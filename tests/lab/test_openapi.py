@@ -52,6 +52,7 @@ fleetctl promote node2 && fleetctl transfer-leadership
 for path in units/db.service state/db.service status/db.service journal/db.service; do api GET /fleet/v1/$path; done
 fleetctl notify backup --unit=db && fleetctl list-notices && fleetctl list-data && fleetctl list-applications
 fleetctl list-mirrors
+api POST /fleet/v1/urls/db.service '{}'
 api GET /fleet/v1/streams && api POST /fleet/v1/streams '{"unit": "db.service", "dryRun": true}'
 for path in units?stale=yes urls/db.service deliveries/password; do api GET /fleet/v1/$path; done
 api GET /fleet/v1/applications/$(api GET /fleet/v1/applications | sed -n 's/.*"id":"\([^"]*\)".*/\1/p')

@@ -86,7 +86,7 @@ def test_a_failing_site_is_a_problem_until_it_works(cluster: Cluster) -> None:
     assert "missing.test" not in said and "secret" not in said, said
     assert "http://spread.test" in site.ctl("status")
     site.ctl("is-system-running")
-    site.ctl("apply", "/root/sites/once.service")
+    site.ctl("apply", "/root/sites/closes.service")
     site.ctl("restart", "publish-config")
     assert lives(cluster.hosts, "publish-proxy.service") == proxies
 

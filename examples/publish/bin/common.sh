@@ -6,6 +6,7 @@ shopt -s nullglob
 umask 077
 export LC_ALL=C
 PATH=$PATH:/usr/sbin
+probe_source=127.70.76.84 # As in fleet's protocol/url_probe.h.
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 

@@ -30,17 +30,26 @@ print_condition() {
 	[[ $1 == / ]] || printf "{ var(txn.plain) -m reg '^\$|^%s([^a-z0-9_~-]|\$)' }" "$(sed -E 's#\.+(/|$)#\1#g; s#\.#\\.#g' <<<"$1")"
 }
 
+# A probe passes PublishAllow=. Any process of this host can use its source, so it learns only whether a published URL works.
+print_probe_rules() { # SERVICE
+	routes | awk -v service="$1" '$4 == service { print $3 }' >"paths-$1.list"
+	echo "    http-request set-var(txn.is_probe) bool(1) if { fc_src $probe_source } { method GET } { pathq -m str -f paths-$1.list }"
+	echo "    http-response return status 500 if { var(txn.is_probe) -m found } { status ge 500 }"
+	echo "    http-response return status 204 if { var(txn.is_probe) -m found }"
+}
+
 # The addresses come first. The service gets the user's name, but not the password, which a browser also sends for other paths.
 print_rules() { # SERVICE
 	local kind path value number=0 lines
 	lines=$(guards "$1" | sort)
 	[[ $lines ]] || { echo "    http-request deny" && return; }
 	[[ $lines != *' /'[!\ ]* ]] || print_plain_path
+	[[ $lines != 'allow '* ]] || print_probe_rules "$1"
 	while read -r kind _ path value; do
 		number=$((number + 1))
 		if [[ $kind == allow ]]; then
 			tr , '\n' <<<"$value" >"allow-$1-$number.list"
-			echo "    http-request deny if !{ var(txn.client) -m ip -f allow-$1-$number.list } $(print_condition "$path")"
+			echo "    http-request deny if !{ var(txn.client) -m ip -f allow-$1-$number.list } !{ var(txn.is_probe) -m found } $(print_condition "$path")"
 		else
 			echo "    http-request set-var(txn.is_$number) http_auth(password.$value)"
 			echo "    http-request auth realm $value if !{ var(txn.is_$number) -m bool } $(print_condition "$path")"

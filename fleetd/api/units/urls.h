@@ -2,7 +2,14 @@
 /* Publish= in the API: the state of each URL. */
 #pragma once
 
-#include "fleetd/api/request.h"
+#include "fleetd/api/credentials/delivery.h"
+
+/* The revision whose URLs count. */
+const struct requirements *urls_newest_of(const struct registry_unit *unit);
+
+/* Notes whether the proxies have the route of one of the unit's URLs, and an instance has its port open. */
+void urls_check(const struct api_request *request, const struct registry_unit *unit,
+                const struct published_url *url, struct delivery *ret);
 
 /* Appends a PublishedURL (docs/api) for each URL of the unit's newest revision that 'array' lacks. A template
  * stands for its replicas. Only on the leader. */

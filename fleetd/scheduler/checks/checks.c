@@ -39,6 +39,8 @@ static const struct check checks[] = {
     {"proxy-rules",      NULL,                   check_proxy_rules,     {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
     /* Without its passwords, a site stays closed. */
     {"passwords",        check_passwords,        NULL,                  {REFUSE, REFUSE, WARN,   SKIP,   SKIP}},
+    /* The reason of an automatic rollback names them. */
+    {"lost-guards",      check_lost_guards,      NULL,                  {WARN,   SKIP,   WARN,   SKIP,   SKIP}},
     /* A rollback is meant to go back. */
     {"addon-version",    check_addon_version,    NULL,                  {FORCE,  FORCE,  SKIP,   SKIP,   SKIP}},
     /* Only "apply" of a directory takes units over. */

@@ -129,13 +129,6 @@ static int check_room(const struct registry *registry, const struct owners *owne
     return 0;
 }
 
-static bool is_within(const char *path, const char *parent)
-{
-    const size_t size = streq(parent, "/") ? 0 : strlen(parent);
-
-    return strncasecmp(path, parent, size) == 0 && (path[size] == '/' || path[size] == '\0');
-}
-
 /* The rule that would hold for a part of 'place', a name and path, if another service did not have it; or
  * NULL. */
 static const struct publish_guard *find_bypassed(const struct publish_rules *rules, const char *place)
@@ -144,10 +137,11 @@ static const struct publish_guard *find_bypassed(const struct publish_rules *rul
 
     for (const struct published_url *url = rules->urls; url < rules->urls + rules->count; url++) {
         if (url->redirect != NULL || strlen(url->name) != (size_t)(path - place) ||
-            !str_has_prefix(place, url->name) || !is_within(path, url->path))
+            !str_has_prefix(place, url->name) || !published_path_is_within(path, url->path))
             continue;
         for (size_t i = 0; i < rules->guard_count; i++)
-            if (is_within(path, rules->guards[i].path) || is_within(rules->guards[i].path, path))
+            if (published_path_is_within(path, rules->guards[i].path) ||
+                published_path_is_within(rules->guards[i].path, path))
                 return &rules->guards[i];
     }
     return NULL;
@@ -298,4 +292,19 @@ int check_passwords(struct unit_changes *changes, struct unit_change *change, st
                            name, name);
     }
     return 0;
+}
+
+/* The author of a file sees its values, but a user who rolls back does not. */
+int check_lost_guards(struct unit_changes *changes, struct unit_change *change, struct err *err)
+{
+    const struct registry_unit *unit = change->before;
+    _cleanup_(freep) char *lost = NULL;
+
+    if (unit != NULL && change->requirements->publish.count > 0)
+        lost = publish_name_lost_guards(&registry_requirements(unit, registry_wanted_content(unit))->publish,
+                                        &change->requirements->publish, change->back_to != NULL);
+    return lost == NULL
+               ? 0
+               : err_set(err, -EINVAL, "this revision %s; to keep that protection, apply a file that has it",
+                         lost);
 }

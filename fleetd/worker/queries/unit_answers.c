@@ -25,6 +25,7 @@
 #include "fleetd/worker/queries/unit_properties.h"
 #include "fleetd/worker/queries/unit_state.h"
 #include "fleetd/worker/queries/unit_status.h"
+#include "fleetd/worker/queries/url_probe.h"
 #include "fleetd/worker/shutdown/reboot.h"
 #include "fleetd/worker/usage/host_state.h"
 #include "protocol/limits.h"
@@ -403,6 +404,10 @@ int unit_answer(const Fleet__HostRequest *request, bool user, int cancel_fd, jso
         return read_reboot_required(ret);
     if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_CONNECT) {
         *ret = connect_answer(request, cancel_fd);
+        return 0;
+    }
+    if (request->question == FLEET__HOST_QUESTION__HOST_QUESTION_URL) {
+        *ret = url_probe_answer(request->url, cancel_fd);
         return 0;
     }
     if (asked.unit_count > API_UNITS_ASKED_MAX)

@@ -449,6 +449,13 @@ static void notify(const struct sim_deed *deed)
                                  .body = json_pack("{s:s, s:b}", "unit", unit, "clear", deed->variant > 5)});
 }
 
+static void probe_url(const struct sim_deed *deed)
+{
+    _cleanup_(freep) char *unit = instance_of(deed), *path = xasprintf("urls/%s", unit);
+
+    swarm_change(host_a(deed), (struct change){"POST", path, .body = json_object()});
+}
+
 /* The client is no unit's process, so this is refused. */
 static void claim(const struct sim_deed *deed)
 {
@@ -644,6 +651,7 @@ const struct command swarm_commands[] = {
     {{"revoke-cert", 1, revoke_certificate}, "DELETE client-certificates/", 20},
     {{"reboot-machines", 1, swarm_reboot}, "POST reboots", 0},
     {{"exec", 2, open_stream}, "POST streams", 0},
+    {{"probe-url", 1, probe_url}, "POST urls/", 16},
 };
 const size_t swarm_command_count = ARRAY_SIZE(swarm_commands);
 

@@ -242,6 +242,7 @@ static const struct {
     {"POST", "placements", false, OPERATE},
     {"GET", "services", false, VIEWER},
     {"GET", "urls", true, VIEWER},
+    {"POST", "urls", true, OPERATE},
     {"GET", "deliveries", true, VIEWER},
     {"GET", "settings", false, VIEWER},
     {"PATCH", "settings", false, ADMIN},

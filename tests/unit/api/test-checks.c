@@ -167,6 +167,8 @@ static const struct fault faults[] = {
     {"proxy-rules", "RRRR-", X, RUNS, RUNS FLEET "Announce=80\nPublish=http://a.test\nPublishAllow=192.0.2.1\n", .said = "would ignore this rule",
      .other = RUNS "LoadCredential=fleet.routes\n" FLEET "ProxyRules=password redirect\n"},
     {"passwords", "RRW--", X, RUNS, RUNS FLEET "Announce=80\nPublish=http://a.test\nPublishPassword=staff\n", .said = "publish.password.staff"},
+    {"lost-guards", "W-W--", X, RUNS FLEET "Announce=80\nPublish=http://a.test\nPublishAllow=192.0.2.1\n",
+     RUNS FLEET "Announce=80\nPublish=http://a.test\n", .said = "removes the PublishAllow="},
     {"addon-version", "RR---", X, RUNS FLEET "AddOn=x 2\n", RUNS FLEET "AddOn=x 1\n", .said = "the older version 1"},
     {"takeover", "R----", X, STATE("x"), STATE("x") "Nice=1\n", .said = "has its data in /var/lib/x"},
     {"guarded-services", "RRRRW", X, RUNS, RUNS FLEET "Announce=other:80\n", .said = "visitors of its URL would reach both",

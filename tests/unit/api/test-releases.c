@@ -581,6 +581,7 @@ static const struct {
     {"GET", "units", false, NULL},
     {"GET", "units", true, NULL},
     {"GET", "urls", true, NULL},
+    {"POST", "urls", true, "{}"},
     {"POST", "wait", false, "{\"units\":[\"%s\"],\"timeoutMs\":0}"},
 };
 

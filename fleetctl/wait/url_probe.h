@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lets the cluster request published URLs through a proxy. */
+#pragma once
+
+#include "fleetctl/ctl.h"
+
+/* To be called before a unit changes. The cluster then knows that its site has served, even if no command has
+ * probed it yet, as after an upgrade. */
+void url_probe_before_change(struct ctl *ctl, const char *unit);
+
+/* Probes until the result is final, or until the deadline; at least once. *ret is a URLProbe (docs/api).
+ * -EINTR: interrupted. */
+int url_probe_until(struct ctl *ctl, const char *unit, const char *url, uint64_t deadline_ms, json_t **ret,
+                    struct err *err);

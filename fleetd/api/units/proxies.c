@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/api/units/proxies.h"
+
+#include "base/alloc.h"
+#include "constraints/fit.h"
+#include "fleetd/scheduler/discovery/routes.h"
+#include "fleetd/scheduler/placement/machine_facts.h"
+#include "fleetd/scheduler/problems/conditions.h"
+#include "raftstore/registry/contents.h"
+#include "units/name.h"
+
+#define LOST_NAMES_MAX 5u
+
+static void add_parts(const struct registry_unit *loader, struct strlist *parts)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(loader->content);
+
+    UNIT_OPTION_FOREACH (option, file, "Unit", "PropagatesReloadTo") {
+        _cleanup_(freep) char *names = unit_name_expand(loader->name, option->value);
+
+        xfleet_split_words(names, parts);
+    }
+    strlist_add(parts, loader->name);
+}
+
+static bool is_to_run(const struct api_request *request, const struct registry_unit *unit,
+                      const struct registry_machine *machine)
+{
+    return unit != NULL && unit->desired == UNIT_STATE_LAUNCHED &&
+           scheduler_machine_wants(api_scheduler(request), machine->id, unit);
+}
+
+static bool is_entry_host(const struct api_request *request, const struct registry_machine *machine,
+                          const struct strlist *parts)
+{
+    for (size_t i = 0; i < parts->count; i++)
+        if (is_to_run(request, registry_unit(api_registry(request), parts->items[i]), machine))
+            return scheduler_machine_state(api_scheduler(request), machine->id) != MACHINE_LOST;
+    return false;
+}
+
+/* Notes why a unit does not serve on an entry host. */
+static void check_copy(const struct api_request *request, const char *name,
+                       const struct registry_machine *machine, struct delivery *delivery)
+{
+    const struct scheduler *scheduler = api_scheduler(request);
+    const struct registry_unit *unit = registry_unit(api_registry(request), name);
+    const struct scheduler_report *report = scheduler_report(scheduler, machine->id, name);
+    enum condition condition = CONDITION_INACTIVE;
+    _cleanup_(freep) char *why = NULL;
+    bool may_follow;
+
+    if (is_to_run(request, unit, machine)) {
+        if (copy_serves(report) && !copy_has_stopped_serving(report))
+            return;
+        condition = scheduler_condition(scheduler, unit, machine->id, &why);
+    }
+    may_follow =
+        condition == CONDITION_WAITING || condition == CONDITION_RUNNING || condition == CONDITION_UNKNOWN;
+    delivery_note(delivery, may_follow ? DELIVERY_PENDING : DELIVERY_FAILED,
+                  xasprintf("%s does not serve on %s: %s", name, machine->hostname,
+                            why ?: copy_serving_fault(report) ?: "it is not running there"));
+}
+
+/* A machine with one part of a proxy needs all. */
+static void check_proxy(const struct api_request *request, const struct registry_unit *loader,
+                        struct delivery *delivery)
+{
+    _cleanup_(strlist_done) struct strlist parts = {0};
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
+
+    add_parts(loader, &parts);
+    for (size_t i = 0; i < count && delivery->state < DELIVERY_PENDING; i++)
+        if (is_entry_host(request, machines[i], &parts))
+            for (size_t j = 0; j < parts.count; j++)
+                check_copy(request, parts.items[j], machines[i], delivery);
+}
+
+/* The status of a global unit only counts its failed copies. */
+static void name_failed_host(const struct api_request *request, const struct registry_unit *loader,
+                             struct delivery *delivery)
+{
+    _cleanup_(delivery_done) struct delivery host = {0};
+    _cleanup_(freep) char *summary = NULL;
+
+    check_proxy(request, loader, &host);
+    if (host.reason == NULL)
+        return;
+    summary = delivery->reason;
+    delivery->reason = xasprintf("%s; %s", summary, host.reason);
+}
+
+void proxies_check(const struct api_request *request, struct delivery *ret)
+{
+    const struct registry_credential *table = registry_credential(api_registry(request), CREDENTIAL_ROUTES);
+    const struct registry_unit *unit;
+
+    REGISTRY_FOREACH (unit, api_registry(request), INDEX_PROXIES, "") {
+        const bool had_failed = ret->state == DELIVERY_FAILED;
+
+        delivery_add_unit(ret, request, table, unit);
+        if (!had_failed && ret->state == DELIVERY_FAILED && unit->requirements->global)
+            name_failed_host(request, unit, ret);
+        if (!unit_name_is_template(unit->name) && credential_restarts(unit))
+            check_proxy(request, unit, ret);
+    }
+    if (ret->state == DELIVERY_UNUSED)
+        ret->reason = xstrdup("no proxy loads " CREDENTIAL_ROUTES);
+    if (ret->state == DELIVERY_ACTIVE && !scheduler_routes_are_current(api_scheduler(request)))
+        delivery_note(ret, DELIVERY_PENDING, xstrdup("the route table is being updated"));
+}
+
+/* The plan has nothing on a lost machine, so this asks the unit's own rules. */
+static bool may_have_run(const struct registry *registry, const struct registry_unit *unit,
+                         const struct registry_machine *machine)
+{
+    _cleanup_(freep) struct plan_label *labels = xcalloc(machine->label_count, sizeof *labels);
+    const struct plan_machine facts = machine_facts_of(registry, machine, labels);
+
+    if (!unit->requirements->global)
+        return registry_copy_on(unit, machine->id) != NULL;
+    return unit->desired == UNIT_STATE_LAUNCHED && fit_has_metadata(&facts, unit->requirements);
+}
+
+char *proxies_name_lost(const struct api_request *request)
+{
+    size_t count, lost = 0;
+    const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
+    const struct registry_unit *unit;
+    struct strbuf names = {0};
+
+    for (size_t i = 0; i < count; i++) {
+        bool had_proxy = false;
+
+        if (!machines[i]->registered ||
+            scheduler_machine_state(api_scheduler(request), machines[i]->id) != MACHINE_LOST)
+            continue;
+        REGISTRY_FOREACH (unit, api_registry(request), INDEX_PROXIES, "")
+            had_proxy |= may_have_run(api_registry(request), unit, machines[i]);
+        if (had_proxy && lost++ < LOST_NAMES_MAX)
+            strbuf_addf(&names, "%s%s", lost > 1 ? ", " : "", machines[i]->hostname);
+    }
+    if (lost > LOST_NAMES_MAX)
+        strbuf_addf(&names, " and %zu more", lost - LOST_NAMES_MAX);
+    return names.text;
+}
+
+/* The machine's port with this name, if the unit is active there; or 0. */
+static unsigned port_on(const struct api_request *request, const struct registry_unit *unit,
+                        const struct registry_machine *machine, const char *name)
+{
+    const struct service_rules *service = &unit->requirements->service;
+    const struct scheduler_report *report = scheduler_report(api_scheduler(request), machine->id, unit->name);
+
+    if (!copy_serves(report) || !is_to_run(request, unit, machine) ||
+        scheduler_machine_state(api_scheduler(request), machine->id) != MACHINE_READY)
+        return 0;
+    for (size_t i = 0; i < service->port_count; i++) {
+        const struct announced_port *port = &service->ports[i];
+
+        if (!port->udp && streq(port->name, name))
+            return service->dynamic ? reported_port(&report->details->ports, port->port) : port->port;
+    }
+    return 0;
+}
+
+bool proxies_find_port(const struct api_request *request, const char *name, uint64_t turn,
+                       struct proxy_port *ret)
+{
+    _cleanup_(strlist_done) struct strlist parts = {0};
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
+    const struct registry_unit *loader;
+
+    REGISTRY_FOREACH (loader, api_registry(request), INDEX_PROXIES, "")
+        add_parts(loader, &parts);
+    for (size_t i = 0; i < count; i++)
+        for (size_t j = 0; j < parts.count; j++) {
+            const struct registry_machine *machine = machines[(turn + i) % count];
+            const struct registry_unit *unit = registry_unit(api_registry(request), parts.items[j]);
+            const unsigned port = unit != NULL ? port_on(request, unit, machine, name) : 0;
+
+            if (port == 0)
+                continue;
+            *ret = (struct proxy_port){machine, unit, port};
+            return true;
+        }
+    return false;
+}

@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* POST /urls/NAME lets an entry host request one of the unit's URLs from its own proxy. The registry records
+ * the first success. The URL and the proxy's port come from the registry, never from the client. */
+#include <config.h>
+
+#include <errno.h>
+
+#include "base/alloc.h"
+#include "fleetd/api/queries/ask.h"
+#include "fleetd/api/routes.h"
+#include "fleetd/api/units/proxies.h"
+#include "fleetd/api/units/urls.h"
+#include "protocol/url_probe.h"
+
+struct url_probe {
+    struct api_request *request;
+    struct api_ask *ask;
+    char *unit, *url, *proxy, *hostname;
+    bool has_password;
+};
+
+static void url_probe_free(void *data)
+{
+    struct url_probe *probe = data;
+
+    api_ask_cancel(probe->ask);
+    free(probe->unit);
+    free(probe->url);
+    free(probe->proxy);
+    free(probe->hostname);
+    free(probe);
+}
+
+/* Takes over 'reason'. */
+static int answer(struct api_request *request, const char *result, char *reason)
+{
+    json_t *json = json_pack("{s:s}", "result", result);
+
+    http_json_set_text(json, "reason", reason);
+    free(reason);
+    return api_answer_json(request, json);
+}
+
+static int answer_served(struct api_request *request, struct err *err)
+{
+    return answer(request, "served", NULL);
+}
+
+static int record(const struct url_probe *probe)
+{
+    const struct registry_unit *unit = registry_unit(api_registry(probe->request), probe->unit);
+    Fleet__Served served = FLEET__SERVED__INIT, *list[] = {&served};
+    Fleet__RecordRuns command = FLEET__RECORD_RUNS__INIT;
+
+    if (unit == NULL || strlist_has(&unit->served_urls, probe->url))
+        return answer_served(probe->request, NULL);
+    served.unit = probe->unit;
+    served.url = probe->url;
+    command.served = list;
+    command.n_served = 1;
+    return api_propose(probe->request, &command.base, answer_served);
+}
+
+/* A proxy's own errors have the meanings of RFC 9110, section 15.6. */
+static char *explain(const struct url_probe *probe, unsigned status)
+{
+    const char *cause =
+        status == 502   ? "the instance fails, closes the connection, or speaks TLS or only HTTP/2"
+        : status == 503 ? "no instance accepts connections, or the instance refuses the request"
+        : status == 504 ? "the instance does not respond in time"
+                        : "the instance fails";
+
+    if (status == URL_PROBE_TIMED_OUT)
+        return xasprintf("the proxy on %s gives no response within %us; see fleetctl journal %s %s",
+                         probe->hostname, URL_PROBE_MS / 1000, probe->unit, probe->proxy);
+    return xasprintf("the proxy on %s responds with %u: %s; see fleetctl journal %s %s", probe->hostname,
+                     status, cause, probe->unit, probe->proxy);
+}
+
+static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
+{
+    struct url_probe *probe = data;
+    struct api_request *request = probe->request;
+    _cleanup_(http_json_decrefp) json_t *said = reply != NULL ? ask_parse_object(request, reply) : NULL;
+    const json_int_t status = json_integer_value(json_object_get(said, "status"));
+
+    probe->ask = NULL;
+    api_request_hold(request);
+    if (reply == NULL)
+        answer(request, "unknown", xasprintf("%s could not send a request: %s", probe->hostname, why));
+    else if (status == URL_PROBE_TIMED_OUT || (status >= 500 && status <= 999))
+        answer(request, "failed", explain(probe, (unsigned)status));
+    else if (status < 200 || status > 999)
+        answer(request, "unknown",
+               xasprintf("the proxy on %s accepts no request at 127.0.0.1", probe->hostname));
+    else if (probe->has_password && status < 300)
+        answer(request, "open",
+               xasprintf("the proxy on %s does not ask for its PublishPassword=; check your own rules for %s",
+                         probe->hostname, probe->proxy));
+    else
+        record(probe);
+    api_request_release(request);
+}
+
+/* The URL with this text. Without a text, the first one that has never served. */
+static const struct published_url *find_url(const struct registry_unit *unit, const char *wanted)
+{
+    const struct publish_rules *rules = &urls_newest_of(unit)->publish;
+
+    for (size_t i = 0; i < rules->count; i++) {
+        _cleanup_(freep) char *text = published_url_text(&rules->urls[i]);
+
+        if (wanted[0] != '\0' ? streq(text, wanted) : !strlist_has(&unit->served_urls, text))
+            return &rules->urls[i];
+    }
+    return NULL;
+}
+
+static int ask(struct api_request *request, const struct registry_unit *unit, const struct published_url *url,
+               const struct proxy_port *proxy)
+{
+    _cleanup_(freep) char *name = url->name[0] == '*' ? xasprintf("fleet-probe%s", url->name + 1) : NULL;
+    struct url_probe *probe = api_work_new(request, sizeof *probe, url_probe_free);
+    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
+    Fleet__UrlProbe message = FLEET__URL_PROBE__INIT;
+    struct err why = {0};
+
+    *probe = (struct url_probe){
+        .request = request,
+        .unit = xstrdup(unit->name),
+        .url = published_url_text(url),
+        .proxy = xstrdup(proxy->unit->name),
+        .hostname = xstrdup(proxy->machine->hostname),
+        .has_password = publish_guards_path(&urls_newest_of(unit)->publish, PROXY_RULE_PASSWORD, url->path),
+    };
+    message.port = proxy->port;
+    message.is_https = url->is_https;
+    message.name = name ?: url->name;
+    message.path = url->path;
+    query.question = FLEET__HOST_QUESTION__HOST_QUESTION_URL;
+    query.url = &message;
+    if (api_ask(request, proxy->machine->id, &query, URL_PROBE_REPLY_MS, on_reply, probe, &probe->ask, &why) <
+        0)
+        return answer(request, "unknown", xstrdup(why.text));
+    return 0;
+}
+
+int api_urls_post(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
+{
+    const struct registry_unit *unit = registry_unit(api_registry(request), request->name);
+    _cleanup_(http_json_decrefp) json_t *body = NULL;
+    _cleanup_(delivery_done) struct delivery route = {0};
+    const struct published_url *url;
+    const char *text = "", *scheme;
+    const struct http_json_member members[] = {{"url", .text = &text}};
+    const int r = api_read_body(message, members, ARRAY_SIZE(members), &body, err);
+    struct proxy_port proxy;
+
+    if (r < 0)
+        return r;
+    if (unit == NULL && text[0] == '\0') /* The journal would show an error for each first "apply". */
+        return answer(request, "skipped", xstrdup("the unit does not exist"));
+    if (unit == NULL)
+        return err_set(err, -ENOENT, "unit does not exist");
+    unit = registry_history_owner(api_registry(request), unit);
+    url = find_url(unit, text);
+    if (url == NULL)
+        return text[0] != '\0' ? err_set(err, -ENOENT, "the unit does not publish this URL")
+                               : answer(request, "skipped", xstrdup("each URL has served before"));
+    if (registry_level(api_registry(request)) < FEATURE_LEVEL_SERVING)
+        return answer(request, "skipped", xstrdup("that requires fleet 3.2.0 or newer on all machines"));
+    /* Without its route, the URL would get the proxy's 404, or another service's response. */
+    urls_check(request, unit, url, &route);
+    if (route.state != DELIVERY_ACTIVE)
+        return answer(request, route.state == DELIVERY_UNSERVED ? "failed" : "unknown",
+                      TAKE_PTR(route.reason));
+    scheme = url->is_https ? "https" : "http";
+    if (!proxies_find_port(request, scheme, request->handle, &proxy))
+        return answer(request, "skipped", xasprintf("no proxy has a port named %s in its Announce=", scheme));
+    return ask(request, unit, url, &proxy);
+}
