@@ -1053,6 +1053,23 @@ static void test_a_store_with_a_prefix_and_events_of_units(void **state)
     offline_log_done(&log);
 }
 
+static void test_a_log_with_served_ports(void **state)
+{
+    static const uint8_t cluster[CLUSTER_ID_SIZE] = {0x8c, 0x8d, 0x73, 0x5b, 0xce, 0xbf, 0xc7, 0x1a,
+                                                     0xa3, 0x3d, 0xc6, 0xc8, 0x89, 0x86, 0x18, 0x14};
+    const struct registry_unit *api;
+    struct offline_log log;
+    struct err err = {0};
+
+    if (offline_read(SOURCE_DIR "/tests/data/store-14", cluster, 0x36a1973653374d88, &log, &err) < 0)
+        fail_msg("%s", err.text);
+    api = registry_unit(log.registry, "api.service");
+    assert_int_equal(api->served_ports, 1);
+    assert_true(registry_rollout(api)->paused_for_ports);
+    assert_true(strlist_has(&registry_unit(log.registry, "web.service")->served_urls, "http://shop.test"));
+    offline_log_done(&log);
+}
+
 /* Writes the registry as a backup, and compares the records behind the header, which names fleet's version.
  * All those of 'data' must be there. Returns how many more there are. */
 static size_t count_further_records(struct registry *registry, const uint8_t *data, size_t size)
@@ -1172,6 +1189,7 @@ int main(void)
         cmocka_unit_test(test_a_store_with_names_of_data),
         cmocka_unit_test(test_a_store_with_moves_and_routes),
         cmocka_unit_test(test_a_store_with_a_prefix_and_events_of_units),
+        cmocka_unit_test(test_a_log_with_served_ports),
         cmocka_unit_test(test_a_store_with_its_log_and_its_backup),
         cmocka_unit_test(test_a_store_with_a_mirror_notices_and_a_release),
     };
