@@ -219,6 +219,7 @@ paths:
       summary: Request one of a unit's URLs through a proxy
       description: An entry host sends one GET to its own proxy. The cluster records the first success of each URL. Since 3.2.0.
       x-role: operator
+      x-retries: true
       x-releaser: true
       requestBody:
         schema:

@@ -67,8 +67,8 @@ static int check_logins(const struct ctl *ctl, const char *text, struct err *err
         [LOGIN_MALFORMED] =
             "expected USER:PASSWORD, with up to 64 letters, digits and \"._@+-\", and up to 128 bytes",
         [LOGIN_UNUSABLE] =
-            "the proxy cannot check this hash or locked account: remove the line, or write the password "
-            "itself, a hash of openssl passwd -6, or bcrypt with a cost of up to 12",
+            ("the proxy cannot check this hash or locked account: remove the line, or write the password "
+             "itself, a hash of openssl passwd -6, or bcrypt with a cost of up to 12"),
     };
     size_t count = 0;
 

@@ -33,7 +33,8 @@ def verdicts(samples: str, probe: int, reloads: bool = False) -> str:
             counters.update(EVENTS[event])
         text = (state + f"probed web.80 {probe}\n" * ("probe web.80" in state) + f"Pid: {1 + index * reloads}\n"
                 f"# pxname,svname,{','.join(COLUMNS)}\nweb.80,shared,{','.join(str(counters[name]) for name in COLUMNS)}\n")
-        state = subprocess.check_output(["awk", "-v", f"now={index * 10}", "-f", PUBLISH / "bin/failures.awk"], input=text, text=True)
+        state = subprocess.check_output(["awk", "-v", f"now={index * 10}", "-f", PUBLISH / "bin/failures.awk"],
+                                        input=text, text=True)
         result += "F" if "failing web.80" in state else "."
     return result
 
@@ -57,7 +58,8 @@ def test_proxy_tells_a_failing_site_from_a_working_one(b: Bench) -> None:
 
 def test_proxy_and_fleetctl_agree_on_logins(b: Bench) -> None:
     def proxy_reads(line: str) -> str:
-        return subprocess.run(["bash", "-c", '. "$1"; read_login "$2" && printf %s "$option"', "-", PUBLISH / "bin/common.sh", line],
+        return subprocess.run(["bash", "-c", '. "$1"; read_login "$2" && printf %s "$option"', "-",
+                               PUBLISH / "bin/common.sh", line],
                               env={**os.environ, "CREDENTIALS_DIRECTORY": b.folder}, capture_output=True, text=True).stdout
 
     command, bcrypt = ["set-credential", "publish.password.a"], "$2a$12$" + "x" * 53

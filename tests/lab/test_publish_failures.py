@@ -61,7 +61,8 @@ def test_a_failing_site_is_a_problem_until_it_works(cluster: Cluster) -> None:
     first.write("/root/sites/server.py", SERVER)
     for name, fault in (FAILING | WORKING).items():
         first.write(f"/root/sites/{name}.service",
-                    f"[Service]\nExecStart=/usr/bin/python3 -S %Y/server.py {fault}\n[X-Fleet]\nAnnounce=http:8080\nDynamicPort=yes\n"
+                    f"[Service]\nExecStart=/usr/bin/python3 -S %Y/server.py {fault}\n[X-Fleet]\n"
+                    "Announce=http:8080\nDynamicPort=yes\n"
                     f"MachineID={first.name}\nPublish=http://{name.rstrip('@')}.test\n" + "Replicas=2\n" * ("@" in name))
     site.ctl("apply", "/root/sites")
     proxies = lives(cluster.hosts, "publish-proxy.service")

@@ -15,10 +15,13 @@ from testing import lab_test
 TOPIC = "publishing"
 
 SIGN = """set -e; cd "$(mktemp -d)"; touch index
-printf '%s\\n' [own] database=index serial=serial default_md=sha256 policy=any copy_extensions=copy [any] commonName=supplied >config
-openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=own -addext "subjectAltName=DNS:$1" -keyout key -out request
+printf '%s\\n' [own] database=index serial=serial default_md=sha256 policy=any copy_extensions=copy \
+    [any] commonName=supplied >config
+openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=own -addext "subjectAltName=DNS:$1" \
+    -keyout key -out request
 cat key
-openssl ca -config config -name own -batch -notext -selfsign -rand_serial -outdir . -keyfile key -in request -startdate $2 -enddate $3
+openssl ca -config config -name own -batch -notext -selfsign -rand_serial -outdir . -keyfile key -in request \
+    -startdate $2 -enddate $3
 """
 
 
@@ -39,7 +42,8 @@ def test_a_name_keeps_its_valid_certificate(cluster: Cluster) -> None:
     site.ctl("apply", PUBLISH)
     site.publish("web", "https://a.own.test")
     site.host.write("/root/expired.pem", expired)
-    typed = site.host.run(["script", "-qec", "env -u CI fleetctl set-credential publish.own.a --file=/root/expired.pem", "/dev/null"],
+    typed = site.host.run(["script", "-qec", "env -u CI fleetctl set-credential publish.own.a --file=/root/expired.pem",
+                           "/dev/null"],
                           check=False)
     assert typed.returncode == 1 and "no valid certificate for a.own.test" in typed.stdout, typed
     for worse, cause in ((certificate(site, "b.test", -99, 9999), "other names"),
@@ -73,7 +77,8 @@ def test_the_snippets_of_the_guide(cluster: Cluster) -> None:
     assert len(ports) == 30 and len(set(ports)) == 2, ports
 
     apply(site, "Publish=http://shop.test", f"PublishAllow=192.0.2.1 {site.visitor.ip}")
-    site.host.write(f"{PUBLISH}/conf.d/frontend.cfg", f"tcp-request connection expect-proxy layer4 if {{ src {site.visitor.ip} }}\n")
+    site.host.write(f"{PUBLISH}/conf.d/frontend.cfg",
+                    f"tcp-request connection expect-proxy layer4 if {{ src {site.visitor.ip} }}\n")
     site.ctl("apply", PUBLISH)
     assert site.code("https://shop.test", "-k", "--haproxy-protocol") == "200"
     for source, status in (("192.0.2.1", "200"), ("203.0.113.1", "403")):
