@@ -42,7 +42,7 @@ void pod_list_units(const struct registry *registry, const struct registry_unit 
         if (!strlist_has(ret, unit->name))
             strlist_done(ret);
     }
-    if (ret->count > 0)
+    if (pod != NULL && ret->count > 0)
         strlist_add(ret, pod->name);
 }
 
