@@ -296,7 +296,7 @@ def test_a_rule_for_a_path_lets_no_header_choose_the_path(b: Bench) -> None:
     """The frontend passes these headers on from a trusted proxy."""
     if not os.path.exists("/usr/sbin/haproxy"):
         raise Skip("haproxy is not installed")
-    script = 'table() { echo allow web /admin 192.0.2.1; }; . "$1"; print_rules web'
+    script = 'probe_source=127.0.0.2; routes() { :; }; table() { echo allow web /admin 192.0.2.1; }; . "$1"; print_rules web'
     rules = subprocess.check_output(["bash", "-c", script, "-", TOP / "examples/publish/bin/rules.sh"], cwd=b.folder, text=True)
     b.file("haproxy.cfg", f"listen web\n mode http\n bind unix@{b.folder}/web\n{rules}"
            " http-request return content-type text/plain lf-string %[req.hdrs]\n")
