@@ -362,7 +362,7 @@ void registry_end_deferral(struct registry *registry, struct registry_unit *unit
     enum unit_state state = registry_wanted_state(unit);
     Fleet__UnitChange change = FLEET__UNIT_CHANGE__INIT;
 
-    /* A command that a user has started would run again with the new content. */
+    /* A command that a user has started would run again with the new revision. */
     if (state == UNIT_STATE_LAUNCHED && unit->requirements->job.ends && !unit->requirements->job.remains &&
         !is_job)
         state = UNIT_STATE_LOADED;

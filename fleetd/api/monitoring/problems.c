@@ -105,7 +105,7 @@ json_t *api_problems_json(const struct api_request *request, size_t max, size_t 
     return list_json(&list);
 }
 
-/* Lost writes are no problem, because nothing ends them. But whoever alerts must learn of them, even if it
+/* Lost writes are no problem, because nothing ends them. But an alerting tool must learn of them, even if it
  * was down at that time. */
 static json_t *recent_failovers(const struct api_request *request)
 {

@@ -3,8 +3,8 @@
  *
  * An updated instance is healthy when its start has succeeded, it lacks no port, and it has been up since
  * then, without another start, for UpdateWatchSec=. Each further start, or another machine, begins the watch
- * anew, and the third one is a failure. So every instance becomes healthy, or fails. A new leader begins to
- * watch anew, too. */
+ * again, and the third one is a failure. So every instance becomes healthy, or fails. A new leader begins to
+ * watch again, too. */
 #pragma once
 
 #include "fleetd/scheduler/rollouts/state.h"

@@ -42,6 +42,6 @@ def parse(acts: Mapping[str, Act], script: str) -> list[list[list[str]]]:
             if len(step) != 1 + len(choices) or any(word not in words for word, words in zip(step[1:], choices)):
                 raise ValueError(f"line {number}: write: {' '.join([step[0], *map('|'.join, choices)])}")
         if len(steps) > (2 if acts[steps[0][0]].overlaps else 1):
-            raise ValueError(f"line {number}: {steps[0][0]} cannot overlap with so many acts")
+            raise ValueError(f"line {number}: {steps[0][0]} has too many overlapping acts")
         lines.append(steps)
     return lines

@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping, Sequence
 from itertools import groupby
 from typing import Any, NamedTuple
 
-STREAK = 4  # A site serves if so many visits in a row have succeeded.
+STREAK = 4  # A site serves if this number of visits in a row have succeeded.
 ALERT_S = 120
 
 
