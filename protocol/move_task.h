@@ -44,7 +44,24 @@ enum move_task {
     MOVE_TASK_LOOK,
     MOVE_TASK_TAKE_OVER,     /* Instead of MOVE_TASK_INSTALL: it installs the mirror's copy. */
     MOVE_TASK_BECOME_MIRROR, /* Instead of MOVE_TASK_RETIRE: the source's data becomes the mirror's copy. */
+    /* The following ones need a machine with MOVE_EXAMINE_LEVEL. They change nothing. */
+    MOVE_TASK_EXAMINE, /* The home compares its data with the mirror's copy: "condition" in the reply. */
+    MOVE_TASK_DIGEST,  /* "digest" in the reply is that of MOVE_TASK_TAKE_OVER while the data is unchanged. */
     MOVE_TASK_COUNT,
+};
+
+/* From this level on, the replies to MOVE_TASK_LOOK and MOVE_TASK_RECEIVE_ROUND have the copy's "generation".
+ * MOVE_TASK_TAKE_OVER also takes the old copy of the failover that MoveTask.mirror_id names. */
+#define MOVE_EXAMINE_LEVEL 14u
+
+/* The home's data, compared with the mirror's copy. Only sound data replaces that copy. Replies have these
+ * numbers. */
+enum data_condition {
+    DATA_SOUND,
+    DATA_OLDER,    /* It has gone back or was emptied while no unit ran. Later writes do not change that. */
+    DATA_MISSING,  /* A required directory does not exist. */
+    DATA_UNUSABLE, /* It cannot be read or written. */
+    DATA_CONDITION_COUNT,
 };
 
 static inline bool move_task_receives(enum move_task task)

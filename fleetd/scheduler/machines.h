@@ -142,6 +142,8 @@ struct host {
     enum host_shutdown shutdown;
     uint64_t shutdown_ms;      /* When the shutdown was announced. */
     uint64_t shutdown_half_ms; /* When half of the time is over that it waits. */
+    /* Its systemd is stopping all units, and its fleetd stays for the last rounds of mirrors. */
+    bool is_stopping, awaits_last_rounds;
 
     struct host_report *reports;
     size_t unknown_count; /* Reports of units that the registry did not have. */

@@ -172,6 +172,9 @@ struct registry_machine {
     uint64_t drain_until_wall_ms;
     /* Its fleetd was stopped on purpose, and has had no session since. Its units keep running. */
     bool daemon_stopped;
+    /* It is being shut down, or was lost after that or after 'daemon_stopped'. Its mirrored units await it.
+     */
+    bool shuts_down;
     /* The cluster was restored from a backup, and this machine of the old cluster has not joined the new one
      * yet. It may still run its old units. */
     bool awaited;
