@@ -5,7 +5,7 @@
 
 #include "base/alloc.h"
 
-static uint32_t with_number(const struct service_rules *service, unsigned port, bool udp)
+uint32_t port_set_of_number(const struct service_rules *service, unsigned port, bool udp)
 {
     for (size_t i = 0; i < service->port_count; i++)
         if (service->ports[i].port == port && service->ports[i].udp == udp)
@@ -16,7 +16,7 @@ static uint32_t with_number(const struct service_rules *service, unsigned port, 
 /* Clients of the port reach those with its number or its name, which may be the empty one. */
 static uint32_t matching(const struct service_rules *service, const struct announced_port *port)
 {
-    uint32_t set = with_number(service, port->port, port->udp);
+    uint32_t set = port_set_of_number(service, port->port, port->udp);
 
     for (size_t i = 0; i < service->port_count && set == 0; i++)
         if (streq(service->ports[i].name, port->name) && service->ports[i].udp == port->udp)
@@ -26,7 +26,7 @@ static uint32_t matching(const struct service_rules *service, const struct annou
 
 uint32_t port_set_of_url(const struct published_url *url, const struct service_rules *service)
 {
-    return with_number(service, published_url_port(url, service), false);
+    return port_set_of_number(service, published_url_port(url, service), false);
 }
 
 static uint32_t published(const struct requirements *r)
@@ -44,7 +44,7 @@ uint32_t port_set_vital(const struct requirements *r)
     uint32_t set = (uint32_t)((UINT64_C(1) << service->port_count) - 1);
 
     for (size_t i = 0; i < service->optional_count; i++)
-        set &= ~with_number(service, service->optional[i].port, service->optional[i].udp);
+        set &= ~port_set_of_number(service, service->optional[i].port, service->optional[i].udp);
     return service->optional_count > 0 ? set | published(r) : set;
 }
 

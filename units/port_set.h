@@ -6,6 +6,7 @@
 
 _Static_assert(ANNOUNCED_PORTS_MAX <= 32, "a set of ports has 32 bits");
 
+uint32_t port_set_of_number(const struct service_rules *service, unsigned port, bool udp);
 uint32_t port_set_of_url(const struct published_url *url, const struct service_rules *service);
 
 /* The ports that a copy must serve once they have served: all but the unpublished ones in OptionalPorts=. */

@@ -12,6 +12,7 @@
 #include "units/name.h"
 #include "units/option_warnings.h"
 #include "units/options.h"
+#include "units/port_set.h"
 #include "units/quadlet/warnings.h"
 #include "units/requirements.h"
 #include "units/selector.h"
@@ -25,7 +26,8 @@ struct finder {
     const char *name; /* The unit's name. */
     char *example;    /* The unit's name, or, for a template, the name of an instance: specifiers are replaced
                          for it. */
-    struct requirements *requirements; /* For that example. */
+    struct requirements *requirements;  /* For that example. */
+    struct requirements *first_replica; /* For check_optional_ports(); NULL: not read yet. */
     struct unit_warnings *warnings;
 };
 
@@ -421,6 +423,26 @@ static void check_published_port(struct finder *f, const struct unit_option *opt
                          "docs/guide/publishing.md"));
 }
 
+/* A port may depend on the instance, so a template is read as its first replica. */
+static void check_optional_ports(struct finder *f, const struct unit_option *option)
+{
+    _cleanup_(freep) char *name = unit_name_instance(f->name ?: "x@.service", "1");
+    _cleanup_(requirements_freep) struct requirements *line =
+        requirements_new(&(struct unit_file){.options = (struct unit_option *)option, .count = 1}, name);
+
+    if (f->first_replica == NULL)
+        f->first_replica = requirements_new(f->file, name);
+    for (size_t i = 0; i < line->service.optional_count; i++) {
+        const struct announced_port *port = &line->service.optional[i];
+
+        if (port_set_of_number(&f->first_replica->service, port->port, port->udp) == 0)
+            warn(f, option,
+                 xasprintf("OptionalPorts=%u%s has no effect: the unit does not announce that port",
+                           port->port, port->udp ? "/udp" : ""),
+                 xstrdup("write the number and protocol as in Announce="));
+    }
+}
+
 static void check_option(struct finder *f, enum xfleet_option kind, const struct unit_option *option)
 {
     _cleanup_(freep) char *quoted = NULL;
@@ -438,6 +460,8 @@ static void check_option(struct finder *f, enum xfleet_option kind, const struct
     /* The probe of a URL ends at its password, and finds this fault everywhere else. */
     if (kind == XFLEET_PUBLISH && unit_file_get(f->file, XFLEET_SECTION, "PublishPassword") != NULL)
         check_published_port(f, option);
+    if (kind == XFLEET_OPTIONAL_PORTS)
+        check_optional_ports(f, option);
     if (is_checked_strictly(kind) || check_notation(f, kind, option) || check_first(f, kind, option))
         return;
     if (kind == XFLEET_REPLICAS) {
@@ -631,5 +655,6 @@ void unit_warnings_find(const struct unit_file *file, const char *name, struct u
     }
     quadlet_warnings_find(file, ret);
     requirements_free(f.requirements);
+    requirements_free(f.first_replica);
     free(f.example);
 }

@@ -219,6 +219,14 @@ def test_convert_takes_the_port_from_the_dockerfile(b: Bench) -> None:
         assert f"\nAnnounce={port}\n" in files["shop-web.container"] if port else "its port is unknown" in output, files
 
 
+def test_convert_makes_only_guessed_ports_optional(b: Bench) -> None:
+    running = docker(container("shop", "web", "", {"ExposedPorts": {"8080/tcp": {}, "81/tcp": {}, "82/tcp": {}, "53/udp": {}}}))
+    web = traefik(*SITE, image="web", expose=[81])
+    files, _ = convert(b, json.dumps({"services": {"web": web}}), {"docker": running})
+    optional = [line for line in files["shop-web.container"].splitlines() if line.startswith("OptionalPorts=")]
+    assert optional == ["OptionalPorts=82", "OptionalPorts=53/udp"], files
+
+
 def test_convert_reads_the_default_rule(b: Bench) -> None:
     def proxy(action: str, *more: str) -> Service:
         return {"image": "traefik", "command": [f"--providers.docker.defaultRule=Host(`{{{{ {action} }}}}.test`)", *more]}
