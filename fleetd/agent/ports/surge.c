@@ -31,6 +31,7 @@
 #define IDLE_POLL_MS 1000u
 
 #define REVISION_TOKEN SURGE_STEP ":revision="
+#define REQUIRED_TOKEN SURGE_STEP ":required="
 
 enum surge_state {
     SURGE_STARTING,
@@ -85,6 +86,17 @@ static void set_state(struct surge *surge, enum surge_state state, uint64_t ms)
     on_change(surge);
 }
 
+/* The tokens outlast a restart of fleetd. */
+static uint32_t required_of(const struct strlist *tokens)
+{
+    uint32_t ports = 0;
+
+    for (size_t i = 0; i < tokens->count; i++)
+        if (str_has_prefix(tokens->items[i], REQUIRED_TOKEN))
+            ports = (uint32_t)strtoul(tokens->items[i] + strlen(REQUIRED_TOKEN), NULL, 10);
+    return ports;
+}
+
 static struct surge *surge_new(struct agent *agent, struct local_unit *unit, const char *hash,
                                const char *text, const struct strlist *tokens)
 {
@@ -93,6 +105,7 @@ static struct surge *surge_new(struct agent *agent, struct local_unit *unit, con
 
     *surge = (struct surge){.agent = agent, .unit = unit, .ports = port_map_of_tokens(tokens, SURGE_STEP)};
     memcpy(surge->hash, hash, sizeof surge->hash);
+    surge->required = required_of(tokens);
     surge->is_leased =
         agent->dropin_directory != NULL && agent_dropin_read(agent->dropin_directory, name).stop_ms > 0;
     surge->helper = helper_start(agent, name, text, tokens, on_change, surge);
@@ -288,12 +301,20 @@ static enum prepare_result bind_to_lease(struct preparation *p)
     return r < 0 ? prepare_fail(p, "%s", err_text(&err, r)) : PREPARE_DONE;
 }
 
-static void plan_probe(const struct preparation *p, struct surge *surge, const struct unit_file *written)
+/* The new revision need not serve a port that the running one has closed. */
+static uint32_t find_required(const struct preparation *p)
 {
+    const struct agent_served *served = &p->unit->record.served;
     _cleanup_(requirements_freep) struct requirements *present =
         requirements_new(revision_file(p->unit->written), p->name);
 
-    surge->required = port_set_inherit(present, (uint32_t)p->unit->record.served.ports, p->requirements);
+    return port_set_inherit(
+        present, served->has_stopped ? serving_ports(p->agent, p->name, NULL) : (uint32_t)served->ports,
+        p->requirements);
+}
+
+static void plan_probe(const struct preparation *p, struct surge *surge, const struct unit_file *written)
+{
     surge->inspection.is_container = p->requirements->quadlet != NULL;
     inspection_init_ports(&surge->inspection, p->name, written, &p->requirements->service, &surge->ports);
 }
@@ -313,6 +334,7 @@ static enum prepare_result start(struct preparation *p, struct unit_settings *se
         result = bind_to_lease(p);
     strlist_copy(&tokens, &p->tokens);
     strlist_take(&tokens, xasprintf(REVISION_TOKEN "%s", p->assignment->hash));
+    strlist_take(&tokens, xasprintf(REQUIRED_TOKEN "%u", find_required(p)));
     while (p->tokens.count > own_count) {
         _cleanup_(freep) char *token = p->tokens.items[--p->tokens.count];
 
