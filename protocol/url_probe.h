@@ -11,3 +11,5 @@
 
 #define URL_PROBE_NO_PROXY  0u /* The proxy has not accepted the request. */
 #define URL_PROBE_TIMED_OUT 1u
+
+#define URL_PROBE_TOO_OLD "that requires fleet 3.2.0 or newer on all machines"

@@ -99,7 +99,9 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/snapshots/unit_records.c raftstore/registry/snapshots/unit_records.h \
 	raftstore/registry/state.c raftstore/registry/state.h \
 	raftstore/registry/stored_settings.c \
+	raftstore/registry/served_ports.c raftstore/registry/served_ports.h \
 	raftstore/registry/shared_ports.c raftstore/registry/shared_ports.h \
+	raftstore/registry/sites.c raftstore/registry/sites.h \
 	raftstore/registry/surplus.c raftstore/registry/surplus.h \
 	raftstore/registry/timer_instances.c raftstore/registry/timer_instances.h \
 	raftstore/registry/unit_changes.c \

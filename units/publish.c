@@ -476,3 +476,10 @@ char *publish_name_lost_guards(const struct publish_rules *before, const struct 
     }
     return text.text;
 }
+
+const char *publish_certificate_fault(const char *state)
+{
+    if (streq(state, "pending"))
+        return "no certificate yet";
+    return streq(state, "expired") ? "its certificate has expired" : NULL;
+}

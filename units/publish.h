@@ -86,3 +86,6 @@ bool publish_guards_path(const struct publish_rules *rules, enum proxy_rule kind
  * them, or publishes nothing. The caller owns the text. */
 char *publish_name_lost_guards(const struct publish_rules *before, const struct publish_rules *after,
                                bool with_changed);
+
+/* What the member "certificate" of a PublishedURL (docs/api) means to people; NULL: nothing is wrong. */
+const char *publish_certificate_fault(const char *state);

@@ -206,10 +206,18 @@ paths:
               urls: {type: array, items: {$ref: PublishedURL}}
               expected:
                 type: array
-                items: {type: string}
-                description: The URLs that have passed a probe before. It is empty while the unit is not to run. Since feature level 14.
+                items:
+                  type: object
+                  required: [url]
+                  properties:
+                    url: {type: string}
+                    rollbackTo:
+                      type: integer
+                      description: The revision that has served it last, if a rollback can reach it. 0 is the default of a rollback.
+                description: >-
+                  The URLs that have passed a probe with an earlier revision or another unit, but not with this revision. It is empty
+                  while the unit is not to run. Since feature level 14.
               startTimeoutMs: {type: integer, description: The unit's TimeoutStartSec=. Since feature level 14.}
-              rollbackTo: {type: integer, description: "After a rollback, the next older revision to try."}
               lostProxies:
                 type: string
                 description: If the unit has PublishPassword= or PublishAllow=, the lost machines whose proxies may lack these rules.
@@ -217,7 +225,7 @@ paths:
     post:
       operationId: probeURL
       summary: Request one of a unit's URLs through a proxy
-      description: An entry host sends one GET to its own proxy. The cluster records the first success of each URL. Since 3.2.0.
+      description: An entry host sends one GET to its own proxy. The cluster records the first success of each URL and revision. Since 3.2.0.
       x-role: operator
       x-retries: true
       x-releaser: true
@@ -225,7 +233,7 @@ paths:
         schema:
           type: object
           properties:
-            url: {type: string, description: The default is the first URL that has never passed a probe.}
+            url: {type: string, description: The default is the first URL whose success is not recorded.}
       responses:
         200: {description: The result., schema: {$ref: URLProbe}}
         404: {$ref: Failure, description: "No unit of this name publishes the given URL."}

@@ -17,6 +17,7 @@
 #include "fleetctl/quadlet/neighbours.h"
 #include "fleetctl/quadlet/networks.h"
 #include "fleetctl/quadlet/pull.h"
+#include "fleetctl/wait/url_probe.h"
 #include "units/name.h"
 
 /* Below this feature level, fleetd does not know "apply": it would change all instances at once, and start
@@ -292,6 +293,27 @@ static int check_aliases(const struct apply_files *files, struct ctl *ctl, struc
     return 0;
 }
 
+static bool has_option(const struct apply_file *file, const char *name)
+{
+    return unit_file_get(file->local->file, XFLEET_SECTION, name) != NULL;
+}
+
+/* A URL may come from another service of the request, or from a pruned one. */
+static void probe_present_urls(const struct apply_files *files, struct ctl *ctl, const json_t *pruned)
+{
+    bool publishes = false;
+
+    for (size_t i = 0; i < files->count; i++)
+        publishes |= has_option(&files->items[i], "Publish");
+    if (!publishes)
+        return;
+    for (size_t i = 0; i < files->count; i++)
+        if (has_option(&files->items[i], "Announce"))
+            url_probe_before_change(ctl, files->items[i].name);
+    JSON_FOREACH (unit, pruned)
+        url_probe_before_change(ctl, ctl_api_text(unit, "name"));
+}
+
 int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_run, struct err *err)
 {
     const struct apply_files *files = &request->files;
@@ -306,6 +328,8 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
     if (r == 0 && !dry_run)
         r = try_first(request, ctl, missing_needs_exist(files) || files_are_large(units, files->count),
                       pruned, err);
+    if (r == 0 && !dry_run)
+        probe_present_urls(files, ctl, pruned);
     if (r == 0)
         r = files_upload(&sent, dry_run, err);
     if (r < 0)

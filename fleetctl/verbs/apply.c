@@ -15,7 +15,6 @@
 #include "fleetctl/wait/goals.h"
 #include "fleetctl/wait/remaining.h"
 #include "fleetctl/wait/results.h"
-#include "fleetctl/wait/url_probe.h"
 #include "units/requirements.h"
 
 /* Prints the command that applies the plan, and fails if the units have changed since. */
@@ -111,9 +110,6 @@ static int send_files(struct ctl *ctl, const struct strlist *args, struct apply_
     r = apply_request_read_level(ctl, &level, &err);
     if (r == 0)
         r = apply_request_prepare(request, ctl, level, &err);
-    for (size_t i = 0; i < request->files.count && r == 0; i++)
-        if (unit_file_get(request->files.items[i].local->file, XFLEET_SECTION, "Publish") != NULL)
-            url_probe_before_change(ctl, request->files.items[i].name);
     if (r == 0)
         r = apply_request_send(request, ctl, dry_run, &err);
     if (r < 0 && !dry_run && remaining_are_down(ctl)) {

@@ -16,9 +16,11 @@
 #include "fleetctl/wait/rollout.h"
 #include "fleetctl/wait/url_probe.h"
 #include "fleetctl/wait/wait.h"
+#include "protocol/url_probe.h"
+#include "units/publish.h"
 
-#define POLL_MS     250u
-#define NEW_SITE_MS 2000u /* How long the probe of a URL that has never served is repeated. */
+#define POLL_MS  250u
+#define BRIEF_MS 2000u /* How long the probe of a URL that need not serve is repeated. */
 
 static bool has_state(const json_t *item, const char *state)
 {
@@ -92,19 +94,20 @@ struct site {
     uint64_t begin_ms;
 };
 
-/* 'unprobed': why no request was sent, or "". */
-static void print_published(const struct site *site, const json_t *item, const char *unprobed)
+/* 'unprobed': why no request was sent; NULL: the URL has passed its probe. */
+static void print_route(const struct site *site, const json_t *item, const char *unprobed)
 {
     const char *url = ctl_api_text(item, "url"), *lost = ctl_api_text(site->answer, "lostProxies"),
                *certificate = ctl_api_text(item, "certificate");
+    const char *word = unprobed == NULL ? "Published" : "Routed",
+               *fault = publish_certificate_fault(certificate);
     _cleanup_(freep) char *where = xasprintf("%s%s%s", url, lost[0] != '\0' ? " except on " : "", lost);
 
-    if (streq(certificate, "pending") || streq(certificate, "expired"))
-        print_line("Published %s: %s (apply does not wait for one; see fleetctl status)", where,
-                   streq(certificate, "pending") ? "no certificate yet" : "its certificate has expired");
+    if (fault != NULL)
+        print_line("%s %s: %s (apply does not wait for one; see fleetctl status)", word, where, fault);
     else
-        print_line("Published %s%s", where, streq(certificate, "valid") ? ", with a valid certificate" : "");
-    if (unprobed[0] != '\0')
+        print_line("%s %s%s", word, where, streq(certificate, "valid") ? ", with a valid certificate" : "");
+    if (unprobed != NULL)
         print_warning("%s was not probed: %s", url, unprobed);
     if (lost[0] != '\0')
         print_warning(
@@ -119,13 +122,25 @@ static int fail_url(const struct site *site, const char *reason, int code)
     return code;
 }
 
-/* Only a URL that has served before changes the exit status. Its program gets TimeoutStartSec= to warm up. */
+static char *way_back(const struct site *site, const json_t *expected)
+{
+    const json_int_t number = ctl_api_number(expected, "rollbackTo");
+
+    if (json_object_get(expected, "rollbackTo") == NULL)
+        return xstrdup("apply the files with which it has served");
+    return number > 0 ? xasprintf("fleetctl rollback --to=%" JSON_INTEGER_FORMAT " %s", number, site->unit)
+                      : xasprintf("fleetctl rollback %s", site->unit);
+}
+
+/* A failure changes the exit status only if the URL has served before this revision, and never with it. Then
+ * its program gets TimeoutStartSec= to warm up. */
 static int probe_url(const struct site *site, const json_t *item)
 {
-    const bool is_expected =
-        ctl_api_contains(json_object_get(site->answer, "expected"), json_object_get(item, "url"));
+    const json_t *expected =
+        ctl_api_find(json_object_get(site->answer, "expected"), "url", ctl_api_text(item, "url"));
+    const bool is_expected = expected != NULL;
     const uint64_t patience_ms = is_expected ? (uint64_t)ctl_api_number(site->answer, "startTimeoutMs")
-                                 : has_state(item, "active") ? NEW_SITE_MS
+                                 : has_state(item, "active") ? BRIEF_MS
                                                              : 0;
     const uint64_t deadline_ms = MIN(site->begin_ms + patience_ms, wait_deadline_ms(site->ctl, patience_ms));
     const char *url = ctl_api_text(item, "url"), *result, *reason;
@@ -142,11 +157,10 @@ static int probe_url(const struct site *site, const json_t *item)
         return fail_url(site, reason, CTL_EXIT_FAILED);
     }
     if (is_expected && streq(result, "failed")) {
-        const json_int_t number = ctl_api_number(site->answer, "rollbackTo");
-        _cleanup_(freep) char *to = number > 0 ? xasprintf(" --to=%" JSON_INTEGER_FORMAT, number) : NULL;
+        _cleanup_(freep) char *advice = way_back(site, expected);
 
-        print_error("%s is no longer served: %s. If the unit's revision is the cause: fleetctl rollback%s %s",
-                    url, reason, to ?: "", site->unit);
+        print_error("%s is no longer served: %s. If the unit's revision is the cause: %s", url, reason,
+                    advice);
         return fail_url(site, reason, CTL_EXIT_FAILED);
     }
     if (is_expected && streq(result, "unknown")) {
@@ -156,7 +170,7 @@ static int probe_url(const struct site *site, const json_t *item)
     if (streq(result, "failed"))
         print_warning("%s is not served: %s", url, reason);
     else
-        print_published(site, item, reason);
+        print_route(site, item, streq(result, "served") ? NULL : reason);
     return CTL_EXIT_DONE;
 }
 
@@ -169,7 +183,7 @@ static int check_url(const struct site *site, const json_t *item)
     if (has_state(item, "unused")) {
         print_warning("%s is not served: %s; run \"fleetctl add publish\", and apply publish/", url, reason);
     } else if (has_state(item, "active") && !can_probe) {
-        print_published(site, item, "");
+        print_route(site, item, URL_PROBE_TOO_OLD);
     } else if (site->ctl->options.no_block) {
         print_line("Publishing %s (fleetctl list-services shows the progress)", url);
     } else if (is_routed && can_probe) {

@@ -197,6 +197,15 @@ static void say_failed_start(struct ctl *ctl, const json_t *rollout)
     }
 }
 
+/* Whether instances have failed with the revision, and have not recovered. */
+static bool is_broken(const json_t *rollout)
+{
+    const json_int_t healthy = ctl_api_number(rollout, "healthyInstances");
+
+    return json_array_size(json_object_get(rollout, "failed")) > 0 &&
+           (healthy == 0 || healthy < ctl_api_number(rollout, "updated"));
+}
+
 static void end_paused(struct rollout_follower *f, const char *name, const json_t *rollout)
 {
     const char *reason =
@@ -210,8 +219,10 @@ static void end_paused(struct rollout_follower *f, const char *name, const json_
     if (!may_go_back)
         say_failed_start(f->ctl, rollout);
     print_error("Rollout of %s paused: %s", name, reason);
+    if (may_go_back && is_broken(rollout))
+        print_error("To undo:     fleetctl rollback %s", name);
     print_error("To continue: fleetctl resume %s", name);
-    if (may_go_back)
+    if (may_go_back && !is_broken(rollout))
         print_error("To undo:     fleetctl rollback %s", name);
 }
 

@@ -6,44 +6,26 @@
 #include "base/alloc.h"
 #include "fleetd/scheduler/discovery/host_names.h"
 #include "fleetd/scheduler/images/registry_auth.h"
-#include "raftstore/registry/contents.h"
 #include "raftstore/registry/images/digests.h"
-#include "units/name.h"
+#include "raftstore/registry/peers.h"
 
 void pod_list_members(const struct registry_unit *pod, const struct registry_content *content,
                       struct strlist *ret)
 {
     const struct quadlet *quadlet = registry_requirements(pod, content)->quadlet;
-    _cleanup_(unit_file_freep) struct unit_file *file = NULL;
-    _cleanup_(strlist_done) struct strlist members = {0};
-    _cleanup_(freep) char *instance = NULL;
 
-    if (quadlet == NULL || quadlet->kind != QUADLET_POD || content == NULL)
-        return;
-    file = registry_content_parse(content);
-    instance = unit_name_instance_of(pod->name);
-    quadlet_list(file, QUADLET_SECTION, QUADLET_MEMBER_OPTION, &members);
-    for (size_t i = 0; i < members.count; i++)
-        strlist_take(ret, unit_name_instance(members.items[i], instance));
+    for (size_t i = 0; quadlet != NULL && i < quadlet->members.count; i++)
+        strlist_add(ret, quadlet->members.items[i]);
 }
 
 void pod_list_units(const struct registry *registry, const struct registry_unit *unit, struct strlist *ret)
 {
-    const struct strlist *peers = &unit->requirements->machine_of;
-    const struct registry_unit *pod = unit;
+    const struct registry_unit *pod = registry_pod_of(registry, unit);
 
-    if (unit->requirements->quadlet == NULL)
+    if (pod == NULL)
         return;
     pod_list_members(pod, pod->content, ret);
-    for (size_t i = 0; i < peers->count && ret->count == 0; i++) {
-        pod = registry_unit(registry, peers->items[i]);
-        if (pod != NULL)
-            pod_list_members(pod, pod->content, ret);
-        if (!strlist_has(ret, unit->name))
-            strlist_done(ret);
-    }
-    if (pod != NULL && ret->count > 0)
-        strlist_add(ret, pod->name);
+    strlist_add(ret, pod->name);
 }
 
 /* A rollback to any revision of the history finds its image on the machine. */

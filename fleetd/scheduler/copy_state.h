@@ -54,7 +54,7 @@ bool copy_has_stopped_serving(const struct scheduler_report *report);
 uint32_t copy_unserved_ports(const struct scheduler_report *report, uint32_t ports);
 /* The active copy has the unit's revision, and does not serve a port that has served before. */
 bool copy_lacks_port(const struct scheduler_report *report, const struct registry_unit *unit);
-/* The copy is active, and lacks no port. Only such a copy can take over from another one. */
+/* The copy is active, and lacks none of its own ports. scheduler_is_ready_on() also asks its pod. */
 bool copy_is_ready(const struct scheduler_report *report, const struct registry_unit *unit);
 /* The surge copy for this generation has not served a port within TimeoutStartSec=. */
 bool copy_has_late_surge(const struct scheduler_report *report, uint64_t generation);

@@ -134,7 +134,7 @@ static unsigned level_of_units(const Fleet__ChangeUnits *command)
 static unsigned level_of_rollouts(const Fleet__ChangeRollouts *command)
 {
     for (size_t i = 0; i < command->n_changes; i++)
-        if (command->changes[i]->for_ports)
+        if (command->changes[i]->for_ports || command->changes[i]->n_closed > 0)
             return FEATURE_LEVEL_SERVING;
     for (size_t i = 0; i < command->n_changes; i++)
         if (command->changes[i]->for_needs)

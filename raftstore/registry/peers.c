@@ -110,3 +110,19 @@ int peers_check_present(const struct registry *registry, const char *machine_id,
                    " now",
                    machine_id, server_id, machine->server_id);
 }
+
+const struct registry_unit *registry_pod_of(const struct registry *registry, const struct registry_unit *unit)
+{
+    const struct requirements *r = unit->requirements;
+
+    if (r->quadlet == NULL)
+        return NULL;
+    for (size_t i = 0; i < r->machine_of.count; i++) {
+        const struct registry_unit *pod = registry_unit(registry, r->machine_of.items[i]);
+        const struct quadlet *quadlet = pod != NULL ? pod->requirements->quadlet : NULL;
+
+        if (quadlet != NULL && strlist_has(&quadlet->members, unit->name))
+            return pod;
+    }
+    return r->quadlet->members.count > 0 ? unit : NULL;
+}

@@ -51,3 +51,7 @@ int peers_check_server(const struct registry *registry, const char *machine_id, 
  * server id yet. */
 int peers_check_present(const struct registry *registry, const char *machine_id, uint64_t server_id,
                         struct err *err);
+
+/* The pod that has this container, or the unit itself if it is a pod with containers. Otherwise NULL. */
+const struct registry_unit *registry_pod_of(const struct registry *registry,
+                                            const struct registry_unit *unit);

@@ -64,22 +64,6 @@ static void record_ports(struct registry *registry, const Fleet__CopyPorts *mess
     strlist_add(&registry->changes.units, unit->name);
 }
 
-/* Also forgets the URLs that the unit no longer has, which limits the list. */
-static void record_url(struct registry_unit *unit, const char *url)
-{
-    const struct publish_rules *rules = &registry_requirements(unit, registry_wanted_content(unit))->publish;
-    struct strlist urls = {0};
-
-    for (size_t i = 0; i < rules->count; i++) {
-        _cleanup_(freep) char *text = published_url_text(&rules->urls[i]);
-
-        if (streq(text, url) || strlist_has(&unit->served_urls, text))
-            strlist_add(&urls, text);
-    }
-    strlist_done(&unit->served_urls);
-    unit->served_urls = urls;
-}
-
 /* The unit is not listed as changed: its copy serves, so no decision is due. */
 static void record_served(struct registry *registry, const Fleet__Served *message)
 {
@@ -90,7 +74,7 @@ static void record_served(struct registry *registry, const Fleet__Served *messag
     if (streq(message->hash, unit->content->hash))
         unit->served_ports |= message->ports & port_set_vital(unit->requirements);
     if (message->url[0] != '\0')
-        record_url(unit, message->url);
+        registry_sites_record(registry, unit, message);
 }
 
 int registry_apply_record_runs(struct registry *registry, const Fleet__RecordRuns *command)

@@ -346,6 +346,7 @@ void registry_clear(struct registry *registry)
     registry_events_clear(registry);
     registry_problems_clear(registry);
     registry_notices_clear(registry);
+    registry_sites_clear(registry);
     registry_homes_clear(registry);
     registry_moves_clear(registry);
     registry_security_clear(registry);

@@ -100,7 +100,7 @@ struct registry_unit {
     uint32_t record_slot;
     /* The ports of 'requirements' that have served, or that take over from such ones (units/port_set.h). */
     uint32_t served_ports;
-    struct strlist served_urls; /* Of a unit with a history: the published URLs that have passed a probe. */
+    struct strlist served_urls; /* Those that its newest unit file has served (sites.h). */
     /* Where the unit is to run, and where it may still run. No previous copy is on the target. The leader
      * knows which previous copies have stopped; a new leader waits for the sessions of their machines. */
     struct registry_copies copies;

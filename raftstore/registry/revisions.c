@@ -82,6 +82,11 @@ const struct registry_content *registry_wanted_content(const struct registry_uni
     return rollout != NULL ? rollout->content : unit->content;
 }
 
+const struct requirements *registry_wanted_requirements(const struct registry_unit *unit)
+{
+    return registry_requirements(unit, registry_wanted_content(unit));
+}
+
 const struct registry_unit *registry_rollout_instance(const struct registry *registry,
                                                       const struct registry_unit *unit, size_t index)
 {
@@ -434,6 +439,7 @@ void registry_revision_begin(struct registry *registry, struct registry_unit *un
 {
     struct registry_revision revision = *what;
 
+    registry_sites_note_change(registry, unit, what->content);
     revision.legacy |= inherited_legacy(registry, unit, what);
     if (unit->revision_count == 0 && unit->content != what->content)
         begin_history(registry, unit);

@@ -28,6 +28,7 @@
 struct registry;
 struct registry_content;
 struct registry_unit;
+struct requirements;
 
 enum rollout_state {
     ROLLOUT_NONE, /* All instances got the content at once, and nobody watched them. */
@@ -109,6 +110,7 @@ const struct registry_revision *registry_rollback_target(const struct registry_u
 
 /* The content that the unit is to have when its rollout is done. */
 const struct registry_content *registry_wanted_content(const struct registry_unit *unit);
+const struct requirements *registry_wanted_requirements(const struct registry_unit *unit);
 
 /* The instances that the unit's rollout updates: number 'index', from 0; NULL behind the last one. */
 const struct registry_unit *registry_rollout_instance(const struct registry *registry,

@@ -178,6 +178,16 @@ static void end_rollout(struct registry *registry, struct registry_unit *unit,
     registry_update_copies(registry, unit);
 }
 
+static void forget_ports(struct registry *registry, const Fleet__Served *closed)
+{
+    struct registry_unit *unit = (struct registry_unit *)registry_unit(registry, closed->unit);
+
+    if (unit == NULL || !streq(closed->hash, unit->content->hash))
+        return;
+    unit->served_ports &= ~closed->ports;
+    strlist_add(&registry->changes.units, unit->name);
+}
+
 static void apply_change(struct registry *registry, const Fleet__RolloutChange *change,
                          const Fleet__ChangeRollouts *command)
 {
@@ -186,6 +196,8 @@ static void apply_change(struct registry *registry, const Fleet__RolloutChange *
 
     newest->stalled_ms = change->stalled_ms; /* Every other step is a new beginning. */
     newest->good = change->good;
+    for (size_t i = 0; i < change->n_closed; i++)
+        forget_ports(registry, change->closed[i]);
     for (size_t i = 0; i < change->n_instances && registry_rollout(unit) != NULL; i++) {
         if (unit->requirements->global)
             update_global(registry, unit, change, i);

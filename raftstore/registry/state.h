@@ -110,6 +110,7 @@ struct registry {
     struct registry_home *orphan_homes; /* Oldest first. */
     struct name_map data_owners;        /* The homes with each name of data (homes/data.h). */
     struct name_map lost_uses;          /* homes/lost_uses.h */
+    struct name_map sites;              /* sites.h */
     struct registry_move *open_moves, *past_moves, *mirrors;
     struct registry_authorities authorities;
     struct registry_join_token *join_tokens; /* Oldest first. */
@@ -441,6 +442,17 @@ void registry_notices_note_destroy(struct registry *registry, const char *unit);
 section_writer registry_write_notices;
 section_reader registry_restore_notice;
 void registry_notices_clear(struct registry *registry);
+
+/* ---- sites.c ---- */
+
+void registry_sites_record(struct registry *registry, struct registry_unit *unit,
+                           const Fleet__Served *message);
+/* The unit is about to get a revision with this unit file. NULL: it is about to be destroyed. */
+void registry_sites_note_change(struct registry *registry, struct registry_unit *unit,
+                                const struct registry_content *next);
+section_writer registry_write_sites;
+section_reader registry_restore_site;
+void registry_sites_clear(struct registry *registry);
 
 /* ---- runs.c ---- */
 

@@ -15,6 +15,7 @@
 #include "raftstore/registry/feature_level.h"
 #include "raftstore/registry/job_state.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/served_ports.h"
 #include "raftstore/registry/state.h"
 #include "raftstore/registry/surplus.h"
 #include "units/name.h"
@@ -443,6 +444,8 @@ static bool restarts_held_back(const struct registry *registry, const Fleet__Uni
 int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUnits *command)
 {
     struct registry_revision about = {.user = command->user, .message = command->message, .reason = ""};
+    _cleanup_(name_set_done) struct name_set left_ports = {
+        0}; /* A rename destroys a unit, and creates one. */
     unsigned replicas_left = REPLICAS_PER_COMMAND;
     bool skips_version = false;
     int r;
@@ -452,6 +455,8 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
         if (r < 0)
             return r;
         skips_version = skips_version || restarts_held_back(registry, command->changes[i]);
+        if (command->changes[i]->destroy)
+            registry_list_served_ports(registry, command->changes[i]->name, &left_ports);
     }
     r = registry_files_begin_command(registry, command);
     if (r < 0)
@@ -465,12 +470,15 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
         const Fleet__UnitChange *change = command->changes[i];
         const struct registry_unit *unit = registry_unit(registry, change->name);
         const enum unit_state before = unit != NULL ? registry_wanted_state(unit) : UNIT_STATE_INACTIVE;
+        const bool inherits = unit == NULL && name_set_count(&left_ports) > 0;
         Fleet__UnitChange now = *change;
 
         if (registry_unit_check_change(registry, change) < 0)
             continue;
-        if (change->destroy)
+        if (change->destroy) {
             registry_keep_success(registry, change->name);
+            registry_sites_note_change(registry, find_unit(registry, change->name), NULL);
+        }
         if (change->has_text)
             registry_unit_set_timer(registry, change->name, NULL, NULL);
         about.at_once = change->at_once;
@@ -484,6 +492,8 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
             registry_change_content(registry, change, &about);
         if (skips_version && restarts_held_back(registry, change))
             find_unit(registry, change->name)->restart = registry->version - 1;
+        if (inherits)
+            registry_inherit_served_ports(registry, change->name, &left_ports);
         registry_pin_change(registry, change);
         registry_retry(registry, change);
         /* A request that stops a unit is two changes (fleetd/api/units/batch.c), but one event. */

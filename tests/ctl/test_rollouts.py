@@ -85,6 +85,27 @@ def test_a_route_that_the_proxies_lack_is_no_success(b: Bench) -> None:
         b.expect(["apply", "web.service"], status, ["unchanged"], [f"Not all proxies serve http://a.test: {state}\n"])
 
 
+def test_only_a_probe_publishes_a_url(b: Bench) -> None:
+    url = {"url": "http://a.test"}
+    cases: list[tuple[list[Json] | None, str, int, str]] = [
+        (None, "", 0, "Routed http://a.test\n"), ([], "skipped", 0, "Routed http://a.test\n"),
+        ([], "unknown", 0, "was not probed: why"), ([], "served", 0, "Published http://a.test\n"),
+        ([], "failed", 0, "is not served: why"), ([], "open", 1, "is open to all: why"),
+        ([url], "failed", 1, "apply the files with which"), ([url], "unknown", 5, "Cannot tell"),
+        ([{**url, "rollbackTo": 0}], "failed", 1, "fleetctl rollback web.service\n"),
+        ([{**url, "rollbackTo": 3}], "failed", 1, "fleetctl rollback --to=3 web.service\n")]
+    for expected, result, status, text in cases:
+        b.fake.reset()
+        applies(b, "web.service", None, "unchanged")
+        b.file("web.service", f"{SERVICE}[X-Fleet]\nAnnounce=80\nPublish=http://a.test\n")
+        b.fake.on("GET", "/urls/web.service",
+                  json={"urls": [{**url, "state": "active"}], **({} if expected is None else {"expected": expected})})
+        b.fake.on("POST", "/urls/web.service", times=1, json={"result": "skipped"})
+        b.fake.on("POST", "/urls/web.service", json={"result": result, "reason": "why"})
+        _, out, err = b.expect(["apply", "--deadline=400ms", "web.service"], status, None, None)
+        assert text in out + err and ("Published" in out) == (result == "served"), (result, out, err)
+
+
 def test_all_waits_of_a_command_have_one_deadline(b: Bench) -> None:
     """The rollout uses up the time, so the URL is read once."""
     for verb in ("apply", "rollback", "resume"):
@@ -166,7 +187,7 @@ def test_a_replica_that_is_gone(b: Bench) -> None:
     b.fake.on("GET", f"/rollouts/{WEB}", json=rollout(WEB, 2, "paused", reason="web@4.service: exit-code",
                                                             failed=failed("web@4.service")))
     b.expect(["apply", WEB], 1, "", f"Rollout of {WEB} paused: web@4.service: exit-code\n"
-             f"To continue: fleetctl resume {WEB}\nTo undo:     fleetctl rollback {WEB}\n")
+             f"To undo:     fleetctl rollback {WEB}\nTo continue: fleetctl resume {WEB}\n")
 
 
 def test_a_replica_that_is_removed_during_a_restart(b: Bench) -> None:

@@ -8,6 +8,7 @@ from lab import wait_until
 from publishing import PUBLISH
 from test_publish import Site
 from testing import lab_test
+from witness import assert_stays
 
 TOPIC = "publishing"
 
@@ -15,10 +16,13 @@ TOPIC = "publishing"
 SERVER = """
 import os, socketserver, sys, time
 flaw = sys.argv[1]
+if flaw == "only-as-surge" and "surge" not in open("/proc/self/cgroup").read():
+    flaw = "localhost"
 class Handler(socketserver.BaseRequestHandler):
     def handle(self):
         is_proxied = b"x-forwarded-proto" in self.request.recv(9999).lower()
         status = {"errors": (200, 500), "redirect": (301, 500), "missing": (200, 404)}.get(flaw, (200, 200))[is_proxied]
+        status = 503 if os.path.exists("/run/maintenance") else status
         self.request.sendall(b"\\x15\\x03\\x03\\n\\n" if flaw == "tls" else f"HTTP/1.0 {status} X\\r\\n\\r\\n".encode())
 time.sleep(60 * (flaw == "slow"))
 while flaw == "late" and not os.path.exists("/run/listen"):
@@ -94,8 +98,7 @@ def test_published_means_a_response_with_its_protections(cluster: Cluster) -> No
     for _ in range(2):  # A repeated CI job fails again.
         assert "no longer served" in apply(site, 1, "errors", allow)
     said = apply(site, 1, "tls", allow)
-    for status in (1, 0):  # The advice leads back through both broken releases.
-        said = site.ctl(*said.split("the cause: fleetctl ")[1].splitlines()[0].split(), status=status)
+    site.ctl(*said.split("the cause: fleetctl ")[1].splitlines()[0].split())  # The advice passes over both broken releases.
     assert "removes the PublishAllow=" in apply(site, 0, "none")
 
     lost = cluster.hosts[2]
@@ -104,3 +107,32 @@ def test_published_means_a_response_with_its_protections(cluster: Cluster) -> No
     wait_until(lambda: "machine-lost" in site.problems(), 90, "the loss of the machine")
     assert f"Published http://web.test except on {lost.name}" in apply(site, 0, "none", "PublishPassword=staff")
     assert "removes the PublishPassword=" in site.ctl("rollback", "web")
+
+
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=300)
+def test_a_renamed_unit_must_serve(cluster: Cluster) -> None:
+    site = begin(cluster)
+    site.host.write("/run/maintenance", "")
+    assert "is not served" in apply(site, 0, "none")
+    site.host.run(["rm", "/run/maintenance"])  # The site serves, and no probe has seen that.
+
+    def rename(name: str, flaw: str, status: int) -> str:
+        site.host.run(["sh", "-ec", f"cd /root/web; mv *.service {name}.service; sed -i 's/py .*/py {flaw}/' *.service"])
+        return site.ctl("apply", "--prune", "/root/web", status=status)
+
+    assert "no longer served" in rename("second", "errors", 1)
+    assert "not serving" in rename("third", "localhost", 1)
+    assert "Published" in rename("web", "none", 0)
+    site.host.write("/run/maintenance", "")
+    assert "is not served" in site.ctl("apply", "/root/web")
+
+
+@lab_test(tier="long", hosts=2, spare=1, deadline_s=300)
+def test_an_adopted_surge_copy_stays_until_the_unit_serves(cluster: Cluster) -> None:
+    site = begin(cluster)
+    apply(site, 0, "none", START_FIRST)
+    apply(site, 1, "only-as-surge", START_FIRST)
+    site.host.systemctl("restart", "fleetd")
+    cluster.wait_ready()
+    assert_stays(lambda: site.code("http://web.test/"), 10, "the site's response")
+    assert site.code("http://web.test/") == "200"

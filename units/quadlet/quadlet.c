@@ -229,6 +229,15 @@ static void read_ports(const struct reader *rd)
     }
 }
 
+static void read_members(struct reader *rd, const char *instance)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    quadlet_list(rd->file, QUADLET_SECTION, QUADLET_MEMBER_OPTION, &names);
+    for (size_t i = 0; i < names.count; i++)
+        strlist_take(&rd->quadlet->members, unit_name_instance(names.items[i], instance));
+}
+
 struct quadlet *quadlet_new(const struct unit_file *file, const char *name)
 {
     const char *stored = quadlet_stored_name(file);
@@ -247,6 +256,8 @@ struct quadlet *quadlet_new(const struct unit_file *file, const char *name)
         add_companion(&rd, QUADLET_POD, pod);
         read_secrets(&rd);
         read_mounts(&rd, "Mount");
+    } else {
+        read_members(&rd, instance);
     }
     read_mounts(&rd, "Volume");
     read_volume_files(&rd);
@@ -273,6 +284,7 @@ void quadlet_free(struct quadlet *quadlet)
         quadlet_mount_done(&quadlet->mounts[i]);
     free(quadlet->mounts);
     free(quadlet->ports);
+    strlist_done(&quadlet->members);
     strlist_done(&quadlet->secrets);
     strlist_done(&quadlet->networks);
     free(quadlet);

@@ -63,6 +63,7 @@ struct quadlet {
     size_t mount_count, mount_capacity;
     struct quadlet_port *ports; /* The fixed ports of PublishPort=. */
     size_t port_count, port_capacity;
+    struct strlist members;  /* Of a pod: the units of its containers. */
     struct strlist secrets;  /* The names in Secret=. */
     struct strlist networks; /* Network=, without the options behind a colon. */
     struct podman_need podman;

@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/served_ports.h"
 
 const char *apply_action_word(enum apply_action action)
 {
@@ -77,10 +78,11 @@ bool apply_is_healthy(const struct registry *registry, const struct scheduler *s
     for (size_t i = 0; (instance = registry_rollout_instance(registry, unit, i)) != NULL; i++) {
         _cleanup_(scheduler_status_freep) struct scheduler_status *status =
             scheduler_status_brief(scheduler, instance->name);
+        const struct registry_unit *owner = registry_port_owner(registry, instance);
 
         if ((status->outcome != OUTCOME_ACTIVE && status->outcome != OUTCOME_FINISHED) ||
             is_skipped(instance, status) ||
-            copy_lacks_port(scheduler_report(scheduler, instance->target, instance->name), instance))
+            copy_lacks_port(scheduler_report(scheduler, instance->target, owner->name), owner))
             return false;
     }
     return registry_rollout_instance(registry, unit, 0) != NULL;

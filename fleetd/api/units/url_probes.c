@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* POST /urls/NAME lets an entry host request one of the unit's URLs from its own proxy. The registry records
- * the first success. The URL and the proxy's port come from the registry, never from the client. */
+ * each revision's first success. The URL and the proxy's port come from the registry, never from the client.
+ */
 #include <config.h>
 
 #include <errno.h>
@@ -11,12 +12,14 @@
 #include "fleetd/api/units/proxies.h"
 #include "fleetd/api/units/urls.h"
 #include "protocol/url_probe.h"
+#include "raftstore/registry/sites.h"
 
 struct url_probe {
     struct api_request *request;
     struct api_ask *ask;
     char *unit, *url, *proxy, *hostname;
-    bool has_password;
+    char *hash; /* See responding_hash(). */
+    bool has_password, is_recorded;
 };
 
 static void url_probe_free(void *data)
@@ -26,6 +29,7 @@ static void url_probe_free(void *data)
     api_ask_cancel(probe->ask);
     free(probe->unit);
     free(probe->url);
+    free(probe->hash);
     free(probe->proxy);
     free(probe->hostname);
     free(probe);
@@ -48,13 +52,13 @@ static int answer_served(struct api_request *request, struct err *err)
 
 static int record(const struct url_probe *probe)
 {
-    const struct registry_unit *unit = registry_unit(api_registry(probe->request), probe->unit);
     Fleet__Served served = FLEET__SERVED__INIT, *list[] = {&served};
     Fleet__RecordRuns command = FLEET__RECORD_RUNS__INIT;
 
-    if (unit == NULL || strlist_has(&unit->served_urls, probe->url))
+    if (probe->is_recorded)
         return answer_served(probe->request, NULL);
     served.unit = probe->unit;
+    served.hash = probe->hash;
     served.url = probe->url;
     command.served = list;
     command.n_served = 1;
@@ -102,15 +106,35 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
     api_request_release(request);
 }
 
-/* The URL with this text. Without a text, the first one that has never served. */
-static const struct published_url *find_url(const struct registry_unit *unit, const char *wanted)
+/* The unit file that a request reaches; "": unknown, because a rollout has not ended. */
+static const char *responding_hash(const struct registry_unit *unit)
 {
-    const struct publish_rules *rules = &urls_newest_of(unit)->publish;
+    const struct registry_revision *rollout = registry_rollout(unit);
+
+    return rollout == NULL || rollout->state == ROLLOUT_DONE ? unit->content->hash : "";
+}
+
+/* Whether the registry would learn nothing from a success. */
+static bool is_recorded(const struct registry *registry, const struct registry_unit *unit,
+                        const struct published_url *url)
+{
+    _cleanup_(freep) char *text = published_url_text(url);
+
+    return registry_site(registry, unit, url) != NULL &&
+           (strlist_has(&unit->served_urls, text) ||
+            !streq(responding_hash(unit), registry_wanted_content(unit)->hash));
+}
+
+/* The URL with this text. Without a text, the first one that is not recorded. */
+static const struct published_url *find_url(const struct registry *registry, const struct registry_unit *unit,
+                                            const char *wanted)
+{
+    const struct publish_rules *rules = &registry_wanted_requirements(unit)->publish;
 
     for (size_t i = 0; i < rules->count; i++) {
         _cleanup_(freep) char *text = published_url_text(&rules->urls[i]);
 
-        if (wanted[0] != '\0' ? streq(text, wanted) : !strlist_has(&unit->served_urls, text))
+        if (wanted[0] != '\0' ? streq(text, wanted) : !is_recorded(registry, unit, &rules->urls[i]))
             return &rules->urls[i];
     }
     return NULL;
@@ -131,7 +155,10 @@ static int ask(struct api_request *request, const struct registry_unit *unit, co
         .url = published_url_text(url),
         .proxy = xstrdup(proxy->unit->name),
         .hostname = xstrdup(proxy->machine->hostname),
-        .has_password = publish_guards_path(&urls_newest_of(unit)->publish, PROXY_RULE_PASSWORD, url->path),
+        .hash = xstrdup(responding_hash(unit)),
+        .is_recorded = is_recorded(api_registry(request), unit, url),
+        .has_password =
+            publish_guards_path(&registry_wanted_requirements(unit)->publish, PROXY_RULE_PASSWORD, url->path),
     };
     message.port = proxy->port;
     message.is_https = url->is_https;
@@ -163,12 +190,12 @@ int api_urls_post(struct api_request *request, const Fleet__ApiRequest *message,
     if (unit == NULL)
         return err_set(err, -ENOENT, "unit does not exist");
     unit = registry_history_owner(api_registry(request), unit);
-    url = find_url(unit, text);
+    url = find_url(api_registry(request), unit, text);
     if (url == NULL)
         return text[0] != '\0' ? err_set(err, -ENOENT, "the unit does not publish this URL")
                                : answer(request, "skipped", xstrdup("each URL has served before"));
     if (registry_level(api_registry(request)) < FEATURE_LEVEL_SERVING)
-        return answer(request, "skipped", xstrdup("that requires fleet 3.2.0 or newer on all machines"));
+        return answer(request, "skipped", xstrdup(URL_PROBE_TOO_OLD));
     /* Without its route, the URL would get the proxy's 404, or another service's response. */
     urls_check(request, unit, url, &route);
     if (route.state != DELIVERY_ACTIVE)

@@ -15,12 +15,8 @@
 #include "raftstore/registry/replicas.h"
 #include "raftstore/registry/route_claims.h"
 #include "raftstore/registry/route_table.h"
+#include "raftstore/registry/sites.h"
 #include "units/port_set.h"
-
-const struct requirements *urls_newest_of(const struct registry_unit *unit)
-{
-    return registry_requirements(unit, registry_wanted_content(unit));
-}
 
 /* Why the instance does not serve the URL's port; NULL: it does, or that is not known yet. */
 static const char *find_fault(const struct api_request *request, const struct published_url *url,
@@ -70,17 +66,15 @@ void urls_check(const struct api_request *request, const struct registry_unit *u
 static void set_certificate(json_t *json, struct api *api, const struct published_url *url)
 {
     const uint64_t end_ms = url->is_https ? api_certificate_end_ms(api, url->name) : 0;
-    const bool is_valid = end_ms > api_wall_ms(api);
+    const char *state = !url->is_https              ? "none"
+                        : end_ms > api_wall_ms(api) ? "valid"
+                        : end_ms == 0               ? "pending"
+                                                    : "expired";
 
-    http_json_set_text(json, "certificate",
-                       !url->is_https ? "none"
-                       : is_valid     ? "valid"
-                       : end_ms == 0  ? "pending"
-                                      : "expired");
+    http_json_set_text(json, "certificate", state);
     http_json_set_nonzero(json, "certificateEnd", end_ms);
-    if (url->is_https && !is_valid && json_object_get(json, "reason") == NULL)
-        http_json_set_text(json, "reason",
-                           end_ms == 0 ? "no certificate yet" : "its certificate has expired");
+    if (json_object_get(json, "reason") == NULL)
+        http_json_set_text(json, "reason", publish_certificate_fault(state));
 }
 
 static json_t *url_json(const struct api_request *request, const struct published_url *url,
@@ -107,7 +101,7 @@ static void append_once(json_t *array, json_t *item)
 
 void api_urls_add(const struct api_request *request, const struct registry_unit *unit, json_t *array)
 {
-    const struct publish_rules *rules = &urls_newest_of(unit)->publish;
+    const struct publish_rules *rules = &registry_wanted_requirements(unit)->publish;
     _cleanup_(freep) char *service = rules->count > 0 ? service_name_of(unit->name) : NULL;
     _cleanup_(delivery_done) struct delivery proxies = {0};
     Fleet__ServiceRecord *record;
@@ -125,17 +119,21 @@ void api_urls_add(const struct api_request *request, const struct registry_unit 
     fleet__service_record__free_unpacked(record, NULL);
 }
 
-/* After a rollback, another one would return to the revision that the first has left. Returns the last
- * healthy revision before the present unit file first appeared; 0: there is none, or no rollback. */
-static unsigned further_back(const struct registry_unit *unit)
+/* Names the revision that has served the URL last, if a rollback can bring it back. */
+static json_t *expected_json(const struct registry *registry, const struct registry_unit *unit,
+                             const char *url, const struct registry_site *site)
 {
-    const struct registry_revision *newest = registry_newest_revision(unit);
-    unsigned number = 0;
+    const struct registry_revision *before = registry_revision_before(unit);
+    const struct registry_revision *to =
+        site->hash[0] == '\0'
+            ? before
+            : registry_revision_with(registry, unit, registry_find_content(registry, unit, site->hash));
+    json_t *json = json_pack("{s:s}", "url", url);
 
-    for (size_t i = 0; newest != NULL && newest->back && unit->revisions[i].content != newest->content; i++)
-        if (unit->revisions[i].healthy)
-            number = unit->revisions[i].number;
-    return number;
+    if (to != NULL && registry_rollback_target(unit, to->number) != NULL)
+        http_json_set_count(json, "rollbackTo",
+                            before != NULL && before->content == to->content ? 0 : to->number);
+    return json;
 }
 
 /* What a client needs to judge a probe. A unit that its user has stopped need not serve. */
@@ -144,13 +142,18 @@ static void set_expectations(json_t *json, const struct api_request *request,
 {
     const bool is_to_run = registry_wanted_state(unit) == UNIT_STATE_LAUNCHED &&
                            registry_rollout_instance(api_registry(request), unit, 0) != NULL;
+    const struct publish_rules *rules = &registry_wanted_requirements(unit)->publish;
     json_t *expected = json_array();
 
-    for (size_t i = 0; i < unit->served_urls.count && is_to_run; i++)
-        json_array_append_new(expected, http_json_text(unit->served_urls.items[i]));
+    for (size_t i = 0; i < rules->count && is_to_run; i++) {
+        const struct registry_site *site = registry_site(api_registry(request), unit, &rules->urls[i]);
+        _cleanup_(freep) char *url = published_url_text(&rules->urls[i]);
+
+        if (site != NULL && !strlist_has(&unit->served_urls, url))
+            json_array_append_new(expected, expected_json(api_registry(request), unit, url, site));
+    }
     json_object_set_new(json, "expected", expected);
-    http_json_set_count(json, "startTimeoutMs", urls_newest_of(unit)->start_ms);
-    http_json_set_nonzero(json, "rollbackTo", further_back(unit));
+    http_json_set_count(json, "startTimeoutMs", registry_wanted_requirements(unit)->start_ms);
 }
 
 int api_urls_get(struct api_request *request, struct err *err)
@@ -166,7 +169,7 @@ int api_urls_get(struct api_request *request, struct err *err)
     api_urls_add(request, unit, json_object_get(json, "urls"));
     if (registry_level(api_registry(request)) >= FEATURE_LEVEL_SERVING)
         set_expectations(json, request, unit);
-    if (urls_newest_of(unit)->publish.guard_count > 0)
+    if (registry_wanted_requirements(unit)->publish.guard_count > 0)
         lost = proxies_name_lost(request);
     http_json_set_text(json, "lostProxies", lost);
     return api_answer_json(request, json);

@@ -4,9 +4,6 @@
 
 #include "fleetd/api/credentials/delivery.h"
 
-/* The revision whose URLs count. */
-const struct requirements *urls_newest_of(const struct registry_unit *unit);
-
 /* Notes whether the proxies have the route of one of the unit's URLs, and an instance has its port open. */
 void urls_check(const struct api_request *request, const struct registry_unit *unit,
                 const struct published_url *url, struct delivery *ret);

@@ -97,8 +97,7 @@ static void claim_stored(struct owners *owners, const struct unit_changes *chang
             const struct registry_unit *unit = registry_history_owner(changes->registry, instance);
 
             if (name_set_add(&seen, unit->name) && changes_leave_file(changes, unit))
-                claim(owners, unit->name,
-                      &registry_requirements(unit, registry_wanted_content(unit))->publish, NULL);
+                claim(owners, unit->name, &registry_wanted_requirements(unit)->publish, NULL);
         }
 }
 
@@ -217,8 +216,8 @@ static unsigned ignored_by(const struct requirements *r, unsigned used)
 /* Each revision counts that runs, or that a rollout is still to bring. */
 static unsigned ignored_by_unit(const struct registry_unit *unit, unsigned used)
 {
-    unsigned ignored = ignored_by(unit->requirements, used) |
-                       ignored_by(registry_requirements(unit, registry_wanted_content(unit)), used);
+    unsigned ignored =
+        ignored_by(unit->requirements, used) | ignored_by(registry_wanted_requirements(unit), used);
 
     for (const struct registry_copy *copy = registry_first_copy(unit); copy != NULL;
          copy = registry_next_copy(copy))
@@ -301,7 +300,7 @@ int check_lost_guards(struct unit_changes *changes, struct unit_change *change, 
     _cleanup_(freep) char *lost = NULL;
 
     if (unit != NULL && change->requirements->publish.count > 0)
-        lost = publish_name_lost_guards(&registry_requirements(unit, registry_wanted_content(unit))->publish,
+        lost = publish_name_lost_guards(&registry_wanted_requirements(unit)->publish,
                                         &change->requirements->publish, change->back_to != NULL);
     return lost == NULL
                ? 0

@@ -25,10 +25,11 @@
 
 enum presence {
     ABSENT,
-    STARTING,     /* It is not active yet. */
-    UNRESPONSIVE, /* It was active when its machine responded last (pings.h). */
-    NOT_SERVING,  /* It is active, but has not passed its probe. */
-    LEAVING,      /* It is active, but only for now. */
+    STARTING,            /* It is not active yet. */
+    UNRESPONSIVE,        /* It was active when its machine responded last (pings.h). */
+    LEAVING_NOT_SERVING, /* It is both NOT_SERVING and LEAVING. */
+    NOT_SERVING,         /* It is active, but has not passed its probe. */
+    LEAVING,             /* It is active, but only for now. */
     PRESENT,
 };
 
@@ -102,20 +103,20 @@ static enum presence own_presence(const struct scheduler *scheduler, const struc
     const struct scheduler_report *report = host_report(host, unit->name);
     const bool active = report == NULL ? may_be_active(scheduler, host, unit) : copy_serves(report);
     const bool surges = surge_rules(scheduler, unit, report) != NULL;
+    bool serves;
 
     if (machine == NULL || host->state == MACHINE_LOST || host->shutdown == SHUTDOWN_READY ||
         host_is_letting_go(host, unit->name) || host_has_stray(host, unit->name))
         return ABSENT;
     if (!active && !surges)
         return is_starting(host, unit, report) ? STARTING : ABSENT;
-    if (!surges && fails_probe(machine, report, unit))
-        return NOT_SERVING;
+    serves = surges || !fails_probe(machine, report, unit);
     if (host->state == MACHINE_MISSING || scheduler_drain_cause(scheduler, machine) != NULL ||
         host_withdrawn_ms(host, unit->name) != 0 ||
         (!surges && copy_is_behind(report, host_assigned_generation(host, unit->name))) ||
         (!unit->requirements->global && !streq(unit->target, host->id)))
-        return LEAVING;
-    return PRESENT;
+        return serves ? LEAVING : LEAVING_NOT_SERVING;
+    return serves ? PRESENT : NOT_SERVING;
 }
 
 /* A pod does not wait for a container that ends, nor for one that waits for the pod's own service. */

@@ -3,6 +3,9 @@
 
 #include "fleetd/scheduler/discovery/served_ports.h"
 
+#include "fleetd/scheduler/containers.h"
+#include "fleetd/scheduler/copies.h"
+#include "raftstore/registry/served_ports.h"
 #include "units/port_set.h"
 
 /* A broken revision adds nothing, because its rollback would have to serve those ports, too. */
@@ -61,3 +64,56 @@ const struct unit_batch served_ports_batch = {
     .is_due = must_record,
     .add = add_ports,
 };
+
+/* Whether the host runs a revision of the unit that has been healthy, or that no rollout has watched. */
+static bool is_proven(const struct scheduler *scheduler, const struct host *host,
+                      const struct registry_unit *unit)
+{
+    const struct registry_unit *owner = registry_history_owner(scheduler->registry, unit);
+    const struct registry_content *content = scheduler_content_on(scheduler, host, unit);
+
+    for (size_t i = 0; i < owner->revision_count; i++)
+        if (owner->revisions[i].content == content &&
+            (owner->revisions[i].healthy || owner->revisions[i].state == ROLLOUT_NONE))
+            return true;
+    return false;
+}
+
+/* A broken revision closes nothing, or the next broken one would pass. That holds for all units of a pod. */
+static uint32_t find_closed(const struct scheduler *scheduler, const struct host *host,
+                            const struct registry_unit *owner)
+{
+    const struct scheduler_report *report = host_report(host, owner->name);
+    _cleanup_(strlist_done) struct strlist pod = {0};
+
+    if (!copy_has_stopped_serving(report) || registry_in_handover(owner) ||
+        !is_proven(scheduler, host, owner))
+        return 0;
+    pod_list_members(owner, owner->content, &pod);
+    for (size_t i = 0; i < pod.count; i++) {
+        const struct registry_unit *member = registry_unit(scheduler->registry, pod.items[i]);
+
+        if (member != NULL && !is_proven(scheduler, host, member))
+            return 0;
+    }
+    /* A global unit has its new revision already. */
+    return owner->served_ports & ~port_set_inherit(scheduler_requirements_on(scheduler, host, owner),
+                                                   report->serving_ports, owner->requirements);
+}
+
+size_t served_ports_add_closed(const struct scheduler *scheduler, const struct registry_unit *unit,
+                               const char *machine_id, Fleet__RolloutChange *step)
+{
+    const struct registry_unit *owner = registry_port_owner(scheduler->registry, unit);
+    const uint32_t ports =
+        owner->served_ports != 0 ? find_closed(scheduler, host_find(scheduler->hosts, machine_id), owner) : 0;
+    Fleet__Served *closed;
+
+    if (ports == 0)
+        return 0;
+    closed = PROPOSAL_ADD(step, closed, fleet__served__init);
+    closed->unit = xstrdup(owner->name);
+    closed->hash = xstrdup(owner->content->hash);
+    closed->ports = ports;
+    return fleet__served__get_packed_size(closed) + 4;
+}

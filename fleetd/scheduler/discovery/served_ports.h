@@ -6,3 +6,8 @@
 #include "fleetd/scheduler/state.h"
 
 extern const struct unit_batch served_ports_batch;
+
+/* The step replaces the unit's copy on this machine. Adds the ports which that copy has closed, so that its
+ * successor need not serve them. Returns by how many bytes the step has grown. */
+size_t served_ports_add_closed(const struct scheduler *scheduler, const struct registry_unit *unit,
+                               const char *machine_id, Fleet__RolloutChange *step);

@@ -13,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/times.h"
+#include "fleetd/scheduler/drains/start_result.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 
 /* How many units are checked along MachineOf, all in all. Groups are small. */
@@ -240,7 +241,7 @@ void scheduler_forget_unable(struct scheduler *scheduler, const char *name)
         failing != NULL ? scheduler_report(scheduler, unit->target, name) : NULL;
 
     if (report == NULL || failing->other == NULL || failing->peer != NULL || scheduler_is_job(unit) ||
-        copy_lacks_port(report, unit) ||
+        scheduler_lacks_port(scheduler, host_find(scheduler->hosts, unit->target), unit) ||
         (copy_outcome(report, unit) != OUTCOME_ACTIVE && !is_done_with(report, unit)))
         return;
     scheduler_want_review(scheduler); /* Of its peers. */

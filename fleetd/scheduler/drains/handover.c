@@ -14,11 +14,13 @@ bool scheduler_conflicts_with_itself(const struct registry_unit *unit)
     return requirements_glob_any(&unit->requirements->conflicts, unit->name);
 }
 
-static bool is_active_on(const struct host *host, const struct registry_unit *unit)
+static bool is_active_on(const struct scheduler *scheduler, const struct host *host,
+                         const struct registry_unit *unit)
 {
     const struct scheduler_report *report = host_report(host, unit->name);
 
-    return host->state == MACHINE_READY && copy_is_launched(report) && copy_is_ready(report, unit);
+    return host->state == MACHINE_READY && copy_is_launched(report) &&
+           scheduler_is_ready_on(scheduler, host, unit);
 }
 
 bool scheduler_may_hand_over(const struct scheduler *scheduler, const struct registry_unit *unit)
@@ -27,7 +29,8 @@ bool scheduler_may_hand_over(const struct scheduler *scheduler, const struct reg
 
     /* Two active timers would both start their service. */
     return host != NULL && !scheduler_is_job(unit) && unit->requirements->timer_starts == NULL &&
-           is_active_on(host, unit) && !scheduler_conflicts_with_itself(unit) && !scheduler_needs_lease(unit);
+           is_active_on(scheduler, host, unit) && !scheduler_conflicts_with_itself(unit) &&
+           !scheduler_needs_lease(unit);
 }
 
 static bool is_down(const struct host *host, const char *unit)
@@ -61,7 +64,7 @@ const struct host *scheduler_keeper(const struct scheduler *scheduler, const str
 
         if (!runs_on(host, copy))
             continue;
-        if (is_active_on(host, unit))
+        if (is_active_on(scheduler, host, unit))
             return host;
         if (keeper == NULL)
             keeper = host;
@@ -74,8 +77,8 @@ const struct host *scheduler_home(const struct scheduler *scheduler, const struc
     const struct host *keeper = scheduler_keeper(scheduler, unit);
     const struct scheduler_report *report = host_report(keeper, unit->name);
 
-    return report != NULL && is_active_on(keeper, unit) && streq(report->hash, unit->content->hash) &&
-                   copy_was_started_for(report, unit->restart)
+    return report != NULL && is_active_on(scheduler, keeper, unit) &&
+                   streq(report->hash, unit->content->hash) && copy_was_started_for(report, unit->restart)
                ? keeper
                : NULL;
 }
@@ -232,10 +235,10 @@ static bool is_no_substitute(const struct scheduler *scheduler, const struct reg
     if (host == NULL || host->state != MACHINE_READY)
         return host == NULL || host->state == MACHINE_LOST;
     if (rollout_state_of(scheduler, unit) == ROLLOUT_PAUSED)
-        return !is_active_on(host, unit);
+        return !is_active_on(scheduler, host, unit);
     return copy_has_reached(report, unit->generation) &&
            (copy_is_failing(report) || copy_outcome(report, unit) == OUTCOME_FAILED ||
-            copy_has_ended(report, unit) || copy_lacks_port(report, unit));
+            copy_has_ended(report, unit) || scheduler_lacks_port(scheduler, host, unit));
 }
 
 bool scheduler_must_fall_back(const struct scheduler *scheduler, const struct registry_unit *unit)

@@ -6,6 +6,7 @@
 #include "base/times.h"
 #include "fleetd/scheduler/containers.h"
 #include "fleetd/scheduler/drains/failure_limit.h"
+#include "raftstore/registry/served_ports.h"
 #include "units/port_set.h"
 
 #define POD_POLL_MS 1000u /* A report marks only its own unit, and not the others of its pod. */
@@ -20,14 +21,18 @@ static enum unit_fate settle(const struct scheduler *scheduler, uint64_t since_m
     return FATE_OPEN;
 }
 
-/* The ports of a container in a pod are those of the pod. Appends the pod's units. */
-static const struct registry_unit *port_owner(const struct scheduler *scheduler,
-                                              const struct registry_unit *unit, struct strlist *pod)
+bool scheduler_lacks_port(const struct scheduler *scheduler, const struct host *host,
+                          const struct registry_unit *unit)
 {
-    pod_list_units(scheduler->registry, unit, pod);
-    return pod->count > 0 && !unit->requirements->job.ends
-               ? registry_unit(scheduler->registry, pod->items[pod->count - 1])
-               : unit;
+    const struct registry_unit *owner = registry_port_owner(scheduler->registry, unit);
+
+    return owner->served_ports != 0 && copy_lacks_port(host_report(host, owner->name), owner);
+}
+
+bool scheduler_is_ready_on(const struct scheduler *scheduler, const struct host *host,
+                           const struct registry_unit *unit)
+{
+    return copy_serves(host_report(host, unit->name)) && !scheduler_lacks_port(scheduler, host, unit);
 }
 
 /* The end of the unit's time to serve. That time begins when its start has ended. */
@@ -47,13 +52,14 @@ enum unit_fate scheduler_port_fate(const struct scheduler *scheduler, const stru
                                    const struct registry_unit *unit, uint64_t *ret_due_ms)
 {
     _cleanup_(strlist_done) struct strlist pod = {0};
-    const struct registry_unit *owner = port_owner(scheduler, unit, &pod);
-    const struct scheduler_report *report = owner->served_ports != 0 ? host_report(host, owner->name) : NULL;
+    const struct scheduler_report *report;
     uint64_t end_ms;
 
     *ret_due_ms = UINT64_MAX;
-    if (unit->desired != UNIT_STATE_LAUNCHED || !copy_lacks_port(report, owner))
+    if (unit->desired != UNIT_STATE_LAUNCHED || !scheduler_lacks_port(scheduler, host, unit))
         return FATE_GOOD;
+    report = host_report(host, registry_port_owner(scheduler->registry, unit)->name);
+    pod_list_units(scheduler->registry, unit, &pod);
     end_ms = pod.count == 0 ? port_deadline_ms(host, unit) : 0;
     for (size_t i = 0; i + 1 < pod.count; i++)
         end_ms = later_ms(end_ms, port_deadline_ms(host, registry_unit(scheduler->registry, pod.items[i])));
@@ -67,8 +73,7 @@ enum unit_fate scheduler_port_fate(const struct scheduler *scheduler, const stru
 char *scheduler_port_text(const struct scheduler *scheduler, const struct host *host,
                           const struct registry_unit *unit)
 {
-    _cleanup_(strlist_done) struct strlist pod = {0};
-    const struct registry_unit *owner = port_owner(scheduler, unit, &pod);
+    const struct registry_unit *owner = registry_port_owner(scheduler->registry, unit);
     const struct scheduler_report *report = host_report(host, owner->name);
 
     if (!copy_serves(host_report(host, unit->name)) || !copy_lacks_port(report, owner))

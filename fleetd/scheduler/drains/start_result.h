@@ -24,6 +24,12 @@ enum unit_fate scheduler_unit_fate(const struct scheduler *scheduler, const stru
  * (copy_state.h), and FATE_DOWN after TimeoutStartSec=. */
 enum unit_fate scheduler_port_fate(const struct scheduler *scheduler, const struct host *host,
                                    const struct registry_unit *unit, uint64_t *ret_due_ms);
+/* Whether the copy, or its pod, lacks a port now. */
+bool scheduler_lacks_port(const struct scheduler *scheduler, const struct host *host,
+                          const struct registry_unit *unit);
+/* The copy is active, and lacks no port. Only such a copy can take over from another one. */
+bool scheduler_is_ready_on(const struct scheduler *scheduler, const struct host *host,
+                           const struct registry_unit *unit);
 /* Which port the copy lacks, and why; NULL: it lacks none. The caller owns the text. */
 char *scheduler_port_text(const struct scheduler *scheduler, const struct host *host,
                           const struct registry_unit *unit);

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/drains/start_result.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "units/name.h"
 
@@ -35,7 +36,7 @@ bool reboot_spares(const struct scheduler *scheduler, const struct host *host,
     const struct registry_machine *machine;
 
     if (report == NULL || host->state != MACHINE_READY || host->shutdown != SHUTDOWN_NONE ||
-        unit->desired != UNIT_STATE_LAUNCHED || !copy_is_ready(report, unit) ||
+        unit->desired != UNIT_STATE_LAUNCHED || !scheduler_is_ready_on(scheduler, host, unit) ||
         host_is_letting_go(host, unit->name) || host_has_stray(host, unit->name))
         return false;
     machine = registry_machine(scheduler->registry, host->id);

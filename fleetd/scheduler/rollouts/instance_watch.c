@@ -277,15 +277,6 @@ static void observe_up(const struct scheduler *scheduler, uint64_t watch_ms, con
               xasprintf("it must run for %s to count as healthy (UpdateWatchSec=)", time));
 }
 
-/* An update that has changed neither the process nor its ports is not to blame if that process has closed
- * one. */
-static bool has_older_fault(const struct instance *instance, const struct instance_watch *watch)
-{
-    return !instance->outdated && watch->was_active &&
-           copy_has_stopped_serving(host_report(instance->host, instance->unit->name)) &&
-           host_report_since_ms(instance->host, instance->unit->name) < watch->updated_ms;
-}
-
 /* Returns whether the instance, or its surge copy, lacks a port. */
 static bool observe_ports(const struct scheduler *scheduler, const struct instance *instance,
                           struct instance_watch *watch)
@@ -296,7 +287,7 @@ static bool observe_ports(const struct scheduler *scheduler, const struct instan
 
     if (!instance->outdated && copy_has_late_surge(report, instance->generation))
         why = xstrdup(report->details->preparing);
-    else if (outcome_of(instance) == OUTCOME_ACTIVE && !has_older_fault(instance, watch) &&
+    else if (outcome_of(instance) == OUTCOME_ACTIVE &&
              (fate = scheduler_port_fate(scheduler, instance->host, instance->unit, &watch->due_ms)) !=
                  FATE_GOOD)
         why = scheduler_port_text(scheduler, instance->host, instance->unit);

@@ -12,6 +12,7 @@
 #include "base/times.h"
 #include "fleetd/scheduler/checks/checks.h"
 #include "fleetd/scheduler/credentials.h"
+#include "fleetd/scheduler/discovery/served_ports.h"
 #include "fleetd/scheduler/drains/budget.h"
 #include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/drains/kept_copy.h"
@@ -161,8 +162,14 @@ static Fleet__RolloutChange *add_step(const struct review *r, struct steps *step
     return add_step_of(r->unit, r->rollout, steps, step, reason);
 }
 
-static void add_instance(Fleet__RolloutChange *step, const char *name, struct steps *steps)
+/* For a global unit, 'name' is a machine. */
+static void add_instance(const struct review *r, Fleet__RolloutChange *step, const char *name,
+                         struct steps *steps)
 {
+    const struct registry_unit *unit = registry_unit(r->scheduler->registry, name);
+
+    steps->bytes +=
+        served_ports_add_closed(r->scheduler, unit ?: r->unit, unit != NULL ? unit->target : name, step);
     PROPOSAL_APPEND(step, instances) = xstrdup(name);
     steps->bytes += strlen(name) + 3;
 }
@@ -198,7 +205,7 @@ static Fleet__RolloutChange *add_start_first(const struct review *r, const struc
     if (change == NULL || (change->n_kept > 0) != (kept != NULL))
         change = add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, "");
     change->start_first = true;
-    add_instance(change, unit->name, steps);
+    add_instance(r, change, unit->name, steps);
     if (kept != NULL) {
         PROPOSAL_APPEND(change, kept) = kept;
         steps->bytes += fleet__kept_copy__get_packed_size(kept) + 3;
@@ -220,7 +227,7 @@ static void add_updates(const struct review *r, const struct rollout_step *step,
         }
         if (in_place == NULL)
             in_place = add_step(r, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, "");
-        add_instance(in_place, instance->target, steps);
+        add_instance(r, in_place, instance->target, steps);
     }
 }
 
@@ -236,7 +243,7 @@ static void add_followers(const struct review *r, const struct rollout_step *ste
         size_t next = 0;
 
         while ((follower = scheduler_tied_follower(r->scheduler, unit, &next, &root, &rollout)) != NULL) {
-            add_instance(add_step_of(root, rollout, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, ""),
+            add_instance(r, add_step_of(root, rollout, steps, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_UPDATE, ""),
                          follower->name, steps);
         }
     }
@@ -370,10 +377,9 @@ static void add_lost_guards(struct strbuf *text, const struct registry_unit *uni
 {
     const struct registry_revision *to = registry_revision_before(unit);
     _cleanup_(freep) char *lost =
-        to == NULL
-            ? NULL
-            : publish_name_lost_guards(&registry_requirements(unit, registry_wanted_content(unit))->publish,
-                                       &registry_requirements(unit, to->content)->publish, true);
+        to == NULL ? NULL
+                   : publish_name_lost_guards(&registry_wanted_requirements(unit)->publish,
+                                              &registry_requirements(unit, to->content)->publish, true);
 
     if (lost != NULL)
         strbuf_addf(text, "; the rollback of %s %s", unit->name, lost);

@@ -40,6 +40,7 @@ static const struct section {
     {RECORD_KIND(MOVE), COUNT(moves), registry_write_moves, registry_restore_move, true},
     {RECORD_KIND(NOTICE), COUNT(notices), registry_write_notices, registry_restore_notice, true},
     {RECORD_KIND(LOST_USE), COUNT(lost_uses), registry_write_lost_uses, registry_restore_lost_use, true},
+    {RECORD_KIND(SITE), COUNT(sites), registry_write_sites, registry_restore_site, true},
 };
 
 static uint64_t *count_of(Fleet__SnapshotHeader *header, const struct section *section)

@@ -6,6 +6,7 @@
 #include "raftstore/registry/credentials.h"
 #include "raftstore/registry/route_claims.h"
 #include "raftstore/registry/route_table.h"
+#include "raftstore/registry/sites.h"
 #include "tests/unit/support/api-world.h"
 
 #define SERVICE(name, value) "," OPTION("Service", name, value)
@@ -279,6 +280,152 @@ static void test_a_url_is_active_only_if_it_is_served(void **state)
     assert_url(world, "the route table is being updated");
 }
 
+#define SITE(name, version) UNIT(name, SERVICE("Nice", version) PUBLISH("http://a.test"))
+#define DESTROY(name)       "{\"name\":\"" name "\",\"destroy\":true}"
+#define NEED_NOT_SERVE      "\"expected\":[]"
+#define MUST_SERVE(advice)  "\"expected\":[{" advice "\"url\":\"http://a.test\"}]"
+
+static int setup_proxy(void **state)
+{
+    const int r = setup(state);
+    struct world *world = *state;
+
+    store_table(world, ROUTE_TABLE_WRITER, "");
+    apply(world, 200,
+          "{\"name\":\"proxy.service\",\"desiredState\":\"launched\",\"options\":[" OPTION(
+              "Service", "ExecStart", "/bin/work") SERVICE("LoadCredential", "fleet.routes")
+              FLEET("Announce", "http:8000") FLEET("ProxyRules", "password") "]}");
+    place(world, "proxy.service", ID_A);
+    fake_scheduler_status(&world->scheduler, "proxy.service", OUTCOME_ACTIVE, ID_A, "");
+    fake_scheduler_report(&world->scheduler, "proxy.service", ID_A, "active", true);
+    world->scheduler.reports[0].details.credentials_since = UINT64_MAX;
+    fake_scheduler_report(&world->scheduler, "web.service", ID_A, "active", true);
+    fake_scheduler_report(&world->scheduler, "api.service", ID_A, "active", true);
+    return r;
+}
+
+static void end_rollout(struct world *world, const char *unit)
+{
+    Fleet__RolloutChange change = FLEET__ROLLOUT_CHANGE__INIT, *changes[] = {&change};
+    Fleet__ChangeRollouts body = FLEET__CHANGE_ROLLOUTS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    change.unit = (char *)unit;
+    change.instances = &change.unit;
+    change.n_instances = body.n_changes = 1;
+    change.revision = registry_newest_revision(registry_unit(world->registry, unit))->number;
+    change.step = FLEET__ROLLOUT_STEP__ROLLOUT_STEP_DONE;
+    change.healthy = true;
+    body.changes = changes;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_ROLLOUTS;
+    command.change_rollouts = &body;
+    world_apply(world, &command);
+}
+
+/* The proxy responds with 'status'. */
+static void probe(struct world *world, const char *unit, unsigned status, const char *result)
+{
+    _cleanup_(freep) char *table = registry_route_table(world->registry),
+                          *path = xasprintf(V1 "/urls/%s", unit),
+                          *response = xasprintf("{\"status\":%u}", status),
+                          *member = xasprintf("\"result\":\"%s\"", result);
+
+    store_table(world, ROUTE_TABLE_WRITER, table);
+    ask_raw(world, &(struct ask){"POST", path, .body = "{\"url\":\"http://a.test\"}", .caller = &root,
+                                 .content_type = "application/json", .content_type_count = 1});
+    if (world->asked_count == 0)
+        fail_msg("%s", world->body);
+    unit_answers(world, response, NULL);
+    assert_has(world, member);
+}
+
+static void test_each_revision_must_serve_once(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, SITE("web.service", "1"));
+    end_rollout(world, "web.service");
+    assert_url(world, NEED_NOT_SERVE);
+    probe(world, "web.service", 200, "served");
+    apply(world, 200, SITE("web.service", "1"));
+    assert_url(world, NEED_NOT_SERVE);
+
+    apply(world, 200, SITE("web.service", "2"));
+    probe(world, "web.service", 200, "served"); /* By the old copy. */
+    end_rollout(world, "web.service");
+    probe(world, "web.service", 500, "failed");
+    assert_url(world, MUST_SERVE("\"rollbackTo\":0,"));
+    apply(world, 200, SITE("web.service", "3"));
+    end_rollout(world, "web.service");
+    assert_url(world, MUST_SERVE("\"rollbackTo\":1,"));
+    apply(world, 200, SITE("web.service", "1"));
+    assert_url(world, MUST_SERVE(""));
+
+    apply(world, 200, UNIT("web.service", PUBLISH("https://a.test")));
+    assert_url(world, "\"expected\":[{");
+    apply(world, 200, UNIT("web.service", PUBLISH("https://a.test") FLEET("Publish", "http://a.test")));
+    assert_url(world, MUST_SERVE("\"rollbackTo\":4,"));
+}
+
+static void test_a_site_outlasts_its_unit(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, SITE("api.service", "1"));
+    end_rollout(world, "api.service");
+    probe(world, "api.service", 200, "served");
+    world->now_ms += 2 * SITE_KEPT_MS;
+    apply(world, 200, SITE("web.service", "1") "," DESTROY("api.service"));
+    assert_url(world, MUST_SERVE(""));
+    for (unsigned late_ms = 0; late_ms < 2; late_ms++) {
+        apply(world, 200, DESTROY("web.service"));
+        world->now_ms += SITE_KEPT_MS + late_ms;
+        apply(world, 200, SITE("web.service", "1"));
+        assert_url(world, late_ms == 0 ? MUST_SERVE("") : NEED_NOT_SERVE);
+    }
+}
+
+static void test_too_many_sites_displace_a_dropped_one(void **state)
+{
+    struct world *world = *state;
+    Fleet__Served served = FLEET__SERVED__INIT, *list[] = {&served};
+    Fleet__RecordRuns body = FLEET__RECORD_RUNS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    apply(world, 200, SITE("web.service", "1"));
+    probe(world, "web.service", 200, "served");
+    served.unit = "api.service";
+    body.served = list;
+    body.n_served = 1;
+    command.body_case = FLEET__COMMAND__BODY_RECORD_RUNS;
+    command.record_runs = &body;
+    for (size_t i = 0; i < SITES_MAX; i++) {
+        _cleanup_(freep) char *url = xasprintf("http://b%zu.test", i),
+                              *unit = xasprintf(UNIT("api.service", PUBLISH("%s")), url);
+
+        apply(world, 200, unit);
+        served.url = url;
+        world_apply(world, &command);
+        apply(world, 200, DESTROY("api.service"));
+    }
+    assert_url(world, MUST_SERVE(""));
+    apply(world, 200, UNIT("web.service", PUBLISH("http://b0.test")));
+    assert_url(world, NEED_NOT_SERVE);
+    apply(world, 200, UNIT("web.service", PUBLISH("http://b1.test")));
+    assert_url(world, "\"expected\":[{");
+}
+
+static void test_a_url_that_needs_no_password_is_open(void **state)
+{
+    struct world *world = *state;
+
+    expect(world, 200,
+           (struct ask){"PUT", V1 "/credentials/publish.password.staff", .body = "{\"value\":\"YTpi\"}"});
+    apply(world, 200, UNIT("web.service", PUBLISH("http://a.test") FLEET("PublishPassword", "staff")));
+    probe(world, "web.service", 200, "open");
+    probe(world, "web.service", 401, "served");
+}
+
 static void test_a_unit_sets_only_its_credentials(void **state)
 {
     static const struct access_caller job = {.kind = ACCESS_LOCAL, .unit = "job.service"},
@@ -387,6 +534,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_dry_run_stores_no_credential, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_name_has_one_service, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_url_is_active_only_if_it_is_served, setup, world_teardown),
+        cmocka_unit_test_setup_teardown(test_each_revision_must_serve_once, setup_proxy, world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_site_outlasts_its_unit, setup_proxy, world_teardown),
+        cmocka_unit_test_setup_teardown(test_too_many_sites_displace_a_dropped_one, setup_proxy,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(test_a_url_that_needs_no_password_is_open, setup_proxy,
+                                        world_teardown),
         cmocka_unit_test_setup_teardown(test_a_unit_sets_only_its_credentials, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_a_pattern_keeps_only_its_last_match, setup, world_teardown),
         cmocka_unit_test_setup_teardown(test_an_older_credential_keeps_the_name_of_the_table, setup,

@@ -42,6 +42,7 @@
 #include "raftstore/registry/notices.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/replicas.h"
+#include "raftstore/registry/sites.h"
 #include "raftstore/registry/state.h"
 #include "tests/unit/support/deadline.h"
 #include "tests/unit/support/store-node.h"
@@ -1057,7 +1058,7 @@ static void test_a_log_with_served_ports(void **state)
 {
     static const uint8_t cluster[CLUSTER_ID_SIZE] = {0x8c, 0x8d, 0x73, 0x5b, 0xce, 0xbf, 0xc7, 0x1a,
                                                      0xa3, 0x3d, 0xc6, 0xc8, 0x89, 0x86, 0x18, 0x14};
-    const struct registry_unit *api;
+    const struct registry_unit *api, *web;
     struct offline_log log;
     struct err err = {0};
 
@@ -1066,7 +1067,8 @@ static void test_a_log_with_served_ports(void **state)
     api = registry_unit(log.registry, "api.service");
     assert_int_equal(api->served_ports, 1);
     assert_true(registry_rollout(api)->paused_for_ports);
-    assert_true(strlist_has(&registry_unit(log.registry, "web.service")->served_urls, "http://shop.test"));
+    web = registry_unit(log.registry, "web.service");
+    assert_non_null(registry_site(log.registry, web, web->requirements->publish.urls));
     offline_log_done(&log);
 }
 

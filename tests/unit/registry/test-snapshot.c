@@ -265,6 +265,7 @@ static void append_other_records(struct strbuf *to, struct filler *filler, char 
     append_record(to, move);
     append_record(to, notice);
     append_record(to, fill(filler, &fleet__lost_use__descriptor));
+    append_record(to, fill(filler, &fleet__snapshot_site__descriptor));
 }
 
 static Fleet__SnapshotHeader *make_header(struct filler *filler)
@@ -288,7 +289,7 @@ static Fleet__SnapshotHeader *make_header(struct filler *filler)
     header->files = header->contents = header->units = header->machines = header->requests = 1;
     header->destroyed = header->join_tokens = header->removed = header->clients = header->credentials = 1;
     header->events = header->problems = header->homes = header->reboots = header->digests = header->moves = 1;
-    header->resolutions = header->addresses = header->notices = header->lost_uses = 1;
+    header->resolutions = header->addresses = header->notices = header->lost_uses = header->sites = 1;
     return header;
 }
 

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/drains/failure_limit.h"
 #include "tests/unit/support/rollout-world.h"
 #include "units/port_set.h"
 
@@ -62,11 +63,16 @@ static void serves(struct world *w, const char *unit, bool has_port)
     reports(w, name, unit, "active");
 }
 
-static void update_to_deaf_revision(struct world *w, bool has_served, const char *text)
+static void begin(struct world *w)
 {
     three_machines(w);
     raise_level(w);
     w->hashes = true;
+}
+
+static void update_to_deaf_revision(struct world *w, bool has_served, const char *text)
+{
+    begin(w);
     user_applies(w, WEB, FIRST PORTS);
     all_report(w, "active");
     serves(w, ONE, has_served);
@@ -144,9 +150,7 @@ static void a_drain_keeps_the_old_copy_until_a_new_one_serves(void **state)
 {
     struct world w;
 
-    three_machines(&w);
-    raise_level(&w);
-    w.hashes = true;
+    begin(&w);
     user_submits(&w, ONE, PLAIN "[X-Fleet]\n" PORTS, LAUNCHED);
     serves(&w, ONE, true);
     becomes(&w, "a", DRAINING);
@@ -179,6 +183,174 @@ static void ports_are_recorded_when_an_upgrade_ends(void **state)
     world_done(&w);
 }
 
+static void closes_port(struct world *w, const char *unit)
+{
+    const char name[] = {placed_on(w, unit)[0], '\0'};
+    struct item *item = item_of(machine_of(w, name), unit);
+
+    item->serving = FLEET__SERVING__SERVING_STOPPED;
+    item->serving_ports = 0;
+    reports(w, name, unit, "active");
+}
+
+static enum rollout_state rollout_of(const struct world *w, const char *unit)
+{
+    return registry_newest_revision(registry_unit(w->registry, unit))->state;
+}
+
+static void a_port_that_the_predecessor_has_closed_delays_nothing(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_applies(&w, WEB, FIRST PORTS);
+    all_report(&w, "active");
+    serves(&w, ONE, true);
+    advance(&w, 6000);
+    closes_port(&w, ONE);
+    user_applies(&w, WEB, SECOND PORTS);
+    reports(&w, "a", ONE, "activating");
+    serves(&w, ONE, false);
+    advance(&w, 6000);
+    assert_int_equal(count_updated(&w), 2);
+    world_done(&w);
+}
+
+static void a_renamed_unit_must_serve_its_ports(void **state)
+{
+    static const char text[] = FIRST "Announce=admin:81 80\n";
+    Fleet__UnitChange old = FLEET__UNIT_CHANGE__INIT, new = old, *changes[] = {&old, &new};
+    Fleet__ChangeUnits body = FLEET__CHANGE_UNITS__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, "old.service", PLAIN "[X-Fleet]\n" PORTS, LAUNCHED);
+    serves(&w, "old.service", true);
+    old.name = "old.service";
+    old.destroy = new.has_text = new.roll = true;
+    new.name = WEB;
+    new.text = (ProtobufCBinaryData){strlen(text), (uint8_t *)text};
+    new.desired = LAUNCHED;
+    new.file_replicas = 2;
+    body.changes = changes;
+    body.n_changes = 2;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_UNITS;
+    command.change_units = &body;
+    applies(&w, &command);
+    assert_int_equal(registry_unit(w.registry, ONE)->served_ports, 2);
+    lets_go(&w, "a", "old.service");
+    serves(&w, ONE, false);
+    advance(&w, 95000);
+    assert_int_equal(newest(&w)->state, ROLLOUT_PAUSED);
+    world_done(&w);
+}
+
+static void a_leaving_copy_is_last_among_those_that_do_not_serve(void **state)
+{
+    struct world w;
+
+    begin(&w);
+    user_submits(&w, ONE, ON_A PORTS, LAUNCHED);
+    user_submits(&w, "web@2.service", ON_B PORTS, LAUNCHED);
+    closes_port(&w, ONE);
+    closes_port(&w, "web@2.service");
+    watches(&w, "c", "web");
+    becomes(&w, "a", DRAINING);
+    advance(&w, 500);
+    assert_string_equal(knows(&w, "c", "web"), "b (a)");
+    world_done(&w);
+}
+
+#define APP          "app.service"
+#define BESIDE(unit) "[X-Fleet]\nUpdateWatchSec=1\nMachineOf=" unit "\n"
+
+static void co_located_rollouts_continue_together(void **state)
+{
+    static const char side[] = "side@.service";
+    struct world w;
+
+    begin(&w);
+    user_applies_both(&w, WEB, FIRST PORTS, side, FIRST BESIDE("web@%i.service"));
+    all_report(&w, "active");
+    serves(&w, ONE, true);
+    advance(&w, 6000);
+    user_applies_both(&w, WEB, SECOND PORTS, side, SECOND BESIDE("web@%i.service"));
+    advance(&w, 500);
+    serves(&w, ONE, false);
+    all_report(&w, "active");
+    advance(&w, 95000);
+    assert_int_equal(rollout_of(&w, WEB), ROLLOUT_PAUSED);
+    assert_int_equal(rollout_of(&w, side), ROLLOUT_PAUSED);
+    serves(&w, ONE, true);
+    for (int i = 0; i < 4; i++) {
+        advance(&w, 6000);
+        all_report(&w, "active");
+    }
+    assert_int_equal(rollout_of(&w, WEB), ROLLOUT_DONE);
+    assert_int_equal(rollout_of(&w, side), ROLLOUT_DONE);
+    world_done(&w);
+}
+
+#define POD          "shop-pod.service"
+#define CONTAINER(n) "[Container]\nRootfs=/" n "\n[X-Fleet-Quadlet]\nFile=app.container\n" BESIDE(POD)
+
+static void pod_serves_on_a(struct world *w)
+{
+    begin(w);
+    gets_metadata(w, "a", "podman", "5.4.2");
+    user_applies_both(w, POD, "[Pod]\n[X-Fleet-Quadlet]\nFile=shop.pod\nMember=" APP "\n[X-Fleet]\n" PORTS,
+                      APP, CONTAINER("1"));
+    all_report(w, "active");
+    serves(w, POD, true);
+    advance(w, 11000);
+    assert_int_equal(rollout_of(w, APP), ROLLOUT_DONE);
+}
+
+static void a_container_must_serve_the_port_of_its_pod(void **state)
+{
+    static const char *const broken[] = {CONTAINER("2"), CONTAINER("3")};
+    struct world w;
+
+    pod_serves_on_a(&w);
+    for (size_t i = 0; i < ARRAY_SIZE(broken); i++) {
+        user_applies(&w, APP, broken[i]);
+        prepares(&w, "a", APP, FLEET__PREPARATION_STATE__PREPARATION_DONE, "");
+        advance(&w, 300);
+        reports(&w, "a", APP, "activating");
+        closes_port(&w, POD);
+        reports(&w, "a", APP, "active");
+        advance(&w, 95000);
+        assert_int_equal(rollout_of(&w, APP), ROLLOUT_PAUSED);
+    }
+    serves(&w, POD, true);
+    advance(&w, 5000);
+    assert_int_equal(rollout_of(&w, APP), ROLLOUT_DONE);
+    world_done(&w);
+}
+
+static void a_drain_remembers_where_a_pod_could_not_serve(void **state)
+{
+    struct world w;
+
+    pod_serves_on_a(&w);
+    gets_metadata(&w, "b", "podman", "5.4.2");
+    becomes(&w, "a", DRAINING);
+    advance(&w, 2000);
+    assert_string_equal(placed_on(&w, APP), "b");
+    serves(&w, POD, false);
+    reports(&w, "b", APP, "active");
+    advance(&w, 95000);
+    world_forget(&w);
+    item_of(machine_of(&w, "b"), APP)->run++; /* Any news of the container. */
+    reports(&w, "b", APP, "active");
+    advance(&w, 10000);
+    assert_true(is_assigned(&w, "a", POD) && is_assigned(&w, "a", APP));
+    assert_non_null(scheduler_avoids(w.scheduler, registry_unit(w.registry, APP), machine_of(&w, "b")->id));
+    assert_int_equal(w.logs, 0);
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -189,6 +361,12 @@ int main(void)
         cmocka_unit_test(it_rolls_back_after_the_start_timeout),
         cmocka_unit_test(a_drain_keeps_the_old_copy_until_a_new_one_serves),
         cmocka_unit_test(ports_are_recorded_when_an_upgrade_ends),
+        cmocka_unit_test(a_port_that_the_predecessor_has_closed_delays_nothing),
+        cmocka_unit_test(a_renamed_unit_must_serve_its_ports),
+        cmocka_unit_test(a_leaving_copy_is_last_among_those_that_do_not_serve),
+        cmocka_unit_test(co_located_rollouts_continue_together),
+        cmocka_unit_test(a_container_must_serve_the_port_of_its_pod),
+        cmocka_unit_test(a_drain_remembers_where_a_pod_could_not_serve),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
