@@ -227,7 +227,7 @@ unsigned level_of_command(const Fleet__Command *command)
         return command->change_homes->n_lost_uses > 0 ? FEATURE_LEVEL_DOUBTED_HOMES
                                                       : FEATURE_LEVEL_APPLICATIONS;
     case FLEET__COMMAND__BODY_CHANGE_MOVE:
-        if (command->change_move->kind != MOVE_PLAIN || command->change_move->phase > MOVE_FORGOTTEN)
+        if (command->change_move->kind != MOVE_PLAIN || move_phase_is_of_mirror(command->change_move->phase))
             return FEATURE_LEVEL_MIRRORS;
         return command->change_move->allows_setuid ? FEATURE_LEVEL_ALLOW_SETUID : FEATURE_LEVEL_MOVES;
     case FLEET__COMMAND__BODY_CHANGE_REBOOTS:

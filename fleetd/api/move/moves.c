@@ -238,9 +238,8 @@ static int choose_target(struct home_request *work, struct err *err)
 
         for (const struct registry_move *move = registry_open_moves(registry); move != NULL;
              move = move->next)
-            load += move->phase < MOVE_INSTALLING && streq(move->to, machines[i]->id)
-                        ? move->group.units.count
-                        : 0;
+            load +=
+                move_awaits_commit(move) && streq(move->to, machines[i]->id) ? move->group.units.count : 0;
         if (load < least && !streq(machines[i]->id, work->from) &&
             try_target(work, machines[i]->id, &why) == 0)
             least = load;

@@ -19,7 +19,7 @@ int check_open_move(struct unit_changes *changes, struct unit_change *change, st
     if (!change_is_new(change) && !change_replaces_at_once(change))
         return 0;
     for (const struct registry_move *move = registry_open_moves(registry); move != NULL; move = move->next)
-        for (size_t i = 0; i < move->group.units.count && move->phase < MOVE_INSTALLING; i++) {
+        for (size_t i = 0; i < move->group.units.count && move_awaits_commit(move); i++) {
             const struct registry_unit *member = registry_unit(registry, move->group.units.items[i]);
 
             if (member != NULL &&

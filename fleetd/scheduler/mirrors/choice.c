@@ -103,7 +103,7 @@ static const char *choose(const struct scheduler *scheduler, const char *unit, c
     for (const struct registry_move *mirror = registry_mirrors(registry); mirror != NULL;
          mirror = mirror->next, mirror_count++)
         *NAME_MAP_ENSURE(&counts, mirror->to, uint64_t) +=
-            mirror->phase <= MOVE_REPLACED && mirror_has_data(mirror, home->id, &group.directories)
+            mirror_is_in_use(mirror) && mirror_has_data(mirror, home->id, &group.directories)
                 ? MIRRORS_MAX + 1
                 : 1;
     for (size_t i = 0; i < count; i++) {

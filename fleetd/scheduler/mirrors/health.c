@@ -274,7 +274,7 @@ char *mirror_drain_progress(const struct scheduler *scheduler, const char *machi
 {
     for (const struct registry_move *move = registry_open_moves(scheduler->registry); move != NULL;
          move = move->next)
-        if (move->kind == MOVE_TO_MIRROR && move->phase <= MOVE_RETIRING &&
+        if (move->kind == MOVE_TO_MIRROR && move_is_under_way(move) &&
             (streq(move->from, machine_id) || streq(move->to, machine_id)))
             return xasprintf("%s is moving to its mirror", move_unit(move));
     for (const struct registry_move *mirror = registry_mirrors(scheduler->registry); mirror != NULL;

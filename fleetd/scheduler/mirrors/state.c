@@ -54,7 +54,7 @@ const struct registry_move *mirror_busy_move(const struct registry *registry,
 {
     for (const struct registry_move *move = registry_open_moves(registry); move != NULL; move = move->next)
         if (move->kind == MOVE_TO_MIRROR
-                ? move->phase <= MOVE_RETIRING && move->mirror_id == mirror->id
+                ? move_is_under_way(move) && move->mirror_id == mirror->id
                 : (move->phase == MOVE_STOPPING || move->phase == MOVE_INSTALLING) &&
                       (mirror_has_data(mirror, move->from, &move->group.directories) ||
                        mirror_has_data(mirror, move->to, &move->group.directories)))

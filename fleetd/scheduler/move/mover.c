@@ -179,8 +179,8 @@ static bool has_turn(const struct step *s)
 {
     for (const struct registry_move *other = registry_open_moves(s->scheduler->registry); other != s->move;
          other = other->next)
-        if ((other->phase <= MOVE_STOPPING && streq(other->from, s->move->from)) ||
-            (other->phase <= MOVE_INSTALLING && streq(other->to, s->move->to))) {
+        if ((move_awaits_commit(other) && streq(other->from, s->move->from)) ||
+            (move_awaits_install(other) && streq(other->to, s->move->to))) {
             SAY(s, "waiting for the move of %s", move_unit(other));
             return false;
         }

@@ -347,7 +347,7 @@ static int check_move(struct registry *registry, const Fleet__HomeChange *change
     for (const struct registry_move *move = registry->open_moves; move != NULL; move = move->next) {
         if (!concerns(registry, move, change->unit))
             continue;
-        if (move->phase < MOVE_INSTALLING && streq(move->from, change->from))
+        if (move_awaits_commit(move) && streq(move->from, change->from))
             return registry_refuse(registry, -EBUSY, "%s " MOVE_IS_BUSY, change->unit, change->unit);
         if (move->phase == MOVE_INSTALLING && streq(move->to, change->to) && !move->is_restored &&
             change->step == FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED)

@@ -103,7 +103,7 @@ static int choose(struct registry *registry, const Fleet__ChangeMove *command)
     from = registry_recorded_home(registry, command->unit)->machine_id;
     DL_FOREACH (registry->mirrors, mirror) {
         count++;
-        if (mirror->phase <= MOVE_REPLACED && mirror_has_data(mirror, from, &group.directories) &&
+        if (mirror_is_in_use(mirror) && mirror_has_data(mirror, from, &group.directories) &&
             can_go_on(mirror, &group, command->to))
             chosen = mirror;
     }
@@ -160,7 +160,7 @@ int registry_apply_change_mirror(struct registry *registry, const Fleet__ChangeM
         (mirror->phase == MOVE_OBSOLETE ? command->phase != MOVE_FORGOTTEN : !ends))
         return registry_refuse(registry, -ESTALE, "%s", "the mirror has changed in the meantime");
     for (const struct registry_move *move = registry->open_moves; move != NULL; move = move->next)
-        if (move->mirror_id == mirror->id && move->kind != MOVE_PLAIN && move->phase <= MOVE_INSTALLING)
+        if (move->mirror_id == mirror->id && move->kind != MOVE_PLAIN && move_awaits_install(move))
             return registry_refuse(registry, -EBUSY, "%s " MOVE_IS_BUSY, move_unit(move), move_unit(move));
     registry->version++;
     if (ends)
@@ -175,7 +175,7 @@ void registry_mirrors_commit_move(struct registry *registry, struct registry_mov
     struct registry_move *mirror, *followed = NULL;
 
     DL_FOREACH (registry->mirrors, mirror) {
-        if (mirror->phase > MOVE_REPLACED || !mirror_has_data(mirror, move->from, &move->group.directories))
+        if (!mirror_is_in_use(mirror) || !mirror_has_data(mirror, move->from, &move->group.directories))
             continue;
         if (mirror->id != move->mirror_id || mirror->phase != MOVE_MIRRORING || move_is_failover(move)) {
             set_phase(registry, mirror, MOVE_OBSOLETE);
@@ -230,8 +230,8 @@ void registry_mirrors_note_success(struct registry *registry, const struct regis
         return;
     registry_application_of(registry, job->name, application);
     DL_FOREACH (registry->mirrors, mirror)
-        if (mirror->phase <= MOVE_REPLACED && may_migrate(registry, job, application, &mirror->group)) {
+        if (mirror_is_in_use(mirror) && may_migrate(registry, job, application, &mirror->group)) {
             free(mirror->reason);
-            mirror->reason = xasprintf("%s has succeeded in version %" PRIu64, job->name, registry->version);
+            mirror->reason = xasprintf(MIRROR_LAST_JOB_FORMAT, job->name, registry->version);
         }
 }

@@ -129,7 +129,7 @@ int registry_apply_change_move(struct registry *registry, const Fleet__ChangeMov
     const enum move_phase phase = (enum move_phase)command->phase;
     struct err err = {0};
 
-    if (command->phase > MOVE_FORGOTTEN || (move != NULL && move_is_mirror(move)))
+    if (move_phase_is_of_mirror(command->phase) || (move != NULL && move_is_mirror(move)))
         return registry_apply_change_mirror(registry, command);
     if (command->id == 0)
         return begin(registry, command);
@@ -141,7 +141,8 @@ int registry_apply_change_move(struct registry *registry, const Fleet__ChangeMov
         registry_move_forget(registry, move);
     } else if (phase == MOVE_DISCARDING) {
         abandon(registry, move, command->reason);
-    } else if (phase <= MOVE_INSTALLING && update_group(registry, move, &err) < 0) {
+    } else if ((phase == MOVE_STOPPING || phase == MOVE_INSTALLING) &&
+               update_group(registry, move, &err) < 0) {
         abandon(registry, move, err.text);
     } else {
         registry_move_set_phase(registry, move, phase, command->reason);

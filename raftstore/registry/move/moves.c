@@ -13,24 +13,71 @@
 
 #define RESTORED "the cluster was restored during the move"
 
+enum {
+    IS_OPEN = 1 << 0,
+    IS_UNDER_WAY = 1 << 1,
+    AWAITS_INSTALL = 1 << 2,
+    AWAITS_COMMIT = 1 << 3,
+    IS_MIRROR = 1 << 4,
+    IS_IN_USE = 1 << 5,
+};
+
+static const struct {
+    const char *name;
+    unsigned traits;
+} phases[MOVE_PHASE_COUNT] = {
+    [MOVE_COPYING] = {"copying", IS_OPEN | IS_UNDER_WAY | AWAITS_INSTALL | AWAITS_COMMIT},
+    [MOVE_STOPPING] = {"stopping", IS_OPEN | IS_UNDER_WAY | AWAITS_INSTALL | AWAITS_COMMIT},
+    [MOVE_INSTALLING] = {"installing", IS_OPEN | IS_UNDER_WAY | AWAITS_INSTALL},
+    [MOVE_RETIRING] = {"retiring", IS_OPEN | IS_UNDER_WAY},
+    [MOVE_DISCARDING] = {"discarding", IS_OPEN},
+    [MOVE_DONE] = {"done", 0},
+    [MOVE_FAILED] = {"failed", 0},
+    [MOVE_MIRRORING] = {"mirroring", IS_MIRROR | IS_IN_USE},
+    [MOVE_REPLACED] = {"replaced", IS_MIRROR | IS_IN_USE},
+    [MOVE_OBSOLETE] = {"obsolete", IS_MIRROR},
+    [MOVE_KEPT] = {"kept", IS_MIRROR},
+};
+
 const char *move_phase_to_string(enum move_phase phase)
 {
-    static const char *const names[] = {
-        [MOVE_COPYING] = "copying",
-        [MOVE_STOPPING] = "stopping",
-        [MOVE_INSTALLING] = "installing",
-        [MOVE_RETIRING] = "retiring",
-        [MOVE_DISCARDING] = "discarding",
-        [MOVE_DONE] = "done",
-        [MOVE_FAILED] = "failed",
-        [MOVE_MIRRORING] = "mirroring",
-        [MOVE_REPLACED] = "replaced",
-        [MOVE_OBSOLETE] = "obsolete",
-        [MOVE_KEPT] = "kept",
-    };
-
     assert(phase < MOVE_PHASE_COUNT && phase != MOVE_FORGOTTEN);
-    return names[phase];
+    return phases[phase].name;
+}
+
+bool move_phase_is_of_mirror(unsigned phase)
+{
+    return phase >= MOVE_PHASE_COUNT || (phases[phase].traits & IS_MIRROR) != 0;
+}
+
+bool move_is_mirror(const struct registry_move *move)
+{
+    return (phases[move->phase].traits & IS_MIRROR) != 0;
+}
+
+bool move_is_open(const struct registry_move *move)
+{
+    return (phases[move->phase].traits & IS_OPEN) != 0;
+}
+
+bool move_awaits_commit(const struct registry_move *move)
+{
+    return (phases[move->phase].traits & AWAITS_COMMIT) != 0;
+}
+
+bool move_awaits_install(const struct registry_move *move)
+{
+    return (phases[move->phase].traits & AWAITS_INSTALL) != 0;
+}
+
+bool move_is_under_way(const struct registry_move *move)
+{
+    return (phases[move->phase].traits & IS_UNDER_WAY) != 0;
+}
+
+bool mirror_is_in_use(const struct registry_move *mirror)
+{
+    return (phases[mirror->phase].traits & IS_IN_USE) != 0;
 }
 
 const struct registry_move *registry_open_moves(const struct registry *registry)
@@ -63,7 +110,7 @@ const struct registry_move *registry_move(const struct registry *registry, uint6
 const struct registry_move *registry_move_of(const struct registry *registry, const char *unit)
 {
     for (const struct registry_move *move = registry->open_moves; move != NULL; move = move->next)
-        if (move->phase <= MOVE_INSTALLING && strlist_has(&move->group.units, unit))
+        if (move_awaits_install(move) && strlist_has(&move->group.units, unit))
             return move;
     return NULL;
 }
@@ -74,7 +121,7 @@ const struct registry_move *registry_holding_move(const struct registry *registr
 {
     for (const struct registry_move *move = registry->open_moves; move != NULL; move = move->next) {
         const bool is_closed = streq(machine_id, move->from)
-                                   ? move->phase >= MOVE_STOPPING && move->phase <= MOVE_RETIRING
+                                   ? move->phase != MOVE_COPYING && move_is_under_way(move)
                                    : move->phase == MOVE_INSTALLING && streq(machine_id, move->to);
 
         if (is_closed && !unit->requirements->global &&
@@ -110,7 +157,7 @@ static struct registry_move **list_of(struct registry *registry, const struct re
 {
     if (move_is_mirror(move))
         return &registry->mirrors;
-    return move->phase < MOVE_DONE ? &registry->open_moves : &registry->past_moves;
+    return move_is_open(move) ? &registry->open_moves : &registry->past_moves;
 }
 
 void registry_move_forget(struct registry *registry, struct registry_move *move)
@@ -148,7 +195,8 @@ static void report_users(struct registry *registry, const struct registry_move *
 void registry_move_set_phase(struct registry *registry, struct registry_move *move, enum move_phase phase,
                              const char *reason)
 {
-    assert(move->phase < MOVE_DONE && phase >= move->phase && phase < MOVE_FORGOTTEN);
+    assert(move_is_open(move) && phase >= move->phase && phase != MOVE_FORGOTTEN &&
+           !move_phase_is_of_mirror(phase));
     /* The unit may have returned to the source since the backup, and then its data there is current. */
     if (phase == MOVE_RETIRING && move->is_restored) {
         phase = MOVE_DONE;
@@ -161,7 +209,7 @@ void registry_move_set_phase(struct registry *registry, struct registry_move *mo
         strlist_add(&registry->changes.units, move->group.units.items[i]);
     report_users(registry, move, move->from);
     report_users(registry, move, move->to);
-    if (phase < MOVE_DONE)
+    if (move_is_open(move))
         return;
     DL_DELETE(registry->open_moves, move);
     registry_move_add(registry, move);
@@ -173,7 +221,7 @@ void registry_moves_restored(struct registry *registry)
 
     DL_FOREACH_SAFE (registry->open_moves, move, next) {
         move->is_restored = true;
-        if (move->phase < MOVE_INSTALLING)
+        if (move_awaits_commit(move))
             registry_move_set_phase(registry, move, MOVE_DISCARDING, RESTORED);
         else if (move->phase == MOVE_RETIRING)
             registry_move_set_phase(registry, move, MOVE_DONE, RESTORED);
@@ -230,7 +278,7 @@ int registry_restore_move(struct registry *registry, const Fleet__SnapshotRecord
     if (registry_move(registry, message->id) != NULL || strlen(message->from) >= MACHINE_ID_SIZE ||
         strlen(message->to) >= MACHINE_ID_SIZE || message->phase >= MOVE_PHASE_COUNT ||
         message->phase == MOVE_FORGOTTEN || message->kind > MOVE_TAKEOVER || message->n_units == 0 ||
-        (message->phase > MOVE_FORGOTTEN && message->required_count > message->n_directories))
+        (move_phase_is_of_mirror(message->phase) && message->required_count > message->n_directories))
         return err_set(err, -EBADMSG, "the snapshot has an invalid move of a unit");
     move = NEW0(struct registry_move);
     move->id = message->id;

@@ -13,6 +13,8 @@
  *          '-------------+--> KEPT --(clean)--^ */
 #pragma once
 
+#include <inttypes.h>
+
 #include "base/err.h"
 #include "protocol/fleet.pb-c.h"
 #include "raftstore/registry/homes/homes.h"
@@ -53,6 +55,9 @@ enum move_kind {
 
 #define MOVE_LOSS_UNKNOWN UINT64_MAX
 
+/* A stored format, with a job's name and the registry's version. The tags of copies have its hash. */
+#define MIRROR_LAST_JOB_FORMAT "%s has succeeded in version %" PRIu64
+
 /* The units that move together, and their data. */
 struct move_group {
     struct strlist units;       /* The first one was named by the user. */
@@ -65,7 +70,9 @@ struct registry_move {
     char from[MACHINE_ID_SIZE], to[MACHINE_ID_SIZE];
     enum move_phase phase;
     struct move_group group;
-    char *reason;       /* Why it has failed, or has not put the old copy aside; or "". */
+    /* Of a move: why it has failed, or has not put the old copy aside. Of a mirror: MIRROR_LAST_JOB_FORMAT.
+     * Or "". */
+    char *reason;
     bool is_restored;   /* It is from a backup, so the machines may be further. */
     bool allows_setuid; /* The user accepts privileged files, even if the source is not trusted. */
     enum move_kind kind;
@@ -74,10 +81,14 @@ struct registry_move {
     struct registry_move *prev, *next;
 };
 
-static inline bool move_is_mirror(const struct registry_move *move)
-{
-    return move->phase > MOVE_FORGOTTEN;
-}
+/* What a phase means. moves.c has the table. */
+bool move_phase_is_of_mirror(unsigned phase); /* Also one that this version does not know. */
+bool move_is_mirror(const struct registry_move *move);
+bool move_is_open(const struct registry_move *move);
+bool move_awaits_commit(const struct registry_move *move);
+bool move_awaits_install(const struct registry_move *move);
+bool move_is_under_way(const struct registry_move *move);  /* It is open, and was not given up. */
+bool mirror_is_in_use(const struct registry_move *mirror); /* It gets rounds, or may get them again. */
 
 static inline bool move_is_failover(const struct registry_move *move)
 {

@@ -285,7 +285,7 @@ static bool awaits_choice(const struct registry_move *move)
 bool swarm_moves_go_on(void)
 {
     for (const struct registry_move *move = registry_open_moves(sim_truth()); move != NULL; move = move->next)
-        if (move->phase < MOVE_INSTALLING ||
+        if (move_awaits_commit(move) ||
             (swarm_is_up(move->from) && swarm_is_up(move->to) && !awaits_choice(move)))
             return true;
     return false;
