@@ -117,6 +117,7 @@ static const struct row {
     {"copied", 0, BOOL, FIELD(copied), NULL, "start with the state that you have copied to MACHINE"},
     {"what", 0, TEXT, FIELD(what), "state|moved", "delete the units' data, or the old copies of moves"},
     {"mirror", 0, BOOL, FIELD(mirror), NULL, "start on the mirror's copy, without the last writes"},
+    {"kept", 0, TEXT, FIELD(kept), "ID", "start on this kept copy, and keep the present data aside"},
     {"allow-setuid", 0, BOOL, FIELD(allow_setuid), NULL, "accept set-uid files from an untrusted machine"},
     {"with-state", 0, BOOL, FIELD(with_state), NULL, "also move sticky units, with their data"},
     {"max-moves", 0, INT, FIELD(max_moves), "N", "move at most N units"},

@@ -129,6 +129,7 @@ struct ctl_options {
     char *severity; /* This and the next one: for notify. */
     bool clear;
     bool with_state;                          /* For drain. */
+    const char *kept;                         /* For move. */
     bool empty, copied, mirror, allow_setuid; /* For move. */
     char *what;                               /* For clean; NULL: not given. */
     struct strlist users;                     /* For events and exec. */

@@ -230,10 +230,11 @@ const struct verb verbs[] = {
      "command copies its state directories and volumes to MACHINE, or to a machine that fits, while the "
      "unit runs. Then it stops the unit, copies the rest, and starts it there. Both hosts need rsync. "
      "A unit with a mirror moves there by default. If its home is lost, --mirror starts it on the mirror's "
-     "copy. "
+     "copy. A unit that fails on its new home returns to the previous one. "
      "With --copied or --empty, it copies nothing. Ctrl-C stops only the waiting.",
      1, 2, "One unit must be provided",
-     "empty copied mirror force allow-setuid cancel:move dry-run no-block deadline full", .run = verb_move},
+     "empty copied mirror kept force allow-setuid cancel:move dry-run no-block deadline full",
+     .run = verb_move},
     {"notify", VERBS_UNITS, "TOPIC [TEXT]", "Record a notice about a unit",
      "Replaces the unit's notice with this topic. \"status\", \"list-applications\" and the dashboard show "
      "its text, or else its age. A warning, an error and an overdue notice are problems. A process of a unit "

@@ -26,10 +26,14 @@
 #include "fleetd/reload.h"
 #include "fleetd/stream_gateway.h"
 #include "fleetd/worker/members.h"
+#include "fleetd/worker/shutdown/last_rounds.h"
 #include "fleetd/worker/shutdown/stop_notice.h"
 #include "fleetd/worker/streams/streams.h"
 
-#define CHORES_MS      1000u
+#define CHORES_MS 1000u
+#define SYSTEMD_REPLY_MS                                                                                   \
+    50u                     /* A stop that has asked systemd for its state is tried again after this time. \
+                             */
 #define IDENTITY_TURNS 60u  /* In seconds. */
 #define TURN_MS        100u /* More than a turn of the loop takes. */
 #define READS_MAX      3u
@@ -52,7 +56,8 @@ struct daemon {
     struct config config;
     struct reload *reload;
     struct debug_dump *dump;
-    int interfaces;             /* From interfaces_watch(). */
+    int interfaces; /* From interfaces_watch(). */
+    bool wants_stop;
     uint64_t stop_postponed_ms; /* Since when a voter waits to stop; 0: it does not. */
     bool stopping;
     enum close_step close_step; /* The next one. */
@@ -172,7 +177,7 @@ static void on_chores(uv_timer_t *timer)
         sd_notify(0, "WATCHDOG=1");
         daemon->watchdog_sent_ms = now_ms();
     }
-    if (daemon->stop_postponed_ms != 0 && !daemon->stopping)
+    if (daemon->wants_stop && !daemon->stopping)
         try_stop(daemon);
 }
 
@@ -323,6 +328,9 @@ static void try_stop(struct daemon *daemon)
 {
     struct uplink *uplink = worker_uplink(daemon->parts.worker);
 
+    daemon->wants_stop = true;
+    if (last_rounds_postpone_stop(daemon->parts.worker))
+        return;
     if (uplink == NULL || !succession_postpones_stop(daemon->parts.leader, uplink_may_stop(uplink),
                                                      &daemon->stop_postponed_ms)) {
         stop(daemon);
@@ -343,7 +351,7 @@ static void on_signal(uv_signal_t *handle, int number)
     switch (number) {
     case SIGHUP: reload_begin(daemon->reload); break;
     case SIGUSR1: debug_dump_begin(daemon->dump); break;
-    default: try_stop(daemon);
+    default: uv_timer_start(&daemon->chores, on_chores, SYSTEMD_REPLY_MS, CHORES_MS); try_stop(daemon);
     }
 }
 

@@ -152,6 +152,7 @@ paths:
             machineID: {type: string, description: "Without it, the leader chooses."}
             cancel: {type: boolean}
             mirror: {type: boolean, description: "Start on the mirror's copy, and lose the later writes. Needs feature level 13."}
+            kept: {$ref: Count, description: "Start on the copy that the failover or mirror with this id has left. Needs feature level 14."}
             dryRun: {type: boolean}
             allowSetuid: {type: boolean, description: "Accept set-uid and set-gid files and file capabilities from a machine that is not trusted. Needs feature level 13."}
       responses:
@@ -361,7 +362,11 @@ components:
         from: {type: string}
         to: {type: string}
         phase: {type: string, enum: [copying, stopping, installing, retiring, done, discarding, failed, kept], description: "kept: the machine in to has the copy of an earlier mirror."}
-        kind: {type: string, enum: [to-mirror, failover], description: "Absent for a move that uses no mirror."}
+        kind: {type: string, enum: [to-mirror, failover, revert], description: "revert: it installs a kept copy. Absent for a move that uses no mirror."}
+        onTrial: {type: boolean, description: "The units return if one fails on the target. Absent once they are healthy there."}
+        returnObstacle: {type: string, description: "For people: why the units cannot return yet."}
+        undoes: {$ref: Count, description: "Of a return: the id of the move whose units have failed."}
+        remark: {type: string, description: "For people: the cause of a return, or the warning of a failover."}
         loss: {type: string, description: "For people: what a failover loses."}
         lossSeconds: {$ref: Count, description: "A failover loses the writes of at most this time. Absent if that is unknown."}
         status: {type: string, description: "For people."}

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "fleetctl/applications/arguments.h"
 #include "fleetctl/machine.h"
 #include "fleetctl/mirrors/mirrors.h"
@@ -104,6 +105,11 @@ int verb_move(struct ctl *ctl, const struct strlist *args)
         return ctl_usage("--mirror cannot be used with --copied, --empty or --cancel");
     if (o->allow_setuid && (o->mirror || o->empty || o->copied || o->cancel))
         return ctl_usage("--allow-setuid is only for a move that copies the data");
+    if (o->kept != NULL && (o->mirror || o->empty || o->copied || o->cancel || o->allow_setuid))
+        return ctl_usage(
+            "--kept cannot be used with --mirror, --copied, --empty, --cancel or --allow-setuid");
+    if (o->kept != NULL && parse_uint64(o->kept, 1, INT64_MAX, &(uint64_t){0}) < 0)
+        return ctl_usage("--kept needs the number of a copy, which fleetctl status shows");
     if (o->force && !o->empty)
         return ctl_usage("--force is only for --empty");
     if (o->cancel)

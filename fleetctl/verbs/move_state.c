@@ -160,11 +160,61 @@ static int wait_for_starts(struct ctl *ctl, const json_t *move, bool watches)
     return watches ? start_watch(ctl, &names, NULL) : wait_for_units(ctl, WAIT_START, &names, NULL, NULL);
 }
 
-/* CTL_EXIT_NOT_ACTIVE: the data has moved, but the units do not run. */
+/* Waits for the leader's verdict on the units of 'move', and updates that. *ret_back is the move by which
+ * they return, if any. */
+static int poll_trial(struct ctl *ctl, json_t *move, json_t **ret_back, struct err *err)
+{
+    const uint64_t until_ms = wait_deadline_ms(ctl, UINT64_MAX);
+    _cleanup_(json_decrefp) json_t *reply = NULL;
+    int r = refresh(ctl, move, err);
+
+    while (r == 0 && ctl_api_flag(move, "onTrial") && ctl_api_text(move, "returnObstacle")[0] == '\0')
+        r = now_ms() >= until_ms ? err_set(err, -ETIME, "it has not become healthy yet") : pause_ms(POLL_MS) ?: refresh(ctl, move, err);
+    if (r == 0)
+        r = get(ctl, "moves?unit=", ctl_api_text(move, "unit"), &reply, err);
+    JSON_FOREACH (other, json_object_get(reply, "moves"))
+        if (ctl_api_number(other, "undoes") == ctl_api_number(move, "id") && *ret_back == NULL)
+            *ret_back = json_deep_copy(other);
+    return r;
+}
+
+/* CTL_EXIT_NOT_ACTIVE: the units have returned. CTL_EXIT_FAILED: they fail on the new home. */
+static int watch_trial(struct ctl *ctl, json_t *move, const char *from)
+{
+    _cleanup_(json_decrefp) json_t *back = NULL;
+    const int code = wait_for_starts(ctl, move, true);
+    struct err err = {0};
+    int r;
+
+    if (!ctl_api_flag(move, "onTrial") || (code != CTL_EXIT_DONE && code != CTL_EXIT_FAILED))
+        return code;
+    r = poll_trial(ctl, move, &back, &err);
+    if (r < 0)
+        return ctl_fail(&err, r, "Error waiting for %s", ctl_api_text(move, "unit"));
+    if (back == NULL)
+        return ctl_api_flag(move, "onTrial")
+                   ? ctl_error("Unit %s cannot return to %s yet: %s", ctl_api_text(move, "unit"), from,
+                               ctl_api_text(move, "returnObstacle"))
+                   : code;
+    print_error("Unit %s returns to %s, because %s", ctl_api_text(move, "unit"), from,
+                ctl_api_text(back, "remark"));
+    r = follow(ctl, back);
+    if (r != CTL_EXIT_DONE)
+        return r;
+    if (!is_in(back, "done") && !is_in(back, "retiring"))
+        return ctl_error("The return has failed: %s", ctl_api_text(back, "reason"));
+    (void)wait_for_starts(ctl, back, false);
+    print_error("The move has failed: %s has its home on %s again, with all data", ctl_api_text(move, "unit"),
+                from);
+    return CTL_EXIT_NOT_ACTIVE;
+}
+
+/* CTL_EXIT_NOT_ACTIVE: the data has moved, but the units did not run there. */
 static int report_end(struct ctl *ctl, const json_t *move, const char *from, const char *to)
 {
     const char *unit = ctl_api_text(move, "unit"), *reason = ctl_api_text(move, "reason");
     const bool is_aside = is_in(move, "done") && reason[0] == '\0';
+    _cleanup_(json_decrefp) json_t *trial = json_deep_copy(move);
     int code;
 
     if (is_in(move, "failed")) /* The move may have stopped the units. */
@@ -173,14 +223,14 @@ static int report_end(struct ctl *ctl, const json_t *move, const char *from, con
         return ctl_error("Error moving %s, whose state stays on %s: %s", unit, from, reason);
     print_line("Unit %s has its home on %s%s%s", unit, to, is_kind(move, "failover") ? ": " : "",
                ctl_api_text(move, "loss"));
-    if (is_kind(move, "failover")) {
+    if (is_kind(move, "failover") || is_kind(move, "revert")) {
         print_line("The old data stays on %s until you run: fleetctl clean --what=moved %s", from, unit);
-        return wait_for_starts(ctl, move, true);
+        return watch_trial(ctl, trial, from);
     }
     if (!is_aside)
         print_warning("the outdated copy on %s may still be in place: %s", from,
                       reason[0] != '\0' ? reason : "that machine has not responded yet");
-    code = wait_for_starts(ctl, move, true);
+    code = watch_trial(ctl, trial, from);
     if (code == CTL_EXIT_FAILED) {
         print_error(
             "%s has moved, but its start has not succeeded. Repair it on %s, or go back with all data%s: "
@@ -213,9 +263,13 @@ static int run_move(struct ctl *ctl, const char *unit, const char *machine_id, b
         json_object_set_new(body, "allowSetuid", json_true());
     if (ctl->options.mirror)
         json_object_set_new(body, "mirror", json_true());
+    if (ctl->options.kept != NULL)
+        json_object_set_new(body, "kept", json_integer(strtoll(ctl->options.kept, NULL, 10)));
     r = ctl_api_call(ctl->api, "POST", "moves", body, MOVE_CHECKS_MS, &move, &err);
     if (r < 0)
         return move_fail(ctl, &err, r, "moving", unit);
+    if (ctl->options.kept != NULL && !is_kind(move, "revert"))
+        return ctl_error("--kept needs a leader with fleet 3.2 or newer");
     json_object_update(moved, json_object_get(move, "units"));
     if (only_check && !ctl->options.dry_run)
         return CTL_EXIT_DONE;
@@ -228,6 +282,9 @@ static int run_move(struct ctl *ctl, const char *unit, const char *machine_id, b
         print_line("Unit %s %s from %s to the copy of %s on %s: %s", unit,
                    only_check ? "would fail over" : "is failing over", from, data, to,
                    ctl_api_text(move, "loss"));
+    else if (is_kind(move, "revert"))
+        print_line("Unit %s %s from %s to the kept copy of %s on %s, without what it has written since", unit,
+                   only_check ? "would move" : "is moving", from, data, to);
     else
         print_line("Unit %s %s from %s to %s with %s", unit, only_check ? "would move" : "is moving", from,
                    to, data);
@@ -238,7 +295,10 @@ static int run_move(struct ctl *ctl, const char *unit, const char *machine_id, b
 
 int move_state(struct ctl *ctl, const char *unit, const char *machine_id)
 {
-    const int code = run_move(ctl, unit, machine_id, ctl->options.dry_run, NULL);
+    /* An older leader ignores "kept", and would begin an ordinary move. */
+    const int code =
+        (ctl->options.kept != NULL && !ctl->options.dry_run ? run_move(ctl, unit, machine_id, true, NULL) : 0)
+            ?: run_move(ctl, unit, machine_id, ctl->options.dry_run, NULL);
 
     return code == CTL_EXIT_NOT_ACTIVE ? CTL_EXIT_FAILED : code;
 }

@@ -86,16 +86,21 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/mirrors/choice.c fleetd/scheduler/mirrors/choice.h \
 	fleetd/scheduler/mirrors/failover.c fleetd/scheduler/mirrors/failover.h \
 	fleetd/scheduler/mirrors/health.c fleetd/scheduler/mirrors/health.h \
+	fleetd/scheduler/mirrors/kept.c fleetd/scheduler/mirrors/kept.h \
+	fleetd/scheduler/mirrors/migrations.c fleetd/scheduler/mirrors/migrations.h \
 	fleetd/scheduler/mirrors/mirrors.c fleetd/scheduler/mirrors/mirrors.h \
 	fleetd/scheduler/mirrors/outlook.c fleetd/scheduler/mirrors/outlook.h \
 	fleetd/scheduler/mirrors/rounds.c fleetd/scheduler/mirrors/rounds.h \
 	fleetd/scheduler/mirrors/state.c fleetd/scheduler/mirrors/state.h \
+	fleetd/scheduler/mirrors/switchover.c fleetd/scheduler/mirrors/switchover.h \
 	fleetd/scheduler/mirrors/tag.c fleetd/scheduler/mirrors/tag.h \
+	fleetd/scheduler/mirrors/writers.c fleetd/scheduler/mirrors/writers.h \
 	fleetd/scheduler/move/attempt.c fleetd/scheduler/move/attempt.h \
 	fleetd/scheduler/move/dependencies.c fleetd/scheduler/move/dependencies.h \
 	fleetd/scheduler/move/fit.c fleetd/scheduler/move/fit.h \
 	fleetd/scheduler/move/mover.c fleetd/scheduler/move/mover.h \
 	fleetd/scheduler/move/start_needs.c fleetd/scheduler/move/start_needs.h \
+	fleetd/scheduler/move/trial.c fleetd/scheduler/move/trial.h \
 	fleetd/scheduler/placement/capacity.c fleetd/scheduler/placement/capacity.h \
 	fleetd/scheduler/placement/decide.c fleetd/scheduler/placement/decide.h \
 	fleetd/scheduler/placement/external.c fleetd/scheduler/placement/external.h \

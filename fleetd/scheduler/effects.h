@@ -91,7 +91,7 @@ struct effect {
     size_t invocation_count, invocation_capacity;
     uint8_t *records; /* SERVICES: an encoded ServiceRecords message. */
     size_t records_size;
-    uint64_t move_id, move_tag;
+    uint64_t move_id, move_tag, move_generation;
     unsigned move_task; /* protocol/move_task.h */
     int priority;       /* LOG: the syslog level. */
     enum scheduler_news news;

@@ -79,6 +79,10 @@ void scheduler_session_heard(struct scheduler *scheduler, const char *machine_id
  * were drained. */
 void scheduler_session_shutdown(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
                                 bool begins, uint64_t wait_ms, uint64_t now_ms, struct effects *out);
+/* Its systemd is stopping all units, and its fleetd stays until EFFECT_SHUTDOWN_READY, for the last rounds.
+ */
+void scheduler_session_stopping(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
+                                uint64_t now_ms, struct effects *out);
 /* To be called before scheduler_session_open() with what the machine said when it opened the session (NULL:
  * nothing), and whenever it reports a change. Placed units stay where they are. Plans again only if the
  * change could help a unit that waits for a place. So the reasons why a unit does not fit can have slightly

@@ -331,8 +331,24 @@ bool scheduler_leads(const struct scheduler *scheduler)
 enum machine_state scheduler_machine_state(const struct scheduler *scheduler, const char *machine_id)
 {
     const struct host *host = host_find(scheduler->hosts, machine_id);
+    const struct registry_machine *machine;
 
-    return host != NULL ? host->state : MACHINE_EXPECTED;
+    if (host != NULL)
+        return host->state;
+    if (!scheduler->leads || machine_id[0] == '\0')
+        return MACHINE_EXPECTED;
+    machine = registry_machine(scheduler->registry, machine_id);
+    return machine != NULL && machine->registered ? MACHINE_EXPECTED : MACHINE_LOST; /* It was removed. */
+}
+
+bool scheduler_leaves_in_order(const struct scheduler *scheduler, const struct host *host)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, host->id);
+
+    if (machine == NULL || (machine->lost_confirmed && host->state != MACHINE_READY))
+        return false;
+    return host->shutdown != SHUTDOWN_NONE || host->is_stopping ||
+           (host->state != MACHINE_READY && (machine->shuts_down || machine->daemon_stopped));
 }
 
 const struct scheduler_report *scheduler_report(const struct scheduler *scheduler, const char *machine_id,

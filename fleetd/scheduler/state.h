@@ -201,6 +201,7 @@ struct scheduler {
     struct name_map digest_offers;     /* prepare/digests.h */
     struct reboot_watches *reboots;    /* reboots/watches.h */
     struct name_map move_runs;         /* move/mover.h */
+    struct trials *trials;             /* move/trial.h */
     struct mirrors *mirrors;           /* mirrors/state.h */
 };
 
@@ -305,5 +306,8 @@ const struct registry_unit *scheduler_service_of(const struct scheduler *schedul
 
 /* Whether the host is one of the unit's previous machines. */
 bool scheduler_is_previous(const struct registry_unit *unit, const struct host *host);
+
+/* Whether the host is being shut down, or is silent after that or after a stop of its fleetd. */
+bool scheduler_leaves_in_order(const struct scheduler *scheduler, const struct host *host);
 
 bool scheduler_needs_lease(const struct registry_unit *unit); /* It has OnDisconnect=stop. */

@@ -31,6 +31,7 @@
 #include "fleetd/scheduler/liveness/leases.h"
 #include "fleetd/scheduler/mirrors/mirrors.h"
 #include "fleetd/scheduler/move/mover.h"
+#include "fleetd/scheduler/move/trial.h"
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/external.h"
 #include "fleetd/scheduler/placement/plan.h"
@@ -75,7 +76,7 @@ static void forget_removed_hosts(struct scheduler *scheduler, struct effects *ou
 static bool is_busy(const struct scheduler *scheduler, const struct host *host)
 {
     return host->removed || host->stray_count > 0 || host->shutdown != SHUTDOWN_NONE || host->share_held ||
-           host->awaited_ms != 0 || scheduler_lacks_verdict(scheduler, host);
+           host->awaits_last_rounds || host->awaited_ms != 0 || scheduler_lacks_verdict(scheduler, host);
 }
 
 /* The next turn need not look at the other hosts. */
@@ -219,6 +220,7 @@ static const struct controller controllers[] = {
      .outcome = scheduler_end_rollout_steps,
      .proposal = PROPOSAL_ROLLOUTS},
     {.review = mover_review, .deadline_ms = mover_deadline_ms, .done = mover_done},
+    {.review = trials_review, .deadline_ms = trials_deadline_ms, .init = trials_init, .done = trials_done},
     {.review = scheduler_send_requests, .init = scheduler_init_requests, .done = scheduler_forget_requests},
     {.review = scheduler_review_kept_copies},
 

@@ -51,6 +51,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/clean/state_tree.c fleetd/worker/clean/state_tree.h \
 	fleetd/worker/queries/unit_status.c fleetd/worker/queries/unit_status.h \
 	fleetd/worker/shutdown/delay.c fleetd/worker/shutdown/delay.h \
+	fleetd/worker/shutdown/last_rounds.c fleetd/worker/shutdown/last_rounds.h \
 	fleetd/worker/shutdown/logind.c fleetd/worker/shutdown/logind.h \
 	fleetd/worker/shutdown/stand_in.h \
 	fleetd/worker/shutdown/stand_in_note.c \

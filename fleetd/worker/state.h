@@ -13,6 +13,7 @@
 #include "fleetd/worker/discovery/names.h"
 #include "fleetd/worker/queries/unit_queries.h"
 #include "fleetd/worker/shutdown/delay.h"
+#include "fleetd/worker/shutdown/last_rounds.h"
 #include "fleetd/worker/shutdown/stop_notice.h"
 #include "fleetd/worker/streams/requests.h"
 #include "fleetd/worker/uplink.h"
@@ -41,6 +42,7 @@ struct worker {
     struct usage *usage;
     struct names *names;
     struct shutdown_delay *shutdown_delay;
+    struct last_rounds last_rounds;
     struct uplink *uplink;           /* NULL: this host is no member, or was removed. */
     struct stop_notice *stop_notice; /* NULL: none is being sent. */
 

@@ -172,6 +172,7 @@ static int on_accepted(const Fleet__SessionAccepted *accepted, void *data)
     worker->asks_for_machines = false;
     worker_announce(worker); /* The registration may have changed while the session was opening. */
     shutdown_delay_accepted(worker->shutdown_delay, accepted->moves_on_shutdown);
+    last_rounds_accepted(worker, accepted->switches_over);
     agent_lease_session_opened(worker->agent, accepted->lease_over_ms);
     names_session_opened(worker->names);
     trees_session_opened(worker->trees);
@@ -373,7 +374,10 @@ static void on_message(const Fleet__SessionDown *message, void *data)
         break;
     case FLEET__SESSION_DOWN__MESSAGE_RUNS_NOTED: on_runs_noted(worker, message->runs_noted); break;
     case FLEET__SESSION_DOWN__MESSAGE_GOODBYE_NOTED: stop_notice_answered(worker); break;
-    case FLEET__SESSION_DOWN__MESSAGE_SHUTDOWN_READY: shutdown_delay_ready(worker->shutdown_delay); break;
+    case FLEET__SESSION_DOWN__MESSAGE_SHUTDOWN_READY:
+        shutdown_delay_ready(worker->shutdown_delay);
+        last_rounds_ready(worker);
+        break;
     default: worker->callbacks->on_message(message, worker->data); break;
     }
 }

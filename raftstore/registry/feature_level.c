@@ -43,8 +43,9 @@ static const struct feature_level levels[] = {
                      "MayRead=; ReleasedBy=, the role releaser "
                      "and SharedState=; paths in Sticky=; "
                      "exec --user and --env, import, ServiceAlias= and FleetVariables="},
-    [14] = {"3.2.0", "rollouts that wait for announced ports; the probe of published URLs; revisions of "
-                     "activated units that wait for jobs"},
+    [14] = {"3.2.0",
+            "rollouts that wait for announced ports; the probe of published URLs; revisions of "
+            "activated units that wait for jobs; switchovers; the return of a failed move; move --kept"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");
@@ -58,6 +59,8 @@ const struct feature_level *level_row(unsigned level)
 /* Older versions ignore these fields, so their registries would differ. */
 static unsigned level_of_change(const Fleet__MachineChange *change)
 {
+    if (change->shuts_down)
+        return FEATURE_LEVEL_RETURNS;
     if (change->drain_wait_ms > 0)
         return FEATURE_LEVEL_JOBS;
     if (change->unlisted)
@@ -66,6 +69,16 @@ static unsigned level_of_change(const Fleet__MachineChange *change)
         return FEATURE_LEVEL_TRUST;
     return change->vote != FLEET__VOTE_WISH__VOTE_WISH_UNCHANGED ||
            change->leaving != FLEET__LEAVING__LEAVING_UNCHANGED;
+}
+
+static unsigned level_of_move(const Fleet__ChangeMove *move)
+{
+    if (move->kind == MOVE_SWITCHOVER || move->kind == MOVE_REVERT || move->n_trial > 0 || move->ends_trial ||
+        move->digest != 0 || move->undoes != 0 || move->is_newer || move->remark[0] != '\0')
+        return FEATURE_LEVEL_RETURNS;
+    if (move->kind != MOVE_PLAIN || move_phase_is_of_mirror(move->phase))
+        return FEATURE_LEVEL_MIRRORS;
+    return move->allows_setuid ? FEATURE_LEVEL_ALLOW_SETUID : FEATURE_LEVEL_MOVES;
 }
 
 static unsigned level_of_changes(const Fleet__ChangeMachines *command)
@@ -226,10 +239,7 @@ unsigned level_of_command(const Fleet__Command *command)
     case FLEET__COMMAND__BODY_CHANGE_HOMES:
         return command->change_homes->n_lost_uses > 0 ? FEATURE_LEVEL_DOUBTED_HOMES
                                                       : FEATURE_LEVEL_APPLICATIONS;
-    case FLEET__COMMAND__BODY_CHANGE_MOVE:
-        if (command->change_move->kind != MOVE_PLAIN || move_phase_is_of_mirror(command->change_move->phase))
-            return FEATURE_LEVEL_MIRRORS;
-        return command->change_move->allows_setuid ? FEATURE_LEVEL_ALLOW_SETUID : FEATURE_LEVEL_MOVES;
+    case FLEET__COMMAND__BODY_CHANGE_MOVE: return level_of_move(command->change_move);
     case FLEET__COMMAND__BODY_CHANGE_REBOOTS:
         return command->change_reboots->action == FLEET__REBOOT_ACTION__REBOOT_ACTION_CANCEL &&
                        command->change_reboots->n_steps > 0

@@ -136,7 +136,8 @@
 #define FEATURE_LEVEL_SERVING 14u
 /* The new revision of an activated unit waits for its jobs. */
 #define FEATURE_LEVEL_DEFERRED_REVISIONS 14u
-/* A home that shuts down hands its units over to their mirror, and a unit that fails on a new home returns.
+/* A home that shuts down switches its units over to their mirror, and a unit that fails on a new home
+ * returns.
  */
 #define FEATURE_LEVEL_RETURNS 14u
 /* All writers of data with FailoverMaxLossSec= get the lease. */

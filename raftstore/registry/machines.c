@@ -321,6 +321,7 @@ static void change_machine(struct registry *registry, const Fleet__MachineChange
         machine->daemon_stopped = false;
     if (change->verdict == FLEET__VERDICT__VERDICT_UNCHANGED)
         return;
+    machine->shuts_down = change->shuts_down;
     machine->lost_confirmed = lost && (change->confirmed || machine->lost_confirmed);
     machine->unlisted = lost ? machine->unlisted && !change->confirmed : change->unlisted;
     if (lost == machine->lost)
@@ -384,7 +385,7 @@ int registry_apply_change_machines(struct registry *registry, const Fleet__Chang
 
 #define MACHINE_FIELDS(F)                                                                             \
     F(registered), F(joined_wall_ms), F(lost), F(lost_wall_ms), F(lost_confirmed), F(daemon_stopped), \
-        F(leaving), F(awaited), F(trusted), F(unlisted), F(drain_until_wall_ms)
+        F(leaving), F(awaited), F(trusted), F(unlisted), F(drain_until_wall_ms), F(shuts_down)
 #define LABEL_FIELDS(F) F(key), F(value)
 
 /* 'roots' has room for the list of the message. */

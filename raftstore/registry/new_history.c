@@ -16,7 +16,7 @@
 static void await_machine(struct registry_machine *machine)
 {
     machine->awaited = machine->registered;
-    machine->daemon_stopped = false;
+    machine->daemon_stopped = machine->shuts_down = false;
     machine->server_id = 0;
     free(machine->boot_id);
     machine->boot_id = xstrdup("");
@@ -56,7 +56,7 @@ static void begin_machine(struct registry_machine *machine, uint64_t server_id)
 {
     machine->server_id = server_id;
     machine->awaited = false;
-    machine->daemon_stopped = false;
+    machine->daemon_stopped = machine->shuts_down = false;
 }
 
 /* The other hosts join a restored cluster with new keys, and nothing tells them from hosts with a copy of

@@ -49,5 +49,5 @@ extern unsigned sim_granted_streams; /* These seeds also ask for streams. */
 
 /* What those seeds have done so far. */
 extern struct sim_mirror_counts {
-    unsigned rounds, failovers, takeovers, moves, replacements;
+    unsigned rounds, failovers, takeovers, moves, switchovers, returns, replacements;
 } sim_mirror_counts;

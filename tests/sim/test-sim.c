@@ -476,10 +476,11 @@ static int run_range(const struct arguments *arguments)
                sim_plan_counts.losses, sim_plan_counts.moves, sim_plan_counts.unplaced,
                sim_plan_counts.outdated);
     if (sim_mirror_counts.rounds > 0)
-        printf("mirrors had %u rounds, %u automatic failovers, %u by a user, %u moves to them and %u "
-               "replacements\n",
+        printf("mirrors had %u rounds, %u automatic failovers, %u by a user, %u moves to them, "
+               "%u switchovers, %u returns and %u replacements\n",
                sim_mirror_counts.rounds, sim_mirror_counts.failovers, sim_mirror_counts.takeovers,
-               sim_mirror_counts.moves, sim_mirror_counts.replacements);
+               sim_mirror_counts.moves, sim_mirror_counts.switchovers, sim_mirror_counts.returns,
+               sim_mirror_counts.replacements);
     return failed > 0;
 }
 

@@ -67,6 +67,7 @@ static void work_free(void *data)
     api_ask_cancel(work->ask);
     ask_group_done(&work->asked);
     move_group_done(&work->group);
+    strlist_done(&work->refusers);
     strlist_done(&work->directories);
     free(work->unit);
     free(work);

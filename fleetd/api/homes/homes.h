@@ -18,7 +18,12 @@ struct home_request {
     uint64_t move_id;
     struct move_group group;
     struct ask_group asked;
-    bool is_dry_run, allows_setuid, takes_over;
+    bool is_dry_run, allows_setuid;
+    enum move_kind kind;
+    uint64_t kept_id;
+    bool chooses_target;
+    struct strlist refusers; /* The chosen targets that have failed their checks. */
+    struct err refusals;
 
     /* Of the deletion of an old copy. 'directories' are those of which the present home has no data. */
     size_t looked_count; /* The move's directories about which their homes have responded. */

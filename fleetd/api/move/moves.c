@@ -13,8 +13,11 @@
 #include "fleetd/scheduler/move/fit.h"
 #include "fleetd/scheduler/move/mover.h"
 #include "fleetd/scheduler/move/start_needs.h"
+#include "fleetd/scheduler/move/trial.h"
 #include "protocol/move_task.h"
 #include "units/name.h"
+
+#define TARGETS_MAX 8u /* After so many refusals, a request tries no further machine. */
 
 static void set_loss(json_t *json, uint64_t loss_ms)
 {
@@ -47,7 +50,15 @@ static json_t *move_json(const struct api_request *request, const struct registr
     http_json_set_text(json, "status", status);
     http_json_set_text(json, "reason", move_is_mirror(move) ? "" : move->reason);
     if (move->kind != MOVE_PLAIN)
-        http_json_set_text(json, "kind", move_is_failover(move) ? "failover" : "to-mirror");
+        http_json_set_text(json, "kind",
+                           move_is_failover(move)   ? "failover"
+                           : move_swaps_roles(move) ? "to-mirror"
+                                                    : "revert");
+    if (move->trial.count > 0)
+        json_object_set_new(json, "onTrial", json_true());
+    http_json_set_text(json, "returnObstacle", trial_obstacle(api_scheduler(request), move) ?: "");
+    http_json_set_nonzero(json, "undoes", move->undoes);
+    http_json_set_text(json, "remark", move->remark ?: "");
     if (move_is_failover(move) && move->phase != MOVE_STOPPING && move->phase != MOVE_FAILED)
         set_loss(json, move->loss_ms);
     http_json_set_nonzero(json, "pass", progress.pass);
@@ -155,27 +166,14 @@ static struct registry_move preview_of(const struct home_request *work)
     struct registry_move move = {
         .group = work->group, .reason = (char *)"", .allows_setuid = work->allows_setuid};
 
-    if (work->takes_over) {
-        move.kind = MOVE_TAKEOVER;
+    if (work->kind != MOVE_PLAIN) {
+        move.kind = work->kind;
         move.phase = MOVE_STOPPING;
-        move.mirror_id = mirror->id;
+        move.mirror_id = work->kept_id ?: mirror->id;
     }
     memcpy(move.from, work->from, sizeof move.from);
     memcpy(move.to, work->to, sizeof move.to);
     return move;
-}
-
-static void on_checked(struct api_request *request)
-{
-    struct home_request *work = request->work;
-    const struct registry_move preview = preview_of(work);
-
-    if (move_request_refuse_failure(work))
-        return;
-    if (work->is_dry_run)
-        answer_move(request, &preview);
-    else
-        move_request_propose(work, MOVE_COPYING, answer_begun);
 }
 
 static int check_source(struct home_request *work, struct err *err)
@@ -193,6 +191,10 @@ static int check_source(struct home_request *work, struct err *err)
         return err_set(err, -EBUSY, "its home, %s, is lost: bring it back, or use %s",
                        registry_home_name(registry, home),
                        registry_mirror_of(registry, work->unit) != NULL ? "--mirror" : "--copied or --empty");
+    if (scheduler_machine_state(api_scheduler(work->request), work->from) == MACHINE_EXPECTED)
+        return err_set(err, -EBUSY,
+                       "its home, %s, has not connected to the new leader yet: try again in a few seconds",
+                       registry_home_name(registry, home));
     if (move_group_find(registry, work->unit, &work->group, err) < 0)
         return -EBUSY;
     for (size_t i = 0; i < work->group.units.count; i++)
@@ -214,6 +216,8 @@ static int try_target(struct home_request *work, const char *machine_id, struct 
                                         ? NULL
                                         : move_misfit(api_scheduler(work->request), &work->group, machine_id);
 
+    if (strlist_has(&work->refusers, machine_id))
+        return -EBUSY;
     if (misfit != NULL)
         return err_set(err, -EBUSY, "%s", misfit);
     if (registry_check_new_move(api_registry(work->request), &work->group, machine_id, err) < 0)
@@ -245,7 +249,44 @@ static int choose_target(struct home_request *work, struct err *err)
             least = load;
     }
     return least != SIZE_MAX ? 0
-                             : err_set(err, -EBUSY, "%s fits on no other machine (%s)", work->unit, why.text);
+                             : err_set(err, -EBUSY, "%s fits on no other machine (%s)", work->unit,
+                                       work->refusers.count > 0 ? work->refusals.text : why.text);
+}
+
+static int begin(struct home_request *work, const char *to, struct err *err);
+
+/* If only a target of fleet's own choice has failed its check, tries the next one. */
+static bool tries_next_target(struct home_request *work)
+{
+    const struct ask_result *source = ask_group_result(&work->asked, work->from),
+                            *target = ask_group_result(&work->asked, work->to);
+    struct err err = work->refusals;
+
+    if (!work->chooses_target || source->json == NULL || target->json != NULL ||
+        work->refusers.count >= TARGETS_MAX)
+        return false;
+    (void)err_set(&work->refusals, -EBUSY, "%s%s%s: %.300s", err.text, err.text[0] != '\0' ? "; " : "",
+                  move_request_hostname(work->request, work->to), target->error ?: "invalid response");
+    strlist_add(&work->refusers, work->to);
+    ask_group_done(&work->asked);
+    move_group_done(&work->group);
+    if (begin(work, "", &err) < 0)
+        api_answer_failure(work->request, -EBUSY, &err);
+    return true;
+}
+
+static int propose_or_preview(struct home_request *work)
+{
+    const struct registry_move preview = preview_of(work);
+
+    return work->is_dry_run ? answer_move(work->request, &preview)
+                            : move_request_propose(work, MOVE_COPYING, answer_begun);
+}
+
+static void on_checked(struct api_request *request)
+{
+    if (!tries_next_target(request->work) && !move_request_refuse_failure(request->work))
+        propose_or_preview(request->work);
 }
 
 static int begin(struct home_request *work, const char *to, struct err *err)
@@ -257,11 +298,12 @@ static int begin(struct home_request *work, const char *to, struct err *err)
     struct registry_move preview;
     int r;
 
-    if (move != NULL && (to[0] == '\0' || streq(to, move->to)))
+    work->chooses_target = to[0] == '\0';
+    if (move != NULL && (work->chooses_target || streq(to, move->to)))
         return answer_move(work->request, move);
     r = check_source(work, err);
     if (r >= 0)
-        r = to[0] != '\0' ? try_target(work, to, err) : choose_target(work, err);
+        r = work->chooses_target ? choose_target(work, err) : try_target(work, to, err);
     if (r < 0)
         return r;
     preview = preview_of(work);
@@ -288,7 +330,6 @@ static int take_over(struct home_request *work, const char *to, struct err *err)
                                *move = registry_move_of(registry, work->unit);
     const struct failover failover = failover_judge(api_scheduler(work->request), mirror, true);
     enum machine_state state;
-    struct registry_move preview;
 
     if (move != NULL && move_is_failover(move))
         return answer_move(work->request, move);
@@ -308,9 +349,26 @@ static int take_over(struct home_request *work, const char *to, struct err *err)
         return -EBUSY;
     memcpy(work->from, mirror->from, sizeof work->from);
     memcpy(work->to, mirror->to, sizeof work->to);
-    preview = preview_of(work);
-    return work->is_dry_run ? answer_move(work->request, &preview)
-                            : move_request_propose(work, MOVE_COPYING, answer_begun);
+    return propose_or_preview(work);
+}
+
+static int revert(struct home_request *work, const char *to, struct err *err)
+{
+    const struct registry *registry = api_registry(work->request);
+    const struct registry_move *kept = registry_move(registry, work->kept_id);
+
+    if (registry_level(registry) < FEATURE_LEVEL_RETURNS)
+        return err_set(
+            err, -EPROTO,
+            "--kept waits until all hosts run fleet %s or newer (fleetctl list-machines says which do not)",
+            level_row(FEATURE_LEVEL_RETURNS)->version);
+    if (check_source(work, err) < 0 || registry_check_revert(registry, &work->group, kept, err) < 0 ||
+        try_target(work, move_keeper(kept), err) < 0)
+        return -EBUSY;
+    if (to[0] != '\0' && !streq(to, work->to))
+        return err_set(err, -EBUSY, "that copy is on %s: leave the machine out",
+                       move_request_hostname(work->request, work->to));
+    return propose_or_preview(work);
 }
 
 static int cancel(struct home_request *work, struct err *err)
@@ -333,11 +391,11 @@ int api_moves_post(struct api_request *request, const Fleet__ApiRequest *message
     _cleanup_(http_json_decrefp) json_t *body = NULL;
     const char *to = "";
     bool cancels = false, is_dry_run = false, allows_setuid = false, takes_over = false;
-    const struct http_json_member members[] = {{"machineID", .text = &to},
-                                               {"cancel", .flag = &cancels},
-                                               {"mirror", .flag = &takes_over},
-                                               {"dryRun", .flag = &is_dry_run},
-                                               {"allowSetuid", .flag = &allows_setuid}};
+    uint64_t kept_id = 0;
+    const struct http_json_member members[] = {
+        {"kept", .count = &kept_id},     {"machineID", .text = &to},
+        {"cancel", .flag = &cancels},    {"mirror", .flag = &takes_over},
+        {"dryRun", .flag = &is_dry_run}, {"allowSetuid", .flag = &allows_setuid}};
     int r = home_request_begin(request, message, &body, err);
     struct home_request *work = request->work;
 
@@ -360,6 +418,9 @@ int api_moves_post(struct api_request *request, const Fleet__ApiRequest *message
         return api_answer_earlier(request, cancels ? api_answer_done : answer_begun);
     work->is_dry_run = is_dry_run;
     work->allows_setuid = allows_setuid;
-    work->takes_over = takes_over;
-    return cancels ? cancel(work, err) : takes_over ? take_over(work, to, err) : begin(work, to, err);
+    if (cancels)
+        return cancel(work, err);
+    work->kept_id = kept_id;
+    work->kind = kept_id != 0 ? MOVE_REVERT : takes_over ? MOVE_TAKEOVER : MOVE_PLAIN;
+    return (kept_id != 0 ? revert : takes_over ? take_over : begin)(work, to, err);
 }

@@ -15,12 +15,6 @@
 
 static int go_on(struct home_request *work, struct err *err);
 
-/* The machine that has the old copy. */
-static const char *keeper_of(const struct registry_move *move)
-{
-    return move_is_mirror(move) ? move->to : move->from;
-}
-
 static int answer_purged(struct api_request *request, struct err *err)
 {
     const struct home_request *work = request->work;
@@ -96,7 +90,7 @@ static int purge(struct home_request *work, const struct registry_move *move)
     task.forces = work->forces;
     work->request->proposed = true; /* From now on the machine may delete the copy. */
     work->asked.done = on_purged;
-    move_request_ask(work, keeper_of(move), move, task, API_ORDER_WAIT_MS_MAX);
+    move_request_ask(work, move_keeper(move), move, task, API_ORDER_WAIT_MS_MAX);
     if (work->asked.pending == 0)
         move_request_refuse_failure(work);
     return 0;
@@ -134,12 +128,12 @@ static int take_finding(struct home_request *work, const struct registry_move *m
         return 0;
     strlist_add(&work->directories, move->group.directories.items[index]);
     if (index >= move->group.required_count ||
-        (has_data != NULL && !move_request_is_older(work->request, keeper_of(move))))
+        (has_data != NULL && !move_request_is_older(work->request, move_keeper(move))))
         return 0;
     return err_set(
         err, -EBUSY, "%s %s %s, so the old copy on %s may be the only one: restore the data, or use --force",
         move_request_hostname(work->request, work->to), has_data == NULL ? "lacks" : "has no data in", what,
-        move_request_hostname(work->request, keeper_of(move)));
+        move_request_hostname(work->request, move_keeper(move)));
 }
 
 static void on_looked(const Fleet__HostReply *reply, const char *why, void *data)
@@ -170,12 +164,16 @@ static int go_on(struct home_request *work, struct err *err)
         return err_set(err, -EBUSY, "that is the present mirror of %s", work->unit);
     if (move->phase != MOVE_DONE && !move_is_mirror(move))
         return err_set(err, -EBUSY, "%s has not put its copy aside yet: try again later",
-                       move_request_hostname(request, keeper_of(move)));
+                       move_request_hostname(request, move_keeper(move)));
+    for (const struct registry_move *open = registry_open_moves(api_registry(request)); open != NULL;
+         open = open->next)
+        if (open->kind == MOVE_REVERT && open->mirror_id == move->id)
+            return err_set(err, -EBUSY, "%s " MOVE_IS_BUSY, move_unit(open), move_unit(open));
     if (check_spare(request, move, err) < 0)
         return -EBUSY;
-    if (move_request_hostname(request, keeper_of(move)) == keeper_of(move)) /* The machine was removed. */
+    if (move_request_hostname(request, move_keeper(move)) == move_keeper(move)) /* The machine was removed. */
         return forget(work);
-    memcpy(work->from, keeper_of(move), sizeof work->from);
+    memcpy(work->from, move_keeper(move), sizeof work->from);
     for (; work->looked_count < move->group.directories.count && !work->forces; work->looked_count++) {
         const struct strlist one = {.items = &move->group.directories.items[work->looked_count], .count = 1};
         const struct registry_home *home = find_home(api_registry(request), move, &one);

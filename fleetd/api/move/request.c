@@ -44,7 +44,11 @@ int move_request_propose(struct home_request *work, enum move_phase phase, api_s
     body.to = work->to;
     body.phase = phase;
     body.allows_setuid = phase == MOVE_COPYING && work->allows_setuid;
-    body.kind = phase == MOVE_COPYING && work->takes_over ? MOVE_TAKEOVER : MOVE_PLAIN;
+    body.kind = phase == MOVE_COPYING ? work->kind : MOVE_PLAIN;
+    body.kept_id = work->kept_id;
+    if (phase == MOVE_FORGOTTEN && name_map_count(&work->asked.results) == 0 &&
+        registry_level(api_registry(work->request)) >= FEATURE_LEVEL_RETURNS)
+        body.remark = (char *)"its old copy is forgotten, because that machine was removed";
     return api_propose(work->request, &body.base, applied);
 }
 

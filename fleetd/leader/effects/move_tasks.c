@@ -43,7 +43,10 @@ static struct move_progress progress_of(const json_t *json)
                                   earlier_ms(count_of(json, "ageMs"), AGE_MAX_MS),
                                   earlier_ms(count_of(json, "copyWallMs"), AGE_MAX_MS),
                                   count_of(json, "tag"),
-                                  count_of(json, "empty")};
+                                  count_of(json, "empty"),
+                                  count_of(json, "generation"),
+                                  count_of(json, "condition"),
+                                  count_of(json, "digest")};
 }
 
 static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
@@ -75,6 +78,7 @@ static int ask(struct asked *asked, const struct effect *effect, struct err *err
     task.kind = effect->move_task;
     registry_fill_move_query(registry, move, &task, &query);
     task.tag = effect->move_tag;
+    task.generation = effect->move_generation;
     task.forces = effect->move_task == MOVE_TASK_CHECK_TARGET && start_prepares_data(registry, &move->group);
     if (effect->move_task == MOVE_TASK_CHECK_TARGET ||
         (effect->move_task == MOVE_TASK_RECEIVE && move->phase == MOVE_COPYING))

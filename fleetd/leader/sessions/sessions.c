@@ -159,7 +159,7 @@ static void on_session(const char *machine_id, uint64_t session_id, const Fleet_
     accepted.term = store_term(leader->store);
     accepted.ttl_ms = leader->config->agent_ttl_ms;
     accepted.heartbeat_ms = leader->config->agent_ttl_ms / HEARTBEATS_PER_TTL;
-    accepted.moves_on_shutdown = true;
+    accepted.moves_on_shutdown = accepted.switches_over = true;
     accepted.private_ports =
         machine_list_begin_session(leader->machine_list, store_registry(leader->store), machine_id);
     accepted.lease_over_ms = scheduler_lease_over_ms(leader->scheduler, machine_id, now_ms());
@@ -255,8 +255,11 @@ static void on_message(const char *machine_id, uint64_t session_id, const Fleet_
                                  &effects);
         break;
     case FLEET__SESSION_UP__MESSAGE_SHUTDOWN:
-        scheduler_session_shutdown(scheduler, machine_id, session_id, message->shutdown->begins,
-                                   message->shutdown->wait_ms, now_ms(), &effects);
+        if (message->shutdown->stops)
+            scheduler_session_stopping(scheduler, machine_id, session_id, now_ms(), &effects);
+        else
+            scheduler_session_shutdown(scheduler, machine_id, session_id, message->shutdown->begins,
+                                       message->shutdown->wait_ms, now_ms(), &effects);
         break;
     case FLEET__SESSION_UP__MESSAGE_STREAM_CHECKS:
         on_stream_checks(leader, machine_id, message->stream_checks);

@@ -11,6 +11,8 @@
 #include "fleetd/scheduler/drains/drain.h"
 #include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/jobs/jobs.h"
+#include "fleetd/scheduler/mirrors/state.h"
+#include "fleetd/scheduler/mirrors/switchover.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "raftstore/registry/reboots/reboots.h"
 
@@ -31,11 +33,20 @@ void scheduler_shutdown_set(struct scheduler *scheduler, struct host *host, bool
         host->shutdown = SHUTDOWN_MOVING; /* The machine may not have received the EFFECT_SHUTDOWN_READY. */
     else if (host->shutdown == SHUTDOWN_NONE) {
         host->shutdown = SHUTDOWN_BEGUN;
+        host->proposed = MACHINE_EXPECTED; /* The registry gets this news at once. */
         host->shutdown_ms = scheduler->now_ms;
         host->shutdown_half_ms = scheduler->now_ms + (wait_ms > 0 ? wait_ms : USUAL_WAIT_MS) / 2;
     }
     scheduler_index_drained(scheduler, host);
     scheduler_forget_plan(scheduler);
+}
+
+void scheduler_shutdown_set_stopping(struct scheduler *scheduler, struct host *host)
+{
+    host->is_stopping = host->awaits_last_rounds = true;
+    host->proposed = MACHINE_EXPECTED;
+    host_attend(host);
+    mirrors_hurry(scheduler, host->id);
 }
 
 /* Whether the host counts among the machines that are up, or are being shut down. A missing machine does not,
@@ -83,6 +94,7 @@ void scheduler_shutdown_update(struct scheduler *scheduler, struct effects *out)
         if (host->shutdown != SHUTDOWN_BEGUN || scheduler->now_ms < host->shutdown_ms + GATHER_MS)
             continue;
         host->shutdown = SHUTDOWN_MOVING;
+        mirrors_hurry(scheduler, host->id);
         scheduler_forget_plan(scheduler);
         scheduler_mark_host(scheduler, host);
     }
@@ -188,11 +200,17 @@ static void log_staying_units(const struct scheduler *scheduler, const struct ho
 void scheduler_shutdown_release(struct scheduler *scheduler, struct effects *out)
 {
     HOST_FOREACH (host, &scheduler->index.busy) {
-        if ((host->shutdown != SHUTDOWN_BEGUN && host->shutdown != SHUTDOWN_MOVING) ||
-            host->session_id == 0 || host->state != MACHINE_READY || !is_done(scheduler, host))
+        const bool is_delayed = host->shutdown == SHUTDOWN_BEGUN || host->shutdown == SHUTDOWN_MOVING;
+
+        if (host->session_id == 0 || host->state != MACHINE_READY ||
+            !(host->awaits_last_rounds || (is_delayed && is_done(scheduler, host))) ||
+            switchovers_delay(scheduler, host))
+            continue;
+        host->awaits_last_rounds = false;
+        memcpy(effects_add(out, EFFECT_SHUTDOWN_READY)->machine_id, host->id, sizeof host->id);
+        if (!is_delayed)
             continue;
         host->shutdown = SHUTDOWN_READY;
-        memcpy(effects_add(out, EFFECT_SHUTDOWN_READY)->machine_id, host->id, sizeof host->id);
         log_staying_units(scheduler, host, out);
         /* The status of its units does not wait for this host any more. */
         scheduler_mark_host(scheduler, host);

@@ -8,6 +8,8 @@
 
 /* The host says whether it is being shut down, and how much longer it waits (0: unknown). */
 void scheduler_shutdown_set(struct scheduler *scheduler, struct host *host, bool begins, uint64_t wait_ms);
+/* The host says that systemd is stopping all units. Only switchovers (mirrors/switchover.h) delay it now. */
+void scheduler_shutdown_set_stopping(struct scheduler *scheduler, struct host *host);
 /* Before decisions are made: moves hosts from BEGUN to MOVING, and checks whether most machines are being
  * shut down. */
 void scheduler_shutdown_update(struct scheduler *scheduler, struct effects *out);

@@ -16,6 +16,7 @@
 #include "fleetd/scheduler/jobs/state.h"
 #include "fleetd/scheduler/jobs/timers.h"
 #include "fleetd/scheduler/machine_budget.h"
+#include "fleetd/scheduler/mirrors/migrations.h"
 #include "protocol/limits.h"
 
 /* The estimated size that one RecordRuns command may have, and that of a run besides its texts. */
@@ -424,6 +425,8 @@ void scheduler_propose_runs(struct scheduler *scheduler, struct effects *out)
             break;
         PROPOSAL_APPEND(&body, runs) = run_message_new(&run->what, is_final(scheduler, unit, &run->what.run));
         run->in_flight = open->in_flight = true;
+        if (run->what.run.result == RUN_SUCCEEDED && is_final(scheduler, unit, &run->what.run))
+            migrations_note_job(scheduler, unit);
     }
     charge_machines(scheduler, &body);
     scheduler_add_timers(scheduler, &body);

@@ -10,6 +10,7 @@
 #include "fleetd/scheduler/events/charges.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "raftstore/registry/feature_level.h"
+#include "raftstore/registry/move/moves.h"
 #include "raftstore/registry/reboots/reboots.h"
 
 /* For how long a lost machine counts as part of the same mass failure as the machines that are lost after it.
@@ -416,6 +417,14 @@ static bool may_note_unlisted(const struct scheduler *scheduler, const struct ho
     return host->unlisted && registry_level(scheduler->registry) >= FEATURE_LEVEL_UNLISTED;
 }
 
+/* Only failovers ask for it. */
+static bool may_note_shutdown(const struct scheduler *scheduler, const struct host *host)
+{
+    return registry_mirrors(scheduler->registry) != NULL &&
+           registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
+           scheduler_leaves_in_order(scheduler, host);
+}
+
 bool scheduler_lacks_verdict(const struct scheduler *scheduler, const struct host *host)
 {
     const struct registry_machine *machine = member(scheduler, host);
@@ -423,6 +432,7 @@ bool scheduler_lacks_verdict(const struct scheduler *scheduler, const struct hos
     return machine != NULL &&
            ((host->state == MACHINE_LOST && !machine->lost) ||
             (host->state == MACHINE_READY && (machine->lost || machine->daemon_stopped ||
+                                              machine->shuts_down != may_note_shutdown(scheduler, host) ||
                                               machine->unlisted != may_note_unlisted(scheduler, host))));
 }
 
@@ -439,6 +449,7 @@ static void add_verdict(const struct scheduler *scheduler, const struct host *ho
     change->machine_id = xstrdup(host->id);
     change->verdict =
         host->state == MACHINE_LOST ? FLEET__VERDICT__VERDICT_LOST : FLEET__VERDICT__VERDICT_BACK;
+    change->shuts_down = may_note_shutdown(scheduler, host);
     change->unlisted = host->state == MACHINE_READY && may_note_unlisted(scheduler, host);
 }
 

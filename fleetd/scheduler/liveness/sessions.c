@@ -95,6 +95,8 @@ void scheduler_session_open(struct scheduler *scheduler, const char *machine_id,
     }
     host->unlisted = host->gate.excused && scheduler_has_unlisted(scheduler, host);
     gate_answer(scheduler, host, out);
+    host->is_stopping = host->is_stopping && !was_booted && shuts_down;
+    host->awaits_last_rounds = false;
     scheduler_shutdown_set(scheduler, host, shuts_down, 0);
     scheduler_set_host_state(scheduler, host, MACHINE_READY);
     scheduler_mark_host(scheduler, host);
@@ -279,6 +281,19 @@ void scheduler_session_shutdown(struct scheduler *scheduler, const char *machine
     scheduler_shutdown_set(scheduler, host, begins, wait_ms);
     scheduler_mark_host(scheduler, host);
     scheduler_mark_unplaced(scheduler);
+    scheduler_end_turn(scheduler, now_ms, out);
+}
+
+void scheduler_session_stopping(struct scheduler *scheduler, const char *machine_id, uint64_t session_id,
+                                uint64_t now_ms, struct effects *out)
+{
+    struct host *host = host_of_session(scheduler, machine_id, session_id);
+
+    if (host == NULL)
+        return;
+    scheduler_begin_turn(scheduler, now_ms, 0);
+    host->heard_ms = now_ms;
+    scheduler_shutdown_set_stopping(scheduler, host);
     scheduler_end_turn(scheduler, now_ms, out);
 }
 

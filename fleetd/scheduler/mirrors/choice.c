@@ -67,6 +67,13 @@ static bool was_refused(const struct scheduler *scheduler, const char *unit, con
     return name_map_get(&scheduler->mirrors->refusals, key) != NULL;
 }
 
+void mirror_avoid_machine(struct scheduler *scheduler, const char *unit, const char *machine_id)
+{
+    _cleanup_(freep) char *key = copy_key(unit, machine_id);
+
+    *NAME_MAP_ENSURE(&scheduler->mirrors->refusals, key, uint64_t) = scheduler->now_ms + REFUSAL_MS;
+}
+
 static int try_machine(const struct scheduler *scheduler, const struct move_group *group,
                        const char *machine_id, struct err *why)
 {
@@ -275,19 +282,23 @@ static void replace(struct scheduler *scheduler, const struct registry_move *mir
 {
     const char *unit = mirror_owner(scheduler->registry, mirror)->name,
                *machine_id = choose(scheduler, unit, mirror->to, &(struct err){0});
-    _cleanup_(freep) char *key = copy_key(unit, mirror->to),
-                          *silence =
-                              xasprintf("%s does not respond", scheduler_hostname(scheduler, mirror->to));
+    _cleanup_(freep) char *silence =
+        xasprintf("%s does not respond", scheduler_hostname(scheduler, mirror->to));
     const bool cannot_run =
         run->mirror_session != 0 && (run->lack.text[0] != '\0' || run->unprepared.text[0] != '\0');
 
     run->search_ms = scheduler->now_ms + SEARCH_MS;
-    if (machine_id == NULL || (cannot_run && was_refused(scheduler, unit, machine_id)) ||
+    if (machine_id == NULL ||
+        ((cannot_run || (run->mirror_session != 0 && mirror_unfitness(run) == NULL)) &&
+         was_refused(scheduler, unit, machine_id)) ||
         !mirror_propose_machine(scheduler, unit, machine_id,
-                                run->mirror_session != 0 ? mirror_unfitness(run) ?: silence : silence, out))
+                                run->mirror_session != 0
+                                    ? mirror_unfitness(run) ?: "its earlier mirror could not run it"
+                                    : silence,
+                                out))
         return;
     if (cannot_run)
-        *NAME_MAP_ENSURE(&scheduler->mirrors->refusals, key, uint64_t) = scheduler->now_ms + REFUSAL_MS;
+        mirror_avoid_machine(scheduler, unit, mirror->to);
 }
 
 void mirror_review_machine(struct scheduler *scheduler, const struct registry_move *mirror,
@@ -295,7 +306,9 @@ void mirror_review_machine(struct scheduler *scheduler, const struct registry_mo
 {
     const struct registry_machine *machine = registry_machine(scheduler->registry, mirror->to);
     const bool is_removed = attempt_machine_is_removed(scheduler, mirror->to),
-               reboots = !is_removed && reboot_is_active(machine->reboot);
+               reboots = !is_removed && reboot_is_active(machine->reboot),
+               is_avoided =
+                   was_refused(scheduler, mirror_owner(scheduler->registry, mirror)->name, mirror->to);
 
     if (attempt_can_ask(scheduler, mirror->to)) {
         prepare(scheduler, mirror, run);
@@ -304,7 +317,8 @@ void mirror_review_machine(struct scheduler *scheduler, const struct registry_mo
         else if (scheduler->now_ms >= run->misfit_ms)
             check_fit(scheduler, mirror, run);
     }
-    if (reboots || (run->mirror_session != 0 && mirror_unfitness(run) == NULL)) {
+    if (reboots || run->condition != DATA_SOUND ||
+        (run->mirror_session != 0 && mirror_unfitness(run) == NULL && !is_avoided)) {
         run->doubted_ms = 0;
         return;
     }

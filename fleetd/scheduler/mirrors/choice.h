@@ -18,3 +18,6 @@ void mirror_review_machine(struct scheduler *scheduler, const struct registry_mo
                            struct mirror_run *run, struct effects *out);
 bool mirror_is_prepared(const struct scheduler *scheduler, const struct mirror_run *run);
 void mirror_end_preparations(struct scheduler *scheduler, struct mirror_run *run);
+
+/* The machine could not run the unit, so it is the last choice for an hour. */
+void mirror_avoid_machine(struct scheduler *scheduler, const char *unit, const char *machine_id);

@@ -5,268 +5,307 @@
 
 #include "base/cleanup.h"
 #include "base/times.h"
-#include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/liveness/leases.h"
-#include "fleetd/scheduler/mirrors/state.h"
-#include "fleetd/scheduler/mirrors/tag.h"
+#include "fleetd/scheduler/mirrors/migrations.h"
+#include "fleetd/scheduler/mirrors/writers.h"
 #include "fleetd/scheduler/move/fit.h"
+#include "fleetd/scheduler/move/trial.h"
+#include "fleetd/scheduler/problems/machines.h"
+#include "fleetd/scheduler/reboots/queue.h"
 #include "raftstore/registry/reboots/reboots.h"
 
-struct trial {
+static const struct {
+    enum failover_verdict verdict;
+    uint64_t grace_ms;
+    const char *advice;
+} obstacles[] = {
+    [OBSTACLE_NONE] = {.verdict = FAILOVER_POSSIBLE},
+    [OBSTACLE_WAIT] = {.verdict = FAILOVER_SOON},
+    [OBSTACLE_UNWANTED] = {.verdict = FAILOVER_BLOCKED},
+    [OBSTACLE_HOME] = {.verdict = FAILOVER_BLOCKED},
+    [OBSTACLE_LEADER] = {FAILOVER_BLOCKED, 60000, "fleetctl list-members"},
+    [OBSTACLE_WRITER] = {FAILOVER_BLOCKED, 15000, "fleetctl restart %s"},
+    [OBSTACLE_MIRROR] = {FAILOVER_BLOCKED, 60000, NULL},
+    [OBSTACLE_LOSS] = {FAILOVER_BLOCKED, 15000, NULL},
+    [OBSTACLE_MIGRATION] = {FAILOVER_BLOCKED, 90000,
+                            "fleetctl list-rollouts"}, /* The default TimeoutStartSec=. */
+};
+
+enum asker { BY_LEADER, BY_USER, BY_FORECAST };
+
+struct inquiry {
     const struct scheduler *scheduler;
     const struct registry_move *mirror;
-    bool by_user;
-    const struct host *home; /* NULL: it was removed. */
+    enum asker asker;
+    const struct mirror_run *run; /* May be NULL. */
+    const struct host *home;      /* NULL: it was removed. */
+    enum machine_state home_state;
     const char *home_name, *mirror_name;
     struct move_group group; /* As it is now. */
     struct mirror_rules rules;
-    uint64_t last_write_ms; /* No unit has written on the home since. */
+    uint64_t written_ms; /* No unit writes on the home after this time. */
     struct failover result;
 };
 
 /* The worst finding counts, and of equal ones the first. */
-#define OBJECT(trial, worse, ...)                                     \
-    do {                                                              \
-        if ((worse) > (trial)->result.verdict) {                      \
-            (trial)->result.verdict = (worse);                        \
-            (void)err_set(&(trial)->result.why, -EBUSY, __VA_ARGS__); \
-        }                                                             \
+#define OBJECT(q, found, ...)                                     \
+    do {                                                          \
+        if (obstacles[found].verdict > (q)->result.verdict) {     \
+            (q)->result.obstacle = (found);                       \
+            (q)->result.verdict = obstacles[found].verdict;       \
+            (void)err_set(&(q)->result.why, -EBUSY, __VA_ARGS__); \
+        }                                                         \
     } while (0)
+
+#define WARN(q, ...) ((void)err_set(&(q)->result.warning, -EBUSY, __VA_ARGS__))
 
 uint64_t failover_run_on_ms(const struct scheduler *scheduler, uint64_t stop_ms)
 {
     return scheduler->ttl_ms + scheduler_other_clock_ms(stop_ms) + SCHEDULER_LEASE_MARGIN_MS;
 }
 
-static void wait_until(struct trial *t, uint64_t end_ms, const char *what)
+/* A failover that has begun has stopped the units, so they no longer fail. */
+bool failover_is_needed(const struct scheduler *scheduler, const struct registry_move *mirror)
 {
-    if (end_ms <= t->scheduler->now_ms)
+    const struct mirror_run *run = mirror_run_find(scheduler, mirror);
+    const struct registry_move *move = mirror_busy_move(scheduler->registry, mirror);
+
+    if (scheduler_machine_state(scheduler, mirror->from) > MACHINE_SUSPECTED)
+        return true;
+    return run != NULL && run->condition != DATA_SOUND &&
+           ((move != NULL && move_is_failover(move)) || trial_judge_sticky(scheduler, mirror) == FATE_DOWN);
+}
+
+static void wait_until(struct inquiry *q, uint64_t end_ms, const char *what)
+{
+    if (end_ms <= q->scheduler->now_ms)
         return;
-    t->result.due_ms = earlier_ms(t->result.due_ms, end_ms);
-    OBJECT(t, FAILOVER_SOON, "waiting for %s", what);
-}
-
-/* ---- never two writers ---- */
-
-static bool writes(const struct registry *registry, const struct registry_unit *unit)
-{
-    return registry_home_of(registry, unit) != NULL || unit->requirements->state.written.count > 0;
-}
-
-/* Only the end of a lease tells when a unit has stopped on a silent machine. */
-static void judge_silent_unit(struct trial *t, const struct registry_unit *unit)
-{
-    const struct scheduler *scheduler = t->scheduler;
-    const struct registry_machine *machine = registry_machine(scheduler->registry, t->mirror->from);
-    const uint64_t end_ms =
-        t->home != NULL ? scheduler_unheard_end_ms(scheduler, t->home, unit->name) : UINT64_MAX;
-    uint64_t last_ms = scheduler->now_ms;
-
-    if (end_ms != UINT64_MAX)
-        wait_until(t, end_ms, "the end of the home's lease");
-    if (end_ms != UINT64_MAX && unit->leased && !t->home->unlisted && t->home->lease_until_ms != 0)
-        last_ms = t->home->lease_until_ms + scheduler_other_clock_ms(scheduler_stop_ms(unit)) +
-                  SCHEDULER_LEASE_MARGIN_MS;
-    else if (!writes(scheduler->registry, unit) ||
-             (t->home != NULL && t->home->called && !host_may_run(t->home, unit->name)))
-        return;
-    else if (end_ms == UINT64_MAX && machine != NULL && machine->registered && !machine->lost_confirmed)
-        OBJECT(t, FAILOVER_BLOCKED,
-               "%s may still run on %s: switch that machine off, and run: fleetctl confirm-lost %s",
-               unit->name, t->home_name, t->home_name);
-    t->last_write_ms = later_ms(t->last_write_ms, last_ms);
-}
-
-static void judge_connected_unit(struct trial *t, const struct registry_unit *unit)
-{
-    if (t->by_user && registry_home_of(t->scheduler->registry, unit) != NULL &&
-        copy_may_run(host_report(t->home, unit->name)))
-        OBJECT(t, FAILOVER_BLOCKED,
-               "%s runs on %s, so a move without --mirror loses nothing; to go back to the mirror's copy, "
-               "stop it first",
-               unit->name, t->home_name);
-}
-
-/* A unit that is not sticky leaves the group when its machine is lost, although it may still run there. */
-static bool belongs(const struct trial *t, const struct registry_unit *unit)
-{
-    for (size_t i = 0; i < unit->requirements->machine_of.count; i++)
-        if (strlist_has(&t->group.units, unit->requirements->machine_of.items[i]))
-            return true;
-    return strlist_has(&t->group.units, unit->name) || strlist_has(&t->mirror->group.units, unit->name) ||
-           move_group_is_used_by(&t->group, unit);
-}
-
-static void judge_home(struct trial *t)
-{
-    const struct registry_unit *unit;
-    const enum machine_state state = t->home != NULL ? t->home->state : MACHINE_LOST;
-
-    if (state == MACHINE_EXPECTED || state == MACHINE_SUSPECTED) {
-        t->last_write_ms = t->scheduler->now_ms;
-        OBJECT(t, FAILOVER_SOON, "it is not known yet whether %s is lost", t->home_name);
-        return;
-    }
-    t->last_write_ms = state == MACHINE_READY || t->home == NULL ? t->scheduler->now_ms : t->home->heard_ms;
-    REGISTRY_FOREACH (unit, t->scheduler->registry, INDEX_ON_MACHINE, t->mirror->from)
-        if (belongs(t, unit))
-            (state == MACHINE_READY ? judge_connected_unit : judge_silent_unit)(t, unit);
-    /* The registry forgets the copy of a unit whose lease has ended, but its stop time still counts. */
-    for (size_t i = 0; i < t->mirror->group.units.count && state != MACHINE_READY; i++) {
-        unit = registry_unit(t->scheduler->registry, t->mirror->group.units.items[i]);
-        if (unit != NULL && scheduler_needs_lease(unit))
-            judge_silent_unit(t, unit);
-    }
-    if (state == MACHINE_READY && !t->by_user)
-        OBJECT(t, FAILOVER_BLOCKED, "its home, %s, is back", t->home_name);
-}
-
-/* ---- the mirror ---- */
-
-/* Returns NULL unless the machine has just described a complete copy. */
-static const struct mirror_copy *judge_mirror(struct trial *t)
-{
-    const struct mirror_run *run = mirror_run_find(t->scheduler, t->mirror);
-    const enum machine_state state = scheduler_machine_state(t->scheduler, t->mirror->to);
-    _cleanup_(freep) char *misfit = NULL;
-
-    if (state != MACHINE_READY || run == NULL || !run->copy.is_current) {
-        if (run != NULL && run->failures > 0 && run->job != MIRROR_LOOK && run->home_session == 0)
-            OBJECT(t, FAILOVER_BLOCKED, "cannot examine its mirror: %s", run->error.text);
-        OBJECT(t, state <= MACHINE_SUSPECTED ? FAILOVER_SOON : FAILOVER_BLOCKED,
-               "its mirror, %s, has not responded", t->mirror_name);
-        return NULL;
-    }
-    if (!run->copy.exists) {
-        OBJECT(t, FAILOVER_BLOCKED, "its mirror, %s, has no complete copy", t->mirror_name);
-        return NULL;
-    }
-    misfit = move_misfit(t->scheduler, &t->group, t->mirror->to);
-    if (misfit != NULL || run->lack.text[0] != '\0')
-        OBJECT(t, FAILOVER_BLOCKED, "%s", misfit ?: run->lack.text);
-    if (run->unprepared.text[0] != '\0' && !t->by_user)
-        OBJECT(t, FAILOVER_BLOCKED, "%s", run->unprepared.text);
-    if (run->copy.has_moment)
-        t->result.loss_ms = (int64_t)t->last_write_ms > run->copy.moment_ms
-                                ? (uint64_t)((int64_t)t->last_write_ms - run->copy.moment_ms)
-                                : 0;
-    return &run->copy;
-}
-
-/* NULL: the mirror knows all directories of the group. */
-static char *describe_lacking(const struct trial *t)
-{
-    const char *directory = mirror_lacking_directory(t->mirror, &t->group);
-
-    return directory != NULL ? state_describe_data(directory) : NULL;
+    q->result.due_ms = earlier_ms(q->result.due_ms, end_ms);
+    OBJECT(q, OBSTACLE_WAIT, "waiting for %s", what);
 }
 
 /* ---- what the leader may do by itself ---- */
 
-static void judge_loss(struct trial *t, const struct mirror_copy *copy)
+static void judge_absence(struct inquiry *q)
 {
-    _cleanup_(freep) char *limit = duration_format(t->rules.max_loss_ms),
-                          *loss = move_describe_loss(t->result.loss_ms), *time = wall_format(copy->wall_ms),
-                          *lacking = describe_lacking(t);
+    _cleanup_(freep) char *time = duration_format(REBOOT_SETTLE_MS);
 
-    if (lacking != NULL)
-        OBJECT(t, FAILOVER_BLOCKED, "the copy on %s lacks %s", t->mirror_name, lacking);
-    else if (!copy->has_moment)
-        OBJECT(t, FAILOVER_BLOCKED,
-               "the age of the copy on %s is unknown, as after a boot of that machine%s%s", t->mirror_name,
-               copy->wall_ms != 0 ? "; it is from no earlier than " : "", copy->wall_ms != 0 ? time : "");
-    else if (t->result.loss_ms > t->rules.max_loss_ms)
-        OBJECT(t, FAILOVER_BLOCKED, "on its mirror, %s, %s, which exceeds FailoverMaxLossSec=%s",
-               t->mirror_name, loss, limit);
-    else if (copy->tag != mirror_tag_needed(t->scheduler->registry, t->mirror))
-        OBJECT(t, FAILOVER_BLOCKED,
-               "the copy on %s is from before the latest update, job or restore, so it may lack a migration",
-               t->mirror_name);
-}
-
-static void judge_permission(struct trial *t)
-{
-    bool is_launched = false;
-
-    for (size_t i = 0; i < t->group.units.count; i++)
-        is_launched =
-            is_launched ||
-            registry_unit(t->scheduler->registry, t->group.units.items[i])->desired == UNIT_STATE_LAUNCHED;
-    if (t->rules.max_loss_ms == 0)
-        OBJECT(t, FAILOVER_BLOCKED,
-               "without FailoverMaxLossSec=, it does not start on its mirror, %s, by itself", t->mirror_name);
-    else if (!is_launched)
-        OBJECT(t, FAILOVER_BLOCKED, "it is stopped, so it does not fail over");
-    else if (t->home == NULL)
-        OBJECT(t, FAILOVER_BLOCKED, "it is unknown when %s has stopped it", t->home_name);
-    else if (t->home->state == MACHINE_MISSING || t->scheduler->placing.off)
-        OBJECT(t, FAILOVER_BLOCKED, "the leader moves no units at present");
-    else if (machine_is_down_as_planned(registry_machine(t->scheduler->registry, t->mirror->from)))
-        OBJECT(t, FAILOVER_BLOCKED, "%s is rebooting", t->home_name);
+    if (q->home == NULL)
+        OBJECT(q, OBSTACLE_HOME, "it is unknown when %s has stopped it", q->home_name);
+    else if (machine_is_down_as_planned(registry_machine(q->scheduler->registry, q->mirror->from)))
+        OBJECT(q, OBSTACLE_HOME, "%s is rebooting", q->home_name);
+    else if (scheduler_leaves_in_order(q->scheduler, q->home) &&
+             q->scheduler->now_ms < q->home->heard_ms + REBOOT_SETTLE_MS)
+        OBJECT(q, OBSTACLE_HOME,
+               "%s or its fleetd was stopped without a last round, so it has %s to return with all data",
+               q->home_name, time);
     else
-        wait_until(t, t->home->heard_ms + mirror_delay_ms(&t->rules),
+        wait_until(q, q->home->heard_ms + mirror_delay_ms(&q->rules),
                    "the home's return (FailoverDelaySec=)");
 }
 
-static void warn(struct trial *t, const struct mirror_copy *copy)
+static void judge_permission(struct inquiry *q)
 {
-    _cleanup_(freep) char *time = wall_format(copy->wall_ms), *lacking = describe_lacking(t);
-
-    if (lacking != NULL)
-        (void)err_set(&t->result.warning, -EBUSY, "the copy lacks %s", lacking);
-    else if (!copy->has_moment)
-        (void)err_set(
-            &t->result.warning, -EBUSY,
-            "the age of the copy is unknown, and it may lack a migration; it is from no earlier than %s",
-            time);
-    else if (copy->tag != mirror_tag_needed(t->scheduler->registry, t->mirror))
-        (void)err_set(&t->result.warning, -EBUSY,
-                      "the copy is from before the latest update, job or restore: repeat any migration");
+    if (q->rules.max_loss_ms == 0)
+        OBJECT(q, OBSTACLE_UNWANTED, "it has no FailoverMaxLossSec=");
+    else if (!mirror_has_launched_unit(q->scheduler->registry, &q->group))
+        OBJECT(q, OBSTACLE_UNWANTED, "it is stopped");
+    else if (q->home_state == MACHINE_MISSING || q->scheduler->placing.off)
+        OBJECT(q, OBSTACLE_LEADER, "the leader moves no units at present");
+    else if (q->asker == BY_LEADER && q->home_state != MACHINE_READY)
+        judge_absence(q);
+    else if (q->asker == BY_LEADER && !failover_is_needed(q->scheduler, q->mirror))
+        OBJECT(q, OBSTACLE_HOME, "its home, %s, is back", q->home_name);
 }
 
-static void judge(struct trial *t)
+/* ---- never two writers ---- */
+
+static void judge_writers(struct inquiry *q)
 {
-    const struct registry *registry = t->scheduler->registry;
-    const struct registry_unit *owner = mirror_owner(registry, t->mirror);
-    const struct registry_move *move;
-    const struct mirror_copy *copy;
+    const struct writers writers = writers_find(q->scheduler, q->mirror, &q->group);
+
+    q->written_ms = writers.written_ms;
+    q->result.writer = writers.unleased;
+    if (q->asker == BY_FORECAST) {
+        q->written_ms = q->scheduler->now_ms +
+                        (writers.stop_ms > 0 ? failover_run_on_ms(q->scheduler, writers.stop_ms) : 0);
+        if (writers.unleased != NULL)
+            OBJECT(q, OBSTACLE_WRITER,
+                   "%s can write to the data, and OnDisconnect=stop has not taken effect for it",
+                   writers.unleased);
+    } else if (q->home_state > MACHINE_SUSPECTED) {
+        wait_until(q, writers.lease_end_ms, "the end of the home's lease");
+        if (writers.unleased != NULL)
+            OBJECT(q, OBSTACLE_WRITER,
+                   "%s may still run on %s: switch that machine off, and run: fleetctl confirm-lost %s",
+                   writers.unleased, q->home_name, q->home_name);
+    } else if (!attempt_can_ask(q->scheduler, q->mirror->from)) {
+        OBJECT(q, OBSTACLE_WAIT, "it is not known yet whether %s is lost", q->home_name);
+    } else if (q->asker == BY_USER && writers.running != NULL &&
+               (q->run == NULL || q->run->condition == DATA_SOUND)) {
+        OBJECT(q, OBSTACLE_HOME,
+               "%s runs on %s, so a move without --mirror loses nothing; to go back to the mirror's copy, "
+               "stop it first",
+               writers.running, q->home_name);
+    }
+}
+
+/* ---- the mirror ---- */
+
+/* Returns whether the machine has a complete copy. Only a forecast relies on its earlier word. */
+static bool judge_copy(struct inquiry *q)
+{
+    const struct mirror_run *run = q->run;
+    const enum machine_state state = scheduler_machine_state(q->scheduler, q->mirror->to);
+
+    if (state != MACHINE_READY || run == NULL || (!run->copy.is_current && q->asker != BY_FORECAST)) {
+        const enum failover_obstacle silence =
+            state <= MACHINE_SUSPECTED && q->asker != BY_FORECAST ? OBSTACLE_WAIT : OBSTACLE_MIRROR;
+
+        if (run != NULL && run->failures > 0 && run->job != MIRROR_LOOK && run->home_session == 0)
+            OBJECT(q, OBSTACLE_MIRROR, "cannot examine its mirror: %s", run->error.text);
+        OBJECT(q, silence, "its mirror, %s, does not respond", q->mirror_name);
+        return false;
+    }
+    if (!run->copy.exists)
+        OBJECT(q, OBSTACLE_MIRROR, "its mirror, %s, has no complete copy", q->mirror_name);
+    else if (run->copy.has_moment)
+        q->result.loss_ms = (int64_t)q->written_ms > run->copy.moment_ms
+                                ? (uint64_t)((int64_t)q->written_ms - run->copy.moment_ms)
+                                : 0;
+    return run->copy.exists;
+}
+
+/* A forecast has the fit of a few seconds ago, because it may be part of a trial of the planner. The loss of
+ * the home ends its other moves. */
+static void judge_fit(struct inquiry *q)
+{
+    const struct registry_move *move = registry_move_of(q->scheduler->registry, q->group.units.items[0]);
+    _cleanup_(freep) char *misfit = q->asker == BY_FORECAST
+                                        ? xstrdup(q->run->misfit.text)
+                                        : move_misfit(q->scheduler, &q->group, q->mirror->to);
+    const char *const faults[] = {misfit ?: "", q->run->lack.text,
+                                  q->asker != BY_USER ? q->run->unprepared.text : ""};
     struct err err = {0};
 
-    if (move_group_find(registry, owner != NULL ? owner->name : move_unit(t->mirror), &t->group, &err) < 0) {
-        OBJECT(t, FAILOVER_BLOCKED, "%s", err.text);
+    for (size_t i = 0; i < ARRAY_SIZE(faults); i++)
+        if (faults[i][0] != '\0')
+            OBJECT(q, OBSTACLE_MIRROR, "%s", faults[i]);
+    if ((move == NULL || (!move_is_failover(move) && q->asker != BY_FORECAST)) &&
+        registry_check_target(q->scheduler->registry, &q->group, q->mirror->to, &err) < 0)
+        OBJECT(q, OBSTACLE_MIRROR, "%s", err.text);
+}
+
+/* ---- what the copy lacks ---- */
+
+/* What began after this time has not reached the data. */
+static uint64_t silence_ms(const struct inquiry *q)
+{
+    if (q->asker == BY_FORECAST || q->home == NULL)
+        return UINT64_MAX;
+    return q->home_state == MACHINE_READY ? q->written_ms : q->home->heard_ms;
+}
+
+static void judge_loss(struct inquiry *q)
+{
+    const struct mirror_copy *copy = &q->run->copy;
+    const char *directory = mirror_lacking_directory(q->mirror, &q->group);
+    const enum migration_risk risk = migrations_judge(q->scheduler, q->mirror, q->run, silence_ms(q));
+    _cleanup_(freep) char *limit = duration_format(q->rules.max_loss_ms),
+                          *loss = move_describe_loss(q->result.loss_ms), *time = wall_format(copy->wall_ms),
+                          *lacking = directory != NULL ? state_describe_data(directory) : NULL;
+
+    if (lacking != NULL)
+        WARN(q, "the copy lacks %s", lacking);
+    else if (!copy->has_moment)
+        WARN(q, "the age of the copy is unknown, and it may lack a migration; it is from no earlier than %s",
+             time);
+    else if (risk != MIGRATION_NONE)
+        WARN(q, "the copy is from before the latest update, job or restore: repeat any migration");
+    if (q->asker == BY_USER)
+        return;
+    if (lacking != NULL && (q->run->lacking_ms <= silence_ms(q) || q->run->lacking_ms <= q->run->since_ms))
+        OBJECT(q, OBSTACLE_MIRROR, "the copy on %s lacks %s", q->mirror_name, lacking);
+    else if (!copy->has_moment)
+        OBJECT(q, OBSTACLE_MIRROR,
+               "the age of the copy on %s is unknown, as after a boot of that machine%s%s", q->mirror_name,
+               copy->wall_ms != 0 ? "; it is from no earlier than " : "", copy->wall_ms != 0 ? time : "");
+    else if (q->result.loss_ms > q->rules.max_loss_ms)
+        OBJECT(q, OBSTACLE_LOSS, "on its mirror, %s, %s, which exceeds FailoverMaxLossSec=%s", q->mirror_name,
+               loss, limit);
+    else if (risk == MIGRATION_LOST)
+        OBJECT(q, OBSTACLE_MIGRATION,
+               "the copy on %s is from before the latest update, job or restore, so it may lack a migration",
+               q->mirror_name);
+}
+
+/* ---- the verdict ---- */
+
+static void find_obstacles(struct inquiry *q)
+{
+    const struct registry *registry = q->scheduler->registry;
+    const struct registry_unit *owner = mirror_owner(registry, q->mirror);
+    struct err err = {0};
+
+    if (move_group_find(registry, owner != NULL ? owner->name : move_unit(q->mirror), &q->group, &err) < 0) {
+        OBJECT(q, OBSTACLE_MIRROR, "%s", err.text);
         return;
     }
-    t->rules = move_group_mirror_rules(registry, &t->group);
-    if (!t->by_user)
-        judge_permission(t);
-    judge_home(t);
-    copy = judge_mirror(t);
-    move = registry_move_of(registry, t->group.units.items[0]);
-    if ((move == NULL || !move_is_failover(move)) &&
-        registry_check_target(registry, &t->group, t->mirror->to, &err) < 0)
-        OBJECT(t, FAILOVER_BLOCKED, "%s", err.text);
-    if (copy != NULL && t->by_user)
-        warn(t, copy);
-    else if (copy != NULL && t->home != NULL && t->home->state > MACHINE_SUSPECTED)
-        judge_loss(t, copy);
+    q->rules = move_group_mirror_rules(registry, &q->group);
+    if (q->asker != BY_USER)
+        judge_permission(q);
+    judge_writers(q);
+    if (!judge_copy(q))
+        return;
+    judge_fit(q);
+    if (q->asker != BY_LEADER || failover_is_needed(q->scheduler, q->mirror))
+        judge_loss(q);
+    if (q->asker == BY_FORECAST && problems_majority_needs(q->scheduler, q->mirror->from))
+        OBJECT(q, OBSTACLE_LEADER, "without %s, too few voters would be left to elect a leader",
+               q->home_name);
+}
+
+static struct failover judge(const struct scheduler *scheduler, const struct registry_move *mirror,
+                             enum asker asker)
+{
+    struct inquiry q = {scheduler, mirror, asker,
+                        .result = {.loss_ms = MOVE_LOSS_UNKNOWN, .due_ms = UINT64_MAX}};
+
+    if (mirror == NULL || mirror->phase != MOVE_MIRRORING) {
+        OBJECT(&q, OBSTACLE_MIRROR, "it has no mirror%s",
+               asker == BY_FORECAST ? "" : " (see MirrorIntervalSec=)");
+        return q.result;
+    }
+    q.run = mirror_run_find(scheduler, mirror);
+    q.home = host_find(scheduler->hosts, mirror->from);
+    q.home_state = q.home != NULL ? q.home->state : MACHINE_LOST;
+    q.home_name = scheduler_hostname(scheduler, mirror->from);
+    q.mirror_name = scheduler_hostname(scheduler, mirror->to);
+    find_obstacles(&q);
+    move_group_done(&q.group);
+    return q.result;
 }
 
 struct failover failover_judge(const struct scheduler *scheduler, const struct registry_move *mirror,
                                bool by_user)
 {
-    struct trial t = {.scheduler = scheduler,
-                      .mirror = mirror,
-                      .by_user = by_user,
-                      .result = {.loss_ms = MOVE_LOSS_UNKNOWN, .due_ms = UINT64_MAX}};
+    return judge(scheduler, mirror, by_user ? BY_USER : BY_LEADER);
+}
 
-    if (mirror == NULL || mirror->phase != MOVE_MIRRORING) {
-        OBJECT(&t, FAILOVER_BLOCKED, "it has no mirror (see MirrorIntervalSec=)");
-        return t.result;
-    }
-    t.home = host_find(scheduler->hosts, mirror->from);
-    t.home_name = scheduler_hostname(scheduler, mirror->from);
-    t.mirror_name = scheduler_hostname(scheduler, mirror->to);
-    judge(&t);
-    move_group_done(&t.group);
-    return t.result;
+struct failover failover_forecast(const struct scheduler *scheduler, const struct registry_move *mirror)
+{
+    return judge(scheduler, mirror,
+                 mirror != NULL && failover_is_needed(scheduler, mirror) ? BY_LEADER : BY_FORECAST);
+}
+
+uint64_t failover_grace_ms(const struct failover *failover)
+{
+    return obstacles[failover->obstacle].grace_ms;
+}
+
+char *failover_advice(const struct failover *failover, const char *unit)
+{
+    return problem_advice(obstacles[failover->obstacle].advice
+                              ?: problem_kind_row(PROBLEM_FAILOVER_BLOCKED)->advice,
+                          failover->obstacle == OBSTACLE_WRITER ? failover->writer : unit);
 }

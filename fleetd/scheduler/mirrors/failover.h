@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whether the units of a mirror may start on its copy now, and what that would lose
- * (docs/design/mirrors.md). */
+/* Whether the units of a mirror may start on its copy, and what that would lose (docs/design/mirrors.md). The
+ * failover, its forecast and its problem all have this one verdict. */
 #pragma once
 
 #include "fleetd/scheduler/scheduler.h"
@@ -12,10 +12,25 @@ enum failover_verdict {
     FAILOVER_BLOCKED,
 };
 
+/* failover.c has a row for each. */
+enum failover_obstacle {
+    OBSTACLE_NONE,
+    OBSTACLE_WAIT,
+    OBSTACLE_UNWANTED, /* The units have no FailoverMaxLossSec=, or are stopped. */
+    OBSTACLE_HOME,     /* It runs the units, or is awaited. */
+    OBSTACLE_LEADER,
+    OBSTACLE_WRITER,
+    OBSTACLE_MIRROR,
+    OBSTACLE_LOSS,
+    OBSTACLE_MIGRATION,
+};
+
 struct failover {
     enum failover_verdict verdict;
+    enum failover_obstacle obstacle; /* The first one with that verdict. */
     struct err why;
-    struct err warning; /* What else a person who uses the copy must know; or "". */
+    const char *writer; /* Of OBSTACLE_WRITER. Borrowed. */
+    struct err warning; /* What else a person must know of the copy; or "". */
     uint64_t loss_ms;   /* The copy lacks the writes of at most this time; or MOVE_LOSS_UNKNOWN. */
     uint64_t due_ms;    /* When the verdict changes by time alone; UINT64_MAX: never. */
 };
@@ -23,6 +38,16 @@ struct failover {
 /* 'by_user': a person accepts any loss. 'mirror' may be NULL. */
 struct failover failover_judge(const struct scheduler *scheduler, const struct registry_move *mirror,
                                bool by_user);
+/* The leader's verdict if the home were cut off now, or has failed already. */
+struct failover failover_forecast(const struct scheduler *scheduler, const struct registry_move *mirror);
+
+/* Whether the home is silent, or cannot run the units because of its data. */
+bool failover_is_needed(const struct scheduler *scheduler, const struct registry_move *mirror);
+
+/* After this time, the obstacle of a forecast is a problem; 0: never. */
+uint64_t failover_grace_ms(const struct failover *failover);
+/* The command that removes the obstacle, or shows more of it. The caller owns the text. */
+char *failover_advice(const struct failover *failover, const char *unit);
 
 /* How long a unit with this stop time may go on writing after its machine was cut off. */
 uint64_t failover_run_on_ms(const struct scheduler *scheduler, uint64_t stop_ms);

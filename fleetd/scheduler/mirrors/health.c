@@ -3,17 +3,16 @@
 
 #include "fleetd/scheduler/mirrors/health.h"
 
-#include <inttypes.h>
-
 #include "base/cleanup.h"
 #include "base/size.h"
 #include "base/times.h"
 #include "fleetd/scheduler/homes/uses.h"
-#include "fleetd/scheduler/liveness/leases.h"
 #include "fleetd/scheduler/mirrors/failover.h"
+#include "fleetd/scheduler/mirrors/kept.h"
 #include "fleetd/scheduler/mirrors/tag.h"
 #include "fleetd/scheduler/move/dependencies.h"
 #include "fleetd/scheduler/move/fit.h"
+#include "fleetd/scheduler/move/trial.h"
 #include "raftstore/registry/reboots/reboots.h"
 
 #define BEHIND_INTERVALS 3u
@@ -25,6 +24,9 @@
 static void find_fault(const struct scheduler *scheduler, const struct registry_move *mirror,
                        const struct mirror_run *run, struct err *ret)
 {
+    static const char *const conditions[] = {[DATA_OLDER] = "has gone back or was emptied",
+                                             [DATA_MISSING] = "is missing",
+                                             [DATA_UNUSABLE] = "cannot be read or written"};
     const char *const machines[] = {mirror->to, mirror->from};
 
     for (size_t i = 0; i < ARRAY_SIZE(machines); i++)
@@ -32,23 +34,17 @@ static void find_fault(const struct scheduler *scheduler, const struct registry_
             (void)err_set(ret, -EIO, "%s does not respond", scheduler_hostname(scheduler, machines[i]));
             return;
         }
-    if (run->failures > 0)
+    if (run->condition != DATA_SOUND)
+        (void)err_set(ret, -EIO,
+                      "the data on %s %s, so the mirror keeps its copy: %s, or use that copy with: fleetctl "
+                      "move %s --mirror",
+                      scheduler_hostname(scheduler, mirror->from), conditions[run->condition],
+                      run->condition == DATA_OLDER ? "run the unit on that data" : "repair the data",
+                      move_unit(mirror));
+    else if (run->failures > 0)
         (void)err_set(ret, -EIO, "the last round has failed: %s", run->error.text);
     else if (mirror_unfitness(run) != NULL)
         (void)err_set(ret, -EIO, "a failover would fail: %s", mirror_unfitness(run));
-}
-
-static uint64_t run_on_ms(const struct scheduler *scheduler, const struct move_group *group)
-{
-    uint64_t stop_ms = 0;
-
-    for (size_t i = 0; i < group->units.count; i++) {
-        const struct registry_unit *unit = registry_unit(scheduler->registry, group->units.items[i]);
-
-        if (unit != NULL && scheduler_needs_lease(unit))
-            stop_ms = later_ms(stop_ms, scheduler_stop_ms(unit));
-    }
-    return stop_ms > 0 ? failover_run_on_ms(scheduler, stop_ms) : 0;
 }
 
 struct mirror_status mirror_status_of(const struct scheduler *scheduler, const char *unit)
@@ -66,14 +62,7 @@ struct mirror_status mirror_status_of(const struct scheduler *scheduler, const c
     status.has_age = run->copy.has_moment;
     status.pause_ms = run->pause_ms;
     status.progress = run->attempt.progress;
-    if (!status.has_age)
-        return status;
-    status.age_ms = mirror_age_ms(scheduler, run);
-    status.loss_ms = status.age_ms + run_on_ms(scheduler, &status.mirror->group);
-    status.is_automatic =
-        run->mirror_session != 0 && mirror_unfitness(run) == NULL &&
-        status.loss_ms <= move_group_mirror_rules(scheduler->registry, &status.mirror->group).max_loss_ms &&
-        run->copy.tag == mirror_tag_needed(scheduler->registry, status.mirror);
+    status.age_ms = status.has_age ? mirror_age_ms(scheduler, run) : 0;
     return status;
 }
 
@@ -105,7 +94,25 @@ bool mirror_is_behind(const struct scheduler *scheduler, const struct registry_m
         return run->copy.has_moment && rules.max_loss_ms > 0 && age_ms > rules.max_loss_ms;
     return peak_ms >= BEHIND_INTERVALS * rules.interval_ms ||
            (rules.max_loss_ms > 0 && peak_ms > rules.max_loss_ms) || mirror_unfitness(run) != NULL ||
-           (!run->copy.exists && run->failures > 1);
+           run->condition != DATA_SOUND || (!run->copy.exists && run->failures > 1);
+}
+
+/* A planned reboot ends only when the mirrors work again. */
+void mirror_review_forecast(const struct scheduler *scheduler, const struct registry_move *mirror,
+                            struct mirror_run *run)
+{
+    uint64_t grace_ms = 0;
+
+    if (run->home_session != 0 &&
+        move_group_mirror_rules(scheduler->registry, &mirror->group).max_loss_ms > 0) {
+        const struct failover forecast = failover_forecast(scheduler, mirror);
+
+        grace_ms = failover_grace_ms(&forecast);
+    }
+    run->blocked_ms = grace_ms > 0 ? run->blocked_ms ?: scheduler->now_ms : 0;
+    run->is_blocked =
+        grace_ms > 0 && (run->is_blocked || (scheduler->now_ms >= run->blocked_ms + grace_ms &&
+                                             registry_reboots_active(scheduler->registry) == 0));
 }
 
 static char *behind_reason(const struct scheduler *scheduler, const struct mirror_status *status)
@@ -139,73 +146,51 @@ static bool find_behind(const struct scheduler *scheduler, const struct registry
     const struct registry_home *home = registry_home_of(scheduler->registry, unit);
     const bool is_behind = mirror != NULL ? run != NULL && run->is_behind : wish != NULL && wish->is_behind;
     struct mirror_status status;
+    struct finding *finding;
 
     if (out == NULL)
         return is_behind;
     if (is_behind) {
         status = mirror_status_of(scheduler, unit->name);
-        findings_add(out, PROBLEM_MIRROR_BEHIND, "", behind_reason(scheduler, &status))->grace_ms =
-            BEHIND_GRACE_MS;
-    } else if (mirror != NULL ? run == NULL || !run->is_examined : home != NULL && home->stage == HOME_USED) {
+        finding = findings_add(out, PROBLEM_MIRROR_BEHIND, "", behind_reason(scheduler, &status));
+        finding->grace_ms = BEHIND_GRACE_MS;
+        if (mirror != NULL && failover_is_needed(scheduler, mirror))
+            finding->advice = problem_advice("fleetctl move %s --mirror", unit->name);
+    } else if (mirror != NULL ? run == NULL || !run->is_judged : home != NULL && home->stage == HOME_USED) {
         findings_add_unknown(out, PROBLEM_MIRROR_BEHIND, ""); /* As for a new leader, or a new mirror. */
     }
     return is_behind;
 }
 
-static void describe_kept(const struct registry_move *move, const char *hostname, size_t index,
-                          struct strbuf *reason)
+static bool find_blocked(const struct scheduler *scheduler, const struct registry_unit *unit,
+                         struct findings *out)
 {
-    if (index > 0)
-        strbuf_addf(reason, "%s .fleet-move-%" PRIu64 "-* on %s",
-                    index == 1 ? "; the same command deletes" : ",", move->id, hostname);
-    else
-        strbuf_addf(reason,
-                    "%s keeps %s, in .fleet-move-%" PRIu64
-                    "-* beside the state directory or among Podman's volumes; save what you need from "
-                    "it, and delete it",
-                    hostname,
-                    move_is_mirror(move)
-                        ? "the copy of an earlier mirror, which may have data that the home lacks"
-                        : "the data from before the failover, with the writes that the mirror lacked",
-                    move->id);
-}
+    const struct registry_move *mirror = registry_mirror_of(scheduler->registry, unit->name);
+    const struct mirror_run *run = mirror_run_find(scheduler, mirror);
+    const bool is_blocked = run != NULL && run->is_blocked;
 
-static bool find_kept(const struct scheduler *scheduler, const struct registry_unit *unit,
-                      struct findings *out)
-{
-    const struct registry_move *const lists[] = {registry_past_moves(scheduler->registry),
-                                                 registry_mirrors(scheduler->registry)};
-    struct strbuf reason = {0};
-    struct strlist ids = {0};
+    if (out != NULL && is_blocked) {
+        const struct failover forecast = failover_forecast(scheduler, mirror);
 
-    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
-        for (const struct registry_move *move = lists[i]; move != NULL; move = move->next) {
-            const char *machine_id = move_is_mirror(move) ? move->to : move->from;
-
-            if ((move->phase != MOVE_KEPT && (move->phase != MOVE_DONE || !move_is_failover(move))) ||
-                !streq(move_unit(move), unit->name) || attempt_machine_is_removed(scheduler, machine_id))
-                continue;
-            if (out == NULL)
-                return true;
-            describe_kept(move, scheduler_hostname(scheduler, machine_id), ids.count, &reason);
-            strlist_take(&ids, xasprintf("%" PRIu64, move->id));
-        }
-    if (ids.count == 0)
-        return false;
-    if (ids.count > 1)
-        strbuf_addf(&reason, ", so look at all %zu copies first", ids.count);
-    findings_add(out, PROBLEM_OLD_DATA_KEPT, "", strbuf_take(&reason))->parts = ids;
-    return true;
+        if (failover_grace_ms(&forecast) > 0)
+            findings_add(out, PROBLEM_FAILOVER_BLOCKED, "", xstrdup(forecast.why.text))->advice =
+                failover_advice(&forecast, unit->name);
+    } else if (out != NULL && mirror != NULL && (run == NULL || !run->is_judged || run->blocked_ms != 0)) {
+        findings_add_unknown(out, PROBLEM_FAILOVER_BLOCKED, "");
+    }
+    return is_blocked;
 }
 
 bool mirror_find_problems(const struct scheduler *scheduler, const struct registry_unit *unit,
                           struct findings *out)
 {
     const bool is_behind = unit->requirements->mirror.interval_ms > 0 && find_behind(scheduler, unit, out);
+    const bool is_blocked =
+        !is_behind && unit->requirements->mirror.max_loss_ms > 0 && find_blocked(scheduler, unit, out);
     const bool may_have_data = registry_is_sticky(scheduler->registry, unit->requirements) ||
                                registry_recorded_home(scheduler->registry, unit->name) != NULL;
 
-    return (may_have_data && find_kept(scheduler, unit, out)) || is_behind;
+    return (may_have_data && kept_find_problem(scheduler, unit, out)) || is_behind || is_blocked;
 }
 
 /* ---- rollouts and reboots ---- */
@@ -220,7 +205,7 @@ const char *mirror_awaited_by(const struct scheduler *scheduler, const char *uni
         const struct registry_unit *owner =
             mirror_works(run) ? mirror_owner(scheduler->registry, mirror) : NULL;
         const uint64_t tag = owner != NULL && mirror_tag_concerns(scheduler->registry, mirror, unit)
-                                 ? mirror_tag_now(scheduler, mirror)
+                                 ? mirror_tag_now(scheduler, mirror, NULL)
                                  : 0;
 
         if (run != NULL && tag != 0 && tag != run->copy.tag && !mirror_round_is_slow(scheduler, run))
@@ -247,7 +232,8 @@ bool mirror_can_carry(const struct scheduler *scheduler, const struct registry_m
     _cleanup_(freep) char *obstacle = NULL;
 
     if (owner == NULL || mirror_unfitness(run) != NULL || !has_active_unit(scheduler, mirror) ||
-        (reboot != NULL && reboot->version == run->carried_version) ||
+        (reboot != NULL && (reboot->version == run->carried_version ||
+                            trial_has_returned(registry, owner->name, reboot->version))) ||
         move_group_find(registry, owner->name, &group, &(struct err){0}) < 0 ||
         registry_check_new_move(registry, &group, mirror->to, &(struct err){0}) < 0)
         return false;
@@ -277,6 +263,10 @@ char *mirror_drain_progress(const struct scheduler *scheduler, const char *machi
         if (move->kind == MOVE_TO_MIRROR && move_is_under_way(move) &&
             (streq(move->from, machine_id) || streq(move->to, machine_id)))
             return xasprintf("%s is moving to its mirror", move_unit(move));
+    for (const struct registry_move *move = registry_past_moves(scheduler->registry); move != NULL;
+         move = move->next)
+        if (move->kind == MOVE_TO_MIRROR && move->trial.count > 0 && streq(move->from, machine_id))
+            return xasprintf("%s has not become healthy on its mirror yet", move_unit(move));
     for (const struct registry_move *mirror = registry_mirrors(scheduler->registry); mirror != NULL;
          mirror = mirror->next)
         if (mirror->phase == MOVE_MIRRORING && streq(mirror->from, machine_id) &&

@@ -9,9 +9,6 @@ struct mirror_status {
     const struct registry_move *mirror; /* NULL: the unit has none. */
     bool has_copy, has_age;
     uint64_t age_ms;
-    /* If the home were cut off now, a failover would lose the writes of this time. Needs 'has_age'. */
-    uint64_t loss_ms;
-    bool is_automatic;             /* That failover would need no person. */
     uint64_t pause_ms;             /* Of the last round that froze the units. */
     struct move_progress progress; /* Of the present round. */
     struct err fault;              /* Why it does not work; "": it does, or has not been tried yet. */
@@ -20,12 +17,14 @@ struct mirror_status {
 /* For a unit that is in the group of a mirror, or asks for one. */
 struct mirror_status mirror_status_of(const struct scheduler *scheduler, const char *unit);
 
-/* The problems "mirror-behind" and "old-data-kept". Returns whether the unit may have one; 'out' may be NULL.
- */
+/* The problems of mirrors and of kept copies. Returns whether the unit may have one; 'out' may be NULL. */
 bool mirror_find_problems(const struct scheduler *scheduler, const struct registry_unit *unit,
                           struct findings *out);
 bool mirror_is_behind(const struct scheduler *scheduler, const struct registry_move *mirror,
                       const struct mirror_run *run);
+/* Updates 'is_blocked' of the run. */
+void mirror_review_forecast(const struct scheduler *scheduler, const struct registry_move *mirror,
+                            struct mirror_run *run);
 
 /* The unit whose mirror is about to get a copy with the latest update of 'unit'; NULL: none is. */
 const char *mirror_awaited_by(const struct scheduler *scheduler, const char *unit);

@@ -7,12 +7,16 @@
 #include "fleetd/scheduler/mirrors/choice.h"
 #include "fleetd/scheduler/mirrors/failover.h"
 #include "fleetd/scheduler/mirrors/health.h"
+#include "fleetd/scheduler/mirrors/migrations.h"
 #include "fleetd/scheduler/mirrors/rounds.h"
+#include "fleetd/scheduler/mirrors/switchover.h"
+#include "fleetd/scheduler/mirrors/writers.h"
+#include "fleetd/scheduler/move/trial.h"
 #include "fleetd/scheduler/problems/subjects.h"
 #include "raftstore/registry/reboots/reboots.h"
 
-#define POLL_MS  1000u /* The states of machines change without a change of the registry. */
-#define BATCH_MS 100u  /* Changes of the registry are collected for this long. */
+#define POLL_MS   1000u /* The states of machines change without a change of the registry. */
+#define SURVEY_MS 20u   /* Between the surveys of two mirrors, on average. */
 
 struct step {
     struct scheduler *scheduler;
@@ -27,6 +31,8 @@ static void propose_phase(const struct step *s, enum move_phase phase)
 
     body.id = s->mirror->id;
     body.phase = phase;
+    body.is_newer = phase == MOVE_KEPT && s->run->condition == DATA_OLDER &&
+                    registry_level(s->scheduler->registry) >= FEATURE_LEVEL_RETURNS;
     mirror_propose(s->scheduler, body, s->out);
 }
 
@@ -108,13 +114,18 @@ static void review_failover(const struct step *s, const struct registry_unit *ow
     s->run->verdict = failover.why;
 }
 
-/* A reboot tries one move. */
-static void review_reboot(const struct step *s, const struct registry_unit *owner)
+/* A reboot tries one move. Older data on which the units run may be a user's own restore, and gets a new
+ * mirror. */
+static void review_home(const struct step *s, const struct registry_unit *owner)
 {
     const struct registry_machine *home = registry_machine(s->scheduler->registry, s->mirror->from);
 
-    if (machine_reboot_is(home, REBOOT_DRAINING) && mirror_can_carry(s->scheduler, s->mirror) &&
-        propose_move(s, owner->name, MOVE_PLAIN))
+    if (s->run->condition == DATA_OLDER && trial_judge_sticky(s->scheduler, s->mirror) == FATE_GOOD)
+        propose_phase(s, MOVE_KEPT);
+    else if (switchover_is_due(s->scheduler, s->mirror) && propose_move(s, owner->name, MOVE_SWITCHOVER))
+        s->run->switched_session = s->run->home_session;
+    else if (machine_reboot_is(home, REBOOT_DRAINING) && mirror_can_carry(s->scheduler, s->mirror) &&
+             propose_move(s, owner->name, MOVE_PLAIN))
         s->run->carried_version = home->reboot->version;
 }
 
@@ -161,15 +172,23 @@ static void review_mirroring(const struct step *s)
         propose_phase(s, MOVE_KEPT);
         return;
     }
-    if (owner != NULL)
+    if (owner != NULL) {
         mirror_review_machine(s->scheduler, s->mirror, s->run, s->out);
+        migrations_observe(s->scheduler, s->mirror, s->run);
+    }
+    if (s->scheduler->now_ms >= s->run->survey_ms) {
+        writers_survey(s->scheduler, s->mirror, s->run);
+        mirror_review_forecast(s->scheduler, s->mirror, s->run);
+        s->run->survey_ms =
+            s->scheduler->now_ms + POLL_MS / 2 + SURVEY_MS * name_map_count(&s->scheduler->mirrors->runs);
+    }
     mirror_run_jobs(s->scheduler, s->mirror, s->run, s->out);
     if (owner == NULL)
         review_unwanted(s);
-    else if (scheduler_machine_state(s->scheduler, s->mirror->from) > MACHINE_SUSPECTED)
+    else if (failover_is_needed(s->scheduler, s->mirror))
         review_failover(s, owner);
     else if (s->run->home_session != 0)
-        review_reboot(s, owner);
+        review_home(s, owner);
 }
 
 /* ---- the controller ---- */
@@ -193,12 +212,18 @@ static void review_replaced(const struct step *s)
 {
     const struct registry_move *successor = next_sibling(s, NULL, MOVE_MIRRORING);
     const struct mirror_run *run = mirror_run_find(s->scheduler, successor);
-    const bool is_succeeded = has_copy(run) && mirror_works(run);
+    const bool is_succeeded =
+        has_copy(run) && mirror_works(run) &&
+        (s->run->knows_condition || !mirror_can_examine(s->scheduler->registry, s->mirror));
 
-    if ((is_succeeded && !may_have_more(s, successor, run->copy.empty)) ||
+    if (!has_copy(run) &&
+        s->run->condition == DATA_SOUND) /* The data may still go back before its first copy. */
+        s->run->knows_condition = false;
+    if ((is_succeeded && s->run->condition == DATA_SOUND && !may_have_more(s, successor, run->copy.empty)) ||
         attempt_machine_is_removed(s->scheduler, s->mirror->to))
         propose_phase(s, MOVE_OBSOLETE);
-    else if (successor == NULL || (is_succeeded && s->run->copy.is_current))
+    else if (successor == NULL ||
+             (is_succeeded && (s->run->copy.is_current || s->run->condition != DATA_SOUND)))
         propose_phase(s, MOVE_KEPT);
     else
         mirror_run_jobs(s->scheduler, s->mirror, s->run, s->out);
@@ -214,7 +239,8 @@ static void review(struct scheduler *scheduler, const struct registry_move *mirr
                    struct effects *out)
 {
     const struct step s = {scheduler, mirror, run, out};
-    const bool was_behind = run->is_behind, was_examined = run->is_examined;
+    const bool was_behind = run->is_behind, was_judged = run->is_judged, was_blocked = run->is_blocked;
+    const uint64_t blocked_ms = run->blocked_ms;
 
     run->due_ms = scheduler->now_ms + POLL_MS;
     mirror_follow_sessions(scheduler, run);
@@ -225,12 +251,22 @@ static void review(struct scheduler *scheduler, const struct registry_move *mirr
     else if (mirror->phase == MOVE_OBSOLETE && mirror_delete_files(scheduler, mirror, run, out))
         propose_phase(&s, MOVE_FORGOTTEN);
     run->is_behind = mirror_is_behind(scheduler, mirror, run);
-    run->is_examined = scheduler_machine_state(scheduler, mirror->from) > MACHINE_SUSPECTED ||
-                       (mirror_works(run) && run->check_ms != 0);
-    if (run->is_behind == was_behind && run->is_examined == was_examined)
+    run->is_judged = scheduler_machine_state(scheduler, mirror->from) > MACHINE_SUSPECTED ||
+                     (mirror_works(run) && run->check_ms != 0);
+    if (run->is_behind == was_behind && run->is_judged == was_judged && run->is_blocked == was_blocked &&
+        run->blocked_ms == blocked_ms)
         return;
     for (size_t i = 0; i < mirror->group.units.count; i++)
         note_health(scheduler, mirror->group.units.items[i]);
+}
+
+static void run_done(void *data)
+{
+    struct mirror_run *run = data;
+
+    strlist_done(&run->prepared);
+    strlist_done(&run->unhealthy);
+    name_map_done(&run->migrations, NULL);
 }
 
 static struct mirror_run *update_run(struct scheduler *scheduler, const struct registry_move *mirror)
@@ -241,7 +277,11 @@ static struct mirror_run *update_run(struct scheduler *scheduler, const struct r
         return run;
     run = mirror_run_get(scheduler, mirror);
     mirror_end_preparations(scheduler, run);
-    *run = (struct mirror_run){.phase = mirror->phase, .since_ms = scheduler->now_ms};
+    run_done(run);
+    *run = (struct mirror_run){.phase = mirror->phase,
+                               .since_ms = scheduler->now_ms,
+                               .was_written = true,
+                               .copy.generation = streq(run->from, mirror->from) ? run->copy.generation : 0};
     memcpy(run->from, mirror->from, sizeof run->from);
     memcpy(run->to, mirror->to, sizeof run->to);
     return run;
@@ -268,7 +308,7 @@ static uint64_t all_due_ms(const struct scheduler *scheduler)
         registry_index_count(scheduler->registry, INDEX_MIRRORED, "") == 0)
         return UINT64_MAX;
     return mirrors->reviewed_ms +
-           (mirrors->version != registry_version(scheduler->registry) ? BATCH_MS : POLL_MS);
+           (mirrors->version != registry_version(scheduler->registry) ? MIRRORS_BATCH_MS : POLL_MS);
 }
 
 uint64_t mirrors_deadline_ms(const struct scheduler *scheduler)
@@ -298,6 +338,7 @@ void mirrors_review(struct scheduler *scheduler, struct effects *out)
             run->is_seen = false;
         } else {
             mirror_end_preparations(scheduler, run);
+            run_done(run);
             name_map_remove(&mirrors->runs, run);
         }
     if (!reviews_all)
@@ -312,7 +353,9 @@ void mirrors_take_reply(struct scheduler *scheduler, uint64_t request, const cha
 {
     NAME_MAP_FOREACH (struct mirror_run, run, &scheduler->mirrors->runs)
         if (attempt_take_reply(scheduler, &run->attempt, request, error, progress,
-                               run->job == MIRROR_CHECK ? &run->lack : &run->error))
+                               run->job == MIRROR_CHECK     ? &run->lack
+                               : run->job == MIRROR_EXAMINE ? &(struct err){0}
+                                                            : &run->error))
             scheduler->mirrors->due_ms = run->due_ms = 0;
 }
 
@@ -320,11 +363,6 @@ void mirrors_init(struct scheduler *scheduler)
 {
     scheduler->mirrors = NEW0(struct mirrors);
     scheduler->mirrors->due_ms = UINT64_MAX;
-}
-
-static void run_done(void *run)
-{
-    strlist_done(&((struct mirror_run *)run)->prepared);
 }
 
 void mirrors_done(struct scheduler *scheduler)

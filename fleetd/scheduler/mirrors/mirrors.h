@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The controller of mirrors (docs/design/mirrors.md): it orders their rounds, begins failovers and the moves
- * before a reboot, and has the files of ended mirrors deleted. */
+/* The controller of mirrors (docs/design/mirrors.md): it orders their rounds, begins failovers, switchovers
+ * and the moves before a reboot, and has the files of ended mirrors deleted. */
 #pragma once
 
 #include "fleetd/scheduler/move/attempt.h"

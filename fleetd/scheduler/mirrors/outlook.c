@@ -4,68 +4,22 @@
 #include "fleetd/scheduler/mirrors/outlook.h"
 
 #include "base/cleanup.h"
-#include "fleetd/scheduler/liveness/leases.h"
 #include "fleetd/scheduler/mirrors/failover.h"
 #include "fleetd/scheduler/mirrors/health.h"
-#include "fleetd/scheduler/mirrors/tag.h"
-
-/* NULL: the states of the units allow a failover. */
-static const char *units_obstacle(const struct scheduler *scheduler, const struct registry_move *mirror)
-{
-    bool is_launched = false;
-
-    for (size_t i = 0; i < mirror->group.units.count; i++) {
-        const struct registry_unit *unit = registry_unit(scheduler->registry, mirror->group.units.items[i]);
-
-        if (unit == NULL)
-            continue;
-        if (scheduler_needs_lease(unit) && !unit->leased &&
-            copy_may_run(scheduler_report(scheduler, mirror->from, unit->name)))
-            return "OnDisconnect=stop has not taken effect on its home";
-        is_launched = is_launched || unit->desired == UNIT_STATE_LAUNCHED;
-    }
-    return is_launched ? NULL : "it is stopped";
-}
-
-/* For a mirror that has a copy, and a home that responds. NULL: the unit would fail over. */
-static const char *obstacle_of(const struct scheduler *scheduler, const struct mirror_status *status)
-{
-    const uint64_t limit_ms =
-        move_group_mirror_rules(scheduler->registry, &status->mirror->group).max_loss_ms;
-
-    if (limit_ms == 0)
-        return "it has no FailoverMaxLossSec=";
-    if (scheduler->placing.off)
-        return "the leader moves no units at present";
-    if (status->is_automatic)
-        return units_obstacle(scheduler, status->mirror);
-    if (status->fault.text[0] != '\0')
-        return status->fault.text;
-    if (!status->has_age)
-        return "the age of the copy is unknown";
-    return status->loss_ms > limit_ms ? "the loss would exceed FailoverMaxLossSec="
-                                      : "the copy is from before the latest update, job or restore";
-}
+#include "fleetd/scheduler/mirrors/migrations.h"
 
 static void add_cost(const struct scheduler *scheduler, const struct mirror_status *status,
                      struct mirror_outlook *outlook)
 {
-    uint64_t loss_ms = status->loss_ms;
-    struct failover failover;
-    const char *obstacle;
+    const struct failover failover = failover_forecast(scheduler, status->mirror);
+    const bool is_automatic = failover.verdict != FAILOVER_BLOCKED && status->has_copy;
 
-    if (!status->has_copy) {
-        obstacle = status->mirror != NULL ? "its mirror has no complete copy" : "it has no mirror";
-    } else if (scheduler_machine_state(scheduler, status->mirror->from) > MACHINE_SUSPECTED) {
-        failover = failover_judge(scheduler, status->mirror, false);
-        obstacle = failover.verdict == FAILOVER_BLOCKED ? failover.why.text : NULL;
-        loss_ms = failover.loss_ms;
-    } else {
-        obstacle = obstacle_of(scheduler, status);
-    }
-    outlook->kind = obstacle == NULL ? OUTLOOK_AUTOMATIC : status->has_copy ? OUTLOOK_MANUAL : OUTLOOK_NONE;
-    outlook->loss_ms = obstacle == NULL ? loss_ms : MOVE_LOSS_UNKNOWN;
-    (void)err_set(&outlook->why, -EBUSY, "%s", obstacle ?: "");
+    outlook->kind = is_automatic ? OUTLOOK_AUTOMATIC : status->has_copy ? OUTLOOK_MANUAL : OUTLOOK_NONE;
+    outlook->loss_ms = is_automatic ? failover.loss_ms : MOVE_LOSS_UNKNOWN;
+    if (status->mirror != NULL && !status->has_copy)
+        (void)err_set(&outlook->why, -EBUSY, "its mirror has no complete copy");
+    else if (!is_automatic)
+        outlook->why = failover.why;
 }
 
 /* Whether the copy has its tag, and keeps it. The tag changes once more when a new unit has used its home. */
@@ -78,7 +32,7 @@ static bool is_settled(const struct scheduler *scheduler, const char *name,
     if (home != NULL && home->stage != HOME_USED &&
         copy_is_up(scheduler_report(scheduler, home->machine_id, name)))
         return false;
-    return run->copy.tag == mirror_tag_needed(scheduler->registry, mirror) &&
+    return migrations_judge(scheduler, mirror, run, UINT64_MAX) != MIGRATION_LOST &&
            (move_group_find(scheduler->registry, name, &group, &(struct err){0}) < 0 ||
             group.required_count == mirror->group.required_count);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A sticky unit's mirror, and what the loss of its home would cost now: for lists, metrics and plans.
- * failover.h decides when the home is really lost. */
+ * failover.h has the verdict. */
 #pragma once
 
 #include "fleetd/scheduler/move/attempt.h"

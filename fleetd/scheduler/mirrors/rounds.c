@@ -7,9 +7,11 @@
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/mirrors/choice.h"
 #include "fleetd/scheduler/mirrors/tag.h"
+#include "fleetd/scheduler/move/trial.h"
 
 #define FIRST_RETRY_MS 2000u
 #define BACKOFF_MAX_MS (5 * 60000u)
+#define EXAMINE_MS     5000u
 #define RECHECK_MS     10000u
 #define ROUNDS_MAX     4u /* At a time, on one machine. First copies, which may be long, get half of them. */
 
@@ -39,7 +41,9 @@ void mirror_follow_sessions(const struct scheduler *scheduler, struct mirror_run
     run->mirror_session = mirror;
     run->copy.is_current = false;
     run->failures = 0;
-    run->retry_ms = run->round_ms = run->check_ms = run->misfit_ms = 0;
+    run->retry_ms = run->round_ms = run->check_ms = run->misfit_ms = run->examined_ms = 0;
+    run->condition = DATA_SOUND;
+    run->knows_condition = false;
 }
 
 /* A round that fails again and again may freeze the units each time. So the wait doubles. */
@@ -115,30 +119,39 @@ static int check_group(struct attempt_step s, const struct registry_unit *owner,
     return 1;
 }
 
-/* A new tag needs a round at once, and another check, because a new revision may need other programs. The
- * leader computes at most a thousand tags a second. */
-static void update_tag(const struct scheduler *scheduler, const struct registry_move *mirror,
-                       struct mirror_run *run, const struct registry_unit *owner)
+/* A round refuses bad data by itself. The examination tells the leader why. */
+static bool needs_examination(struct attempt_step s, const struct mirror_run *run)
 {
-    _cleanup_(move_group_done) struct move_group group = {0};
-    const uint64_t before = run->tag;
+    if (!attempt_can_ask(s.scheduler, s.move->from) || !mirror_can_examine(s.scheduler->registry, s.move) ||
+        (run->examined_ms != 0 && s.scheduler->now_ms < run->examined_ms + EXAMINE_MS))
+        return false;
+    if (s.move->phase == MOVE_REPLACED)
+        return !run->knows_condition;
+    return run->copy.exists && (run->condition != DATA_SOUND || run->failures > 0 ||
+                                trial_judge_sticky(s.scheduler, s.move) == FATE_DOWN);
+}
 
-    if ((run->tag != 0 && run->tag_version == registry_version(scheduler->registry)) ||
-        scheduler->now_ms + 1 < run->tag_ms + name_map_count(&scheduler->mirrors->runs))
-        return;
-    run->tag = mirror_tag_now(scheduler, mirror);
-    run->tag_version = registry_version(scheduler->registry);
-    run->tag_ms = scheduler->now_ms;
-    run->lacks_data = move_group_find(scheduler->registry, owner->name, &group, &(struct err){0}) == 0 &&
-                      mirror_lacking_directory(mirror, &group) != NULL;
-    if (run->tag != before && run->tag != 0)
-        run->check_ms = 0;
+static void set_tag(struct attempt_step s, struct mirror_run *run)
+{
+    run->attempt.tag = mirror_tag_now(s.scheduler, s.move, NULL);
+    run->awaits_start =
+        run->awaits_start || run->attempt.tag != run->tag; /* Else each next round would be due at once. */
+}
+
+/* The home has little time, so this round waits for no turn. */
+static enum mirror_job due_last_round(struct attempt_step s, struct mirror_run *run)
+{
+    if (run->last_round_ms == 0 || s.scheduler->now_ms < run->last_round_ms ||
+        run->round_ms >= run->last_round_ms || !attempt_can_ask(s.scheduler, s.move->from))
+        return MIRROR_IDLE;
+    set_tag(s, run);
+    return MIRROR_ROUND;
 }
 
 static enum mirror_job due_round(struct attempt_step s, struct mirror_run *run,
                                  const struct registry_unit *owner, uint64_t interval_ms, uint64_t waited_ms)
 {
-    const bool is_outdated = run->round_ms == 0 || run->failures > 0 || run->lacks_data ||
+    const bool is_outdated = run->round_ms == 0 || run->failures > 0 || run->lacking_ms != 0 ||
                              (run->tag != 0 && run->tag != run->copy.tag);
     const uint64_t due_ms = later_ms(run->retry_ms, is_outdated ? 0 : run->round_ms + interval_ms);
     int r;
@@ -147,7 +160,7 @@ static enum mirror_job due_round(struct attempt_step s, struct mirror_run *run,
         run->due_ms = earlier_ms(run->due_ms, due_ms);
         return MIRROR_IDLE;
     }
-    if (!attempt_can_ask(s.scheduler, s.move->from))
+    if (!attempt_can_ask(s.scheduler, s.move->from) || run->condition != DATA_SOUND)
         return MIRROR_IDLE;
     run->waiting_ms = waited_ms ?: s.scheduler->now_ms;
     if (!has_turn(s.scheduler, run, run->from) || !has_turn(s.scheduler, run, run->to))
@@ -158,10 +171,7 @@ static enum mirror_job due_round(struct attempt_step s, struct mirror_run *run,
         run->failures = later_ms(run->failures, 1);
         run->retry_ms = s.scheduler->now_ms + FIRST_RETRY_MS;
     }
-    run->attempt.tag = mirror_tag_now(s.scheduler, s.move);
-    if (run->attempt.tag ==
-        0) /* Otherwise this round would leave the copy outdated, and so would each next one. */
-        run->tag = 0;
+    set_tag(s, run);
     return r == 0 ? MIRROR_ROUND : MIRROR_IDLE;
 }
 
@@ -170,14 +180,17 @@ static enum mirror_job due_job(struct attempt_step s, struct mirror_run *run, ui
 {
     const struct registry_unit *owner =
         s.move->phase == MOVE_MIRRORING ? mirror_owner(s.scheduler->registry, s.move) : NULL;
+    const struct registry_move *move = mirror_busy_move(s.scheduler->registry, s.move);
+    const bool responds = attempt_can_ask(s.scheduler, s.move->to);
 
-    if (!attempt_can_ask(s.scheduler, s.move->to))
-        return MIRROR_IDLE;
-    if (!run->copy.is_current)
+    if (responds && !run->copy.is_current)
         return s.scheduler->now_ms >= run->look_ms ? MIRROR_LOOK : MIRROR_IDLE;
-    if (owner == NULL || mirror_busy_move(s.scheduler->registry, s.move) != NULL)
+    if (move != NULL)
+        return responds && move->kind == MOVE_SWITCHOVER ? due_last_round(s, run) : MIRROR_IDLE;
+    if (needs_examination(s, run))
+        return MIRROR_EXAMINE;
+    if (!responds || owner == NULL)
         return MIRROR_IDLE;
-    update_tag(s.scheduler, s.move, run, owner);
     if (s.scheduler->now_ms >= run->check_ms && mirror_is_prepared(s.scheduler, run))
         return MIRROR_CHECK;
     return due_round(s, run, owner, interval_ms, waited_ms);
@@ -199,6 +212,7 @@ static void look(struct attempt_step s, struct mirror_run *run)
             .wall_ms = result->copy_wall_ms,
             .tag = result->tag,
             .empty = result->empty,
+            .generation = result->generation,
         };
         end_job(run);
     } else if (s.attempt->failed_ms != 0) {
@@ -220,6 +234,23 @@ static void check(struct attempt_step s, struct mirror_run *run)
     end_job(run);
 }
 
+static void examine(struct attempt_step s, struct mirror_run *run)
+{
+    const uint64_t condition = s.attempt->source.result.condition;
+
+    s.attempt->generation = run->copy.generation;
+    if (attempt_on_source(s, MOVE_TASK_EXAMINE)) {
+        if (run->condition != DATA_SOUND) /* After a repair, the next round is due at once. */
+            run->retry_ms = run->round_ms = 0;
+        run->condition = condition < DATA_CONDITION_COUNT ? (enum data_condition)condition : DATA_UNUSABLE;
+        run->knows_condition = true;
+    } else if (s.attempt->failed_ms == 0) {
+        return;
+    }
+    run->examined_ms = s.scheduler->now_ms;
+    end_job(run);
+}
+
 /* The copy is of a moment after the round was ordered. */
 static void run_round(struct attempt_step s, struct mirror_run *run, uint64_t interval_ms)
 {
@@ -232,7 +263,8 @@ static void run_round(struct attempt_step s, struct mirror_run *run, uint64_t in
                                          (int64_t)attempt->begin_ms,
                                          attempt->begin_ms + (uint64_t)s.scheduler->wall_offset_ms,
                                          attempt->tag,
-                                         attempt->target.result.empty};
+                                         attempt->target.result.empty,
+                                         attempt->target.result.generation};
         run->round_ms = attempt->begin_ms;
         run->pause_ms = attempt->source.result.pause_ms ?: run->pause_ms;
         run->failures = 0;
@@ -241,7 +273,7 @@ static void run_round(struct attempt_step s, struct mirror_run *run, uint64_t in
         run->copy.is_current = false;
         /* An update restarts the units, which spoils a round. The update's rollout must await the next one.
          */
-        if (attempt->tag != mirror_tag_now(s.scheduler, s.move))
+        if (attempt->tag != mirror_tag_now(s.scheduler, s.move, NULL))
             end_job(run);
         else
             fail(s.scheduler, run, interval_ms);
@@ -257,10 +289,14 @@ void mirror_run_jobs(struct scheduler *scheduler, const struct registry_move *mi
     const struct registry_move *move = mirror_busy_move(scheduler->registry, mirror);
     const uint64_t interval_ms = move_group_mirror_rules(scheduler->registry, &mirror->group).interval_ms;
     const uint64_t waited_ms = run->waiting_ms;
+    const bool awaits_last_round =
+        move != NULL && move->kind == MOVE_SWITCHOVER && move->phase == MOVE_STOPPING;
 
     run->waiting_ms = 0;
+    if (!awaits_last_round)
+        run->last_round_ms = 0;
     /* The move's tasks end those of the mirror, and must not be ended by them. */
-    if (move != NULL && (!move_is_failover(move) || run->job == MIRROR_ROUND)) {
+    if (move != NULL && !awaits_last_round && (!move_is_failover(move) || run->job == MIRROR_ROUND)) {
         end_job(run);
         run->copy.is_current = false;
         run->round_ms = 0;
@@ -274,6 +310,8 @@ void mirror_run_jobs(struct scheduler *scheduler, const struct registry_move *mi
         look(s, run);
     else if (run->job == MIRROR_CHECK)
         check(s, run);
+    else if (run->job == MIRROR_EXAMINE)
+        examine(s, run);
     else
         run_round(s, run, interval_ms);
     if (run->job == MIRROR_IDLE)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The jobs of a mirror's machines, one at a time: the mirror describes its copy, it checks that it could run
- * the units, and both make a round. */
+ * the units, the home examines its data, and both make a round. */
 #pragma once
 
 #include "fleetd/scheduler/mirrors/state.h"

@@ -37,6 +37,13 @@ struct mirror_run *mirror_run_get(struct scheduler *scheduler, const struct regi
     return NAME_MAP_ENSURE(&scheduler->mirrors->runs, key_of(mirror, key), struct mirror_run);
 }
 
+void mirrors_hurry(struct scheduler *scheduler, const char *home_id)
+{
+    NAME_MAP_FOREACH (struct mirror_run, run, &scheduler->mirrors->runs)
+        if (streq(run->from, home_id))
+            scheduler->mirrors->due_ms = run->due_ms = 0;
+}
+
 const struct registry_unit *mirror_owner(const struct registry *registry, const struct registry_move *mirror)
 {
     for (size_t i = 0; i < mirror->group.units.count; i++) {
@@ -53,11 +60,10 @@ const struct registry_move *mirror_busy_move(const struct registry *registry,
                                              const struct registry_move *mirror)
 {
     for (const struct registry_move *move = registry_open_moves(registry); move != NULL; move = move->next)
-        if (move->kind == MOVE_TO_MIRROR
-                ? move_is_under_way(move) && move->mirror_id == mirror->id
-                : (move->phase == MOVE_STOPPING || move->phase == MOVE_INSTALLING) &&
-                      (mirror_has_data(mirror, move->from, &move->group.directories) ||
-                       mirror_has_data(mirror, move->to, &move->group.directories)))
+        if (move_swaps_roles(move) ? move_is_under_way(move) && move->mirror_id == mirror->id
+                                   : (move->phase == MOVE_STOPPING || move->phase == MOVE_INSTALLING) &&
+                                         (mirror_has_data(mirror, move->from, &move->group.directories) ||
+                                          mirror_has_data(mirror, move->to, &move->group.directories)))
             return move;
     return NULL;
 }
@@ -86,7 +92,7 @@ const char *mirror_unfitness(const struct mirror_run *run)
 
 bool mirror_works(const struct mirror_run *run)
 {
-    return run != NULL && run->round_ms != 0 && run->failures == 0;
+    return run != NULL && run->round_ms != 0 && run->failures == 0 && run->condition == DATA_SOUND;
 }
 
 bool mirror_round_is_slow(const struct scheduler *scheduler, const struct mirror_run *run)
@@ -98,4 +104,22 @@ bool mirror_round_is_slow(const struct scheduler *scheduler, const struct mirror
 uint64_t mirror_age_ms(const struct scheduler *scheduler, const struct mirror_run *run)
 {
     return (uint64_t)((int64_t)scheduler->now_ms - run->copy.moment_ms);
+}
+
+bool mirror_has_launched_unit(const struct registry *registry, const struct move_group *group)
+{
+    for (size_t i = 0; i < group->units.count; i++) {
+        const struct registry_unit *unit = registry_unit(registry, group->units.items[i]);
+
+        if (unit != NULL && unit->desired == UNIT_STATE_LAUNCHED)
+            return true;
+    }
+    return false;
+}
+
+bool mirror_can_examine(const struct registry *registry, const struct registry_move *mirror)
+{
+    const struct registry_machine *home = registry_machine(registry, mirror->from);
+
+    return home != NULL && home->level >= MOVE_EXAMINE_LEVEL;
 }

@@ -10,13 +10,14 @@
 struct mirror_copy {
     bool is_current; /* The machine has confirmed the following, and no round has failed since. */
     bool exists, has_moment;
-    int64_t moment_ms; /* By this host's clock. The copy has all that was written until then. */
-    uint64_t wall_ms;  /* The same by the machine's wall clock, for people. It outlasts a boot. */
-    uint64_t tag;      /* tag.h */
-    uint64_t empty;    /* Its directories without an entry, by move_task_directory_bit(). */
+    int64_t moment_ms;   /* By this host's clock. The copy has all that was written until then. */
+    uint64_t wall_ms;    /* The same by the machine's wall clock, for people. It outlasts a boot. */
+    uint64_t tag;        /* tag.h */
+    uint64_t empty;      /* Its directories without an entry, by move_task_directory_bit(). */
+    uint64_t generation; /* MoveTask.generation */
 };
 
-enum mirror_job { MIRROR_IDLE, MIRROR_LOOK, MIRROR_CHECK, MIRROR_ROUND };
+enum mirror_job { MIRROR_IDLE, MIRROR_LOOK, MIRROR_CHECK, MIRROR_EXAMINE, MIRROR_ROUND };
 
 struct mirror_run {
     enum move_phase phase; /* All begins again if one of these changes. */
@@ -33,9 +34,27 @@ struct mirror_run {
     struct mirror_copy copy;
     uint64_t round_ms; /* When the last good round began, in the present sessions; 0: there was none. */
     uint64_t pause_ms; /* Of the last round that froze the units. */
-    uint64_t tag, tag_version, tag_ms;
-    bool lacks_data;     /* As of 'tag_version', the units have a directory that the rounds do not know. */
+    uint64_t
+        last_round_ms;   /* A switchover needs a copy from after this time; 0: its units have not stopped. */
     uint64_t waiting_ms; /* Since when its round is due, and other rounds have the turn; 0: it is not. */
+
+    /* migrations.h */
+    uint64_t tag, tag_version, tag_ms;
+    bool awaits_start;
+    uint64_t first_tag; /* A copy with this tag has all migrations from before 'since_ms'. */
+    struct name_map migrations;
+    uint64_t lacking_ms; /* Since when the units have a directory that the rounds do not know; 0: they have
+                            none. */
+
+    /* The home, as of the last survey (writers.h). */
+    uint64_t survey_ms; /* Of the next one. */
+    bool was_written;   /* A unit could write to the data. */
+    uint64_t written_ms,
+        written_version; /* Otherwise none has since this time and version of the registry. */
+    struct strlist unhealthy;
+    enum data_condition condition; /* In the home's present session. */
+    uint64_t examined_ms;          /* When it was asked for that; 0: it was not. */
+    bool knows_condition;
 
     /* Why a failover to the machine would fail; "": there is no such reason. */
     struct err lack, unprepared, misfit;
@@ -45,10 +64,13 @@ struct mirror_run {
     uint64_t prepare_ms;          /* When a failed preparation is repeated; 0: none has failed. */
     struct strlist prepared;      /* The units that the machine was asked to prepare. */
 
-    uint64_t carried_version; /* Of the reboot for which it has begun a move. */
-    struct err verdict;       /* Of the failover, while the home is silent. */
-    bool is_seen, is_behind;
-    bool is_examined; /* This leader knows enough to end the problem "mirror-behind". */
+    uint64_t carried_version;  /* Of the reboot for which it has begun a move. */
+    uint64_t switched_session; /* Of the home, in which it has begun a switchover. */
+    uint64_t
+        blocked_ms; /* Since when the forecast has an obstacle that a user must know of; 0: it has none. */
+    struct err verdict; /* Of the failover, while the home is silent. */
+    bool is_seen, is_behind, is_blocked;
+    bool is_judged; /* This leader knows enough to end the mirror's problems. */
 };
 
 /* A unit that asks for a mirror, and has none. */
@@ -69,6 +91,11 @@ struct mirrors {
 struct mirror_run *mirror_run_find(const struct scheduler *scheduler, const struct registry_move *mirror);
 struct mirror_run *mirror_run_get(struct scheduler *scheduler, const struct registry_move *mirror);
 
+#define MIRRORS_BATCH_MS 100u /* Changes of the registry are collected for this long. */
+
+/* Has the mirrors of this home reviewed at once. */
+void mirrors_hurry(struct scheduler *scheduler, const char *home_id);
+
 /* The first unit of the group that asks for a mirror; NULL: none does. */
 const struct registry_unit *mirror_owner(const struct registry *registry, const struct registry_move *mirror);
 /* The move that keeps the mirror from its rounds; NULL: none does. */
@@ -82,3 +109,6 @@ bool mirror_works(const struct mirror_run *run);
 /* Such a round may hang, so no rollout and no other round waits for it. */
 bool mirror_round_is_slow(const struct scheduler *scheduler, const struct mirror_run *run);
 uint64_t mirror_age_ms(const struct scheduler *scheduler, const struct mirror_run *run); /* Needs a moment. */
+bool mirror_has_launched_unit(const struct registry *registry, const struct move_group *group);
+/* Whether the home's version knows MOVE_TASK_EXAMINE. */
+bool mirror_can_examine(const struct registry *registry, const struct registry_move *mirror);

@@ -19,6 +19,11 @@ static uint64_t hash_of(const char *text)
     return hash ^ hash >> 29;
 }
 
+static uint64_t tag_of(uint64_t sum)
+{
+    return sum % ((UINT64_C(1) << TAG_BITS) - 1) + 1;
+}
+
 /* Regular work is no migration. */
 static void add_owner(const struct registry *registry, const struct registry_unit *unit,
                       struct name_set *owners)
@@ -90,18 +95,37 @@ uint64_t mirror_tag_needed(const struct registry *registry, const struct registr
         name_set_add(&facts, mirror->group.directories.items[i]);
     NAME_SET_FOREACH (fact, &facts)
         sum += hash_of(fact->name);
-    return sum % ((UINT64_C(1) << TAG_BITS) - 1) + 1;
+    return tag_of(sum);
+}
+
+/* A machine does not report the start of a surge copy. */
+static bool may_have_begun(const struct scheduler *scheduler, const struct registry_unit *unit,
+                           const char *home_id)
+{
+    const struct host *host = host_find(scheduler->hosts, unit->target);
+    const struct scheduler_report *report = host_report(host, unit->name);
+
+    if (host == NULL)
+        return false;
+    if (streq(host->id, home_id) ? !host->called
+                                 : host->state != MACHINE_READY && host->state != MACHINE_LOST)
+        return true;
+    if (unit->requirements->update.start_first && copy_serves(report))
+        return true;
+    return copy_phase(report) != PHASE_STOPPING && copy_result(report) != JOB_RESULT_ERROR &&
+           (copy_was_started_for(report, unit->generation) || copy_phase(report) == PHASE_STARTING);
 }
 
 /* The first instance with a revision migrates the data, if any does. It may start after a pause of the
  * rollout, or when its machine tries again after an error. */
-static bool awaits_first_start(const struct scheduler *scheduler, const struct registry_unit *owner,
-                               const struct registry_unit *only)
+static enum first_start find_first_start(const struct scheduler *scheduler,
+                                         const struct registry_move *mirror,
+                                         const struct registry_unit *owner, const struct registry_unit *only)
 {
     const struct registry_revision *rollout = registry_rollout(owner);
     const bool rolls = rollout != NULL && rollout->state == ROLLOUT_RUNNING;
     const struct registry_unit *unit;
-    bool is_due = false;
+    bool is_due = false, has_begun = false;
 
     for (size_t i = 0; (unit = registry_rollout_instance(scheduler->registry, owner, i)) != NULL; i++) {
         const struct scheduler_report *report = scheduler_report(scheduler, unit->target, unit->name);
@@ -112,29 +136,58 @@ static bool awaits_first_start(const struct scheduler *scheduler, const struct r
             continue;
         if (copy_is_current(report, unit, unit->generation) && copy_phase(report) != PHASE_STARTING &&
             copy_result(report) != JOB_RESULT_ERROR)
-            return false;
-        is_due = is_due || rolls || (rollout != NULL && unit->target[0] != '\0') ||
-                 scheduler_is_being_changed(scheduler, unit);
+            return START_OVER;
+        if (rolls || (rollout != NULL && unit->target[0] != '\0') ||
+            scheduler_is_being_changed(scheduler, unit)) {
+            is_due = true;
+            has_begun = has_begun || may_have_begun(scheduler, unit, mirror->from);
+        }
     }
-    return is_due;
+    return !is_due ? START_OVER : !has_begun ? START_DUE : rolls ? START_RUNNING : START_STALLED;
 }
 
-uint64_t mirror_tag_now(const struct scheduler *scheduler, const struct registry_move *mirror)
+struct open_starts {
+    uint64_t sum;
+    bool is_running;
+    struct name_map *all;
+};
+
+static void add_start(const struct scheduler *scheduler, const struct registry_move *mirror,
+                      const struct registry_unit *named, struct open_starts *starts)
 {
-    _cleanup_(name_set_done) struct name_set owners = {0};
+    const struct registry_unit *owner = registry_history_owner(scheduler->registry, named),
+                               *only = named != owner ? named : NULL, *unit;
+    const struct registry_revision *rollout = registry_rollout(owner);
+    const enum first_start start = find_first_start(scheduler, mirror, owner, only);
 
-    find_owners(scheduler->registry, mirror, &owners);
-    NAME_SET_FOREACH (owner, &owners)
-        if (awaits_first_start(scheduler, registry_unit(scheduler->registry, owner->name), NULL))
-            return 0;
-    for (size_t i = 0; i < mirror->group.units.count; i++) {
-        const struct registry_unit *unit = replica_of(scheduler->registry, mirror, i);
+    starts->sum += start * hash_of(named->name);
+    starts->is_running = starts->is_running || start == START_RUNNING;
+    for (size_t i = 0;
+         starts->all != NULL && (unit = registry_rollout_instance(scheduler->registry, owner, i)) != NULL;
+         i++) {
+        _cleanup_(freep) char *key = NULL;
 
-        if (unit != NULL &&
-            awaits_first_start(scheduler, registry_history_owner(scheduler->registry, unit), unit))
-            return 0;
+        if ((only != NULL && unit != only) || unit->requirements->job.run_once)
+            continue;
+        key = xasprintf("%s %s", named->name, unit->content->hash);
+        *NAME_MAP_ENSURE(starts->all, key, enum first_start) =
+            rollout == NULL || unit->content == rollout->content ? start : START_OVER;
     }
-    return mirror_tag_needed(scheduler->registry, mirror);
+}
+
+uint64_t mirror_tag_now(const struct scheduler *scheduler, const struct registry_move *mirror,
+                        struct name_map *starts)
+{
+    _cleanup_(name_set_done) struct name_set names = {0};
+    struct open_starts open = {.all = starts};
+
+    find_owners(scheduler->registry, mirror, &names);
+    for (size_t i = 0; i < mirror->group.units.count; i++)
+        if (replica_of(scheduler->registry, mirror, i) != NULL)
+            name_set_add(&names, mirror->group.units.items[i]);
+    NAME_SET_FOREACH (entry, &names)
+        add_start(scheduler, mirror, registry_unit(scheduler->registry, entry->name), &open);
+    return open.is_running ? 0 : tag_of(mirror_tag_needed(scheduler->registry, mirror) - 1 + open.sum);
 }
 
 bool mirror_tag_concerns(const struct registry *registry, const struct registry_move *mirror,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A failover must not undo a migration silently. So a copy has a tag, which stands for the revisions and the
- * finished jobs of its units and their applications. Only a person uses a copy with an outdated tag. */
+ * finished jobs of its units and their applications. A new leader knows a copy only by its tag. */
 #pragma once
 
 #include "fleetd/scheduler/state.h"
@@ -8,8 +8,19 @@
 
 /* The tag that a copy must have. It follows from the registry alone, and is never 0. */
 uint64_t mirror_tag_needed(const struct registry *registry, const struct registry_move *mirror);
-/* The tag of a round that begins now. It is 0 until a new revision has started, and so migrated the data. */
-uint64_t mirror_tag_now(const struct scheduler *scheduler, const struct registry_move *mirror);
+
+/* The first start of a revision, which may migrate the data. */
+enum first_start {
+    START_OVER,
+    START_DUE,
+    START_RUNNING,
+    START_STALLED, /* It has begun, and its rollout is paused. */
+};
+
+/* The tag of a round that begins now. It is another one while a first start is not over, and 0 during
+ * START_RUNNING. 'starts' may be NULL; it gets an enum first_start for each revision, by "UNIT HASH". */
+uint64_t mirror_tag_now(const struct scheduler *scheduler, const struct registry_move *mirror,
+                        struct name_map *starts);
 /* Whether the unit is among those for which the tag stands. */
 bool mirror_tag_concerns(const struct registry *registry, const struct registry_move *mirror,
                          const char *unit);

@@ -25,6 +25,7 @@ static bool run_task(struct attempt_step s, struct attempt_task *task, const cha
     effect->move_id = s.move->id;
     effect->move_task = kind;
     effect->move_tag = s.attempt->tag;
+    effect->move_generation = s.attempt->generation;
     effect->text = xasprintf("move-%" PRIu64 "-%" PRIu64, s.scheduler->term, s.attempt->target.request);
     return false;
 }

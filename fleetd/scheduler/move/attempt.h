@@ -13,7 +13,7 @@
 /* The numbers of a task's reply. */
 struct move_progress {
     uint64_t pass, done_bytes, total_bytes;
-    uint64_t pause_ms, has_copy, age_ms, copy_wall_ms, tag, empty;
+    uint64_t pause_ms, has_copy, age_ms, copy_wall_ms, tag, empty, generation, condition, digest;
 };
 
 struct attempt_task {
@@ -29,7 +29,7 @@ struct attempt {
     struct attempt_task listening; /* Its reply shows that the target expects the stream. */
     struct attempt_task poll;
     uint64_t begin_ms, polled_ms, failed_ms, copied_ms; /* 0: not yet. */
-    uint64_t tag;                                       /* MoveTask.tag */
+    uint64_t tag, generation;                           /* As in MoveTask. */
     struct move_progress progress;
 };
 

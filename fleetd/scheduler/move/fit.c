@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "raftstore/registry/reboots/reboots.h"
 
 bool move_reserve(const struct registry *registry, const struct move_group *group, struct plan_room *room)
 {
@@ -54,4 +55,15 @@ char *move_misfit_in(const struct scheduler *scheduler, const struct plan *plan,
 char *move_misfit(const struct scheduler *scheduler, const struct move_group *group, const char *machine_id)
 {
     return move_misfit_in(scheduler, scheduler_plan(scheduler), group, machine_id);
+}
+
+char *move_return_misfit(const struct scheduler *scheduler, const struct move_group *group,
+                         const char *machine_id)
+{
+    const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
+
+    return machine != NULL && machine_availability_in_effect(machine) != MACHINE_ACTIVE &&
+                   !machine_is_down_as_planned(machine)
+               ? NULL
+               : move_misfit(scheduler, group, machine_id);
 }

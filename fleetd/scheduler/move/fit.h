@@ -7,7 +7,11 @@
 
 /* Why they do not; NULL: they do. The caller owns the text. */
 char *move_misfit(const struct scheduler *scheduler, const struct move_group *group, const char *machine_id);
-/* The same in a trial, during which the kept plan must not be used. */
+/* The same for their previous home. If that is cordoned or drained, it has got no other units, and takes them
+ * back. */
+char *move_return_misfit(const struct scheduler *scheduler, const struct move_group *group,
+                         const char *machine_id);
+/* move_misfit() in a trial of the planner, during which the kept plan must not be used. */
 char *move_misfit_in(const struct scheduler *scheduler, const struct plan *plan,
                      const struct move_group *group, const char *machine_id);
 

@@ -8,8 +8,10 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/jobs/runs.h"
 #include "fleetd/scheduler/mirrors/failover.h"
+#include "fleetd/scheduler/mirrors/switchover.h"
 #include "fleetd/scheduler/move/dependencies.h"
 #include "fleetd/scheduler/move/fit.h"
+#include "fleetd/scheduler/move/trial.h"
 #include "fleetd/scheduler/placement/plan.h"
 #include "fleetd/scheduler/prepare/requests.h"
 #include "fleetd/scheduler/state.h"
@@ -31,6 +33,7 @@ struct move_run {
     uint64_t absent_ms;  /* Since when a machine has no session; 0: both have one. */
     uint64_t give_up_ms; /* Of MOVE_STOPPING. */
     uint64_t loss_ms;    /* Of a failover. */
+    struct err warning;  /* Of a failover. */
     uint64_t due_ms;
 };
 
@@ -49,7 +52,9 @@ struct step {
 /* NULL: none runs. A timer's service need not have Type=oneshot. A timer that is stopping may begin a run. */
 static const char *running_job(const struct scheduler *scheduler, const struct registry_move *move)
 {
-    for (size_t i = 0; i < move->group.units.count; i++) {
+    const struct host *source = host_find(scheduler->hosts, move->from);
+
+    for (size_t i = 0; i < move->group.units.count && (source == NULL || !source->is_stopping); i++) {
         const char *name = move->group.units.items[i];
         const struct registry_unit *unit = registry_unit(scheduler->registry, name);
         const struct scheduler_report *report = scheduler_report(scheduler, move->from, name);
@@ -134,6 +139,12 @@ static void propose(const struct step *s, enum move_phase phase, const char *rea
     body.phase = phase;
     body.loss_ms = s->run->loss_ms;
     body.reason = xstrdup(reason);
+    if (registry_level(s->scheduler->registry) >= FEATURE_LEVEL_RETURNS) {
+        if (phase == (move_sends_data(s->move) ? MOVE_STOPPING : MOVE_INSTALLING))
+            trial_add_units(s->scheduler, s->move, &body);
+        body.digest = phase == MOVE_RETIRING ? s->run->attempt.target.result.digest : 0;
+        body.remark = xstrdup(s->run->warning.text);
+    }
     scheduler_propose(s->scheduler, PROPOSAL_MOVE, &body.base, s->out);
 }
 
@@ -155,12 +166,16 @@ static bool is_lost(const struct step *s, const char *machine_id)
 static bool may_go_on(const struct step *s, unsigned attempts_max, uint64_t absent_max_ms)
 {
     const struct registry_move *move = s->move;
+    const struct host *source = host_find(s->scheduler->hosts, move->from);
     struct move_run *run = s->run;
 
     if (registry_unit(s->scheduler->registry, move_unit(move)) == NULL) {
         propose(s, MOVE_DISCARDING, "the unit was destroyed");
     } else if (run->failures >= attempts_max) {
         propose(s, MOVE_DISCARDING, run->error.text);
+    } else if (move_sends_data(move) && source != NULL &&
+               source->is_stopping) { /* Its tasks end, and a switchover needs the units. */
+        propose(s, MOVE_DISCARDING, "its home is shutting down");
     } else if (is_connected(s, move->from) && is_connected(s, move->to)) {
         run->absent_ms = 0;
         return true;
@@ -257,7 +272,8 @@ static bool has_stopped(const struct step *s)
 /* Nothing is reserved on the target, so other units may have taken its capacity. */
 static void advance_if_fit(const struct step *s, enum move_phase phase)
 {
-    _cleanup_(freep) char *why = move_misfit(s->scheduler, &s->move->group, s->move->to);
+    _cleanup_(freep) char *why =
+        (s->move->undoes != 0 ? move_return_misfit : move_misfit)(s->scheduler, &s->move->group, s->move->to);
 
     if (why == NULL && phase == MOVE_STOPPING) /* A unit may have been started during the copy. */
         why = move_broken_dependency(s->scheduler->registry, &s->move->group, s->move->from);
@@ -291,11 +307,42 @@ static void review_failover(const struct step *s)
 
     SAY(s, "%s", failover.why.text[0] != '\0' ? failover.why.text : "changing the home");
     s->run->loss_ms = failover.loss_ms;
+    s->run->warning = failover.warning;
     if (failover.verdict == FAILOVER_BLOCKED)
         propose(s, MOVE_DISCARDING, failover.why.text);
     else if (failover.verdict == FAILOVER_POSSIBLE &&
              (!attempt_can_ask(s->scheduler, s->move->from) || has_stopped(s)))
         propose(s, MOVE_INSTALLING, "");
+}
+
+static void review_switchover(const struct step *s)
+{
+    const int r = switchover_last_round(s->scheduler, s->move, &s->run->error);
+
+    SAY(s, "sending the last round");
+    if (r < 0)
+        propose(s, MOVE_DISCARDING, s->run->error.text);
+    else if (r > 0)
+        advance_if_fit(s, MOVE_INSTALLING);
+}
+
+/* A unit that has never been healthy may still have acknowledged a write. */
+static void review_revert(const struct step *s)
+{
+    const struct attempt *attempt = &s->run->attempt;
+    const bool is_return = s->move->undoes != 0;
+
+    SAY(s, "checking the copies");
+    if (!attempt_on_target(tasks_of(s), MOVE_TASK_LOOK) ||
+        (is_return && !attempt_on_source(tasks_of(s), MOVE_TASK_DIGEST)))
+        return;
+    if (attempt->target.result.has_copy == 0)
+        propose(s, MOVE_DISCARDING, "the kept copy is missing or incomplete");
+    else if (is_return && attempt->source.result.digest != s->move->digest)
+        propose(s, MOVE_DISCARDING,
+                "its data has changed since the failover, so a user must choose a copy: see fleetctl status");
+    else
+        advance_if_fit(s, MOVE_INSTALLING);
 }
 
 static void review_stopping(const struct step *s)
@@ -308,10 +355,15 @@ static void review_stopping(const struct step *s)
         review_failover(s);
         return;
     }
-    if (!may_go_on(s, 1, ABSENT_DOWN_MS) || has_running_job(s) || !has_stopped(s))
+    if (!may_go_on(s, move_sends_data(s->move) ? 1 : ATTEMPTS_MAX, ABSENT_DOWN_MS) || has_running_job(s) ||
+        !has_stopped(s))
         return;
     SAY(s, "copying the rest");
-    if (attempt_transfer(tasks_of(s), MOVE_TASK_SEND_REST, MOVE_TASK_RECEIVE))
+    if (s->move->kind == MOVE_SWITCHOVER)
+        review_switchover(s);
+    else if (s->move->kind == MOVE_REVERT)
+        review_revert(s);
+    else if (attempt_transfer(tasks_of(s), MOVE_TASK_SEND_REST, MOVE_TASK_RECEIVE))
         advance_if_fit(s, MOVE_INSTALLING);
 }
 
@@ -327,15 +379,15 @@ static void review_installing(const struct step *s)
         SAY(s, "%s (to go back, with all data: fleetctl move %s %s --copied)", doing, move_unit(move),
             scheduler_hostname(s->scheduler, move->from));
     if (can_install &&
-        attempt_on_target(tasks_of(s), move_is_failover(move) ? MOVE_TASK_TAKE_OVER : MOVE_TASK_INSTALL))
+        attempt_on_target(tasks_of(s), move_sends_data(move) ? MOVE_TASK_INSTALL : MOVE_TASK_TAKE_OVER))
         propose(s, MOVE_RETIRING, "");
 }
 
-/* After a failover, the old home may return with the units. */
+/* After a failover, the old home may return with the units. A host that shuts down starts no task. */
 static void review_retiring(const struct step *s)
 {
     const struct registry_move *move = s->move;
-    const enum move_task task = move->kind == MOVE_TO_MIRROR ? MOVE_TASK_BECOME_MIRROR : MOVE_TASK_RETIRE;
+    const enum move_task task = move_swaps_roles(move) ? MOVE_TASK_BECOME_MIRROR : MOVE_TASK_RETIRE;
     struct attempt *attempt = &s->run->attempt;
 
     SAY(s, "putting the old copy aside");
@@ -343,7 +395,9 @@ static void review_retiring(const struct step *s)
         propose(s, MOVE_DONE, "its machine was removed");
     else if (s->run->failures >= ATTEMPTS_MAX)
         propose(s, MOVE_DONE, s->run->error.text);
-    else if (is_connected(s, move->from) && has_stopped(s) && attempt_on_source(tasks_of(s), task) &&
+    else if (is_connected(s, move->from) &&
+             !scheduler_leaves_in_order(s->scheduler, host_find(s->scheduler->hosts, move->from)) &&
+             has_stopped(s) && attempt_on_source(tasks_of(s), task) &&
              (!is_connected(s, move->to) || attempt_on_target(tasks_of(s), MOVE_TASK_DISCARD) ||
               attempt->failed_ms != 0)) /* The target only has an empty directory left. */
         propose(s, MOVE_DONE, "");

@@ -338,3 +338,15 @@ void problems_find_in_cluster(const struct scheduler *scheduler, struct findings
     find_in_certificates(scheduler, &scheduler->problems->cluster_health, out);
     find_in_spare_room(scheduler, out);
 }
+
+bool problems_majority_needs(const struct scheduler *scheduler, const char *machine_id)
+{
+    const struct cluster_health *health = &scheduler->problems->cluster_health;
+    const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
+    size_t others = 0;
+
+    for (size_t i = 0; i < health->voter_count; i++)
+        others += voter_state_of(scheduler, health->voters[i].silent_ms) != VOTER_AWAY &&
+                  (machine == NULL || machine->server_id != health->voters[i].server_id);
+    return health->voter_count > 0 && 2 * others <= health->voter_count;
+}

@@ -73,6 +73,7 @@ void move_tasks_begin(struct worker *worker, const Fleet__HostRequest *request)
         refuse(worker, request->id, "its fleetd cannot do this task of a move");
         return;
     }
+    worker->last_rounds.has_mirrors |= task->mirror_id != 0;
     for (entry = worker->move_streams; entry != NULL; entry = entry->next)
         if (move_query_queue(entry->request->move) == move_query_queue(task))
             break;

@@ -149,6 +149,8 @@ static int start_command(const struct unit_order *order, sd_bus *bus, const char
     if (r >= 0)
         r = sd_bus_message_append(m, "(sv)(sv)", "Type", "s", order->is_resident ? "exec" : "oneshot",
                                   "CollectMode", "s", "inactive-or-failed");
+    if (r >= 0 && order->is_resident) /* It ends with fleetd, which needs it during a shutdown. */
+        r = sd_bus_message_append(m, "(sv)", "DefaultDependencies", "b", false);
     if (r >= 0 && order->before != NULL)
         r = sd_bus_message_append(m, "(sv)", "Before", "as", 1, order->before);
     if (r >= 0 && order->input_fd != NULL)

@@ -80,8 +80,12 @@ static void note_move(struct registry *registry, const Fleet__HomeChange *change
                                       : NULL;
 
     if (loss != NULL)
-        registry_note(registry, EVENT_FAILED_OVER, change->unit, change->to, "from %s to its mirror; %s",
-                      registry_home_name(registry, home), loss);
+        registry_note(registry, EVENT_FAILED_OVER, change->unit, change->to, "from %s to its mirror; %s%s%s",
+                      registry_home_name(registry, home), loss, move->remark != NULL ? "; " : "",
+                      move->remark ?: "");
+    else if (move != NULL && move->kind == MOVE_REVERT && streq(move->from, change->from))
+        registry_note(registry, EVENT_MOVED, change->unit, change->to, "from %s to a kept copy of its state",
+                      registry_home_name(registry, home));
     else
         registry_note(registry, EVENT_MOVED, change->unit, change->to, "from %s, %s",
                       registry_home_name(registry, home),

@@ -79,6 +79,12 @@ static bool can_go_on(const struct registry_move *mirror, const struct move_grou
     return streq(mirror->to, to);
 }
 
+bool mirror_has_directories(const struct registry_move *mirror, const struct move_group *group)
+{
+    return mirror->group.directories.count == group->directories.count &&
+           can_go_on(mirror, group, mirror->to);
+}
+
 static bool shares_unit(const struct move_group *a, const struct move_group *b)
 {
     for (size_t i = 0; i < a->units.count; i++)
@@ -163,6 +169,7 @@ int registry_apply_change_mirror(struct registry *registry, const Fleet__ChangeM
         if (move->mirror_id == mirror->id && move->kind != MOVE_PLAIN && move_awaits_install(move))
             return registry_refuse(registry, -EBUSY, "%s " MOVE_IS_BUSY, move_unit(move), move_unit(move));
     registry->version++;
+    mirror->is_newer = command->is_newer;
     if (ends)
         end(registry, mirror, (enum move_phase)command->phase);
     else
@@ -183,7 +190,7 @@ void registry_mirrors_commit_move(struct registry *registry, struct registry_mov
         }
         followed = mirror;
         registry_copy_id(mirror->from, move->to);
-        if (move->kind == MOVE_TO_MIRROR)
+        if (move_swaps_roles(move))
             registry_copy_id(mirror->to, move->from);
     }
     /* The old home's data must not become a copy that nothing knows, or that lacks a directory. */
@@ -208,9 +215,13 @@ void registry_mirrors_end(struct registry *registry, const struct registry_home 
             set_phase(registry, mirror, phase);
 }
 
-static bool may_migrate(const struct registry *registry, const struct registry_unit *job,
-                        const char *application, const struct move_group *group)
+bool mirror_may_be_migrated_by(const struct registry *registry, const struct registry_move *mirror,
+                               const struct registry_unit *job)
 {
+    const struct move_group *group = &mirror->group;
+    char application[REGISTRY_SET_KEY_SIZE];
+
+    registry_application_of(registry, job->name, application);
     for (size_t i = 0; i < group->units.count; i++)
         if (streq(group->units.items[i], job->name) ||
             strlist_has(&job->requirements->machine_of, group->units.items[i]) ||
@@ -223,14 +234,10 @@ static bool may_migrate(const struct registry *registry, const struct registry_u
 /* The mirror keeps this fact, because the job leaves its group now, and may be removed at once. */
 void registry_mirrors_note_success(struct registry *registry, const struct registry_unit *job)
 {
-    char application[REGISTRY_SET_KEY_SIZE];
     struct registry_move *mirror;
 
-    if (registry->mirrors == NULL)
-        return;
-    registry_application_of(registry, job->name, application);
     DL_FOREACH (registry->mirrors, mirror)
-        if (mirror_is_in_use(mirror) && may_migrate(registry, job, application, &mirror->group)) {
+        if (mirror_is_in_use(mirror) && mirror_may_be_migrated_by(registry, mirror, job)) {
             free(mirror->reason);
             mirror->reason = xasprintf(MIRROR_LAST_JOB_FORMAT, job->name, registry->version);
         }

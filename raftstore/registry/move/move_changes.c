@@ -30,13 +30,20 @@ static const char *source_of(const struct registry *registry, const struct move_
 static int check_begin(const struct registry *registry, const Fleet__ChangeMove *command,
                        struct move_group *group, struct err *err)
 {
-    const struct registry_move *mirror = registry_mirror_of(registry, command->unit);
+    const struct registry_move *mirror = registry_mirror_of(registry, command->unit),
+                               *undone = registry_move(registry, command->undoes),
+                               *kept = registry_move(registry, command->kept_id);
 
     if (move_group_find(registry, command->unit, group, err) < 0)
         return -EBUSY;
+    if (command->undoes != 0 && (undone == NULL || undone->trial.count == 0))
+        return err_set(err, -EBUSY, "the trial of %s has ended in the meantime", command->unit);
+    if (command->kind == MOVE_REVERT)
+        return registry_check_revert(
+            registry, group, kept != NULL && streq(move_keeper(kept), command->to) ? kept : NULL, err);
     if (command->kind == MOVE_PLAIN)
         return registry_check_new_move(registry, group, command->to, err);
-    if ((command->kind != MOVE_FAILOVER && command->kind != MOVE_TAKEOVER) || mirror == NULL ||
+    if (command->kind == MOVE_TO_MIRROR || command->kind >= MOVE_KIND_COUNT || mirror == NULL ||
         !streq(mirror->to, command->to) ||
         !mirror_has_data(mirror, source_of(registry, group), &group->directories))
         return err_set(err, -EBUSY, "the mirror of %s has changed in the meantime", command->unit);
@@ -60,7 +67,16 @@ static void find_mirror(const struct registry *registry, struct registry_move *m
 static bool is_outdated(const struct registry_move *move, const char *unit)
 {
     return streq(move_unit(move), unit) &&
-           (move->phase == MOVE_FAILED || (move->kind == MOVE_TO_MIRROR && move->reason[0] == '\0'));
+           (move->phase == MOVE_FAILED || (move_swaps_roles(move) && move->reason[0] == '\0'));
+}
+
+static void take_findings(struct registry_move *move, const Fleet__ChangeMove *command)
+{
+    if (command->n_trial > 0)
+        strlist_copy(&move->trial, &(struct strlist){.items = command->trial, .count = command->n_trial});
+    if (command->remark[0] != '\0')
+        registry_set_string(&move->remark, command->remark);
+    move->digest = command->digest ?: move->digest;
 }
 
 static int begin(struct registry *registry, const Fleet__ChangeMove *command)
@@ -74,7 +90,9 @@ static int begin(struct registry *registry, const Fleet__ChangeMove *command)
         return registry_refuse(registry, -EBUSY, "%s", err.text);
     }
     DL_FOREACH_SAFE (registry->past_moves, move, next)
-        if (is_outdated(move, command->unit))
+        if (move->id == command->undoes) /* So it returns only once. */
+            strlist_done(&move->trial);
+        else if (is_outdated(move, command->unit))
             registry_move_forget(registry, move);
     move = NEW0(struct registry_move);
     *move = (struct registry_move){.id = ++registry->version, .group = group, .reason = xstrdup("")};
@@ -82,14 +100,23 @@ static int begin(struct registry *registry, const Fleet__ChangeMove *command)
     registry_copy_id(move->from, source_of(registry, &group));
     registry_copy_id(move->to, command->to);
     move->kind = (enum move_kind)command->kind;
-    find_mirror(registry, move);
+    move->undoes = command->undoes;
+    take_findings(move, command);
+    if (move->kind == MOVE_REVERT)
+        move->mirror_id = command->kept_id;
+    else
+        find_mirror(registry, move);
     registry_move_add(registry, move);
-    registry_move_set_phase(registry, move, move_is_failover(move) ? MOVE_STOPPING : MOVE_COPYING, "");
-    if (move_is_failover(move))
-        return 0;
-    registry_note(registry, EVENT_MOVE_STARTED, command->unit, move->to, "from %s%s",
-                  registry_home_name(registry, registry_recorded_home(registry, command->unit)),
-                  move->allows_setuid ? ", with --allow-setuid" : "");
+    registry_move_set_phase(registry, move, move_sends_data(move) ? MOVE_COPYING : MOVE_STOPPING, "");
+    if (move->undoes != 0)
+        registry_note(registry, EVENT_MOVE_FAILED, command->unit, move->from,
+                      "it returns to its previous home: %s", command->remark);
+    if (!move_is_failover(move))
+        registry_note(registry, EVENT_MOVE_STARTED, command->unit, move->to, "from %s%s",
+                      registry_home_name(registry, registry_recorded_home(registry, command->unit)),
+                      move->kind == MOVE_SWITCHOVER ? ", which is shutting down"
+                      : move->allows_setuid         ? ", with --allow-setuid"
+                                                    : "");
     return 0;
 }
 
@@ -97,6 +124,7 @@ static int begin(struct registry *registry, const Fleet__ChangeMove *command)
 static int update_group(struct registry *registry, struct registry_move *move, struct err *err)
 {
     _cleanup_(move_group_done) struct move_group now = {0};
+    const struct registry_move *mirror = registry_move(registry, move->mirror_id);
     bool is_same;
 
     if (move_group_find(registry, move_unit(move), &now, err) < 0 ||
@@ -106,7 +134,8 @@ static int update_group(struct registry *registry, struct registry_move *move, s
               now.directories.count == move->group.directories.count;
     for (size_t i = 0; i < now.directories.count; i++)
         is_same = is_same && strlist_has(&move->group.directories, now.directories.items[i]);
-    if (!is_same)
+    if (!is_same || (move->kind == MOVE_SWITCHOVER && (mirror == NULL || mirror->phase != MOVE_MIRRORING ||
+                                                       !mirror_has_directories(mirror, &now))))
         return err_set(err, -EBUSY, "its directories or volumes have changed during the move");
     for (size_t i = 0; i < move->group.units.count; i++) /* A unit that leaves the group is released. */
         strlist_add(&registry->changes.units, move->group.units.items[i]);
@@ -114,13 +143,38 @@ static int update_group(struct registry *registry, struct registry_move *move, s
     return 0;
 }
 
-/* Only a user gives no reason. A failover has copied nothing. */
+/* Only a user gives no reason. */
 static void abandon(struct registry *registry, struct registry_move *move, const char *reason)
 {
-    registry_move_set_phase(registry, move, move_is_failover(move) ? MOVE_FAILED : MOVE_DISCARDING,
+    strlist_done(&move->trial);
+    registry_move_set_phase(registry, move, move_sends_data(move) ? MOVE_DISCARDING : MOVE_FAILED,
                             reason[0] != '\0' ? reason : "it was cancelled");
     registry_note(registry, reason[0] != '\0' ? EVENT_MOVE_FAILED : EVENT_MOVE_CANCELLED, move_unit(move),
                   move->to, "%s", reason);
+}
+
+/* A revert has made the copy the unit's data. A mirror has further files. */
+static void use_up(struct registry *registry, uint64_t kept_id)
+{
+    struct registry_move *kept = (struct registry_move *)registry_move(registry, kept_id);
+
+    if (kept != NULL && move_is_mirror(kept))
+        kept->phase = MOVE_OBSOLETE;
+    else if (kept != NULL)
+        registry_move_forget(registry, kept);
+}
+
+static void advance(struct registry *registry, struct registry_move *move, const Fleet__ChangeMove *command)
+{
+    take_findings(move, command);
+    if (command->phase == MOVE_RETIRING && move->kind == MOVE_REVERT)
+        use_up(registry, move->mirror_id);
+    registry_move_set_phase(registry, move, (enum move_phase)command->phase, command->reason);
+    if (command->phase == MOVE_INSTALLING) {
+        move->loss_ms = command->loss_ms;
+        registry_homes_commit_move(registry, move);
+        registry_mirrors_commit_move(registry, move);
+    }
 }
 
 int registry_apply_change_move(struct registry *registry, const Fleet__ChangeMove *command)
@@ -133,11 +187,14 @@ int registry_apply_change_move(struct registry *registry, const Fleet__ChangeMov
         return registry_apply_change_mirror(registry, command);
     if (command->id == 0)
         return begin(registry, command);
-    if (move == NULL || !allowed[move->phase][phase])
+    if (move == NULL || (!command->ends_trial && !allowed[move->phase][phase]))
         return registry_refuse(registry, -ESTALE, "%s", "the move has gone on in the meantime");
     registry->version++;
-    if (phase == MOVE_FORGOTTEN) {
-        registry_note(registry, EVENT_MOVE_CLEANED, move_unit(move), move->from, "its old copy was deleted");
+    if (command->ends_trial) {
+        strlist_done(&move->trial);
+    } else if (phase == MOVE_FORGOTTEN) {
+        registry_note(registry, EVENT_MOVE_CLEANED, move_unit(move), move->from, "%s",
+                      command->remark[0] != '\0' ? command->remark : "its old copy was deleted");
         registry_move_forget(registry, move);
     } else if (phase == MOVE_DISCARDING) {
         abandon(registry, move, command->reason);
@@ -145,12 +202,7 @@ int registry_apply_change_move(struct registry *registry, const Fleet__ChangeMov
                update_group(registry, move, &err) < 0) {
         abandon(registry, move, err.text);
     } else {
-        registry_move_set_phase(registry, move, phase, command->reason);
-        if (phase == MOVE_INSTALLING) {
-            move->loss_ms = command->loss_ms;
-            registry_homes_commit_move(registry, move);
-            registry_mirrors_commit_move(registry, move);
-        }
+        advance(registry, move, command);
     }
     return 0;
 }

@@ -168,7 +168,9 @@ void registry_move_forget(struct registry *registry, struct registry_move *move)
     if (registry->applying && move->kind != MOVE_PLAIN) /* The unit may have a warning for its old data. */
         strlist_add(&registry->changes.units, move_unit(move));
     move_group_done(&move->group);
+    strlist_done(&move->trial);
     free(move->reason);
+    free(move->remark);
     free(move);
 }
 
@@ -219,7 +221,10 @@ void registry_moves_restored(struct registry *registry)
 {
     struct registry_move *move, *next;
 
+    DL_FOREACH (registry->past_moves, move)
+        strlist_done(&move->trial);
     DL_FOREACH_SAFE (registry->open_moves, move, next) {
+        strlist_done(&move->trial);
         move->is_restored = true;
         if (move_awaits_commit(move))
             registry_move_set_phase(registry, move, MOVE_DISCARDING, RESTORED);
@@ -259,6 +264,12 @@ static void write_list(struct registry_move *move, struct snapshot_writer *write
         message.kind = move->kind;
         message.mirror_id = move->mirror_id;
         message.loss_ms = move->loss_ms;
+        message.trial = move->trial.items;
+        message.n_trial = move->trial.count;
+        message.digest = move->digest;
+        message.undoes = move->undoes;
+        message.remark = move->remark;
+        message.is_newer = move->is_newer;
         snapshot_write(writer, &message.base);
     }
 }
@@ -277,7 +288,7 @@ int registry_restore_move(struct registry *registry, const Fleet__SnapshotRecord
 
     if (registry_move(registry, message->id) != NULL || strlen(message->from) >= MACHINE_ID_SIZE ||
         strlen(message->to) >= MACHINE_ID_SIZE || message->phase >= MOVE_PHASE_COUNT ||
-        message->phase == MOVE_FORGOTTEN || message->kind > MOVE_TAKEOVER || message->n_units == 0 ||
+        message->phase == MOVE_FORGOTTEN || message->kind >= MOVE_KIND_COUNT || message->n_units == 0 ||
         (move_phase_is_of_mirror(message->phase) && message->required_count > message->n_directories))
         return err_set(err, -EBADMSG, "the snapshot has an invalid move of a unit");
     move = NEW0(struct registry_move);
@@ -295,6 +306,11 @@ int registry_restore_move(struct registry *registry, const Fleet__SnapshotRecord
     move->kind = (enum move_kind)message->kind;
     move->mirror_id = message->mirror_id;
     move->loss_ms = message->loss_ms;
+    strlist_copy(&move->trial, &(struct strlist){.items = message->trial, .count = message->n_trial});
+    move->digest = message->digest;
+    move->undoes = message->undoes;
+    move->remark = message->remark[0] != '\0' ? xstrdup(message->remark) : NULL;
+    move->is_newer = message->is_newer;
     registry_move_add(registry, move);
     return 0;
 }

@@ -6,8 +6,8 @@
  *         |           |            : "move --copied" or "--empty"
  *         '-----------+------------'--> DISCARDING --> FAILED
  *
- * A mirror is a move that repeats and does not commit (docs/design/mirrors.md). A failover begins in
- * STOPPING.
+ * A mirror is a move that repeats and does not commit (docs/design/mirrors.md). A move that installs an
+ * existing copy, such as a failover, begins in STOPPING.
  *
  *      MIRRORING <--> REPLACED --> OBSOLETE --> FORGOTTEN
  *          '-------------+--> KEPT --(clean)--^ */
@@ -48,9 +48,12 @@ enum move_phase {
 /* Commands and snapshots have these numbers. */
 enum move_kind {
     MOVE_PLAIN,
-    MOVE_TO_MIRROR, /* The target begins with the mirror's copy, and the source becomes the mirror. */
-    MOVE_FAILOVER,  /* The target installs the mirror's copy. The leader has begun it, */
-    MOVE_TAKEOVER,  /* or a user has, who accepts any loss. */
+    MOVE_TO_MIRROR,  /* The target begins with the mirror's copy, and the source becomes the mirror. */
+    MOVE_FAILOVER,   /* The target installs the mirror's copy. The leader has begun it, */
+    MOVE_TAKEOVER,   /* or a user has, who accepts any loss. */
+    MOVE_SWITCHOVER, /* The source shuts down. The mirror gets a last round, and the two swap their roles. */
+    MOVE_REVERT,     /* The target installs a copy that a failover or an earlier mirror has left there. */
+    MOVE_KIND_COUNT,
 };
 
 #define MOVE_LOSS_UNKNOWN UINT64_MAX
@@ -76,8 +79,15 @@ struct registry_move {
     bool is_restored;   /* It is from a backup, so the machines may be further. */
     bool allows_setuid; /* The user accepts privileged files, even if the source is not trusted. */
     enum move_kind kind;
-    uint64_t mirror_id; /* The mirror that its data had at its beginning; 0: none. */
+    uint64_t mirror_id; /* The mirror that its data had at its beginning, or the copy of a revert; 0: none. */
     uint64_t loss_ms;   /* Of a committed failover: it lacks the writes of at most this time. */
+    /* These units were healthy on the source, and have not been on the target yet. If one fails, all return.
+     */
+    struct strlist trial;
+    uint64_t digest; /* Of the data that a failover has installed; 0: unknown. */
+    uint64_t undoes; /* Of a return: the move whose trial has failed; otherwise 0. */
+    char *remark;    /* For its event: the cause of a return, or the warning of a failover; NULL: none. */
+    bool is_newer;   /* Of a KEPT mirror: the home's data has gone back behind its copy. */
     struct registry_move *prev, *next;
 };
 
@@ -92,7 +102,32 @@ bool mirror_is_in_use(const struct registry_move *mirror); /* It gets rounds, or
 
 static inline bool move_is_failover(const struct registry_move *move)
 {
-    return move->kind >= MOVE_FAILOVER;
+    return move->kind == MOVE_FAILOVER || move->kind == MOVE_TAKEOVER;
+}
+
+/* Any other move installs a copy that the target has already. */
+static inline bool move_sends_data(const struct registry_move *move)
+{
+    return move->kind == MOVE_PLAIN || move->kind == MOVE_TO_MIRROR;
+}
+
+/* Whether the source's data becomes the mirror's copy. */
+static inline bool move_swaps_roles(const struct registry_move *move)
+{
+    return move->kind == MOVE_TO_MIRROR || move->kind == MOVE_SWITCHOVER;
+}
+
+/* Whether it has left a copy that may have writes which the home lacks. A revert can install that copy. */
+static inline bool move_has_kept_copy(const struct registry_move *move)
+{
+    return move->phase == MOVE_KEPT ||
+           (move->phase == MOVE_DONE && (move_is_failover(move) || move->kind == MOVE_REVERT));
+}
+
+/* The machine on which a move or a mirror leaves a copy. */
+static inline const char *move_keeper(const struct registry_move *move)
+{
+    return move_is_mirror(move) ? move->to : move->from;
 }
 
 const char *move_phase_to_string(enum move_phase phase); /* "copying". Static. */
@@ -147,6 +182,11 @@ const char *move_group_sharer(const struct registry *registry, const struct move
 const struct registry_move *registry_mirror_of(const struct registry *registry, const char *unit);
 /* Whether the mirror is of this data on this machine, or of a part of it. */
 bool mirror_has_data(const struct registry_move *mirror, const char *machine_id, const struct strlist *data);
+/* Whether its rounds copy exactly the directories of the group. */
+bool mirror_has_directories(const struct registry_move *mirror, const struct move_group *group);
+/* Whether a run of the job may migrate the mirror's data. */
+bool mirror_may_be_migrated_by(const struct registry *registry, const struct registry_move *mirror,
+                               const struct registry_unit *job);
 /* Whether only a user deletes its copy: it is KEPT, or its units are destroyed. */
 bool mirror_is_left(const struct registry *registry, const struct registry_move *mirror);
 /* The rules of all units of the group together. */
@@ -162,3 +202,6 @@ int registry_check_target(const struct registry *registry, const struct move_gro
 /* -EBUSY: the group cannot begin a move to this machine. */
 int registry_check_new_move(const struct registry *registry, const struct move_group *group, const char *to,
                             struct err *err);
+/* -EBUSY: the group cannot revert to the copy that 'kept' has left. 'kept' may be NULL. */
+int registry_check_revert(const struct registry *registry, const struct move_group *group,
+                          const struct registry_move *kept, struct err *err);

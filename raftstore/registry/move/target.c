@@ -54,3 +54,20 @@ int registry_check_new_move(const struct registry *registry, const struct move_g
                          OPEN_MOVES_MAX)
                : 0;
 }
+
+int registry_check_revert(const struct registry *registry, const struct move_group *group,
+                          const struct registry_move *kept, struct err *err)
+{
+    const char *unit = group->units.items[0];
+
+    if (kept == NULL || !move_has_kept_copy(kept) ||
+        !state_overlaps(&kept->group.directories, &group->directories) ||
+        (!strlist_has(&group->units, move_unit(kept)) && registry_unit(registry, move_unit(kept)) != NULL))
+        return err_set(err, -EBUSY, "%s has no kept copy with that id: fleetctl status lists the copies",
+                       unit);
+    if (streq(registry_recorded_home(registry, unit)->machine_id, move_keeper(kept)))
+        return err_set(err, -EBUSY,
+                       "that copy is on its present home, so move the unit away first: fleetctl move %s",
+                       unit);
+    return registry_check_new_move(registry, group, move_keeper(kept), err);
+}

@@ -4,8 +4,10 @@
  * 41. After its first round, a mirror always has a complete copy of the newest data.
  * 42. A failover reports at least the real loss, and an automatic one keeps FailoverMaxLossSec=.
  * 43. No writer runs on the old home when a failover commits.
- * 44. No automatic failover uses a copy from before a job's success, an update's first start, or a restore.
- * 45. At rest, each unit that can have a mirror has a current one, and each that may fail over has done so.
+ * 44. No automatic failover uses a copy from before a restore, or before a job or first start that can have
+ *     reached the data.
+ * 45. At rest, each unit that can have a mirror has a current one. One with FailoverMaxLossSec= can fail
+ *     over, or has a problem that says why not. Each that may fail over has done so.
  */
 #include <config.h>
 
@@ -26,6 +28,7 @@
 #define RECORDS_MAX 256u
 #define WRITERS_MAX 128u
 #define ROUND_MS    6000u  /* A round, and the wait for its turn. */
+#define SILENT_MS   11000u /* A lease ends at most this long after its heartbeat. */
 #define RUN_ON_MS   26000u /* A lease, a stop and their margins. */
 
 struct sim_mirror_counts sim_mirror_counts;
@@ -42,7 +45,7 @@ static struct {
     } writers[WRITERS_MAX];
     size_t record_count, writer_count;
     struct migration {
-        uint64_t ms;
+        uint64_t ms, began_ms;
         unsigned round; /* Of the draft that it was for. */
         char unit[32], application[REGISTRY_SET_KEY_SIZE];
     } migrations[APPS_MAX];
@@ -99,7 +102,7 @@ static void note_migration(const struct sim_unit *unit, unsigned round)
 {
     struct migration *migration = &ledger.migrations[swarm_app_of(unit->name) - swarm.apps];
 
-    *migration = (struct migration){.ms = sim.now_ms, .round = round};
+    *migration = (struct migration){.ms = sim.now_ms, .began_ms = unit->began_ms, .round = round};
     registry_application_of(sim_truth(), unit->name, migration->application);
     (void)snprintf(migration->unit, sizeof migration->unit, "%s", unit->name);
 }
@@ -167,7 +170,7 @@ void swarm_mirrors_deletes(const struct mirror_task *task)
         task->kind != MOVE_TASK_PURGE)
         sim_fail("law 41: %s deletes the mirror's copy of %s", task->host->name, move_unit(mirror));
     for (const struct registry_move *move = registry_open_moves(sim_truth()); move != NULL; move = move->next)
-        if (move_is_failover(move) && move->phase == MOVE_INSTALLING && move->mirror_id == task->mirror_id &&
+        if (!move_sends_data(move) && move->phase == MOVE_INSTALLING && move->mirror_id == task->mirror_id &&
             streq(move->to, task->host->machine_id) && task->kind != MOVE_TASK_PURGE)
             sim_fail("law 41: %s deletes the copy that the failover of %s needs", task->host->name,
                      move_unit(move));
@@ -253,14 +256,20 @@ static bool may_run_on(const struct sim_host *home, bool under_lease)
 static uint64_t last_write_ms(const struct registry_move *move)
 {
     const struct sim_host *home = sim_host_by_id(move->from);
-    uint64_t last_ms = 0;
 
     for (const struct sim_unit *unit = sim_systemd_units(home); unit != NULL; unit = unit->next)
         if (unit->running && swarm_writes(unit->name, move) && !may_run_on(home, unit->under_lease))
             sim_fail("law 43: %s fails over while it runs on %s", unit->name, home->name);
+    return may_run_on(home, true) ? 0 : swarm_last_write_ms(home, move);
+}
+
+uint64_t swarm_last_write_ms(const struct sim_host *host, const struct registry_move *move)
+{
+    uint64_t last_ms = 0;
+
     for (const struct writer *writer = ledger.writers; writer < ledger.writers + ledger.writer_count;
          writer++)
-        if (writer->host == home && swarm_writes(writer->unit, move) && !may_run_on(home, true))
+        if (writer->host == host && swarm_writes(writer->unit, move))
             last_ms = later_ms(last_ms, writer->ended_ms);
     return last_ms;
 }
@@ -291,6 +300,18 @@ static bool counts(const struct migration *migration, const struct registry_move
     return unit != NULL && round_of(unit->content->text) == migration->round;
 }
 
+/* A job cannot migrate the data after its last writer has ended. For a revision that starts after the home's
+ * last heartbeat, the event must warn. */
+static bool is_too_late(const struct migration *migration, const struct registry_move *move)
+{
+    const struct sim_host *home = sim_host_by_id(move->from);
+
+    if (migration->round == 0)
+        return migration->began_ms > last_write_ms(move);
+    return move->remark != NULL &&
+           (migration->ms > last_write_ms(move) || migration->ms + SILENT_MS > sim_lease_end_ms(home));
+}
+
 static void check_automatic(const struct registry_move *move, const struct slot *slot)
 {
     const struct mirror_rules rules = move_group_mirror_rules(sim_truth(), &move->group);
@@ -302,7 +323,7 @@ static void check_automatic(const struct registry_move *move, const struct slot 
         sim_fail("law 44: %s fails over to a copy from before the restore", move_unit(move));
     for (const struct migration *migration = ledger.migrations; migration < ledger.migrations + APPS_MAX;
          migration++)
-        if (migration->ms > slot->moment_ms && counts(migration, move))
+        if (migration->ms > slot->moment_ms && counts(migration, move) && !is_too_late(migration, move))
             sim_fail("law 44: %s fails over to a copy from before the %s of %s", move_unit(move),
                      migration->round == 0 ? "success" : "update", migration->unit);
 }
@@ -358,8 +379,12 @@ static void note_move(const struct registry_move *move)
     sim_mirror_counts.moves += move->kind == MOVE_TO_MIRROR;
     sim_mirror_counts.failovers += move->kind == MOVE_FAILOVER;
     sim_mirror_counts.takeovers += move->kind == MOVE_TAKEOVER;
-    if (move_is_failover(move))
+    sim_mirror_counts.switchovers += move->kind == MOVE_SWITCHOVER;
+    sim_mirror_counts.returns += move->undoes != 0;
+    if (move_is_failover(move) || move->kind == MOVE_SWITCHOVER) /* The latter reports no loss. */
         check_failover(move);
+    if (move->kind == MOVE_REVERT && last_write_ms(move) > swarm_slot(move->mirror_id, move->from)->moment_ms)
+        sim_fail("law 42: %s returns without what it has written since its failover", move_unit(move));
 }
 
 void swarm_mirrors_committed(void)
@@ -388,10 +413,10 @@ static char verdict[2048];
 
 #define UNLIKE(...) (snprintf(verdict, sizeof verdict, "law 45: " __VA_ARGS__), verdict)
 
-static bool is_behind(const char *unit)
+static bool has_problem(const char *unit, enum problem_kind kind)
 {
-    for (const struct problem *problem = scheduler_problems(sim_leader()->scheduler, PROBLEM_MIRROR_BEHIND);
-         problem != NULL; problem = problem->next)
+    for (const struct problem *problem = scheduler_problems(sim_leader()->scheduler, kind); problem != NULL;
+         problem = problem->next)
         if (streq(problem->unit, unit))
             return true;
     return false;
@@ -429,18 +454,29 @@ static const char *check_mirrored(const struct registry_unit *unit, const struct
     for (unsigned i = 0; i < swarm.host_count; i++)
         has_machine = has_machine || can_run(group, &sim.hosts[i]);
     if (!has_machine || !is_verified(group))
-        return is_current || is_behind(unit->name)
+        return is_current || has_problem(unit->name, PROBLEM_MIRROR_BEHIND)
                    ? NULL
                    : UNLIKE("%s has no current mirror, and no problem", unit->name);
     if (!is_current)
         return UNLIKE("%s has no current mirror", unit->name);
     if (mirror_lacking_directory(mirror, group) != NULL)
         return UNLIKE("the mirror of %s lacks a directory", unit->name);
-    if (is_behind(unit->name) && interval_ms >= ROUND_MS / 2)
+    if (has_problem(unit->name, PROBLEM_MIRROR_BEHIND) && interval_ms >= ROUND_MS / 2)
         return UNLIKE("the mirror of %s is current, and has a problem", unit->name);
-    return slot->note_tag != mirror_tag_needed(sim_truth(), mirror) &&
-                   registry_first_rollout(sim_truth()) == NULL
+    return slot->note_tag != mirror_tag_now(sim_leader()->scheduler, mirror, NULL)
                ? UNLIKE("no automatic failover could use the mirror of %s", unit->name)
+               : NULL;
+}
+
+static const char *check_protected(const struct registry_unit *unit)
+{
+    const struct failover forecast =
+        failover_forecast(sim_leader()->scheduler, registry_mirror_of(sim_truth(), unit->name));
+
+    return unit->requirements->mirror.max_loss_ms > 0 && unit->desired == UNIT_STATE_LAUNCHED &&
+                   forecast.verdict == FAILOVER_BLOCKED && !has_problem(unit->name, PROBLEM_MIRROR_BEHIND) &&
+                   !has_problem(unit->name, PROBLEM_FAILOVER_BLOCKED)
+               ? UNLIKE("%s cannot fail over, and has no problem: %s", unit->name, forecast.why.text)
                : NULL;
 }
 
@@ -458,6 +494,7 @@ static const char *check_homeless(const struct registry_unit *unit, const struct
         unit->desired != UNIT_STATE_LAUNCHED || !can_run(group, sim_host_by_id(mirror->to)) ||
         scheduler_machine_state(sim_leader()->scheduler, mirror->from) != MACHINE_LOST ||
         machine_is_down_as_planned(registry_machine(sim_truth(), mirror->from)) ||
+        registry_machine(sim_truth(), mirror->from)->shuts_down ||
         !swarm_slot_has_age(mirror->id, mirror->to) || mirror_lacking_directory(mirror, group) != NULL ||
         slot->note_tag != mirror_tag_needed(sim_truth(), mirror) ||
         ledger.off_term[home->index] != sim_leader_term() ||
@@ -477,7 +514,8 @@ static const char *check_unit(const struct registry_unit *unit)
     if (home == NULL || home->stage != HOME_USED || registry_move_of(sim_truth(), unit->name) != NULL ||
         move_group_find(sim_truth(), unit->name, &group, &(struct err){0}) < 0)
         return NULL;
-    return swarm_is_up(home->machine_id) ? check_mirrored(unit, &group) : check_homeless(unit, &group);
+    return swarm_is_up(home->machine_id) ? check_mirrored(unit, &group) ?: check_protected(unit)
+                                         : check_homeless(unit, &group);
 }
 
 /* Whether the record must end without a user's command. */
@@ -509,7 +547,7 @@ const char *swarm_mirrors_lack(void)
     if (!swarm.has_mirrors || sim_leader() == NULL || !swarm_is_quiet_since(sim.now_ms))
         return NULL;
     for (const struct registry_move *move = registry_open_moves(sim_truth()); move != NULL; move = move->next)
-        if (move->phase == MOVE_INSTALLING || (move->phase == MOVE_RETIRING && move->kind == MOVE_TO_MIRROR))
+        if (move->phase == MOVE_INSTALLING || (move->phase == MOVE_RETIRING && move_swaps_roles(move)))
             return NULL; /* It holds its mirror up, and law 38 says when it must end. */
     for (const struct registry_move *mirror = registry_mirrors(sim_truth()); mirror != NULL;
          mirror = mirror->next)

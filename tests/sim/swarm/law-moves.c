@@ -256,7 +256,7 @@ void swarm_moves_committed(void)
         }
         if (move->phase == MOVE_STOPPING || copy->is_committed)
             continue;
-        if (!move_is_failover(move) && (!copy->is_complete || !copy->is_current))
+        if (move_sends_data(move) && (!copy->is_complete || !copy->is_current))
             sim_fail("law 38: the move of %s commits an incomplete or outdated copy", move_unit(move));
         copy->is_committed = true;
     }

@@ -73,11 +73,17 @@ bool swarm_slots_carry_out(const struct mirror_task *task)
     case MOVE_TASK_SEND_ROUND: /* A new home makes a slot its shadow. */
         delete_copy(task, slot);
         return finish_round(task);
-    case MOVE_TASK_TAKE_OVER: slot->has_copy = false; return had_copy;
+    case MOVE_TASK_TAKE_OVER:
+        swarm_slot(task->move_id, task->host->machine_id)->moment_ms = sim.now_ms;
+        slot->has_copy = false;
+        return had_copy;
     case MOVE_TASK_BECOME_MIRROR:
         *slot = (struct slot){.has_copy = true, .moment_ms = task->began_ms};
         return true;
-    case MOVE_TASK_RETIRE: delete_copy(task, slot); return true;
+    case MOVE_TASK_RETIRE: /* A revert takes the old data as it would take a slot. */
+        swarm_slot(task->move_id, task->host->machine_id)->has_copy = true;
+        delete_copy(task, slot);
+        return true;
     case MOVE_TASK_DISCARD:
     case MOVE_TASK_UNDO:
     case MOVE_TASK_PURGE:
@@ -92,8 +98,11 @@ char *swarm_slots_reply(const struct mirror_task *task)
 {
     const struct slot *slot =
         task->mirror_id != 0 ? swarm_slot(task->mirror_id, task->host->machine_id) : NULL;
+    const struct registry_move *move = registry_move(sim_truth(), task->move_id);
     bool has_age;
 
+    if (move != NULL && (task->kind == MOVE_TASK_TAKE_OVER || task->kind == MOVE_TASK_DIGEST))
+        return xasprintf("{\"digest\":%" PRIu64 "}", 1 + swarm_last_write_ms(task->host, move));
     if (slot == NULL || task->kind != MOVE_TASK_LOOK)
         return xstrdup("{}");
     has_age = swarm_slot_has_age(task->mirror_id, task->host->machine_id);

@@ -35,6 +35,8 @@ char *swarm_slots_reply(const struct mirror_task *task); /* JSON. The caller own
 
 /* ---- law-mirrors.c ---- */
 
+uint64_t swarm_last_write_ms(const struct sim_host *host,
+                             const struct registry_move *move); /* Of ended writers. */
 void swarm_mirrors_round_begins(const struct mirror_task *task);
 void swarm_mirrors_deletes(const struct mirror_task *task); /* A complete copy. */
 

@@ -19,6 +19,7 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-hung \
 	tests/unit/scheduler/test-jobs \
 	tests/unit/scheduler/test-leases \
+	tests/unit/scheduler/test-mirror-days \
 	tests/unit/scheduler/test-mirrors \
 	tests/unit/scheduler/test-moving \
 	tests/unit/scheduler/test-needs \
@@ -52,3 +53,5 @@ tests_unit_scheduler_test_queue_SOURCES = tests/unit/scheduler/test-queue.c $(ST
 tests_unit_scheduler_test_queue_LDADD = $(WORLDS) $(STEPS_LIBRARY) $(LDADD)
 tests_unit_scheduler_test_scale_SOURCES = tests/unit/scheduler/test-scale.c $(STEPS)
 tests_unit_scheduler_test_scale_LDADD = $(STEPS_LIBRARY) $(LDADD)
+
+EXTRA_DIST += tests/unit/scheduler/mirror-world.h

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/mirrors/kept.h"
+
+#include "base/cleanup.h"
+#include "fleetd/scheduler/move/attempt.h"
+#include "fleetd/scheduler/move/trial.h"
+
+static const char *describe(const struct registry_move *move)
+{
+    if (move_is_mirror(move))
+        return move->is_newer ? "a copy that is newer than the data with which the unit has started"
+                              : "the copy of an earlier mirror, which may have data that the home lacks";
+    return move_is_failover(move)
+               ? "the data from before the failover, with the writes that the mirror lacked"
+               : "the data that a kept copy has replaced";
+}
+
+/* The newest one below 'id'; NULL: there is none. */
+static const struct registry_move *find_copy(const struct scheduler *scheduler, const char *unit, uint64_t id)
+{
+    const struct registry_move *const lists[] = {registry_past_moves(scheduler->registry),
+                                                 registry_mirrors(scheduler->registry)},
+                                      *newest = NULL;
+
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        for (const struct registry_move *move = lists[i]; move != NULL; move = move->next)
+            if (move_has_kept_copy(move) && move->id < id && (newest == NULL || move->id > newest->id) &&
+                streq(move_unit(move), unit) && !attempt_machine_is_removed(scheduler, move_keeper(move)))
+                newest = move;
+    return newest;
+}
+
+/* A user who follows only the advice must not delete the best copy. */
+bool kept_find_problem(const struct scheduler *scheduler, const struct registry_unit *unit,
+                       struct findings *out)
+{
+    const struct registry_move *newest = find_copy(scheduler, unit->name, UINT64_MAX);
+    _cleanup_(freep) char *move = NULL, *revert = NULL, *clean = NULL;
+    struct strbuf reason = {0};
+    struct strlist ids = {0};
+    struct finding *finding;
+    bool is_better;
+
+    if (newest == NULL || out == NULL)
+        return newest != NULL;
+    move = problem_advice("fleetctl move %s", unit->name);
+    revert = xasprintf("%s --kept=%" PRIu64, move, newest->id);
+    clean = problem_kind_advice(PROBLEM_OLD_DATA_KEPT, unit->name);
+    is_better = registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
+                (newest->is_newer ||
+                 (move_is_failover(newest) && trial_judge_unit(scheduler, unit, newest->to) == FATE_DOWN));
+    strbuf_addf(&reason,
+                "%s keeps %s, in .fleet-move-%" PRIu64
+                "-* beside the state directory or among Podman's volumes; ",
+                scheduler_hostname(scheduler, move_keeper(newest)), describe(newest), newest->id);
+    if (is_better)
+        strbuf_addf(&reason,
+                    "to run on that copy, without what the unit has written since: %s; to delete it: %s",
+                    revert, clean);
+    else
+        strbuf_add(&reason, "save what you need from it, and delete it");
+    for (const struct registry_move *copy = newest; copy != NULL;
+         copy = find_copy(scheduler, unit->name, copy->id)) {
+        if (ids.count > 0)
+            strbuf_addf(&reason, "%s .fleet-move-%" PRIu64 "-* on %s",
+                        ids.count == 1 ? "; the same command deletes" : ",", copy->id,
+                        scheduler_hostname(scheduler, move_keeper(copy)));
+        strlist_take(&ids, xasprintf("%" PRIu64, copy->id));
+    }
+    if (ids.count > 1)
+        strbuf_addf(&reason, ", so look at all %zu copies first", ids.count);
+    finding = findings_add(out, PROBLEM_OLD_DATA_KEPT, "", strbuf_take(&reason));
+    finding->parts = ids;
+    finding->advice = is_better ? TAKE_PTR(revert) : NULL;
+    out->depends_on_time =
+        out->depends_on_time || copy_is_failing(scheduler_report(scheduler, unit->target, unit->name));
+    return true;
+}

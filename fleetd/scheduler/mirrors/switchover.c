@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/mirrors/switchover.h"
+
+#include "base/cleanup.h"
+#include "fleetd/scheduler/homes/uses.h"
+#include "fleetd/scheduler/liveness/failure_detector.h"
+#include "fleetd/scheduler/move/fit.h"
+#include "raftstore/registry/reboots/reboots.h"
+
+#define ATTEMPTS_MAX 3u
+
+/* A rolling reboot has moved all that it can. */
+static bool is_leaving(const struct scheduler *scheduler, const char *machine_id)
+{
+    const struct host *host = host_find(scheduler->hosts, machine_id);
+
+    return attempt_can_ask(scheduler, machine_id) &&
+           (host->shutdown == SHUTDOWN_MOVING || host->awaits_last_rounds) &&
+           !machine_is_down_as_planned(registry_machine(scheduler->registry, machine_id));
+}
+
+static bool is_wanted(const struct scheduler *scheduler, const struct registry_move *mirror)
+{
+    return mirror->phase == MOVE_MIRRORING && is_leaving(scheduler, mirror->from) &&
+           !scheduler->placing.off && !scheduler->brakes.shutdown &&
+           registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
+           mirror_owner(scheduler->registry, mirror) != NULL &&
+           mirror_has_launched_unit(scheduler->registry, &mirror->group) &&
+           attempt_can_ask(scheduler, mirror->to) &&
+           !scheduler_leaves_in_order(scheduler, host_find(scheduler->hosts, mirror->to));
+}
+
+bool switchover_is_due(const struct scheduler *scheduler, const struct registry_move *mirror)
+{
+    const struct registry *registry = scheduler->registry;
+    const struct mirror_run *run = is_wanted(scheduler, mirror) ? mirror_run_find(scheduler, mirror) : NULL;
+    _cleanup_(move_group_done) struct move_group group = {0};
+    _cleanup_(freep) char *misfit = NULL;
+
+    if (run == NULL || run->switched_session == run->home_session || !run->copy.exists ||
+        run->condition != DATA_SOUND || run->lack.text[0] != '\0' || run->unprepared.text[0] != '\0' ||
+        move_group_find(registry, mirror_owner(registry, mirror)->name, &group, &(struct err){0}) < 0 ||
+        !mirror_has_directories(mirror, &group) ||
+        registry_check_target(registry, &group, mirror->to, &(struct err){0}) < 0)
+        return false;
+    for (size_t i = 0; i < group.units.count; i++) { /* The move would settle a dispute without a user. */
+        const struct registry_home *home = registry_recorded_home(registry, group.units.items[i]);
+
+        if ((home != NULL && home->backup_version != 0) ||
+            scheduler_home_is_disputed(scheduler, registry_unit(registry, group.units.items[i])))
+            return false;
+    }
+    misfit = move_misfit(scheduler, &group, mirror->to);
+    return misfit == NULL;
+}
+
+/* The mirror may not have described its copy yet, or an earlier move may be about to end. */
+static bool may_become_due(const struct scheduler *scheduler, const struct registry_move *mirror)
+{
+    const struct mirror_run *run = mirror_run_find(scheduler, mirror);
+
+    return is_wanted(scheduler, mirror) && (run == NULL || (!run->copy.is_current && run->failures == 0) ||
+                                            scheduler->proposals[PROPOSAL_MIRROR].in_flight);
+}
+
+/* The host may be the only voter, so it stays until the target has the units. Another move gives way to a
+ * switchover. */
+static bool needs_source(const struct scheduler *scheduler, const struct registry_move *move,
+                         const struct host *host)
+{
+    if (move->kind != MOVE_SWITCHOVER)
+        return host->is_stopping && move_awaits_commit(move);
+    return attempt_can_ask(scheduler, move->to) && (move_awaits_install(move) || scheduler->placing.wanted ||
+                                                    scheduler->proposals[PROPOSAL_SCHEDULE].in_flight);
+}
+
+bool switchovers_delay(const struct scheduler *scheduler, const struct host *host)
+{
+    for (const struct registry_move *move = registry_open_moves(scheduler->registry); move != NULL;
+         move = move->next)
+        if (streq(move->from, host->id) && needs_source(scheduler, move, host))
+            return true;
+    for (const struct registry_move *mirror = registry_mirrors(scheduler->registry); mirror != NULL;
+         mirror = mirror->next)
+        if (streq(mirror->from, host->id) &&
+            (scheduler_lacks_verdict(scheduler, host) || may_become_due(scheduler, mirror) ||
+             switchover_is_due(scheduler, mirror)))
+            return true;
+    return false;
+}
+
+int switchover_last_round(struct scheduler *scheduler, const struct registry_move *move, struct err *err)
+{
+    struct mirror_run *run = mirror_run_find(scheduler, registry_move(scheduler->registry, move->mirror_id));
+
+    if (run == NULL)
+        return false;
+    if (run->last_round_ms == 0) {
+        run->last_round_ms = scheduler->now_ms + 1; /* A round may have begun in this millisecond. */
+        run->failures = 0;
+        scheduler->mirrors->due_ms = run->due_ms = run->last_round_ms;
+    }
+    if (run->failures >= ATTEMPTS_MAX)
+        return err_set(err, -EIO, "the last round has failed: %s", run->error.text);
+    return run->round_ms >= run->last_round_ms;
+}

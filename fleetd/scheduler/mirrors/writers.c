@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetd/scheduler/mirrors/writers.h"
+
+#include "fleetd/scheduler/liveness/holders.h"
+#include "fleetd/scheduler/liveness/leases.h"
+#include "fleetd/scheduler/problems/problems.h"
+
+struct search {
+    const struct scheduler *scheduler;
+    const struct registry_move *mirror;
+    const struct move_group *group;
+    const struct host *home; /* NULL: it was removed. */
+    struct writers found;
+};
+
+static bool writes(const struct search *s, const struct registry_unit *unit)
+{
+    return registry_home_of(s->scheduler->registry, unit) != NULL ||
+           unit->requirements->state.written.count > 0;
+}
+
+/* A unit that is not sticky leaves the group when its machine is lost, although it may still run there. */
+static bool belongs(const struct search *s, const struct registry_unit *unit)
+{
+    for (size_t i = 0; i < unit->requirements->machine_of.count; i++)
+        if (strlist_has(&s->group->units, unit->requirements->machine_of.items[i]))
+            return true;
+    return strlist_has(&s->group->units, unit->name) || strlist_has(&s->mirror->group.units, unit->name) ||
+           move_group_is_used_by(s->group, unit);
+}
+
+static bool has_lease(const struct search *s, const struct registry_unit *unit)
+{
+    return s->home != NULL && scheduler_needs_lease(unit) && unit->leased && !s->home->unlisted;
+}
+
+static bool may_write(const struct search *s, const struct registry_unit *unit)
+{
+    return writes(s, unit) && (s->home == NULL || !s->home->called || host_may_run(s->home, unit->name));
+}
+
+/* Only the end of a lease tells when a unit has stopped on a silent machine. */
+static void add_silent(struct search *s, const struct registry_unit *unit)
+{
+    const struct registry_machine *machine = registry_machine(s->scheduler->registry, s->mirror->from);
+    const uint64_t end_ms =
+        s->home != NULL ? scheduler_unheard_end_ms(s->scheduler, s->home, unit->name) : UINT64_MAX;
+    uint64_t last_ms = s->scheduler->now_ms;
+
+    if (end_ms != UINT64_MAX)
+        s->found.lease_end_ms = later_ms(s->found.lease_end_ms, end_ms);
+    if (end_ms != UINT64_MAX && has_lease(s, unit) && s->home->lease_until_ms != 0)
+        last_ms = s->home->lease_until_ms + scheduler_other_clock_ms(scheduler_stop_ms(unit)) +
+                  SCHEDULER_LEASE_MARGIN_MS;
+    else if (!may_write(s, unit))
+        return;
+    else if (end_ms == UINT64_MAX && machine != NULL && machine->registered && !machine->lost_confirmed)
+        s->found.unleased = s->found.unleased ?: unit->name;
+    s->found.written_ms = later_ms(s->found.written_ms, last_ms);
+}
+
+static void add_connected(struct search *s, const struct registry_unit *unit)
+{
+    const struct scheduler_report *report = host_report(s->home, unit->name);
+
+    if (scheduler_needs_lease(unit))
+        s->found.stop_ms = later_ms(s->found.stop_ms, scheduler_stop_ms(unit));
+    if (!has_lease(s, unit) && may_write(s, unit))
+        s->found.unleased = s->found.unleased ?: unit->name;
+    if (copy_may_run(report) && registry_home_of(s->scheduler->registry, unit) != NULL)
+        s->found.running = s->found.running ?: unit->name;
+    if (writes(s, unit) && copy_may_run(report))
+        s->found.written_ms = s->scheduler->now_ms;
+    else if (writes(s, unit) && copy_had_process(report, unit))
+        s->found.written_ms = later_ms(s->found.written_ms, host_report_since_ms(s->home, unit->name));
+}
+
+static struct writers search(const struct scheduler *scheduler, const struct registry_move *mirror,
+                             const struct move_group *group)
+{
+    struct search s = {scheduler, mirror, group, .home = host_find(scheduler->hosts, mirror->from)};
+    const bool is_silent = s.home == NULL || s.home->state > MACHINE_SUSPECTED;
+    const struct registry_unit *unit;
+
+    if (s.home == NULL || s.home->state != MACHINE_READY)
+        s.found.written_ms = s.home != NULL && is_silent ? s.home->heard_ms : scheduler->now_ms;
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, mirror->from)
+        if (belongs(&s, unit))
+            (is_silent ? add_silent : add_connected)(&s, unit);
+    /* The registry forgets the copy of a unit whose lease has ended, but its stop time still counts. */
+    for (size_t i = 0; i < mirror->group.units.count && is_silent; i++) {
+        unit = registry_unit(scheduler->registry, mirror->group.units.items[i]);
+        if (unit != NULL && scheduler_needs_lease(unit))
+            add_silent(&s, unit);
+    }
+    return s.found;
+}
+
+/* A start between two surveys may go unseen. So they count only for a home on whose data no unit should
+ * start. */
+struct writers writers_find(const struct scheduler *scheduler, const struct registry_move *mirror,
+                            const struct move_group *group)
+{
+    const struct mirror_run *run = mirror_run_find(scheduler, mirror);
+    struct writers writers = search(scheduler, mirror, group);
+
+    if (scheduler_machine_state(scheduler, mirror->from) == MACHINE_READY)
+        writers.written_ms = run == NULL || run->was_written || run->condition == DATA_SOUND
+                                 ? scheduler->now_ms
+                                 : later_ms(writers.written_ms, run->written_ms);
+    return writers;
+}
+
+/* A new leader has only the problems that its predecessor has recorded. */
+static bool is_unhealthy(const struct scheduler *scheduler, const struct host *home,
+                         const struct registry_unit *unit)
+{
+    static const enum problem_kind kinds[] = {PROBLEM_UNIT_FAILED, PROBLEM_UNIT_FLAPPING,
+                                              PROBLEM_UNIT_UNHEALTHY};
+
+    if (home->called)
+        return !copy_is_ready(host_report(home, unit->name), unit);
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
+        for (const struct problem *problem = scheduler_problems(scheduler, kinds[i]); problem != NULL;
+             problem = problem->next)
+            if (streq(problem->unit, unit->name))
+                return true;
+    return false;
+}
+
+void writers_survey(const struct scheduler *scheduler, const struct registry_move *mirror,
+                    struct mirror_run *run)
+{
+    const struct host *home = host_find(scheduler->hosts, mirror->from);
+    const uint64_t written_ms = run->was_written ? scheduler->now_ms : run->written_ms,
+                   found_ms = search(scheduler, mirror, &mirror->group).written_ms;
+
+    if (run->was_written)
+        run->written_version = registry_version(scheduler->registry);
+    run->was_written = found_ms >= scheduler->now_ms;
+    run->written_ms = later_ms(written_ms, earlier_ms(found_ms, scheduler->now_ms));
+
+    if (home == NULL || (home->called ? home->state != MACHINE_READY : run->survey_ms != 0) ||
+        scheduler_leaves_in_order(scheduler, home) || mirror_busy_move(scheduler->registry, mirror) != NULL)
+        return;
+    strlist_done(&run->unhealthy);
+    for (size_t i = 0; i < mirror->group.units.count; i++) {
+        const struct registry_unit *unit = registry_unit(scheduler->registry, mirror->group.units.items[i]);
+
+        if (unit != NULL && is_unhealthy(scheduler, home, unit))
+            strlist_add(&run->unhealthy, unit->name);
+    }
+}

@@ -1,0 +1,451 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Mirrors on ordinary days: releases, shutdowns, a home with bad data, and a new home that cannot run the
+ * unit. */
+#include <config.h>
+
+#include "fleetd/scheduler/reboots/queue.h"
+#include "tests/unit/scheduler/mirror-world.h"
+
+#define DELAYED MANUAL "FailoverMaxLossSec=2min\n"
+#define SITE    "site.service"
+#define UPDATE  "[Service]\nNice=1\n"
+
+static const struct registry_move *last_move(void)
+{
+    return (registry_open_moves(w->registry) ?: registry_past_moves(w->registry))->prev;
+}
+
+static const char *advice(enum problem_kind kind)
+{
+    return scheduler_problems(w->scheduler, kind) != NULL ? scheduler_problems(w->scheduler, kind)->advice
+                                                          : NULL;
+}
+
+static void begin_with_site(const char *text)
+{
+    begin(text);
+    user_applies(w, SITE, ON_C);
+    joins_application(DB);
+    joins_application(SITE);
+    pass(20000);
+}
+
+static void home_dies(bool was_leader)
+{
+    loses_power(w, "a");
+    if (was_leader)
+        gets_new_leader("bc");
+}
+
+/* Runs the story with a home that follows, and with one that leads. */
+static void in_both_roles(void (*story)(bool is_leader))
+{
+    story(false);
+    world_done(w);
+    story(true);
+}
+
+/* ---- one verdict ---- */
+
+static void site_begins_update(void)
+{
+    lab.is_slow_to_start = true;
+    user_applies(w, SITE, ON_C UPDATE "TimeoutStartSec=1h\n");
+    pass(1000);
+    begins(w, "c", SITE);
+}
+
+static void paused_rollout(bool is_leader)
+{
+    begin_with_site(AUTOMATIC);
+    site_begins_update();
+    user_changes_rollout(w, SITE, FLEET__ROLLOUT_STEP__ROLLOUT_STEP_PAUSE);
+    pass(120000);
+    assert_true(would_fail_over());
+    assert_null(problem(PROBLEM_FAILOVER_BLOCKED));
+    home_dies(is_leader);
+    pass(3000);
+    start_fails(w, "c", SITE);
+    pass(LOST_MS);
+    assert_int_equal(home(), 'b');
+    assert_piece(last_move()->remark, "repeat any migration");
+}
+
+static void test_a_paused_rollout_blocks_nothing(void **state)
+{
+    in_both_roles(paused_rollout);
+}
+
+static void test_a_long_first_start_is_a_problem_and_blocks_as_forecast(void **state)
+{
+    begin_with_site(AUTOMATIC);
+    site_begins_update();
+    pass(60000);
+    assert_false(would_fail_over());
+    assert_null(problem(PROBLEM_FAILOVER_BLOCKED));
+    pass(40000);
+    assert_piece(problem(PROBLEM_FAILOVER_BLOCKED), "may lack a migration");
+    loses_power(w, "a");
+    pass(LOST_MS);
+    assert_waits("may lack a migration");
+}
+
+/* The copy is younger than the limit, but the lease and the stop time count, too. */
+static void test_a_loss_beyond_the_limit_is_a_problem(void **state)
+{
+    begin(DATA("db") "MirrorIntervalSec=60s\n" FAILS_OVER "[Service]\nTimeoutStopSec=40\n");
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = true;
+    pass(90000);
+    assert_false(would_fail_over());
+    assert_piece(problem(PROBLEM_FAILOVER_BLOCKED), "exceeds FailoverMaxLossSec=2min");
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = false;
+    pass(60000);
+    assert_true(would_fail_over());
+    assert_null(problem(PROBLEM_FAILOVER_BLOCKED));
+}
+
+static void release_in_the_outage(bool is_leader)
+{
+    begin_with_site(DELAYED);
+    home_dies(is_leader);
+    pass(2000);
+    user_applies(w, SITE, ON_C UPDATE);
+    user_applies(w, DB, DELAYED UPDATE);
+    pass(65000);
+    assert_int_equal(home(), 'b');
+    assert_piece(last_move()->remark, "repeat any migration");
+}
+
+static void test_a_release_during_the_outage_only_warns(void **state)
+{
+    in_both_roles(release_in_the_outage);
+}
+
+static void test_a_revision_that_has_not_started_blocks_nothing(void **state)
+{
+    begin(AUTOMATIC);
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = lab.is_slow_to_start = true;
+    user_applies(w, DB, AUTOMATIC UPDATE);
+    pass(3000);
+    loses_power(w, "a");
+    pass(LOST_MS);
+    assert_int_equal(home(), 'b');
+}
+
+static void job_begins_in_the_outage(uint64_t after_ms)
+{
+    begin_with_site(DELAYED);
+    loses_power(w, "a");
+    pass(after_ms);
+    user_submits(w, "job.service", JOB "MachineID=cccccccc\n", LAUNCHED);
+    joins_application("job.service");
+    begins(w, "c", "job.service");
+    pass(40000 - after_ms);
+    job_ends(w, "c", "job.service", FLEET__RUN_RESULT__RUN_RESULT_SUCCEEDED);
+    pass(LOST_MS);
+}
+
+static void test_a_job_blocks_only_if_it_began_within_the_lease(void **state)
+{
+    job_begins_in_the_outage(TTL_MS / 2);
+    assert_waits("may lack a migration");
+    world_done(w);
+    job_begins_in_the_outage(2 * TTL_MS);
+    assert_int_equal(home(), 'b');
+}
+
+static void test_a_removed_home_is_lost(void **state)
+{
+    begin(MANUAL);
+    loses_power(w, "a");
+    pass(LOST_MS);
+    is_removed(w, "a");
+    pass(LOST_MS);
+    assert_int_equal(scheduler_machine_state(w->scheduler, mirror()->from), MACHINE_LOST);
+    assert_int_equal(failover_judge(w->scheduler, mirror(), true).verdict, FAILOVER_POSSIBLE);
+}
+
+/* ---- a planned act loses nothing ---- */
+
+static bool may_go_down(void)
+{
+    const struct host *a = host_find(w->scheduler->hosts, machine_of(w, "a")->id);
+
+    return a->is_stopping ? !a->awaits_last_rounds : a->shutdown == SHUTDOWN_READY;
+}
+
+static void assert_switches_over(void)
+{
+    const uint64_t id = mirror()->id;
+    uint64_t stopped_ms;
+
+    lab.is_slow_to_start = true;
+    pass(15000);
+    assert_true(home() == 'a' && !is_assigned(w, "a", DB) && !may_go_down());
+    lab.is_slow_to_start = false;
+    stopped_ms = w->now_ms;
+    pass(2000);
+    assert_true(copy_on("b", id)->moment_ms >= stopped_ms);
+    assert_true(is_assigned(w, "b", DB) && may_go_down());
+    assert_string_equal(records(), "ma");
+    assert_int_equal(host("a")->asked[MOVE_TASK_BECOME_MIRROR], 0);
+    loses_power(w, "a");
+    is_shut_down(w, "a", false);
+    pass(LOST_MS);
+    opens_session(w, "a");
+    pass(15000);
+    assert_int_equal(host("a")->asked[MOVE_TASK_BECOME_MIRROR], 1);
+    assert_true(mirror()->id == id && would_fail_over());
+    assert_null(problem(PROBLEM_OLD_DATA_KEPT));
+}
+
+static void test_a_shutdown_waits_for_a_round_after_the_stop(void **state)
+{
+    begin(AUTOMATIC);
+    is_shut_down(w, "a", true);
+    assert_switches_over();
+}
+
+static void test_a_shutdown_without_logind_switches_over(void **state)
+{
+    struct effects effects = {0};
+
+    begin(AUTOMATIC);
+    scheduler_session_stopping(w->scheduler, machine_of(w, "a")->id, machine_of(w, "a")->session, w->now_ms,
+                               &effects);
+    carry_out(w, &effects);
+    assert_switches_over();
+}
+
+static void failed_last_round(bool is_leader)
+{
+    begin(AUTOMATIC);
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = true;
+    is_shut_down(w, "a", true);
+    pass(8000);
+    assert_true(may_go_down());
+    home_dies(is_leader);
+    pass(REBOOT_SETTLE_MS - LOST_MS);
+    assert_waits("has 15min to return with all data");
+    pass(2 * LOST_MS);
+    assert_int_equal(home(), 'b');
+}
+
+static void test_a_home_without_a_last_round_is_awaited(void **state)
+{
+    in_both_roles(failed_last_round);
+}
+
+static void test_a_stopped_fleetd_is_awaited_until_its_loss_is_confirmed(void **state)
+{
+    begin(AUTOMATIC);
+    is_stopped(w, "a");
+    pass(2 * LOST_MS);
+    assert_waits("to return with all data");
+    is_confirmed_lost(w, "a");
+    pass(3000);
+    assert_int_equal(home(), 'b');
+}
+
+static void test_an_earlier_shutdown_delays_no_failover(void **state)
+{
+    begin(AUTOMATIC);
+    is_stopped(w, "a");
+    pass(LOST_MS);
+    opens_session(w, "a");
+    pass(15000);
+    home_dies(true);
+    pass(LOST_MS);
+    assert_int_equal(home(), 'b');
+}
+
+/* ---- the newest data is never overwritten ---- */
+
+static void home_boots_with(enum data_condition condition, bool can_start)
+{
+    loses_power(w, "a");
+    pass(5000);
+    host("a")->condition = condition;
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = true;
+    host("a")->cannot_start = !can_start;
+    opens_session(w, "a");
+    pass(30000);
+}
+
+static void test_a_unit_that_cannot_run_on_bad_data_fails_over(void **state)
+{
+    for (enum data_condition condition = DATA_SOUND; condition < DATA_CONDITION_COUNT; condition++) {
+        if (condition != DATA_SOUND)
+            world_done(w);
+        begin(DELAYED);
+        home_boots_with(condition, false);
+        assert_int_equal(home(), condition == DATA_SOUND ? 'a' : 'b');
+    }
+}
+
+static void test_the_loss_does_not_grow_while_nothing_runs(void **state)
+{
+    begin(MANUAL);
+    home_boots_with(DATA_MISSING, false);
+    pass(300000);
+    assert_string_equal(advice(PROBLEM_MIRROR_BEHIND), "fleetctl move db.service --mirror");
+    assert_in_range(failover_judge(w->scheduler, mirror(), true).loss_ms, 5000, 15000);
+}
+
+static void test_older_data_runs_and_the_newer_copy_can_be_taken(void **state)
+{
+    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
+    Fleet__Command command = FLEET__COMMAND__INIT;
+
+    begin(AUTOMATIC);
+    body.kept_id = mirror()->id;
+    home_boots_with(DATA_OLDER, true);
+    assert_int_equal(home(), 'a');
+    assert_string_equal(records(), "kb mc");
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "fleetctl clean --what=moved db.service");
+    assert_piece(advice(PROBLEM_OLD_DATA_KEPT), "fleetctl move db.service --kept=");
+    body.unit = (char *)DB;
+    body.to = machine_of(w, "b")->id;
+    body.kind = MOVE_REVERT;
+    command.body_case = FLEET__COMMAND__BODY_CHANGE_MOVE;
+    command.change_move = &body;
+    applies(w, &command);
+    pass(15000);
+    assert_true(is_assigned(w, "b", DB));
+    assert_null(registry_move(w->registry, body.kept_id));
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "host-a keeps the data that a kept copy has replaced");
+}
+
+static void test_a_replaced_copy_outlasts_a_new_mirror_of_older_data(void **state)
+{
+    begin(AUTOMATIC);
+    is_being_replaced();
+    host("a")->condition = DATA_OLDER;
+    host("c")->fails[MOVE_TASK_RECEIVE_ROUND] = false;
+    pass(60000);
+    assert_string_equal(records(), "kb mc");
+}
+
+/* ---- the return ---- */
+
+static void test_a_failed_move_returns_to_a_drained_home_under_a_new_leader(void **state)
+{
+    begin(AUTOMATIC);
+    becomes(w, "a", DRAINING);
+    host("b")->cannot_start = true;
+    user_moves(MOVE_PLAIN, "b");
+    for (unsigned i = 0; i < 100 && home() == 'a'; i++)
+        pass(STEP_MS);
+    assert_int_equal(home(), 'b');
+    gets_new_leader("abc");
+    pass(20000);
+    assert_true(is_assigned(w, "a", DB));
+    assert_int_equal(host("b")->asked[MOVE_TASK_SEND_REST], 1);
+    assert_piece(last_move()->remark, "db.service has failed on host-b");
+    pass(90000);
+    assert_string_equal(records(), "mc");
+}
+
+static void test_a_unit_returns_only_once(void **state)
+{
+    begin(MANUAL);
+    host("a")->cannot_start = host("c")->cannot_start = true;
+    user_moves(MOVE_PLAIN, "c");
+    pass(60000);
+    assert_int_equal(home(), 'a');
+    assert_int_equal(host("c")->asked[MOVE_TASK_INSTALL], 1);
+}
+
+static void test_a_unit_that_was_down_or_has_become_healthy_stays(void **state)
+{
+    begin(MANUAL);
+    user_moves(MOVE_PLAIN, "c");
+    pass(30000);
+    fails(w, "c", DB, "exit-code");
+    pass(30000);
+    assert_int_equal(home(), 'c');
+    host("b")->cannot_start = true;
+    user_moves(MOVE_PLAIN, "b");
+    pass(30000);
+    assert_int_equal(home(), 'b');
+}
+
+static void failover_fails(bool is_leader)
+{
+    begin(AUTOMATIC);
+    host("b")->cannot_start = true;
+    home_dies(is_leader);
+    pass(2 * LOST_MS);
+    assert_int_equal(home(), 'b');
+}
+
+static void home_returns(bool was_leader)
+{
+    failover_fails(was_leader);
+    lab.is_slow_to_start = true;
+    opens_session(w, "a");
+    pass(10000);
+    assert_int_equal(home(), 'b'); /* That machine has not reported the stop. */
+    lab.is_slow_to_start = false;
+    pass(5000);
+    assert_true(is_assigned(w, "a", DB));
+    assert_int_equal(last_move()->kind, MOVE_REVERT);
+}
+
+static void test_a_failed_failover_returns_to_the_data_of_its_home(void **state)
+{
+    in_both_roles(home_returns);
+}
+
+static void test_a_failed_failover_that_has_written_needs_a_person(void **state)
+{
+    failover_fails(false);
+    host("b")->writes++;
+    opens_session(w, "a");
+    pass(60000);
+    assert_int_equal(home(), 'b');
+    assert_int_equal(host("b")->asked[MOVE_TASK_DIGEST], 1);
+    assert_piece(advice(PROBLEM_OLD_DATA_KEPT), "fleetctl move db.service --kept=");
+}
+
+static void test_no_unit_returns_to_an_empty_disk(void **state)
+{
+    failover_fails(false);
+    host("a")->has_lost_kept_copy = true;
+    opens_session(w, "a");
+    pass(20000);
+    assert_int_equal(home(), 'b');
+    assert_piece(last_move()->reason, "the kept copy is missing");
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_paused_rollout_blocks_nothing),
+        TEST(test_a_long_first_start_is_a_problem_and_blocks_as_forecast),
+        TEST(test_a_loss_beyond_the_limit_is_a_problem),
+        TEST(test_a_release_during_the_outage_only_warns),
+        TEST(test_a_revision_that_has_not_started_blocks_nothing),
+        TEST(test_a_job_blocks_only_if_it_began_within_the_lease),
+        TEST(test_a_removed_home_is_lost),
+        TEST(test_a_shutdown_waits_for_a_round_after_the_stop),
+        TEST(test_a_shutdown_without_logind_switches_over),
+        TEST(test_a_home_without_a_last_round_is_awaited),
+        TEST(test_a_stopped_fleetd_is_awaited_until_its_loss_is_confirmed),
+        TEST(test_an_earlier_shutdown_delays_no_failover),
+        TEST(test_a_unit_that_cannot_run_on_bad_data_fails_over),
+        TEST(test_the_loss_does_not_grow_while_nothing_runs),
+        TEST(test_older_data_runs_and_the_newer_copy_can_be_taken),
+        TEST(test_a_replaced_copy_outlasts_a_new_mirror_of_older_data),
+        TEST(test_a_failed_move_returns_to_a_drained_home_under_a_new_leader),
+        TEST(test_a_unit_returns_only_once),
+        TEST(test_a_unit_that_was_down_or_has_become_healthy_stays),
+        TEST(test_a_failed_failover_returns_to_the_data_of_its_home),
+        TEST(test_a_failed_failover_that_has_written_needs_a_person),
+        TEST(test_no_unit_returns_to_an_empty_disk),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
