@@ -249,6 +249,19 @@ void data_note_written_files(struct draft *d)
             d->node->key, first, count > 1 ? project_text(d->project, " and %zu more", count - 1) : "");
 }
 
+void data_note_memory(struct draft *d)
+{
+    if (!d->keeps_data || d->is_job || !matches_any(draft_image_name(d), "redis valkey keydb redis-stack*"))
+        return;
+    NAME_SET_FOREACH (line, &d->lines[IN_OWN])
+        if (strstr(line->name, "appendonly yes") != NULL)
+            return;
+    draft_note(d, NOTE_REMARK, d->node->at,
+               "backups and mirrors copy only files, and by default %s keeps up to an hour of writes only in "
+               "memory: unless it is a cache, make sure that it runs with --appendonly yes",
+               d->node->key);
+}
+
 /* ---- directories ---- */
 
 /* Takes the entries and bytes below the path off the two budgets. */

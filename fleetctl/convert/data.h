@@ -38,6 +38,9 @@ void data_add_implied(struct draft *d);
 /* Names the files that the service writes outside of its mounts. Comes after all of these. */
 void data_note_written_files(struct draft *d);
 
+/* Says if the service keeps its newest data only in memory. Comes after its command and mounts. */
+void data_note_memory(struct draft *d);
+
 /* Searches the settings at or below the source for addresses. */
 void data_read_settings(struct draft *d, const struct mount *m);
 

@@ -402,6 +402,7 @@ void keys_convert_service(struct draft *d)
     add_supervision(d, has_check && !d->is_job);
     data_add_implied(d);
     data_note_written_files(d);
+    data_note_memory(d);
     defaults_add(d);
 }
 

@@ -63,6 +63,14 @@ def test_convert_restarts_servers_by_default(b: Bench) -> None:
         assert ("Restart=on-failure" in files["shop-web.container"]) == restarts, keys
 
 
+def test_convert_says_that_only_files_are_saved(b: Bench) -> None:
+    data = "volumes: ['rows:/data']"
+    for keys, says in ((f"redis:7, {data}", True), (f"valkey/valkey, {data}, command: --appendonly no", True), ("redis", False),
+                       (f"redis, {data}, command: [redis-server, --appendonly, 'yes']", False), (f"web, {data}", False)):
+        _, output = convert(b, f"services: {{db: {{image: {keys}}}}}\nvolumes: {{rows: }}")
+        assert ("appendonly yes" in output) == says, (keys, output)
+
+
 def test_convert_interpolates_also_in_files_from_windows(b: Bench) -> None:
     text = "x-a: &a {A: 1, B: base}\n" + WEB + """    env_file: web.env
     ports: ["${UNSET:-81}:80", {target: 53, published: 53, protocol: udp, host_ip: "::1"}]
