@@ -14,11 +14,14 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/discovery/names.c fleetd/worker/discovery/names.h \
 	fleetd/worker/discovery/names_note.c fleetd/worker/discovery/names_note.h \
 	fleetd/worker/discovery/names_socket.c fleetd/worker/discovery/names_socket.h \
+	fleetd/worker/move/condition.c fleetd/worker/move/condition.h \
 	fleetd/worker/move/dependents.c fleetd/worker/move/dependents.h \
 	fleetd/worker/move/freeze.c fleetd/worker/move/freeze.h \
+	fleetd/worker/move/inventory.c fleetd/worker/move/inventory.h \
 	fleetd/worker/move/jail.c fleetd/worker/move/jail.h \
 	fleetd/worker/move/labels.c fleetd/worker/move/labels.h \
 	fleetd/worker/move/launcher.c fleetd/worker/move/launcher.h \
+	fleetd/worker/move/listing.c fleetd/worker/move/listing.h \
 	fleetd/worker/move/local_copy.c fleetd/worker/move/local_copy.h \
 	fleetd/worker/move/needs.c fleetd/worker/move/needs.h \
 	fleetd/worker/move/privileges.c fleetd/worker/move/privileges.h \
@@ -32,6 +35,7 @@ fleetd_worker_libworker_a_SOURCES = \
 	fleetd/worker/move/tasks.c fleetd/worker/move/tasks.h \
 	fleetd/worker/move/transfer.c fleetd/worker/move/transfer.h \
 	fleetd/worker/move/users.c fleetd/worker/move/users.h \
+	fleetd/worker/move/watcher.c fleetd/worker/move/watcher.h \
 	fleetd/worker/pipe/buffers.c fleetd/worker/pipe/buffers.h \
 	fleetd/worker/pipe/message.c fleetd/worker/pipe/message.h \
 	fleetd/worker/pipe/query.c fleetd/worker/pipe/query.h \

@@ -240,7 +240,7 @@ def test_a_home_without_its_data_spoils_nothing(cluster: Cluster) -> None:
     ctl(cluster, "stop", DB)
     wait_rounds(cluster)
     last = ledger(home)[-1][1]
-    for script, reason in (("mv /var/lib/db /var/lib/aside; mkdir /var/lib/db", "is empty on the home"),
+    for script, reason in (("mv /var/lib/db /var/lib/aside; mkdir /var/lib/db", "gone back or vanished"),
                            ("rmdir /var/lib/db", "does not exist")):
         sh(home, script)
         wait_until(lambda reason=reason: reason in problem(cluster, "mirror-behind"), 90, "the problem")

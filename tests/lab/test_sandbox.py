@@ -39,6 +39,8 @@ KINDS = {
     "the relay": Kind("limits", ("data/fleet-pipe@.service",), "fleet-pipe@"),
     "the guard of a pipe": Kind("limits", ("data/fleet-pipe-once@.service",), "fleet-pipe-once@"),
     "the guard of a state directory": Kind("limits", ("data/fleet-state@.service",), "fleet-state@"),
+    # test_mirror_data.py shows its sandbox.
+    "the watcher of mirrored data": Kind("limits", ("data/watch-fleet-state@.service",)),
     "`fleet-clean`": Kind("limits", ("fleetd/worker/queries/unit_state.c", "fleetd/worker/queries/unit_actions.c"),
                           "fleetd-clean-", capabilities=1 << 19 | 0b1010, writes_etc=True),
     "a query": Kind("root", ("fleetd/worker/queries/podman_state.c", "fleetd/worker/usage/disks.c"), "fleetd-ask-podman-"),

@@ -10,6 +10,7 @@
 #include "fleetd/agent/containers/notes.h"
 #include "fleetd/agent/containers/service.h"
 #include "fleetd/agent/ports/private_step.h"
+#include "fleetd/agent/prepare/steps.h"
 #include "protocol/private_ports.h"
 
 enum prepare_result container_check_volumes(struct preparation *p, struct container_state *state)
@@ -33,11 +34,12 @@ enum prepare_result container_check_volumes(struct preparation *p, struct contai
         return result;
     podman_output_values(state->output, "volume", &present);
     for (size_t i = 0; i < wanted.count; i++)
-        if (!strlist_has(&present, wanted.items[i]))
-            return prepare_fail(p,
-                                "its state is missing: the volume %s does not exist; restore it, or start "
-                                "without it: fleetctl move %s --empty",
-                                wanted.items[i], p->name);
+        if (!strlist_has(&present, wanted.items[i])) {
+            _cleanup_(freep) char *name = xasprintf(QUADLET_VOLUME_PREFIX "%s", wanted.items[i]),
+                                  *text = state_check_describe_missing(p->name, p->file, name);
+
+            return prepare_fail(p, "%s", text);
+        }
     state->has_volumes = true;
     return PREPARE_DONE;
 }

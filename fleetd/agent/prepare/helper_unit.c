@@ -9,6 +9,7 @@
 #include "fleetd/agent/sandbox.h"
 #include "units/dynamic_user.h"
 #include "units/exec_line.h"
+#include "units/local_state/watch.h"
 #include "units/name.h"
 #include "units/prepare/rules.h"
 #include "units/xfleet.h"
@@ -181,6 +182,12 @@ static bool is_owned_directory(const char *name)
            str_has_prefix(name, "LogsDirectory");
 }
 
+/* The commands may write to the unit's data. */
+static bool is_watcher(const struct unit_option *option)
+{
+    return streq(option->section, "Unit") && str_has_prefix(option->value, STATE_WATCH);
+}
+
 /* The commands and their variables still name the runtime directory of the running revision. The sandbox
  * cannot, because that directory is missing before the first start. */
 static void add_to_commands(struct unit_file *file, const struct unit_option *option,
@@ -220,7 +227,7 @@ char *helper_unit_for_commands(const char *unit, const struct unit_file *setting
     for (size_t i = 0; i < settings->count; i++) {
         const struct unit_option *option = &settings->options[i];
 
-        if (sandbox_inherits(kind, settings, option) &&
+        if ((sandbox_inherits(kind, settings, option) || is_watcher(option)) &&
             (has_directories || !is_owned_directory(option->name)))
             add_to_commands(file, option, &directories);
     }

@@ -12,13 +12,20 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/agent/containers/commands.h"
+#include "units/local_state/watch.h"
 #include "units/name.h"
 #include "units/quadlet/quadlet.h"
 #include "units/restart.h"
 
+/* A unit's own file does not tell whether its data has a mirror. */
+static bool may_write_mirrored_data(const struct preparation *p)
+{
+    return p->requirements->state.directories.count > 0 && !p->requirements->global;
+}
+
 static bool applies(const struct preparation *p)
 {
-    return p->assignment->n_state_directories > 0;
+    return p->assignment->n_state_directories > 0 || may_write_mirrored_data(p);
 }
 
 /* The errno of a look at the directory; 0: it exists. */
@@ -30,16 +37,27 @@ static int look_for(const char *root, const char *directory)
     return stat(path, &status) < 0 ? errno : 0;
 }
 
+char *state_check_describe_missing(const char *unit, const struct unit_file *file, const char *data)
+{
+    _cleanup_(requirements_freep) struct requirements *own =
+        file != NULL ? requirements_new(file, unit) : NULL;
+    _cleanup_(freep) char *what = state_describe_data(data), *key = state_watch_key(data);
+    const bool has_mirror =
+        (own != NULL && own->mirror.interval_ms != 0) || look_for(STATE_INVENTORIES, key) == 0;
+
+    return xasprintf("its state is missing: %s does not exist; restore it, or start %s: fleetctl move %s %s",
+                     what, has_mirror ? "with the mirror's copy" : "without it", unit,
+                     has_mirror ? "--mirror" : "--empty");
+}
+
 /* NULL: no directory is missing. The step "container" asks Podman for volumes. The caller owns the text. */
-static char *missing_text(const char *unit, char *const *directories, size_t count)
+static char *missing_text(const char *unit, struct revision *revision, char *const *directories, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if (!str_has_prefix(directories[i], QUADLET_VOLUME_PREFIX) &&
             look_for(STATE_ROOT, directories[i]) == ENOENT &&
             look_for(STATE_PRIVATE_ROOT, directories[i]) == ENOENT)
-            return xasprintf("its state is missing: " STATE_ROOT
-                             "%s does not exist; restore it, or start without it: fleetctl move %s --empty",
-                             directories[i], unit);
+            return state_check_describe_missing(unit, revision_file(revision), directories[i]);
     return NULL;
 }
 
@@ -47,7 +65,7 @@ static enum prepare_result check(struct preparation *p, void **state)
 {
     const Fleet__ShareUnit *share = p->assignment;
     const size_t count = p->agent->user ? 0 : share->n_state_directories;
-    _cleanup_(freep) char *missing = missing_text(p->name, share->state_directories, count);
+    _cleanup_(freep) char *missing = missing_text(p->name, p->stored, share->state_directories, count);
 
     for (size_t i = 0; i < count; i++)
         if (strpbrk(share->state_directories[i], " \t\r\n\\") == NULL)
@@ -64,7 +82,7 @@ void state_check_fill_report(const struct local_unit *unit, struct unit_report *
     if (unit->written == NULL || !unit->record.launched || unit->state.active == ACTIVE_STATE_ACTIVE)
         return;
     written_unit_select(revision_tokens(unit->written), "state:", &directories);
-    missing = missing_text(unit->name, directories.items, directories.count);
+    missing = missing_text(unit->name, unit->written, directories.items, directories.count);
     for (size_t i = 0; i < directories.count && missing == NULL; i++) /* A parent may be closed to fleetd. */
         if (streq(unit->record.result, "dependency") && look_for(STATE_ROOT, directories.items[i]) == EACCES)
             missing =
@@ -106,6 +124,18 @@ static void guard_directory(const char *directory, struct written_unit *unit)
     written_unit_add(unit, "Unit", "After", "%s", name.text);
 }
 
+/* The mirror may be that of a directory above. */
+static void want_watchers(const char *directory, struct written_unit *unit)
+{
+    for (size_t size = 1; size <= strlen(directory); size++)
+        if (directory[size] == '/' || directory[size] == '\0') {
+            _cleanup_(freep) char *name = xstrndup(directory, size), *key = state_watch_key(name);
+
+            written_unit_add(unit, "Unit", "Wants", STATE_WATCH "%s.service", key);
+            written_unit_add(unit, "Unit", "After", STATE_WATCH "%s.service", key);
+        }
+}
+
 static void write_guards(const struct preparation *p, const void *state, struct written_unit *unit)
 {
     const Fleet__ShareUnit *share = p->assignment;
@@ -118,6 +148,9 @@ static void write_guards(const struct preparation *p, const void *state, struct 
         else if (state_directory_is_valid(directory))
             guard_directory(directory, unit);
     }
+    for (size_t i = 0;
+         i < p->requirements->state.directories.count && may_write_mirrored_data(p) && !p->agent->user; i++)
+        want_watchers(p->requirements->state.directories.items[i], unit);
 }
 
 const struct prepare_step state_check_step = {

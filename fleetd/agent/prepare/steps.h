@@ -14,5 +14,8 @@ extern const struct prepare_step prepare_credentials_step; /* credentials/step.c
 extern const struct prepare_step health_step;              /* health/step.c */
 extern const struct prepare_step prepare_command_step;     /* prepare/command.c */
 
+/* The error of a unit whose directory or volume 'data' is missing. The caller owns the text. */
+char *state_check_describe_missing(const char *unit, const struct unit_file *file, const char *data);
+
 /* Reports a missing state directory as the error of a unit that should run. */
 void state_check_fill_report(const struct local_unit *unit, struct unit_report *report);

@@ -22,6 +22,7 @@
 #include "base/times.h"
 #include "base/utf8.h"
 #include "fleetd/worker/clean/state_tree.h"
+#include "fleetd/worker/move/condition.h"
 #include "fleetd/worker/move/freeze.h"
 #include "fleetd/worker/move/privileges.h"
 #include "fleetd/worker/move/shadow.h"
@@ -62,11 +63,6 @@ static void job_done(struct job *job)
 static int fail(const char *action, struct err *err)
 {
     return err_set(err, -EIO, "cannot %s: %s", action, strerror(errno));
-}
-
-static bool is_volume(const struct site *site)
-{
-    return str_has_prefix(site->name, QUADLET_VOLUME_PREFIX);
 }
 
 /* ---- the command; glibc 2.34 has no functions for the new calls of mounts ---- */
@@ -121,8 +117,8 @@ static int execute(const struct job *job, bool may_write, struct err *err)
     for (size_t i = 0; i < job->count; i++) {
         const struct site *site = &job->sites[i];
         _cleanup_(freep) char *place =
-            is_volume(site) ? xasprintf("volumes/%s", site->name + strlen(QUADLET_VOLUME_PREFIX))
-                            : xasprintf("state/%s", site->name);
+            site_is_volume(site) ? xasprintf("volumes/%s", site->name + strlen(QUADLET_VOLUME_PREFIX))
+                                 : xasprintf("state/%s", site->name);
 
         if (job->shown[i] < 0)
             continue;
@@ -212,7 +208,7 @@ static int open_source(struct site *site, struct err *err)
 
     if (fd == -ENOTSUP)
         return err_set(err, fd, "it has a driver or a device, so its data is elsewhere");
-    if ((fd != -EBUSY && fd != -ELOOP && fd != -ENOTDIR) || is_volume(site))
+    if ((fd != -EBUSY && fd != -ELOOP && fd != -ENOTDIR) || site_is_volume(site))
         return TAKE_FD(fd);
     below = xasprintf("%s%s/file", site->is_private ? "private/" : "", site->name);
     fd = state_tree_open_parent("/var/lib", below, false, err);
@@ -366,7 +362,7 @@ static int install(struct job *job, struct err *err)
         if (check_installable(job, &job->sites[i], err) < 0)
             return site_blame(&job->sites[i], -EIO, err);
     for (size_t i = 0; i < job->count; i++) {
-        if (site_install(&job->sites[i], err) < 0)
+        if (condition_replace_data(site_install, &job->sites[i], false, err) < 0)
             return site_blame(&job->sites[i], -EIO, err);
         name_displaced(&job->sites[i]);
     }
@@ -381,7 +377,8 @@ static int retire(struct job *job, struct err *err)
 
         if (present == -ENOENT)
             continue;
-        if (present < 0 || site_check_writers(site, present, false, 0, err) < 0 || site_retire(site, err) < 0)
+        if (present < 0 || site_check_writers(site, present, false, 0, err) < 0 ||
+            condition_replace_data(site_retire, site, false, err) < 0)
             return site_blame(site, -EIO, err);
         name_displaced(site);
     }

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/parse.h"
 #include "base/times.h"
+#include "fleetd/worker/move/condition.h"
 #include "fleetd/worker/move/launcher.h"
 #include "fleetd/worker/move/needs.h"
 #include "fleetd/worker/move/privileges.h"
@@ -18,6 +19,7 @@
 #include "fleetd/worker/move/round.h"
 #include "fleetd/worker/move/slots.h"
 #include "fleetd/worker/move/transfer.h"
+#include "fleetd/worker/move/watcher.h"
 #include "protocol/move_task.h"
 #include "units/local_state/rules.h"
 
@@ -27,7 +29,7 @@
 /* The fields of HostRequest and MoveTask with these names. */
 struct options {
     bool refuses_setuid, forces;
-    uint64_t mirror_id, tag;
+    uint64_t mirror_id, tag, generation;
     struct strlist units, needs, lacking;
 };
 
@@ -41,10 +43,15 @@ static void options_done(struct options *options)
 static bool options_read(struct options *options, int argc, char **argv)
 {
     static const struct option known[] = {
-        {"refuse-setuid", no_argument, NULL, 's'}, {"force", no_argument, NULL, 'f'},
-        {"unit", required_argument, NULL, 'u'},    {"need", required_argument, NULL, 'n'},
-        {"lacking", required_argument, NULL, 'l'}, {"mirror", required_argument, NULL, 'm'},
-        {"tag", required_argument, NULL, 't'},     {0},
+        {"refuse-setuid", no_argument, NULL, 's'},
+        {"force", no_argument, NULL, 'f'},
+        {"unit", required_argument, NULL, 'u'},
+        {"need", required_argument, NULL, 'n'},
+        {"lacking", required_argument, NULL, 'l'},
+        {"mirror", required_argument, NULL, 'm'},
+        {"tag", required_argument, NULL, 't'},
+        {"generation", required_argument, NULL, 'g'},
+        {0},
     };
 
     for (;;)
@@ -56,6 +63,7 @@ static bool options_read(struct options *options, int argc, char **argv)
         case 'l': strlist_add(&options->lacking, optarg); break;
         case 'm': options->mirror_id = strtoull(optarg, NULL, 10); break;
         case 't': options->tag = strtoull(optarg, NULL, 10); break;
+        case 'g': options->generation = strtoull(optarg, NULL, 10); break;
         case -1: return true;
         default: return false;
         }
@@ -71,6 +79,8 @@ static int check_source(struct site *sites, size_t count, struct err *err)
 
         if (fd < 0 && fd != -ENOENT)
             return site_blame(&sites[i], fd, err);
+        if (condition_check(&sites[i], err) < 0)
+            return site_blame(&sites[i], -ESTALE, err);
         if (fd >= 0 && site_check_writers(&sites[i], fd, true, now_ms() + SEARCH_MS / count, err) < 0)
             return site_blame(&sites[i], -EBUSY, err);
         if (fd >= 0 && sites[i].refuses_setuid && privileges_check(fd, now_ms() + SEARCH_MS / count, err) < 0)
@@ -81,13 +91,13 @@ static int check_source(struct site *sites, size_t count, struct err *err)
 }
 
 /* After a restore of the cluster, the move may have ended long ago. Then only the data itself shows that. */
-static int install(struct site *sites, size_t count, struct err *err)
+static int install(struct site *sites, size_t count, bool is_mirrored, struct err *err)
 {
     const struct site *missing = NULL;
     bool is_installed = false, has_ended = false;
 
     for (size_t i = 0; i < count; i++) {
-        const int r = site_install(&sites[i], err);
+        const int r = condition_replace_data(site_install, &sites[i], is_mirrored, err);
 
         if (r < 0)
             return site_blame(&sites[i], r, err);
@@ -104,9 +114,17 @@ static int install(struct site *sites, size_t count, struct err *err)
 /* The copy may be older than one of the directories. The leader has told the user so. */
 static int take_over(struct site *sites, size_t count, struct err *err)
 {
+    struct transfer_progress result = {0};
+    const int r = slots_take(sites, count, err);
+
     for (size_t i = 0; i < count; i++)
         sites[i].is_required = false;
-    return slots_take(sites, count, err) ?: install(sites, count, err);
+    if (r < 0 || install(sites, count, r > 0, err) < 0)
+        return -EIO;
+    (void)condition_digest(sites, count, &result.digest,
+                           NULL); /* Without one, the units only cannot return. */
+    transfer_publish(&result);
+    return 0;
 }
 
 /* A site that fails does not hold up the others. Returns the first failure. */
@@ -118,6 +136,25 @@ static int for_each(int (*task)(struct site *, struct err *), struct site *sites
     for (size_t i = 0; i < count; i++)
         if (task(&sites[i], r == 0 ? err : &(struct err){0}) < 0 && r == 0)
             r = site_blame(&sites[i], -EIO, err);
+    return r;
+}
+
+static int digest(struct site *sites, size_t count, struct err *err)
+{
+    struct transfer_progress result = {0};
+    const int r =
+        for_each(site_find_data, sites, count, err) ?: condition_digest(sites, count, &result.digest, err);
+
+    transfer_publish(&result);
+    return r;
+}
+
+static int examine(struct site *sites, size_t count, uint64_t generation, struct err *err)
+{
+    const int r = condition_examine(sites, count, generation, err);
+
+    if (r >= 0)
+        transfer_publish(&(struct transfer_progress){.condition = (uint64_t)r});
     return r;
 }
 
@@ -141,7 +178,7 @@ static bool ends_mirror(enum move_task task, const struct site *site)
 static int run(enum move_task task, const struct options *options, struct site *sites, size_t count,
                struct err *err)
 {
-    if (task >= MOVE_TASK_SEND_ROUND && options->mirror_id == 0)
+    if (task >= MOVE_TASK_SEND_ROUND && task != MOVE_TASK_DIGEST && options->mirror_id == 0)
         return err_set(err, -EINVAL, "the task needs a mirror");
     if (ends_mirror(task, &sites[0]) && slots_delete(sites, count, err) < 0)
         return -EIO;
@@ -152,7 +189,7 @@ static int run(enum move_task task, const struct options *options, struct site *
     case MOVE_TASK_SEND: return transfer_send(sites, count, false, err);
     case MOVE_TASK_SEND_REST: return transfer_send(sites, count, true, err);
     case MOVE_TASK_RECEIVE: return transfer_receive(sites, count, err);
-    case MOVE_TASK_INSTALL: return install(sites, count, err);
+    case MOVE_TASK_INSTALL: return install(sites, count, options->mirror_id != 0, err);
     case MOVE_TASK_RETIRE: return for_each(site_retire, sites, count, err);
     case MOVE_TASK_DISCARD: return for_each(site_discard, sites, count, err);
     case MOVE_TASK_UNDO: return for_each(site_undo, sites, count, err);
@@ -162,6 +199,8 @@ static int run(enum move_task task, const struct options *options, struct site *
     case MOVE_TASK_LOOK: return round_describe_copy(sites, count, err);
     case MOVE_TASK_TAKE_OVER: return take_over(sites, count, err);
     case MOVE_TASK_BECOME_MIRROR: return slots_adopt(sites, count, err);
+    case MOVE_TASK_EXAMINE: return examine(sites, count, options->generation, err);
+    case MOVE_TASK_DIGEST: return digest(sites, count, err);
     default: return err_set(err, -EINVAL, "this version does not know the task");
     }
 }
@@ -207,8 +246,19 @@ static int run_command(int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-    if (argc != 3 || !streq(argv[1], LAUNCHER_OPTION))
+    const char *mode = argc == 3 ? argv[1] : "";
+    struct err err = {0};
+    int r = 0;
+
+    if (streq(mode, LAUNCHER_OPTION))
+        launcher_serve(argv[2]);
+    else if (streq(mode, WATCHER_OPTION))
+        r = watcher_run(argv[0], argv[2], &err);
+    else if (streq(mode, WATCHER_END_OPTION))
+        r = watcher_end(argv[2], &err);
+    else
         return run_command(argc, argv);
-    launcher_serve(argv[2]);
-    return EXIT_SUCCESS;
+    if (r < 0)
+        (void)fprintf(stderr, "%s\n", err_text(&err, r));
+    return r < 0 ? EXIT_FAILURE : EXIT_SUCCESS;
 }

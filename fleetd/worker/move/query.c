@@ -78,6 +78,8 @@ static void make_command(const Fleet__HostRequest *request, struct strlist *argv
         strlist_take(argv, xasprintf("--mirror=%" PRIu64, task->mirror_id));
         strlist_take(argv, xasprintf("--tag=%" PRIu64, task->tag));
     }
+    if (task->kind == MOVE_TASK_EXAMINE)
+        strlist_take(argv, xasprintf("--generation=%" PRIu64, task->generation));
     add_options(argv, "unit", request->units, request->n_units);
     add_options(argv, "need", task->needs, task->n_needs);
     add_options(argv, "lacking", task->lacking, task->n_lacking);
@@ -195,10 +197,16 @@ static json_t *find_dependents(const Fleet__HostRequest *request)
 
 static json_t *describe(const struct transfer_progress *progress, enum move_task task)
 {
+    if (task == MOVE_TASK_EXAMINE)
+        return json_pack("{s:I}", "condition", (json_int_t)progress->condition);
+    if (task == MOVE_TASK_TAKE_OVER || task == MOVE_TASK_DIGEST)
+        return json_pack("{s:I}", "digest", (json_int_t)progress->digest);
     if (task == MOVE_TASK_LOOK || task == MOVE_TASK_RECEIVE_ROUND)
-        return json_pack("{s:I, s:I, s:I, s:I, s:I}", "hasCopy", (json_int_t)progress->has_copy, "ageMs",
-                         (json_int_t)progress->age_ms, "copyWallMs", (json_int_t)progress->copy_wall_ms,
-                         "tag", (json_int_t)progress->tag, "empty", (json_int_t)progress->empty);
+        return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "hasCopy", (json_int_t)progress->has_copy,
+                         "ageMs", (json_int_t)progress->age_ms, "copyWallMs",
+                         (json_int_t)progress->copy_wall_ms, "tag", (json_int_t)progress->tag, "empty",
+                         (json_int_t)progress->empty, "generation", (json_int_t)progress->generation,
+                         "damaged", (json_int_t)progress->is_damaged);
     return json_pack("{s:I, s:I, s:I, s:I}", "pass", (json_int_t)progress->pass, "doneBytes",
                      (json_int_t)progress->done_bytes, "totalBytes", (json_int_t)progress->total_bytes,
                      "pauseMs", (json_int_t)progress->pause_ms);

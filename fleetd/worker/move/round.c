@@ -11,24 +11,37 @@
 #include "base/file.h"
 #include "base/times.h"
 #include "fleetd/worker/clean/state_tree.h"
+#include "fleetd/worker/move/condition.h"
 #include "fleetd/worker/move/shadow.h"
 #include "fleetd/worker/move/slots.h"
 #include "fleetd/worker/move/transfer.h"
 #include "protocol/move_task.h"
 
-/* All numbers are big-endian. */
+#define COMPARE_MS (24 * 3600 * UINT64_C(1000))
+
+/* All numbers are big-endian. With a host of version 3.1, each message ends before its generation. */
 struct greeting {
     uint64_t sites; /* The two tasks were made at different times, and must agree. */
-    char boot_id[SCAN_SALT_SIZE + 3];
+    char boot_id[SCAN_SALT_SIZE + 2];
+    uint8_t has_generations;
+};
+
+enum {
+    OFFER_SPARE = 1 << 0, /* The number of that slot. A home of version 3.1 gets no other flag. */
+    OFFER_GENERATIONS = 1 << 1,
+    OFFER_VERIFY = 1 << 2,  /* The home looks for changes of its shadows, even if the data has none. */
+    OFFER_COMPARE = 1 << 3, /* It compares all their contents. */
 };
 
 struct offer {
-    uint64_t digest, spare;
+    uint64_t digest, flags, generation;
 };
 
 struct verdict {
-    uint64_t has_changed, digest;
+    uint64_t has_changed, digest, generation;
 };
+
+#define SIZE_OF(type, flags) ((flags)&OFFER_GENERATIONS ? sizeof(type) : offsetof(type, generation))
 
 static uint64_t hash_names(const struct site *sites, size_t count)
 {
@@ -37,11 +50,6 @@ static uint64_t hash_names(const struct site *sites, size_t count)
     for (size_t i = 0; i < count; i++)
         sum += scan_hash(sites[i].name) * (2 * i + 1);
     return htobe64(sum);
-}
-
-static void publish(const struct transfer_progress *progress)
-{
-    (void)!pwrite(STDOUT_FILENO, progress, sizeof *progress, 0);
 }
 
 /* ---- the home ---- */
@@ -107,30 +115,86 @@ static int update_shadows(struct home *home, struct shadow_result *ret, struct e
     return r;
 }
 
+static char *shadows_digest_path(const struct site *sites)
+{
+    return xasprintf(MOVES_DIRECTORY "/%" PRIu64 "." SITE_SHADOW, sites[0].mirror_id);
+}
+
+static bool are_shadows_intact(const struct site *sites, size_t count)
+{
+    _cleanup_(freep) char *path = shadows_digest_path(sites);
+    const struct stamps recorded = stamps_read(path);
+    _cleanup_(freep) uint64_t *digest = recorded.items;
+
+    return recorded.count == 1 && *digest == slots_digest(sites, count, SITE_SHADOW);
+}
+
+/* The first check spares the shadows. The second one counts, because a restore may begin at any time. */
+static int copy_data(struct home *home, struct site *sites, size_t count, uint64_t generation,
+                     struct shadow_result *ret, struct err *err)
+{
+    _cleanup_(freep) char *path = shadows_digest_path(sites);
+
+    for (size_t i = 0; i < count; i++)
+        if (condition_check(&sites[i], err) < 0)
+            return site_blame(&sites[i], -ESTALE, err);
+    if (update_shadows(home, ret, err) < 0)
+        return -EIO;
+    stamps_write(path, &(struct stamps){&(uint64_t){slots_digest(sites, count, SITE_SHADOW)}, .count = 1});
+    for (size_t i = 0; i < home->count; i++)
+        if (condition_record(home->sites[i], generation, err) < 0)
+            return site_blame(home->sites[i], -ESTALE, err);
+    return 0;
+}
+
+/* Returns the offer in the host's byte order. */
+static int greet(const struct site *sites, size_t count, struct offer *ret, struct err *err)
+{
+    struct greeting greeting = {.sites = hash_names(sites, count), .has_generations = true};
+    struct offer offer = {0};
+    int r = scan_read_boot_id(greeting.boot_id, err) ?: transfer_put(&greeting, sizeof greeting, err);
+
+    r = r ?: transfer_get(&offer, offsetof(struct offer, generation), err);
+    if (r >= 0 && be64toh(offer.flags) & OFFER_GENERATIONS)
+        r = transfer_get(&offer.generation, sizeof offer.generation, err);
+    *ret = (struct offer){be64toh(offer.digest), be64toh(offer.flags), be64toh(offer.generation)};
+    return r;
+}
+
 int round_send(struct site *sites, size_t count, struct err *err)
 {
     _cleanup_(home_done) struct home home = {xcalloc(count, sizeof *home.shadows),
                                              xcalloc(count, sizeof(struct site *)), 0};
-    struct greeting greeting = {.sites = hash_names(sites, count)};
     struct shadow_result result = {0};
-    struct offer offer = {0};
+    struct offer offer;
+    uint64_t generation = 0;
     bool has_changed;
-    int r = scan_read_boot_id(greeting.boot_id, err);
+    int r;
 
-    publish(&(struct transfer_progress){0});
-    r = r ?: transfer_put(&greeting, sizeof greeting, err) ?: transfer_get(&offer, sizeof offer, err);
-    r = r ?: open_data(&home, sites, count, err);
+    transfer_publish(&(struct transfer_progress){0});
+    r = greet(sites, count, &offer, err) ?: open_data(&home, sites, count, err);
+    r = r ?: condition_check_generation(sites, count, offer.generation, &generation, err);
     if (r >= 0 && offer.digest != 0)
         r = shadows_digest(home.shadows, home.count, &result.digest, err);
-    has_changed = offer.digest == 0 || be64toh(offer.digest) != result.digest;
+    if (r < 0)
+        return r;
+    for (size_t i = 0; i < home.count; i++)
+        condition_watch(home.sites[i]);
+    has_changed = offer.digest == 0 || offer.digest != result.digest || generation == 0;
+    if (offer.flags & OFFER_COMPARE ||
+        ((has_changed || offer.flags & OFFER_VERIFY) && !are_shadows_intact(sites, count))) {
+        for (size_t i = 0; i < home.count; i++)
+            (void)unlink(home.shadows[i].stamps_path);
+        has_changed = true;
+    }
+    generation = condition_next_generation(generation);
+    if (has_changed && copy_data(&home, sites, count, generation, &result, err) < 0)
+        return -EIO;
+    r = transfer_put(&(struct verdict){htobe64(has_changed), htobe64(result.digest), htobe64(generation)},
+                     SIZE_OF(struct verdict, offer.flags), err);
     if (r >= 0 && has_changed)
-        r = update_shadows(&home, &result, err);
-    r = r
-            ?: transfer_put(&(struct verdict){htobe64(has_changed), htobe64(result.digest)},
-                            sizeof(struct verdict), err);
-    if (r >= 0 && has_changed)
-        r = transfer_send_shadows(sites, count, slots_name(offer.spare != 0), err);
-    publish(&(struct transfer_progress){.pause_ms = result.pause_ms});
+        r = transfer_send_shadows(sites, count, slots_name(offer.flags & OFFER_SPARE), err);
+    transfer_publish(&(struct transfer_progress){.pause_ms = result.pause_ms});
     return r;
 }
 
@@ -150,20 +214,52 @@ static int open_spare(struct slots *slots, const struct greeting *greeting, stru
     return slots_write_note(slots, err);
 }
 
+/* Returns the offer's flags. A note without a digest gets a new copy, and one without a sender new salts. */
+static int prepare_offer(struct slots *slots, const struct site *sites, size_t count, struct err *err)
+{
+    struct slots_note *note = &slots->note;
+    int flags = (int)slots->spare | OFFER_GENERATIONS;
+
+    if (note->compare_ms != 0 && now_ms() >= note->compare_ms) {
+        flags |= OFFER_COMPARE;
+        note->digest = 0;
+        note->sender[0] = '\0';
+    }
+    return now_ms() < note->verify_ms ? flags : slots_verify(slots, sites, count, err) ?: flags | OFFER_VERIFY;
+}
+
+/* Returns the flags that the offer would have for a home of this version. */
+static int negotiate(struct slots *slots, const struct site *sites, size_t count, struct greeting *greeting,
+                     struct verdict *verdict, struct err *err)
+{
+    int r = transfer_get(greeting, sizeof *greeting, err) ?: prepare_offer(slots, sites, count, err);
+    const int flags = r;
+    const uint64_t sent = greeting->has_generations ? (uint64_t)flags : slots->spare;
+
+    if (r < 0)
+        return r;
+    if (greeting->sites != hash_names(sites, count))
+        return err_set(err, -ESTALE, "its directories or volumes have changed during the round");
+    if (greeting->has_generations && slots->generation == 0)
+        slots->note.digest = 0;
+    r = transfer_put(&(struct offer){htobe64(slots->note.digest), htobe64(sent), htobe64(slots->generation)},
+                     SIZE_OF(struct offer, sent), err);
+    r = r ?: transfer_get(verdict, SIZE_OF(struct verdict, sent), err);
+    if (r >= 0 && verdict->has_changed != 0 && !(flags & OFFER_VERIFY))
+        r = slots_verify(slots, sites, count, err);
+    return r ?: flags;
+}
+
 int round_receive(struct site *sites, size_t count, uint64_t tag, struct err *err)
 {
     const uint64_t moment_ms = now_ms();
     struct greeting greeting = {0};
     struct verdict verdict = {0};
     struct slots slots;
-    int r = slots_open(&slots, sites, count, err) ?: transfer_get(&greeting, sizeof greeting, err);
+    const int flags =
+        slots_open(&slots, sites, count, err) ?: negotiate(&slots, sites, count, &greeting, &verdict, err);
+    int r = flags;
 
-    if (r >= 0 && greeting.sites != hash_names(sites, count))
-        return err_set(err, -ESTALE, "its directories or volumes have changed during the round");
-    r = r
-            ?: transfer_put(&(struct offer){htobe64(slots.note.digest), htobe64(slots.spare)},
-                            sizeof(struct offer), err);
-    r = r ?: transfer_get(&verdict, sizeof verdict, err);
     if (r >= 0 && verdict.has_changed == 0 && slots.note.digest == 0)
         return err_set(err, -EPROTO, "the other machine has sent an invalid order");
     if (r >= 0 && verdict.has_changed != 0)
@@ -174,11 +270,17 @@ int round_receive(struct site *sites, size_t count, uint64_t tag, struct err *er
         return r;
     slots.note.moment_ms = moment_ms;
     slots.note.tag = tag;
-    publish(&(struct transfer_progress){
+    if (slots.note.compare_ms == 0 || flags & OFFER_COMPARE)
+        slots.note.compare_ms = moment_ms + COMPARE_MS;
+    if (verdict.has_changed != 0)
+        slots.generation = be64toh(verdict.generation) & TASK_NUMBER_MAX;
+    transfer_publish(&(struct transfer_progress){
+        .generation = slots.generation,
         .empty = slots_find_empty(sites, count, verdict.has_changed != 0 ? slots.spare : !slots.spare)});
     if (verdict.has_changed == 0)
         return slots_write_note(&slots, err);
-    slots.note.digest = be64toh(verdict.digest);
+    /* The next round repairs the other slot. */
+    slots.note.digest = slots.is_damaged || flags & OFFER_COMPARE ? 0 : be64toh(verdict.digest);
     memcpy(slots.note.sender, greeting.boot_id, SCAN_SALT_SIZE);
     return slots_commit(&slots, sites, count, err);
 }
@@ -187,9 +289,11 @@ int round_describe_copy(struct site *sites, size_t count, struct err *err)
 {
     struct slots slots;
 
-    if (slots_open(&slots, sites, count, err) < 0)
+    if (slots_open(&slots, sites, count, err) < 0 || slots_verify(&slots, sites, count, err) < 0)
         return -EIO;
-    publish(&(struct transfer_progress){
+    transfer_publish(&(struct transfer_progress){
+        .generation = slots.generation,
+        .is_damaged = slots.is_damaged,
         .has_copy = slots.has_copy,
         .age_ms = slots.note.moment_ms != 0 ? now_ms() - slots.note.moment_ms + 1 : 0,
         .copy_wall_ms = slots.wall_ms,

@@ -3,10 +3,10 @@
  *
  *      home                                mirror
  *      its boot id, its sites   -------->  notes the time, which is the moment of the copy
- *                               <--------  the digest of its complete copy, and the spare slot
- *      scans. Unless the digest is the same, it updates the shadows (shadow.h)
- *      the new digest           -------->
- *      the shadows (transfer.h) -------->  commits the slot (slots.h) */
+ *                               <--------  the digest of its complete copy, the spare slot, its generation
+ *      scans. Unless the digest is the same, it checks the data (condition.h), and updates the shadows
+ * (shadow.h) new digest and generation--------> the shadows (transfer.h) -------->  commits the slot
+ * (slots.h) */
 #pragma once
 
 #include "fleetd/worker/move/site.h"

@@ -169,6 +169,34 @@ void scan_done(struct scan *scan)
     strbuf_done(&scan->changed);
 }
 
+struct lasting_digest {
+    const char *salt;
+    bool has_attributes;
+    uint64_t sum;
+};
+
+/* A boot may renumber the devices, and the directories of an overlay. */
+static bool on_digested(const struct scan_entry *entry, void *data)
+{
+    struct lasting_digest *digest = data;
+    const struct stat *st = &entry->st;
+    const struct stat facts = {.st_ino = S_ISDIR(st->st_mode) ? 0 : st->st_ino,
+                               .st_size = S_ISDIR(st->st_mode) ? 0 : st->st_size,
+                               .st_ctim = digest->has_attributes ? st->st_ctim : st->st_mtim};
+
+    digest->sum += stamp_of(digest->salt, entry->path, &facts);
+    return true;
+}
+
+int scan_add_digest(int directory, const char *salt, bool has_attributes, uint64_t *sum, struct err *err)
+{
+    struct lasting_digest digest = {salt, has_attributes, *sum};
+    const int r = scan_walk(directory, on_digested, &digest, err);
+
+    *sum = digest.sum;
+    return r;
+}
+
 struct change_search {
     struct timespec since;
     char *path;

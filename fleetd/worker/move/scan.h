@@ -58,6 +58,10 @@ int scan_walk(int directory, scan_visitor *visit, void *data, struct err *err);
 int scan_tree(struct scan *scan, int directory, struct err *err);
 void scan_done(struct scan *scan);
 
+/* Adds a digest of the entries below the directory to *sum. It outlasts a boot, and covers their paths, sizes
+ * and mtimes. 'has_attributes': also their ctimes, and so their owners, modes and labels. */
+int scan_add_digest(int directory, const char *salt, bool has_attributes, uint64_t *sum, struct err *err);
+
 /* *ret is the path of an entry that has changed after this time, or NULL. The caller owns it. A rename of the
  * directory itself is no change. */
 int scan_find_change(int directory, struct timespec since, char **ret, struct err *err);

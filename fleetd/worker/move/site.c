@@ -20,7 +20,6 @@
 #include "units/local_state/rules.h"
 #include "units/quadlet/quadlet.h"
 
-#define SITE_OLD       "old"
 #define SITE_DISPLACED "displaced"
 
 /* A volume with a driver or a device has its data elsewhere. */
@@ -87,6 +86,11 @@ static const char *volume_of(const struct site *site)
 {
     return str_has_prefix(site->name, QUADLET_VOLUME_PREFIX) ? site->name + strlen(QUADLET_VOLUME_PREFIX)
                                                              : NULL;
+}
+
+bool site_is_volume(const struct site *site)
+{
+    return volume_of(site) != NULL;
 }
 
 /* The work directory is outside the volume, so it outlasts "podman volume rm". */
@@ -168,6 +172,12 @@ int site_find(struct site *site, struct err *err)
     if (r < 0 || is_linked || has_entry(site->parent, site->work) || has_entry(site->parent, site->data))
         return r;
     return locate(site, false, false, err);
+}
+
+int site_find_data(struct site *site, struct err *err)
+{
+    site->move_id = 0;
+    return site_find(site, err);
 }
 
 int site_find_other_place(const struct site *site, struct site *ret, struct err *err)
@@ -413,11 +423,12 @@ int site_retire(struct site *site, struct err *err)
 
     if (site_find(site, err) < 0)
         return -EIO;
-    if (has_data(site)) {
+    /* A return from a failover needs the empty directories, too. */
+    if (has_data(site) || (site->mirror_id != 0 && has_entry(site->parent, site->data))) {
         work = open_work(site, err);
         if (work < 0)
             return work;
-        if (renameat(site->parent, site->data, work, SITE_OLD) < 0)
+        if (renameat(site->parent, site->data, work, has_data(site) ? SITE_OLD : SITE_OLD_EMPTY) < 0)
             return fail("rename it", err);
     }
     keep_time_of_last_pass(site);
@@ -434,6 +445,7 @@ static int delete_copies(struct site *site, const char *const *names, struct err
         return r;
     r = work = open_work(site, err);
     for (; *names != NULL && r >= 0; names++) {
+        (void)unlinkat(work, *names, 0); /* A file may have had the place of the data. */
         /* A copy that is half deleted must not keep the name of a whole one. */
         if (renameat(work, *names, work, SITE_PARTIAL) == 0)
             r = fsync(work) < 0 ? fail("write to the disk", err)
@@ -482,5 +494,5 @@ int site_check_old(struct site *site, struct err *err)
 
 int site_purge(struct site *site, struct err *err)
 {
-    return delete_copies(site, ARGUMENTS(SITE_PARTIAL, SITE_OLD), err);
+    return delete_copies(site, ARGUMENTS(SITE_PARTIAL, SITE_OLD, SITE_OLD_EMPTY), err);
 }

@@ -3,7 +3,7 @@
  * that only root can enter. So each change of a site is one rename:
  *
  *      target:  WORK/partial --> WORK/complete --> the data; anything in its way --> WORK/displaced
- *      source:  the data --> WORK/old
+ *      source:  the data --> WORK/old; an empty directory of a mirror's home --> WORK/empty
  *
  * The mtime of the source's WORK is the time of the last pass. A later change is only in the old copy. */
 #pragma once
@@ -16,8 +16,10 @@
 
 #define MOVES_DIRECTORY "/run/fleet/moves"
 
-#define SITE_PARTIAL  "partial"
-#define SITE_COMPLETE "complete"
+#define SITE_PARTIAL   "partial"
+#define SITE_COMPLETE  "complete"
+#define SITE_OLD       "old"
+#define SITE_OLD_EMPTY "empty"
 
 struct site {
     const char *name; /* As in struct state_rules. */
@@ -28,6 +30,7 @@ struct site {
     const struct strlist *units; /* Those that move. */
     uint64_t mirror_id;          /* MoveTask.mirror_id */
     const int *shadow;           /* A round sends this directory; NULL: the site has none. */
+    bool is_vouched;             /* The home knows that only its units have removed files (condition.h). */
     bool is_complete;            /* The receiver has all of it. */
 
     bool is_private;   /* It is the directory of DynamicUser=. */
@@ -37,6 +40,7 @@ struct site {
 };
 
 void site_done(struct site *site);
+bool site_is_volume(const struct site *site);
 /* Puts the name of the site, which may be NULL, before the text of an error. Returns 'code'. */
 int site_blame(const struct site *site, int code, struct err *err);
 
@@ -47,6 +51,7 @@ int site_open_target(struct site *site, bool is_private, struct err *err);
 
 /* Only locates it. The other place is that of a state directory with or without DynamicUser=. */
 int site_find(struct site *site, struct err *err);
+int site_find_data(struct site *site, struct err *err); /* Ignores the work directories. */
 int site_find_other_place(const struct site *site, struct site *ret, struct err *err);
 
 /* The work directory of the move or mirror 'id' at a site that is located. The second one creates it. */

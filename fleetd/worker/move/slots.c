@@ -5,24 +5,31 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
+#include <syslog.h>
+#include <time.h>
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/times.h"
 #include "fleetd/worker/clean/state_tree.h"
+#include "fleetd/worker/move/condition.h"
 #include "fleetd/worker/move/local_copy.h"
 #include "protocol/move_task.h"
 #include "units/local_state/rules.h"
 
 #define RECORD_NAME   ".fleet-mirror-%" PRIu64
 #define RECORD_FORMAT "slot=%u sites=%" PRIx64 " time=%" PRIu64 "\n"
+#define RECORD_REST   "generation=%" PRIu64 " digests=%" PRIx64 ",%" PRIx64 "\n" /* Not in version 3.1. */
 #define NOTE_PATH     MOVES_DIRECTORY "/%" PRIu64 ".note"
+
+/* Idle rounds spend at most this share of a processor on looking for damage. */
+#define VERIFY_SHARE 5000u
 
 struct record {
     unsigned slot;
     uint64_t sites; /* The sum of site_key() for the sites that the slot has. */
-    uint64_t wall_ms;
+    uint64_t wall_ms, generation, digests[2];
 };
 
 const char *slots_name(unsigned slot)
@@ -40,18 +47,23 @@ static int fail(struct err *err)
 static bool record_read(uint64_t id, struct record *ret)
 {
     _cleanup_(freep) char *path = xasprintf(STATE_ROOT RECORD_NAME, id);
-    char text[128];
+    char text[256];
 
+    *ret = (struct record){0};
     if (file_read_head(path, text, sizeof text) <= 0)
         return false;
     /* NOLINTNEXTLINE(cert-err34-c): only this program writes the file. */
-    return sscanf(text, RECORD_FORMAT, &ret->slot, &ret->sites, &ret->wall_ms) == 3 && ret->slot <= 1;
+    return sscanf(text, RECORD_FORMAT RECORD_REST, &ret->slot, &ret->sites, &ret->wall_ms, &ret->generation,
+                  &ret->digests[0], &ret->digests[1]) >= 3 &&
+           ret->slot <= 1;
 }
 
 static int record_write(uint64_t id, const struct record *record, struct err *err)
 {
     _cleanup_(freep) char *name = xasprintf(RECORD_NAME, id),
-                          *text = xasprintf(RECORD_FORMAT, record->slot, record->sites, record->wall_ms);
+                          *text = xasprintf(RECORD_FORMAT RECORD_REST, record->slot, record->sites,
+                                            record->wall_ms, record->generation, record->digests[0],
+                                            record->digests[1]);
     _cleanup_(closep) int directory = open(STATE_ROOT, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
     errno = -file_replace(directory, name, text, strlen(text), 0600);
@@ -68,6 +80,13 @@ static int record_remove(uint64_t id, struct err *err)
     return (unlinkat(directory, name, 0) == 0 ? fsync(directory) < 0 : errno != ENOENT) ? fail(err) : 0;
 }
 
+uint64_t slots_generation(uint64_t id)
+{
+    struct record record;
+
+    return record_read(id, &record) ? record.generation : 0;
+}
+
 int slots_write_note(const struct slots *slots, struct err *err)
 {
     _cleanup_(freep) char *name = xasprintf(NOTE_PATH, slots->id);
@@ -82,7 +101,7 @@ static void note_read(struct slots *slots)
     _cleanup_(freep) char *path = xasprintf(NOTE_PATH, slots->id);
     _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
 
-    if (file_read_all(fd, &slots->note, sizeof slots->note) != sizeof slots->note)
+    if (file_read_all(fd, &slots->note, sizeof slots->note) < (ssize_t)offsetof(struct slots_note, verify_ms))
         slots->note = (struct slots_note){0};
 }
 
@@ -147,7 +166,9 @@ int slots_open(struct slots *slots, struct site *sites, size_t count, struct err
         return 0;
     slots->spare = !record.slot;
     slots->wall_ms = record.wall_ms;
-    slots->has_copy = sum_sites(sites, count, slots->id, record.slot) == record.sites;
+    slots->generation = record.generation;
+    memcpy(slots->digests, record.digests, sizeof slots->digests);
+    slots->has_copy = record.sites != 0 && sum_sites(sites, count, slots->id, record.slot) == record.sites;
     if (slots->has_copy)
         note_read(slots);
     return 0;
@@ -167,6 +188,46 @@ uint64_t slots_find_empty(const struct site *sites, size_t count, unsigned slot)
     for (size_t i = 0; i < count; i++)
         bits |= has_entries(&sites[i], slot) ? 0 : move_task_directory_bit(i);
     return bits;
+}
+
+/* ---- damage ---- */
+
+/* An entry that cannot be read ends the walk, and so changes the digest. */
+uint64_t slots_digest(const struct site *sites, size_t count, const char *name)
+{
+    uint64_t sum = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(closep) int fd = open_slot(&sites[i], sites[i].mirror_id, name);
+
+        if (fd >= 0)
+            (void)scan_add_digest(fd, sites[i].name, true, &sum, NULL);
+    }
+    return sum | 1;
+}
+
+int slots_verify(struct slots *slots, const struct site *sites, size_t count, struct err *err)
+{
+    const clock_t begin = clock();
+
+    for (unsigned slot = 0; slot < ARRAY_SIZE(slots->digests); slot++) {
+        const uint64_t recorded = slots->digests[slot];
+
+        slots->digests[slot] = slots_digest(sites, count, slots_name(slot));
+        if (recorded == 0 || recorded == slots->digests[slot])
+            continue;
+        slots->note.digest = 0;
+        slots->note.sender[0] = '\0';
+        slots->is_damaged = slots->is_damaged || (slots->has_copy && slot != slots->spare);
+    }
+    slots->note.verify_ms = now_ms() + (uint64_t)(clock() - begin) * VERIFY_SHARE / (CLOCKS_PER_SEC / 1000);
+    if (!slots->is_damaged)
+        return 0;
+    syslog(LOG_WARNING,
+           "The mirror's copy of %s was changed on this host, and is damaged until the next round",
+           sites[0].name);
+    slots->note.moment_ms = 0;
+    return slots_write_note(slots, err);
 }
 
 /* ---- rounds ---- */
@@ -189,7 +250,7 @@ int slots_check_copy(const struct site *site, int copy, struct err *err)
 {
     struct record record;
 
-    if (site_has_entries(copy, ".") || !record_read(site->mirror_id, &record) ||
+    if (site->is_vouched || site_has_entries(copy, ".") || !record_read(site->mirror_id, &record) ||
         !has_entries(site, record.slot))
         return 0;
     return err_set(
@@ -200,7 +261,8 @@ int slots_check_copy(const struct site *site, int copy, struct err *err)
 
 int slots_commit(struct slots *slots, struct site *sites, size_t count, struct err *err)
 {
-    struct record record = {slots->spare, 0, wall_ms() - (now_ms() - slots->note.moment_ms)};
+    struct record record = {slots->spare, 0, wall_ms() - (now_ms() - slots->note.moment_ms),
+                            .generation = slots->generation};
 
     for (size_t i = 0; i < count; i++) {
         _cleanup_(closep) int work = site_find_work(&sites[i], slots->id);
@@ -211,6 +273,8 @@ int slots_commit(struct slots *slots, struct site *sites, size_t count, struct e
             return site_blame(&sites[i], -EIO, err);
     }
     record.sites = sum_sites(sites, count, slots->id, slots->spare);
+    record.digests[slots->spare] = slots_digest(sites, count, slots_name(slots->spare));
+    record.digests[!slots->spare] = slots->digests[!slots->spare];
     if (record_write(slots->id, &record, err) < 0)
         return -EIO;
     for (size_t i = 0; i < count; i++)
@@ -221,30 +285,41 @@ int slots_commit(struct slots *slots, struct site *sites, size_t count, struct e
 
 /* ---- other roles ---- */
 
+/* Moves 'name' from the work directory of 'site' to that of the move. */
+static int take_copy(const struct site *site, const char *name, uint64_t move_id, struct err *err)
+{
+    _cleanup_(closep) int from = site_find_work(site, site->move_id), copy = site_open_at(from, name),
+                          work = -1;
+
+    if (copy < 0)
+        return 0;
+    work = site_open_work(site, move_id, err);
+    if (work < 0)
+        return work;
+    if (renameat(from, name, work, SITE_COMPLETE) < 0 || fsync(work) < 0 || fsync(site->parent) < 0)
+        return fail(err);
+    return 0;
+}
+
 /* The record stays until the last site has left its slot, so that a repetition takes the same slot. */
 int slots_take(struct site *sites, size_t count, struct err *err)
 {
     struct record record;
+    const bool is_mirror = record_read(sites[0].mirror_id, &record);
 
-    if (!record_read(sites[0].mirror_id, &record))
-        return 0;
     for (size_t i = 0; i < count; i++) {
         _cleanup_(site_done) struct site site = {sites[i].name, sites[i].mirror_id, .parent = -1};
-        _cleanup_(closep) int mirror = -1, slot = -1, work = -1;
+        const uint64_t id = sites[i].move_id;
+        int r = site_find(&site, err);
 
-        if (site_find(&site, err) < 0)
+        /* A repeated retirement of a volume leaves both. Then the old copy replaces the empty one. */
+        if (r >= 0 && !is_mirror)
+            r = take_copy(&site, SITE_OLD_EMPTY, id, err);
+        if (r < 0 || take_copy(&site, is_mirror ? slots_name(record.slot) : SITE_OLD, id, err) < 0)
             return site_blame(&site, -EIO, err);
-        mirror = site_find_work(&site, site.move_id);
-        slot = site_open_at(mirror, slots_name(record.slot));
-        if (slot < 0)
-            continue;
-        work = site_open_work(&site, sites[i].move_id, err);
-        if (work < 0 || ((renameat(mirror, slots_name(record.slot), work, SITE_COMPLETE) < 0 ||
-                          fsync(work) < 0 || fsync(site.parent) < 0) &&
-                         fail(err) < 0))
-            return site_blame(&site, -EIO, err);
+        (void)unlinkat(site.parent, site.work, AT_REMOVEDIR);
     }
-    return record_remove(sites[0].mirror_id, err);
+    return record_remove(sites[0].mirror_id, err) ?: is_mirror;
 }
 
 int slots_open_shadow(const struct site *site, bool *ret_is_new, struct err *err)
@@ -283,6 +358,7 @@ int slots_delete(struct site *sites, size_t count, struct err *err)
     }
     if (record_remove(id, err) < 0)
         return -EIO;
+    condition_forget(id);
     for (size_t i = 0; i < count; i++)
         if (delete_site(&sites[i], id, err) < 0 || delete_other_place(&sites[i], id, err) < 0)
             return -EIO;
@@ -321,6 +397,9 @@ int slots_adopt(struct site *sites, size_t count, struct err *err)
     for (size_t i = 0; i < count; i++)
         if (adopt_site(&sites[i], err) < 0)
             return site_blame(&sites[i], -EIO, err);
-    return record_write(id, &(struct record){0, sum_sites(sites, count, id, 0), site_last_pass_ms(sites)},
+    condition_forget(id);
+    return record_write(id,
+                        &(struct record){0, sum_sites(sites, count, id, 0), site_last_pass_ms(sites),
+                                         .digests = {slots_digest(sites, count, slots_name(0))}},
                         err);
 }

@@ -20,13 +20,19 @@ struct slots_note {
     /* For the sender's stamps of each slot. A new salt makes it compare all contents. */
     char salts[2][SCAN_SALT_SIZE];
     char sender[SCAN_SALT_SIZE]; /* The boot id of the last one; "": its round has not ended. */
+    /* A note of version 3.1 ends here. */
+    uint64_t verify_ms;  /* When a round without a change next looks for changes of the copies. */
+    uint64_t compare_ms; /* When a round next compares all contents. */
 };
 
 struct slots {
     uint64_t id;
     unsigned spare;
-    bool has_copy;    /* The other slot is complete. */
-    uint64_t wall_ms; /* The copy is not older than this. Only for people. */
+    bool has_copy;       /* The other slot is complete. */
+    uint64_t wall_ms;    /* The copy is not older than this. Only for people. */
+    uint64_t generation; /* Of the copy (condition.h); 0: it has none. */
+    uint64_t digests[2]; /* slots_digest() of each slot; 0: unknown. */
+    bool is_damaged;     /* slots_verify() has found the complete slot changed. */
     struct slots_note note;
 };
 
@@ -34,10 +40,17 @@ struct slots {
 int slots_open(struct slots *slots, struct site *sites, size_t count, struct err *err);
 const char *slots_name(unsigned slot);
 int slots_write_note(const struct slots *slots, struct err *err);
+uint64_t slots_generation(uint64_t id);
+
+/* Of the sites' slots or shadows with this name. It is never 0, and reads no file. */
+uint64_t slots_digest(const struct site *sites, size_t count, const char *name);
+/* If a slot has changed since its round, the next round compares all contents. A damaged copy has no moment.
+ */
+int slots_verify(struct slots *slots, const struct site *sites, size_t count, struct err *err);
 
 /* The sites that have no entry in this slot, by move_task_directory_bit(). */
 uint64_t slots_find_empty(const struct site *sites, size_t count, unsigned slot);
-/* Refuses a received copy that is empty, if the site's mirror has data here. */
+/* Refuses a received copy that is empty and not vouched for, if the site's mirror has data here. */
 int slots_check_copy(const struct site *site, int copy, struct err *err);
 /* Makes the spare slot the complete one. It has the sites with 'is_complete'. */
 int slots_commit(struct slots *slots, struct site *sites, size_t count, struct err *err);
@@ -46,8 +59,8 @@ int slots_commit(struct slots *slots, struct site *sites, size_t count, struct e
  * complete slot, so that no data is sent twice. It stays empty or incomplete if that fails. */
 void slots_seed(const struct site *site, int work, const char *name);
 
-/* The next three end the host's role as a mirror. A failover makes the complete slot its own complete copy.
- */
+/* The next three end the host's role as a mirror. A failover makes the complete slot its own complete copy,
+ * or the old copy of the failover that 'mirror_id' names. Returns 1 if it has found a mirror's files. */
 int slots_take(struct site *sites, size_t count, struct err *err);
 /* A new home keeps one slot as its shadow. Returns the shadow's descriptor, and whether it is new. */
 int slots_open_shadow(const struct site *site, bool *ret_is_new, struct err *err);

@@ -15,6 +15,7 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/times.h"
+#include "fleetd/worker/move/condition.h"
 #include "fleetd/worker/move/local_copy.h"
 #include "fleetd/worker/move/privileges.h"
 #include "fleetd/worker/move/programs.h"
@@ -37,13 +38,23 @@ enum order_kind {
     ORDER_RSYNC,        /* The value is an enum rsync_mode. The bytes of rsync come before the answer. */
     ORDER_COMPLETE,
     ORDER_RENAME, /* The value is a likeness(), and a path of PATH_MAX bytes follows. See rename_like(). */
+    /* The value is the site's 'is_vouched'. The generation of the mirror's copy comes before the answer. */
+    ORDER_VOUCH,
 };
+
+#define OPENED_FOR_MIRROR 1 /* The answer to ORDER_OPEN that asks for ORDER_VOUCH. Version 3.1 ignores it. \
+                             */
 
 enum copy_kind { COPY_PLAIN, COPY_HAS_LINKS, COPY_EMPTY };
 
 struct order {
     uint64_t kind, value; /* Big-endian. */
 };
+
+void transfer_publish(const struct transfer_progress *progress)
+{
+    (void)!pwrite(STDOUT_FILENO, progress, sizeof *progress, 0);
+}
 
 int transfer_put(const void *bytes, size_t size, struct err *err)
 {
@@ -64,7 +75,9 @@ static uint64_t likeness(const struct stat *st)
 /* ---- the sender ---- */
 
 struct sender {
-    const struct site *site;
+    const struct site *sites, *site;
+    size_t count;
+    uint64_t generation; /* Big-endian, from ORDER_VOUCH. */
     int data, list;
     char path[PATH_MAX]; /* For ORDER_RENAME. */
     const char *slot;    /* NULL: this is a move. */
@@ -85,7 +98,7 @@ static void on_progress(uint64_t bytes, void *data)
     const double share = bytes < s->rsync_bytes ? (double)bytes / (double)s->rsync_bytes : 1;
 
     s->progress.done_bytes = (uint64_t)(share * (double)s->progress.total_bytes);
-    (void)!pwrite(STDOUT_FILENO, &s->progress, sizeof s->progress, 0);
+    transfer_publish(&s->progress);
 }
 
 /* Returns the answer. */
@@ -99,6 +112,8 @@ static int order(struct sender *s, enum order_kind kind, uint64_t value, struct 
     if (r >= 0 && kind == ORDER_RSYNC)
         r = rsync_run(&(struct rsync_run){(enum rsync_mode)value, s->data, STREAM, s->list, on_progress, s},
                       err);
+    if (r >= 0 && kind == ORDER_VOUCH)
+        r = transfer_get(&s->generation, sizeof s->generation, err);
     if (r >= 0)
         r = transfer_get(&answer, sizeof answer, err);
     return r < 0 ? r : answer;
@@ -243,6 +258,8 @@ static int send_site(struct sender *s, struct site *site, size_t index, sender_p
                                                         : -ENOENT;
     int r;
 
+    if (s->slot == NULL && (data >= 0 || data == -ENOENT) && condition_check(site, err) < 0)
+        return -ESTALE;
     if (data < 0)
         return data == -ENOENT ? 0 : data;
     s->site = site;
@@ -252,13 +269,17 @@ static int send_site(struct sender *s, struct site *site, size_t index, sender_p
                    site->move_id, s->slot ?: "", s->slot != NULL ? "." : "", index);
     (void)snprintf(s->overwrite_path, sizeof s->overwrite_path, "%s.overwrite", s->stamps_path);
     r = order(s, site->is_private ? ORDER_OPEN_PRIVATE : ORDER_OPEN, index, err);
+    if (r == OPENED_FOR_MIRROR)
+        r = order(s, ORDER_VOUCH, site->is_vouched, err);
+    if (r >= 0 && s->slot == NULL && site->mirror_id != 0)
+        r = condition_check_generation(s->sites, s->count, be64toh(s->generation), NULL, err);
     return r < 0 ? r : send(s, err);
 }
 
 static int send_sites(struct site *sites, size_t count, const char *slot, sender_pass *send, struct err *err)
 {
     _cleanup_(closep) int list = memfd_create("changed", MFD_CLOEXEC);
-    struct sender s = {.list = list, .slot = slot};
+    struct sender s = {.sites = sites, .count = count, .list = list, .slot = slot};
     int r = list < 0 ? -errno : transfer_get(s.salt, SALT_LENGTH, err);
 
     for (size_t i = 0; i < count && r >= 0; i++) {
@@ -345,7 +366,15 @@ static int open_copy(struct receiver *r, struct site *site, bool is_private, str
     if (r->copy < 0)
         return disk_error(err);
     site_label_copy(site, r->copy);
-    return 0;
+    return site->mirror_id != 0 ? OPENED_FOR_MIRROR : 0;
+}
+
+static int take_vouch(const struct receiver *r, bool is_vouched, struct err *err)
+{
+    const uint64_t generation = htobe64(slots_generation(r->site->mirror_id));
+
+    r->site->is_vouched = is_vouched;
+    return transfer_put(&generation, sizeof generation, err);
 }
 
 static int measure(const struct receiver *r, uint64_t size, struct err *err)
@@ -401,6 +430,8 @@ static int obey(struct receiver *r, uint64_t kind, uint64_t value, struct err *e
         return leave_copy(r, err);
     if ((kind == ORDER_OPEN || kind == ORDER_OPEN_PRIVATE) && value < r->count)
         return open_copy(r, &r->sites[value], kind == ORDER_OPEN_PRIVATE, err);
+    if (r->copy >= 0 && kind == ORDER_VOUCH)
+        return take_vouch(r, value != 0, err);
     if (r->copy >= 0 && kind == ORDER_MEASURE)
         return measure(r, value, err);
     if (r->copy >= 0 && kind == ORDER_RSYNC && value < RSYNC_MODE_COUNT)

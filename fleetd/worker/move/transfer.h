@@ -11,7 +11,10 @@
 struct transfer_progress {
     uint64_t pass, done_bytes, total_bytes;
     uint64_t pause_ms, has_copy, age_ms, copy_wall_ms, tag, empty; /* Of a mirror (protocol/move_task.h). */
+    uint64_t generation, is_damaged, condition, digest; /* An older fleetd reads only the fields above. */
 };
+
+void transfer_publish(const struct transfer_progress *progress);
 
 /* 'is_last': nothing may write to the data. After a success, the receiver's copy is SITE_COMPLETE. */
 int transfer_send(struct site *sites, size_t count, bool is_last, struct err *err);

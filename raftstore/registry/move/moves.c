@@ -137,7 +137,7 @@ void registry_fill_move_query(const struct registry *registry, const struct regi
     task->move_id = move->id;
     if (move_is_mirror(move))
         task->mirror_id = move->id;
-    else if (move->kind != MOVE_PLAIN || task->kind == MOVE_TASK_RETIRE)
+    else if (move->kind != MOVE_PLAIN || task->kind <= MOVE_TASK_RETIRE) /* The mirror follows the data. */
         task->mirror_id = move->mirror_id;
     /* A user may take over a copy from before the newest directory. Only the unit that needs that one fails.
      */

@@ -121,6 +121,8 @@ class Cluster:
             host.install(build / "fleetd/fleet-clean", f"{helpers_directory(build)}/fleet-clean")
         if (build / "fleetd/fleet-move").exists():  # Versions before 3.0 have none.
             host.install(build / "fleetd/fleet-move", f"{helpers_directory(build)}/fleet-move")
+            watcher = (DATA / "watch-fleet-state@.service").read_text().replace("/usr/libexec", helpers_directory(build))
+            host.write("/etc/systemd/system/watch-fleet-state@.service", watcher)
         if (build / "fleetd/fleet-data").exists():  # Versions before 3.1 have none.
             host.install(build / "fleetd/fleet-data", "/usr/sbin/fleet-data")
         if (build / "forward/fleet-ports").exists():  # Versions before 2.11 have none.
