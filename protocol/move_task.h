@@ -51,6 +51,7 @@ enum move_task {
 };
 
 /* From this level on, the replies to MOVE_TASK_LOOK and MOVE_TASK_RECEIVE_ROUND have the copy's "generation".
+ * The former also has "damaged": the copy was changed on its machine, and "ageMs" is 0.
  * MOVE_TASK_TAKE_OVER also takes the old copy of the failover that MoveTask.mirror_id names. */
 #define MOVE_EXAMINE_LEVEL 14u
 

@@ -235,7 +235,7 @@ def test_damage_is_repaired(cluster: Cluster) -> None:
     home.power_cut()
     sh(mirror, spoil, complete_slot(mirror, "containers/"))
     wait_until(lambda: cluster.ctl(mirror, "confirm-lost", home.name), 60, "the home to be lost")
-    wait_until(lambda: "damaged" in ask(cluster, "status", DB), 30, "the reason")
+    wait_until(lambda: cluster.ctl(mirror, "move", "--mirror", "--dry-run", DB), 30, "the leader to find the copy")
     ctl(cluster, "move", "--mirror", "--dry-run", DB, says="damaged")
 
 

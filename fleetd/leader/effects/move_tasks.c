@@ -46,7 +46,8 @@ static struct move_progress progress_of(const json_t *json)
                                   count_of(json, "empty"),
                                   count_of(json, "generation"),
                                   count_of(json, "condition"),
-                                  count_of(json, "digest")};
+                                  count_of(json, "digest"),
+                                  count_of(json, "damaged")};
 }
 
 static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)

@@ -215,7 +215,9 @@ static void judge_loss(struct inquiry *q)
                           *loss = move_describe_loss(q->result.loss_ms), *time = wall_format(copy->wall_ms),
                           *lacking = directory != NULL ? state_describe_data(directory) : NULL;
 
-    if (lacking != NULL)
+    if (copy->is_damaged)
+        WARN(q, "the copy is damaged: its files were changed on %s after the last round", q->mirror_name);
+    else if (lacking != NULL)
         WARN(q, "the copy lacks %s", lacking);
     else if (!copy->has_moment)
         WARN(q, "the age of the copy is unknown, and it may lack a migration; it is from no earlier than %s",
@@ -224,7 +226,10 @@ static void judge_loss(struct inquiry *q)
         WARN(q, "the copy is from before the latest update, job or restore: repeat any migration");
     if (q->asker == BY_USER)
         return;
-    if (lacking != NULL && (q->run->lacking_ms <= silence_ms(q) || q->run->lacking_ms <= q->run->since_ms))
+    if (copy->is_damaged)
+        OBJECT(q, OBSTACLE_MIRROR, "%s", q->result.warning.text);
+    else if (lacking != NULL &&
+             (q->run->lacking_ms <= silence_ms(q) || q->run->lacking_ms <= q->run->since_ms))
         OBJECT(q, OBSTACLE_MIRROR, "the copy on %s lacks %s", q->mirror_name, lacking);
     else if (!copy->has_moment)
         OBJECT(q, OBSTACLE_MIRROR,

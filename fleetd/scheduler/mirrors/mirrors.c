@@ -198,6 +198,8 @@ static bool may_have_more(const struct step *s, const struct registry_move *succ
 {
     const struct strlist *own = &s->mirror->group.directories, *others = &successor->group.directories;
 
+    if (s->run->knows_condition && s->run->copy.generation != 0) /* Then the units have emptied it. */
+        return false;
     for (size_t i = 0; i < others->count; i++)
         for (size_t k = 0; k < own->count && (empty & move_task_directory_bit(i)) != 0; k++)
             if (streq(own->items[k], others->items[i]) &&

@@ -213,6 +213,7 @@ static void look(struct attempt_step s, struct mirror_run *run)
             .tag = result->tag,
             .empty = result->empty,
             .generation = result->generation,
+            .is_damaged = result->damaged != 0,
         };
         end_job(run);
     } else if (s.attempt->failed_ms != 0) {
@@ -264,7 +265,8 @@ static void run_round(struct attempt_step s, struct mirror_run *run, uint64_t in
                                          attempt->begin_ms + (uint64_t)s.scheduler->wall_offset_ms,
                                          attempt->tag,
                                          attempt->target.result.empty,
-                                         attempt->target.result.generation};
+                                         attempt->target.result.generation,
+                                         .is_damaged = false};
         run->round_ms = attempt->begin_ms;
         run->pause_ms = attempt->source.result.pause_ms ?: run->pause_ms;
         run->failures = 0;

@@ -13,7 +13,7 @@
 /* The numbers of a task's reply. */
 struct move_progress {
     uint64_t pass, done_bytes, total_bytes;
-    uint64_t pause_ms, has_copy, age_ms, copy_wall_ms, tag, empty, generation, condition, digest;
+    uint64_t pause_ms, has_copy, age_ms, copy_wall_ms, tag, empty, generation, condition, digest, damaged;
 };
 
 struct attempt_task {

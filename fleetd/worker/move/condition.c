@@ -109,6 +109,14 @@ int condition_check(struct site *site, struct err *err)
     return site->mirror_id != 0 ? condition_record(site, 0, err) : 0;
 }
 
+void condition_reset(const struct site *site)
+{
+    _cleanup_(inventories_done) struct inventories all = lock_site(site, false);
+    _cleanup_(freep) char *id = xasprintf("%" PRIu64, site->mirror_id);
+
+    (void)unlinkat(all.directory, id, 0);
+}
+
 static bool lacks_watcher(const struct site *site)
 {
     _cleanup_(inventories_done) struct inventories all = lock_site(site, true);

@@ -14,6 +14,8 @@ int condition_check(struct site *site, struct err *err);
 int condition_check_generation(const struct site *sites, size_t count, uint64_t of_copy, uint64_t *ret,
                                struct err *err);
 
+/* For a mirror that has no copy to protect. */
+void condition_reset(const struct site *site);
 /* For a round: starts the site's watcher if units may run without it. */
 void condition_watch(const struct site *site);
 uint64_t condition_next_generation(uint64_t generation);

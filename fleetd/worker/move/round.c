@@ -31,6 +31,7 @@ enum {
     OFFER_GENERATIONS = 1 << 1,
     OFFER_VERIFY = 1 << 2,  /* The home looks for changes of its shadows, even if the data has none. */
     OFFER_COMPARE = 1 << 3, /* It compares all their contents. */
+    OFFER_FIRST = 1 << 4,   /* The mirror has never had a copy. */
 };
 
 struct offer {
@@ -141,9 +142,11 @@ static int copy_data(struct home *home, struct site *sites, size_t count, uint64
     if (update_shadows(home, ret, err) < 0)
         return -EIO;
     stamps_write(path, &(struct stamps){&(uint64_t){slots_digest(sites, count, SITE_SHADOW)}, .count = 1});
-    for (size_t i = 0; i < home->count; i++)
+    for (size_t i = 0; i < home->count; i++) {
+        condition_watch(home->sites[i]); /* The end of another mirror may have ended the watcher meanwhile. */
         if (condition_record(home->sites[i], generation, err) < 0)
             return site_blame(home->sites[i], -ESTALE, err);
+    }
     return 0;
 }
 
@@ -173,6 +176,8 @@ int round_send(struct site *sites, size_t count, struct err *err)
 
     transfer_publish(&(struct transfer_progress){0});
     r = greet(sites, count, &offer, err) ?: open_data(&home, sites, count, err);
+    for (size_t i = 0; i < count && r >= 0 && offer.flags & OFFER_FIRST; i++)
+        condition_reset(&sites[i]);
     r = r ?: condition_check_generation(sites, count, offer.generation, &generation, err);
     if (r >= 0 && offer.digest != 0)
         r = shadows_digest(home.shadows, home.count, &result.digest, err);
@@ -220,6 +225,8 @@ static int prepare_offer(struct slots *slots, const struct site *sites, size_t c
     struct slots_note *note = &slots->note;
     int flags = (int)slots->spare | OFFER_GENERATIONS;
 
+    if (!slots->has_copy && slots->wall_ms == 0)
+        flags |= OFFER_FIRST;
     if (note->compare_ms != 0 && now_ms() >= note->compare_ms) {
         flags |= OFFER_COMPARE;
         note->digest = 0;
