@@ -103,6 +103,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/shared_ports.c raftstore/registry/shared_ports.h \
 	raftstore/registry/sites.c raftstore/registry/sites.h \
 	raftstore/registry/surplus.c raftstore/registry/surplus.h \
+	raftstore/registry/ties.c raftstore/registry/ties.h \
 	raftstore/registry/timer_instances.c raftstore/registry/timer_instances.h \
 	raftstore/registry/unit_changes.c \
 	raftstore/registry/units.c

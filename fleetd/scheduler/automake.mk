@@ -107,6 +107,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/placement/facts.c fleetd/scheduler/placement/facts.h \
 	fleetd/scheduler/placement/machine_facts.c fleetd/scheduler/placement/machine_facts.h \
 	fleetd/scheduler/placement/plan.c fleetd/scheduler/placement/plan.h \
+	fleetd/scheduler/placement/planned_ties.h \
 	fleetd/scheduler/placement/recheck.c fleetd/scheduler/placement/recheck.h \
 	fleetd/scheduler/placement/trial_plan.c \
 	fleetd/scheduler/prepare/digests.c fleetd/scheduler/prepare/digests.h \

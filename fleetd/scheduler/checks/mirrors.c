@@ -13,45 +13,38 @@
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/state.h"
 #include "raftstore/registry/contents.h"
+#include "raftstore/registry/ties.h"
 
 #define VOTERS_MIN      3u
 #define WATCHDOG_MIN_MS 10000u /* A service notifies at half of this time, and a pause may take 3 s. */
 
 /* ---- the units that are tied to one, as they will be ---- */
 
-static const struct requirements *requirements_of(const struct unit_changes *changes, const char *name)
+static const struct requirements *requirements_of(const void *data, const char *name)
 {
+    const struct unit_changes *changes = data;
     struct unit_change *change = changes_find(changes, name);
     const struct registry_unit *unit = registry_unit(changes->registry, name);
 
     return change != NULL ? change_requirements(change) : unit != NULL ? unit->requirements : NULL;
 }
 
-static bool names(const struct requirements *r, const char *unit)
+static const char *changed_unit(const void *data, const char *unit, enum tie_kind kind, size_t index)
 {
-    return r != NULL && strlist_has(&r->machine_of, unit);
+    const struct unit_changes *changes = data;
+    const struct strlist *followers = name_map_get(&changes->followers, unit);
+
+    return followers != NULL && index < followers->count ? followers->items[index] : NULL;
 }
 
 static void find_tied(const struct unit_changes *changes, const char *first, struct name_set *tied)
 {
-    const struct registry_unit *other;
-    const struct strlist *followers;
+    const struct tie_walk walk = {changes->registry, TIES_REFUSAL, .requirements = requirements_of,
+                                  .data = changes, .source = {changed_unit, .data = changes}};
 
     name_set_add(tied, first);
-    NAME_SET_FOREACH (entry, tied) {
-        const struct requirements *r = requirements_of(changes, entry->name);
-
-        if (r == NULL || r->global || name_set_count(tied) > TIED_MAX)
-            continue;
-        for (size_t i = 0; i < r->machine_of.count; i++)
-            name_set_add(tied, r->machine_of.items[i]);
-        REGISTRY_FOREACH (other, changes->registry, INDEX_NAMING, entry->name)
-            if (names(requirements_of(changes, other->name), entry->name))
-                name_set_add(tied, other->name);
-        followers = name_map_get(&changes->followers, entry->name);
-        for (size_t i = 0; followers != NULL && i < followers->count; i++)
-            name_set_add(tied, followers->items[i]);
-    }
+    if (!requirements_of(changes, first)->global)
+        ties_walk(&walk, tied);
 }
 
 /* The stop time that the unit has with OnDisconnect=stop. */

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/homes/restore.h"
+#include "fleetd/scheduler/placement/planned_ties.h"
 #include "raftstore/registry/homes/data.h"
 
 #define WRITER_CHAIN_MAX 16u
@@ -162,28 +163,24 @@ static const struct registry_unit *arriving_unit(const struct registry *registry
     return change->to != NULL && unit->target[0] == '\0' && !registry_in_handover(unit) ? unit : NULL;
 }
 
-static void add_if_changed(const struct plan *plan, const char *unit, struct name_set *group)
+static bool is_changed(const void *plan, const struct tie *tie)
 {
-    if (plan_find_change(plan, unit) != NULL)
-        name_set_add(group, unit);
+    return plan_find_change(plan, tie->to) != NULL;
 }
 
 /* Adds the unit and the co-located units that the plan changes. Returns the first of their names. */
 static const char *find_group(const struct registry *registry, const struct plan *plan, const char *unit,
                               struct name_set *group)
 {
-    const char *first = unit, *follower;
+    const struct tie_walk walk = {registry, TIES_FIRST_PLACEMENT, is_changed, .data = plan,
+                                  .source = planned_ties(plan)};
+    const char *first = unit;
 
     name_set_add(group, unit);
-    NAME_SET_FOREACH (entry, group) {
-        const struct registry_unit *member = registry_unit(registry, entry->name);
-
-        first = strcmp(member->name, first) < 0 ? member->name : first;
-        for (size_t i = 0; i < member->requirements->machine_of.count; i++)
-            add_if_changed(plan, member->requirements->machine_of.items[i], group);
-        for (size_t i = 0; (follower = plan_follower(plan, member->name, i)) != NULL; i++)
-            add_if_changed(plan, follower, group);
-    }
+    ties_walk(&walk, group);
+    NAME_SET_FOREACH (entry, group)
+        if (strcmp(entry->name, first) < 0)
+            first = registry_unit(registry, entry->name)->name;
     return first;
 }
 

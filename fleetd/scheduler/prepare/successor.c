@@ -7,48 +7,30 @@
 #include "fleetd/scheduler/drains/handover.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/placement/planned_ties.h"
 #include "fleetd/scheduler/prepare/old_copy.h"
 #include "raftstore/registry/move/moves.h"
 
-#define GROUP_MAX 64u /* Units that move together. Further ones are not waited for. */
 /* Machines that a unit without an old copy avoids at a time. The cause may be the same on thousands. */
 #define AVOIDED_MAX 8u
 
 struct group {
-    const struct registry_unit *units[GROUP_MAX];
+    const struct registry_unit *units[TIED_MAX];
     size_t count;
 };
-
-static void group_add(const struct scheduler *scheduler, struct group *group, const char *name)
-{
-    const struct registry_unit *unit = name != NULL ? registry_unit(scheduler->registry, name) : NULL;
-
-    for (size_t i = 0; i < group->count; i++)
-        if (group->units[i] == unit)
-            return;
-    if (unit != NULL && !unit->requirements->global && group->count < GROUP_MAX)
-        group->units[group->count++] = unit;
-}
 
 /* The unit, and all that MachineOf= and timers tie to it. */
 static void find_group(const struct scheduler *scheduler, const struct registry_unit *unit, struct group *ret)
 {
-    const struct plan *plan = scheduler_plan(scheduler);
+    const struct tie_walk walk = {scheduler->registry, TIES_PREPARATION,
+                                  .source = planned_ties(scheduler_plan(scheduler))};
+    _cleanup_(name_set_done) struct name_set tied = {0};
 
-    ret->units[0] = unit;
-    ret->count = 1;
-    for (size_t i = 0; i < ret->count; i++) {
-        const struct registry_unit *member = ret->units[i];
-        const char *name;
-
-        for (size_t j = 0; j < member->requirements->machine_of.count; j++)
-            group_add(scheduler, ret, member->requirements->machine_of.items[j]);
-        group_add(scheduler, ret, member->requirements->timer_starts);
-        for (size_t j = 0; j < GROUP_MAX && (name = plan_follower(plan, member->name, j)) != NULL; j++)
-            group_add(scheduler, ret, name);
-        for (size_t j = 0; j < GROUP_MAX && (name = plan_timer(plan, member->name, j)) != NULL; j++)
-            group_add(scheduler, ret, name);
-    }
+    name_set_add(&tied, unit->name);
+    ties_walk(&walk, &tied);
+    ret->count = 0;
+    NAME_SET_FOREACH (entry, &tied)
+        ret->units[ret->count++] = registry_unit(scheduler->registry, entry->name);
 }
 
 const struct prepare_request *scheduler_successor_request(const struct scheduler *scheduler,

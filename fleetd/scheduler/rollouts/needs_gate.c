@@ -10,12 +10,11 @@
 #include "fleetd/scheduler/jobs/dependents.h"
 #include "fleetd/scheduler/liveness/unreachable.h"
 #include "fleetd/scheduler/placement/plan.h"
+#include "fleetd/scheduler/placement/planned_ties.h"
 #include "raftstore/registry/contents.h"
 #include "raftstore/registry/replicas.h"
 #include "units/instances.h"
 #include "units/name.h"
-
-#define TIED_MAX 64u /* Units that are updated together. Groups are small. */
 
 struct search {
     const struct scheduler *scheduler;
@@ -72,39 +71,35 @@ static void add_activated(struct search *search, const struct registry_unit *tem
         }
 }
 
-static void add_if_tied(struct search *search, const char *name, struct strlist *group)
+static bool is_updated_along(const void *data, const struct tie *tie)
 {
+    const struct search *search = data;
     const struct registry *registry = search->scheduler->registry;
-    const struct registry_unit *unit = registry_unit(registry, name);
     const struct registry_revision *rollout =
-        unit != NULL ? registry_rollout(registry_history_owner(registry, unit)) : NULL;
+        registry_rollout(registry_history_owner(registry, registry_unit(registry, tie->to)));
 
-    if (rollout == NULL || rollout->since != search->since || unit->requirements->global ||
-        group->count >= TIED_MAX || strlist_has(group, name))
-        return;
-    strlist_add(group, name);
-    if (gets_revision(rollout, unit) && !is_exempt(registry_history_owner(registry, unit), rollout))
-        add_revision(search, rollout, name);
+    return rollout != NULL && rollout->since == search->since;
 }
 
 static void add_tied(struct search *search, const struct registry_unit *instance)
 {
     const struct registry *registry = search->scheduler->registry;
-    _cleanup_(strlist_done) struct strlist group = {0};
+    struct tie_walk walk = {registry, TIES_ROLLOUT, is_updated_along, .data = search};
+    _cleanup_(name_set_done) struct name_set group = {0};
 
     /* A single rollout has no ties. */
     if (instance->requirements->global || registry_next_rollout(registry_first_rollout(registry)) == NULL)
         return;
-    strlist_add(&group, instance->name);
-    for (size_t i = 0; i < group.count; i++) {
-        const struct registry_unit *unit = registry_unit(registry, group.items[i]);
-        const char *follower;
+    walk.source = planned_ties(scheduler_plan(search->scheduler));
+    name_set_add(&group, instance->name);
+    ties_walk(&walk, &group);
+    NAME_SET_FOREACH (entry, &group) {
+        const struct registry_unit *unit = registry_unit(registry, entry->name),
+                                   *owner = registry_history_owner(registry, unit);
+        const struct registry_revision *rollout = registry_rollout(owner);
 
-        for (size_t j = 0; j < unit->requirements->machine_of.count; j++)
-            add_if_tied(search, unit->requirements->machine_of.items[j], &group);
-        for (size_t j = 0;
-             (follower = plan_follower(scheduler_plan(search->scheduler), unit->name, j)) != NULL; j++)
-            add_if_tied(search, follower, &group);
+        if (unit != instance && gets_revision(rollout, unit) && !is_exempt(owner, rollout))
+            add_revision(search, rollout, unit->name);
     }
 }
 

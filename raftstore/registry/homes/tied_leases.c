@@ -6,28 +6,12 @@
 #include "base/cleanup.h"
 #include "base/name_set.h"
 #include "raftstore/registry/state.h"
+#include "raftstore/registry/ties.h"
 #include "units/name.h"
 
-/* Units that name the same global unit are not tied to each other. */
-static void add(const struct registry *registry, const char *name, struct name_set *tied)
+static bool is_no_template(const void *data, const struct tie *tie)
 {
-    const struct registry_unit *unit = name != NULL ? registry_unit(registry, name) : NULL;
-
-    if (unit != NULL && !unit->requirements->global && !unit_name_is_template(name))
-        name_set_add(tied, name);
-}
-
-static void add_ties(const struct registry *registry, const struct registry_unit *unit, struct name_set *tied)
-{
-    const struct registry_unit *other;
-
-    for (size_t i = 0; i < unit->requirements->machine_of.count; i++)
-        add(registry, unit->requirements->machine_of.items[i], tied);
-    add(registry, unit->requirements->timer_starts, tied);
-    REGISTRY_FOREACH (other, registry, INDEX_NAMING, unit->name)
-        if (strlist_has(&other->requirements->machine_of, unit->name) ||
-            streq(other->requirements->timer_starts ?: "", unit->name))
-            add(registry, other->name, tied);
+    return !unit_name_is_template(tie->to);
 }
 
 /* A unit that starts first on another machine cannot have a lease. If it has data, it blocks the failover. */
@@ -47,11 +31,11 @@ void registry_update_tied_leases(struct registry *registry)
 
     registry_index_changes(registry);
     REGISTRY_FOREACH (unit, registry, INDEX_MIRRORED, "")
-        if (unit->requirements->mirror.max_loss_ms > 0)
-            add(registry, unit->name, &tied);
+        if (unit->requirements->mirror.max_loss_ms > 0 && !unit->requirements->global)
+            name_set_add(&tied, unit->name);
+    ties_walk(&(struct tie_walk){registry, TIES_LEASE, .accepts = is_no_template}, &tied);
     NAME_SET_FOREACH (entry, &tied) {
         unit = registry_unit(registry, entry->name);
-        add_ties(registry, unit, &tied);
         if (unit->has_tied_lease != takes_lease(unit))
             strlist_add(&changed, unit->name);
     }

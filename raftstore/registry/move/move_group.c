@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "raftstore/registry/state.h"
+#include "raftstore/registry/ties.h"
 
 #define BY_HAND "stop the unit, copy its data, and use --copied"
 
@@ -60,35 +61,37 @@ const char *move_group_sharer(const struct registry *registry, const struct move
 
 /* ---- the units ---- */
 
-static void add_unit(const struct registry *registry, const char *name, const char *from,
-                     struct strlist *units)
-{
-    const struct registry_unit *unit = name != NULL ? registry_unit(registry, name) : NULL;
-    const struct registry_home *home = unit != NULL ? registry_home_of(registry, unit) : NULL;
+struct source {
+    const struct registry *registry;
+    const char *machine_id;
+};
 
-    if (unit != NULL && streq(home != NULL ? home->machine_id : unit->target, from) &&
-        units->count <= TIED_MAX && !strlist_has(units, name))
-        strlist_add(units, name);
+static bool moves_along(const void *data, const struct tie *tie)
+{
+    const struct source *source = data;
+    const struct registry *registry = source->registry;
+    const struct registry_unit *unit = registry_unit(registry, tie->to);
+    const struct registry_home *home = registry_home_of(registry, unit);
+
+    if (!streq(home != NULL ? home->machine_id : unit->target, source->machine_id))
+        return false;
+    return tie->kind != TIE_DATA_NAME ||
+           (home == NULL && registry_home_of(registry, registry_unit(registry, tie->from)) != NULL &&
+            registry_data_of(registry, unit).binds);
 }
 
-/* Adds the co-located units, timers and their services, and the units that follow the unit's data. */
-static void add_tied(const struct registry *registry, const struct registry_unit *unit, const char *from,
-                     struct strlist *units)
+/* Adds the unit, the co-located units, timers and their services, and the units that follow their data. */
+static void add_tied(const struct source *source, const char *name, struct strlist *units)
 {
-    const struct requirements *r = unit->requirements;
-    const struct registry_unit *other;
+    _cleanup_(name_set_done) struct name_set tied = {0};
 
-    for (size_t i = 0; i < r->machine_of.count; i++)
-        add_unit(registry, r->machine_of.items[i], from, units);
-    add_unit(registry, r->timer_starts, from, units);
-    REGISTRY_FOREACH (other, registry, INDEX_NAMING, unit->name)
-        if (strlist_has(&other->requirements->machine_of, unit->name) ||
-            streq(other->requirements->timer_starts ?: "", unit->name))
-            add_unit(registry, other->name, from, units);
-    for (size_t i = 0; i < r->state.written.count && registry_home_of(registry, unit) != NULL; i++)
-        REGISTRY_FOREACH (other, registry, INDEX_DATA, r->state.written.items[i])
-            if (registry_home_of(registry, other) == NULL && registry_data_of(registry, other).binds)
-                add_unit(registry, other->name, from, units);
+    for (size_t i = 0; i < units->count; i++)
+        name_set_add(&tied, units->items[i]);
+    name_set_add(&tied, name);
+    ties_walk(&(struct tie_walk){source->registry, TIES_MOVE, moves_along, .data = source}, &tied);
+    strlist_done(units);
+    NAME_SET_FOREACH (entry, &tied)
+        strlist_add(units, entry->name);
 }
 
 /* ---- their data ---- */
@@ -182,9 +185,7 @@ int move_group_find(const struct registry *registry, const char *name, struct mo
 
     if (home == NULL)
         return err_set(err, -EBUSY, "%s %s", name, unit != NULL ? "has no home" : "was destroyed");
-    strlist_add(&group->units, name);
-    for (size_t i = 0; i < group->units.count; i++)
-        add_tied(registry, registry_unit(registry, group->units.items[i]), home->machine_id, &group->units);
+    add_tied(&(struct source){registry, home->machine_id}, name, &group->units);
     if (find_directories(registry, group, err) < 0)
         return -EBUSY;
     if (group->units.count > TIED_MAX || group->directories.count > HOME_DATA_MAX)
@@ -226,14 +227,9 @@ static void find_present_directories(const struct registry *registry, struct mov
 void move_group_find_writers(const struct registry *registry, const struct registry_home *home,
                              struct move_group *group)
 {
-    size_t tied = 0;
-
     for (const char *next = home->unit; next != NULL && group->units.count <= TIED_MAX;
          next = move_group_sharer(registry, group, home->machine_id)) {
-        strlist_add(&group->units, next);
-        for (; tied < group->units.count; tied++)
-            add_tied(registry, registry_unit(registry, group->units.items[tied]), home->machine_id,
-                     &group->units);
+        add_tied(&(struct source){registry, home->machine_id}, next, &group->units);
         find_present_directories(registry, group);
     }
     strlist_sort(&group->units);
