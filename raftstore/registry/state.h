@@ -364,6 +364,8 @@ void registry_home_refile(struct registry *registry, const char *name);
  * its data. 'first' is the command's first entry in changes.units. */
 void registry_homes_doubt_unproven(struct registry *registry, size_t first);
 struct registry_home *registry_home_set(struct registry *registry, const char *name, const char *machine_id);
+void registry_home_set_rival(const struct registry *registry, struct registry_home *home,
+                             const char *rival_id, enum rival_cause cause);
 void registry_home_forget(struct registry *registry, const char *name); /* It must have one. */
 
 section_writer registry_write_homes;

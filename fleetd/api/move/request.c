@@ -80,7 +80,8 @@ bool move_request_refuse_failure(const struct home_request *work)
 int move_request_check_verified(const struct api_request *request, const struct registry_home *home,
                                 struct err *err)
 {
-    if (home == NULL || (home->backup_version == 0 && scheduler_rival(api_scheduler(request), home) == NULL))
+    if (home == NULL ||
+        (home->backup_version == 0 && scheduler_rival(api_scheduler(request), home) == RIVAL_NONE))
         return 0;
     return err_set(err, -EBUSY, "the data of %s may be outdated%s: see fleetctl explain %s", home->unit,
                    registry_lost_since(api_registry(request)) != 0 ? " since the restore" : "", home->unit);

@@ -44,7 +44,7 @@ bool scheduler_home_is_gone(const struct scheduler *scheduler, const struct regi
 {
     const struct registry_home *home = scheduler->leads ? scheduler_binding(scheduler, unit) : NULL;
 
-    return home != NULL && (scheduler_rival(scheduler, home) != NULL || !is_member(scheduler, home) ||
+    return home != NULL && (scheduler_rival(scheduler, home) != RIVAL_NONE || !is_member(scheduler, home) ||
                             scheduler_machine_state(scheduler, home->machine_id) == MACHINE_LOST);
 }
 
@@ -69,40 +69,31 @@ static char *mirror_text(const struct scheduler *scheduler, const struct registr
                      which, state, failover.why.text, loss, home->unit);
 }
 
-/* Whether the rival is that of registry_homes_doubt_unproven(), and not from a restore. */
-static bool is_unproven(const struct registry *registry, const struct registry_home *home, const char *rival)
-{
-    const struct registry_unit *unit = registry_unit(registry, home->unit);
-    const struct registry_home *other = unit != NULL ? registry_data_of(registry, unit).home : NULL;
-
-    return registry_lost_since(registry) == 0 ||
-           (home->directories.count == 0 && other != NULL && streq(other->machine_id, rival));
-}
-
 char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct registry_unit *unit)
 {
     const struct registry_home *home = scheduler_binding(scheduler, unit);
     _cleanup_(freep) char *which = describe(scheduler, unit, home);
-    const char *rival = scheduler_rival(scheduler, home);
+    const enum rival_cause cause = scheduler_rival(scheduler, home);
+    const char *rival = scheduler_rival_id(scheduler, home);
     const struct registry_move *move = registry_move_of(scheduler->registry, home->unit);
     _cleanup_(freep) char *restore = NULL;
     char *with_mirror;
 
     if (move != NULL && (move->phase == MOVE_INSTALLING || move_is_failover(move)) && !move->is_restored)
         return mover_describe(scheduler, move);
-    if (rival != NULL && streq(rival, home->machine_id))
+    if (cause == RIVAL_DATA_LEFT)
         return xasprintf("%s is from a backup or recovery, and the data was moved or deleted since; join the "
                          "machine that has it, and run: fleetctl move %s MACHINE --copied|--empty",
                          which, home->unit);
-    if (rival != NULL && is_unproven(scheduler->registry, home, rival))
+    if (cause == RIVAL_PROVEN)
         return xasprintf("%s may never have had the data, which another unit has written on %s; choose a "
                          "machine: fleetctl move %s MACHINE --copied|--empty",
                          which, scheduler_hostname(scheduler, rival), home->unit);
-    if (rival != NULL && (home->stage != HOME_USED || home->since > registry_lost_since(scheduler->registry)))
+    if (cause == RIVAL_USED_BEFORE)
         return xasprintf("%s is new, and %s has had the data before the restore or recovery; choose a "
                          "machine: fleetctl move %s MACHINE --copied|--empty",
                          which, scheduler_hostname(scheduler, rival), home->unit);
-    if (rival != NULL)
+    if (cause == RIVAL_USED_SINCE)
         return xasprintf("%s is from a backup or recovery, and %s has used the data since; choose the "
                          "machine with the current data: fleetctl move %s MACHINE --copied",
                          which, scheduler_hostname(scheduler, rival), home->unit);

@@ -222,7 +222,7 @@ static bool is_verified_in_memory(const struct scheduler *scheduler, const struc
            !awaits_machines(scheduler);
 }
 
-const char *scheduler_rival(const struct scheduler *scheduler, const struct registry_home *home)
+const char *scheduler_rival_id(const struct scheduler *scheduler, const struct registry_home *home)
 {
     const struct registry_unit *unit;
 
@@ -234,6 +234,28 @@ const char *scheduler_rival(const struct scheduler *scheduler, const struct regi
         return rival_of_restored(scheduler, home);
     unit = home->stage != HOME_USED ? registry_unit(scheduler->registry, home->unit) : NULL;
     return unit != NULL ? scheduler_rival_of_new(scheduler, unit) : NULL;
+}
+
+/* An older feature level has stored the rival without its cause. */
+static bool seems_proven(const struct registry *registry, const struct registry_home *home)
+{
+    const struct registry_unit *unit = registry_unit(registry, home->unit);
+    const struct registry_home *other = unit != NULL ? registry_data_of(registry, unit).home : NULL;
+
+    return !streq(home->rival_id, home->machine_id) &&
+           (registry_lost_since(registry) == 0 ||
+            (home->directories.count == 0 && other != NULL && streq(other->machine_id, home->rival_id)));
+}
+
+enum rival_cause scheduler_rival(const struct scheduler *scheduler, const struct registry_home *home)
+{
+    const char *rival_id = scheduler_rival_id(scheduler, home);
+
+    if (rival_id == NULL || home->rival_cause != RIVAL_NONE)
+        return home->rival_cause;
+    return seems_proven(scheduler->registry, home)
+               ? RIVAL_PROVEN
+               : registry_restore_cause(scheduler->registry, home, rival_id);
 }
 
 const char *scheduler_lost_owner(const struct scheduler *scheduler, const char *data)
@@ -259,7 +281,7 @@ bool scheduler_doubts_data(const struct scheduler *scheduler, const struct host 
     if (owner != NULL && may_start_anew(scheduler, owner) &&
         (awaits_uses(scheduler, owner) || scheduler_rival_of_new(scheduler, owner) != NULL))
         return true;
-    return home != NULL && (scheduler_rival(scheduler, home) != NULL ||
+    return home != NULL && (scheduler_rival(scheduler, home) != RIVAL_NONE ||
                             (home->backup_version != 0 && !is_verified_in_memory(scheduler, home)));
 }
 

@@ -27,7 +27,9 @@ bool scheduler_doubts_data(const struct scheduler *scheduler, const struct host 
 void scheduler_await_data(struct scheduler *scheduler, const char *unit);
 
 /* The home's 'rival_id', also if the registry does not have it yet; NULL: none is known. */
-const char *scheduler_rival(const struct scheduler *scheduler, const struct registry_home *home);
+const char *scheduler_rival_id(const struct scheduler *scheduler, const struct registry_home *home);
+/* Why the home has that rival. */
+enum rival_cause scheduler_rival(const struct scheduler *scheduler, const struct registry_home *home);
 /* The rival of a unit that has not started yet, unless the registry has it. */
 const char *scheduler_rival_of_new(const struct scheduler *scheduler, const struct registry_unit *unit);
 /* The machine that has used the data in the lost changes, if no home has it; NULL: none. */

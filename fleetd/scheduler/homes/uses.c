@@ -149,7 +149,7 @@ bool scheduler_home_is_disputed(const struct scheduler *scheduler, const struct 
 {
     const struct registry_home *home = scheduler_binding(scheduler, unit);
 
-    return home != NULL && scheduler_rival(scheduler, home) != NULL;
+    return home != NULL && scheduler_rival(scheduler, home) != RIVAL_NONE;
 }
 
 /* ---- new data ---- */

@@ -106,7 +106,7 @@ static int check_group(struct attempt_step s, const struct registry_unit *owner,
     for (size_t i = 0; i < group.units.count; i++) {
         const struct registry_home *home = registry_recorded_home(registry, group.units.items[i]);
 
-        if (home != NULL && (home->backup_version != 0 || scheduler_rival(s.scheduler, home) != NULL))
+        if (home != NULL && (home->backup_version != 0 || scheduler_rival(s.scheduler, home) != RIVAL_NONE))
             return err_set(err, -EBUSY, "the data of %s may be outdated since the restore", home->unit);
     }
     if (are_equal(&group.units, &known->units) && are_equal(&group.directories, &known->directories) &&

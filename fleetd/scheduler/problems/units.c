@@ -694,7 +694,8 @@ bool problems_unit_is_plainly_well(const struct scheduler *scheduler, const char
     if (unit->desired == UNIT_STATE_INACTIVE)
         return registry_first_copy(unit) == NULL && !unit->was_global && !unit->requirements->global;
     if (host == NULL || is_absent(host) || copy_serving_fault(host_report(host, name)) != NULL ||
-        copy_has_run(host_report(host, name)) || (home != NULL && scheduler_rival(scheduler, home) != NULL))
+        copy_has_run(host_report(host, name)) ||
+        (home != NULL && scheduler_rival(scheduler, home) != RIVAL_NONE))
         return false;
     return host->state != MACHINE_READY || runs_newest(unit, host_report(host, name));
 }

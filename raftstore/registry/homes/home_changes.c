@@ -117,7 +117,7 @@ static void change_home(struct registry *registry, const Fleet__HomeChange *chan
     registry_home_set(registry, change->unit, change->to);
     home->stage = HOME_USED;
     home->backup_version = 0;
-    home->rival_id[0] = '\0';
+    registry_home_set_rival(registry, home, "", RIVAL_NONE);
     gather_users(registry, home, change->from);
     if (!is_copied) {
         strlist_done(&home->directories);
@@ -183,7 +183,7 @@ static void return_others(struct registry *registry, const struct registry_move 
         if (!move->is_restored)
             change_home(registry, &change, move);
         else if (home->rival_id[0] == '\0')
-            registry_copy_id(home->rival_id, home->machine_id);
+            registry_home_set_rival(registry, home, home->machine_id, RIVAL_DATA_LEFT);
     }
 }
 
@@ -248,7 +248,8 @@ static void learn(struct registry *registry, const Fleet__HomeChange *change)
         (home->backup_version != 0 || change->since == home->since)) {
         home->backup_version = 0;
         if (change->to[0] != '\0' && strlen(change->to) < MACHINE_ID_SIZE)
-            registry_copy_id(home->rival_id, change->to);
+            registry_home_set_rival(registry, home, change->to,
+                                    registry_restore_cause(registry, home, change->to));
     } else if (home->stage == HOME_USED || !streq(home->machine_id, change->from)) {
         return;
     } else if (change->step == FLEET__HOME_STEP__HOME_STEP_STARTED) {
@@ -274,7 +275,7 @@ static void dispute(struct registry *registry, const Fleet__HomeChange *change)
         return;
     home = registry_home_set(registry, unit->name, unit->target);
     home->stage = HOME_NEW;
-    registry_copy_id(home->rival_id, change->to);
+    registry_home_set_rival(registry, home, change->to, RIVAL_USED_BEFORE);
 }
 
 static bool is_move(const Fleet__HomeChange *change)

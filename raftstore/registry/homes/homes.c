@@ -78,6 +78,15 @@ const struct registry_home *registry_binding(const struct registry *registry,
     return NULL;
 }
 
+enum rival_cause registry_restore_cause(const struct registry *registry, const struct registry_home *home,
+                                        const char *rival_id)
+{
+    if (streq(rival_id, home->machine_id))
+        return RIVAL_DATA_LEFT;
+    return home->stage != HOME_USED || home->since > registry->lost_since ? RIVAL_USED_BEFORE
+                                                                          : RIVAL_USED_SINCE;
+}
+
 const char *registry_home_name(const struct registry *registry, const struct registry_home *home)
 {
     const struct registry_machine *machine = registry_machine(registry, home->machine_id);
@@ -297,6 +306,13 @@ void registry_home_supersede(struct registry *registry, const struct registry_ho
     }
 }
 
+void registry_home_set_rival(const struct registry *registry, struct registry_home *home,
+                             const char *rival_id, enum rival_cause cause)
+{
+    registry_copy_id(home->rival_id, rival_id);
+    home->rival_cause = registry->level >= FEATURE_LEVEL_WRITERS ? cause : RIVAL_NONE;
+}
+
 /* Adds the data of the unit's revision to its home, with all that is known of that data on this machine. */
 static void take_data(struct registry *registry, struct registry_home *home, const struct registry_unit *unit)
 {
@@ -316,7 +332,7 @@ static void take_data(struct registry *registry, struct registry_home *home, con
             home->stage = HOME_USED;
         home->backup_version = home->backup_version ?: other->backup_version;
         if (other->rival_id[0] != '\0')
-            registry_copy_id(home->rival_id, other->rival_id);
+            registry_home_set_rival(registry, home, other->rival_id, other->rival_cause);
         if (strlist_has(&other->directories, name) && !strlist_has(&home->directories, name) &&
             home->directories.count < STATE_DIRECTORIES_MAX)
             strlist_add(&home->directories, name);
@@ -452,7 +468,7 @@ void registry_homes_doubt_unproven(struct registry *registry, size_t first)
         proven = find_proven(registry, unit, home);
         if (proven == NULL)
             continue;
-        registry_copy_id(home->rival_id, proven->machine_id);
+        registry_home_set_rival(registry, home, proven->machine_id, RIVAL_PROVEN);
         registry_home_changed(registry, home->unit);
     }
 }
@@ -500,6 +516,7 @@ void registry_write_homes(const struct registry *registry, struct snapshot_write
         message.stage = home->stage;
         message.backup_version = home->backup_version;
         message.rival_id = (char *)home->rival_id;
+        message.rival_cause = home->rival_cause;
         message.left_by = home->left_by ?: message.left_by;
         snapshot_write(writer, &message.base);
     }
@@ -512,7 +529,7 @@ int registry_restore_home(struct registry *registry, const Fleet__SnapshotRecord
 
     if (find(registry, message->unit) != NULL || strlen(message->machine_id) >= MACHINE_ID_SIZE ||
         message->n_directories > STATE_DIRECTORIES_MAX || message->stage > HOME_EMPTY ||
-        strlen(message->rival_id) >= MACHINE_ID_SIZE)
+        strlen(message->rival_id) >= MACHINE_ID_SIZE || message->rival_cause >= RIVAL_CAUSE_COUNT)
         return err_set(err, -EBADMSG, "the snapshot has an invalid home of a unit");
     home = NEW0(struct registry_home);
     home->unit = xstrdup(message->unit);
@@ -523,6 +540,7 @@ int registry_restore_home(struct registry *registry, const Fleet__SnapshotRecord
     home->stage = (enum home_stage)message->stage;
     home->backup_version = message->backup_version;
     registry_copy_id(home->rival_id, message->rival_id);
+    home->rival_cause = (enum rival_cause)message->rival_cause;
     registry_data_add(registry, home, &(struct strlist){.items = message->data, .count = message->n_data});
     for (size_t i = 0; i < message->n_directories; i++)
         strlist_add(&home->directories, message->directories[i]);

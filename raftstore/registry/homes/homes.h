@@ -27,6 +27,16 @@ enum home_stage {
     HOME_EMPTY, /* Each start so far has failed before the first process. The unit may go elsewhere. */
 };
 
+/* Why a user must choose between a home and its rival. Snapshots have these numbers. */
+enum rival_cause {
+    RIVAL_NONE,
+    RIVAL_DATA_LEFT,   /* The home is from a backup, and its data has left for an unknown machine since. */
+    RIVAL_USED_SINCE,  /* The home is from a backup, and the rival has used the data since. */
+    RIVAL_USED_BEFORE, /* The home is new, and the rival had the data before a restore. */
+    RIVAL_PROVEN, /* The home may never have had the data, which another unit has written on the rival. */
+    RIVAL_CAUSE_COUNT,
+};
+
 struct registry_home {
     char *unit;
     char machine_id[MACHINE_ID_SIZE];
@@ -39,6 +49,7 @@ struct registry_home {
     uint64_t backup_version; /* It is from a backup of this version, and not verified yet; or 0. */
     /* This machine may have newer data, so a user must choose; "": none; 'machine_id': an unknown one. */
     char rival_id[MACHINE_ID_SIZE];
+    enum rival_cause rival_cause; /* RIVAL_NONE, too, for a rival from before FEATURE_LEVEL_WRITERS. */
     char *left_by; /* Of a destroyed unit: its 'directory' (applications.h); NULL: it had none. */
     UT_hash_handle hh;
 };
@@ -56,6 +67,10 @@ const struct registry_home *registry_home_of(const struct registry *registry,
  * a unit which needs it there (MachineOf=). NULL: there is no such restriction. */
 const struct registry_home *registry_binding(const struct registry *registry,
                                              const struct registry_unit *unit);
+
+/* The cause for a rival that has used the data in the changes that a restore has lost. */
+enum rival_cause registry_restore_cause(const struct registry *registry, const struct registry_home *home,
+                                        const char *rival_id);
 
 /* The host name of the home's machine. Borrowed. */
 const char *registry_home_name(const struct registry *registry, const struct registry_home *home);

@@ -557,9 +557,9 @@ const char *scheduler_lost_owner(const struct scheduler *scheduler, const char *
     return scheduler->lost_owner;
 }
 
-const char *scheduler_rival(const struct scheduler *scheduler, const struct registry_home *home)
+enum rival_cause scheduler_rival(const struct scheduler *scheduler, const struct registry_home *home)
 {
-    return NULL;
+    return RIVAL_NONE;
 }
 
 char *scheduler_move_obstacle(const struct scheduler *scheduler)
