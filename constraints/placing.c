@@ -25,9 +25,13 @@ bool planner_awaits_service(const struct planner *p, uint32_t id)
 {
     const uint32_t service = p->cluster.units[id].service;
 
-    return service != NONE && p->places[service].machine == NONE &&
-           (!p->cluster.units[service].job ||
-            p->cluster.units[service].facts->requirements->machine_of.count > 0);
+    if (service != NONE && p->places[service].machine != NONE) {
+        const struct plan_machine *machine = p->cluster.machines[p->places[service].machine];
+
+        return machine->lost && machine->drain_cause == NULL;
+    }
+    return service != NONE && (!p->cluster.units[service].job ||
+                               p->cluster.units[service].facts->requirements->machine_of.count > 0);
 }
 
 static uint32_t find_held_rival(const struct planner *p, const struct plan_unit *unit, uint32_t machine)

@@ -8,8 +8,8 @@
  * it is not moving already. */
 bool planner_moves_alone(const struct planner *p, uint32_t unit);
 
-/* Whether the unit is a timer whose service has no machine. systemd would refuse to start the timer alone. A
- * started job without MachineOf= is different: its timer goes first. */
+/* Whether the unit is a timer whose service has no machine, or a lost one. systemd would refuse to start the
+ * timer alone. A started job without MachineOf= is different: its timer goes first. */
 bool planner_awaits_service(const struct planner *p, uint32_t unit);
 
 /* A unit whose kept or held back copy is on the machine, and conflicts with 'unit'; or NONE. */

@@ -64,6 +64,7 @@ raftstore_registry_libregistry_a_SOURCES = \
 	raftstore/registry/notices.c raftstore/registry/notices.h \
 	raftstore/registry/homes/homes.c raftstore/registry/homes/homes.h \
 	raftstore/registry/homes/lost_uses.c raftstore/registry/homes/lost_uses.h \
+	raftstore/registry/homes/sharers.c raftstore/registry/homes/sharers.h \
 	raftstore/registry/homes/tied_leases.c \
 	raftstore/registry/move/mirrors.c \
 	raftstore/registry/move/move_changes.c \

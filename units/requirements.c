@@ -11,6 +11,7 @@
 #include "base/times.h"
 #include "base/utf8.h"
 #include "units/files/manifest.h"
+#include "units/instances.h"
 #include "units/name.h"
 #include "units/options.h"
 #include "units/quadlet/rules.h"
@@ -271,6 +272,8 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
     credential_uses_read(&rd.r->credentials, file, name);
     rd.r->prepare.needed = rd.r->prepare.needed || rd.r->credentials.count > 0;
     rd.r->timer_starts = timer_starts(file, name);
+    if (name != NULL && rd.r->timer_starts == NULL)
+        rd.r->activates = instances_activated(file, name);
     rd.r->timer_persists = timer_options_read(file).persistent;
     if (manifest_of_unit(file) != NULL) {
         if (rd.r->era < REQUIREMENTS_APPLICATIONS)
@@ -328,6 +331,7 @@ void requirements_free(struct requirements *r)
     credential_uses_done(&r->credentials);
     quadlet_free(r->quadlet);
     free(r->timer_starts);
+    free(r->activates);
     free(r);
 }
 

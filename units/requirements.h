@@ -109,6 +109,7 @@ struct requirements {
     struct credential_uses credentials;
     struct grants grants;
     struct quadlet *quadlet;   /* NULL: the unit is no Quadlet file. */
+    char *activates;           /* Of a socket or path unit: the unit that it starts; NULL: it is none. */
     char *timer_starts;        /* Of a timer: the unit that it starts; NULL: it is none. */
     bool timer_persists;       /* It has Persistent=yes. */
     enum requirements_era era; /* Of its newest options. */

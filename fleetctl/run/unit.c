@@ -313,6 +313,12 @@ static bool is_inherited(const struct unit_option *option)
     return true;
 }
 
+/* A failover waits for the job's stop, too, and the model's limit has room only for its own. */
+static bool is_failover_stop_time(const struct unit_file *model, const struct unit_option *option)
+{
+    return streq(option->name, "TimeoutStopSec") && has_option(model, "FailoverMaxLossSec");
+}
+
 static int add_model(struct unit_file *file, const struct run_unit *run, struct err *err)
 {
     const struct unit_file *model = run->model;
@@ -323,7 +329,7 @@ static int add_model(struct unit_file *file, const struct run_unit *run, struct 
         return err_set(err, -EINVAL, "--like: %s is no plain service; in a container, use fleetctl exec",
                        run->model_name);
     for (const struct unit_option *option = model->options; option < model->options + model->count; option++)
-        if (is_inherited(option))
+        if (is_inherited(option) || is_failover_stop_time(model, option))
             add_formatted(file, option->section, option->name,
                           unit_name_expand(run->model_name, option->value));
     if (dynamic_user_is_implied(model) && user != NULL)

@@ -161,6 +161,19 @@ static void find_shared_names(struct indexing *to, const struct registry_unit *u
         add_key(to, INDEX_SHARED_NAMES, r->credentials.items[i].name);
 }
 
+static void find_tie_keys(struct indexing *to, const struct registry_unit *unit)
+{
+    _cleanup_(strlist_done) struct strlist opened = {0};
+
+    state_add_with_parents(&unit->requirements->state.opened, &opened);
+    add_keys(to, INDEX_DATA_OPENED, &opened);
+    add_if(to, INDEX_TIED, unit->has_tied_lease || unit->lease_deferred_at != 0 || unit->anchor != NULL);
+    if (unit->anchor != NULL)
+        add_key(to, INDEX_ANCHORED, unit->anchor);
+    if (unit->requirements->activates != NULL)
+        add_key(to, INDEX_ACTIVATING, unit->requirements->activates);
+}
+
 static void find_keys(struct indexing *to, const struct registry_unit *unit)
 {
     const struct requirements *r = unit->requirements;
@@ -203,7 +216,7 @@ static void find_keys(struct indexing *to, const struct registry_unit *unit)
     add_if(to, INDEX_GROWING, registry_replicas_missing(unit) > 0);
     add_if(to, INDEX_WITH_FILES, has_files(unit));
     add_if(to, INDEX_MIRRORED, r->mirror.interval_ms > 0 && !unit_name_is_template(unit->name));
-    add_if(to, INDEX_TIED_LEASE, unit->has_tied_lease);
+    find_tie_keys(to, unit);
     add_if(to, INDEX_LEASED, r->stop_ms > 0);
     add_if(to, INDEX_LEASED_ACTIVE, r->stop_ms > 0 && active);
     add_if(to, INDEX_LEASED_OPEN, r->stop_ms > 0 && active && placed && (moved || !unit->leased));

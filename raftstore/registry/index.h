@@ -38,7 +38,10 @@ enum registry_index {
     INDEX_PROXIES,        /* It loads the route table. */
     INDEX_GROWING,        /* It is a template with fewer replicas than it wants. */
     INDEX_MIRRORED,       /* It has MirrorIntervalSec=, and is no template. */
-    INDEX_TIED_LEASE,     /* It has 'has_tied_lease'. */
+    INDEX_TIED,           /* It has a tied lease, a deferred one, or an anchor. */
+    INDEX_ANCHORED,       /* Key: its anchor. */
+    INDEX_DATA_OPENED,    /* Key: data that it opens by a path, or a parent of that. */
+    INDEX_ACTIVATING,     /* Key: the unit that it starts as a socket or path unit. */
     INDEX_COUNT,
 };
 

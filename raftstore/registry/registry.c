@@ -172,6 +172,7 @@ static int apply_body(struct registry *registry, const Fleet__Command *command)
 static int apply_command(struct registry *registry, const Fleet__Command *command)
 {
     const size_t first = registry->changes.units.count;
+    const unsigned level = registry->level;
     const int r = apply_body(registry, command);
 
     /* Not after placements and runs: they would bring back an instance that a user has just destroyed. */
@@ -181,8 +182,8 @@ static int apply_command(struct registry *registry, const Fleet__Command *comman
         registry_update_timer_instances(registry, first);
     if (command->body_case == FLEET__COMMAND__BODY_CHANGE_UNITS)
         registry_homes_doubt_unproven(registry, first);
-    if (registry->has_new_files)
-        registry_update_tied_leases(registry);
+    if (command->body_case != FLEET__COMMAND__BODY_RECORD_RUNS) /* These are frequent, and add no writer. */
+        registry_update_tied_leases(registry, first, level);
     registry->has_new_files = false;
     return r;
 }

@@ -93,7 +93,7 @@ struct registry_unit {
      * OnDisconnect=stop. False if that is unknown, as after a snapshot by a version that did not record
      * it. */
     bool leased;
-    /* A tie to a unit with FailoverMaxLossSec= gives it OnDisconnect=stop (homes/tied_leases.c). Derived. */
+    /* A tie to a unit with FailoverMaxLossSec= gives it OnDisconnect=stop (homes/tied_leases.c). */
     bool has_tied_lease;
     /* Of its snapshot record (snapshots/unit_records.h). A command that has looked the unit up renews that.
      */
@@ -110,6 +110,9 @@ struct registry_unit {
     /* A machine that has carried out this generation or a later one runs the unit under a lease. 0: the
      * content has OnDisconnect=keep, or the generation is unknown. */
     uint64_t leased_since;
+    /* The version of the upgrade that has left it running without its tied lease; 0: none has. */
+    uint64_t lease_deferred_at;
+    char *anchor; /* The unit whose home it follows as a sharer (homes/sharers.h); NULL: none. */
     uint64_t generation, token;
     /* The generation of the latest requested restart, 0: none. A copy that was started for an older
      * generation is restarted. Only a launched unit has one. */

@@ -386,7 +386,12 @@ int registry_apply_change_homes(struct registry *registry, const Fleet__ChangeHo
 /* The move's target becomes the home of its units, and they leave the source. */
 void registry_homes_commit_move(struct registry *registry, const struct registry_move *move);
 
-void registry_update_tied_leases(struct registry *registry);
+/* Called after a command, whose first entry in changes.units is 'first'. 'level' is the one before it. */
+void registry_update_tied_leases(struct registry *registry, size_t first, unsigned level);
+void registry_restore_tied_leases(struct registry *registry); /* Called after a snapshot. */
+/* Called after a change of the unit's content or placement. If the content has no OnDisconnect=stop, the
+ * unit's machines may now run it without a lease. */
+void registry_unit_update_lease(const struct registry *registry, struct registry_unit *unit);
 void registry_unit_set_tied_lease(struct registry *registry, const char *name, bool has_lease);
 
 /* ---- moves.c, move_changes.c, mirrors.c ---- */

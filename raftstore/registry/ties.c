@@ -3,6 +3,7 @@
 
 #include "raftstore/registry/ties.h"
 
+#include "base/cleanup.h"
 #include "raftstore/registry/registry.h"
 
 static const struct purpose {
@@ -11,9 +12,12 @@ static const struct purpose {
     /* Units that name the same global unit are not tied to each other, so most walks skip global units. */
     bool offers_global;
 } purposes[TIES_PURPOSE_COUNT] = {
-    /* No limit: a unit that is left out would go on with the old data. */
-    [TIES_LEASE] = {TIE_PEER | TIE_TIMER, SIZE_MAX},
-    /* Data leaves with its users. The caller goes by each unit's machine, and refuses more than TIED_MAX. */
+    /* It begins with the writers. No limit: a unit that is left out would go on with the old data. */
+    [TIES_LEASE] = {TIE_PEER | TIE_TIMER | TIE_ACTIVATION, SIZE_MAX},
+    /* All that may run on the data, which a global unit can do, too (homes/sharers.h). */
+    [TIES_SHARERS] = {TIE_PEER | TIE_TIMER | TIE_ACTIVATION | TIE_DATA, SIZE_MAX, .offers_global = true},
+    /* The least that leaves with data. The caller goes by each unit's machine, and refuses more than
+       TIED_MAX. */
     [TIES_MOVE] = {TIE_PEER | TIE_TIMER | TIE_DATA_NAME, TIED_MAX + 1, .offers_global = true},
     /* The units that the planner moves together. Further ones are not waited for. */
     [TIES_PREPARATION] = {TIE_PEER | TIE_TIMER, TIED_MAX},
@@ -51,6 +55,10 @@ static bool is_tied(const struct walker *w, enum tie_kind kind, const char *name
     case TIE_PEER: return strlist_has(&r->machine_of, w->from) || strlist_has(&w->own->machine_of, name);
     case TIE_TIMER: return streq(r->timer_starts ?: "", w->from) || streq(w->own->timer_starts ?: "", name);
     case TIE_DATA_NAME: return state_overlaps(&w->own->state.written, &r->state.used);
+    case TIE_DATA:
+        return state_uses(&r->state, &w->own->state.written) ||
+               state_writes(&w->own->state, &r->state.written);
+    case TIE_ACTIVATION: return streq(r->activates ?: "", w->from);
     }
     return false;
 }
@@ -101,6 +109,19 @@ static void offer_source(struct walker *w)
             offer(w, kind, name);
 }
 
+static void offer_sharers(struct walker *w, const struct strlist *data)
+{
+    _cleanup_(strlist_done) struct strlist keys = {0};
+
+    state_add_with_parents(data, &keys);
+    for (size_t i = 0; i < keys.count; i++) {
+        offer_index(w, TIE_DATA, INDEX_DATA, keys.items[i]);
+        offer_index(w, TIE_DATA, INDEX_DATA_OPENED, keys.items[i]);
+    }
+    for (size_t i = 0; i < data->count; i++)
+        offer_index(w, TIE_DATA, INDEX_DATA_BELOW, data->items[i]);
+}
+
 static void follow_ties(struct walker *w)
 {
     const struct requirements *r = w->own;
@@ -112,6 +133,9 @@ static void follow_ties(struct walker *w)
     offer_index(w, TIE_PEER | TIE_TIMER, INDEX_NAMING, w->from);
     for (size_t i = 0; i < r->state.written.count; i++)
         offer_index(w, TIE_DATA_NAME, INDEX_DATA, r->state.written.items[i]);
+    offer_index(w, TIE_ACTIVATION, INDEX_ACTIVATING, w->from);
+    offer_sharers(w, &r->state.written);
+    offer_sharers(w, &r->state.opened);
     offer_source(w);
 }
 

@@ -12,10 +12,14 @@ enum tie_kind {
     TIE_PEER = 1 << 0,      /* One unit names the other in MachineOf=. */
     TIE_TIMER = 1 << 1,     /* One is a timer that starts the other. */
     TIE_DATA_NAME = 1 << 2, /* The second unit names data that the first one writes. */
+    TIE_DATA =
+        1 << 3, /* It uses a part of that data in any way, or the first one opens data of the second. */
+    TIE_ACTIVATION = 1 << 4, /* It is a socket or path unit that starts the first one. */
 };
 
 enum tie_purpose {
     TIES_LEASE,
+    TIES_SHARERS,
     TIES_MOVE,
     TIES_PREPARATION,
     TIES_ROLLOUT,

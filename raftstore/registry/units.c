@@ -93,6 +93,7 @@ void registry_unit_remove(struct registry *registry, struct registry_unit *unit)
     free(unit->replicas.numbers);
     registry_runs_done(&unit->runs);
     shared_texts_release(unit->reason);
+    free(unit->anchor);
     free(unit->timer);
     free(unit->timer_rules);
     free(unit->directory);
@@ -172,9 +173,7 @@ static void unit_destroy(struct registry *registry, struct registry_unit *unit)
     registry_unit_remove(registry, unit);
 }
 
-/* Called after a change of the unit's content or placement. If the content has no OnDisconnect=stop, the
- * unit's machines may now run it without a lease. */
-static void unit_update_lease(const struct registry *registry, struct registry_unit *unit)
+void registry_unit_update_lease(const struct registry *registry, struct registry_unit *unit)
 {
     if (unit->requirements->stop_ms > 0) {
         if (unit->leased_since == 0)
@@ -302,12 +301,13 @@ static bool unit_set_text(struct registry *registry, struct registry_unit *unit,
     registry_content_put(registry, unit->content);
     unit->content = content;
     unit->excused = false;
+    unit->lease_deferred_at = 0;
     registry_copies_end_handover(registry, unit); /* The previous copies have an outdated content. */
     unit->was_global = unit->was_global || unit->requirements->global;
     unit_read_content(registry, unit);
     unit->served_ports = port_set_inherit(before, unit->served_ports, unit->requirements);
     unit_update_stop_ms(unit);
-    unit_update_lease(registry, unit);
+    registry_unit_update_lease(registry, unit);
     return true;
 }
 
@@ -327,7 +327,7 @@ void registry_unit_set_timer(struct registry *registry, const char *name, const 
         return;
     unit->was_global = unit->was_global || (is_global && !unit->requirements->global);
     unit_update_stop_ms(unit);
-    unit_update_lease(registry, unit);
+    registry_unit_update_lease(registry, unit);
     strlist_add(&registry->changes.units, name);
 }
 
@@ -338,15 +338,13 @@ void registry_unit_set_tied_lease(struct registry *registry, const char *name, b
 
     unit->has_tied_lease = has_lease;
     unit_read_content(registry, unit);
-    if (!registry->applying) { /* A snapshot has the rest. */
-        registry_index_update(registry, unit);
+    if (!registry->applying) /* A snapshot has the rest. */
         return;
-    }
     strlist_add(&registry->changes.units, name);
     if (unit->requirements->stop_ms == stop_ms)
         return;
     unit_update_stop_ms(unit);
-    unit_update_lease(registry, unit);
+    registry_unit_update_lease(registry, unit);
     if (unit->target[0] != '\0')
         registry_unit_touch(registry, unit);
 }
@@ -412,7 +410,7 @@ void registry_unit_change(struct registry *registry, const Fleet__UnitChange *ch
         unit->leased = true;
         unit_inherit(registry, unit);
         registry_home_refile(registry, unit->name);
-        unit_update_lease(registry, unit);
+        registry_unit_update_lease(registry, unit);
         changed = true;
     } else if (change->has_text) {
         changed = unit_set_text(registry, unit, &change->text);
@@ -497,7 +495,9 @@ static void place_unit(struct registry *registry, struct registry_unit *unit,
     unit_set_target(registry, unit, placement->to, reason);
     unit->excused = placement->excused;
     unit->generation = registry->version;
-    unit_update_lease(registry, unit);
+    /* Otherwise registry_update_tied_leases() does this: the new machine may make the unit a writer. */
+    if (registry->level < FEATURE_LEVEL_WRITERS || unit->target[0] == '\0')
+        registry_unit_update_lease(registry, unit);
     if (unit->target[0] != '\0') {
         unit->token = registry->version;
         unit->placed_wall_ms = registry->wall_ms;

@@ -10,6 +10,7 @@
 #include "units/text.h"
 
 #define DATA_NAMES_MAX 32u
+#define VOLUMES_ROOT   STATE_ROOT "containers/storage/volumes/"
 #define BLANKS         " \t\r\n"
 
 /* All rules for data treat the mount as if the container wrote to it. Podman still mounts it read-only. */
@@ -99,6 +100,31 @@ bool state_overlaps(const struct strlist *a, const struct strlist *b)
     return false;
 }
 
+bool state_writes(const struct state_rules *rules, const struct strlist *data)
+{
+    return state_overlaps(&rules->written, data) || state_overlaps(&rules->opened, data);
+}
+
+bool state_uses(const struct state_rules *rules, const struct strlist *data)
+{
+    for (size_t i = 0; i < rules->used.count; i++)
+        if (state_is_within_any(rules->used.items[i], data))
+            return true;
+    return state_writes(rules, data);
+}
+
+void state_add_with_parents(const struct strlist *names, struct strlist *to)
+{
+    for (size_t i = 0; i < names->count; i++) {
+        const char *name = names->items[i];
+
+        strlist_add(to, name);
+        for (const char *slash = strchr(name, '/'); slash != NULL && name[0] != '/';
+             slash = strchr(slash + 1, '/'))
+            strlist_take(to, xstrndup(name, (size_t)(slash - name)));
+    }
+}
+
 const char *state_find_fleet_directory(const struct strlist *directories)
 {
     for (size_t i = 0; i < directories->count; i++)
@@ -135,16 +161,22 @@ char *state_describe_data(const char *name)
     return xasprintf("%s%s", name[0] == '/' ? "" : STATE_ROOT, name);
 }
 
-/* A word is "DIRECTORY" or "DIRECTORY:LINK". */
-static void add_directory(struct state_rules *rules, const char *word, const char *name)
+/* The path before the first colon, without final slashes. The caller owns it. */
+static char *first_field(const char *word)
 {
     size_t size = strcspn(word, ":");
-    _cleanup_(freep) char *text = NULL, *directory = NULL;
 
     while (size > 0 && word[size - 1] == '/')
         size--;
-    text = xstrndup(word, size < STATE_DIRECTORY_SIZE_MAX ? size : STATE_DIRECTORY_SIZE_MAX + 1);
-    directory = name != NULL ? unit_name_expand(name, text) : xstrdup(text);
+    return xstrndup(word, size < STATE_DIRECTORY_SIZE_MAX ? size : STATE_DIRECTORY_SIZE_MAX + 1);
+}
+
+/* A word is "DIRECTORY" or "DIRECTORY:LINK". */
+static void add_directory(struct state_rules *rules, const char *word, const char *name)
+{
+    _cleanup_(freep) char *text = first_field(word);
+    _cleanup_(freep) char *directory = name != NULL ? unit_name_expand(name, text) : xstrdup(text);
+
     rules->is_shared = rules->is_shared || (!unit_name_text_varies(text) && strstr(text, "%I") == NULL);
     state_take_directory(rules, TAKE_PTR(directory));
 }
@@ -189,6 +221,50 @@ static void read_directories(struct state_rules *rules, const char *value, const
         add_directory(rules, words.items[i], name);
 }
 
+/* The name of the data at a path of the host; NULL: it is in no state directory or volume. */
+static char *data_at(const char *path)
+{
+    static const char *const roots[] = {STATE_PRIVATE_ROOT, STATE_ROOT, "%S/private/", "%S/"};
+
+    if (str_has_prefix(path, VOLUMES_ROOT)) {
+        path += strlen(VOLUMES_ROOT);
+        return xasprintf(QUADLET_VOLUME_PREFIX "%.*s", (int)strcspn(path, "/"), path);
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(roots); i++)
+        if (str_has_prefix(path, roots[i]))
+            return xstrdup(path + strlen(roots[i]));
+    return NULL;
+}
+
+/* A word is "PATH" or "PATH:TARGET", perhaps after "-" and "+". */
+static void add_opened(struct state_rules *rules, const char *word, const char *name)
+{
+    _cleanup_(freep) char *path = first_field(word + strspn(word, "-+"));
+    _cleanup_(freep) char *expanded = name != NULL ? unit_name_expand(name, path) : xstrdup(path);
+    _cleanup_(freep) char *data = data_at(expanded);
+
+    if (data != NULL && state_directory_is_valid(data) && rules->opened.count < DATA_NAMES_MAX)
+        strlist_add(&rules->opened, data);
+}
+
+static void read_opened(struct state_rules *rules, const struct unit_file *file, const char *name)
+{
+    static const char *const options[] = {"ReadWritePaths", "ReadWriteDirectories", "BindPaths"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(options); i++) {
+        _cleanup_(strlist_done) struct strlist words = {0};
+
+        UNIT_OPTION_FOREACH (option, file, "Service", options[i]) {
+            if (option->value[0] == '\0')
+                strlist_done(&words);
+            (void)split_words(option->value, &words);
+        }
+        for (size_t j = 0; j < words.count; j++)
+            add_opened(rules, words.items[j], name);
+    }
+    add_opened(rules, unit_file_last(file, "Service", "WorkingDirectory"), name);
+}
+
 bool state_may_stick(const struct requirements *r)
 {
     return r->state.sticky == STICKY_UNSET && !r->global && (!r->job.ends || r->job.remains);
@@ -207,6 +283,7 @@ void state_read_service(struct requirements *r, const struct unit_file *file, co
         read_directories(rules, option->value, name);
     for (size_t i = 0; i < rules->directories.count; i++)
         state_add_data(rules, rules->directories.items[i], true);
+    read_opened(rules, file, name);
     rules->follows_setting = (rules->directories.count > 0 || rules->has_others) && state_may_stick(r);
 }
 
@@ -215,4 +292,5 @@ void state_rules_done(struct state_rules *rules)
     strlist_done(&rules->directories);
     strlist_done(&rules->written);
     strlist_done(&rules->used);
+    strlist_done(&rules->opened);
 }

@@ -38,6 +38,8 @@ struct state_rules {
     size_t argument_count;
     struct strlist written; /* The names of its data: 'directories', and the paths of writable mounts. */
     struct strlist used;    /* 'written', and the data that it only reads. */
+    /* The data that it may write by a path, as with ReadWritePaths=. That makes no unit sticky. */
+    struct strlist opened;
 };
 
 /* The parsers for the table in options.h. */
@@ -67,5 +69,10 @@ bool state_directory_is_valid(const char *name);
 /* Whether the name of data is one of the directories, or below one. */
 bool state_is_within_any(const char *name, const struct strlist *directories);
 bool state_overlaps(const struct strlist *a, const struct strlist *b);
+/* Whether the unit may write a part of the data; and whether it may do that or read it. */
+bool state_writes(const struct state_rules *rules, const struct strlist *data);
+bool state_uses(const struct state_rules *rules, const struct strlist *data);
+/* Adds "db/logs" and "db" for the name "db/logs". A path of the host comes without its parents. */
+void state_add_with_parents(const struct strlist *names, struct strlist *to);
 /* One of the directories in which fleet keeps its own data; NULL: none is. */
 const char *state_find_fleet_directory(const struct strlist *directories);

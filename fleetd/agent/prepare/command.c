@@ -20,6 +20,7 @@
 struct command_state {
     struct helper *helper; /* Of the present group; NULL: none runs. */
     size_t next;           /* The index of the first command of the next group. */
+    bool is_leased;        /* The helper has a drop-in. */
     bool is_confined;      /* The present group runs in a sandbox. */
     uint64_t values;       /* The newest_value() with which the commands run. */
 };
@@ -29,11 +30,31 @@ static bool applies(const struct preparation *p)
     return p->requirements->prepare.commands.count > 0;
 }
 
+/* Commands that run beside a copy with data get the lease of that copy, whose stop time the leader knows. */
+static int bind_to_lease(const struct preparation *p, struct command_state *state, const char *helper,
+                         struct err *err)
+{
+    const struct local_unit *unit = agent_find(p->agent, p->name);
+    const struct state_rules *data = &p->requirements->state;
+    const char *directory = p->agent->dropin_directory;
+
+    if (directory == NULL)
+        return 0;
+    state->is_leased = unit != NULL && unit->dropin.stop_ms > 0 && p->assignment->stop_ms > 0 &&
+                       data->written.count + data->opened.count > 0 && agent_lease_holds(p->agent);
+    if (state->is_leased)
+        return agent_dropin_write(
+            directory, helper,
+            &(struct agent_dropin){.token = unit->dropin.token, .stop_ms = unit->dropin.stop_ms}, err);
+    return agent_dropin_read(directory, helper).stop_ms > 0 ? agent_dropin_remove(directory, helper, err) : 0;
+}
+
 static enum prepare_result start_group(struct preparation *p, struct command_state *state)
 {
     _cleanup_(freep) char *name = prepare_helper_name(HELPER_PREPARE, p->name), *text = NULL, *service = NULL;
     _cleanup_(unit_settings_done) struct unit_settings settings = {0};
     _cleanup_(strlist_done) struct strlist commands = {0};
+    struct err err = {0};
     const bool is_legacy = p->assignment->legacy & LEGACY_PREPARE;
     const enum prepare_result result =
         is_legacy ? settings_get_own(p, &settings) : settings_get(p, &settings);
@@ -43,6 +64,8 @@ static enum prepare_result start_group(struct preparation *p, struct command_sta
     helper_unit_find_commands(settings.file, state->next, &commands);
     if (commands.count == 0)
         return prepare_fail(p, "its ExecPrepare= is missing in the written unit");
+    if (bind_to_lease(p, state, name, &err) < 0)
+        return prepare_fail(p, "%s", err.text);
     service = helper_unit_for_commands(
         p->name, settings.file, &commands, p->assignment->environment,
         settings.present == NULL || helper_unit_keeps_user(settings.present, settings.file), is_legacy);
@@ -62,6 +85,11 @@ static void release(struct preparation *p, void *data)
 
     if (state->helper != NULL)
         helper_stop(p->agent, state->helper);
+    if (state->is_leased) {
+        _cleanup_(freep) char *name = prepare_helper_name(HELPER_PREPARE, p->name);
+
+        (void)agent_dropin_remove(p->agent->dropin_directory, name, &(struct err){0});
+    }
     free(state);
 }
 

@@ -195,7 +195,8 @@ static int check_source(struct home_request *work, struct err *err)
         return err_set(err, -EBUSY,
                        "its home, %s, has not connected to the new leader yet: try again in a few seconds",
                        registry_home_name(registry, home));
-    if (move_group_find(registry, work->unit, &work->group, err) < 0)
+    if (move_group_find(registry, work->unit, &work->group, err) < 0 ||
+        move_group_check_complete(registry, &work->group, err) < 0)
         return -EBUSY;
     for (size_t i = 0; i < work->group.units.count; i++)
         if (move_request_check_verified(

@@ -13,6 +13,7 @@
 #include "fleetd/scheduler/move/start_needs.h"
 #include "fleetd/scheduler/state.h"
 #include "protocol/move_task.h"
+#include "raftstore/registry/homes/sharers.h"
 
 #define PROGRESS_MS       10000u
 #define TASK_MS           (10 * 60000u)
@@ -72,7 +73,7 @@ static int ask(struct asked *asked, const struct effect *effect, struct err *err
     Fleet__StreamPeer peer = FLEET__STREAM_PEER__INIT;
     uint64_t timeout_ms = effect->move_task == MOVE_TASK_PROGRESS ? PROGRESS_MS : TASK_MS;
     char key[2 * FINGERPRINT_SIZE + 1] = "";
-    _cleanup_(strlist_done) struct strlist needs = {0};
+    _cleanup_(strlist_done) struct strlist needs = {0}, frozen = {0};
 
     if (move == NULL)
         return err_set(err, -ENOENT, "the move has ended");
@@ -86,6 +87,12 @@ static int ask(struct asked *asked, const struct effect *effect, struct err *err
         start_needs_find(registry, &move->group, true, &needs);
     task.needs = needs.items;
     task.n_needs = needs.count;
+    if (effect->move_task == MOVE_TASK_SEND_ROUND) {
+        strlist_copy(&frozen, &move->group.units);
+        sharers_add_frozen(registry, move->from, &move->group.directories, &frozen);
+        query.units = frozen.items;
+        query.n_units = frozen.count;
+    }
     if (move_task_has_stream(effect->move_task)) {
         const struct registry_machine *other =
             registry_machine(registry, move_task_receives(effect->move_task) ? move->from : move->to);

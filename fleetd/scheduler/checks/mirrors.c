@@ -13,7 +13,9 @@
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/state.h"
 #include "raftstore/registry/contents.h"
+#include "raftstore/registry/homes/sharers.h"
 #include "raftstore/registry/ties.h"
+#include "units/name.h"
 
 #define VOTERS_MIN      3u
 #define WATCHDOG_MIN_MS 10000u /* A service notifies at half of this time, and a pause may take 3 s. */
@@ -29,11 +31,18 @@ static const struct requirements *requirements_of(const void *data, const char *
     return change != NULL ? change_requirements(change) : unit != NULL ? unit->requirements : NULL;
 }
 
+static bool has_data(const struct requirements *r)
+{
+    return r->state.written.count + r->state.opened.count > 0;
+}
+
 static const char *changed_unit(const void *data, const char *unit, enum tie_kind kind, size_t index)
 {
     const struct unit_changes *changes = data;
     const struct strlist *followers = name_map_get(&changes->followers, unit);
 
+    if (kind == TIE_DATA && has_data(requirements_of(changes, unit)))
+        return index < changes->count ? changes->items[index].name : NULL;
     return followers != NULL && index < followers->count ? followers->items[index] : NULL;
 }
 
@@ -166,6 +175,91 @@ int check_mirror(struct unit_changes *changes, struct unit_change *change, struc
     return rules.max_loss_ms > 0 ? check_limit(changes, &rules, stop_ms, err) : 0;
 }
 
+/* ---- the writers, as they will be ---- */
+
+/* The id of its machine; "": unknown. */
+static const char *machine_of(const struct unit_changes *changes, const char *name)
+{
+    const struct requirements *r = requirements_of(changes, name);
+    const struct registry_home *home = registry_recorded_home(changes->registry, name);
+    const struct registry_unit *unit = registry_unit(changes->registry, name);
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(changes->registry, &count);
+
+    for (size_t i = 0; i < count && r->has_machine_id; i++)
+        if (str_has_prefix(machines[i]->id, r->machine_id) || streq(machines[i]->hostname, r->machine_id))
+            return machines[i]->id;
+    return r->global ? "" : home != NULL ? home->machine_id : unit != NULL ? unit->target : "";
+}
+
+/* A unit without a machine is assumed to come to the data. */
+static bool may_share_lease(const void *data, const struct tie *tie)
+{
+    const struct unit_changes *changes = data;
+    const struct requirements *from = requirements_of(changes, tie->from),
+                              *to = requirements_of(changes, tie->to);
+    const char *here, *there;
+
+    if (unit_name_is_template(tie->to) && changes_find(changes, tie->to) == NULL)
+        return false;
+    if (tie->kind != TIE_DATA)
+        return !from->global && !to->global;
+    if (!(registry_is_sticky(changes->registry, from) && state_writes(&to->state, &from->state.written)) &&
+        !(registry_is_sticky(changes->registry, to) && state_writes(&from->state, &to->state.written)))
+        return false;
+    here = machine_of(changes, tie->from);
+    there = machine_of(changes, tie->to);
+    if (here[0] != '\0' && there[0] != '\0')
+        return streq(here, there);
+    return strncmp(tie->from, tie->to, strcspn(tie->to, "@") + 1) != 0; /* Replicas have their own data. */
+}
+
+static void advise_on_writer(const struct unit_changes *changes, struct unit_change *change, const char *name,
+                             const char *owner, const struct mirror_rules *rules)
+{
+    const struct requirements *r = requirements_of(changes, name);
+    const char *no_lease = sharer_why_no_lease(name, r), *fixed = sharer_why_fixed(changes->registry, r);
+    struct err err = {0};
+
+    if (no_lease != NULL && has_data(r))
+        change_warn(change,
+                    "%s may write the data of %s, and cannot have its lease, because %s; it prevents an "
+                    "automatic failover: change that, or give it its own directory",
+                    name, owner, no_lease);
+    else if (fixed != NULL && has_data(r))
+        change_warn(change,
+                    "%s may write the data of %s, and stays behind in a failover, because %s: change that, "
+                    "or give it its own directory",
+                    name, owner, fixed);
+    if (no_lease == NULL && check_limit(changes, rules, stop_ms_of(changes, name), &err) < 0)
+        change_warn(change, "%s shares the lease of %s, so %s", name, owner, err.text);
+}
+
+/* A warning comes with the writer's change, or else with that of the unit which fails over. */
+static void advise_on_writers(const struct unit_changes *changes, struct unit_change *change)
+{
+    const struct tie_walk walk = {changes->registry, TIES_SHARERS, may_share_lease,
+                                  requirements_of,   changes,      {changed_unit, .data = changes}};
+    _cleanup_(name_set_done) struct name_set group = {0};
+    struct mirror_rules rules = {0};
+    const char *owner = NULL;
+
+    name_set_add(&group, change->name);
+    ties_walk(&walk, &group);
+    NAME_SET_FOREACH (entry, &group) {
+        mirror_rules_merge(&rules, &requirements_of(changes, entry->name)->mirror);
+        if (owner == NULL && rules.max_loss_ms > 0)
+            owner = entry->name;
+    }
+    NAME_SET_FOREACH (entry, &group) {
+        const struct unit_change *other = changes_find(changes, entry->name);
+
+        if (owner != NULL && owner != entry->name &&
+            (other == change || (streq(owner, change->name) && (other == NULL || !change_is_new(other)))))
+            advise_on_writer(changes, change, entry->name, owner, &rules);
+    }
+}
+
 /* ---- advice ---- */
 
 /* Another unit of the application with data that has not the same moment; NULL: there is none. */
@@ -176,7 +270,8 @@ static const char *find_other_data(const struct unit_changes *changes, const str
     find_tied(changes, change->name, &tied);
     CHANGES_FOREACH (other, changes)
         if (change->set != 0 && other->set == change->set && other->requirements != NULL &&
-            registry_is_sticky(changes->registry, other->requirements) && !name_set_has(&tied, other->name))
+            registry_is_sticky(changes->registry, other->requirements) && !name_set_has(&tied, other->name) &&
+            !state_writes(&other->requirements->state, &change->requirements->state.written))
             return other->name;
     return NULL;
 }
@@ -191,6 +286,9 @@ int check_mirror_advice(struct unit_changes *changes, struct unit_change *change
     const char *other;
     uint64_t ms;
 
+    if (change_is_new(change) && has_mirror(changes) &&
+        registry_level(changes->registry) >= FEATURE_LEVEL_WRITERS)
+        advise_on_writers(changes, change);
     if (rules->interval_ms == 0 || !change_is_new(change))
         return 0;
     limit = duration_format(rules->max_loss_ms);

@@ -189,10 +189,13 @@ static const char *awaited_writer(const struct registry *registry, const struct 
                                   const struct name_set *group)
 {
     NAME_SET_FOREACH (entry, group) {
-        const struct strlist *used = &registry_unit(registry, entry->name)->requirements->state.used;
+        const struct state_rules *state = &registry_unit(registry, entry->name)->requirements->state;
+        _cleanup_(strlist_done) struct strlist used = {0};
 
-        for (size_t i = 0; i < used->count; i++) {
-            const struct registry_unit **writer = name_map_get(writers, used->items[i]);
+        strlist_copy(&used, &state->used);
+        state_add_with_parents(&state->opened, &used);
+        for (size_t i = 0; i < used.count; i++) {
+            const struct registry_unit **writer = name_map_get(writers, used.items[i]);
 
             if (writer != NULL && !name_set_has(group, (*writer)->name) &&
                 strncmp((*writer)->name, entry->name, strcspn(entry->name, "@") + 1) != 0)

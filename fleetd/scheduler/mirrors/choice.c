@@ -269,7 +269,7 @@ static void check_fit(struct scheduler *scheduler, const struct registry_move *m
                         &run->misfit) < 0)
         return;
     misfit = move_misfit(scheduler, &group, mirror->to);
-    sharer = move_group_sharer(scheduler->registry, &group, mirror->to);
+    sharer = move_group_occupant(scheduler->registry, &group, mirror->to);
     if (misfit != NULL)
         (void)err_set(&run->misfit, -EBUSY, "%s", misfit);
     else if (sharer != NULL)

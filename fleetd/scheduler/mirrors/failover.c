@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/move/trial.h"
 #include "fleetd/scheduler/problems/machines.h"
 #include "fleetd/scheduler/reboots/queue.h"
+#include "raftstore/registry/homes/sharers.h"
 #include "raftstore/registry/reboots/reboots.h"
 
 static const struct {
@@ -25,6 +26,7 @@ static const struct {
     [OBSTACLE_HOME] = {.verdict = FAILOVER_BLOCKED},
     [OBSTACLE_LEADER] = {FAILOVER_BLOCKED, 60000, "fleetctl list-members"},
     [OBSTACLE_WRITER] = {FAILOVER_BLOCKED, 15000, "fleetctl restart %s"},
+    [OBSTACLE_UNFIT_WRITER] = {FAILOVER_BLOCKED, 15000, "fleetctl unload %s"},
     [OBSTACLE_MIRROR] = {FAILOVER_BLOCKED, 60000, NULL},
     [OBSTACLE_LOSS] = {FAILOVER_BLOCKED, 15000, NULL},
     [OBSTACLE_MIGRATION] = {FAILOVER_BLOCKED, 90000,
@@ -120,6 +122,18 @@ static void judge_permission(struct inquiry *q)
 
 /* ---- never two writers ---- */
 
+static void object_to_writer(struct inquiry *q, const char *name)
+{
+    const char *why = sharer_why_no_lease(name, registry_unit(q->scheduler->registry, name)->requirements);
+
+    if (why != NULL)
+        OBJECT(q, OBSTACLE_UNFIT_WRITER,
+               "%s can write to the data, and cannot have OnDisconnect=stop, because %s", name, why);
+    else
+        OBJECT(q, OBSTACLE_WRITER,
+               "%s can write to the data, and OnDisconnect=stop has not taken effect for it", name);
+}
+
 static void judge_writers(struct inquiry *q)
 {
     const struct writers writers = writers_find(q->scheduler, q->mirror, &q->group);
@@ -130,9 +144,7 @@ static void judge_writers(struct inquiry *q)
         q->written_ms = q->scheduler->now_ms +
                         (writers.stop_ms > 0 ? failover_run_on_ms(q->scheduler, writers.stop_ms) : 0);
         if (writers.unleased != NULL)
-            OBJECT(q, OBSTACLE_WRITER,
-                   "%s can write to the data, and OnDisconnect=stop has not taken effect for it",
-                   writers.unleased);
+            object_to_writer(q, writers.unleased);
     } else if (q->home_state > MACHINE_SUSPECTED) {
         wait_until(q, writers.lease_end_ms, "the end of the home's lease");
         if (writers.unleased != NULL)
@@ -312,5 +324,7 @@ char *failover_advice(const struct failover *failover, const char *unit)
 {
     return problem_advice(obstacles[failover->obstacle].advice
                               ?: problem_kind_row(PROBLEM_FAILOVER_BLOCKED)->advice,
-                          failover->obstacle == OBSTACLE_WRITER ? failover->writer : unit);
+                          failover->obstacle == OBSTACLE_WRITER || failover->obstacle == OBSTACLE_UNFIT_WRITER
+                              ? failover->writer
+                              : unit);
 }

@@ -20,6 +20,7 @@ enum failover_obstacle {
     OBSTACLE_HOME,     /* It runs the units, or is awaited. */
     OBSTACLE_LEADER,
     OBSTACLE_WRITER,
+    OBSTACLE_UNFIT_WRITER, /* No restart can give that unit a lease. */
     OBSTACLE_MIRROR,
     OBSTACLE_LOSS,
     OBSTACLE_MIGRATION,

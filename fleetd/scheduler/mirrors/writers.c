@@ -3,8 +3,11 @@
 
 #include "fleetd/scheduler/mirrors/writers.h"
 
+#include "base/alloc.h"
+#include "base/cleanup.h"
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/liveness/leases.h"
+#include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/problems/problems.h"
 
 struct search {
@@ -17,8 +20,9 @@ struct search {
 
 static bool writes(const struct search *s, const struct registry_unit *unit)
 {
-    return registry_home_of(s->scheduler->registry, unit) != NULL ||
-           unit->requirements->state.written.count > 0;
+    return state_writes(&unit->requirements->state, &s->group->directories) ||
+           (registry_home_of(s->scheduler->registry, unit) != NULL &&
+            strlist_has(&s->group->units, unit->name));
 }
 
 /* A unit that is not sticky leaves the group when its machine is lost, although it may still run there. */
@@ -28,7 +32,7 @@ static bool belongs(const struct search *s, const struct registry_unit *unit)
         if (strlist_has(&s->group->units, unit->requirements->machine_of.items[i]))
             return true;
     return strlist_has(&s->group->units, unit->name) || strlist_has(&s->mirror->group.units, unit->name) ||
-           move_group_is_used_by(s->group, unit);
+           state_uses(&unit->requirements->state, &s->group->directories);
 }
 
 static bool has_lease(const struct search *s, const struct registry_unit *unit)
@@ -77,6 +81,25 @@ static void add_connected(struct search *s, const struct registry_unit *unit)
         s->found.written_ms = later_ms(s->found.written_ms, host_report_since_ms(s->home, unit->name));
 }
 
+/* Whether the home may have a global unit. Without its reports, its metadata decides. */
+static bool may_have_global(const struct search *s, const struct registry_unit *unit)
+{
+    const struct registry_machine *machine = registry_machine(s->scheduler->registry, s->mirror->from);
+    _cleanup_(freep) struct plan_label *labels = NULL;
+    _cleanup_(freep) char *unmet = NULL;
+    struct plan_machine facts;
+
+    if (s->home != NULL && s->home->called)
+        return host_may_have(s->home, unit->name);
+    if (machine == NULL || unit->desired == UNIT_STATE_INACTIVE)
+        return false;
+    labels = xcalloc(machine->label_count, sizeof *labels);
+    facts = machine_facts_of(s->scheduler->registry, machine, labels);
+    unmet =
+        plan_unmet_option(&(struct plan_facts){.machines = &facts, .machine_count = 1}, unit->requirements);
+    return unmet == NULL;
+}
+
 static struct writers search(const struct scheduler *scheduler, const struct registry_move *mirror,
                              const struct move_group *group)
 {
@@ -88,6 +111,9 @@ static struct writers search(const struct scheduler *scheduler, const struct reg
         s.found.written_ms = s.home != NULL && is_silent ? s.home->heard_ms : scheduler->now_ms;
     REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, mirror->from)
         if (belongs(&s, unit))
+            (is_silent ? add_silent : add_connected)(&s, unit);
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_GLOBAL, "")
+        if (writes(&s, unit) && may_have_global(&s, unit))
             (is_silent ? add_silent : add_connected)(&s, unit);
     /* The registry forgets the copy of a unit whose lease has ended, but its stop time still counts. */
     for (size_t i = 0; i < mirror->group.units.count && is_silent; i++) {

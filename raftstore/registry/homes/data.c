@@ -247,18 +247,61 @@ struct data_place registry_data_of(const struct registry *registry, const struct
                               NULL);
 }
 
+const struct registry_home *registry_anchor_home(const struct registry *registry,
+                                                 const struct registry_unit *unit)
+{
+    const struct registry_home *home =
+        unit->anchor != NULL ? registry_recorded_home(registry, unit->anchor) : NULL;
+
+    return home != NULL && (unit->target[0] == '\0' || streq(unit->target, home->machine_id)) ? home : NULL;
+}
+
+static bool are_same(const struct strlist *a, const struct strlist *b)
+{
+    for (size_t i = 0; i < a->count && a->count == b->count; i++)
+        if (!streq(a->items[i], b->items[i]))
+            return false;
+    return a->count == b->count;
+}
+
+static bool has_same_metadata(const struct requirements *a, const struct requirements *b)
+{
+    for (size_t i = 0; i < a->metadata_count && a->metadata_count == b->metadata_count; i++) {
+        const struct requirements_metadata *x = &a->metadata[i], *y = &b->metadata[i];
+
+        if (!streq(x->key, y->key) || !are_same(&x->values, &y->values) ||
+            !are_same(&x->patterns, &y->patterns) || !are_same(&x->excluded, &y->excluded))
+            return false;
+    }
+    return a->metadata_count == b->metadata_count;
+}
+
+bool registry_may_follow(const struct registry_unit *unit, const struct registry_unit *owner)
+{
+    struct requirements rules = *unit->requirements;
+    const struct data_user user = {unit->name, &rules, ""};
+
+    if (rules.job.ends && has_same_metadata(&rules, owner->requirements)) /* As with "run --like". */
+        rules.metadata_count = 0;
+    return rules.state.sticky != STICKY_NO && rules.machine_of.count == 0 &&
+           !is_self_or_sibling(&user, owner->name) && !may_want_other_machine(&user, owner);
+}
+
 bool registry_ends_binding(const struct registry *registry, const struct registry_unit *unit,
                            const struct requirements *after)
 {
     if (registry_is_sticky(registry, unit->requirements))
         return !registry_is_sticky(registry, after);
+    if (registry_anchor_home(registry, unit) != NULL)
+        return after->has_machine_id || after->global || starts_elsewhere(after) ||
+               !state_uses(&after->state, &registry_anchor_home(registry, unit)->data);
     return registry_data_of(registry, unit).binds &&
            !registry_find_data(registry, &(struct data_user){unit->name, after, unit->target}, NULL).binds;
 }
 
 const char *registry_binding_cause(const struct registry *registry, const struct registry_unit *unit)
 {
-    return registry_data_of(registry, unit).binds ? "same data" : "MachineOf=";
+    return unit->anchor != NULL || registry_data_of(registry, unit).binds ? "same data" : "MachineOf=";
 }
 
 const char *registry_absent_data(const struct registry *registry, const struct registry_unit *instance,

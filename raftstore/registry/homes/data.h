@@ -29,6 +29,11 @@ const struct strlist *registry_data_owners(const struct registry *registry, cons
 struct data_place registry_find_data(const struct registry *registry, const struct data_user *user,
                                      const char *name);
 struct data_place registry_data_of(const struct registry *registry, const struct registry_unit *unit);
+/* The home of the unit's anchor, unless the unit is placed on another machine; or NULL. */
+const struct registry_home *registry_anchor_home(const struct registry *registry,
+                                                 const struct registry_unit *unit);
+/* Whether no rule of the unit speaks against the machine of 'owner'. */
+bool registry_may_follow(const struct registry_unit *unit, const struct registry_unit *owner);
 /* Whether data binds the unit to a machine, and would not with the requirements 'after'. */
 bool registry_ends_binding(const struct registry *registry, const struct registry_unit *unit,
                            const struct requirements *after);

@@ -8,6 +8,8 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/shared_texts.h"
+#include "protocol/pipe.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/state.h"
 #include "units/name.h"
 
@@ -72,6 +74,15 @@ static void gather_users(struct registry *registry, const struct registry_home *
     }
 }
 
+static void take_anchored_along(struct registry *registry, const char *anchor, const char *from)
+{
+    const struct registry_unit *sharer;
+
+    REGISTRY_FOREACH (sharer, registry, INDEX_ANCHORED, anchor)
+        if (streq(sharer->target, from))
+            leave_machine(registry, registry_unit(registry, sharer->name), "its data is on another machine");
+}
+
 static void note_move(struct registry *registry, const Fleet__HomeChange *change,
                       const struct registry_home *home, const struct registry_move *move)
 {
@@ -119,6 +130,8 @@ static void change_home(struct registry *registry, const Fleet__HomeChange *chan
     home->backup_version = 0;
     registry_home_set_rival(registry, home, "", RIVAL_NONE);
     gather_users(registry, home, change->from);
+    if (!streq(change->to, change->from))
+        take_anchored_along(registry, change->unit, change->from);
     if (!is_copied) {
         strlist_done(&home->directories);
         home->directories = (struct strlist){0};
@@ -131,6 +144,37 @@ static void change_home(struct registry *registry, const Fleet__HomeChange *chan
         leave_old_home(registry, unit, change->from);
 }
 
+static bool has_pipe(const struct registry_unit *job)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(job->content);
+
+    UNIT_OPTION_FOREACH (option, file, "Unit", "Requires")
+        if (str_has_prefix(option->value, PIPE_ONCE_UNIT_PREFIX))
+            return true;
+    return false;
+}
+
+/* A failover interrupts the jobs on the data. The command of "run --pipe" runs at most once, so it has
+ * failed. */
+static void interrupt_jobs(struct registry *registry, const struct registry_move *move)
+{
+    Fleet__Placement placement = FLEET__PLACEMENT__INIT;
+    const struct registry_unit *job;
+
+    placement.reason = (char *)"its data has failed over";
+    REGISTRY_FOREACH (job, registry, INDEX_ON_MACHINE, move->from) {
+        if (!job->requirements->job.run_once || job->desired != UNIT_STATE_LAUNCHED ||
+            !streq(job->target, move->from) ||
+            !state_uses(&job->requirements->state, &move->group.directories))
+            continue;
+        placement.unit = job->name;
+        registry_run_interrupt(registry, &placement);
+        strlist_add(&registry->changes.units, job->name);
+        if (has_pipe(job))
+            registry_unit_finish(registry, (struct registry_unit *)job, RUN_FAILED);
+    }
+}
+
 void registry_homes_commit_move(struct registry *registry, const struct registry_move *move)
 {
     Fleet__HomeChange change = FLEET__HOME_CHANGE__INIT;
@@ -138,6 +182,8 @@ void registry_homes_commit_move(struct registry *registry, const struct registry
     change.step = FLEET__HOME_STEP__HOME_STEP_MOVE_COPIED;
     change.from = (char *)move->from;
     change.to = (char *)move->to;
+    if (registry->level >= FEATURE_LEVEL_WRITERS && move_is_failover(move))
+        interrupt_jobs(registry, move);
     for (size_t i = 0; i < move->group.units.count; i++) {
         const struct registry_unit *unit = registry_unit(registry, move->group.units.items[i]);
 

@@ -38,7 +38,7 @@ static const struct registry_home *home_with_data(const struct registry *registr
     place = registry_data_of(registry, unit);
     return place.binds && (unit->target[0] == '\0' || streq(unit->target, place.home->machine_id))
                ? place.home
-               : NULL;
+               : registry_anchor_home(registry, unit);
 }
 
 static void add_tied(struct tied_units *tied, const struct registry_unit *unit)
@@ -229,6 +229,8 @@ static void touch_data_users(struct registry *registry, const char *name)
     const size_t prefix = strcspn(name, "@") + 1;
     const struct registry_unit *user;
 
+    REGISTRY_FOREACH (user, registry, INDEX_ANCHORED, name)
+        touch_tied(registry, user, 0);
     for (size_t i = 0; home != NULL && i < home->data.count; i++) {
         struct ordered_cursor at = registry_index_seek(registry, INDEX_DATA, home->data.items[i], "");
 
@@ -427,6 +429,12 @@ void registry_homes_note_boot(struct registry *registry, const char *machine_id)
     REGISTRY_FOREACH (unit, registry, INDEX_ON_MACHINE, machine_id) {
         struct registry_home *home = find(registry, unit->name);
 
+        if (unit->lease_deferred_at != 0 && streq(unit->target, machine_id) &&
+            registry_first_previous(unit) == NULL) {
+            ((struct registry_unit *)registry_unit(registry, unit->name))->lease_deferred_at = 0;
+            strlist_add(&registry->changes.units, unit->name); /* It starts anew, so it gets its lease. */
+            registry->has_new_files = true;
+        }
         if (home != NULL && home->stage != HOME_USED && streq(home->machine_id, machine_id)) {
             home->stage = HOME_USED;
             registry_home_changed(registry, unit->name);

@@ -85,10 +85,14 @@ bool mirror_has_directories(const struct registry_move *mirror, const struct mov
            can_go_on(mirror, group, mirror->to);
 }
 
-static bool shares_unit(const struct move_group *a, const struct move_group *b)
+/* A job that uses the data of two groups is in both. */
+static bool shares_unit(const struct registry *registry, const struct move_group *a,
+                        const struct move_group *b)
 {
     for (size_t i = 0; i < a->units.count; i++)
-        if (strlist_has(&b->units, a->units.items[i]))
+        if (strlist_has(&b->units, a->units.items[i]) &&
+            (registry->level < FEATURE_LEVEL_WRITERS ||
+             registry_recorded_home(registry, a->units.items[i]) != NULL))
             return true;
     return false;
 }
@@ -122,7 +126,7 @@ static int choose(struct registry *registry, const Fleet__ChangeMove *command)
             continue;
         if (mirror_has_data(mirror, from, &group.directories))
             set_phase(registry, mirror, MOVE_REPLACED);
-        else if (shares_unit(&mirror->group, &group)) /* The unit has other data now. */
+        else if (shares_unit(registry, &mirror->group, &group)) /* The unit has other data now. */
             set_phase(registry, mirror, MOVE_KEPT);
     }
     if (chosen == NULL || chosen->phase != MOVE_MIRRORING)

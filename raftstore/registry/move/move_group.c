@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "base/cleanup.h"
+#include "raftstore/registry/homes/sharers.h"
 #include "raftstore/registry/state.h"
 #include "raftstore/registry/ties.h"
 
@@ -39,24 +40,55 @@ const char *move_group_rolling_unit(const struct registry *registry, const struc
     return NULL;
 }
 
-const char *move_group_sharer(const struct registry *registry, const struct move_group *group,
-                              const char *machine_id)
+static bool is_outside_user(const struct move_group *group, const struct registry_unit *unit)
+{
+    return move_group_is_used_by(group, unit) && !strlist_has(&group->units, unit->name);
+}
+
+static const char *find_sharer(const struct registry *registry, const struct move_group *group,
+                               const char *machine_id, bool with_global)
 {
     const struct registry_unit *unit;
 
     REGISTRY_FOREACH (unit, registry, INDEX_ON_MACHINE, machine_id)
-        if (streq(unit->target, machine_id) && move_group_is_used_by(group, unit) &&
-            !strlist_has(&group->units, unit->name))
+        if (streq(unit->target, machine_id) && is_outside_user(group, unit))
             return unit->name;
     REGISTRY_FOREACH (unit, registry, INDEX_GLOBAL, "")
-        if (unit->requirements->global && !strlist_has(&group->units, unit->name) &&
+        if (with_global && unit->requirements->global && !strlist_has(&group->units, unit->name) &&
             state_overlaps(&unit->requirements->state.written, &group->directories))
             return unit->name;
     for (const struct registry_home *home = registry->homes; home != NULL; home = home->hh.next)
-        if (streq(home->machine_id, machine_id) && !strlist_has(&group->units, home->unit) &&
-            move_group_is_used_by(group, registry_unit(registry, home->unit)))
+        if (streq(home->machine_id, machine_id) &&
+            is_outside_user(group, registry_unit(registry, home->unit)))
             return home->unit;
     return NULL;
+}
+
+const char *move_group_sharer(const struct registry *registry, const struct move_group *group,
+                              const char *machine_id)
+{
+    return find_sharer(registry, group, machine_id, true);
+}
+
+const char *move_group_occupant(const struct registry *registry, const struct move_group *group,
+                                const char *machine_id)
+{
+    return find_sharer(registry, group, machine_id, registry->level < FEATURE_LEVEL_WRITERS);
+}
+
+int move_group_check_complete(const struct registry *registry, const struct move_group *group,
+                              struct err *err)
+{
+    const char *name = group->units.items[0];
+    const char *sharer =
+        move_group_sharer(registry, group, registry_recorded_home(registry, name)->machine_id);
+
+    if (sharer == NULL)
+        return 0;
+    return err_set(err, -EBUSY,
+                   "%s shares its state with %s, which would stay behind: tie the two by MachineOf=, or "
+                   "give each its own directory",
+                   name, sharer);
 }
 
 /* ---- the units ---- */
@@ -64,6 +96,7 @@ const char *move_group_sharer(const struct registry *registry, const struct move
 struct source {
     const struct registry *registry;
     const char *machine_id;
+    bool follows_data;
 };
 
 static bool moves_along(const void *data, const struct tie *tie)
@@ -76,7 +109,8 @@ static bool moves_along(const void *data, const struct tie *tie)
     if (!streq(home != NULL ? home->machine_id : unit->target, source->machine_id))
         return false;
     return tie->kind != TIE_DATA_NAME ||
-           (home == NULL && registry_home_of(registry, registry_unit(registry, tie->from)) != NULL &&
+           (source->follows_data && home == NULL &&
+            registry_home_of(registry, registry_unit(registry, tie->from)) != NULL &&
             registry_data_of(registry, unit).binds);
 }
 
@@ -152,6 +186,22 @@ static void set_directories(struct move_group *group, struct strlist *all, const
         strlist_add(&group->directories, optional.items[i]);
 }
 
+/* From FEATURE_LEVEL_WRITERS on, a unit's data may be in the directories of other units of its group. */
+static int check_data(const struct registry *registry, const struct move_group *group,
+                      const struct strlist *all, struct err *err)
+{
+    for (size_t i = 0; i < group->units.count; i++) {
+        const struct registry_unit *unit = registry_unit(registry, group->units.items[i]);
+        struct state_rules state = unit->requirements->state;
+
+        if (registry->level >= FEATURE_LEVEL_WRITERS && state_writes(&state, all))
+            state.directories = *all;
+        if (registry_home_of(registry, unit) != NULL && move_check_data(unit->name, &state, BY_HAND, err) < 0)
+            return -EBUSY;
+    }
+    return 0;
+}
+
 static int find_directories(const struct registry *registry, struct move_group *group, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist all = {0}, known = {0};
@@ -162,8 +212,6 @@ static int find_directories(const struct registry *registry, struct move_group *
 
         if (home == NULL)
             continue;
-        if (move_check_data(unit->name, &unit->requirements->state, BY_HAND, err) < 0)
-            return -EBUSY;
         for (size_t j = 0; j < unit->requirements->state.directories.count; j++)
             strlist_add(&all, unit->requirements->state.directories.items[j]);
         add_earlier(registry, group, unit, &all);
@@ -172,8 +220,24 @@ static int find_directories(const struct registry *registry, struct move_group *
                                &unit->requirements->state.directories))
                 strlist_add(&known, home->directories.items[j]);
     }
+    if (check_data(registry, group, &all, err) < 0)
+        return -EBUSY;
     set_directories(group, &all, &known);
+    if (group->units.count > TIED_MAX || group->directories.count > HOME_DATA_MAX)
+        return err_set(err, -EBUSY, "more than %u units or %u directories would move together: " BY_HAND,
+                       TIED_MAX, HOME_DATA_MAX);
     return 0;
+}
+
+static void add_sharers(const struct registry *registry, const struct registry_home *home,
+                        struct strlist *units)
+{
+    _cleanup_(sharers_done) struct sharers sharers = {0};
+
+    sharers_find(registry, home, SHARERS_PRESENT, &sharers);
+    NAME_SET_FOREACH (entry, &sharers.units)
+        if (units->count <= TIED_MAX)
+            strlist_add(units, entry->name);
 }
 
 int move_group_find(const struct registry *registry, const char *name, struct move_group *group,
@@ -181,23 +245,20 @@ int move_group_find(const struct registry *registry, const char *name, struct mo
 {
     const struct registry_unit *unit = registry_unit(registry, name);
     const struct registry_home *home = unit != NULL ? registry_home_of(registry, unit) : NULL;
-    const char *sharer;
+    const bool knows_sharers = registry->level >= FEATURE_LEVEL_WRITERS;
 
     if (home == NULL)
         return err_set(err, -EBUSY, "%s %s", name, unit != NULL ? "has no home" : "was destroyed");
-    add_tied(&(struct source){registry, home->machine_id}, name, &group->units);
+    if (knows_sharers) {
+        add_sharers(registry, home, &group->units);
+        if (find_directories(registry, group, &(struct err){0}) == 0)
+            return 0;
+        move_group_done(group); /* No sharer may cost the unit its mirror. */
+    }
+    add_tied(&(struct source){registry, home->machine_id, !knows_sharers}, name, &group->units);
     if (find_directories(registry, group, err) < 0)
         return -EBUSY;
-    if (group->units.count > TIED_MAX || group->directories.count > HOME_DATA_MAX)
-        return err_set(err, -EBUSY, "more than %u units or %u directories would move together: " BY_HAND,
-                       TIED_MAX, HOME_DATA_MAX);
-    sharer = move_group_sharer(registry, group, home->machine_id);
-    if (sharer != NULL)
-        return err_set(err, -EBUSY,
-                       "%s shares its state with %s, which would stay behind: tie the two by MachineOf=, or "
-                       "give each its own directory",
-                       name, sharer);
-    return 0;
+    return knows_sharers ? 0 : move_group_check_complete(registry, group, err);
 }
 
 /* ---- the units that a copy of the data must freeze ---- */
@@ -227,9 +288,11 @@ static void find_present_directories(const struct registry *registry, struct mov
 void move_group_find_writers(const struct registry *registry, const struct registry_home *home,
                              struct move_group *group)
 {
+    add_sharers(registry, home, &group->units);
+    find_present_directories(registry, group);
     for (const char *next = home->unit; next != NULL && group->units.count <= TIED_MAX;
          next = move_group_sharer(registry, group, home->machine_id)) {
-        add_tied(&(struct source){registry, home->machine_id}, next, &group->units);
+        add_tied(&(struct source){registry, home->machine_id, true}, next, &group->units);
         find_present_directories(registry, group);
     }
     strlist_sort(&group->units);

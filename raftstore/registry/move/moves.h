@@ -175,6 +175,14 @@ const char *move_group_rolling_unit(const struct registry *registry, const struc
 /* A unit outside the group that uses these directories on the machine; NULL: none does. */
 const char *move_group_sharer(const struct registry *registry, const struct move_group *group,
                               const char *machine_id);
+/* The same for a machine that is to get the data. A global unit would rule out every mirror, so it does not
+ * count from FEATURE_LEVEL_WRITERS on. The machine itself refuses to replace data. */
+const char *move_group_occupant(const struct registry *registry, const struct move_group *group,
+                                const char *machine_id);
+/* -EBUSY: a unit that uses the data would stay behind. That prevents a plain move, but no round or failover.
+ */
+int move_group_check_complete(const struct registry *registry, const struct move_group *group,
+                              struct err *err);
 
 /* ---- mirrors.c ---- */
 

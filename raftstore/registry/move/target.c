@@ -18,7 +18,7 @@ int registry_check_machine(const struct registry *registry, const struct move_gr
         return err_set(err, -EBUSY, "machine %.64s does not exist", to);
     if (streq(registry_recorded_home(registry, group->units.items[0])->machine_id, to))
         return err_set(err, -EBUSY, "%s is its home already", machine->hostname);
-    sharer = move_group_sharer(registry, group, to);
+    sharer = move_group_occupant(registry, group, to);
     return sharer != NULL
                ? err_set(err, -EBUSY, "%s uses state of the same name on %s: choose another machine", sharer,
                          machine->hostname)
@@ -43,7 +43,8 @@ int registry_check_new_move(const struct registry *registry, const struct move_g
 {
     size_t count = 0;
 
-    if (registry_check_target(registry, group, to, err) < 0)
+    if (move_group_check_complete(registry, group, err) < 0 ||
+        registry_check_target(registry, group, to, err) < 0)
         return -EBUSY;
     for (const struct registry_move *move = registry->open_moves; move != NULL; move = move->next, count++)
         if (move->phase != MOVE_RETIRING && streq(to, move->to) &&

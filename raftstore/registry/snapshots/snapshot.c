@@ -469,7 +469,7 @@ int registry_restore(struct registry *registry, const void *bytes, size_t size, 
     free(fresh);
     for (struct registry_unit *unit = registry->units; unit != NULL; unit = unit->hh.next)
         registry_index_update(registry, unit);
-    registry_update_tied_leases(registry);
+    registry_restore_tied_leases(registry);
     registry_close_units(registry);
     registry->changes.everything = true;
     return 0;

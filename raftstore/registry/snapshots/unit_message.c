@@ -16,7 +16,7 @@
 /* A restored unit must own its texts, so they cannot be in this list. */
 #define UNIT_FIELDS(F)                                                                       \
     F(excused), F(generation), F(token), F(restart), F(stop_ms), F(leased), F(leased_since), \
-        F(placed_wall_ms), F(set), F(has_run), F(shares_ports), F(served_ports)
+        F(placed_wall_ms), F(set), F(has_run), F(shares_ports), F(served_ports), F(lease_deferred_at)
 #define REVISION_FIELDS(F)                                                                                  \
     F(number), F(healthy), F(back), F(at_once), F(canary), F(unfinished), F(resumed), F(since), F(restart), \
         F(file_replicas), F(wall_ms), F(changed_wall_ms), F(user), F(message), F(reason), F(stalled_ms),    \
@@ -115,6 +115,8 @@ static uint8_t *pack_unit(const struct registry *registry, const struct registry
     Fleet__TimerRun timer, timer_before;
 
     COPY_FIELDS(UNIT_FIELDS, &message, unit);
+    message.has_tied_lease = unit->has_tied_lease && registry->level >= FEATURE_LEVEL_WRITERS;
+    message.anchor = unit->anchor ?: message.anchor;
     message.name = unit->name;
     message.hash = (char *)unit->content->hash;
     message.desired = registry_desired_of(unit->desired);
@@ -283,6 +285,10 @@ int registry_restore_unit(struct registry *registry, const Fleet__SnapshotRecord
     unit->desired = registry_state_of(message->desired);
     strcpy(unit->target, message->target);
     unit->was_global = message->anywhere;
+    if (message->has_tied_lease)
+        registry_unit_set_tied_lease(registry, unit->name, true);
+    if (message->anchor[0] != '\0')
+        unit->anchor = xstrdup(message->anchor);
     unit->replicas.desired = registry_state_of(message->replicas_desired);
     unit->replicas.scaled = message->replicas_scaled;
     unit->replicas.count = message->replicas;

@@ -34,10 +34,6 @@ LOST_FROM_MIRROR = r"^\d+ acknowledged (uploads|posts) of [1-3]?\d s are lost$"
 EXPECTED = [
     Expected("poweroff", 1, LOST_FROM_MIRROR, "a home that shuts down does not bring its mirror up to date"),
     Expected("reboot", 1, LOST_FROM_MIRROR, "a unit fails over to an older copy while its home reboots slowly"),
-    Expected("console", 3, r"the mirror has stopped: .* shares its state with run-",
-             "run --like suspends the mirror of a unit with MachineMetadata="),
-    Expected("power-cut-with-cleanup-timer", 4, r"plan(, blog-[\w. -]+)+: .*blog-clean\.\w+ may still run",
-             "a timer that uses the data prevents the promised failover", lambda judge: judge.type_remedies("blog")),
     Expected("replace-dead-host", 5, r"--mirror.*Device or resource busy",
              "after remove-machine, the advised move to the mirror fails", restore_lost_posts),
     Expected("change-database-password", 2, r"^blog does not serve .*password authentication failed",

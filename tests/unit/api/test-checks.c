@@ -400,6 +400,13 @@ static void a_mirror_that_cannot_work_is_refused(void **state)
                "reaches no leader for 9s");
     applies(world, "y.service", RUNS "TimeoutStopSec=30\n" FLEET "MachineOf=" X "\n", 400);
     assert_has(world, "FailoverMaxLossSec=1min cannot be kept");
+    applies(world, "slow.service", STATE("x/logs") "TimeoutStopSec=30\n", 200);
+    assert_has(world,
+               "slow.service shares the lease of x.service, so FailoverMaxLossSec=1min cannot be kept");
+    applies(world, "all.service", RUNS "ReadWritePaths=-/var/lib/x/\n" FLEET "Global=yes\n", 200);
+    assert_has(world, "cannot have its lease, because it is global");
+    applies(world, "pinned.service", RUNS "BindPaths=%S/x:/mnt\n" FLEET "MachineID=" ID_A "\n", 200);
+    assert_has(world, "stays behind in a failover, because it has MachineID=");
 }
 
 static void an_unused_home_does_not_hide_older_data(void **state)

@@ -46,7 +46,8 @@ UNIT_TESTS += \
 	tests/unit/scheduler/test-templates \
 	tests/unit/scheduler/test-ties \
 	tests/unit/scheduler/test-timers \
-	tests/unit/scheduler/test-unheard
+	tests/unit/scheduler/test-unheard \
+	tests/unit/scheduler/test-writers
 
 tests_unit_scheduler_test_costs_SOURCES = tests/unit/scheduler/test-costs.c $(STEPS)
 tests_unit_scheduler_test_costs_LDADD = $(WORLDS) $(STEPS_LIBRARY) $(LDADD)

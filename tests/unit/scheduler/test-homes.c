@@ -740,6 +740,7 @@ static void test_no_unit_returns_to_a_home_that_may_be_empty(void **state)
         assert_int_equal(is_assigned(&w, "b", PG), has_started);
         if (!has_started) {
             assert_reason(&w, PG, "may never have had the data, which another unit has written on host-a");
+            assert_int_equal(registry_recorded_home(w.registry, PG)->rival_cause, RIVAL_PROVEN);
             user_moves(&w, PG, "b");
             user_destroys(&w, PG);
             lets_go(&w, "b", PG);

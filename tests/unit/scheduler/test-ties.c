@@ -17,9 +17,13 @@ static const struct {
     bool has_timer, has_global, has_sharer;
     size_t of_chain; /* Of 65 units. */
 } expected[TIES_PURPOSE_COUNT] = {
-    [TIES_LEASE] = {true, false, false, 65},       [TIES_MOVE] = {true, true, true, 65},
-    [TIES_PREPARATION] = {true, false, false, 64}, [TIES_ROLLOUT] = {false, false, false, 64},
-    [TIES_REFUSAL] = {false, false, false, 65},    [TIES_FIRST_PLACEMENT] = {false, true, false, 65},
+    [TIES_LEASE] = {true, false, false, 65},
+    [TIES_SHARERS] = {true, true, true, 65},
+    [TIES_MOVE] = {true, true, true, 65},
+    [TIES_PREPARATION] = {true, false, false, 64},
+    [TIES_ROLLOUT] = {false, false, false, 64},
+    [TIES_REFUSAL] = {false, false, false, 65},
+    [TIES_FIRST_PLACEMENT] = {false, true, false, 65},
 };
 
 static bool is_before_link_9(const void *data, const struct tie *tie)
