@@ -121,5 +121,6 @@ bool mirror_can_examine(const struct registry *registry, const struct registry_m
 {
     const struct registry_machine *home = registry_machine(registry, mirror->from);
 
-    return home != NULL && home->level >= MOVE_EXAMINE_LEVEL;
+    return registry_level(registry) >= MOVE_EXAMINE_LEVEL ||
+           (home != NULL && home->level >= MOVE_EXAMINE_LEVEL);
 }

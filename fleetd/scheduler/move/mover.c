@@ -391,6 +391,9 @@ static void review_retiring(const struct step *s)
     struct attempt *attempt = &s->run->attempt;
 
     SAY(s, "putting the old copy aside");
+    if (move->undoes != 0 &&
+        (s->scheduler->placing.wanted || s->scheduler->proposals[PROPOSAL_SCHEDULE].in_flight))
+        return; /* Only an open return places its units on a cordoned machine. */
     if (attempt_machine_is_removed(s->scheduler, move->from))
         propose(s, MOVE_DONE, "its machine was removed");
     else if (s->run->failures >= ATTEMPTS_MAX)

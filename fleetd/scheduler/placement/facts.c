@@ -19,6 +19,7 @@
 #include "fleetd/scheduler/rollouts/state.h"
 #include "raftstore/registry/homes/data.h"
 #include "raftstore/registry/job_state.h"
+#include "raftstore/registry/move/moves.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "raftstore/registry/shared_ports.h"
 
@@ -202,11 +203,16 @@ static const char *last_resort(const struct scheduler *scheduler, const struct r
     return keeper != NULL && scheduler_home(scheduler, unit) == NULL ? keeper->id : NULL;
 }
 
-/* The machine that the unit had before it lost its place; NULL: it has one, or was never placed. */
-static const char *lost_machine(const struct registry_unit *unit)
+/* The machine that the unit had before it lost its place, or before a failed move; NULL: it has one, or was
+ * never placed. */
+static const char *lost_machine(const struct registry *registry, const struct registry_unit *unit)
 {
     const char *machine_id = NULL;
 
+    for (const struct registry_move *move = unit->target[0] == '\0' ? registry_open_moves(registry) : NULL;
+         move != NULL; move = move->next)
+        if (move->undoes != 0 && !move_awaits_commit(move) && strlist_has(&move->group.units, unit->name))
+            return move->to;
     for (const struct registry_copy *copy = unit->excused ? registry_first_previous(unit) : NULL;
          copy != NULL; copy = registry_next_copy(copy))
         machine_id = copy->machine_id;
@@ -301,7 +307,7 @@ struct plan_unit *facts_add_unit(const struct scheduler *scheduler, const struct
         .keeps_copy =
             copies.count > 0 && !unit->requirements->global && scheduler_is_handed_over(scheduler, unit),
         .home = home_of(scheduler, unit, has_ended),
-        .lost_machine = lost_machine(unit),
+        .lost_machine = lost_machine(scheduler->registry, unit),
         .target = planned_target(scheduler, unit),
         .pinned = scheduler_stays_lost(scheduler, unit),
         .launch = unit->runs.launch,

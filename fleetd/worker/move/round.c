@@ -296,12 +296,14 @@ int round_describe_copy(struct site *sites, size_t count, struct err *err)
 {
     struct slots slots;
 
+    for (size_t i = 0; i < count; i++) /* A revert asks for the copy of another move. */
+        sites[i].move_id = sites[i].mirror_id;
     if (slots_open(&slots, sites, count, err) < 0 || slots_verify(&slots, sites, count, err) < 0)
         return -EIO;
     transfer_publish(&(struct transfer_progress){
         .generation = slots.generation,
         .is_damaged = slots.is_damaged,
-        .has_copy = slots.has_copy,
+        .has_copy = slots.has_copy || slots_have_old_data(sites, count),
         .age_ms = slots.note.moment_ms != 0 ? now_ms() - slots.note.moment_ms + 1 : 0,
         .copy_wall_ms = slots.wall_ms,
         .tag = slots.note.tag,

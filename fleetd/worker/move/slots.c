@@ -322,6 +322,21 @@ int slots_take(struct site *sites, size_t count, struct err *err)
     return record_remove(sites[0].mirror_id, err) ?: is_mirror;
 }
 
+bool slots_have_old_data(const struct site *sites, size_t count)
+{
+    bool has_any = false;
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(closep) int old = open_slot(&sites[i], sites[i].mirror_id, SITE_OLD),
+                              empty = open_slot(&sites[i], sites[i].mirror_id, SITE_OLD_EMPTY);
+
+        if (old < 0 && empty < 0 && sites[i].is_required)
+            return false;
+        has_any = has_any || old >= 0;
+    }
+    return has_any;
+}
+
 int slots_open_shadow(const struct site *site, bool *ret_is_new, struct err *err)
 {
     _cleanup_(closep) int work = site_open_work(site, site->mirror_id, err);

@@ -69,3 +69,7 @@ int slots_delete(struct site *sites, size_t count, struct err *err);
 
 /* The old home of a move to the mirror becomes the mirror, and its data the complete slot. */
 int slots_adopt(struct site *sites, size_t count, struct err *err);
+
+/* Whether the sites' 'mirror_id' is that of a failover which has put all their data aside. After
+ * slots_open(). */
+bool slots_have_old_data(const struct site *sites, size_t count);

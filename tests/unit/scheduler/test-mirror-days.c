@@ -190,7 +190,7 @@ static void assert_switches_over(void)
     assert_string_equal(records(), "ma");
     assert_int_equal(host("a")->asked[MOVE_TASK_BECOME_MIRROR], 0);
     loses_power(w, "a");
-    is_shut_down(w, "a", false);
+    machine_of(w, "a")->shuts_down = false;
     pass(LOST_MS);
     opens_session(w, "a");
     pass(15000);
@@ -211,6 +211,7 @@ static void test_a_shutdown_without_logind_switches_over(void **state)
     struct effects effects = {0};
 
     begin(AUTOMATIC);
+    machine_of(w, "a")->shuts_down = true;
     scheduler_session_stopping(w->scheduler, machine_of(w, "a")->id, machine_of(w, "a")->session, w->now_ms,
                                &effects);
     carry_out(w, &effects);
@@ -339,7 +340,8 @@ static void test_a_failed_move_returns_to_a_drained_home_under_a_new_leader(void
     assert_int_equal(home(), 'b');
     gets_new_leader("abc");
     pass(20000);
-    assert_true(is_assigned(w, "a", DB));
+    if (!is_assigned(w, "a", DB))
+        fail_msg("%s", reason_of(w, DB));
     assert_int_equal(host("b")->asked[MOVE_TASK_SEND_REST], 1);
     assert_piece(last_move()->remark, "db.service has failed on host-b");
     pass(90000);
