@@ -28,7 +28,11 @@ bool planner_awaits_service(const struct planner *p, uint32_t id)
     if (service != NONE && p->places[service].machine != NONE) {
         const struct plan_machine *machine = p->cluster.machines[p->places[service].machine];
 
-        return machine->lost && machine->drain_cause == NULL;
+        if (machine->lost)
+            return machine->drain_cause == NULL;
+        /* A new leader does not know yet that a machine is lost. */
+        return !machine->available && !machine->cordoned && p->cluster.units[service].facts->pinned &&
+               p->cluster.units[id].facts->target == NULL;
     }
     return service != NONE && (!p->cluster.units[service].job ||
                                p->cluster.units[service].facts->requirements->machine_of.count > 0);

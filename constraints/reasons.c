@@ -261,7 +261,7 @@ static char *absent_peer_text(struct planner *p, uint32_t id)
     if (planner_awaits_service(p, id))
         return xasprintf("the unit that it starts, %s, %s", cluster_unit_name(&p->cluster, unit->service),
                          p->places[unit->service].machine == NONE ? "is not placed yet"
-                                                                  : "waits for a lost machine");
+                                                                  : "waits for its machine");
     if (reasons_near_circle(p, id) && find_circle(p, id, &end))
         return circle_text(p, id, end);
     for (size_t i = 0; i < unit->ties->peers.count; i++) {

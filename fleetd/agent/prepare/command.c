@@ -40,7 +40,7 @@ static int bind_to_lease(const struct preparation *p, struct command_state *stat
 
     if (directory == NULL)
         return 0;
-    state->is_leased = unit != NULL && unit->dropin.stop_ms > 0 && p->assignment->stop_ms > 0 &&
+    state->is_leased = unit != NULL && unit->dropin.stop_ms > 0 && agent_lease_applies(unit) &&
                        data->written.count + data->opened.count > 0 && agent_lease_holds(p->agent);
     if (state->is_leased)
         return agent_dropin_write(

@@ -125,8 +125,8 @@ static void add_if_writer(const struct registry_unit *unit, const struct strlist
         return;
     if (!strlist_has(units, unit->name))
         strlist_add(units, unit->name);
-    if (unit->requirements->prepare.commands.count > 0)
-        strlist_take(units, prepare_helper_name(HELPER_PREPARE, unit->name));
+    /* A rollout may be preparing another revision than the present one. */
+    strlist_take(units, prepare_helper_name(HELPER_PREPARE, unit->name));
 }
 
 void sharers_add_frozen(const struct registry *registry, const char *machine_id, const struct strlist *data,

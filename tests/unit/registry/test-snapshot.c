@@ -257,6 +257,7 @@ static void append_other_records(struct strbuf *to, struct filler *filler, char 
     append_record(to, event);
     append_record(to, problem);
     home->stage = HOME_NEW;
+    home->rival_cause = RIVAL_PROVEN;
     append_record(to, home);
     append_record(to, reboot);
     append_record(to, digest);

@@ -182,6 +182,11 @@ static void test_timers_and_sockets_wait_and_follow(void **state)
     assert_true(has_lease("w.timer") && has_lease("w.socket"));
     home_is_lost();
     assert_string_equal(placed_on(w, "w.timer"), "");
+    leads(w);
+    opens_session(w, "b");
+    opens_session(w, "c");
+    advance(w, 2 * TTL_MS);
+    assert_string_equal(placed_on(w, "w.timer"), "");
     opens_session(w, "a");
     advance(w, TTL_MS);
     assert_string_equal(placed_on(w, "w.timer"), "a");
