@@ -13,7 +13,7 @@ import page_cache
 from containers import Image, give_podman
 from fleet import Cluster, helpers_directory
 from lab import Host, Lab, wait_until
-from test_mirrors import ask, complete_slot, problem, sent_bytes, wait_rounds
+from test_mirrors import AUTOMATIC, ask, complete_slot, problem, sent_bytes, wait_rounds
 from test_moves import DB, ctl, sh, write
 from test_versions import LEVEL_13, lead_from, previous_build, start_old, switch
 from testing import lab_test
@@ -117,12 +117,15 @@ def test_old_data_while_the_unit_is_stopped(cluster: Cluster) -> None:
     stop(cluster, home, *forms)
     for name, script in forms.items():
         sh(home, f"cd /var/lib; {script}", name)
-    ctl(cluster, "move", "overwrite", status=1)
+    ctl(cluster, "move", "overwrite", status=1, says="gone back")
 
     # The right data is recognized, also as a copy.
     sh(home, "cd /var/lib; mv rename rename.old; cp -a rename.new rename")
     assert task(cluster, home, EXAMINE, ids["rename"], ids["rename"], "rename")["condition"] == SOUND
     sh(home, "cd /var/lib; rm -r rename; mv rename.old rename")
+    for script, condition in (("mount -t tmpfs tmpfs $0", OLDER), ("umount $0", SOUND)):
+        sh(home, script, "/var/lib/added")
+        assert task(cluster, home, EXAMINE, ids["added"], ids["added"], "added")["condition"] == condition
 
     ctl(cluster, "start", *forms)
     check_kept(cluster, home, mirror, ids)
@@ -275,6 +278,30 @@ def test_the_advice_for_missing_data_is_the_mirror(cluster: Cluster) -> None:
     assert f"fleetctl move {DB} --mirror" in status and "--empty" not in status, status
     wait_until(lambda: cluster.ctl(mirror, "move", DB, "--mirror"), 30, "the advice to work")
     assert "newest" in mirror.read("/var/lib/db/rows")
+
+
+@lab_test(tier="long", hosts=3, deadline_s=500)
+def test_switchovers_keep_the_mirror_and_missing_data_fails_over(cluster: Cluster) -> None:
+    cluster.wait_voters(3)
+    ctl(cluster, "apply", unit(cluster, "db", "ExecStop=/bin/sh -c 'echo stop-%H >>/var/lib/db/rows'", "[X-Fleet]", *AUTOMATIC))
+    [home], mirror = cluster.wait_active(DB), wait_rounds(cluster)
+    sh(home, "head -c 10M /dev/urandom >/var/lib/db/large")
+    add_row(home, mirror, "first")
+    first = add_row(home, mirror, "second")
+    for row in ("there", "back"):
+        wait_until(lambda: "fails over" in ask(cluster, "list-mirrors"), 60, "the mirror to be ready")
+        sent = sent_bytes(mirror)
+        home.shut_down()
+        wait_until(lambda: mirror.is_active(DB), 60, "the switchover")
+        assert f"stop-{home.name}" in mirror.read("/var/lib/db/rows")
+        home.boot()
+        home, mirror = mirror, home
+        assert add_row(home, mirror, row) == first and sent_bytes(home) - sent < 5 << 20
+
+    sh(home, "mv /var/lib/db /root; systemctl kill --signal=KILL db")
+    wait_until(lambda: mirror.is_active(DB), 60, "the failover")
+    assert "back" in mirror.read("/var/lib/db/rows")
+    wait_rounds(cluster, besides=mirror)
 
 
 @lab_test(tier="long", topic="containers", hosts=2, deadline_s=500)

@@ -240,12 +240,12 @@ def test_a_home_without_its_data_spoils_nothing(cluster: Cluster) -> None:
     ctl(cluster, "stop", DB)
     wait_rounds(cluster)
     last = ledger(home)[-1][1]
-    for script, reason in (("mv /var/lib/db /var/lib/aside; mkdir /var/lib/db", "gone back or vanished"),
-                           ("rmdir /var/lib/db", "does not exist")):
+    for script, reason, error in (("mv /var/lib/db /var/lib/aside; mkdir /var/lib/db", "gone back", "gone back"),
+                                  ("rmdir /var/lib/db", "is missing", "does not exist")):
         sh(home, script)
         wait_until(lambda reason=reason: reason in problem(cluster, "mirror-behind"), 90, "the problem")
         refusal = cluster.ctl(home, "move", DB, check=False)
-        assert refusal.returncode == 1 and reason in refusal.stderr, refusal
+        assert refusal.returncode == 1 and error in refusal.stderr, refusal
         assert mirror.read(f"{complete_slot(mirror)}/up{last}") == str(last)
     ctl(cluster, "move", "--mirror", DB)
     ctl(cluster, "start", DB)

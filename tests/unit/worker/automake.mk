@@ -2,6 +2,7 @@ UNIT_TESTS += \
 	tests/unit/worker/test-connect \
 	tests/unit/worker/test-journal-entry \
 	tests/unit/worker/test-journal-streams \
+	tests/unit/worker/test-listing \
 	tests/unit/worker/test-local-copy \
 	tests/unit/worker/test-measure \
 	tests/unit/worker/test-names \
