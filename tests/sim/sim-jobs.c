@@ -215,13 +215,16 @@ static size_t count_listed(const struct registry_unit *unit, uint32_t after, con
     return count;
 }
 
-/* The registry does not list the run of a job that the loss of its home has interrupted. */
+/* The registry does not list the run of a job that the loss of its home has interrupted. A failover also
+ * gives up a home that only hangs (law 14), with the writes of a success that it could not report. */
 void sim_law_failed_over(const struct sim_host *old_home, const char *unit)
 {
     const struct registry_unit *job = registry_unit(laws.truth, unit);
     struct history *history = sim_history_of(unit);
     const size_t count = history->begun_count;
 
+    if (history->done_index == old_home->index && history->success_launch != history->done_launch)
+        history->done_launch = 0;
     if (job == NULL || count == 0 || count > RUNS_MAX || history->begun[count - 1] != old_home->index ||
         history->done_launch == history->begun_launch)
         return;

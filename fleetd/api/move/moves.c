@@ -353,10 +353,25 @@ static int take_over(struct home_request *work, const char *to, struct err *err)
     return propose_or_preview(work);
 }
 
+static void on_copy_described(struct api_request *request)
+{
+    struct home_request *work = request->work;
+
+    if (move_request_refuse_failure(work))
+        return;
+    if (json_integer_value(json_object_get(ask_group_result(&work->asked, work->to)->json, "hasCopy")) == 0)
+        api_answer_error(request, 409, "the kept copy on %s is missing or incomplete",
+                         move_request_hostname(request, work->to));
+    else
+        propose_or_preview(work);
+}
+
 static int revert(struct home_request *work, const char *to, struct err *err)
 {
     const struct registry *registry = api_registry(work->request);
     const struct registry_move *kept = registry_move(registry, work->kept_id);
+    Fleet__MoveTask task = FLEET__MOVE_TASK__INIT;
+    struct registry_move preview;
 
     if (registry_level(registry) < FEATURE_LEVEL_RETURNS)
         return err_set(
@@ -369,7 +384,13 @@ static int revert(struct home_request *work, const char *to, struct err *err)
     if (to[0] != '\0' && !streq(to, work->to))
         return err_set(err, -EBUSY, "that copy is on %s: leave the machine out",
                        move_request_hostname(work->request, work->to));
-    return propose_or_preview(work);
+    preview = preview_of(work);
+    task.kind = MOVE_TASK_LOOK;
+    work->asked.done = on_copy_described;
+    move_request_ask(work, work->to, &preview, task, MOVE_CHECKS_MS);
+    if (work->asked.pending == 0)
+        move_request_refuse_failure(work);
+    return 0;
 }
 
 static int cancel(struct home_request *work, struct err *err)

@@ -20,17 +20,18 @@ static const struct {
     uint64_t grace_ms;
     const char *advice;
 } obstacles[] = {
-    [OBSTACLE_NONE] = {.verdict = FAILOVER_POSSIBLE},
-    [OBSTACLE_WAIT] = {.verdict = FAILOVER_SOON},
-    [OBSTACLE_UNWANTED] = {.verdict = FAILOVER_BLOCKED},
-    [OBSTACLE_HOME] = {.verdict = FAILOVER_BLOCKED},
-    [OBSTACLE_LEADER] = {FAILOVER_BLOCKED, 60000, "fleetctl list-members"},
-    [OBSTACLE_WRITER] = {FAILOVER_BLOCKED, 15000, "fleetctl restart %s"},
-    [OBSTACLE_UNFIT_WRITER] = {FAILOVER_BLOCKED, 15000, "fleetctl unload %s"},
-    [OBSTACLE_MIRROR] = {FAILOVER_BLOCKED, 60000, NULL},
-    [OBSTACLE_LOSS] = {FAILOVER_BLOCKED, 15000, NULL},
-    [OBSTACLE_MIGRATION] = {FAILOVER_BLOCKED, 90000,
-                            "fleetctl list-rollouts"}, /* The default TimeoutStartSec=. */
+    [FAILOVER_OBSTACLE_NONE] = {.verdict = FAILOVER_POSSIBLE},
+    [FAILOVER_OBSTACLE_WAIT] = {.verdict = FAILOVER_SOON},
+    [FAILOVER_OBSTACLE_VOTERS] = {FAILOVER_SOON, 60000, "fleetctl list-members"},
+    [FAILOVER_OBSTACLE_UNWANTED] = {.verdict = FAILOVER_BLOCKED},
+    [FAILOVER_OBSTACLE_HOME] = {.verdict = FAILOVER_BLOCKED},
+    [FAILOVER_OBSTACLE_LEADER] = {FAILOVER_BLOCKED, 60000, "fleetctl list-members"},
+    [FAILOVER_OBSTACLE_WRITER] = {FAILOVER_BLOCKED, 15000, "fleetctl restart %s"},
+    [FAILOVER_OBSTACLE_UNFIT_WRITER] = {FAILOVER_BLOCKED, 15000, "fleetctl unload %s"},
+    [FAILOVER_OBSTACLE_MIRROR] = {FAILOVER_BLOCKED, 60000, NULL},
+    [FAILOVER_OBSTACLE_LOSS] = {FAILOVER_BLOCKED, 15000, NULL},
+    [FAILOVER_OBSTACLE_MIGRATION] = {FAILOVER_BLOCKED, 90000,
+                                     "fleetctl list-rollouts"}, /* The default TimeoutStartSec=. */
 };
 
 enum asker { BY_LEADER, BY_USER, BY_FORECAST };
@@ -83,7 +84,7 @@ static void wait_until(struct inquiry *q, uint64_t end_ms, const char *what)
     if (end_ms <= q->scheduler->now_ms)
         return;
     q->result.due_ms = earlier_ms(q->result.due_ms, end_ms);
-    OBJECT(q, OBSTACLE_WAIT, "waiting for %s", what);
+    OBJECT(q, FAILOVER_OBSTACLE_WAIT, "waiting for %s", what);
 }
 
 /* ---- what the leader may do by itself ---- */
@@ -93,12 +94,12 @@ static void judge_absence(struct inquiry *q)
     _cleanup_(freep) char *time = duration_format(REBOOT_SETTLE_MS);
 
     if (q->home == NULL)
-        OBJECT(q, OBSTACLE_HOME, "it is unknown when %s has stopped it", q->home_name);
+        OBJECT(q, FAILOVER_OBSTACLE_HOME, "it is unknown when %s has stopped it", q->home_name);
     else if (machine_is_down_as_planned(registry_machine(q->scheduler->registry, q->mirror->from)))
-        OBJECT(q, OBSTACLE_HOME, "%s is rebooting", q->home_name);
+        OBJECT(q, FAILOVER_OBSTACLE_HOME, "%s is rebooting", q->home_name);
     else if (scheduler_leaves_in_order(q->scheduler, q->home) &&
              q->scheduler->now_ms < q->home->heard_ms + REBOOT_SETTLE_MS)
-        OBJECT(q, OBSTACLE_HOME,
+        OBJECT(q, FAILOVER_OBSTACLE_HOME,
                "%s or its fleetd was stopped without a last round, so it has %s to return with all data",
                q->home_name, time);
     else
@@ -109,15 +110,15 @@ static void judge_absence(struct inquiry *q)
 static void judge_permission(struct inquiry *q)
 {
     if (q->rules.max_loss_ms == 0)
-        OBJECT(q, OBSTACLE_UNWANTED, "it has no FailoverMaxLossSec=");
+        OBJECT(q, FAILOVER_OBSTACLE_UNWANTED, "it has no FailoverMaxLossSec=");
     else if (!mirror_has_launched_unit(q->scheduler->registry, &q->group))
-        OBJECT(q, OBSTACLE_UNWANTED, "it is stopped");
+        OBJECT(q, FAILOVER_OBSTACLE_UNWANTED, "it is stopped");
     else if (q->home_state == MACHINE_MISSING || q->scheduler->placing.off)
-        OBJECT(q, OBSTACLE_LEADER, "the leader moves no units at present");
+        OBJECT(q, FAILOVER_OBSTACLE_LEADER, "the leader moves no units at present");
     else if (q->asker == BY_LEADER && q->home_state != MACHINE_READY)
         judge_absence(q);
     else if (q->asker == BY_LEADER && !failover_is_needed(q->scheduler, q->mirror))
-        OBJECT(q, OBSTACLE_HOME, "its home, %s, is back", q->home_name);
+        OBJECT(q, FAILOVER_OBSTACLE_HOME, "its home, %s, is back", q->home_name);
 }
 
 /* ---- never two writers ---- */
@@ -127,10 +128,10 @@ static void object_to_writer(struct inquiry *q, const char *name)
     const char *why = sharer_why_no_lease(name, registry_unit(q->scheduler->registry, name)->requirements);
 
     if (why != NULL)
-        OBJECT(q, OBSTACLE_UNFIT_WRITER,
+        OBJECT(q, FAILOVER_OBSTACLE_UNFIT_WRITER,
                "%s can write to the data, and cannot have OnDisconnect=stop, because %s", name, why);
     else
-        OBJECT(q, OBSTACLE_WRITER,
+        OBJECT(q, FAILOVER_OBSTACLE_WRITER,
                "%s can write to the data, and OnDisconnect=stop has not taken effect for it", name);
 }
 
@@ -148,14 +149,14 @@ static void judge_writers(struct inquiry *q)
     } else if (q->home_state > MACHINE_SUSPECTED) {
         wait_until(q, writers.lease_end_ms, "the end of the home's lease");
         if (writers.unleased != NULL)
-            OBJECT(q, OBSTACLE_WRITER,
+            OBJECT(q, FAILOVER_OBSTACLE_WRITER,
                    "%s may still run on %s: switch that machine off, and run: fleetctl confirm-lost %s",
                    writers.unleased, q->home_name, q->home_name);
     } else if (!attempt_can_ask(q->scheduler, q->mirror->from)) {
-        OBJECT(q, OBSTACLE_WAIT, "it is not known yet whether %s is lost", q->home_name);
+        OBJECT(q, FAILOVER_OBSTACLE_WAIT, "it is not known yet whether %s is lost", q->home_name);
     } else if (q->asker == BY_USER && writers.running != NULL &&
                (q->run == NULL || q->run->condition == DATA_SOUND)) {
-        OBJECT(q, OBSTACLE_HOME,
+        OBJECT(q, FAILOVER_OBSTACLE_HOME,
                "%s runs on %s, so a move without --mirror loses nothing; to go back to the mirror's copy, "
                "stop it first",
                writers.running, q->home_name);
@@ -171,16 +172,17 @@ static bool judge_copy(struct inquiry *q)
     const enum machine_state state = scheduler_machine_state(q->scheduler, q->mirror->to);
 
     if (state != MACHINE_READY || run == NULL || (!run->copy.is_current && q->asker != BY_FORECAST)) {
-        const enum failover_obstacle silence =
-            state <= MACHINE_SUSPECTED && q->asker != BY_FORECAST ? OBSTACLE_WAIT : OBSTACLE_MIRROR;
+        const enum failover_obstacle silence = state <= MACHINE_SUSPECTED && q->asker != BY_FORECAST
+                                                   ? FAILOVER_OBSTACLE_WAIT
+                                                   : FAILOVER_OBSTACLE_MIRROR;
 
         if (run != NULL && run->failures > 0 && run->job != MIRROR_LOOK && run->home_session == 0)
-            OBJECT(q, OBSTACLE_MIRROR, "cannot examine its mirror: %s", run->error.text);
+            OBJECT(q, FAILOVER_OBSTACLE_MIRROR, "cannot examine its mirror: %s", run->error.text);
         OBJECT(q, silence, "its mirror, %s, does not respond", q->mirror_name);
         return false;
     }
     if (!run->copy.exists)
-        OBJECT(q, OBSTACLE_MIRROR, "its mirror, %s, has no complete copy", q->mirror_name);
+        OBJECT(q, FAILOVER_OBSTACLE_MIRROR, "its mirror, %s, has no complete copy", q->mirror_name);
     else if (run->copy.has_moment)
         q->result.loss_ms = (int64_t)q->written_ms > run->copy.moment_ms
                                 ? (uint64_t)((int64_t)q->written_ms - run->copy.moment_ms)
@@ -202,10 +204,10 @@ static void judge_fit(struct inquiry *q)
 
     for (size_t i = 0; i < ARRAY_SIZE(faults); i++)
         if (faults[i][0] != '\0')
-            OBJECT(q, OBSTACLE_MIRROR, "%s", faults[i]);
+            OBJECT(q, FAILOVER_OBSTACLE_MIRROR, "%s", faults[i]);
     if ((move == NULL || (!move_is_failover(move) && q->asker != BY_FORECAST)) &&
         registry_check_target(q->scheduler->registry, &q->group, q->mirror->to, &err) < 0)
-        OBJECT(q, OBSTACLE_MIRROR, "%s", err.text);
+        OBJECT(q, FAILOVER_OBSTACLE_MIRROR, "%s", err.text);
 }
 
 /* ---- what the copy lacks ---- */
@@ -239,19 +241,19 @@ static void judge_loss(struct inquiry *q)
     if (q->asker == BY_USER)
         return;
     if (copy->is_damaged)
-        OBJECT(q, OBSTACLE_MIRROR, "%s", q->result.warning.text);
+        OBJECT(q, FAILOVER_OBSTACLE_MIRROR, "%s", q->result.warning.text);
     else if (lacking != NULL &&
              (q->run->lacking_ms <= silence_ms(q) || q->run->lacking_ms <= q->run->since_ms))
-        OBJECT(q, OBSTACLE_MIRROR, "the copy on %s lacks %s", q->mirror_name, lacking);
+        OBJECT(q, FAILOVER_OBSTACLE_MIRROR, "the copy on %s lacks %s", q->mirror_name, lacking);
     else if (!copy->has_moment)
-        OBJECT(q, OBSTACLE_MIRROR,
+        OBJECT(q, FAILOVER_OBSTACLE_MIRROR,
                "the age of the copy on %s is unknown, as after a boot of that machine%s%s", q->mirror_name,
                copy->wall_ms != 0 ? "; it is from no earlier than " : "", copy->wall_ms != 0 ? time : "");
     else if (q->result.loss_ms > q->rules.max_loss_ms)
-        OBJECT(q, OBSTACLE_LOSS, "on its mirror, %s, %s, which exceeds FailoverMaxLossSec=%s", q->mirror_name,
-               loss, limit);
+        OBJECT(q, FAILOVER_OBSTACLE_LOSS, "on its mirror, %s, %s, which exceeds FailoverMaxLossSec=%s",
+               q->mirror_name, loss, limit);
     else if (risk == MIGRATION_LOST)
-        OBJECT(q, OBSTACLE_MIGRATION,
+        OBJECT(q, FAILOVER_OBSTACLE_MIGRATION,
                "the copy on %s is from before the latest update, job or restore, so it may lack a migration",
                q->mirror_name);
 }
@@ -265,7 +267,7 @@ static void find_obstacles(struct inquiry *q)
     struct err err = {0};
 
     if (move_group_find(registry, owner != NULL ? owner->name : move_unit(q->mirror), &q->group, &err) < 0) {
-        OBJECT(q, OBSTACLE_MIRROR, "%s", err.text);
+        OBJECT(q, FAILOVER_OBSTACLE_MIRROR, "%s", err.text);
         return;
     }
     q->rules = move_group_mirror_rules(registry, &q->group);
@@ -278,8 +280,10 @@ static void find_obstacles(struct inquiry *q)
     if (q->asker != BY_LEADER || failover_is_needed(q->scheduler, q->mirror))
         judge_loss(q);
     if (q->asker == BY_FORECAST && problems_majority_needs(q->scheduler, q->mirror->from))
-        OBJECT(q, OBSTACLE_LEADER, "without %s, too few voters would be left to elect a leader",
+        OBJECT(q, FAILOVER_OBSTACLE_LEADER, "without %s, too few voters would be left to elect a leader",
                q->home_name);
+    if (q->asker == BY_FORECAST && problems_majority_needs(q->scheduler, NULL))
+        OBJECT(q, FAILOVER_OBSTACLE_VOTERS, "the loss of one voter would stop the unit, and leave no leader");
 }
 
 static struct failover judge(const struct scheduler *scheduler, const struct registry_move *mirror,
@@ -289,7 +293,7 @@ static struct failover judge(const struct scheduler *scheduler, const struct reg
                         .result = {.loss_ms = MOVE_LOSS_UNKNOWN, .due_ms = UINT64_MAX}};
 
     if (mirror == NULL || mirror->phase != MOVE_MIRRORING) {
-        OBJECT(&q, OBSTACLE_MIRROR, "it has no mirror%s",
+        OBJECT(&q, FAILOVER_OBSTACLE_MIRROR, "it has no mirror%s",
                asker == BY_FORECAST ? "" : " (see MirrorIntervalSec=)");
         return q.result;
     }
@@ -322,9 +326,9 @@ uint64_t failover_grace_ms(const struct failover *failover)
 
 char *failover_advice(const struct failover *failover, const char *unit)
 {
-    return problem_advice(obstacles[failover->obstacle].advice
-                              ?: problem_kind_row(PROBLEM_FAILOVER_BLOCKED)->advice,
-                          failover->obstacle == OBSTACLE_WRITER || failover->obstacle == OBSTACLE_UNFIT_WRITER
-                              ? failover->writer
-                              : unit);
+    return problem_advice(
+        obstacles[failover->obstacle].advice ?: problem_kind_row(PROBLEM_FAILOVER_BLOCKED)->advice,
+        failover->obstacle == FAILOVER_OBSTACLE_WRITER || failover->obstacle == FAILOVER_OBSTACLE_UNFIT_WRITER
+            ? failover->writer
+            : unit);
 }

@@ -14,23 +14,24 @@ enum failover_verdict {
 
 /* failover.c has a row for each. */
 enum failover_obstacle {
-    OBSTACLE_NONE,
-    OBSTACLE_WAIT,
-    OBSTACLE_UNWANTED, /* The units have no FailoverMaxLossSec=, or are stopped. */
-    OBSTACLE_HOME,     /* It runs the units, or is awaited. */
-    OBSTACLE_LEADER,
-    OBSTACLE_WRITER,
-    OBSTACLE_UNFIT_WRITER, /* No restart can give that unit a lease. */
-    OBSTACLE_MIRROR,
-    OBSTACLE_LOSS,
-    OBSTACLE_MIGRATION,
+    FAILOVER_OBSTACLE_NONE,
+    FAILOVER_OBSTACLE_WAIT,
+    FAILOVER_OBSTACLE_VOTERS,   /* The home has no vote at present, and the cluster can spare no voter. */
+    FAILOVER_OBSTACLE_UNWANTED, /* The units have no FailoverMaxLossSec=, or are stopped. */
+    FAILOVER_OBSTACLE_HOME,     /* It runs the units, or is awaited. */
+    FAILOVER_OBSTACLE_LEADER,
+    FAILOVER_OBSTACLE_WRITER,
+    FAILOVER_OBSTACLE_UNFIT_WRITER, /* No restart can give that unit a lease. */
+    FAILOVER_OBSTACLE_MIRROR,
+    FAILOVER_OBSTACLE_LOSS,
+    FAILOVER_OBSTACLE_MIGRATION,
 };
 
 struct failover {
     enum failover_verdict verdict;
     enum failover_obstacle obstacle; /* The first one with that verdict. */
     struct err why;
-    const char *writer; /* Of OBSTACLE_WRITER. Borrowed. */
+    const char *writer; /* Of FAILOVER_OBSTACLE_WRITER. Borrowed. */
     struct err warning; /* What else a person must know of the copy; or "". */
     uint64_t loss_ms;   /* The copy lacks the writes of at most this time; or MOVE_LOSS_UNKNOWN. */
     uint64_t due_ms;    /* When the verdict changes by time alone; UINT64_MAX: never. */

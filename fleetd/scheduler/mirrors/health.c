@@ -162,12 +162,15 @@ static bool find_behind(const struct scheduler *scheduler, const struct registry
     return is_behind;
 }
 
+/* It does not begin beside "mirror-behind", which has the cause. */
 static bool find_blocked(const struct scheduler *scheduler, const struct registry_unit *unit,
                          struct findings *out)
 {
     const struct registry_move *mirror = registry_mirror_of(scheduler->registry, unit->name);
     const struct mirror_run *run = mirror_run_find(scheduler, mirror);
-    const bool is_blocked = run != NULL && run->is_blocked;
+    const bool is_blocked =
+        run != NULL && run->is_blocked && !run->is_behind && run->home_session != 0 &&
+        (run->is_judged || !mirror_unit_has_problem(scheduler, unit->name, PROBLEM_MIRROR_BEHIND));
 
     if (out != NULL && is_blocked) {
         const struct failover forecast = failover_forecast(scheduler, mirror);
@@ -185,8 +188,7 @@ bool mirror_find_problems(const struct scheduler *scheduler, const struct regist
                           struct findings *out)
 {
     const bool is_behind = unit->requirements->mirror.interval_ms > 0 && find_behind(scheduler, unit, out);
-    const bool is_blocked =
-        !is_behind && unit->requirements->mirror.max_loss_ms > 0 && find_blocked(scheduler, unit, out);
+    const bool is_blocked = unit->requirements->mirror.max_loss_ms > 0 && find_blocked(scheduler, unit, out);
     const bool may_have_data = registry_is_sticky(scheduler->registry, unit->requirements) ||
                                registry_recorded_home(scheduler->registry, unit->name) != NULL;
 

@@ -115,7 +115,6 @@ enum migration_risk migrations_judge(const struct scheduler *scheduler, const st
 {
     const struct mirror_copy *copy = &run->copy;
     const bool has_first_tag = copy->tag != 0 && copy->tag == run->first_tag;
-    enum migration_risk risk = MIGRATION_NONE;
 
     if (copy->tag == mirror_tag_needed(scheduler->registry, mirror))
         return MIGRATION_NONE;
@@ -124,12 +123,9 @@ enum migration_risk migrations_judge(const struct scheduler *scheduler, const st
     if (silent_ms == UINT64_MAX || run->first_tag == 0 ||
         (!has_first_tag && copy->moment_ms < (int64_t)run->since_ms))
         return MIGRATION_LOST;
-    NAME_MAP_FOREACH (const struct migration, migration, &run->migrations) {
-        if (has_ended_before(migration, copy) || (migration->is_inherited && has_first_tag))
-            continue;
-        if (migration->begin_ms <= silent_ms)
+    NAME_MAP_FOREACH (const struct migration, migration, &run->migrations)
+        if (migration->begin_ms <= silent_ms && !has_ended_before(migration, copy) &&
+            !(migration->is_inherited && has_first_tag))
             return MIGRATION_LOST;
-        risk = MIGRATION_LATE;
-    }
-    return risk;
+    return MIGRATION_LATE;
 }

@@ -14,7 +14,7 @@ void migrations_note_job(struct scheduler *scheduler, const struct registry_unit
 
 enum migration_risk {
     MIGRATION_NONE,
-    MIGRATION_LATE, /* A revision has started after the home fell silent, or has not ended its start. */
+    MIGRATION_LATE, /* Each one has begun after the home fell silent, or is in a paused rollout. */
     MIGRATION_LOST, /* The copy may lack one. */
 };
 

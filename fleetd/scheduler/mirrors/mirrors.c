@@ -253,8 +253,9 @@ static void review(struct scheduler *scheduler, const struct registry_move *mirr
     else if (mirror->phase == MOVE_OBSOLETE && mirror_delete_files(scheduler, mirror, run, out))
         propose_phase(&s, MOVE_FORGOTTEN);
     run->is_behind = mirror_is_behind(scheduler, mirror, run);
-    run->is_judged = scheduler_machine_state(scheduler, mirror->from) > MACHINE_SUSPECTED ||
-                     (mirror_works(run) && run->check_ms != 0);
+    run->is_judged =
+        scheduler_machine_state(scheduler, mirror->from) > MACHINE_SUSPECTED ||
+        (mirror_works(run) && run->check_ms != 0 && scheduler->now_ms >= run->since_ms + 3 * POLL_MS);
     if (run->is_behind == was_behind && run->is_judged == was_judged && run->is_blocked == was_blocked &&
         run->blocked_ms == blocked_ms)
         return;

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/cleanup.h"
+#include "fleetd/scheduler/problems/problems.h"
 
 #define SLOW_ROUND_MS (10 * 60000u)
 
@@ -123,4 +124,13 @@ bool mirror_can_examine(const struct registry *registry, const struct registry_m
 
     return registry_level(registry) >= MOVE_EXAMINE_LEVEL ||
            (home != NULL && home->level >= MOVE_EXAMINE_LEVEL);
+}
+
+bool mirror_unit_has_problem(const struct scheduler *scheduler, const char *unit, enum problem_kind kind)
+{
+    for (const struct problem *problem = scheduler_problems(scheduler, kind); problem != NULL;
+         problem = problem->next)
+        if (streq(problem->unit, unit))
+            return true;
+    return false;
 }

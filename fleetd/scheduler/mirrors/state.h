@@ -4,6 +4,7 @@
 #pragma once
 
 #include "fleetd/scheduler/move/attempt.h"
+#include "fleetd/scheduler/problems/kinds.h"
 #include "fleetd/scheduler/state.h"
 
 /* The complete copy on a mirror's machine. */
@@ -113,3 +114,5 @@ uint64_t mirror_age_ms(const struct scheduler *scheduler, const struct mirror_ru
 bool mirror_has_launched_unit(const struct registry *registry, const struct move_group *group);
 /* Whether the home's version knows MOVE_TASK_EXAMINE. */
 bool mirror_can_examine(const struct registry *registry, const struct registry_move *mirror);
+/* Also one that an earlier leader has recorded. */
+bool mirror_unit_has_problem(const struct scheduler *scheduler, const char *unit, enum problem_kind kind);

@@ -8,7 +8,6 @@
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/liveness/leases.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
-#include "fleetd/scheduler/problems/problems.h"
 
 struct search {
     const struct scheduler *scheduler;
@@ -149,10 +148,8 @@ static bool is_unhealthy(const struct scheduler *scheduler, const struct host *h
     if (home->called)
         return !copy_is_ready(host_report(home, unit->name), unit);
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
-        for (const struct problem *problem = scheduler_problems(scheduler, kinds[i]); problem != NULL;
-             problem = problem->next)
-            if (streq(problem->unit, unit->name))
-                return true;
+        if (mirror_unit_has_problem(scheduler, unit->name, kinds[i]))
+            return true;
     return false;
 }
 

@@ -36,7 +36,7 @@ static const struct problem_kind_row rows[PROBLEM_KIND_COUNT] = {
                               "fleetctl list-notices %s"},
     [PROBLEM_MIRROR_BEHIND] = {"mirror-behind", SEVERITY_WARNING, "the mirror of %s is behind",
                                "fleetctl list-mirrors"},
-    [PROBLEM_FAILOVER_BLOCKED] = {"failover-blocked", SEVERITY_WARNING, "%s would not fail over",
+    [PROBLEM_FAILOVER_BLOCKED] = {"failover-blocked", SEVERITY_WARNING, "%s may not fail over",
                                   "fleetctl list-mirrors %s"},
     [PROBLEM_CLOCK_WRONG] = {"clock-wrong", SEVERITY_WARNING, "the clock of %s is wrong",
                              "fleetctl ssh %s timedatectl"},

@@ -339,14 +339,19 @@ void problems_find_in_cluster(const struct scheduler *scheduler, struct findings
     find_in_spare_room(scheduler, out);
 }
 
+/* A new leader needs some seconds to find that a voter is away. */
 bool problems_majority_needs(const struct scheduler *scheduler, const char *machine_id)
 {
     const struct cluster_health *health = &scheduler->problems->cluster_health;
-    const struct registry_machine *machine = registry_machine(scheduler->registry, machine_id);
     size_t others = 0;
 
-    for (size_t i = 0; i < health->voter_count; i++)
-        others += voter_state_of(scheduler, health->voters[i].silent_ms) != VOTER_AWAY &&
-                  (machine == NULL || machine->server_id != health->voters[i].server_id);
-    return health->voter_count > 0 && 2 * others <= health->voter_count;
+    for (size_t i = 0; i < health->voter_count; i++) {
+        const struct registry_machine *voter =
+            peers_machine_of_server(scheduler->registry, health->voters[i].server_id);
+
+        others += voter != NULL && !streq(voter->id, machine_id ?: "") &&
+                  scheduler_machine_state(scheduler, voter->id) == MACHINE_READY &&
+                  voter_state_of(scheduler, health->voters[i].silent_ms) != VOTER_AWAY;
+    }
+    return health->voter_count > 0 && 2 * others <= health->voter_count + (machine_id == NULL ? 2 : 0);
 }

@@ -22,5 +22,5 @@ bool problems_renewal_is_overdue(const struct scheduler *scheduler, uint64_t end
 
 /* The voters that are away for a rolling reboot, which is no problem. */
 size_t problems_count_rebooting_voters(const struct scheduler *scheduler);
-/* Whether the loss of this machine would leave too few voters for a leader. */
+/* Whether the loss of this machine would leave too few voters for a leader. NULL stands for any voter. */
 bool problems_majority_needs(const struct scheduler *scheduler, const char *machine_id);

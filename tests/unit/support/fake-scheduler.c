@@ -16,6 +16,7 @@
 #include "fleetd/scheduler/mirrors/outlook.h"
 #include "fleetd/scheduler/move/fit.h"
 #include "fleetd/scheduler/move/mover.h"
+#include "fleetd/scheduler/move/trial.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/problems/conditions.h"
@@ -519,11 +520,17 @@ char *move_misfit(const struct scheduler *scheduler, const struct move_group *gr
     return NULL;
 }
 
+const char *trial_obstacle(const struct scheduler *scheduler, const struct registry_move *move)
+{
+    return NULL;
+}
+
 /* No mirror has a copy. */
 struct failover failover_judge(const struct scheduler *scheduler, const struct registry_move *mirror,
                                bool by_user)
 {
-    return (struct failover){FAILOVER_BLOCKED, {"it has no complete copy"}, .loss_ms = MOVE_LOSS_UNKNOWN};
+    return (struct failover){FAILOVER_BLOCKED, .why = {"it has no complete copy"},
+                             .loss_ms = MOVE_LOSS_UNKNOWN};
 }
 
 struct mirror_outlook mirror_outlook_of(const struct scheduler *scheduler, const char *unit)
