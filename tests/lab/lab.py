@@ -52,6 +52,7 @@ from disks import make_disks  # noqa: E402
 from host import HOST_ENVIRONMENT, CommandFailed, Host  # noqa: E402
 from kernel import (PYTHON, REMOVE_DEADLINE_S, LabError, ProcessRecord, cgroup_name, is_running,  # noqa: E402
                     loop_devices_of, process_record, start_time, wait_until)
+from page_cache import give_own_disk  # noqa: E402
 from vm import VM, serve_addresses  # noqa: E402
 
 # All that a test needs comes from here.
@@ -76,11 +77,14 @@ class Lab:
     directory   where to keep it; must not exist. By default a new one in BASE_DIR
     vms         the number of virtual machines, after the other hosts; 'vm_image' is their image (vm_image.py)
     roots       by host number, a directory whose files the host sees instead of this machine's
+    own_disks   gives each host a file system of its own, on which a power cut loses all that was not synced
     """
 
     def __init__(self, hosts: int = 3, build: Path | None = None, disk_mb: int | dict[int, int] | None = None,
                  directory: Path | None = None, vms: int = 0, vm_image: Path | None = None,
-                 roots: dict[int, Path] | None = None) -> None:
+                 roots: dict[int, Path] | None = None, own_disks: bool = False) -> None:
+        if own_disks and disk_mb:
+            raise LabError("a lab has either own_disks or disk_mb")
         if not 1 <= hosts + vms <= HOSTS_MAX:
             raise LabError(f"a lab has 1 to {HOSTS_MAX} hosts, not {hosts + vms}")
         if os.geteuid() != 0:
@@ -109,6 +113,8 @@ class Lab:
             self._start_keeper()
             for host in self.hosts[:hosts]:
                 make_disks(self, host, (roots or {}).get(host.number, Path("/")))
+                if own_disks:
+                    give_own_disk(host)
             for vm in self.vms:
                 assert vm_image is not None
                 vm.make(vm_image)

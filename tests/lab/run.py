@@ -97,7 +97,7 @@ class Stage:
 
     def __init__(self, needs: Needs, build: Path) -> None:
         image = selinux_image.built if needs.selinux else vm_image.built
-        self.lab = Lab(needs.hosts, build=build, disk_mb=needs.disk_mb, vms=needs.vms,
+        self.lab = Lab(needs.hosts, build=build, disk_mb=needs.disk_mb, own_disks=needs.own_disks, vms=needs.vms,
                        vm_image=image() if needs.vms else None,
                        roots={number: systems.root_of(name) for number, name in needs.systems.items()})
         self.needs = needs

@@ -241,10 +241,10 @@ def test_nothing_is_left_behind(lab: Lab) -> None:
     # Ctrl-C is ignored by what a shell starts in the background, so ask for it.
     script = (f"import signal, sys, time; sys.path.insert(0, {str(Path(lab_module.__file__).parent)!r})\n"
               "from lab import Lab\nsignal.signal(signal.SIGINT, signal.default_int_handler)\n"
-              "lab = Lab(hosts=1, disk_mb=16)\nprint(lab.dir, flush=True)\ntime.sleep(60)\n")
-    for how in (signal.SIGKILL, signal.SIGTERM, signal.SIGINT):
-        with subprocess.Popen([sys.executable, "-c", script], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
-                              text=True) as other:
+              "lab = Lab(hosts=1, OPTION)\nprint(lab.dir, flush=True)\ntime.sleep(60)\n")
+    for how, option in ((signal.SIGKILL, "own_disks=True"), (signal.SIGTERM, "disk_mb=16"), (signal.SIGINT, "disk_mb=16")):
+        with subprocess.Popen([sys.executable, "-c", script.replace("OPTION", option)], stdout=subprocess.PIPE,
+                              stderr=subprocess.DEVNULL, text=True) as other:
             assert other.stdout is not None
             directory = Path(other.stdout.readline().strip())
             state = lab_module.read_state(directory)

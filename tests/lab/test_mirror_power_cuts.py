@@ -48,6 +48,12 @@ def exists(host: Host, path: str) -> bool:
     return sh(host, "test -e $0; echo $?", path) == "0\n"
 
 
+def give_own_disk(host: Host) -> None:
+    host.power_cut()
+    page_cache.give_own_disk(host)
+    host.boot()
+
+
 def switch_on(host: Host) -> None:
     """A slow boot does not end while one of its jobs is a task on hold."""
     host.boot_begin()
@@ -70,13 +76,13 @@ class Pair:
         self.is_virtual = bool(cluster.lab.vms)
         self.client, *servers = cluster.lab.hosts
         self.home, self.mirror = servers
-        page_cache.give_own_disk(self.home)
+        give_own_disk(self.home)
         if self.is_virtual:
             like_a_server(self.home)
             set_up_podman([self.home], root_of("containers"))
             add_vms(cluster, [self.home])
         else:
-            page_cache.give_own_disk(self.mirror)
+            give_own_disk(self.mirror)
             set_up_podman(servers)
         for host in servers:
             program = ("/usr/libexec" if self.is_virtual else helpers_directory(cluster.build)) + "/fleet-move"
@@ -121,16 +127,10 @@ class Pair:
     def wait_for(self, host: Host, path: str) -> None:
         host.run(["sh", "-c", "until test -e $0; do sleep 1; done", path], timeout=DEADLINE_S)
 
-    def cut(self, host: Host) -> None:
-        if isinstance(host, VM) or host is self.client:
-            host.power_cut()
-        else:
-            page_cache.power_cut(host)
-
     def cut_in(self, step: str, victim: Host) -> None:
         watched = self.home if step in ("scan", "pause") else self.mirror
         watched.run(["bash", "-c", SLICE + STEPS[step]], timeout=DEADLINE_S)
-        self.cut(victim)
+        victim.power_cut()
         if watched is not victim:
             watched.run(["bash", "-c", f"{SLICE}kill -CONT {WORKERS}; true"])
 
@@ -191,13 +191,13 @@ class Pair:
         held = self.home if step == "retire" else self.mirror
         if step in ("install", "retire"):
             self.hold(held, RETIRE if step == "retire" else TAKE_OVER)
-        self.cut(self.home)
+        self.home.power_cut()
         if step == "retire":
             self.wait_for(self.mirror, STARTED)
             switch_on(self.home)
         if step != "wait":
             self.wait_for(held, STARTED if step == "start" else "/run/held")
-        self.cut(victim)
+        victim.power_cut()
         switch_on(victim)
         self.release(held)
         is_automatic = (step, victim) != ("wait", self.mirror)
@@ -225,7 +225,7 @@ class Pair:
         wait_until(self.listed, DEADLINE_S, "the fault", accept=lambda item: "space" in item["fault"])
         self.hold(self.home, SEND_ROUND)
         sh(victim, "rm /filler; sync /")
-        self.cut(self.home)
+        self.home.power_cut()
         self.check_failover()
 
     def end(self) -> None:

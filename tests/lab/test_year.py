@@ -6,7 +6,7 @@ from __future__ import annotations
 import os
 import re
 
-from lab import Lab
+from lab import Host, Lab
 from test_versions import previous_build
 from testing import Needs, lab_test
 from year.acts import ACTS
@@ -15,8 +15,27 @@ from year.play import Year
 from year.site import HERE, Site
 
 TOPIC = "year"
-NEEDS = Needs(hosts=5, deadline_s=3600)  # Three servers, one to replace a server, and the world outside.
+NEEDS = Needs(hosts=5, own_disks=True, deadline_s=3600)  # Three servers, one to replace a server, and the world outside.
 RELEASE_3_1_0 = "db375a6d"
+
+
+@lab_test(tier="long", hosts=2, deadline_s=120)
+def test_a_power_cut_drops_unsynced_data(lab: Lab) -> None:
+    """The control of the year's disks. The neighbour loses nothing, and neither does a host that shuts down."""
+    def write(host: Host, text: str) -> None:
+        host.run(["sh", "-ec", "for file; do printf synced >$file; sync $file ${file%/*}; done;"
+                               "for file; do printf $0 1<>$file; printf $0 >$file.$0; done", text, *paths])
+
+    paths = [f"{directory}/file" for directory in ("/var/lib", "/var/lib/fleet", "/var/lib/containers")]
+    for text in ("cached", "second"):
+        for host in (lab.node2, lab.node1):
+            write(host, text)
+        lab.node1.power_cut()
+        lab.node1.boot()
+        lab.node2.reboot()
+        for path in paths:
+            found = [host.run(["cat", path, f"{path}.{text}"], check=False).stdout for host in lab.hosts]
+            assert found == ["synced", 2 * text], (path, found)
 
 
 @lab_test(tier="long")

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import bus
+import page_cache
 import patience
 from kernel import (PYTHON, REMOVE_DEADLINE_S, LabError, ProcessRecord, cgroup_end, cgroup_event, cgroup_processes,
                     is_running, parent_of, process_record, run_ip, wait_until)
@@ -189,6 +190,10 @@ class Host:
         script = '{ [ -d "${1%/*}" ] || mkdir -p "${1%/*}"; } && cat >"$1.new~" && chmod "$2" "$1.new~" && exec mv "$1.new~" "$1"'
         self.run(["sh", "-c", script, "sh", path, f"{mode:o}"], input=text)
 
+    def sync(self) -> None:
+        """Lets the files of write() and install() outlive a power cut that loses the page cache."""
+        self.run(["sync", "-f", "/"])
+
     def read(self, path: str) -> str:
         return self.run(["cat", path]).stdout
 
@@ -248,7 +253,7 @@ class Host:
     def power_cut(self) -> None:
         """The plug is pulled: no process gets to do anything any more, no packet leaves, /run and /tmp are lost.
 
-        What was written to a disk stays there, also what was not yet synced: the machine's own kernel lives on.
+        What was written but not synced is lost only if the host has a disk of its own (page_cache.py).
         """
         if not self.is_up:
             raise LabError(f"{self.name} is not running")
@@ -256,8 +261,9 @@ class Host:
         self._set_port("down")
         self.freeze()
         self._spare_waiters()
-        cgroup_end(self.cgroup, REMOVE_DEADLINE_S)
-        self._gone()
+        with page_cache.dropped(self):
+            cgroup_end(self.cgroup, REMOVE_DEADLINE_S)
+            self._gone()
 
     def _spare_waiters(self) -> None:
         """Moves each nsenter that waits for a program out of the frozen host, so that it lives to reap the program.

@@ -43,6 +43,7 @@ class Needs:
     systems: dict[int, str] = field(default_factory=dict)  # By host number: a root of systems.py instead of this machine's.
     deadline_s: float = 120
     disk_mb: int | dict[int, int] | None = None
+    own_disks: bool = False  # A power cut loses all that was not synced.
     conf: dict[str, str] = field(default_factory=dict)  # For fleet.conf on every host.
 
 

@@ -81,8 +81,8 @@ class Site:
     def step_away_from(self, host: Host) -> None:
         if host is self.desk:
             files, self.desk = self.files, self.cluster.others_of(host)[0]
+            shutil.rmtree(self.files, ignore_errors=True)
             shutil.copytree(files, self.files)
-            shutil.rmtree(files)
 
     def build(self, site: str, flaw: str = "") -> int:
         """Returns a new version. The shop's is an image in the registry."""
@@ -160,6 +160,7 @@ class Site:
         host.systemctl("enable", "--quiet", "--now", "default-route.service")
         self.cluster.install(host)
         prepare_host(self.cluster, host)
+        host.sync()
         host.systemctl("start", LOGIND, "fleetd")
 
     def join(self, host: Host) -> None:
