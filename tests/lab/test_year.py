@@ -40,7 +40,7 @@ def test_a_power_cut_drops_unsynced_data(lab: Lab) -> None:
 
 @lab_test(tier="long")
 def test_the_laws_hold(lab: Lab) -> None:
-    year = Year(Site(lab), os.environ.get("FLEET_YEAR_SCRIPT") or draw(ACTS, os.environ.get("FLEET_YEAR_SEED", "1")))
+    year = Year(Site(lab), os.environ.get("FLEET_YEAR_SCRIPT") or draw(ACTS, int(os.environ.get("FLEET_YEAR_SEED", "1"))))
     year.site.set_up()
     year.require_laws()
 

@@ -63,13 +63,19 @@ def test_remedies() -> None:
 
 @lab_test(tier="long")
 def test_the_draw() -> None:
-    scripts = {seed: draw(ACTS, seed) for seed in map(str, range(1, 21))}
+    scripts = {seed: draw(ACTS, seed) for seed in range(1, 22)}
     assert len(set(scripts.values())) == len(scripts)
     for seed, script in scripts.items():
         lines = parse(ACTS, script)
         assert sum(map(len, lines)) >= 30 and any(len(steps) == 2 for steps in lines), seed
-        assert {steps[0][0] for steps in lines} == set(ACTS), seed
         assert draw({"later": ACTS["rename"]} | ACTS, seed).replace("later\n", "") == script, seed
+    for first in range(1, 22, 3):
+        lines = parse(ACTS, "".join(scripts[first + offset] for offset in range(3)))
+        for name, act in ACTS.items():
+            own = [steps for steps in lines if steps[0][0] == name]
+            for index, words in enumerate([[name], *act.choices]):
+                assert {steps[0][index] for steps in own} == set(words), (first, name)
+            assert {" ".join(step) for steps in own for step in steps[1:]} == set(act.overlaps), (first, name)
 
 
 @lab_test(tier="long")

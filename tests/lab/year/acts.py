@@ -3,9 +3,11 @@
 
 from __future__ import annotations
 
+import shutil
+import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 
 from lab import Host
 from year.draw import Act
@@ -17,13 +19,14 @@ ACTS: dict[str, Act] = {}
 HOSTS = (*SITES, "leader", "primary")  # See Site.host().
 RELEASES = ("release shop", "release blog")
 TIMER = "[Timer]\nOnCalendar={}\nAccuracySec=1s\n[X-Fleet]\nUpdateWatchSec=1s\n"
+POSTS = "upper/var/lib/private/posts"  # In Host.dir.
 JOB = "[Service]\nType=oneshot\n{}\n[X-Fleet]\nRunOnce=yes\n"
 
 
 def act(*choices: Sequence[str], overlaps: Sequence[str] = (),
-        times: int = 1) -> Callable[[Callable[..., None]], Callable[..., None]]:
+        seeds: str = "123") -> Callable[[Callable[..., None]], Callable[..., None]]:
     def register(function: Callable[..., None]) -> Callable[..., None]:
-        ACTS[function.__name__.replace("_", "-")] = Act(function, choices, overlaps, times)
+        ACTS[function.__name__.replace("_", "-")] = Act(function, choices, overlaps, seeds)
         return function
     return register
 
@@ -85,16 +88,30 @@ def have_backup(judge: Judge) -> None:
 
 def require_round(judge: Judge, site: str, since: float) -> None:
     def has_ended() -> bool:
+        asked = time.monotonic()
         mirror.update(judge.site.mirror(site))
-        return bool(mirror["fault"]) or time.monotonic() - mirror["ageSeconds"] > since + 1
+        return bool(mirror["fault"]) or (mirror["ageSeconds"] is not None and asked - mirror["ageSeconds"] > since + 1)
 
     mirror = judge.site.mirror(site)
     judge.require(3, holds_within(RECOVER_S, has_ended) and not mirror["fault"], f"the mirror has stopped: {mirror['fault']}")
 
 
+def require_home(judge: Judge, law: int, host: Host, occasion: str) -> None:
+    judge.require(law, holds_within(RECOVER_S, lambda: judge.site.host("blog") is host),
+                  f"the blog's data is not on {host.name} after {occasion}")
+
+
+@contextmanager
+def database_port_taken(host: Host) -> Iterator[None]:
+    host.run(["systemd-run", "--collect", "--unit=squatter", "socat", "TCP-LISTEN:7000,bind=127.0.0.1,reuseaddr,fork", "PIPE"])
+    assert holds_within(SERVE_S, lambda: host.run(["ss", "-Hltn", "src 127.0.0.1:7000"]).stdout, 0.2)
+    yield
+    host.systemctl("stop", "squatter")
+
+
 # Releases.
 
-@act(SITES, times=2, overlaps=["change-leader"])
+@act(SITES, overlaps=["change-leader"])
 def release(judge: Judge, site: str) -> None:
     judge.site.good_version[site] = judge.site.build(site)
     with judge.undisturbed(site), judge.running(judge.site.prepare_release(site, judge.site.good_version[site])):
@@ -102,7 +119,7 @@ def release(judge: Judge, site: str) -> None:
     require_version(judge, site)
 
 
-@act(SITES)
+@act(SITES, seeds="13")
 def rollback(judge: Judge, site: str) -> None:
     with judge.undisturbed(site):
         judge.run(judge.site.prepare_release(site, judge.site.build(site)))
@@ -111,14 +128,14 @@ def rollback(judge: Judge, site: str) -> None:
         revert(judge, site)
 
 
-@act(SITES, ["crash", "never-listens", "wrong-port", "unhealthy", "localhost"])
+@act(SITES, ["crash", "never-listens", "wrong-port", "unhealthy"], seeds="1223")
 def release_broken(judge: Judge, site: str, flaw: str) -> None:
     with judge.undisturbed(site):
         judge.require(2, release_flaw(judge, site, flaw) == 1, f"the release with the flaw '{flaw}' does not exit with 1")
         revert(judge, site)
 
 
-@act(SITES)
+@act(SITES, seeds="13")
 def release_on_localhost(judge: Judge, site: str) -> None:
     release_broken(judge, site, "localhost")
 
@@ -128,13 +145,13 @@ def release_absent_tag(judge: Judge) -> None:
     release_broken(judge, "shop", "absent")
 
 
-@act()
+@act(seeds="2")
 def release_behind_redirect(judge: Judge) -> None:
     """Only a request that came by HTTPS gets the error."""
     release_broken(judge, "blog", "redirect")
 
 
-@act(SITES, ["errors", "hangs-up"])
+@act(SITES, ["errors", "hangs-up"], seeds="23")
 def release_failing_later(judge: Judge, site: str, flaw: str) -> None:
     """The release passes its health check."""
     judge.rest(is_thorough=True)
@@ -146,8 +163,10 @@ def release_failing_later(judge: Judge, site: str, flaw: str) -> None:
     revert(judge, site)
 
 
-@act()
+@act(seeds="1")
 def release_broken_migration(judge: Judge) -> None:
+    judge.site.write("shop/shop-report.timer.d/often.conf", "[Timer]\nOnCalendar=*:*:0/15\n")
+    judge.run("fleetctl apply shop/")
     with judge.undisturbed("shop"):
         judge.require(2, release_flaw(judge, "shop", "migration") == 1, "a release whose migration fails does not exit with 1")
         count = len(judge.site.get("shop", "/reports"))
@@ -155,9 +174,10 @@ def release_broken_migration(judge: Judge) -> None:
         judge.require(2, str(judge.site.last_version) not in judge.site.get("shop", "/reports"),
                       "the timer has run the release whose migration has failed")
         revert(judge, "shop")
+    judge.run("rm -r shop/shop-report.timer.d; fleetctl apply shop/")
 
 
-@act()
+@act(seeds="23")
 def release_broken_database(judge: Judge) -> None:
     """Its old copy must stop first, and its rollout pauses."""
     with blog_with(judge, database_drop_in(judge, "[Service]\nEnvironment=FLAW=crash\n"), may_fail=True):
@@ -173,13 +193,13 @@ def rename(judge: Judge) -> None:
 
 # Passwords, certificates and alerts.
 
-@act(SITES, times=2)
+@act(SITES, seeds="12")
 def change_database_password(judge: Judge, site: str) -> None:
     judge.run(f"printf %s $(openssl rand -hex 16) | fleetctl set-credential --no-restart postgres.password.{site}")
     judge.run("fleetctl start postgres-admin; sleep 5")  # Until program.py has closed its old connections.
 
 
-@act()
+@act(seeds="3")
 def protect_and_roll_back(judge: Judge) -> None:
     with blog_with(judge, {"blog-web@.service.d/staff.conf": "[X-Fleet]\nPublishPassword=/admin staff\n"}):
         judge.require(2, not judge.site.get("blog", "/admin"), "the protected page is open")
@@ -197,7 +217,7 @@ def store_expired_certificate(judge: Judge) -> None:
         judge.run("fleetctl set-credential publish.own.team --file=valid.pem")
 
 
-@act()
+@act(seeds="1")
 def colleague_leaves(judge: Judge) -> None:
     """The mail server refuses one of two addresses."""
     judge.run("echo MAIL_TO=gone@team.test ops@team.test >>alerts/alerts.env; fleetctl apply alerts/")
@@ -206,7 +226,7 @@ def colleague_leaves(judge: Judge) -> None:
     judge.run("sed -i /gone@/d alerts/alerts.env; fleetctl apply alerts/")
 
 
-@act(overlaps=["release shop", "move shop"])
+@act(overlaps=["release shop", "move shop"], seeds="23")
 def timer_hangs(judge: Judge) -> None:
     with blog_with(judge, {"blog-feed.timer": TIMER.format("*:*:0/5"),
                            "blog-feed.service": JOB.format("ExecStart=/bin/sleep infinity")}):
@@ -217,7 +237,7 @@ def timer_hangs(judge: Judge) -> None:
 
 # Data.
 
-@act(SITES, times=2, overlaps=["release blog", "store-expired-certificate"])
+@act(SITES, overlaps=["release blog", "store-expired-certificate"])
 def console(judge: Judge, site: str) -> None:
     with judge.running(f"fleetctl {'exec ' if site == 'shop' else 'run --like='}{judge.site.data_unit(site)} cat"):
         opened_by = time.monotonic() + 5
@@ -225,7 +245,7 @@ def console(judge: Judge, site: str) -> None:
         require_round(judge, site, opened_by)
 
 
-@act(SITES, times=2, overlaps=["change-leader"])
+@act(SITES, overlaps=["change-leader"])
 def move(judge: Judge, site: str) -> None:
     mirror, earlier = judge.site.mirror(site), judge.site.events("move.started")[-1:]
     with judge.running(f"fleetctl move {mirror['unit']}"), judge.without(site):
@@ -234,7 +254,45 @@ def move(judge: Judge, site: str) -> None:
     judge.require(4, judge.site.mirror(site)["home"] == mirror["mirror"], f"{mirror['unit']} has not moved to its mirror")
 
 
+@act(["mirror", "third"], seeds="12")
+def move_to_taken_port(judge: Judge, role: str) -> None:
+    home, mirror = judge.site.host("blog"), judge.site.mirror_host("blog")
+    [target] = {mirror} if role == "mirror" else set(judge.site.servers) - {home, mirror}
+    with database_port_taken(target):
+        status = judge.run(f"fleetctl move {judge.site.data_unit('blog')} {target.name}", may_fail=True).status
+        judge.require(2, status == 1, f"a move whose unit cannot start exits with {status}")
+        judge.require_serving(2, "the failed move")
+        require_home(judge, 2, home, "the failed move")
+
+
 @act()
+def move_past_unfit_host(judge: Judge) -> None:
+    """fleet's first choice lacks the program. The unit has no mirror, which would decide the target."""
+    program, unit = "/usr/local/bin/wiki", "wiki.service"
+    for host in judge.site.servers:
+        host.write(program, "#!/bin/sh\nhostname >>/var/lib/wiki/homes\nexec sleep infinity\n", 0o755)
+    judge.site.write(unit, f"[Service]\nExecStart={program}\nStateDirectory=wiki\n[X-Fleet]\nUpdateWatchSec=1s\n")
+    forecast = judge.site.shell(f"fleetctl apply {unit} >&2; fleetctl move --dry-run {unit}")
+    [home] = judge.site.cluster.where(unit)
+    [unfit] = (host for host in judge.site.cluster.others_of(home) if host.ip in forecast)
+    [fit] = set(judge.site.servers) - {home, unfit}
+    unfit.run(["rm", program])
+    judge.run(f"fleetctl move {unit}", may_fail=True)
+    homes = judge.site.shell(f"fleetctl exec {unit} cat /var/lib/wiki/homes").split()
+    judge.require(4, homes == [home.name, fit.name], f"{unit} fits on {fit.name}, but has run on {homes}")
+    judge.run(f"fleetctl clean --what=moved {unit}; fleetctl destroy {unit}; fleetctl clean --what=state {unit}")
+
+
+@act(overlaps=["release-absent-tag", "store-expired-certificate"], seeds="13")
+def empty_inbox(judge: Judge) -> None:
+    for verb in ("touch", "rm"):
+        judge.site.shell(f"fleetctl exec {judge.site.data_unit('blog')} {verb} /var/lib/inbox/letter")
+        since = time.monotonic()
+        judge.meanwhile()
+        require_round(judge, "blog", since)
+
+
+@act(seeds="2")
 def restore_deleted_posts(judge: Judge) -> None:
     have_backup(judge)
     judge.run(f"fleetctl exec {judge.site.data_unit('blog')} python3 -m sqlite3 /var/lib/posts/posts.db 'DELETE FROM posts'")
@@ -242,7 +300,7 @@ def restore_deleted_posts(judge: Judge) -> None:
     judge.require_serving(2, "the restore")
 
 
-@act()
+@act(seeds="1")
 def restore_dropped_table(judge: Judge) -> None:
     """As emergency.md says."""
     have_backup(judge)
@@ -254,12 +312,22 @@ def restore_dropped_table(judge: Judge) -> None:
 
 # Hosts.
 
-@act()
+@act(seeds="112233")
 def change_leader(judge: Judge) -> None:
     judge.run(f"fleetctl transfer-leadership {judge.site.cluster.others_of(judge.site.host('leader'))[0].name}")
 
 
-@act(HOSTS, overlaps=["release blog"])
+@act(HOSTS, seeds="1122233")
+def restart_fleetd(judge: Judge, role: str) -> None:
+    """As an update of the package does. It is no shutdown, so nothing moves."""
+    homes = list(map(judge.site.host, SITES))
+    judge.site.host(role).systemctl("restart", "fleetd")
+    judge.site.cluster.wait_ready(3, RECOVER_S)
+    judge.require_serving(2, "a restart of fleetd")
+    judge.require(2, list(map(judge.site.host, SITES)) == homes, "a restart of fleetd has moved data")
+
+
+@act(HOSTS, overlaps=["release blog"], seeds="1223")
 def drain(judge: Judge, role: str) -> None:
     host = judge.site.host(role)
     before, plan = judge.site.places(), judge.site.listed(f"plan --drain={host.name}")
@@ -271,7 +339,7 @@ def drain(judge: Judge, role: str) -> None:
     judge.run(f"fleetctl uncordon {host.name}")
 
 
-@act(HOSTS)
+@act(HOSTS, seeds="1233")
 def reboot(judge: Judge, role: str) -> None:
     host = judge.site.host(role)
     host.hold_reboots()
@@ -281,14 +349,14 @@ def reboot(judge: Judge, role: str) -> None:
     judge.require_serving(2, "systemctl reboot", RECOVER_S)
 
 
-@act(SITES)
+@act(SITES, seeds="12")
 def poweroff(judge: Judge, role: str) -> None:
     shut_down(judge, judge.site.host(role), "poweroff")
     judge.require_serving(2, "systemctl poweroff", RECOVER_S)
     boot(judge)
 
 
-@act(HOSTS, overlaps=RELEASES)
+@act(HOSTS, overlaps=RELEASES, seeds="1233")
 def power_cut(judge: Judge, role: str) -> None:
     host = judge.site.host(role)
     with judge.losing(host):
@@ -297,22 +365,104 @@ def power_cut(judge: Judge, role: str) -> None:
     boot(judge)
 
 
-@act()
+@act(seeds="1")
 def power_cut_with_cleanup_timer(judge: Judge) -> None:
     job = JOB.format("DynamicUser=yes\nUser=posts\nStateDirectory=posts\nExecStart=/bin/true")
     with blog_with(judge, {"blog-clean.timer": TIMER.format("yearly"), "blog-clean.service": job}):
         power_cut(judge, "blog")
 
 
-@act()
+@act(seeds="2")
+def power_cut_in_rollout(judge: Judge) -> None:
+    """A rollout is paused while its revision starts. The next release comes between the power cut and the failover."""
+    home = judge.site.host("blog")
+    judge.site.write("blog/blog-web@.service.d/slow.conf", "[Service]\nTimeoutStartSec=1h\nEnvironment=FLAW=never-listens\n")
+    judge.run("fleetctl apply --no-block blog/")
+    judge.run("fleetctl pause blog-web@; rm blog/blog-web@.service.d/slow.conf")
+    require_round(judge, "blog", time.monotonic())
+    judge.site.good_version["blog"] = judge.site.build("blog")
+    with judge.losing(home, released=("blog-web@",)):
+        judge.site.cluster.wait_leader()
+        judge.run(judge.site.prepare_release("blog", judge.site.good_version["blog"]) + " --no-block")
+    boot(judge)
+    revert(judge, "blog")
+
+
+@act(seeds="3")
+def power_cut_with_damaged_copies(judge: Judge) -> None:
+    """Somebody deletes an old upload in the home's copy, and overwrites another one in the mirror's copies."""
+    deleted, changed, *_ = judge.site.get("shop", "/stored")["uploads"]
+    require_round(judge, "shop", time.monotonic())
+    for host, name, damage in ((judge.site.host("shop"), deleted, "rm"), (judge.site.mirror_host("shop"), changed, "shred -x")):
+        assert host.run(["sh", "-c", f"find /var/lib/containers/storage/volumes/.fleet-move-* -name {name} "
+                                     f"-exec {damage} {{}} ';' -print"]).stdout, f"{host.name} has no copy to damage"
+    require_round(judge, "shop", time.monotonic())
+    power_cut(judge, "shop")
+
+
+@act(["unchanged", "changed"], seeds="23")
+def power_cut_with_unfit_mirror(judge: Judge, data: str) -> None:
+    """The unit cannot start on its mirror. If its attempts have changed the data there, the way back needs a person."""
+    note_start = database_drop_in(judge, "[Service]\nExecStartPre=/bin/sh -c 'date >>%S/posts/starts'\n")
+    with blog_with(judge, note_start) if data == "changed" else nullcontext():
+        judge.require_protection("blog")
+        home, mirror = judge.site.host("blog"), judge.site.mirror_host("blog")
+        judge.intact.add("blog")
+        with database_port_taken(mirror):
+            judge.cut_power(home)
+            require_home(judge, 4, mirror, "the power cut")
+            judge.require_alert(f"{judge.site.data_unit('blog')} has failed", time.monotonic())
+            boot(judge)
+            if data == "changed":
+                with judge.without(*SITES):
+                    judge.take_kept_copy("blog")
+            require_home(judge, 5, home, "its return")
+            judge.require_serving(5, f"the return of {home.name}", RECOVER_S)
+
+
+@act(seeds="1")
+def boot_without_data(judge: Judge) -> None:
+    home, mirror = judge.site.host("blog"), judge.site.mirror_host("blog")
+    judge.cut_power(home)
+    shutil.rmtree(home.dir / POSTS)
+    boot(judge)
+    require_home(judge, 4, mirror, "a boot without it")
+    judge.require_serving(4, "a boot without data", RECOVER_S)
+
+
+@act(seeds="2")
+def boot_with_old_data(judge: Judge) -> None:
+    """The provider puts a snapshot back. The team notices that two rounds later, and takes the mirror's newer copy."""
+    home = judge.site.host("blog")
+    home.freeze()
+    snapshot = subprocess.check_output(["tar", "-C", home.dir, "--format=posix", "-c", POSTS])
+    home.thaw()
+    mirrored_until = time.monotonic() + 5
+    require_round(judge, "blog", mirrored_until)
+    judge.cut_power(home)
+    shutil.rmtree(home.dir / POSTS)
+    subprocess.run(["tar", "-C", home.dir, "-x"], input=snapshot, check=True)
+    boot(judge)
+    judge.require_serving(4, "a boot with old data", RECOVER_S)
+    require_home(judge, 4, home, "a boot with old data")
+    judge.require_alert(judge.site.data_unit("blog"), mirrored_until)
+    judge.require_protection("blog")
+    require_round(judge, "blog", time.monotonic())
+    judge.take_kept_copy("blog")
+    judge.intact.add("blog")
+    judge.taken_back["posts"] = (mirrored_until, time.monotonic())
+
+
+@act(seeds="1")
 def replace_dead_host(judge: Judge) -> None:
     """The blog's database has no automatic failover, and so needs a person."""
     have_backup(judge)
     with blog_with(judge, database_drop_in(judge, "[X-Fleet]\nFailoverMaxLossSec=\nFailoverDelaySec=\n")):
         home = judge.site.host("blog")
-        with judge.losing(home):
+        with judge.losing(home, by_hand="blog"):
             judge.require_alert(judge.site.data_unit("blog"), time.monotonic())
         with judge.without("blog"):
             judge.run(f"fleetctl remove-machine {home.name}")
         replace(judge, home)
-        judge.type_remedies("blog")
+        if not judge.type_remedies("blog"):
+            judge.restore("--lost --replace blog/", ["posts"])

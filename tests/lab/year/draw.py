@@ -11,20 +11,23 @@ from typing import NamedTuple
 class Act(NamedTuple):
     function: Callable[..., None]
     choices: Sequence[Sequence[str]]  # For each argument.
-    overlaps: Sequence[str]  # One of these may be drawn for the act's judge.meanwhile().
-    times: int  # In each seed, with different first arguments.
+    overlaps: Sequence[str]  # For the act's judge.meanwhile(). Each is drawn for one of the act's lines.
+    seeds: str  # A digit for each line: "113" gives two lines to the seeds 1, 4, 7 and so on, and one to 3, 6 and 9.
 
 
-def draw(acts: Mapping[str, Act], seed: str) -> str:
+def draw(acts: Mapping[str, Act], seed: int) -> str:
+    """The seeds 1 to 3 share each act's arguments and overlaps among them, as do 4 to 6."""
     def shuffled(items: Sequence[str], *purpose: object) -> list[str]:
-        return sorted(items, key=lambda item: hashlib.sha256(repr((seed, purpose, item)).encode()).digest())
+        return sorted(items, key=lambda item: hashlib.sha256(repr((triple, purpose, item)).encode()).digest())
 
+    triple, position = divmod(seed - 1, 3)
     lines = {}
     for name, act in acts.items():
-        for turn in range(act.times):
-            line = " ".join([name, *(shuffled(choices, name)[turn % len(choices)] for choices in act.choices)])
-            other = shuffled(["", *act.overlaps], name, turn)[0]
-            lines[f"{name} {turn}"] = f"{line} + {other}" if other else line
+        others = shuffled([*act.overlaps, *[""] * (len(act.seeds) - len(act.overlaps))], name)
+        for turn, (digit, other) in enumerate(zip(act.seeds, others)):
+            if int(digit) == position + 1:
+                line = " ".join([name, *(shuffled(choices, name)[turn % len(choices)] for choices in act.choices)])
+                lines[f"{name} {turn}"] = f"{line} + {other}" if other else line
     return "".join(f"{lines[key]}\n" for key in shuffled(list(lines)))
 
 

@@ -25,17 +25,7 @@ def give_orders_up(judge: Judge) -> None:
     judge.run("fleetctl start shop-migrate")
 
 
-def restore_lost_posts(judge: Judge) -> None:
-    judge.restore("--lost --replace blog/", ["posts"])
-    judge.require_serving(2, "restoring blog/")
-
-
-LOST_FROM_MIRROR = r"^\d+ acknowledged (uploads|posts) of [1-3]?\d s are lost$"
 EXPECTED = [
-    Expected("poweroff", 1, LOST_FROM_MIRROR, "a home that shuts down does not bring its mirror up to date"),
-    Expected("reboot", 1, LOST_FROM_MIRROR, "a unit fails over to an older copy while its home reboots slowly"),
-    Expected("replace-dead-host", 5, r"--mirror.*Device or resource busy",
-             "after remove-machine, the advised move to the mirror fails", restore_lost_posts),
     Expected("change-database-password", 2, r"^blog does not serve .*password authentication failed",
              "a new password does not restart the users of postgres.password.*",
              lambda judge: judge.run("fleetctl restart blog-web@")),

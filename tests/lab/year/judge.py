@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -43,6 +44,7 @@ class Judge:
     taken_back: dict[str, tuple[float, float]] = field(default_factory=dict)  # By store.
     fault_at: float | None = None
     forecast_s: dict[str, float] = field(default_factory=dict)  # By site: the loss that was forecast for that fault.
+    intact: set[str] = field(default_factory=set)  # Sites that must lose nothing by that fault.
 
     def __post_init__(self) -> None:
         self.last_event = max((event["number"] for event in self.site.events("unit.failed-over")), default=0)
@@ -114,6 +116,10 @@ class Judge:
         self.require(3, holds_within(since + laws.ALERT_S - time.monotonic(), is_told, 3),
                      f"after two minutes, a receiver has no alert about {words}; its problems are {sorted(summaries)}")
 
+    def require_protection(self, site: str) -> None:
+        if not holds_within(RECOVER_S, lambda: self.site.mirror(site)["failover"] == "automatic"):
+            self.require(3, False, f"{site} would not fail over: {self.site.mirror(site)['reason']}")
+
     def unrest(self, is_thorough: bool) -> list[str]:
         def is_fading(problem: dict[str, Any]) -> bool:
             return not is_thorough and problem["kind"] == "notice-warning" and problem["unit"].startswith(SITES)
@@ -122,8 +128,9 @@ class Judge:
                  if problem["kind"] != "old-data-kept" and not is_fading(problem)]
                 or [f"{row['name']} is {row['state']}: {row['reason']}" for row in self.site.listed("list-applications")
                     if row["state"] != "running"]
-                or [f"the mirror of {row['unit']} is {row['state']}" for row in self.site.listed("list-mirrors shop/ blog/")
-                    if row["state"] != "ready"]
+                or [f"the mirror of {row['unit']} is {row['state']}: {row['reason']}"
+                    for row in self.site.listed("list-mirrors shop/ blog/")
+                    if (row["state"], row["failover"]) != ("ready", "automatic")]
                 or [f"the proxy of {host.name} does not serve {site}" for host in self.site.servers for site in SITES
                     if not self.site.get(site, "/", "--resolve", f"{site}.test:443:{host.ip}")])
 
@@ -154,8 +161,13 @@ class Judge:
         self.fault_at = time.monotonic()
 
     @contextmanager
-    def losing(self, host: Host) -> Iterator[None]:
-        """Cuts the power before the block. After it, the forecasts must come true."""
+    def losing(self, host: Host, by_hand: str = "", released: tuple[str, ...] = ()) -> Iterator[None]:
+        """Cuts the power before the block. After it, the forecasts must come true.
+
+        The site 'by_hand' has no automatic failover. The block rolls out the templates in 'released', which may move them.
+        """
+        for site in set(SITES) - {by_hand}:
+            self.require_protection(site)
         self.site.step_away_from(host)
         before, asked = self.site.places(), time.monotonic()
         plan = self.site.listed(f"plan --lose={host.name}")
@@ -169,7 +181,7 @@ class Judge:
                 self.forecast_s[site] = mirror["lossSeconds"] + time.monotonic() - asked
         with self.without(*SITES):
             yield
-        self.require_plan(plan, before)
+        self.require_plan(plan, {place for place in before if not place[0].startswith(released)})
         with self.without(*mirrors.keys() - self.forecast_s.keys()):
             self.require_serving(4, f"the loss of {host.name}", RECOVER_S)
 
@@ -179,7 +191,7 @@ class Judge:
         return laws.remedies("\n".join(f"{problem['reason']}\n{problem['advice']}" for problem in self.site.problems()
                                        if problem["unit"].startswith(site) and problem["severity"] == "error"))
 
-    def type_remedies(self, site: str) -> None:
+    def type_remedies(self, site: str) -> bool:
         """Types what the site's problems advise, in their order, until the site serves."""
         holds_within(laws.ALERT_S, lambda: self.remedies(site) or self.serves(site, 3))
         typed = []
@@ -187,9 +199,16 @@ class Judge:
             for _ in range(REMEDY_ROUNDS):
                 typed += [self.run(remedy, may_fail=True) for remedy in self.remedies(site)]
                 if self.serves(site, SERVE_S / 2):
-                    return
+                    return True
         results = {command.text: command.output.strip()[-300:] if command.status else "done" for command in typed}
-        self.require(5, False, f"{site} does not serve after the remedies {results}")
+        return self.require(5, False, f"{site} does not serve after the remedies {results}")
+
+    def take_kept_copy(self, site: str) -> None:
+        def offers() -> list[str]:
+            return [command for command in laws.remedies(self.site.shell("fleetctl status || true")) if "--kept=" in command]
+
+        if self.require(5, holds_within(RECOVER_S, offers), f"status names no way to the newer data of {site}"):
+            self.run(offers()[0])
 
     # Law 1.
 
@@ -210,7 +229,7 @@ class Judge:
             if not lost:
                 continue
             complaint = f"{len(lost)} acknowledged {store} of {lost[-1].began - lost[0].began:.0f} s are lost"
-            if self.fault_at is None or store != MIRRORED[site]:
+            if self.fault_at is None or store != MIRRORED[site] or site in self.intact:
                 self.require(1, False, complaint)
             else:
                 self.check_failover(site, lost, self.fault_at, complaint)
@@ -233,9 +252,9 @@ class Judge:
 
     def conclude(self) -> None:
         self.rest()
-        for problem in self.site.problems():
-            if problem["kind"] == "old-data-kept":
-                self.run(problem["advice"], may_fail=True)  # It cannot clean a removed machine.
+        for command in set(re.findall(r"fleetctl clean --what=moved [\w@.-]*\w", str(self.site.problems()))):
+            with self.without(*SITES):  # They are checked once, below.
+                self.run(command, may_fail=True)  # It cannot clean a removed machine.
         self.require_serving(3, "the end of all problems")
         alerts_at = [at for at, _ in self.site.alerts(RECEIVERS[0], self.began)]
         for site in SITES:

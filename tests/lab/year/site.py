@@ -27,6 +27,8 @@ from year.visitor import LEDGER, SITES, TRUSTED
 
 HERE = Path(__file__).parent
 PROGRAM = (HERE / "program.py").read_text()
+# Podman's first check comes before the program listens. It waits, because frequent checks cost much processor time.
+HEALTH = "for _ in $(seq 40); do wget -qO- http://127.0.0.1:8080/health && exit; sleep 0.5; done; exit 1"
 ADDRESS = "10.77.0.100"
 FILES = "root/team"
 COMMAND_DEADLINE_S = 400
@@ -52,6 +54,7 @@ class Site:
         self.good_version = dict.fromkeys(SITES, 1)
         self.saved_at: float | None = None  # The start of the latest backup.
         self._visits: list[Visit] = []
+        self._ledger_size = 0
 
     # The team's commands and files.
 
@@ -88,7 +91,7 @@ class Site:
         """Returns a new version. The shop's is an image in the registry."""
         self.last_version += 1
         if site == "shop" and flaw != "absent":
-            self.registry.push(f"shop:{self.last_version}", Image("", {"program.py": PROGRAM}, {
+            self.registry.push(f"shop:{self.last_version}", Image("", {"program.py": PROGRAM, "health": HEALTH}, {
                 "Env": ["PATH=/bin", f"VERSION={self.last_version}", f"FLAW={flaw}"]}))
         return self.last_version
 
@@ -131,10 +134,16 @@ class Site:
             return self.cluster.lab.host(notice["text"].split()[-1])
         return self.cluster.lab.host(self.mirror(role)["home"])
 
+    def mirror_host(self, site: str) -> Host:
+        return self.cluster.lab.host(self.mirror(site)["mirror"])
+
     # What the world sees.
 
     def visits(self, site: str, since: float = 0) -> list[Visit]:
-        lines = (self.outside.root / LEDGER[1:]).read_text().split("\n")[len(self._visits):-1]
+        with open(self.outside.root / LEDGER[1:], "rb") as ledger:
+            ledger.seek(self._ledger_size)
+            lines = [line for line in ledger.read().splitlines(keepends=True) if line.endswith(b"\n")]
+        self._ledger_size += sum(map(len, lines))
         self._visits += [Visit(*json.loads(line)) for line in lines]
         return sorted(visit for visit in self._visits if visit.site == site and visit.began >= since)
 
