@@ -48,7 +48,7 @@ def upgrade(cluster: Cluster, host: Host, leader: Host, is_last: bool = False) -
     after, sent = after_rounds(), sum(map(sent_bytes, cluster.hosts)) - sent_before
     print(f"    {host.name} is upgraded; the hosts have sent {sent >> 10} KiB", flush=True)
     assert after == before, (before, after)
-    assert sent < BALLAST_SIZE / 2
+    assert sent < BALLAST_SIZE
 
 
 def boot(cluster: Cluster, host: Host) -> None:

@@ -59,6 +59,7 @@ def postgres(query: str, *values: str) -> list[str]:
 
 def sqlite(query: str, *values: str) -> list[str]:
     with closing(sqlite3.connect("/var/lib/posts/posts.db")) as db, db:
+        db.execute("PRAGMA synchronous=EXTRA")  # By default, a power cut can undo the last commit.
         db.execute("CREATE TABLE IF NOT EXISTS posts (name)")
         return [name for name, in db.execute(query, values)]
 
