@@ -44,6 +44,7 @@ def test_outages() -> None:
 @lab_test(tier="long")
 def test_forecasts() -> None:
     plan = {"lost": ["a"], "drained": [], "moves": [{"unit": "db", "from": "a", "to": "b", "failover": True},
+                                                    {"unit": "idle", "from": "a", "to": "b", "failover": True},
                                                     {"unit": "web", "from": "a", "to": "b"}]}
     units = ("db", "web", "other")
     for after, found in [("bbc", []), ("bcc", []), ("cbc", ["db has not failed over"]), ("abc", ["db has not failed over"]),

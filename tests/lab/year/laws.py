@@ -69,9 +69,11 @@ def departures(plan: Mapping[str, Any], before: set[tuple[str, str]], after: set
     gone, found = {*plan["lost"], *plan["drained"]}, []
     for move in plan["moves"]:
         machines = {machine for unit, machine in after if unit == move["unit"]} - gone
+        if not machines and (move["unit"], move["from"]) not in before:
+            continue  # Such as a job that waits for its timer.
         if move.get("failover") and machines != {move["to"]}:
             found.append(f"{move['unit']} has not failed over")
-        elif not machines and (move["unit"], move["from"]) in before:
+        elif not machines:
             found.append(f"{move['unit']} has not moved")
     staying = {unit for unit, _ in before} - {move["unit"] for move in plan["moves"]}
     return found + [f"{unit} has moved" for unit, _ in sorted(after - before) if unit in staying]
