@@ -55,6 +55,8 @@ enum move_task {
  * MOVE_TASK_TAKE_OVER also takes the old copy of the failover that MoveTask.mirror_id names. */
 #define MOVE_EXAMINE_LEVEL 14u
 
+#define MOVE_DIGEST_EMPTY 1u /* The machine has none of the data. */
+
 /* The home's data, compared with the mirror's copy. Only sound data replaces that copy. Replies have these
  * numbers. */
 enum data_condition {

@@ -170,7 +170,7 @@ static int poll_trial(struct ctl *ctl, json_t *move, json_t **ret_back, struct e
 
     while (r == 0 && ctl_api_flag(move, "onTrial") && ctl_api_text(move, "returnObstacle")[0] == '\0')
         r = now_ms() >= until_ms ? err_set(err, -ETIME, "it has not become healthy yet") : pause_ms(POLL_MS) ?: refresh(ctl, move, err);
-    if (r == 0)
+    if (r == 0 || r == -ENOENT) /* A user may have cleaned the move away. */
         r = get(ctl, "moves?unit=", ctl_api_text(move, "unit"), &reply, err);
     JSON_FOREACH (other, json_object_get(reply, "moves"))
         if (ctl_api_number(other, "undoes") == ctl_api_number(move, "id") && *ret_back == NULL)
@@ -186,13 +186,13 @@ static int watch_trial(struct ctl *ctl, json_t *move, const char *from)
     struct err err = {0};
     int r;
 
-    if (!ctl_api_flag(move, "onTrial") || (code != CTL_EXIT_DONE && code != CTL_EXIT_FAILED))
+    if (code != CTL_EXIT_DONE && code != CTL_EXIT_FAILED)
         return code;
     r = poll_trial(ctl, move, &back, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error waiting for %s", ctl_api_text(move, "unit"));
     if (back == NULL)
-        return ctl_api_flag(move, "onTrial")
+        return ctl_api_text(move, "returnObstacle")[0] != '\0'
                    ? ctl_error("Unit %s cannot return to %s yet: %s", ctl_api_text(move, "unit"), from,
                                ctl_api_text(move, "returnObstacle"))
                    : code;

@@ -384,7 +384,7 @@ bool scheduler_machine_shuts_down(const struct scheduler *scheduler, const char 
 {
     const struct host *host = host_find(scheduler->hosts, machine_id);
 
-    return host != NULL && host->shutdown != SHUTDOWN_NONE;
+    return host != NULL && (host->shutdown != SHUTDOWN_NONE || host->is_stopping);
 }
 
 const char *scheduler_drain_cause(const struct scheduler *scheduler, const struct registry_machine *machine)

@@ -339,6 +339,13 @@ static int take_over(struct home_request *work, const char *to, struct err *err)
     if (mirror == NULL)
         return err_set(err, -EBUSY, "%s", failover.why.text);
     state = scheduler_machine_state(api_scheduler(work->request), mirror->from);
+    for (const struct registry_move *kept = registry_mirrors(registry);
+         kept != NULL && state == MACHINE_READY; kept = kept->next)
+        if (kept->phase == MOVE_KEPT && kept->is_newer && strlist_has(&kept->group.units, work->unit))
+            return err_set(err, -EBUSY,
+                           "its present mirror has the older data, too: use --kept=%" PRIu64
+                           " for the newer copy, or delete that first with clean --what=moved",
+                           kept->id);
     if (failover.verdict == FAILOVER_BLOCKED || state == MACHINE_EXPECTED || state == MACHINE_SUSPECTED)
         return err_set(err, -EBUSY, "%s%s", failover.why.text,
                        failover.verdict == FAILOVER_SOON ? ": try again in a few seconds" : "");

@@ -45,7 +45,8 @@ void scheduler_shutdown_set_stopping(struct scheduler *scheduler, struct host *h
 {
     host->is_stopping = host->awaits_last_rounds = true;
     host->proposed = MACHINE_EXPECTED;
-    host_attend(host);
+    scheduler_forget_plan(scheduler);
+    scheduler_mark_host(scheduler, host);
     mirrors_hurry(scheduler, host->id);
 }
 

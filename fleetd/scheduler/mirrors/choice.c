@@ -286,11 +286,11 @@ static void replace(struct scheduler *scheduler, const struct registry_move *mir
         xasprintf("%s does not respond", scheduler_hostname(scheduler, mirror->to));
     const bool cannot_run =
         run->mirror_session != 0 && (run->lack.text[0] != '\0' || run->unprepared.text[0] != '\0');
+    const bool is_only_avoided = run->mirror_session != 0 && mirror_unfitness(run) == NULL;
 
     run->search_ms = scheduler->now_ms + SEARCH_MS;
-    if (machine_id == NULL ||
-        ((cannot_run || (run->mirror_session != 0 && mirror_unfitness(run) == NULL)) &&
-         was_refused(scheduler, unit, machine_id)) ||
+    if (machine_id == NULL || ((cannot_run || is_only_avoided) && was_refused(scheduler, unit, machine_id)) ||
+        (is_only_avoided && !registry_trusts_machine(scheduler->registry, machine_id)) ||
         !mirror_propose_machine(scheduler, unit, machine_id,
                                 run->mirror_session != 0
                                     ? mirror_unfitness(run) ?: "its earlier mirror could not run it"
@@ -311,6 +311,8 @@ void mirror_review_machine(struct scheduler *scheduler, const struct registry_mo
                    was_refused(scheduler, mirror_owner(scheduler->registry, mirror)->name, mirror->to);
 
     if (attempt_can_ask(scheduler, mirror->to)) {
+        if (scheduler_leaves_in_order(scheduler, host_find(scheduler->hosts, mirror->to)))
+            return; /* Its systemd would refuse a preparation. */
         prepare(scheduler, mirror, run);
         if (reboots)
             run->misfit = (struct err){0};
@@ -325,8 +327,8 @@ void mirror_review_machine(struct scheduler *scheduler, const struct registry_mo
     run->doubted_ms = run->doubted_ms ?: scheduler->now_ms;
     if (attempt_can_ask(scheduler, mirror->from) && scheduler->now_ms >= run->search_ms &&
         registry_move_of(scheduler->registry, move_unit(mirror)) == NULL &&
-        (is_removed || machine->lost_confirmed || machine->availability == MACHINE_DRAINING ||
-         (run->copy.is_current && !run->copy.exists) || run->lack.text[0] != '\0' ||
-         scheduler->now_ms >= run->doubted_ms + DOUBT_MS))
+        (is_removed || (is_avoided && run->copy.is_current) || machine->lost_confirmed ||
+         machine->availability == MACHINE_DRAINING || (run->copy.is_current && !run->copy.exists) ||
+         run->lack.text[0] != '\0' || scheduler->now_ms >= run->doubted_ms + DOUBT_MS))
         replace(scheduler, mirror, run, out);
 }

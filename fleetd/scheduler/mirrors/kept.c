@@ -50,11 +50,13 @@ bool kept_find_problem(const struct scheduler *scheduler, const struct registry_
     clean = problem_kind_advice(PROBLEM_OLD_DATA_KEPT, unit->name);
     is_better = registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
                 (newest->is_newer ||
-                 (move_is_failover(newest) && trial_judge_unit(scheduler, unit, newest->to) == FATE_DOWN));
+                 (move_is_failover(newest) && trial_judge_unit(scheduler, unit, newest->to, 0) == FATE_DOWN));
     strbuf_addf(&reason,
                 "%s keeps %s, in .fleet-move-%" PRIu64
                 "-* beside the state directory or among Podman's volumes; ",
                 scheduler_hostname(scheduler, move_keeper(newest)), describe(newest), newest->id);
+    if (is_better && !registry_trusts_machine(scheduler->registry, move_keeper(newest)))
+        strbuf_add(&reason, "that machine is not trusted, so check the copy first; ");
     if (is_better)
         strbuf_addf(&reason,
                     "to run on that copy, without what the unit has written since: %s; to delete it: %s",

@@ -114,6 +114,16 @@ static void review_failover(const struct step *s, const struct registry_unit *ow
     s->run->verdict = failover.why;
 }
 
+/* The mirror looks for damage when it describes its copy, and the last round repairs that. */
+static void begin_switchover(const struct step *s, const struct registry_unit *owner)
+{
+    if (!propose_move(s, owner->name, MOVE_SWITCHOVER))
+        return;
+    s->run->switched_session = s->run->home_session;
+    s->run->copy.is_current = false;
+    s->run->last_round_ms = 0;
+}
+
 /* A reboot tries one move. Older data on which the units run may be a user's own restore, and gets a new
  * mirror. */
 static void review_home(const struct step *s, const struct registry_unit *owner)
@@ -122,8 +132,8 @@ static void review_home(const struct step *s, const struct registry_unit *owner)
 
     if (s->run->condition == DATA_OLDER && trial_judge_sticky(s->scheduler, s->mirror) == FATE_GOOD)
         propose_phase(s, MOVE_KEPT);
-    else if (switchover_is_due(s->scheduler, s->mirror) && propose_move(s, owner->name, MOVE_SWITCHOVER))
-        s->run->switched_session = s->run->home_session;
+    else if (switchover_is_due(s->scheduler, s->mirror))
+        begin_switchover(s, owner);
     else if (machine_reboot_is(home, REBOOT_DRAINING) && mirror_can_carry(s->scheduler, s->mirror) &&
              propose_move(s, owner->name, MOVE_PLAIN))
         s->run->carried_version = home->reboot->version;
@@ -182,6 +192,7 @@ static void review_mirroring(const struct step *s)
         s->run->survey_ms =
             s->scheduler->now_ms + POLL_MS / 2 + SURVEY_MS * name_map_count(&s->scheduler->mirrors->runs);
     }
+    switchover_review(s->scheduler, s->mirror, s->run);
     mirror_run_jobs(s->scheduler, s->mirror, s->run, s->out);
     if (owner == NULL)
         review_unwanted(s);
@@ -209,14 +220,20 @@ static bool may_have_more(const struct step *s, const struct registry_move *succ
     return false;
 }
 
+/* Only the copy's generation shows that the home's whole disk has gone back. */
+static bool is_compared(const struct step *s)
+{
+    return !mirror_can_examine(s->scheduler->registry, s->mirror) ||
+           (s->run->knows_condition &&
+            (s->run->copy.is_current || s->run->copy.generation != 0 || s->run->condition != DATA_SOUND));
+}
+
 /* Its successor may have ended without it, as when the units have got other data. */
 static void review_replaced(const struct step *s)
 {
     const struct registry_move *successor = next_sibling(s, NULL, MOVE_MIRRORING);
     const struct mirror_run *run = mirror_run_find(s->scheduler, successor);
-    const bool is_succeeded =
-        has_copy(run) && mirror_works(run) &&
-        (s->run->knows_condition || !mirror_can_examine(s->scheduler->registry, s->mirror));
+    const bool is_succeeded = has_copy(run) && mirror_works(run) && is_compared(s);
 
     if (!has_copy(run) &&
         s->run->condition == DATA_SOUND) /* The data may still go back before its first copy. */

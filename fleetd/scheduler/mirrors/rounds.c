@@ -37,6 +37,7 @@ void mirror_follow_sessions(const struct scheduler *scheduler, struct mirror_run
     if (run->job == MIRROR_CHECK) /* The end of a session says nothing of the machine. */
         run->lack = (struct err){0};
     end_job(run);
+    run->sessions_ms = scheduler->now_ms;
     run->home_session = home;
     run->mirror_session = mirror;
     run->copy.is_current = false;
@@ -141,7 +142,8 @@ static void set_tag(struct attempt_step s, struct mirror_run *run)
 /* The home has little time, so this round waits for no turn. */
 static enum mirror_job due_last_round(struct attempt_step s, struct mirror_run *run)
 {
-    if (run->last_round_ms == 0 || s.scheduler->now_ms < run->last_round_ms ||
+    if (run->last_round_ms == 0 ||
+        s.scheduler->now_ms < run->last_round_ms + (uint64_t)run->failures * FIRST_RETRY_MS ||
         run->round_ms >= run->last_round_ms || !attempt_can_ask(s.scheduler, s.move->from))
         return MIRROR_IDLE;
     set_tag(s, run);
@@ -151,8 +153,8 @@ static enum mirror_job due_last_round(struct attempt_step s, struct mirror_run *
 static enum mirror_job due_round(struct attempt_step s, struct mirror_run *run,
                                  const struct registry_unit *owner, uint64_t interval_ms, uint64_t waited_ms)
 {
-    const bool is_outdated = run->round_ms == 0 || run->failures > 0 || run->lacking_ms != 0 ||
-                             (run->tag != 0 && run->tag != run->copy.tag);
+    const bool is_outdated = run->round_ms == 0 || run->round_ms < run->last_round_ms || run->failures > 0 ||
+                             run->lacking_ms != 0 || (run->tag != 0 && run->tag != run->copy.tag);
     const uint64_t due_ms = later_ms(run->retry_ms, is_outdated ? 0 : run->round_ms + interval_ms);
     int r;
 
@@ -204,6 +206,7 @@ static void look(struct attempt_step s, struct mirror_run *run)
     const struct move_progress *result = &s.attempt->target.result;
 
     if (attempt_on_target(s, MOVE_TASK_LOOK)) {
+        run->knows_condition = run->knows_condition && run->copy.generation == result->generation;
         run->copy = (struct mirror_copy){
             .is_current = true,
             .exists = result->has_copy != 0,
@@ -295,8 +298,6 @@ void mirror_run_jobs(struct scheduler *scheduler, const struct registry_move *mi
         move != NULL && move->kind == MOVE_SWITCHOVER && move->phase == MOVE_STOPPING;
 
     run->waiting_ms = 0;
-    if (!awaits_last_round)
-        run->last_round_ms = 0;
     /* The move's tasks end those of the mirror, and must not be ended by them. */
     if (move != NULL && !awaits_last_round && (!move_is_failover(move) || run->job == MIRROR_ROUND)) {
         end_job(run);

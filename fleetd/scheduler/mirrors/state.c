@@ -42,7 +42,7 @@ void mirrors_hurry(struct scheduler *scheduler, const char *home_id)
 {
     NAME_MAP_FOREACH (struct mirror_run, run, &scheduler->mirrors->runs)
         if (streq(run->from, home_id))
-            scheduler->mirrors->due_ms = run->due_ms = 0;
+            scheduler->mirrors->due_ms = run->due_ms = run->switched_session = 0;
 }
 
 const struct registry_unit *mirror_owner(const struct registry *registry, const struct registry_move *mirror)

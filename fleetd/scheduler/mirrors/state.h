@@ -25,6 +25,7 @@ struct mirror_run {
     enum move_phase phase; /* All begins again if one of these changes. */
     char from[MACHINE_ID_SIZE], to[MACHINE_ID_SIZE];
     uint64_t since_ms, due_ms;
+    uint64_t sessions_ms;                  /* When one of the following has last changed. */
     uint64_t home_session, mirror_session; /* 0: the machine is silent. */
 
     enum mirror_job job;
@@ -34,11 +35,10 @@ struct mirror_run {
     uint64_t retry_ms, look_ms; /* No round, and no look at the copy, begins before. */
 
     struct mirror_copy copy;
-    uint64_t round_ms; /* When the last good round began, in the present sessions; 0: there was none. */
-    uint64_t pause_ms; /* Of the last round that froze the units. */
-    uint64_t
-        last_round_ms;   /* A switchover needs a copy from after this time; 0: its units have not stopped. */
-    uint64_t waiting_ms; /* Since when its round is due, and other rounds have the turn; 0: it is not. */
+    uint64_t round_ms;      /* When the last good round began, in the present sessions; 0: there was none. */
+    uint64_t pause_ms;      /* Of the last round that froze the units. */
+    uint64_t last_round_ms; /* A shutdown needs a copy from after this time; 0: its units have not stopped. */
+    uint64_t waiting_ms;    /* Since when its round is due, and other rounds have the turn; 0: it is not. */
 
     /* migrations.h */
     uint64_t tag, tag_version, tag_ms;
@@ -95,7 +95,7 @@ struct mirror_run *mirror_run_get(struct scheduler *scheduler, const struct regi
 
 #define MIRRORS_BATCH_MS 100u /* Changes of the registry are collected for this long. */
 
-/* Has the mirrors of this home reviewed at once. */
+/* The home's shutdown has reached its next stage, so its mirrors are reviewed at once. */
 void mirrors_hurry(struct scheduler *scheduler, const char *home_id);
 
 /* The first unit of the group that asks for a mirror; NULL: none does. */

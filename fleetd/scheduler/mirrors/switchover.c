@@ -6,6 +6,8 @@
 #include "base/cleanup.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/liveness/failure_detector.h"
+#include "fleetd/scheduler/mirrors/writers.h"
+#include "fleetd/scheduler/move/dependencies.h"
 #include "fleetd/scheduler/move/fit.h"
 #include "raftstore/registry/reboots/reboots.h"
 
@@ -53,7 +55,76 @@ bool switchover_is_due(const struct scheduler *scheduler, const struct registry_
             return false;
     }
     misfit = move_misfit(scheduler, &group, mirror->to);
+    if (misfit == NULL &&
+        move_group_mirror_rules(registry, &group).max_loss_ms == 0) { /* The user has accepted no risk. */
+        if (registry_trusts_machine(registry, mirror->from) && !registry_trusts_machine(registry, mirror->to))
+            return false;
+        misfit = move_broken_dependency(registry, &group, mirror->from);
+    }
     return misfit == NULL;
+}
+
+/* ---- the last round ---- */
+
+static void order_last_round(struct scheduler *scheduler, const struct registry_move *mirror,
+                             struct mirror_run *run)
+{
+    if (run->last_round_ms != 0 || !writers_have_stopped(scheduler, mirror))
+        return;
+    run->retry_ms = run->last_round_ms =
+        scheduler->now_ms + 1; /* A round may have begun in this millisecond. */
+    run->failures = 0;
+    scheduler->mirrors->due_ms = run->due_ms = run->last_round_ms;
+}
+
+static bool has_last_round(const struct mirror_run *run)
+{
+    return run->last_round_ms != 0 && run->round_ms >= run->last_round_ms;
+}
+
+/* Units that stay on a home that stops get their last round, too. */
+static bool stays_on_stopping_home(const struct scheduler *scheduler, const struct registry_move *mirror)
+{
+    const struct host *home = host_find(scheduler->hosts, mirror->from);
+
+    return home != NULL && home->awaits_last_rounds && mirror->phase == MOVE_MIRRORING &&
+           mirror_busy_move(scheduler->registry, mirror) == NULL;
+}
+
+void switchover_review(struct scheduler *scheduler, const struct registry_move *mirror,
+                       struct mirror_run *run)
+{
+    const struct registry_move *move = mirror_busy_move(scheduler->registry, mirror);
+
+    if (stays_on_stopping_home(scheduler, mirror))
+        order_last_round(scheduler, mirror, run);
+    else if (move == NULL || move->kind != MOVE_SWITCHOVER)
+        run->last_round_ms = 0;
+}
+
+int switchover_last_round(struct scheduler *scheduler, const struct registry_move *move, struct err *err)
+{
+    const struct registry_move *mirror = registry_move(scheduler->registry, move->mirror_id);
+    struct mirror_run *run = mirror_run_find(scheduler, mirror);
+
+    if (run == NULL)
+        return false;
+    order_last_round(scheduler, mirror, run);
+    if (run->last_round_ms != 0 && run->failures >= ATTEMPTS_MAX)
+        return err_set(err, -EIO, "the last round has failed: %s", run->error.text);
+    return has_last_round(run);
+}
+
+/* ---- the delay ---- */
+
+static bool lacks_last_round(const struct scheduler *scheduler, const struct registry_move *mirror)
+{
+    const struct mirror_run *run = mirror_run_find(scheduler, mirror);
+
+    return run != NULL && stays_on_stopping_home(scheduler, mirror) &&
+           mirror_owner(scheduler->registry, mirror) != NULL && attempt_can_ask(scheduler, mirror->to) &&
+           run->copy.exists && run->condition == DATA_SOUND && !has_last_round(run) &&
+           (run->last_round_ms == 0 || run->failures == 0);
 }
 
 /* The mirror may not have described its copy yet, or an earlier move may be about to end. */
@@ -80,29 +151,15 @@ bool switchovers_delay(const struct scheduler *scheduler, const struct host *hos
 {
     for (const struct registry_move *move = registry_open_moves(scheduler->registry); move != NULL;
          move = move->next)
-        if (streq(move->from, host->id) && needs_source(scheduler, move, host))
+        if (streq(move->from, host->id) ? needs_source(scheduler, move, host)
+                                        : streq(move->to, host->id) && move->phase == MOVE_INSTALLING &&
+                                              !move_sends_data(move) && !host->is_stopping)
             return true;
     for (const struct registry_move *mirror = registry_mirrors(scheduler->registry); mirror != NULL;
          mirror = mirror->next)
         if (streq(mirror->from, host->id) &&
-            (scheduler_lacks_verdict(scheduler, host) || may_become_due(scheduler, mirror) ||
-             switchover_is_due(scheduler, mirror)))
+            (scheduler_lacks_verdict(scheduler, host) || lacks_last_round(scheduler, mirror) ||
+             may_become_due(scheduler, mirror) || switchover_is_due(scheduler, mirror)))
             return true;
     return false;
-}
-
-int switchover_last_round(struct scheduler *scheduler, const struct registry_move *move, struct err *err)
-{
-    struct mirror_run *run = mirror_run_find(scheduler, registry_move(scheduler->registry, move->mirror_id));
-
-    if (run == NULL)
-        return false;
-    if (run->last_round_ms == 0) {
-        run->last_round_ms = scheduler->now_ms + 1; /* A round may have begun in this millisecond. */
-        run->failures = 0;
-        scheduler->mirrors->due_ms = run->due_ms = run->last_round_ms;
-    }
-    if (run->failures >= ATTEMPTS_MAX)
-        return err_set(err, -EIO, "the last round has failed: %s", run->error.text);
-    return run->round_ms >= run->last_round_ms;
 }

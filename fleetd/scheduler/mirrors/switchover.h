@@ -6,7 +6,7 @@
 
 #include "fleetd/scheduler/mirrors/state.h"
 
-/* Whether one can begin now. A session of the home has one attempt. */
+/* Whether one can begin now. It is tried once during logind's delay, and once afterwards. */
 bool switchover_is_due(const struct scheduler *scheduler, const struct registry_move *mirror);
 
 /* Whether the host's shutdown must wait: for a switchover, or until the next leader would know of the
@@ -15,3 +15,6 @@ bool switchovers_delay(const struct scheduler *scheduler, const struct host *hos
 
 /* The move's units have stopped. Orders the last round, and returns whether it has ended. -EIO: it fails. */
 int switchover_last_round(struct scheduler *scheduler, const struct registry_move *move, struct err *err);
+/* Orders the last round for units that do not switch over. */
+void switchover_review(struct scheduler *scheduler, const struct registry_move *mirror,
+                       struct mirror_run *run);

@@ -138,6 +138,11 @@ struct writers writers_find(const struct scheduler *scheduler, const struct regi
     return writers;
 }
 
+bool writers_have_stopped(const struct scheduler *scheduler, const struct registry_move *mirror)
+{
+    return search(scheduler, mirror, &mirror->group).written_ms < scheduler->now_ms;
+}
+
 /* A new leader has only the problems that its predecessor has recorded. */
 static bool is_unhealthy(const struct scheduler *scheduler, const struct host *home,
                          const struct registry_unit *unit)
@@ -159,6 +164,7 @@ void writers_survey(const struct scheduler *scheduler, const struct registry_mov
     const struct host *home = host_find(scheduler->hosts, mirror->from);
     const uint64_t written_ms = run->was_written ? scheduler->now_ms : run->written_ms,
                    found_ms = search(scheduler, mirror, &mirror->group).written_ms;
+    _cleanup_(strlist_done) struct strlist before = {0};
 
     if (run->was_written)
         run->written_version = registry_version(scheduler->registry);
@@ -168,11 +174,14 @@ void writers_survey(const struct scheduler *scheduler, const struct registry_mov
     if (home == NULL || (home->called ? home->state != MACHINE_READY : run->survey_ms != 0) ||
         scheduler_leaves_in_order(scheduler, home) || mirror_busy_move(scheduler->registry, mirror) != NULL)
         return;
-    strlist_done(&run->unhealthy);
+    before = run->unhealthy;
+    run->unhealthy = (struct strlist){0};
     for (size_t i = 0; i < mirror->group.units.count; i++) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, mirror->group.units.items[i]);
 
-        if (unit != NULL && is_unhealthy(scheduler, home, unit))
+        if (unit != NULL &&
+            (scheduler_is_being_changed(scheduler, unit) ? strlist_has(&before, unit->name)
+                                                         : is_unhealthy(scheduler, home, unit)))
             strlist_add(&run->unhealthy, unit->name);
     }
 }

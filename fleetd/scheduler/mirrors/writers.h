@@ -16,6 +16,8 @@ struct writers {
 struct writers writers_find(const struct scheduler *scheduler, const struct registry_move *mirror,
                             const struct move_group *group);
 
+bool writers_have_stopped(const struct scheduler *scheduler, const struct registry_move *mirror);
+
 /* Records in the run what a home no longer tells after its loss or its boot. */
 void writers_survey(const struct scheduler *scheduler, const struct registry_move *mirror,
                     struct mirror_run *run);

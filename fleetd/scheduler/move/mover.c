@@ -26,7 +26,9 @@
 struct move_run {
     uint64_t id;
     enum move_phase phase;
+    enum move_kind kind;
     struct attempt attempt;
+    bool is_compared; /* Of a switchover: the old home has what the mirror has got. */
     unsigned failures;
     struct err error; /* Of the last failed attempt. */
     struct err doing;
@@ -137,6 +139,7 @@ static void propose(const struct step *s, enum move_phase phase, const char *rea
         return;
     body.id = s->move->id;
     body.phase = phase;
+    body.kind = phase == s->move->phase ? MOVE_FAILOVER : MOVE_PLAIN;
     body.loss_ms = s->run->loss_ms;
     body.reason = xstrdup(reason);
     if (registry_level(s->scheduler->registry) >= FEATURE_LEVEL_RETURNS) {
@@ -282,12 +285,36 @@ static void advance_if_fit(const struct step *s, enum move_phase phase)
 
 /* ---- the phases ---- */
 
+/* A unit that has never been healthy may still have acknowledged a write. A return checks that before and
+ * after the stop. */
+static void review_revert(const struct step *s)
+{
+    const struct attempt *attempt = &s->run->attempt;
+    const bool is_return = s->move->undoes != 0;
+
+    SAY(s, "checking the copies");
+    if (!attempt_on_target(tasks_of(s), MOVE_TASK_LOOK) ||
+        (is_return && !attempt_on_source(tasks_of(s), MOVE_TASK_DIGEST)))
+        return;
+    if (attempt->target.result.has_copy == 0)
+        propose(s, MOVE_DISCARDING, "the kept copy is missing or incomplete");
+    else if (is_return && attempt->source.result.digest != s->move->digest)
+        propose(s, MOVE_DISCARDING,
+                "its data has changed since the failover, so a user must choose a copy: see fleetctl status");
+    else
+        advance_if_fit(s, s->move->phase == MOVE_COPYING ? MOVE_STOPPING : MOVE_INSTALLING);
+}
+
 static void review_copying(const struct step *s)
 {
     struct attempt *attempt = &s->run->attempt;
 
     if (!may_go_on(s, ATTEMPTS_MAX, ABSENT_MS) || !has_turn(s) || has_rollout(s) || !is_prepared(s))
         return;
+    if (s->move->kind == MOVE_REVERT) {
+        review_revert(s);
+        return;
+    }
     SAY(s, "copying");
     if (!attempt_transfer(tasks_of(s), MOVE_TASK_SEND, MOVE_TASK_RECEIVE))
         return;
@@ -323,25 +350,6 @@ static void review_switchover(const struct step *s)
     if (r < 0)
         propose(s, MOVE_DISCARDING, s->run->error.text);
     else if (r > 0)
-        advance_if_fit(s, MOVE_INSTALLING);
-}
-
-/* A unit that has never been healthy may still have acknowledged a write. */
-static void review_revert(const struct step *s)
-{
-    const struct attempt *attempt = &s->run->attempt;
-    const bool is_return = s->move->undoes != 0;
-
-    SAY(s, "checking the copies");
-    if (!attempt_on_target(tasks_of(s), MOVE_TASK_LOOK) ||
-        (is_return && !attempt_on_source(tasks_of(s), MOVE_TASK_DIGEST)))
-        return;
-    if (attempt->target.result.has_copy == 0)
-        propose(s, MOVE_DISCARDING, "the kept copy is missing or incomplete");
-    else if (is_return && attempt->source.result.digest != s->move->digest)
-        propose(s, MOVE_DISCARDING,
-                "its data has changed since the failover, so a user must choose a copy: see fleetctl status");
-    else
         advance_if_fit(s, MOVE_INSTALLING);
 }
 
@@ -383,6 +391,24 @@ static void review_installing(const struct step *s)
         propose(s, MOVE_RETIRING, "");
 }
 
+/* A process outside of fleet may have written after the last round. Then the data is kept, as after a
+ * failover. */
+static bool may_retire(const struct step *s)
+{
+    const uint64_t digest = s->run->attempt.source.result.digest;
+
+    if (s->move->kind != MOVE_SWITCHOVER || s->run->is_compared)
+        return true;
+    if (!attempt_on_source(tasks_of(s), MOVE_TASK_DIGEST))
+        return false;
+    s->run->is_compared = digest == s->move->digest || digest == MOVE_DIGEST_EMPTY;
+    if (s->run->is_compared)
+        s->run->attempt = (struct attempt){0};
+    else
+        propose(s, MOVE_RETIRING, "");
+    return s->run->is_compared;
+}
+
 /* After a failover, the old home may return with the units. A host that shuts down starts no task. */
 static void review_retiring(const struct step *s)
 {
@@ -400,7 +426,7 @@ static void review_retiring(const struct step *s)
         propose(s, MOVE_DONE, s->run->error.text);
     else if (is_connected(s, move->from) &&
              !scheduler_leaves_in_order(s->scheduler, host_find(s->scheduler->hosts, move->from)) &&
-             has_stopped(s) && attempt_on_source(tasks_of(s), task) &&
+             has_stopped(s) && may_retire(s) && attempt_on_source(tasks_of(s), task) &&
              (!is_connected(s, move->to) || attempt_on_target(tasks_of(s), MOVE_TASK_DISCARD) ||
               attempt->failed_ms != 0)) /* The target only has an empty directory left. */
         propose(s, MOVE_DONE, "");
@@ -429,9 +455,10 @@ static struct move_run *update_run(struct scheduler *scheduler, const struct reg
     const struct attempt *attempt = &run->attempt;
     const uint64_t copy_ms = attempt->copied_ms != 0 ? attempt->copied_ms - attempt->begin_ms : 0;
 
-    if (run->id == 0 || run->phase != move->phase)
+    if (run->id == 0 || run->phase != move->phase || run->kind != move->kind)
         *run = (struct move_run){.id = move->id,
                                  .phase = move->phase,
+                                 .kind = move->kind,
                                  .give_up_ms = scheduler->now_ms + DOWNTIME_MAX_MS + copy_ms};
     if (attempt->failed_ms != 0 &&
         scheduler->now_ms >=

@@ -9,6 +9,7 @@
 #include "fleetd/scheduler/status.h"
 
 #define RESTARTS_MAX 2u
+#define SETTLING_MS  20000u       /* A unit may exit for this long, as while its database recovers. */
 #define UNSTARTED_MS (5 * 60000u) /* A unit may wait for this long, as for its Needs=. */
 
 struct trial {
@@ -31,7 +32,7 @@ static bool runs_on(const struct registry_unit *unit)
 }
 
 enum unit_fate trial_judge_unit(const struct scheduler *scheduler, const struct registry_unit *unit,
-                                const char *machine_id)
+                                const char *machine_id, uint64_t since_ms)
 {
     const struct host *host = host_find(scheduler->hosts, machine_id);
     const struct scheduler_report *report = host_report(host, unit->name);
@@ -44,22 +45,35 @@ enum unit_fate trial_judge_unit(const struct scheduler *scheduler, const struct 
     if (fate == FATE_GOOD && !unit->requirements->job.ends && str_has_suffix(unit->name, ".service") &&
         scheduler->now_ms < host_report_since_ms(host, unit->name) + unit->requirements->update.watch_ms)
         fate = FATE_OPEN;
-    return fate == FATE_OPEN && report->restarts >= RESTARTS_MAX + !copy_is_failing(report) ? FATE_DOWN
-                                                                                            : fate;
+    if (fate != FATE_OPEN || report->restarts < RESTARTS_MAX)
+        return fate;
+    return (copy_is_failing(report) ? scheduler->now_ms : host_report_since_ms(host, unit->name)) >=
+                   since_ms + SETTLING_MS
+               ? FATE_DOWN
+               : FATE_OPEN;
+}
+
+/* A timer or a socket starts the unit. */
+static enum unit_fate judge_activated(const struct registry_unit *unit, const struct scheduler_report *report)
+{
+    if (copy_phase(report) == PHASE_FAILED || copy_result(report) == JOB_RESULT_ERROR)
+        return FATE_DOWN;
+    return copy_had_process(report, unit) ? FATE_GOOD : FATE_OPEN;
 }
 
 enum unit_fate trial_judge_sticky(const struct scheduler *scheduler, const struct registry_move *mirror)
 {
+    const struct mirror_run *run = mirror_run_find(scheduler, mirror);
+    const struct registry_unit *owner = mirror_owner(scheduler->registry, mirror);
     size_t counts[FATE_DOWN + 1] = {0};
 
-    for (size_t i = 0; i < mirror->group.units.count; i++) {
+    for (size_t i = 0; i < mirror->group.units.count && run != NULL; i++) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, mirror->group.units.items[i]);
 
         if (runs_on(unit) && registry_home_of(scheduler->registry, unit) != NULL)
-            counts[trial_judge_unit(scheduler, unit, mirror->from)]++;
-        else if (runs_on(unit) &&
-                 !str_has_suffix(unit->name, ".service")) /* It starts the units with the data. */
-            counts[FATE_GOOD]++;
+            counts[trial_judge_unit(scheduler, unit, mirror->from, run->sessions_ms)]++;
+        else if (runs_on(unit) && owner != NULL && streq(unit->requirements->timer_starts ?: unit->requirements->activates ?: "", owner->name))
+            counts[judge_activated(owner, scheduler_report(scheduler, mirror->from, owner->name))]++;
     }
     return counts[FATE_DOWN] > 0                             ? FATE_DOWN
            : counts[FATE_OPEN] == 0 && counts[FATE_GOOD] > 0 ? FATE_GOOD
@@ -117,7 +131,7 @@ static enum unit_fate judge(const struct scheduler *scheduler, const struct regi
         const struct scheduler_report *report = scheduler_report(scheduler, move->to, move->trial.items[i]);
         const enum unit_fate fate =
             runs_on(unit) && (unit->target[0] == '\0' || streq(unit->target, move->to))
-                ? trial_judge_unit(scheduler, unit, move->to)
+                ? trial_judge_unit(scheduler, unit, move->to, trial->since_ms)
                 : FATE_GOOD;
 
         if (fate == FATE_DOWN) {

@@ -8,9 +8,9 @@
 #include "raftstore/registry/move/moves.h"
 
 /* FATE_GOOD: the launched unit has run on the machine for its UpdateWatchSec=. FATE_DOWN also if it keeps
- * restarting. */
+ * restarting well after 'since_ms'. */
 enum unit_fate trial_judge_unit(const struct scheduler *scheduler, const struct registry_unit *unit,
-                                const char *machine_id);
+                                const char *machine_id, uint64_t since_ms);
 /* The same for a mirror's launched sticky units on their home, together. FATE_OPEN if there is none. */
 enum unit_fate trial_judge_sticky(const struct scheduler *scheduler, const struct registry_move *mirror);
 

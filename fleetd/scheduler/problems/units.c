@@ -526,10 +526,10 @@ static struct scheduler_status *examine(const struct scheduler *scheduler, const
 }
 
 /* Its systemd stops all units while fleetd still reports them. */
-static bool is_rebooting(const struct scheduler *scheduler, const struct host *host)
+static bool is_going_down(const struct scheduler *scheduler, const struct host *host)
 {
-    return registry_reboots_active(scheduler->registry) > 0 &&
-           machine_is_down_as_planned(registry_machine(scheduler->registry, host->id));
+    return host->is_stopping || (registry_reboots_active(scheduler->registry) > 0 &&
+                                 machine_is_down_as_planned(registry_machine(scheduler->registry, host->id)));
 }
 
 static void find_in_global(const struct scheduler *scheduler, const struct registry_unit *unit,
@@ -545,7 +545,7 @@ static void find_in_global(const struct scheduler *scheduler, const struct regis
         _cleanup_(freep) char *why = NULL;
 
         out->machines_examined += COPY_COST;
-        if (host->state != MACHINE_LOST && (host->state != MACHINE_READY || is_rebooting(scheduler, host))) {
+        if (host->state != MACHINE_LOST && (host->state != MACHINE_READY || is_going_down(scheduler, host))) {
             add_unknown(host, out);
             is_everywhere_known = false;
         } else if (host->state == MACHINE_READY && scheduler_machine_wants(scheduler, host->id, unit)) {
@@ -605,7 +605,7 @@ static void find_in_wanted(const struct scheduler *scheduler, const struct regis
     _cleanup_(scheduler_status_freep) struct scheduler_status *status = NULL;
     _cleanup_(unit_file_freep) struct unit_file *file = NULL;
 
-    if (host != NULL && host->state != MACHINE_READY && host->state != MACHINE_LOST) {
+    if (host != NULL && (host->state != MACHINE_READY || host->is_stopping) && host->state != MACHINE_LOST) {
         add_silent(host, out);
         if (scheduler_home_is_gone(scheduler, unit))
             findings_add_unknown(out, PROBLEM_UNIT_UNPLACED, "");

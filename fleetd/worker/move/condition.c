@@ -239,6 +239,6 @@ int condition_digest(const struct site *sites, size_t count, uint64_t *ret, stru
         if (data >= 0 && scan_add_digest(data, sites[i].name, false, &sum, err) < 0)
             return site_blame(&sites[i], -EIO, err);
     }
-    *ret = sum % TASK_NUMBER_MAX + 1;
+    *ret = sum % TASK_NUMBER_MAX + MOVE_DIGEST_EMPTY;
     return 0;
 }

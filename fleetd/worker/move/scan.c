@@ -175,15 +175,22 @@ struct lasting_digest {
     uint64_t sum;
 };
 
-/* A boot may renumber the devices, and the directories of an overlay. */
+/* A boot may renumber the devices, and the directories of an overlay. Without attributes, a copy has the same
+ * digest. */
 static bool on_digested(const struct scan_entry *entry, void *data)
 {
     struct lasting_digest *digest = data;
     const struct stat *st = &entry->st;
-    const struct stat facts = {.st_ino = S_ISDIR(st->st_mode) ? 0 : st->st_ino,
-                               .st_size = S_ISDIR(st->st_mode) ? 0 : st->st_size,
-                               .st_ctim = digest->has_attributes ? st->st_ctim : st->st_mtim};
+    struct stat facts = {.st_size = S_ISDIR(st->st_mode) ? 0 : st->st_size};
 
+    if (digest->has_attributes) {
+        facts.st_ino = S_ISDIR(st->st_mode) ? 0 : st->st_ino;
+        facts.st_ctim = st->st_ctim;
+    } else if (S_ISREG(st->st_mode) || S_ISLNK(st->st_mode)) {
+        facts.st_ctim = st->st_mtim;
+    } else if (!S_ISDIR(st->st_mode)) {
+        return true;
+    }
     digest->sum += stamp_of(digest->salt, entry->path, &facts);
     return true;
 }

@@ -107,7 +107,8 @@ static int begin(struct registry *registry, const Fleet__ChangeMove *command)
     else
         find_mirror(registry, move);
     registry_move_add(registry, move);
-    registry_move_set_phase(registry, move, move_sends_data(move) ? MOVE_COPYING : MOVE_STOPPING, "");
+    registry_move_set_phase(registry, move,
+                            move_sends_data(move) || move->undoes != 0 ? MOVE_COPYING : MOVE_STOPPING, "");
     if (move->undoes != 0)
         registry_note(registry, EVENT_MOVE_FAILED, command->unit, move->from,
                       "it returns to its previous home: %s", command->remark);
@@ -164,6 +165,21 @@ static void use_up(struct registry *registry, uint64_t kept_id)
         registry_move_forget(registry, kept);
 }
 
+/* The old home of a switchover has other data than it has sent. So that data is kept, and does not become the
+ * mirror's copy. */
+static int turn_into_failover(struct registry *registry, struct registry_move *move)
+{
+    struct registry_move *mirror = (struct registry_move *)registry_move(registry, move->mirror_id);
+
+    registry->version++;
+    move->kind = MOVE_FAILOVER;
+    move->loss_ms = MOVE_LOSS_UNKNOWN;
+    if (mirror != NULL && mirror_is_in_use(mirror))
+        mirror->phase = MOVE_OBSOLETE;
+    registry_move_set_phase(registry, move, MOVE_RETIRING, "");
+    return 0;
+}
+
 static void advance(struct registry *registry, struct registry_move *move, const Fleet__ChangeMove *command)
 {
     take_findings(move, command);
@@ -187,6 +203,9 @@ int registry_apply_change_move(struct registry *registry, const Fleet__ChangeMov
         return registry_apply_change_mirror(registry, command);
     if (command->id == 0)
         return begin(registry, command);
+    if (move != NULL && move->kind == MOVE_SWITCHOVER && move->phase == MOVE_RETIRING &&
+        command->kind == MOVE_FAILOVER)
+        return turn_into_failover(registry, move);
     if (move == NULL || (!command->ends_trial && !allowed[move->phase][phase]))
         return registry_refuse(registry, -ESTALE, "%s", "the move has gone on in the meantime");
     registry->version++;

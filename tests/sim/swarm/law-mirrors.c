@@ -536,7 +536,7 @@ static bool is_left_over(const struct registry_move *mirror)
             mirror_has_data(other, mirror->from, &mirror->group.directories))
             has_successor = has_successor || !slot->has_copy || sim.now_ms - slot->moment_ms > ROUND_MS;
     }
-    return mirror->phase == MOVE_REPLACED && !has_successor;
+    return mirror->phase == MOVE_REPLACED && !has_successor && swarm_is_up(mirror->to); /* As for OBSOLETE. */
 }
 
 const char *swarm_mirrors_lack(void)

@@ -102,7 +102,8 @@ char *swarm_slots_reply(const struct mirror_task *task)
     bool has_age;
 
     if (move != NULL && (task->kind == MOVE_TASK_TAKE_OVER || task->kind == MOVE_TASK_DIGEST))
-        return xasprintf("{\"digest\":%" PRIu64 "}", 1 + swarm_last_write_ms(task->host, move));
+        return xasprintf("{\"digest\":%" PRIu64 "}",
+                         2 + (move->kind != MOVE_SWITCHOVER ? swarm_last_write_ms(task->host, move) : 0));
     if (slot == NULL || task->kind != MOVE_TASK_LOOK)
         return xstrdup("{}");
     has_age = swarm_slot_has_age(task->mirror_id, task->host->machine_id);

@@ -112,7 +112,7 @@ static inline void replies(const struct open_task *task, const char *error)
     if (copy == NULL)
         result.has_copy = !lab.hosts[task->host].has_lost_kept_copy;
     result.condition = lab.hosts[task->host].condition;
-    result.digest = 1 + lab.hosts[task->host].writes;
+    result.digest = MOVE_DIGEST_EMPTY + 1 + lab.hosts[task->host].writes;
     result.empty = lab.hosts[task->host].has_empty_copies;
     mover_take_reply(w->scheduler, task->request, error, result);
     mirrors_take_reply(w->scheduler, task->request, error, result);

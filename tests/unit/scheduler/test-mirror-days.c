@@ -206,16 +206,62 @@ static void test_a_shutdown_waits_for_a_round_after_the_stop(void **state)
     assert_switches_over();
 }
 
-static void test_a_shutdown_without_logind_switches_over(void **state)
+static void systemd_stops(void)
 {
     struct effects effects = {0};
 
-    begin(AUTOMATIC);
     machine_of(w, "a")->shuts_down = true;
     scheduler_session_stopping(w->scheduler, machine_of(w, "a")->id, machine_of(w, "a")->session, w->now_ms,
                                &effects);
     carry_out(w, &effects);
+}
+
+static void test_a_shutdown_without_logind_switches_over(void **state)
+{
+    begin(AUTOMATIC);
+    systemd_stops();
     assert_switches_over();
+}
+
+static void test_a_cancelled_shutdown_does_not_use_up_the_switchover(void **state)
+{
+    begin(AUTOMATIC);
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = true;
+    is_shut_down(w, "a", true);
+    pass(10000);
+    is_shut_down(w, "a", false);
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = false;
+    pass(60000);
+    is_shut_down(w, "a", true);
+    assert_switches_over();
+}
+
+static void test_a_unit_that_cannot_move_gets_its_last_round(void **state)
+{
+    uint64_t stopped_ms;
+
+    begin(AUTOMATIC);
+    becomes(w, "b", CORDONED);
+    systemd_stops();
+    pass(2000);
+    assert_false(may_go_down());
+    reports(w, "a", DB, "inactive");
+    stopped_ms = w->now_ms;
+    pass(2000);
+    assert_true(may_go_down() && home() == 'a' && copy_on("b", mirror()->id)->moment_ms >= stopped_ms);
+}
+
+static void test_a_write_after_the_last_round_is_kept(void **state)
+{
+    begin(AUTOMATIC);
+    is_shut_down(w, "a", true);
+    pass(3000);
+    host("a")->writes++;
+    is_shut_down(w, "a", false);
+    pass(20000);
+    assert_int_equal(host("a")->asked[MOVE_TASK_BECOME_MIRROR], 0);
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "with the writes that the mirror lacked");
+    assert_true(home() == 'b' && would_fail_over());
 }
 
 static void failed_last_round(bool is_leader)
@@ -327,7 +373,42 @@ static void test_a_replaced_copy_outlasts_a_new_mirror_of_older_data(void **stat
     assert_string_equal(records(), "kb mc");
 }
 
+static void test_a_copy_of_unknown_generation_stays_until_it_is_compared(void **state)
+{
+    begin(AUTOMATIC);
+    loses_power(w, "b");
+    gets_new_leader("ac");
+    pass(90000);
+    assert_string_equal(records(), "rb mc");
+    opens_session(w, "b");
+    pass(20000);
+    assert_string_equal(records(), "mc");
+}
+
 /* ---- the return ---- */
+
+static void restarts_after_move(uint64_t for_ms)
+{
+    begin(MANUAL);
+    user_moves(MOVE_PLAIN, "b");
+    pass(2000);
+    for (const uint64_t until_ms = w->now_ms + for_ms; w->now_ms < until_ms && is_assigned(w, "b", DB);
+         pass(2000)) {
+        reports_sub(w, "b", DB, "activating", "auto-restart");
+        item_of(machine_of(w, "b"), DB)->restarts++;
+        reports(w, "b", DB, "active");
+    }
+    pass(20000);
+}
+
+static void test_only_restarts_that_go_on_fail_a_trial(void **state)
+{
+    restarts_after_move(12000);
+    assert_int_equal(home(), 'b');
+    world_done(w);
+    restarts_after_move(40000);
+    assert_int_equal(home(), 'a');
+}
 
 static void test_a_failed_move_returns_to_a_drained_home_under_a_new_leader(void **state)
 {
@@ -403,10 +484,12 @@ static void test_a_failed_failover_that_has_written_needs_a_person(void **state)
 {
     failover_fails(false);
     host("b")->writes++;
+    lab.is_slow_to_start = true; /* A stop would not end. */
     opens_session(w, "a");
     pass(60000);
     assert_int_equal(home(), 'b');
     assert_int_equal(host("b")->asked[MOVE_TASK_DIGEST], 1);
+    assert_true(is_assigned(w, "b", DB));
     assert_piece(advice(PROBLEM_OLD_DATA_KEPT), "fleetctl move db.service --kept=");
 }
 
@@ -434,6 +517,9 @@ int main(void)
         TEST(test_a_removed_home_is_lost),
         TEST(test_a_shutdown_waits_for_a_round_after_the_stop),
         TEST(test_a_shutdown_without_logind_switches_over),
+        TEST(test_a_cancelled_shutdown_does_not_use_up_the_switchover),
+        TEST(test_a_unit_that_cannot_move_gets_its_last_round),
+        TEST(test_a_write_after_the_last_round_is_kept),
         TEST(test_a_home_without_a_last_round_is_awaited),
         TEST(test_a_stopped_fleetd_is_awaited_until_its_loss_is_confirmed),
         TEST(test_an_earlier_shutdown_delays_no_failover),
@@ -441,6 +527,8 @@ int main(void)
         TEST(test_the_loss_does_not_grow_while_nothing_runs),
         TEST(test_older_data_runs_and_the_newer_copy_can_be_taken),
         TEST(test_a_replaced_copy_outlasts_a_new_mirror_of_older_data),
+        TEST(test_a_copy_of_unknown_generation_stays_until_it_is_compared),
+        TEST(test_only_restarts_that_go_on_fail_a_trial),
         TEST(test_a_failed_move_returns_to_a_drained_home_under_a_new_leader),
         TEST(test_a_unit_returns_only_once),
         TEST(test_a_unit_that_was_down_or_has_become_healthy_stays),
