@@ -14,6 +14,7 @@
 #include "fleetd/scheduler/reboots/queue.h"
 #include "raftstore/registry/homes/sharers.h"
 #include "raftstore/registry/reboots/reboots.h"
+#include "units/name.h"
 
 static const struct {
     enum failover_verdict verdict;
@@ -27,7 +28,7 @@ static const struct {
     [FAILOVER_OBSTACLE_HOME] = {.verdict = FAILOVER_BLOCKED},
     [FAILOVER_OBSTACLE_LEADER] = {FAILOVER_BLOCKED, 60000, "fleetctl list-members"},
     [FAILOVER_OBSTACLE_WRITER] = {FAILOVER_BLOCKED, 15000, "fleetctl restart %s"},
-    [FAILOVER_OBSTACLE_UNFIT_WRITER] = {FAILOVER_BLOCKED, 15000, "fleetctl unload %s"},
+    [FAILOVER_OBSTACLE_UNFIT_WRITER] = {FAILOVER_BLOCKED, 15000, "fleetctl cat %s"},
     [FAILOVER_OBSTACLE_MIRROR] = {FAILOVER_BLOCKED, 60000, NULL},
     [FAILOVER_OBSTACLE_LOSS] = {FAILOVER_BLOCKED, 15000, NULL},
     [FAILOVER_OBSTACLE_MIGRATION] = {FAILOVER_BLOCKED, 90000,
@@ -125,7 +126,10 @@ static void judge_permission(struct inquiry *q)
 
 static void object_to_writer(struct inquiry *q, const char *name)
 {
-    const char *why = sharer_why_no_lease(name, registry_unit(q->scheduler->registry, name)->requirements);
+    const char *why =
+        unit_name_is_template(name)
+            ? "systemd starts its instances"
+            : sharer_why_no_lease(name, registry_unit(q->scheduler->registry, name)->requirements);
 
     if (why != NULL)
         OBJECT(q, FAILOVER_OBSTACLE_UNFIT_WRITER,

@@ -8,6 +8,7 @@
 #include "fleetd/scheduler/liveness/holders.h"
 #include "fleetd/scheduler/liveness/leases.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
+#include "fleetd/scheduler/templates.h"
 
 struct search {
     const struct scheduler *scheduler;
@@ -44,10 +45,17 @@ static bool may_write(const struct search *s, const struct registry_unit *unit)
     return writes(s, unit) && (s->home == NULL || !s->home->called || host_may_run(s->home, unit->name));
 }
 
+/* Whether no user has said that the silent home is off. */
+static bool may_be_on(const struct search *s)
+{
+    const struct registry_machine *machine = registry_machine(s->scheduler->registry, s->mirror->from);
+
+    return machine != NULL && machine->registered && !machine->lost_confirmed;
+}
+
 /* Only the end of a lease tells when a unit has stopped on a silent machine. */
 static void add_silent(struct search *s, const struct registry_unit *unit)
 {
-    const struct registry_machine *machine = registry_machine(s->scheduler->registry, s->mirror->from);
     const uint64_t end_ms =
         s->home != NULL ? scheduler_unheard_end_ms(s->scheduler, s->home, unit->name) : UINT64_MAX;
     uint64_t last_ms = s->scheduler->now_ms;
@@ -59,7 +67,7 @@ static void add_silent(struct search *s, const struct registry_unit *unit)
                   SCHEDULER_LEASE_MARGIN_MS;
     else if (!may_write(s, unit))
         return;
-    else if (end_ms == UINT64_MAX && machine != NULL && machine->registered && !machine->lost_confirmed)
+    else if (end_ms == UINT64_MAX && may_be_on(s))
         s->found.unleased = s->found.unleased ?: unit->name;
     s->found.written_ms = later_ms(s->found.written_ms, last_ms);
 }
@@ -99,6 +107,25 @@ static bool may_have_global(const struct search *s, const struct registry_unit *
     return unmet == NULL;
 }
 
+/* systemd makes some instances by itself, as for a socket with Accept=yes. They get no lease, and no report
+ * has them. */
+static void add_instances(struct search *s, const struct registry_unit *unit, bool is_silent)
+{
+    _cleanup_(strlist_done) struct strlist templates = {0};
+
+    scheduler_add_templates(s->scheduler, unit, &templates);
+    for (size_t i = 0; i < templates.count; i++) {
+        const struct registry_unit *template = registry_unit(s->scheduler->registry, templates.items[i]);
+
+        if (template == NULL || !writes(s, template))
+            continue;
+        if (!is_silent || may_be_on(s))
+            s->found.unleased = s->found.unleased ?: template->name;
+        if (is_silent)
+            s->found.written_ms = later_ms(s->found.written_ms, s->scheduler->now_ms);
+    }
+}
+
 static struct writers search(const struct scheduler *scheduler, const struct registry_move *mirror,
                              const struct move_group *group)
 {
@@ -108,9 +135,11 @@ static struct writers search(const struct scheduler *scheduler, const struct reg
 
     if (s.home == NULL || s.home->state != MACHINE_READY)
         s.found.written_ms = s.home != NULL && is_silent ? s.home->heard_ms : scheduler->now_ms;
-    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, mirror->from)
+    REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, mirror->from) {
         if (belongs(&s, unit))
             (is_silent ? add_silent : add_connected)(&s, unit);
+        add_instances(&s, unit, is_silent);
+    }
     REGISTRY_FOREACH (unit, scheduler->registry, INDEX_GLOBAL, "")
         if (writes(&s, unit) && may_have_global(&s, unit))
             (is_silent ? add_silent : add_connected)(&s, unit);

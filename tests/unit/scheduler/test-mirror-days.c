@@ -104,6 +104,18 @@ static void test_a_loss_beyond_the_limit_is_a_problem(void **state)
     assert_null(problem(PROBLEM_FAILOVER_BLOCKED));
 }
 
+static void test_instances_without_a_lease_are_a_problem_and_block(void **state)
+{
+    begin(AUTOMATIC);
+    user_submits(w, "drop@.service", PLAIN "ReadWritePaths=/var/lib/db\n", INACTIVE);
+    user_applies(w, "drop.socket", "[Socket]\nListenStream=99\nAccept=yes\n[X-Fleet]\n" WITH_DB);
+    pass(40000);
+    assert_piece(problem(PROBLEM_FAILOVER_BLOCKED), "drop@.service can write to the data");
+    falls_silent(w, "a");
+    pass(2 * LOST_MS);
+    assert_waits("drop@.service may still run");
+}
+
 static void release_in_the_outage(bool is_leader)
 {
     begin_with_site(DELAYED);
@@ -511,6 +523,7 @@ int main(void)
         TEST(test_a_paused_rollout_blocks_nothing),
         TEST(test_a_long_first_start_is_a_problem_and_blocks_as_forecast),
         TEST(test_a_loss_beyond_the_limit_is_a_problem),
+        TEST(test_instances_without_a_lease_are_a_problem_and_block),
         TEST(test_a_release_during_the_outage_only_warns),
         TEST(test_a_revision_that_has_not_started_blocks_nothing),
         TEST(test_a_job_blocks_only_if_it_began_within_the_lease),
