@@ -196,11 +196,9 @@ def test_a_move_watches_the_start(cluster: Cluster) -> None:
     for end, command in (("exit 1", ["move", DB]), ("exit 0", ["move", DB]), ("kill -KILL $$", ["move", DB]),
                          ("exit 1", ["drain", "--with-state", source.name])):
         target.write("/usr/local/bin/db", f"#!/bin/sh\nsleep 2\n{end}\n", 0o755)
-        said = ctl(cluster, *command, status=1, says=f"fleetctl move {DB} {source.name}")
+        said = ctl(cluster, *command, status=1, says=f"{DB} has failed on {target.name}")
         print(said)
-        assert "--what=moved" not in said
-        ctl(cluster, "undrain", source.name)
-        ctl(cluster, "move", DB, source.name, says="--what=moved")
+        assert "--what=moved" not in said and "again, with all data" in said
         assert cluster.where_truly(DB) == [source]
     ctl(cluster, "move", DB, target.name, "--empty", status=1, says=f"{DB} failed on")
 
