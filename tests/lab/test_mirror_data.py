@@ -152,7 +152,9 @@ def test_old_data_after_a_power_cut(cluster: Cluster) -> None:
 
 @lab_test(tier="long", hosts=2, deadline_s=600)
 def test_ordinary_days_raise_no_alarm(cluster: Cluster) -> None:
+    cluster.hosts[1].power_cut()
     page_cache.give_own_disk(cluster.hosts[1])
+    cluster.hosts[1].boot()
     cluster.wait_ready()
     lines = ("StateDirectory=inbox", "ExecStop=/bin/sh -c 'rm -f /var/lib/inbox/*; touch -d 2001-01-01 /var/lib/db/rows'")
     prepares = ("[X-Fleet]", "ExecPrepare=/bin/sh -c 'echo prepared >>/var/lib/db/rows'")
@@ -183,7 +185,7 @@ def test_ordinary_days_raise_no_alarm(cluster: Cluster) -> None:
     ctl(cluster, "start", DB)
     goes_on("job")
     sh(home, "rm /var/lib/inbox/*; sync /var/lib/inbox; echo unsynced >>/var/lib/db/rows")
-    page_cache.power_cut(home)
+    home.power_cut()
     home.boot()
     goes_on("power-cut")
     home.reboot()

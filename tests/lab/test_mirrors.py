@@ -293,7 +293,7 @@ def test_rollouts_jobs_and_a_new_leader(cluster: Cluster) -> None:
     before = ledger(home)[-1][2]
     home.power_cut()
     mirror.systemctl("start", "fleetd")
-    wait_until(lambda: "lacks" in ask(cluster, "status", DB), 90, "the reason")
+    wait_until(lambda: f"the unit waits: the copy on {mirror.name} lacks" in ask(cluster, "status", DB), 90, "the reason")
     cluster.ctl(mirror, "move", "--mirror", DB)
     assert wait_start(mirror, before)[0] > 0
 

@@ -32,30 +32,40 @@ static const struct registry_move *find_copy(const struct scheduler *scheduler, 
     return newest;
 }
 
+/* If the data has gone back twice, only the first copy has what was lost first. NULL: there is no copy. */
+static const struct registry_move *find_best(const struct scheduler *scheduler, const char *unit)
+{
+    const struct registry_move *best = find_copy(scheduler, unit, UINT64_MAX);
+
+    for (const struct registry_move *copy = best; copy != NULL; copy = find_copy(scheduler, unit, copy->id))
+        best = copy->is_newer ? copy : best;
+    return best;
+}
+
 /* A user who follows only the advice must not delete the best copy. */
 bool kept_find_problem(const struct scheduler *scheduler, const struct registry_unit *unit,
                        struct findings *out)
 {
-    const struct registry_move *newest = find_copy(scheduler, unit->name, UINT64_MAX);
+    const struct registry_move *best = find_best(scheduler, unit->name);
     _cleanup_(freep) char *move = NULL, *revert = NULL, *clean = NULL;
     struct strbuf reason = {0};
     struct strlist ids = {0};
     struct finding *finding;
     bool is_better;
 
-    if (newest == NULL || out == NULL)
-        return newest != NULL;
+    if (best == NULL || out == NULL)
+        return best != NULL;
     move = problem_advice("fleetctl move %s", unit->name);
-    revert = xasprintf("%s --kept=%" PRIu64, move, newest->id);
+    revert = xasprintf("%s --kept=%" PRIu64, move, best->id);
     clean = problem_kind_advice(PROBLEM_OLD_DATA_KEPT, unit->name);
     is_better = registry_level(scheduler->registry) >= FEATURE_LEVEL_RETURNS &&
-                (newest->is_newer ||
-                 (move_is_failover(newest) && trial_judge_unit(scheduler, unit, newest->to, 0) == FATE_DOWN));
+                (best->is_newer ||
+                 (move_is_failover(best) && trial_judge_unit(scheduler, unit, best->to, 0) == FATE_DOWN));
     strbuf_addf(&reason,
                 "%s keeps %s, in .fleet-move-%" PRIu64
                 "-* beside the state directory or among Podman's volumes; ",
-                scheduler_hostname(scheduler, move_keeper(newest)), describe(newest), newest->id);
-    if (is_better && !registry_trusts_machine(scheduler->registry, move_keeper(newest)))
+                scheduler_hostname(scheduler, move_keeper(best)), describe(best), best->id);
+    if (is_better && !registry_trusts_machine(scheduler->registry, move_keeper(best)))
         strbuf_add(&reason, "that machine is not trusted, so check the copy first; ");
     if (is_better)
         strbuf_addf(&reason,
@@ -63,12 +73,14 @@ bool kept_find_problem(const struct scheduler *scheduler, const struct registry_
                     revert, clean);
     else
         strbuf_add(&reason, "save what you need from it, and delete it");
-    for (const struct registry_move *copy = newest; copy != NULL;
+    strlist_take(&ids, xasprintf("%" PRIu64, best->id));
+    for (const struct registry_move *copy = find_copy(scheduler, unit->name, UINT64_MAX); copy != NULL;
          copy = find_copy(scheduler, unit->name, copy->id)) {
-        if (ids.count > 0)
-            strbuf_addf(&reason, "%s .fleet-move-%" PRIu64 "-* on %s",
-                        ids.count == 1 ? "; the same command deletes" : ",", copy->id,
-                        scheduler_hostname(scheduler, move_keeper(copy)));
+        if (copy == best)
+            continue;
+        strbuf_addf(&reason, "%s .fleet-move-%" PRIu64 "-* on %s",
+                    ids.count == 1 ? "; the same command deletes" : ",", copy->id,
+                    scheduler_hostname(scheduler, move_keeper(copy)));
         strlist_take(&ids, xasprintf("%" PRIu64, copy->id));
     }
     if (ids.count > 1)

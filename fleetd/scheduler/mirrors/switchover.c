@@ -11,7 +11,8 @@
 #include "fleetd/scheduler/move/fit.h"
 #include "raftstore/registry/reboots/reboots.h"
 
-#define ATTEMPTS_MAX 3u
+#define ATTEMPTS_MAX  3u
+#define START_WAIT_MS 15000u /* From the commit on. */
 
 /* A rolling reboot has moved all that it can. */
 static bool is_leaving(const struct scheduler *scheduler, const char *machine_id)
@@ -136,15 +137,32 @@ static bool may_become_due(const struct scheduler *scheduler, const struct regis
                                             scheduler->proposals[PROPOSAL_MIRROR].in_flight);
 }
 
-/* The host may be the only voter, so it stays until the target has the units. Another move gives way to a
- * switchover. */
+/* The host may lead. The next leader would wait for its lease before it starts a unit. */
+static bool awaits_start(const struct scheduler *scheduler, const struct registry_move *move)
+{
+    const struct registry_move *mirror = registry_move(scheduler->registry, move->mirror_id);
+    const struct mirror_run *run = mirror_run_find(scheduler, mirror); /* It begins after the commit. */
+    const bool is_early =
+        mirror != NULL && (run == NULL || scheduler->now_ms < run->since_ms + START_WAIT_MS);
+
+    for (size_t i = 0; i < move->trial.count && is_early; i++) {
+        const struct scheduler_report *report = scheduler_report(scheduler, move->to, move->trial.items[i]);
+
+        if (!copy_is_launched(report) || copy_phase(report) == PHASE_STOPPED ||
+            copy_phase(report) == PHASE_STARTING)
+            return true;
+    }
+    return false;
+}
+
+/* Another move gives way to a switchover. */
 static bool needs_source(const struct scheduler *scheduler, const struct registry_move *move,
                          const struct host *host)
 {
     if (move->kind != MOVE_SWITCHOVER)
         return host->is_stopping && move_awaits_commit(move);
-    return attempt_can_ask(scheduler, move->to) && (move_awaits_install(move) || scheduler->placing.wanted ||
-                                                    scheduler->proposals[PROPOSAL_SCHEDULE].in_flight);
+    return attempt_can_ask(scheduler, move->to) &&
+           (move_awaits_install(move) || awaits_start(scheduler, move));
 }
 
 bool switchovers_delay(const struct scheduler *scheduler, const struct host *host)

@@ -137,8 +137,9 @@ void registry_fill_move_query(const struct registry *registry, const struct regi
     task->move_id = move->id;
     if (move_is_mirror(move))
         task->mirror_id = move->id;
-    else if (move->kind != MOVE_PLAIN || task->kind <= MOVE_TASK_RETIRE) /* The mirror follows the data. */
-        task->mirror_id = move->mirror_id;
+    else if (move->kind != MOVE_PLAIN || move->phase == MOVE_STOPPING || move->phase == MOVE_INSTALLING ||
+             task->kind == MOVE_TASK_RETIRE)
+        task->mirror_id = move->mirror_id; /* In other phases, a round and the task would end each other. */
     /* A user may take over a copy from before the newest directory. Only the unit that needs that one fails.
      */
     task->required_count = task->kind == MOVE_TASK_TAKE_OVER ? 0 : move->group.required_count;

@@ -50,7 +50,7 @@ def dropped(host: Host) -> Iterator[None]:
         fcntl.ioctl(file, EXT4_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
     yield
     _in_keeper(host, "umount -cl $0")
-    wait_until(lambda: not _in_keeper(host, "losetup -j $0.img"), REMOVE_DEADLINE_S, f"the disk of {host.name} to be let go")
+    wait_until(lambda: not _in_keeper(host, "losetup -j $0.img"), REMOVE_DEADLINE_S, f"the disk of {host.name} to be detached")
     _in_keeper(host, MOUNT)
     assert not witness.exists() or witness.read_bytes() != b"x"
     witness.unlink(missing_ok=True)

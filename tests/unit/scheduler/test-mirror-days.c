@@ -194,8 +194,11 @@ static void assert_switches_over(void)
     lab.is_slow_to_start = true;
     pass(15000);
     assert_true(home() == 'a' && !is_assigned(w, "a", DB) && !may_go_down());
-    lab.is_slow_to_start = false;
+    lets_go(w, "a", DB);
     stopped_ms = w->now_ms;
+    pass(3000);
+    assert_true(is_assigned(w, "b", DB) && !may_go_down());
+    lab.is_slow_to_start = false;
     pass(2000);
     assert_true(copy_on("b", id)->moment_ms >= stopped_ms);
     assert_true(is_assigned(w, "b", DB) && may_go_down());
@@ -375,6 +378,45 @@ static void test_older_data_runs_and_the_newer_copy_can_be_taken(void **state)
     assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "host-a keeps the data that a kept copy has replaced");
 }
 
+static void test_the_advice_names_the_first_of_two_newer_copies(void **state)
+{
+    _cleanup_(freep) char *first = NULL;
+
+    begin(AUTOMATIC);
+    first = xasprintf("fleetctl move db.service --kept=%" PRIu64, mirror()->id);
+    home_boots_with(DATA_OLDER, true);
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = false;
+    pass(60000);
+    home_boots_with(DATA_OLDER, true);
+    assert_piece(problem(PROBLEM_OLD_DATA_KEPT), "all 2 copies");
+    assert_string_equal(advice(PROBLEM_OLD_DATA_KEPT), first);
+}
+
+/* The user may be in the middle of a restore. */
+static void test_the_mirror_of_a_stopped_unit_stays_beside_a_timer(void **state)
+{
+    begin(AUTOMATIC);
+    user_submits(w, "clean.service", JOB WITH_DB, LOADED);
+    user_applies(w, "clean.timer", "[Timer]\nOnCalendar=daily\n");
+    user_loads(w, DB);
+    pass(15000);
+    assert_true(strlist_has(&mirror()->group.units, "clean.timer"));
+    home_boots_with(DATA_OLDER, true);
+    assert_string_equal(records(), "mb");
+}
+
+static void test_the_first_copy_of_a_move_does_not_join_the_rounds(void **state)
+{
+    Fleet__MoveTask task = FLEET__MOVE_TASK__INIT;
+    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
+
+    begin(MANUAL);
+    user_moves(MOVE_PLAIN, "c");
+    task.kind = MOVE_TASK_SEND;
+    registry_fill_move_query(w->registry, last_move(), &task, &query);
+    assert_int_equal(task.mirror_id, 0);
+}
+
 static void test_a_replaced_copy_outlasts_a_new_mirror_of_older_data(void **state)
 {
     begin(AUTOMATIC);
@@ -539,6 +581,9 @@ int main(void)
         TEST(test_a_unit_that_cannot_run_on_bad_data_fails_over),
         TEST(test_the_loss_does_not_grow_while_nothing_runs),
         TEST(test_older_data_runs_and_the_newer_copy_can_be_taken),
+        TEST(test_the_advice_names_the_first_of_two_newer_copies),
+        TEST(test_the_mirror_of_a_stopped_unit_stays_beside_a_timer),
+        TEST(test_the_first_copy_of_a_move_does_not_join_the_rounds),
         TEST(test_a_replaced_copy_outlasts_a_new_mirror_of_older_data),
         TEST(test_a_copy_of_unknown_generation_stays_until_it_is_compared),
         TEST(test_only_restarts_that_go_on_fail_a_trial),
