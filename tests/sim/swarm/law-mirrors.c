@@ -494,6 +494,7 @@ static const char *check_homeless(const struct registry_unit *unit, const struct
         unit->desired != UNIT_STATE_LAUNCHED || !can_run(group, sim_host_by_id(mirror->to)) ||
         scheduler_machine_state(sim_leader()->scheduler, mirror->from) != MACHINE_LOST ||
         machine_is_down_as_planned(registry_machine(sim_truth(), mirror->from)) ||
+        attempt_machine_is_removed(sim_leader()->scheduler, mirror->from) ||
         registry_machine(sim_truth(), mirror->from)->shuts_down ||
         !swarm_slot_has_age(mirror->id, mirror->to) || mirror_lacking_directory(mirror, group) != NULL ||
         slot->note_tag != mirror_tag_needed(sim_truth(), mirror) ||
