@@ -328,7 +328,8 @@ int move_state_off(struct ctl *ctl, const json_t *machine_ids, bool only_check, 
                 return worst;
             if (worst ==
                 CTL_EXIT_NOT_ACTIVE) /* As in a rollout, the next unit might fail for the same reason. */
-                return ctl_error("No further unit is moved: repeat the command after the repair");
+                return ctl_error("No further unit is moved, and the machine stays drained: remove the cause "
+                                 "above, and repeat the command");
         }
     }
     return worst;

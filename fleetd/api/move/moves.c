@@ -17,7 +17,7 @@
 #include "protocol/move_task.h"
 #include "units/name.h"
 
-#define TARGETS_MAX 8u /* After so many refusals, a request tries no further machine. */
+#define TARGETS_MAX 8u /* After this number of refusals, a request tries no further machine. */
 
 static void set_loss(json_t *json, uint64_t loss_ms)
 {

@@ -101,7 +101,8 @@ static void judge_absence(struct inquiry *q)
     else if (scheduler_leaves_in_order(q->scheduler, q->home) &&
              q->scheduler->now_ms < q->home->heard_ms + REBOOT_SETTLE_MS)
         OBJECT(q, FAILOVER_OBSTACLE_HOME,
-               "%s or its fleetd was stopped without a last round, so it has %s to return with all data",
+               "%s or its fleetd was stopped without a last round, so it has %s to return with all data "
+               "before a failover",
                q->home_name, time);
     else
         wait_until(q, q->home->heard_ms + mirror_delay_ms(&q->rules),

@@ -432,7 +432,7 @@ void registry_homes_note_boot(struct registry *registry, const char *machine_id)
         if (unit->lease_deferred_at != 0 && streq(unit->target, machine_id) &&
             registry_first_previous(unit) == NULL) {
             ((struct registry_unit *)registry_unit(registry, unit->name))->lease_deferred_at = 0;
-            strlist_add(&registry->changes.units, unit->name); /* It starts anew, so it gets its lease. */
+            strlist_add(&registry->changes.units, unit->name); /* It restarts, so it gets its lease. */
             registry->has_new_files = true;
         }
         if (home != NULL && home->stage != HOME_USED && streq(home->machine_id, machine_id)) {

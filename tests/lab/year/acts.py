@@ -390,7 +390,7 @@ def power_cut_in_rollout(judge: Judge) -> None:
 
 @act(seeds="3")
 def power_cut_with_damaged_copies(judge: Judge) -> None:
-    """Somebody deletes an old upload in the home's copy, and overwrites another one in the mirror's copies."""
+    """An admin deletes an old upload in the home's copy, and overwrites another one in the mirror's copies."""
     deleted, changed, *_ = judge.site.get("shop", "/stored")["uploads"]
     require_round(judge, "shop", time.monotonic())
     for host, name, damage in ((judge.site.host("shop"), deleted, "rm"), (judge.site.mirror_host("shop"), changed, "shred -x")):
@@ -402,7 +402,7 @@ def power_cut_with_damaged_copies(judge: Judge) -> None:
 
 @act(["unchanged", "changed"], seeds="23")
 def power_cut_with_unfit_mirror(judge: Judge, data: str) -> None:
-    """The unit cannot start on its mirror. If its attempts have changed the data there, the way back needs a person."""
+    """The unit cannot start on its mirror. If its attempts have changed the data there, the return needs a person."""
     note_start = database_drop_in(judge, "[Service]\nExecStartPre=/bin/sh -c 'date >>%S/posts/starts'\n")
     with blog_with(judge, note_start) if data == "changed" else nullcontext():
         judge.require_protection("blog")
