@@ -163,14 +163,21 @@ static const struct version *placement_of(const char *unit, const struct sim_hos
     return version;
 }
 
+/* 'unit' may be NULL. */
+static bool existed(const char *unit, uint64_t version)
+{
+    const struct history *history = unit != NULL ? sim_history_of(unit) : NULL;
+    const ssize_t then = history != NULL ? sim_history_index(history, version) : -1;
+
+    return then >= 0 && history->versions[then].exists;
+}
+
 /* Whether a unit that has not written the data itself may be elsewhere. "apply" warns of both cases: the unit
  * had its machine before the data was there, or the user's own rules may keep it away. */
 static bool may_be_apart(const char *unit, const struct sim_host *host, const struct datum *datum)
 {
     const struct version *placed = placement_of(unit, host);
     const struct app *app = swarm_app_of(datum->writer);
-    const struct history *writer = sim_history_of(datum->writer);
-    const ssize_t then = sim_history_index(writer, placed->version);
     const struct registry_home *home = registry_recorded_home(sim_truth(), unit);
     const struct requirements *its = placement_of(datum->writer, datum->host)->rules;
 
@@ -188,7 +195,9 @@ static bool may_be_apart(const char *unit, const struct sim_host *host, const st
         return true;
     return (registry_unit(sim_truth(), datum->writer) != NULL ||
             (!writes(unit) && registry_unit(sim_truth(), app->name) != NULL) ||
-            (then >= 0 && writer->versions[then].exists)) &&
+            existed(datum->writer, placed->version) ||
+            (!writes(unit) &&
+             (existed(app->name, placed->version) || existed(app->other_name, placed->version)))) &&
            (placed->rules->machine_of.count + placed->rules->placement.limit_count > 0 ||
             swarm.options[XFLEET_METADATA] || placed->rules->service.announces ||
             swarm.options[XFLEET_CONFLICTS]);
