@@ -175,6 +175,24 @@ static void interrupt_jobs(struct registry *registry, const struct registry_move
     }
 }
 
+/* A directory that is newer than the mirror's copy is among the lost writes, so the unit starts without it.
+ */
+static void forget_later_directories(struct registry *registry, const struct registry_move *failover,
+                                     const char *unit)
+{
+    const struct registry_move *mirror = registry_move(registry, failover->mirror_id);
+    struct registry_home *home = (struct registry_home *)registry_recorded_home(registry, unit);
+
+    for (size_t i = home != NULL && mirror != NULL ? home->directories.count : 0; i-- > 0;) {
+        const struct strlist required = {.items = mirror->group.directories.items,
+                                         .count = mirror->group.required_count};
+        _cleanup_(freep) char *name = xstrdup(home->directories.items[i]);
+
+        if (!state_is_within_any(name, &required))
+            strlist_remove(&home->directories, name);
+    }
+}
+
 void registry_homes_commit_move(struct registry *registry, const struct registry_move *move)
 {
     Fleet__HomeChange change = FLEET__HOME_CHANGE__INIT;
@@ -188,6 +206,8 @@ void registry_homes_commit_move(struct registry *registry, const struct registry
         const struct registry_unit *unit = registry_unit(registry, move->group.units.items[i]);
 
         change.unit = unit->name;
+        if (registry->level >= FEATURE_LEVEL_RETURNS && move_is_failover(move))
+            forget_later_directories(registry, move, unit->name);
         if (registry_home_of(registry, unit) != NULL)
             change_home(registry, &change, move);
         else if (streq(unit->target, move->from))

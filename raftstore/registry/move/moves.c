@@ -140,8 +140,7 @@ void registry_fill_move_query(const struct registry *registry, const struct regi
     else if (move->kind != MOVE_PLAIN || move->phase == MOVE_STOPPING || move->phase == MOVE_INSTALLING ||
              task->kind == MOVE_TASK_RETIRE)
         task->mirror_id = move->mirror_id; /* In other phases, a round and the task would end each other. */
-    /* A user may take over a copy from before the newest directory. Only the unit that needs that one fails.
-     */
+    /* A user may take over a copy from before the newest directory. */
     task->required_count = task->kind == MOVE_TASK_TAKE_OVER ? 0 : move->group.required_count;
     task->refuses_setuid = !move->allows_setuid && !registry_trusts_machine(registry, move->from);
     query->question = FLEET__HOST_QUESTION__HOST_QUESTION_MOVE;

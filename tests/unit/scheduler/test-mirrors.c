@@ -194,6 +194,12 @@ static void test_a_copy_that_lacks_a_directory_needs_a_person(void **state)
     host("b")->delay_ms[MOVE_TASK_RECEIVE_ROUND] = 0;
     pass(LOST_MS);
     assert_waits("lacks /var/lib/files");
+    assert_int_equal(registry_recorded_home(w->registry, "files.service")->directories.count, 1);
+    lab.is_slow_to_start = true;
+    user_moves(MOVE_TAKEOVER, "b");
+    pass(2000);
+    assert_int_equal(registry_recorded_home(w->registry, "files.service")->directories.count, 0);
+    assert_int_equal(registry_recorded_home(w->registry, DB)->directories.count, 1);
 }
 
 static void test_a_unit_that_shares_a_mirror_awaits_a_new_one_in_a_failover(void **state)
