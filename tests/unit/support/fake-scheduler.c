@@ -16,7 +16,6 @@
 #include "fleetd/scheduler/mirrors/outlook.h"
 #include "fleetd/scheduler/move/fit.h"
 #include "fleetd/scheduler/move/mover.h"
-#include "fleetd/scheduler/move/trial.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/problems/conditions.h"
@@ -520,7 +519,7 @@ char *move_misfit(const struct scheduler *scheduler, const struct move_group *gr
     return NULL;
 }
 
-const char *trial_obstacle(const struct scheduler *scheduler, const struct registry_move *move)
+const char *mover_return_obstacle(const struct scheduler *scheduler, const struct registry_move *move)
 {
     return NULL;
 }
