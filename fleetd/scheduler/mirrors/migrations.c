@@ -42,7 +42,9 @@ static void note_start(const struct scheduler *scheduler, struct mirror_run *run
         migration->is_inherited = run->first_tag == 0;
         migration->start = migration->is_inherited ? start : START_DUE;
     }
-    if (migration->start == START_OVER || (start == migration->start && start != START_RUNNING))
+    /* A new leader may take a start for over before the machine has connected. */
+    if ((migration->start == START_OVER && !migration->is_inherited) ||
+        (start == migration->start && start != START_RUNNING))
         return;
     if (start != START_DUE && migration->start != START_RUNNING && has_ended_before(migration, &run->copy))
         migration->begin_ms = unseen_ms(scheduler);

@@ -116,6 +116,16 @@ static bool may_have_begun(const struct scheduler *scheduler, const struct regis
            (copy_was_started_for(report, unit->generation) || copy_phase(report) == PHASE_STARTING);
 }
 
+/* "start --replace" has no rollout, so only the unit's machine can tell whether the revision has started. */
+static bool is_unwatched(const struct scheduler *scheduler, const struct registry_unit *owner,
+                         const struct registry_unit *unit)
+{
+    const struct registry_revision *newest = registry_newest_revision(owner);
+
+    return newest != NULL && newest->number > 1 && !newest->healthy &&
+           scheduler_machine_state(scheduler, unit->target) == MACHINE_READY;
+}
+
 /* The first instance with a revision migrates the data, if any does. It may start after a pause of the
  * rollout, or when its machine tries again after an error. */
 static enum first_start find_first_start(const struct scheduler *scheduler,
@@ -138,7 +148,7 @@ static enum first_start find_first_start(const struct scheduler *scheduler,
             copy_result(report) != JOB_RESULT_ERROR)
             return START_OVER;
         if (rolls || (rollout != NULL && unit->target[0] != '\0') ||
-            scheduler_is_being_changed(scheduler, unit)) {
+            scheduler_is_being_changed(scheduler, unit) || is_unwatched(scheduler, owner, unit)) {
             is_due = true;
             has_begun = has_begun || may_have_begun(scheduler, unit, mirror->from);
         }

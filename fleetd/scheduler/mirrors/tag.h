@@ -14,7 +14,7 @@ enum first_start {
     START_OVER,
     START_DUE,
     START_RUNNING,
-    START_STALLED, /* It has begun, and its rollout is paused. */
+    START_STALLED, /* It has begun, and no rollout is running. */
 };
 
 /* The tag of a round that begins now. It is another one while a first start is not over, and 0 during

@@ -144,6 +144,22 @@ static void test_a_revision_that_has_not_started_blocks_nothing(void **state)
     assert_int_equal(home(), 'b');
 }
 
+static void test_the_late_start_of_a_replaced_unit_blocks(void **state)
+{
+    begin(AUTOMATIC);
+    lab.is_slow_to_start = true;
+    user_submits(w, DB, AUTOMATIC UPDATE, LAUNCHED);
+    loses_power(w, "a");
+    gets_new_leader("abc");
+    pass(5000);
+    host("a")->fails[MOVE_TASK_SEND_ROUND] = true;
+    lab.is_slow_to_start = false;
+    pass(3000);
+    loses_power(w, "a");
+    pass(LOST_MS);
+    assert_waits("may lack a migration");
+}
+
 static void job_begins_in_the_outage(uint64_t after_ms)
 {
     begin_with_site(DELAYED);
@@ -568,6 +584,7 @@ int main(void)
         TEST(test_instances_without_a_lease_are_a_problem_and_block),
         TEST(test_a_release_during_the_outage_only_warns),
         TEST(test_a_revision_that_has_not_started_blocks_nothing),
+        TEST(test_the_late_start_of_a_replaced_unit_blocks),
         TEST(test_a_job_blocks_only_if_it_began_within_the_lease),
         TEST(test_a_removed_home_is_lost),
         TEST(test_a_shutdown_waits_for_a_round_after_the_stop),
