@@ -99,6 +99,7 @@ fleetd_scheduler_libscheduler_a_SOURCES = \
 	fleetd/scheduler/move/dependencies.c fleetd/scheduler/move/dependencies.h \
 	fleetd/scheduler/move/fit.c fleetd/scheduler/move/fit.h \
 	fleetd/scheduler/move/mover.c fleetd/scheduler/move/mover.h \
+	fleetd/scheduler/move/returns.c fleetd/scheduler/move/returns.h \
 	fleetd/scheduler/move/start_needs.c fleetd/scheduler/move/start_needs.h \
 	fleetd/scheduler/move/trial.c fleetd/scheduler/move/trial.h \
 	fleetd/scheduler/placement/capacity.c fleetd/scheduler/placement/capacity.h \

@@ -31,7 +31,7 @@
 #include "fleetd/scheduler/liveness/leases.h"
 #include "fleetd/scheduler/mirrors/mirrors.h"
 #include "fleetd/scheduler/move/mover.h"
-#include "fleetd/scheduler/move/trial.h"
+#include "fleetd/scheduler/move/returns.h"
 #include "fleetd/scheduler/placement/decide.h"
 #include "fleetd/scheduler/placement/external.h"
 #include "fleetd/scheduler/placement/plan.h"
@@ -220,7 +220,10 @@ static const struct controller controllers[] = {
      .outcome = scheduler_end_rollout_steps,
      .proposal = PROPOSAL_ROLLOUTS},
     {.review = mover_review, .deadline_ms = mover_deadline_ms, .done = mover_done},
-    {.review = trials_review, .deadline_ms = trials_deadline_ms, .init = trials_init, .done = trials_done},
+    {.review = returns_review,
+     .deadline_ms = returns_deadline_ms,
+     .init = returns_init,
+     .done = returns_done},
     {.review = scheduler_send_requests, .init = scheduler_init_requests, .done = scheduler_forget_requests},
     {.review = scheduler_review_kept_copies},
 

@@ -127,9 +127,8 @@ static bool may_publish(const struct registry_content *content)
 }
 
 void registry_sites_note_change(struct registry *registry, struct registry_unit *unit,
-                                const struct registry_content *next)
+                                const struct registry_revision *newest, const struct registry_content *next)
 {
-    const struct registry_revision *newest = registry_newest_revision(unit);
     const struct registry_content *last = newest != NULL ? newest->content : NULL;
 
     if (next == last)

@@ -454,9 +454,10 @@ void registry_notices_clear(struct registry *registry);
 
 void registry_sites_record(struct registry *registry, struct registry_unit *unit,
                            const Fleet__Served *message);
-/* The unit is about to get a revision with this unit file. NULL: it is about to be destroyed. */
+/* The unit is about to get a revision with the unit file 'next', after 'newest'. NULL: it is about to be
+ * destroyed. */
 void registry_sites_note_change(struct registry *registry, struct registry_unit *unit,
-                                const struct registry_content *next);
+                                const struct registry_revision *newest, const struct registry_content *next);
 section_writer registry_write_sites;
 section_reader registry_restore_site;
 void registry_sites_clear(struct registry *registry);

@@ -477,7 +477,8 @@ int registry_apply_change_units(struct registry *registry, const Fleet__ChangeUn
             continue;
         if (change->destroy) {
             registry_keep_success(registry, change->name);
-            registry_sites_note_change(registry, find_unit(registry, change->name), NULL);
+            registry_sites_note_change(registry, find_unit(registry, change->name),
+                                       registry_newest_revision(find_unit(registry, change->name)), NULL);
         }
         if (change->has_text)
             registry_unit_set_timer(registry, change->name, NULL, NULL);

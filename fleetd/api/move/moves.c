@@ -12,6 +12,7 @@
 #include "fleetd/scheduler/move/dependencies.h"
 #include "fleetd/scheduler/move/fit.h"
 #include "fleetd/scheduler/move/mover.h"
+#include "fleetd/scheduler/move/returns.h"
 #include "fleetd/scheduler/move/start_needs.h"
 #include "protocol/move_task.h"
 #include "units/name.h"
@@ -55,7 +56,7 @@ static json_t *move_json(const struct api_request *request, const struct registr
                                                     : "revert");
     if (move->trial.count > 0)
         json_object_set_new(json, "onTrial", json_true());
-    http_json_set_text(json, "returnObstacle", mover_return_obstacle(api_scheduler(request), move) ?: "");
+    http_json_set_text(json, "returnObstacle", returns_obstacle(api_scheduler(request), move) ?: "");
     http_json_set_nonzero(json, "undoes", move->undoes);
     http_json_set_text(json, "remark", move->remark ?: "");
     if (move_is_failover(move) && move->phase != MOVE_STOPPING && move->phase != MOVE_FAILED)

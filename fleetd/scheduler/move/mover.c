@@ -114,11 +114,6 @@ struct move_progress mover_progress(const struct scheduler *scheduler, const str
     return run != NULL ? run->attempt.progress : (struct move_progress){0};
 }
 
-const char *mover_return_obstacle(const struct scheduler *scheduler, const struct registry_move *move)
-{
-    return trial_obstacle(scheduler, move);
-}
-
 /* ---- tasks ---- */
 
 static struct attempt_step tasks_of(const struct step *s)

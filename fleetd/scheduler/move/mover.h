@@ -14,8 +14,6 @@ const struct registry_move *mover_hold(const struct scheduler *scheduler, const 
 /* "moving to node2: copying". The caller owns the text. */
 char *mover_describe(const struct scheduler *scheduler, const struct registry_move *move);
 struct move_progress mover_progress(const struct scheduler *scheduler, const struct registry_move *move);
-/* trial_obstacle() for the API, which does not see the scheduler's state. */
-const char *mover_return_obstacle(const struct scheduler *scheduler, const struct registry_move *move);
 
 /* The reply to an EFFECT_MOVE_TASK. 'error' is NULL after a success. */
 void mover_take_reply(struct scheduler *scheduler, uint64_t request, const char *error,

@@ -3,29 +3,11 @@
 
 #include "fleetd/scheduler/move/trial.h"
 
-#include "base/cleanup.h"
-#include "fleetd/scheduler/mirrors/choice.h"
-#include "fleetd/scheduler/move/fit.h"
-#include "fleetd/scheduler/status.h"
+#include "fleetd/scheduler/mirrors/state.h"
 
-#define RESTARTS_MAX 2u
-#define SETTLING_MS  20000u       /* A unit may exit for this long, as while its database recovers. */
-#define UNSTARTED_MS (5 * 60000u) /* A unit may wait for this long, as for its Needs=. */
+#define SETTLING_MS 20000u /* A unit may exit for this long, as while its database recovers. */
 
-struct trial {
-    uint64_t id, since_ms;
-    struct err obstacle;
-    bool is_seen;
-};
-
-struct trials {
-    struct name_map by_unit;
-    uint64_t due_ms; /* UINT64_MAX: no move has a trial. */
-};
-
-/* ---- verdicts ---- */
-
-static bool runs_on(const struct registry_unit *unit)
+bool trial_applies_to(const struct registry_unit *unit)
 {
     return unit != NULL && unit->desired == UNIT_STATE_LAUNCHED && !unit->requirements->job.run_once &&
            !unit->requirements->global;
@@ -38,14 +20,14 @@ enum unit_fate trial_judge_unit(const struct scheduler *scheduler, const struct 
     const struct scheduler_report *report = host_report(host, unit->name);
     enum unit_fate fate;
 
-    if (report == NULL || !runs_on(unit) || !streq(unit->target, machine_id) ||
+    if (report == NULL || !trial_applies_to(unit) || !streq(unit->target, machine_id) ||
         !attempt_can_ask(scheduler, machine_id) || host->is_stopping)
         return FATE_OPEN;
     fate = scheduler_unit_fate(scheduler, host, unit, unit->generation, &(uint64_t){0});
     if (fate == FATE_GOOD && !unit->requirements->job.ends && str_has_suffix(unit->name, ".service") &&
         scheduler->now_ms < host_report_since_ms(host, unit->name) + unit->requirements->update.watch_ms)
         fate = FATE_OPEN;
-    if (fate != FATE_OPEN || report->restarts < RESTARTS_MAX)
+    if (fate != FATE_OPEN || report->restarts < TRIAL_RESTARTS)
         return fate;
     return (copy_is_failing(report) ? scheduler->now_ms : host_report_since_ms(host, unit->name)) >=
                    since_ms + SETTLING_MS
@@ -70,9 +52,9 @@ enum unit_fate trial_judge_sticky(const struct scheduler *scheduler, const struc
     for (size_t i = 0; i < mirror->group.units.count && run != NULL; i++) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, mirror->group.units.items[i]);
 
-        if (runs_on(unit) && registry_home_of(scheduler->registry, unit) != NULL)
+        if (trial_applies_to(unit) && registry_home_of(scheduler->registry, unit) != NULL)
             counts[trial_judge_unit(scheduler, unit, mirror->from, run->sessions_ms)]++;
-        else if (runs_on(unit) && owner != NULL && streq(unit->requirements->timer_starts ?: unit->requirements->activates ?: "", owner->name))
+        else if (trial_applies_to(unit) && owner != NULL && streq(unit->requirements->timer_starts ?: unit->requirements->activates ?: "", owner->name))
             counts[judge_activated(owner, scheduler_report(scheduler, mirror->from, owner->name))]++;
     }
     return counts[FATE_DOWN] > 0                             ? FATE_DOWN
@@ -93,20 +75,11 @@ void trial_add_units(const struct scheduler *scheduler, const struct registry_mo
     for (size_t i = 0; i < move->group.units.count; i++) {
         const struct registry_unit *unit = registry_unit(scheduler->registry, move->group.units.items[i]);
 
-        if (runs_on(unit) &&
+        if (trial_applies_to(unit) &&
             (move_sends_data(move) ? copy_is_ready(scheduler_report(scheduler, move->from, unit->name), unit)
                                    : run != NULL && !strlist_has(&run->unhealthy, unit->name)))
             PROPOSAL_APPEND(body, trial) = xstrdup(unit->name);
     }
-}
-
-const char *trial_obstacle(const struct scheduler *scheduler, const struct registry_move *move)
-{
-    const struct trial *trial =
-        scheduler->leads ? name_map_get(&scheduler->trials->by_unit, move_unit(move)) : NULL;
-
-    return trial != NULL && trial->id == move->id && trial->obstacle.text[0] != '\0' ? trial->obstacle.text
-                                                                                     : NULL;
 }
 
 bool trial_has_returned(const struct registry *registry, const char *unit, uint64_t version)
@@ -115,161 +88,4 @@ bool trial_has_returned(const struct registry *registry, const char *unit, uint6
         if (move->undoes > version && strlist_has(&move->group.units, unit))
             return true;
     return false;
-}
-
-/* ---- the return ---- */
-
-/* Sets *ret_cause with FATE_DOWN. A unit that a user has stopped no longer counts. */
-static enum unit_fate judge(const struct scheduler *scheduler, const struct registry_move *move,
-                            const struct trial *trial, char **ret_cause)
-{
-    const char *name = scheduler_hostname(scheduler, move->to);
-    enum unit_fate all = FATE_GOOD;
-
-    for (size_t i = 0; i < move->trial.count; i++) {
-        const struct registry_unit *unit = registry_unit(scheduler->registry, move->trial.items[i]);
-        const struct scheduler_report *report = scheduler_report(scheduler, move->to, move->trial.items[i]);
-        const enum unit_fate fate =
-            runs_on(unit) && (unit->target[0] == '\0' || streq(unit->target, move->to))
-                ? trial_judge_unit(scheduler, unit, move->to, trial->since_ms)
-                : FATE_GOOD;
-
-        if (fate == FATE_DOWN) {
-            _cleanup_(freep) char *why =
-                report->restarts >= RESTARTS_MAX && !copy_has_failed(report)
-                    ? xasprintf("it keeps restarting (%s)", report->details->last_exit)
-                    : scheduler_failure_text(scheduler, move->to, unit, report);
-
-            *ret_cause = xasprintf("%s has failed on %s: %.400s", unit->name, name, why);
-            return FATE_DOWN;
-        }
-        if (fate == FATE_OPEN && !copy_is_up(report) && scheduler->now_ms >= trial->since_ms + UNSTARTED_MS) {
-            *ret_cause = xasprintf("%s has not started on %s", unit->name, name);
-            return FATE_DOWN;
-        }
-        all = fate == FATE_OPEN ? FATE_OPEN : all;
-    }
-    return all;
-}
-
-static int check_return(const struct scheduler *scheduler, const struct registry_move *move, struct err *err)
-{
-    const struct registry *registry = scheduler->registry;
-    _cleanup_(move_group_done) struct move_group group = {0};
-    _cleanup_(freep) char *misfit = NULL;
-
-    if (!attempt_can_ask(scheduler, move->from) ||
-        scheduler_leaves_in_order(scheduler, host_find(scheduler->hosts, move->from)))
-        return err_set(err, -EBUSY, "%s is down", scheduler_hostname(scheduler, move->from));
-    if (move->phase != MOVE_DONE)
-        return -EAGAIN;
-    if (move_group_find(registry, move_unit(move), &group, err) < 0 ||
-        registry_check_new_move(registry, &group, move->from, err) < 0)
-        return -EBUSY;
-    if (move_group_rolling_unit(registry, &group) != NULL)
-        return err_set(err, -EBUSY, "%s is being rolled out", move_group_rolling_unit(registry, &group));
-    misfit = move_return_misfit(scheduler, &group, move->from);
-    return misfit != NULL ? err_set(err, -EBUSY, "%s", misfit) : 0;
-}
-
-static void propose_return(struct scheduler *scheduler, const struct registry_move *move, const char *cause,
-                           struct effects *out)
-{
-    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
-
-    body.unit = xstrdup(move_unit(move));
-    body.to = xstrdup(move->from);
-    body.undoes = move->id;
-    body.remark = xstrdup(cause);
-    if (move_is_failover(move)) {
-        body.kind = MOVE_REVERT;
-        body.kept_id = move->id;
-        body.digest = move->digest;
-    }
-    scheduler_propose(scheduler, PROPOSAL_MOVE, &body.base, out);
-    mirror_avoid_machine(scheduler, move_unit(move), move->to);
-}
-
-/* Whether the unit has got another home since, or there is nothing to return to. */
-static bool is_void(const struct scheduler *scheduler, const struct registry_move *move)
-{
-    const struct registry_unit *unit = registry_unit(scheduler->registry, move_unit(move));
-    const struct registry_home *home = unit != NULL ? registry_home_of(scheduler->registry, unit) : NULL;
-
-    return home == NULL || !streq(home->machine_id, move->to) ||
-           attempt_machine_is_removed(scheduler, move->from) || move->reason[0] != '\0' ||
-           (move_is_failover(move) && move->digest == 0);
-}
-
-static enum unit_fate follow(struct scheduler *scheduler, const struct registry_move *move, char **ret_cause)
-{
-    struct trial *trial = NAME_MAP_ENSURE(&scheduler->trials->by_unit, move_unit(move), struct trial);
-    const bool responds = attempt_can_ask(scheduler, move->to);
-    enum unit_fate fate;
-
-    *trial = (struct trial){move->id, trial->id == move->id && responds ? trial->since_ms : scheduler->now_ms,
-                            .is_seen = true};
-    if (!responds)
-        (void)err_set(&trial->obstacle, -EBUSY, "%s does not respond",
-                      scheduler_hostname(scheduler, move->to));
-    fate = judge(scheduler, move, trial, ret_cause);
-    return fate == FATE_DOWN && check_return(scheduler, move, &trial->obstacle) < 0 ? FATE_OPEN : fate;
-}
-
-static void review(struct scheduler *scheduler, const struct registry_move *move, struct effects *out)
-{
-    _cleanup_(freep) char *cause = NULL;
-    const enum unit_fate fate = is_void(scheduler, move) ? FATE_GOOD : follow(scheduler, move, &cause);
-    Fleet__ChangeMove body = FLEET__CHANGE_MOVE__INIT;
-
-    if (fate == FATE_OPEN || scheduler->now_ms < proposal_next_ms(&scheduler->proposals[PROPOSAL_MOVE]))
-        return;
-    if (fate == FATE_DOWN) {
-        propose_return(scheduler, move, cause, out);
-        return;
-    }
-    body.id = move->id;
-    body.ends_trial = true;
-    scheduler_propose(scheduler, PROPOSAL_MOVE, &body.base, out);
-}
-
-/* ---- the controller ---- */
-
-void trials_init(struct scheduler *scheduler)
-{
-    scheduler->trials = NEW0(struct trials);
-}
-
-/* Only an open move begins a trial. */
-void trials_review(struct scheduler *scheduler, struct effects *out)
-{
-    const struct registry_move *const lists[] = {registry_open_moves(scheduler->registry),
-                                                 registry_past_moves(scheduler->registry)};
-    struct trials *trials = scheduler->trials;
-
-    if (scheduler->now_ms < trials->due_ms && (trials->due_ms != UINT64_MAX || lists[0] == NULL))
-        return;
-    trials->due_ms = lists[0] != NULL ? scheduler->now_ms + ATTEMPT_POLL_MS : UINT64_MAX;
-    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
-        for (const struct registry_move *move = lists[i]; move != NULL; move = move->next)
-            if (move->trial.count > 0 && !move_awaits_install(move)) {
-                trials->due_ms = scheduler->now_ms + ATTEMPT_POLL_MS;
-                review(scheduler, move, out);
-            }
-    NAME_MAP_FOREACH (struct trial, trial, &trials->by_unit)
-        if (trial->is_seen)
-            trial->is_seen = false;
-        else
-            name_map_remove(&trials->by_unit, trial);
-}
-
-uint64_t trials_deadline_ms(const struct scheduler *scheduler)
-{
-    return scheduler->trials->due_ms;
-}
-
-void trials_done(struct scheduler *scheduler)
-{
-    name_map_done(&scheduler->trials->by_unit, NULL);
-    free(scheduler->trials);
 }

@@ -7,6 +7,11 @@
 #include "fleetd/scheduler/drains/start_result.h"
 #include "raftstore/registry/move/moves.h"
 
+#define TRIAL_RESTARTS 2u /* With fewer, a unit does not keep restarting. */
+
+/* Whether the unit, which may be NULL, is to keep running on one machine. */
+bool trial_applies_to(const struct registry_unit *unit);
+
 /* FATE_GOOD: the launched unit has run on the machine for its UpdateWatchSec=. FATE_DOWN also if it keeps
  * restarting well after 'since_ms'. */
 enum unit_fate trial_judge_unit(const struct scheduler *scheduler, const struct registry_unit *unit,
@@ -18,13 +23,5 @@ enum unit_fate trial_judge_sticky(const struct scheduler *scheduler, const struc
 void trial_add_units(const struct scheduler *scheduler, const struct registry_move *move,
                      Fleet__ChangeMove *body);
 
-/* Why the units of a failed trial cannot return yet; NULL: it has not failed, or they can. Borrowed. */
-const char *trial_obstacle(const struct scheduler *scheduler, const struct registry_move *move);
 /* Whether the unit has returned since this version of the registry. */
 bool trial_has_returned(const struct registry *registry, const char *unit, uint64_t version);
-
-/* The controller (turn.c). */
-void trials_init(struct scheduler *scheduler);
-void trials_review(struct scheduler *scheduler, struct effects *out);
-uint64_t trials_deadline_ms(const struct scheduler *scheduler);
-void trials_done(struct scheduler *scheduler);

@@ -42,8 +42,8 @@ enum order_kind {
     ORDER_VOUCH,
 };
 
-#define OPENED_FOR_MIRROR 1 /* The answer to ORDER_OPEN that asks for ORDER_VOUCH. Version 3.1 ignores it. \
-                             */
+/* The reply to ORDER_OPEN that asks for ORDER_VOUCH. Version 3.1 ignores it. */
+#define OPENED_FOR_MIRROR 1
 
 enum copy_kind { COPY_PLAIN, COPY_HAS_LINKS, COPY_EMPTY };
 

@@ -91,7 +91,7 @@ struct registry_move {
     struct registry_move *prev, *next;
 };
 
-/* What a phase means. moves.c has the table. */
+/* What a phase means. phases.c has the table. */
 bool move_phase_is_of_mirror(unsigned phase); /* Also one that this version does not know. */
 bool move_is_mirror(const struct registry_move *move);
 bool move_is_open(const struct registry_move *move);

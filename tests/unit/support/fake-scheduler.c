@@ -16,6 +16,7 @@
 #include "fleetd/scheduler/mirrors/outlook.h"
 #include "fleetd/scheduler/move/fit.h"
 #include "fleetd/scheduler/move/mover.h"
+#include "fleetd/scheduler/move/returns.h"
 #include "fleetd/scheduler/placement/facts.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/problems/conditions.h"
@@ -519,7 +520,7 @@ char *move_misfit(const struct scheduler *scheduler, const struct move_group *gr
     return NULL;
 }
 
-const char *mover_return_obstacle(const struct scheduler *scheduler, const struct registry_move *move)
+const char *returns_obstacle(const struct scheduler *scheduler, const struct registry_move *move)
 {
     return NULL;
 }
