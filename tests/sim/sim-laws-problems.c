@@ -82,7 +82,7 @@ static const struct problem *problem_of(const struct scheduler *scheduler, const
         for (const struct problem *problem = scheduler_problems(scheduler, kind); problem != NULL;
              problem = problem->next)
             if (streq(problem->unit, unit) && kind != PROBLEM_MIRROR_BEHIND &&
-                kind != PROBLEM_OLD_DATA_KEPT &&
+                kind != PROBLEM_FAILOVER_BLOCKED && kind != PROBLEM_OLD_DATA_KEPT &&
                 (kind != PROBLEM_CREDENTIAL_MISSING || laws.restored_version == 0))
                 return problem;
     return NULL;

@@ -229,7 +229,7 @@ static void note_roll(const struct registry_unit *unit, const struct registry_re
         roll = NEW0(struct roll);
         *roll = (struct roll){.app = app, .restarts = rollout->restart > 0, .since = rollout->since};
         memcpy(roll->hash, rollout->content->hash, sizeof roll->hash);
-        roll->starts_first = sim_rules(roll->hash, unit->name)->update.start_first;
+        roll->starts_first = sim_rules(roll->hash, unit->name)->update.start_first && !rollout->at_once;
         LL_PREPEND(rolls, roll);
     }
     roll->last_version = sim_truth_version() + 1; /* The next command may be its last step. */
