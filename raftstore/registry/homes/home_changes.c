@@ -168,7 +168,9 @@ static void interrupt_jobs(struct registry *registry, const struct registry_move
             !state_uses(&job->requirements->state, &move->group.directories))
             continue;
         placement.unit = job->name;
-        registry_run_interrupt(registry, &placement);
+        if (has_pipe(job) || job->anchor != NULL ||
+            strlist_has(&move->group.units, job->name)) /* Else its machine reports the run. */
+            registry_run_interrupt(registry, &placement);
         strlist_add(&registry->changes.units, job->name);
         if (has_pipe(job))
             registry_unit_finish(registry, (struct registry_unit *)job, RUN_FAILED);

@@ -34,6 +34,11 @@ const char *sharer_why_fixed(const struct registry *registry, const struct requi
     return r->placement.scheduler != NULL ? "another scheduler places it" : why_on_several_machines(r);
 }
 
+bool sharer_only_reads(const struct requirements *r)
+{
+    return r->quadlet != NULL && r->state.written.count == 0 && !r->state.has_unnamed;
+}
+
 struct search {
     const struct registry *registry;
     const struct registry_home *home;
@@ -71,7 +76,7 @@ static bool is_on_machine(const struct search *search, const struct tie *tie,
 }
 
 /* Only a unit with a home has data. So a job that writes to two databases does not join their groups. A
- * reader with a home stays out, because it would bring its own data into the group. */
+ * reader with its own data stays out, because it would bring that into the group. */
 static bool joins(const void *data, const struct tie *tie)
 {
     const struct search *search = data;
@@ -90,7 +95,7 @@ static bool joins(const void *data, const struct tie *tie)
             name_set_add(search->fixed, unit->name);
         return false;
     }
-    if (registry_home_of(registry, unit) != NULL)
+    if (registry_home_of(registry, unit) != NULL && !sharer_only_reads(unit->requirements))
         return state_writes(state, &own->written) || state_writes(own, &state->written);
     return tie->kind == TIE_ACTIVATION || state_uses(state, &own->written);
 }

@@ -27,6 +27,10 @@ void sharers_done(struct sharers *sharers);
 const char *sharer_why_fixed(const struct registry *registry, const struct requirements *r);
 const char *sharer_why_no_lease(const char *name, const struct requirements *r);
 
+/* Whether it surely has no data of its own, even if it is sticky. Only a container names all that it writes.
+ */
+bool sharer_only_reads(const struct requirements *r);
+
 /* Adds the further units that a copy of the machine's data must freeze: each one that may write it there, and
  * the helpers for ExecPrepare=. */
 void sharers_add_frozen(const struct registry *registry, const char *machine_id, const struct strlist *data,

@@ -194,7 +194,8 @@ static int check_data(const struct registry *registry, const struct move_group *
         const struct registry_unit *unit = registry_unit(registry, group->units.items[i]);
         struct state_rules state = unit->requirements->state;
 
-        if (registry->level >= FEATURE_LEVEL_WRITERS && state_writes(&state, all))
+        if (registry->level >= FEATURE_LEVEL_WRITERS &&
+            (sharer_only_reads(unit->requirements) ? state_uses : state_writes)(&state, all))
             state.directories = *all;
         if (registry_home_of(registry, unit) != NULL && move_check_data(unit->name, &state, BY_HAND, err) < 0)
             return -EBUSY;

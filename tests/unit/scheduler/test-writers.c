@@ -136,6 +136,27 @@ static void fails_over(void)
     assert_string_equal(placed_on(w, DB), "b");
 }
 
+static void test_a_sticky_container_that_only_reads_follows_the_data(void **state)
+{
+    begin(FEATURE_LEVEL);
+    becomes(w, "b", CORDONED);
+    becomes(w, "c", CORDONED);
+    user_submits(
+        w, "v.service",
+        "[Container]\nImage=localhost/i\nVolume=rows:/data\n[X-Fleet-Quadlet]\nFile=v.container\n" STICKY
+        "MachineOf=" DB "\n",
+        LAUNCHED);
+    reports(w, "a", "v.service", "active");
+    user_submits(w, W, CONTAINER("rows:/data:ro") STICKY, LAUNCHED);
+    reports(w, "a", W, "active");
+    becomes(w, "b", ACTIVE);
+    assert_true(is_in_group(W));
+    home_is_lost();
+    fails_over();
+    assert_string_equal(placed_on(w, W), "b");
+    world_done(w);
+}
+
 static void test_each_form_of_writer_has_the_lease_and_fails_over(void **state)
 {
     static const char *const writers[][2] = {
@@ -288,6 +309,7 @@ static void test_an_upgrade_restarts_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_sticky_container_that_only_reads_follows_the_data),
         cmocka_unit_test(test_each_form_of_writer_has_the_lease_and_fails_over),
         cmocka_unit_test(test_timers_and_sockets_wait_and_follow),
         cmocka_unit_test(test_readers_and_other_data_of_the_same_name_get_no_lease),
