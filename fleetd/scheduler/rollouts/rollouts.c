@@ -482,7 +482,7 @@ static bool waits_for_needs(const struct review *r, const struct rollout_step *s
     _cleanup_(need_cause_done) struct need_cause cause = {0};
     const size_t first = steps->body.n_changes;
 
-    if (step->verdict == ROLLOUT_WAITS || step->verdict == ROLLOUT_UPDATES)
+    if (step->verdict == ROLLOUT_WAITS || step->verdict == ROLLOUT_UPDATES || step->halted)
         rollout_find_need(r->scheduler, r->unit, &cause);
     if (cause.state == NEED_MET)
         return false;

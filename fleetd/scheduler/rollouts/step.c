@@ -205,6 +205,7 @@ void rollout_step_decide(const struct rollout_facts *facts, struct rollout_step 
     }
     if (halted != NULL) {
         ret->verdict = ROLLOUT_PAUSES;
+        ret->halted = true;
         ret->reason = describe(halted);
         return;
     }

@@ -66,6 +66,7 @@ struct rollout_step {
     char *reason;    /* For people; never NULL. What a rollout that waits waits for. */
     bool healthy;    /* It ends, and all instances are healthy. */
     bool canary;     /* It pauses as planned, after the first instances. */
+    bool halted;     /* It pauses for an instance with 'halted', and nothing has failed. */
     bool unfinished; /* It ends, but for instances on machines that do not answer. */
 };
 

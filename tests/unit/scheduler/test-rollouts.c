@@ -517,6 +517,19 @@ static void an_updated_copy_makes_up_for_a_missed_restart(void **state)
     world_done(&w);
 }
 
+static void a_lost_home_pauses_no_rollout_that_waits_for_its_needs(void **state)
+{
+    struct world w;
+
+    three_replicas(&w, FIRST "Sticky=yes\n");
+    loses_power(&w, "a");
+    advance(&w, 2 * TTL_MS);
+    user_applies(&w, WEB, SECOND "Sticky=yes\nReserveMemory=9G\nNeeds=db\n");
+    assert_int_equal(newest(&w)->state, ROLLOUT_RUNNING);
+    assert_int_equal(count_updated(&w), 0);
+    world_done(&w);
+}
+
 static void a_lost_home_gets_no_unchecked_reservation(void **state)
 {
     struct world w;
@@ -874,6 +887,7 @@ int main(void)
         cmocka_unit_test(a_held_back_copy_restarts_once),
         cmocka_unit_test(an_updated_copy_makes_up_for_a_missed_restart),
         cmocka_unit_test(a_lost_home_gets_no_unchecked_reservation),
+        cmocka_unit_test(a_lost_home_pauses_no_rollout_that_waits_for_its_needs),
         cmocka_unit_test(a_global_unit_fails_on_one_machine_only),
         cmocka_unit_test(a_rollback_makes_a_unit_global_again),
         cmocka_unit_test(units_on_one_machine_are_updated_together),
