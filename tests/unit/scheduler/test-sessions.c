@@ -211,7 +211,7 @@ static void test_a_dead_machine_is_removed(void **state)
     advance(&w, 2 * TTL_MS);
     assert_string_equal(outcome_of(&w, "x.service"), "unplaced");
     is_removed(&w, "a");
-    assert_int_equal(state_of(&w, "a"), MACHINE_EXPECTED); /* Nothing is known of "a". */
+    assert_int_equal(state_of(&w, "a"), MACHINE_LOST); /* It will not connect. */
     user_submits(&w, "x.service", PLAIN, LAUNCHED);
     assert_true(is_assigned(&w, "b", "x.service"));
     world_done(&w);
