@@ -439,7 +439,6 @@ void registry_revision_begin(struct registry *registry, struct registry_unit *un
 {
     struct registry_revision revision = *what;
 
-    registry_sites_note_change(registry, unit, registry_newest_revision(unit), what->content);
     revision.legacy |= inherited_legacy(registry, unit, what);
     if (unit->revision_count == 0 && unit->content != what->content)
         begin_history(registry, unit);

@@ -275,6 +275,13 @@ static bool restarts_only_launched(const struct registry *registry, const Fleet_
            unit_name_is_template(change->name);
 }
 
+static void begin_revision(struct registry *registry, struct registry_unit *unit,
+                           const struct registry_revision *what, bool was_healthy)
+{
+    registry_sites_note_change(registry, unit, registry_newest_revision(unit), what->content);
+    registry_revision_begin(registry, unit, what, was_healthy);
+}
+
 void registry_change_content(struct registry *registry, const Fleet__UnitChange *change,
                              const struct registry_revision *about)
 {
@@ -295,7 +302,7 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
     revision.legacy = change->legacy;
     if (restarts_only_launched(registry, change)) {
         revision.state = ROLLOUT_RUNNING;
-        registry_revision_begin(registry, unit, &revision, false);
+        begin_revision(registry, unit, &revision, false);
         return;
     }
     now.roll =
@@ -306,10 +313,10 @@ void registry_change_content(struct registry *registry, const Fleet__UnitChange 
         now.restart = revision.restart > 0 && !now.roll && !unit->requirements->global;
     }
     if (unit != NULL && is_new)
-        registry_revision_begin(registry, unit, &revision, change->was_healthy);
+        begin_revision(registry, unit, &revision, change->was_healthy);
     change_any(registry, &now);
     if (unit == NULL)
-        registry_revision_begin(registry, find_unit(registry, change->name), &revision, false);
+        begin_revision(registry, find_unit(registry, change->name), &revision, false);
     if (is_new && !was_launched)
         registry_rollout_start_anew(find_unit(registry, change->name));
     registry_update_copies(registry, find_unit(registry, change->name));
@@ -347,7 +354,7 @@ static void defer_content(struct registry *registry, const Fleet__UnitChange *ch
     revision.file_replicas = change->file_replicas;
     revision.legacy = change->legacy;
     if (revision.content != NULL && revision.content != registry_wanted_content(unit))
-        registry_revision_begin(registry, unit, &revision, true);
+        begin_revision(registry, unit, &revision, true);
     rest.has_text = rest.roll = false;
     rest.file_replicas = 0;
     change_any(registry, &rest);
