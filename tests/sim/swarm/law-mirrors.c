@@ -449,8 +449,11 @@ static const char *check_mirrored(const struct registry_unit *unit, const struct
     const bool is_current = slot != NULL && swarm_is_up(mirror->to) &&
                             swarm_slot_has_age(mirror->id, mirror->to) &&
                             sim.now_ms - slot->moment_ms < interval_ms + interval_ms / 10 + ROUND_MS;
+    const struct mirror_run *run = mirror_run_find(sim_leader()->scheduler, mirror);
     bool has_machine = false;
 
+    if (run != NULL && !run->is_judged && !run->is_behind && has_problem(unit->name, PROBLEM_MIRROR_BEHIND))
+        return UNLIKE("the leader neither confirms nor ends the problem of the mirror of %s", unit->name);
     for (unsigned i = 0; i < swarm.host_count; i++)
         has_machine = has_machine || can_run(group, &sim.hosts[i]);
     if (!has_machine || !is_verified(group))
