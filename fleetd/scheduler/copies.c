@@ -97,14 +97,15 @@ static void set_content(const struct registry_unit *unit, const struct registry_
     part->stop_ms = part->requirements->stop_ms;
 }
 
-/* The host keeps the unit file that it reports, even if the registry does not have that file any more. */
+/* The host keeps the unit file that it reports, even if the registry does not have that file any more. After a
+ * failed first preparation it has none, and gets the registry's. */
 static void keep_reported(const struct scheduler *scheduler, const struct host *host,
                           const struct registry_unit *unit, struct scheduler_part *part)
 {
     const char *hash = host_report(host, unit->name)->hash;
 
     set_content(unit, scheduler_content_on(scheduler, host, unit), part);
-    if (streq(part->hash, hash))
+    if (hash[0] == '\0' || streq(part->hash, hash))
         return;
     part->content = NULL;
     part->hash = hash;

@@ -188,7 +188,7 @@ static void carry_over(struct agent *agent, struct local_unit *unit)
 
 static bool has_file(const struct local_unit *unit)
 {
-    return revision_has_hash(unit->written, unit->hash) && unit->wanted == NULL;
+    return unit->written != NULL && revision_has_hash(unit->written, unit->hash) && unit->wanted == NULL;
 }
 
 /* Whether somebody has changed the file while fleetd was not running: it differs from the content that was
