@@ -97,8 +97,8 @@ static void set_content(const struct registry_unit *unit, const struct registry_
     part->stop_ms = part->requirements->stop_ms;
 }
 
-/* The host keeps the unit file that it reports, even if the registry does not have that file any more. After a
- * failed first preparation it has none, and gets the registry's. */
+/* The host keeps the unit file that it reports, even if the registry does not have that file any more. After
+ * a failed first preparation it has none, and gets the registry's. */
 static void keep_reported(const struct scheduler *scheduler, const struct host *host,
                           const struct registry_unit *unit, struct scheduler_part *part)
 {

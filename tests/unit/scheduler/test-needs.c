@@ -266,6 +266,25 @@ static void assert_loaded(struct world *w, uint64_t generation)
     assert_int_equal(part.generation, generation);
 }
 
+static void a_machine_that_reports_no_file_is_sent_one(void **state)
+{
+    struct scheduler_part part;
+    struct world w;
+    const uint64_t loaded = loads_on_b(&w);
+    struct item *item = item_of(machine_of(&w, "b"), APP);
+
+    reports_load(&w);
+    item->hash[0] = '\0';
+    send_report(&w, machine_of(&w, "b"), item, false);
+    user_starts(&w, APP);
+    assert_loaded(&w, loaded);
+    assert_string_equal(scheduler_report(w.scheduler, machine_of(&w, "b")->id, APP)->hash, "");
+    scheduler_part(w.scheduler, machine_of(&w, "b")->id, registry_unit(w.registry, APP), &part);
+    assert_ptr_equal(part.content, registry_unit(w.registry, APP)->content);
+    assert_string_equal(part.hash, registry_unit(w.registry, APP)->content->hash);
+    world_done(&w);
+}
+
 static void a_loaded_unit_gets_a_credential_while_its_start_waits(void **state)
 {
     Fleet__SetCredential body = FLEET__SET_CREDENTIAL__INIT;
@@ -811,6 +830,7 @@ int main(void)
         cmocka_unit_test(a_success_outlives_the_job),
         cmocka_unit_test(a_success_that_no_unit_needs_is_forgotten),
         cmocka_unit_test(a_loaded_unit_does_not_start_with_its_variables),
+        cmocka_unit_test(a_machine_that_reports_no_file_is_sent_one),
         cmocka_unit_test(a_loaded_unit_gets_a_credential_while_its_start_waits),
         cmocka_unit_test(a_new_session_keeps_a_loaded_unit_whose_start_waits),
         cmocka_unit_test(the_time_limit_ends_with_the_last_need),
