@@ -235,8 +235,6 @@ static void take_timers_along(struct planner *p)
         }
         if (p->places[id].tries >= TRIES_MAX / 2) /* Its last tries are for a place anywhere. */
             continue;
-        if (!p->cluster.machines[from]->available && !p->cluster.machines[from]->cordoned)
-            continue; /* A silent machine cannot stop it, and may turn out to pin it. */
         planner_mark(p, id);
         to = machine_of_service(p, id);
         if (to == NONE)
