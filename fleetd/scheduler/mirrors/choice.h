@@ -19,5 +19,5 @@ void mirror_review_machine(struct scheduler *scheduler, const struct registry_mo
 bool mirror_is_prepared(const struct scheduler *scheduler, const struct mirror_run *run);
 void mirror_end_preparations(struct scheduler *scheduler, struct mirror_run *run);
 
-/* The machine could not run the unit, so it is the last choice for an hour. */
+/* Makes a machine on which the unit has failed the last choice for its mirror, for one hour. */
 void mirror_avoid_machine(struct scheduler *scheduler, const char *unit, const char *machine_id);
