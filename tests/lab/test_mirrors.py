@@ -292,6 +292,7 @@ def test_rollouts_jobs_and_a_new_leader(cluster: Cluster) -> None:
     wait_until(lambda: (home.root / "var/lib/more").exists(), 60, "the new directory")
     before = ledger(home)[-1][2]
     home.power_cut()
+    wait_until(lambda: cluster.leader() is None, 60, "the end of the home's session, so that no round with the directory begins")
     mirror.systemctl("start", "fleetd")
     wait_until(lambda: f"the unit waits: the copy on {mirror.name} lacks" in ask(cluster, "status", DB), 90, "the reason")
     cluster.ctl(mirror, "move", "--mirror", DB)

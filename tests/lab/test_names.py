@@ -291,7 +291,9 @@ def test_names_follow_the_units(cluster: Cluster) -> None:
     wait_until(lambda: getent(three, "all.web.fleet.internal"), 15, "both instances", accept=lambda found: found == {one.ip, two.ip})
     wait_until(lambda: three.run(["curl", "-sf", "http://web.fleet.internal:8080/"], check=False).returncode, 15, "the service to answer",
                accept=lambda code: code == 0)
-    assert short(three, "_http._tcp.web.fleet.internal", "SRV") == {f"0 1 8080 {n}.web.fleet.internal." for n in (1, 2)}
+    for host in (two, three):
+        wait_until(lambda: short(host, "_http._tcp.web.fleet.internal", "SRV"), 15, f"{host.name} to know that both ports serve",
+                   accept=lambda found: found == {f"0 1 8080 {n}.web.fleet.internal." for n in (1, 2)})
     assert getent(three, "nearest.web.fleet.internal") == {one.ip, two.ip}
     assert dig(two, "nearest.web.fleet.internal", "+short").split() == [two.ip, one.ip]
     assert getent(three, f"{two.name}.machine.fleet.internal") == {two.ip}
