@@ -93,6 +93,15 @@ bool scheduler_stays_lost(const struct scheduler *scheduler, const struct regist
     return host != NULL && scheduler_needs_lease(unit) && may_run_without_lease(scheduler, host, unit);
 }
 
+bool scheduler_would_stay_lost(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct host *host = scheduler_needs_lease(unit) ? host_find(scheduler->hosts, unit->target) : NULL;
+
+    if (host == NULL || host->state == MACHINE_LOST)
+        return scheduler_stays_lost(scheduler, unit);
+    return (!unit->leased || host->unlisted) && (!host->called || host_may_have(host, unit->name));
+}
+
 uint64_t scheduler_unheard_end_ms(const struct scheduler *scheduler, const struct host *host,
                                   const char *name)
 {

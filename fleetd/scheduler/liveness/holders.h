@@ -32,6 +32,8 @@ const struct host *scheduler_lost_holder(const struct scheduler *scheduler, cons
                                          const struct host *except);
 /* Whether the unit is placed on such a host. Then it stays there. */
 bool scheduler_stays_lost(const struct scheduler *scheduler, const struct registry_unit *unit);
+/* scheduler_stays_lost(), if the unit's machine were lost now. */
+bool scheduler_would_stay_lost(const struct scheduler *scheduler, const struct registry_unit *unit);
 /* Whether every copy of the unit that may run is under a lease now, and the registry does not know it yet. */
 bool scheduler_becomes_leased(const struct scheduler *scheduler, const struct registry_unit *unit);
 

@@ -283,6 +283,15 @@ static void bind_to_home(const struct scheduler *scheduler, const struct registr
     facts->home = home != NULL ? home->machine_id : NULL;
 }
 
+/* A machine that has not connected to this leader may have been lost for the previous one. */
+static bool may_stay_lost(const struct scheduler *scheduler, const struct registry_unit *unit)
+{
+    const struct host *host = host_find(scheduler->hosts, unit->target);
+
+    return host != NULL && (host->state == MACHINE_LOST || host_is_unknown(host)) &&
+           scheduler_would_stay_lost(scheduler, unit);
+}
+
 struct plan_unit *facts_add_unit(const struct scheduler *scheduler, const struct registry_unit *unit,
                                  struct decision *to)
 {
@@ -309,7 +318,7 @@ struct plan_unit *facts_add_unit(const struct scheduler *scheduler, const struct
         .home = home_of(scheduler, unit, has_ended),
         .lost_machine = lost_machine(scheduler->registry, unit),
         .target = planned_target(scheduler, unit),
-        .pinned = scheduler_stays_lost(scheduler, unit),
+        .pinned = may_stay_lost(scheduler, unit),
         .launch = unit->runs.launch,
         .awaits = need != NULL ? own(to, scheduler_need_text(scheduler, need)) : NULL,
         .recheck = scheduler_recheck(scheduler, unit),

@@ -57,16 +57,6 @@ static void drop_lost_copies(const struct scenario *scenario, struct plan_unit *
         facts->last_resort = NULL;
 }
 
-/* scheduler_stays_lost(), if the unit's machine were lost now. */
-static bool would_stay_lost(const struct scheduler *scheduler, const struct registry_unit *unit)
-{
-    const struct host *host = scheduler_needs_lease(unit) ? host_find(scheduler->hosts, unit->target) : NULL;
-
-    if (host == NULL || host->state == MACHINE_LOST)
-        return scheduler_stays_lost(scheduler, unit);
-    return (!unit->leased || host->unlisted) && (!host->called || host_may_have(host, unit->name));
-}
-
 /* An empty home binds its unit once the machine is silent (scheduler_binding()). */
 static bool has_empty_home(const struct registry *registry, const struct registry_unit *unit)
 {
@@ -95,7 +85,8 @@ static void add_unit(const struct scheduler *scheduler, const struct scenario *s
         drop_lost_copies(scenario, &facts, changed);
     if (scenario->loses_leader)
         forget_failures(scheduler, &facts);
-    facts.pinned = facts.pinned || (is_lost(scenario, facts.target) && would_stay_lost(scheduler, unit));
+    facts.pinned =
+        facts.pinned || (is_lost(scenario, facts.target) && scheduler_would_stay_lost(scheduler, unit));
     if (is_lost(scenario, facts.target) && has_empty_home(scheduler->registry, unit)) {
         facts.bound_to = facts.target;
         facts.pinned = true;
@@ -120,7 +111,7 @@ static void add_units(const struct scheduler *scheduler, const struct scenario *
     }
     NAME_SET_FOREACH (machine, &scenario->lost)
         REGISTRY_FOREACH (unit, scheduler->registry, INDEX_ON_MACHINE, machine->name)
-            if ((registry_first_previous(unit) != NULL || would_stay_lost(scheduler, unit) ||
+            if ((registry_first_previous(unit) != NULL || scheduler_would_stay_lost(scheduler, unit) ||
                  has_empty_home(scheduler->registry, unit) ||
                  scheduler_failures(scheduler, unit->name) != NULL) &&
                 name_set_add(&added, unit->name))

@@ -92,6 +92,32 @@ static void test_a_timer_comes_with_the_unit_that_it_starts(void **state)
     world_done(&w);
 }
 
+static void test_a_new_leader_leaves_a_timer_that_may_run_without_its_lease(void **state)
+{
+    struct world w;
+
+    three_machines(&w);
+    raise_level(&w);
+    user_submits(&w, "x.service", ON_B, LOADED);
+    user_submits(&w, "x.timer", TIMER, LAUNCHED);
+    reports(&w, "b", "x.service", "inactive");
+    reports(&w, "b", "x.timer", "active");
+    falls_silent(&w, "b");
+    user_submits(&w, "x.timer", TIMER STOP, LAUNCHED);
+    advance(&w, 10 * TTL_MS);
+    user_submits(&w, "x.service", ON_C, LOADED);
+    assert_string_equal(placed_on(&w, "x.service"), "c");
+    assert_string_equal(placed_on(&w, "x.timer"), "b");
+    leads(&w);
+    opens_session(&w, "a");
+    opens_session(&w, "c");
+    advance(&w, TTL_MS / 2);
+    assert_string_equal(placed_on(&w, "x.timer"), "b");
+    opens_session(&w, "b");
+    assert_string_equal(placed_on(&w, "x.timer"), "c");
+    world_done(&w);
+}
+
 static void test_a_timer_does_not_wait_for_a_service_that_has_lost_the_machine(void **state)
 {
     struct world w;
@@ -530,6 +556,7 @@ int main(void)
         cmocka_unit_test(test_a_unit_moves_after_it_was_let_go),
         cmocka_unit_test(test_a_follower_comes_with_its_peers_or_after_them),
         cmocka_unit_test(test_a_timer_comes_with_the_unit_that_it_starts),
+        cmocka_unit_test(test_a_new_leader_leaves_a_timer_that_may_run_without_its_lease),
         cmocka_unit_test(test_a_timer_does_not_wait_for_a_service_that_has_lost_the_machine),
         cmocka_unit_test(test_a_follower_stays_though_the_leader_changes),
         cmocka_unit_test(test_gone_before_it_was_told_is_not_gone),
