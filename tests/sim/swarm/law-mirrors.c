@@ -483,6 +483,14 @@ static const char *check_protected(const struct registry_unit *unit)
                : NULL;
 }
 
+static bool has_any_problem(const char *unit)
+{
+    for (enum problem_kind kind = 0; kind < PROBLEM_KIND_COUNT; kind++)
+        if (has_problem(unit, kind))
+            return true;
+    return false;
+}
+
 /* A later leader must assume that the home has run until its election. */
 static const char *check_homeless(const struct registry_unit *unit, const struct move_group *group)
 {
@@ -493,12 +501,16 @@ static const char *check_homeless(const struct registry_unit *unit, const struct
 
     if (failover.verdict != FAILOVER_BLOCKED)
         return UNLIKE("%s does not fail over: %s", unit->name, failover.why.text);
+    if (mirror != NULL && (attempt_machine_is_removed(sim_leader()->scheduler, mirror->from) ||
+                           registry_machine(sim_truth(), mirror->from)->shuts_down))
+        return unit->requirements->mirror.max_loss_ms > 0 && unit->desired == UNIT_STATE_LAUNCHED &&
+                       !has_any_problem(unit->name)
+                   ? UNLIKE("%s waits for its home, and has no problem: %s", unit->name, failover.why.text)
+                   : NULL;
     if (mirror == NULL || home->powered || group->units.count > 1 || !unit->leased ||
         unit->desired != UNIT_STATE_LAUNCHED || !can_run(group, sim_host_by_id(mirror->to)) ||
         scheduler_machine_state(sim_leader()->scheduler, mirror->from) != MACHINE_LOST ||
         machine_is_down_as_planned(registry_machine(sim_truth(), mirror->from)) ||
-        attempt_machine_is_removed(sim_leader()->scheduler, mirror->from) ||
-        registry_machine(sim_truth(), mirror->from)->shuts_down ||
         !swarm_slot_has_age(mirror->id, mirror->to) || mirror_lacking_directory(mirror, group) != NULL ||
         slot->note_tag != mirror_tag_needed(sim_truth(), mirror) ||
         ledger.off_term[home->index] != sim_leader_term() ||
