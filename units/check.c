@@ -61,6 +61,8 @@ int unit_check(const char *name, const struct unit_file *file, struct err *err)
         r = quadlet_check(name, file, err);
     if (r == 0)
         r = release_check(requirements, err);
+    if (r == 0 && requirements->state.is_replicated && strchr(name, '@') == NULL)
+        r = err_set(err, -EINVAL, "ReplicatedState=yes needs several instances: make the unit a template");
     if (r == 0 && requirements->stop_ms > 0)
         r = requirements_check_leased_name(name, err);
     if (r == 0 && (requirements->service.announces || requirements->era >= REQUIREMENTS_NEEDED_JOBS))

@@ -322,6 +322,10 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"FailoverDelaySec", NULL, XFLEET_LINE, mirror_parse_delay, .era = REQUIREMENTS_RELEASES},
     [XFLEET_SHARED_STATE] =
         {"SharedState", NULL, XFLEET_LINE, state_parse_shared, .era = REQUIREMENTS_RELEASES},
+    [XFLEET_REPLICATED_STATE] =
+        {"ReplicatedState", NULL, XFLEET_LINE, state_parse_replicated, .era = REQUIREMENTS_REPLICATION},
+    [XFLEET_SERVES_SITES] =
+        {"ServesSites", NULL, XFLEET_LINE, publish_parse_serves_sites},
     [XFLEET_RELEASED_BY] =
         {"ReleasedBy", NULL, XFLEET_LINE, release_parse_clients, .era = REQUIREMENTS_RELEASES, .is_list = true},
 };

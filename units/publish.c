@@ -390,6 +390,12 @@ int publish_check_rules(const struct publish_rules *rules, struct err *err)
     return 0;
 }
 
+const char *publish_parse_serves_sites(struct requirements *r, const char *value)
+{
+    r->publish.serves_sites = xfleet_is_true(value);
+    return r->publish.serves_sites || xfleet_is_false(value) ? NULL : "expected yes or no";
+}
+
 void publish_done(struct publish_rules *rules)
 {
     remove_urls(rules);

@@ -48,6 +48,7 @@ struct publish_rules {
     struct strlist redirects;   /* The lines, as "NAME" or "NAME TARGET". */
     const char *redirect_fault; /* Why one of them is not among 'urls'. Static; NULL: all are. */
     unsigned served;            /* ProxyRules=: a bit for each enum proxy_rule. */
+    bool serves_sites;          /* ServesSites=yes */
 };
 
 /* The parsers for the table in options.h. */
@@ -56,6 +57,7 @@ const char *publish_parse_allow(struct requirements *r, const char *value);
 const char *publish_parse_password(struct requirements *r, const char *value);
 const char *publish_parse_redirect(struct requirements *r, const char *value);
 const char *publish_parse_proxy_rules(struct requirements *r, const char *value);
+const char *publish_parse_serves_sites(struct requirements *r, const char *value);
 /* Makes URLs of the redirects, after all options are read. */
 void publish_add_redirects(struct publish_rules *rules);
 void publish_done(struct publish_rules *rules);

@@ -408,6 +408,9 @@ int requirements_check(const struct requirements *r, struct err *err)
          "MountCredentials= cannot be used with a container or pod: use Secret="},
         {r->global && r->state.sticky == STICKY_YES,
          "Global cannot be used with Sticky=yes: the copies of a global unit never move"},
+        {r->state.is_replicated && (r->global || r->mirror.interval_ms > 0),
+         "ReplicatedState=yes cannot be used with Global= or MirrorIntervalSec=: it is for instances that "
+         "have a home each, and copy their data themselves"},
         {r->state.sticky == STICKY_YES && doubles_state,
          "Sticky=yes cannot be used with UpdateOrder=start-first: two copies cannot share the unit's state; "
          "use stop-first, or SharedState=yes if they can"},

@@ -215,6 +215,7 @@ paths:
                     paths: {$ref: Strings, description: "Other directories of the host that the unit writes."}
                     hasUnknown: {type: boolean, description: "fleet cannot name all its data, or shares a directory with it."}
                     dynamicUser: {type: boolean}
+                    replicated: {type: boolean, description: "The unit has ReplicatedState=yes."}
                     targets: {$ref: Strings, description: "The IDs of up to 32 machines on which the unit fits. Not for MayRead=data."}
                     group:
                       type: object

@@ -51,6 +51,7 @@ components:
         queued: {$ref: PlannedUnits, description: "Jobs that would get a machine when other jobs have ended."}
         finishing: {$ref: PlannedUnits, description: "Running jobs that a drain would let end."}
         unknown: {$ref: PlannedUnits, description: "Units with Scheduler= that would need a machine."}
+        replicated: {$ref: PlannedUnits, description: "Units with ReplicatedState=yes that stay with their home, while the data stays available."}
         down: {$ref: PlannedUnits, description: "Active units that would stop while no other instance is active."}
         counts:
           type: object
@@ -63,6 +64,7 @@ components:
             queued: {$ref: Count}
             finishing: {$ref: Count}
             unknown: {$ref: Count}
+            replicated: {$ref: Count}
             down: {$ref: Count}
         fullest:
           type: [object, "null"]

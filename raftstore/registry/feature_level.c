@@ -45,7 +45,8 @@ static const struct feature_level levels[] = {
                      "exec --user and --env, import, ServiceAlias= and FleetVariables="},
     [14] = {"3.2.0",
             "rollouts that wait for announced ports; the probe of published URLs; revisions of "
-            "activated units that wait for jobs; switchovers; the return of a failed move; move --kept"},
+            "activated units that wait for jobs; switchovers; the return of a failed move; move --kept; "
+            "ReplicatedState="},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");
@@ -97,6 +98,8 @@ static unsigned level_of_unit(const Fleet__UnitChange *change)
 {
     if (change->defers)
         return FEATURE_LEVEL_DEFERRED_REVISIONS;
+    if (change->has_replication)
+        return FEATURE_LEVEL_REPLICATION;
     if (change->has_releases)
         return FEATURE_LEVEL_RELEASES;
     if (change->retries_rollout || change->n_retried > 0)

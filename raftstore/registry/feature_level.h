@@ -142,6 +142,10 @@
 #define FEATURE_LEVEL_RETURNS 14u
 /* All writers of data with FailoverMaxLossSec= get the lease. */
 #define FEATURE_LEVEL_WRITERS 14u
+/* ReplicatedState=. */
+#define FEATURE_LEVEL_REPLICATION 14u
+/* HostRequest.only_displaced. */
+#define FEATURE_LEVEL_DISPLACED 14u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -129,6 +129,7 @@ static void find_service_keys(struct indexing *to, const struct registry_unit *u
 
     service_add_names(service, unit->name, &names);
     add_keys(to, INDEX_ANNOUNCING, &names);
+    add_keys(to, INDEX_CLIENTS, &service->known);
     route_add_claims(unit, &claims);
     add_keys(to, INDEX_ROUTES, &claims);
     add_if(to, INDEX_PROXIES, route_table_is_loaded_by(unit));

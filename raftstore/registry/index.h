@@ -42,6 +42,7 @@ enum registry_index {
     INDEX_ANCHORED,       /* Key: its anchor. */
     INDEX_DATA_OPENED,    /* Key: data that it opens by a path, or a parent of that. */
     INDEX_ACTIVATING,     /* Key: the unit that it starts as a socket or path unit. */
+    INDEX_CLIENTS,        /* Key: a service in its Needs=. */
     INDEX_COUNT,
 };
 

@@ -56,6 +56,12 @@ const char *state_parse_sticky(struct requirements *r, const char *value)
     return NULL;
 }
 
+const char *state_parse_replicated(struct requirements *r, const char *value)
+{
+    r->state.is_replicated = xfleet_is_true(value);
+    return r->state.is_replicated || xfleet_is_false(value) ? NULL : "expected yes or no";
+}
+
 const char *state_parse_shared(struct requirements *r, const char *value)
 {
     r->state.is_concurrent = xfleet_is_true(value);
@@ -215,7 +221,9 @@ static void read_directories(struct state_rules *rules, const char *value, const
     }
     if (words.count == 0) {
         state_rules_done(rules);
-        *rules = (struct state_rules){.sticky = rules->sticky, .is_concurrent = rules->is_concurrent};
+        *rules = (struct state_rules){.sticky = rules->sticky,
+                                      .is_concurrent = rules->is_concurrent,
+                                      .is_replicated = rules->is_replicated};
     }
     for (size_t i = 0; i < words.count; i++)
         add_directory(rules, words.items[i], name);

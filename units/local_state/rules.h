@@ -24,6 +24,7 @@ enum stickiness {
 struct state_rules {
     enum stickiness sticky;
     bool is_concurrent; /* SharedState=yes: several copies may use the data at once. */
+    bool is_replicated; /* ReplicatedState=yes: the template's instances replicate their data themselves. */
     /* The unit is a lasting service on one machine, has a StateDirectory=, and no Sticky=. The cluster's
      * setting sticky_state decides. */
     bool follows_setting;
@@ -45,6 +46,7 @@ struct state_rules {
 /* The parsers for the table in options.h. */
 const char *state_parse_sticky(struct requirements *r, const char *value);
 const char *state_parse_shared(struct requirements *r, const char *value);
+const char *state_parse_replicated(struct requirements *r, const char *value);
 
 /* Reads StateDirectory=, for the unit 'name', which may be NULL. Called after all of [X-Fleet]. */
 void state_read_service(struct requirements *r, const struct unit_file *file, const char *name);

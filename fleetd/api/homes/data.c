@@ -71,6 +71,7 @@ static json_t *data_json(const struct registry *registry, const struct registry_
                                      state_find_fleet_directory(&state->directories) != NULL));
     json_object_set_new(json, "dynamicUser",
                         json_boolean(xfleet_is_true(unit_file_last(file, "Service", "DynamicUser"))));
+    json_object_set_new(json, "replicated", json_boolean(state->is_replicated));
     json_object_set_new(json, "group", group_json(registry, home));
     return json;
 }

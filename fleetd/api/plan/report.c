@@ -13,8 +13,9 @@
 #define LISTS_MAX  (FRAME_MAX / 4) /* Bytes of the names and reasons in all lists. */
 
 static const char *const list_names[PROSPECT_COUNT] = {
-    [PROSPECT_MOVES] = "moves",   [PROSPECT_UNPLACED] = "unplaced",   [PROSPECT_WAITING] = "waiting",
-    [PROSPECT_QUEUED] = "queued", [PROSPECT_FINISHING] = "finishing", [PROSPECT_UNKNOWN] = "unknown",
+    [PROSPECT_MOVES] = "moves",           [PROSPECT_UNPLACED] = "unplaced",   [PROSPECT_WAITING] = "waiting",
+    [PROSPECT_QUEUED] = "queued",         [PROSPECT_FINISHING] = "finishing", [PROSPECT_UNKNOWN] = "unknown",
+    [PROSPECT_REPLICATED] = "replicated",
 };
 
 static const char *const causes[OBSTACLE_COUNT] = {

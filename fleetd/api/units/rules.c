@@ -142,6 +142,7 @@ void api_change_describe_options(const struct requirements *requirements, Fleet_
     change->is_quadlet = era >= REQUIREMENTS_CONTAINERS;
     change->has_names = era >= REQUIREMENTS_NAMES;
     change->has_releases = era >= REQUIREMENTS_RELEASES;
+    change->has_replication = era >= REQUIREMENTS_REPLICATION;
 }
 
 void api_change_describe(const struct registry *registry, const struct requirements *requirements,

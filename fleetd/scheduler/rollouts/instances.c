@@ -17,6 +17,7 @@
 #include "fleetd/scheduler/rollouts/instance_watch.h"
 #include "fleetd/scheduler/rollouts/state.h"
 #include "fleetd/scheduler/rollouts/tied_updates.h"
+#include "raftstore/registry/notices.h"
 
 void review_again_at(const struct review *r, uint64_t due_ms)
 {
@@ -127,6 +128,8 @@ static void add_unit(struct review *r, const struct registry_unit *unit)
     added->name = added->target = unit->name;
     added->is_tied = unit->requirements->machine_of.count > 0 ||
                      registry_index_count(r->scheduler->registry, INDEX_NAMING, unit->name) > 0;
+    added->is_primary = unit->requirements->state.is_replicated &&
+                        registry_notice(r->scheduler->registry, unit->name, "primary") != NULL;
     added->retried = !instance.outdated && wants_another_try(r, watch, unit->generation);
     added->outdated = instance.outdated || added->retried;
     added->foreign =

@@ -142,7 +142,7 @@ static char *waiting_reason(const struct rollout_facts *facts)
 }
 
 /* The order of updates. Another try comes first, so that no further instance gets an unproven content. */
-enum rank { RANK_RETRIED, RANK_AWAY, RANK_PARTLY_AWAY, RANK_FOREIGN, RANK_OTHER, RANK_COUNT };
+enum rank { RANK_RETRIED, RANK_AWAY, RANK_PARTLY_AWAY, RANK_FOREIGN, RANK_OTHER, RANK_PRIMARY, RANK_COUNT };
 
 static enum rank rank_of(const struct rollout_instance *instance)
 {
@@ -150,6 +150,8 @@ static enum rank rank_of(const struct rollout_instance *instance)
         return instance->retried ? RANK_RETRIED : RANK_AWAY;
     if (instance->partly_away)
         return RANK_PARTLY_AWAY;
+    if (instance->is_primary)
+        return RANK_PRIMARY;
     return instance->foreign ? RANK_FOREIGN : RANK_OTHER;
 }
 

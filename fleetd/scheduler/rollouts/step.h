@@ -35,6 +35,7 @@ struct rollout_instance {
     bool halted;        /* The same, and only a user can change that. */
     bool foreign;       /* It has neither the new content nor the one before: it is updated before others. */
     bool retried;       /* The instance failed on the new revision, and is outdated again for a retry. */
+    bool is_primary;    /* Of replicated data: it is updated last, so that the primary changes once. */
     bool is_tied;       /* It has MachineOf=, or another unit names it. */
     bool partly_away;   /* A unit that is updated together with it is away already. */
     size_t parallel;    /* The lowest UpdateParallel= of those units; 0: they set none. */

@@ -7,12 +7,13 @@
 #include "raftstore/registry/registry.h"
 
 enum prospect_kind {
-    PROSPECT_MOVES,     /* The unit gets another machine, or its first one. */
-    PROSPECT_UNPLACED,  /* It gets none, or stays on a drained machine. */
-    PROSPECT_WAITING,   /* It has none at present, whatever the scenario. */
-    PROSPECT_QUEUED,    /* A job that gets one when other jobs have ended. */
-    PROSPECT_FINISHING, /* A running job that a drain lets end where it is. */
-    PROSPECT_UNKNOWN,   /* Another scheduler decides (Scheduler=). */
+    PROSPECT_MOVES,      /* The unit gets another machine, or its first one. */
+    PROSPECT_UNPLACED,   /* It gets none, or stays on a drained machine. */
+    PROSPECT_WAITING,    /* It has none at present, whatever the scenario. */
+    PROSPECT_QUEUED,     /* A job that gets one when other jobs have ended. */
+    PROSPECT_FINISHING,  /* A running job that a drain lets end where it is. */
+    PROSPECT_UNKNOWN,    /* Another scheduler decides (Scheduler=). */
+    PROSPECT_REPLICATED, /* It stays with its home, and the other instances keep its data available. */
     PROSPECT_COUNT,
 };
 
@@ -44,6 +45,7 @@ struct prospect {
 
 struct outage {
     char *unit;
+    char *reason;
     char machine_id[MACHINE_ID_SIZE];
 };
 
