@@ -65,6 +65,7 @@ fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/monitoring/cluster_metrics.c fleetd/api/monitoring/cluster_metrics.h \
 	fleetd/api/monitoring/exposition.c fleetd/api/monitoring/exposition.h \
 	fleetd/api/monitoring/instances.c fleetd/api/monitoring/instances.h \
+	fleetd/api/monitoring/logins.c fleetd/api/monitoring/logins.h \
 	fleetd/api/monitoring/notices.c fleetd/api/monitoring/notices.h \
 	fleetd/api/monitoring/problems.c fleetd/api/monitoring/problems.h \
 	fleetd/api/monitoring/targets.c \

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "base/utf8.h"
+#include "fleetd/api/monitoring/logins.h"
 #include "fleetd/api/routes.h"
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/feature_level.h"
@@ -211,6 +212,15 @@ static bool changes_nothing(const struct registry_notice *old, const Fleet__Noti
            streq(old->author, notice->author);
 }
 
+/* Events and alerts repeat the text. A login that crosses its limit must be found before the cut. */
+static char *public_text(const char *text)
+{
+    _cleanup_(freep) char *plain = utf8_plain(text, (size_t)NOTICE_TEXT_MAX * 4),
+                          *hidden = logins_hide(plain);
+
+    return utf8_plain(hidden, NOTICE_TEXT_MAX);
+}
+
 int api_notice_put(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(http_json_decrefp) json_t *body = NULL;
@@ -239,7 +249,7 @@ int api_notice_put(struct api_request *request, const Fleet__ApiRequest *message
         return err_set(err, -EINVAL, "a notice is about a unit: name one");
     notice.unit = unit[0] != '\0' ? (char *)unit : request->caller.unit;
     notice.topic = request->name;
-    plain = utf8_plain(text, NOTICE_TEXT_MAX);
+    plain = public_text(text);
     notice.text = plain;
     notice.severity = severity;
     notice.removed = clears;

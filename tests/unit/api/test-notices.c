@@ -235,6 +235,34 @@ static void test_a_proxy_only_warns_of_sites_and_only_for_a_while(void **state)
     assert_lacks(world, "warning");
 }
 
+static void test_a_text_has_no_login(void **state)
+{
+    static const struct {
+        const char *json, *stored; /* NULL: the same. */
+    } cases[] = {
+        {"at s3:https://bob:pw@vault/r: refused", "at s3:https://***@vault/r: refused"},
+        {"parse \\\"http://bob:ab/cd@vault:1/r/\\\": invalid port \\\":ab\\\" after host",
+         "parse \"http://***@vault:1/r/\": invalid port \"***\" after host"},
+        {"parse \\\"http://bob:a b@c\\\\\\\"d@vault/\\\" of web@1", "parse \"http://***@vault/\" of web@1"},
+        {"parse \\\"http://bob:ab\\\": invalid port \\\":ab\\\"",
+         "parse \"http://***\": invalid port \"***\""},
+        {"a://token@one b://:12/3@4@[::1]:5", "a://***@one b://***@[::1]:5"},
+        {"https://site/@ann, http://[::1]:80/ and http://site:80: web@1 <ops@site> ://", NULL},
+    };
+    struct world *world = *state;
+    _cleanup_(freep) char *cut = xasprintf(",\"text\":\"%0380d a://secret%030d@vault\"", 0, 0);
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *text = xasprintf(",\"text\":\"%s\"", cases[i].json);
+
+        assert_int_equal(notify(world, &saver, "backup", "", text), 204);
+        assert_string_equal(registry_notice(world->registry, "saver.service", "backup")->text,
+                            cases[i].stored ?: cases[i].json);
+    }
+    assert_int_equal(notify(world, &saver, "backup", "", cut), 204);
+    assert_null(strstr(registry_notice(world->registry, "saver.service", "backup")->text, "secret"));
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void)
@@ -248,6 +276,7 @@ int main(void)
         CASE(test_notices_end_with_their_unit_and_their_author),
         CASE(test_a_snapshot_has_the_notices),
         CASE(test_notices_have_limits),
+        CASE(test_a_text_has_no_login),
         CASE(test_a_proxy_only_warns_of_sites_and_only_for_a_while),
     };
 
