@@ -44,6 +44,7 @@ struct job {
     struct site *sites;
     int *shown; /* For each site, the directory that the command gets; negative: none. */
     size_t count;
+    int space_lock; /* Each reader with a copy has a shared flock(2) on it. */
 };
 
 static void job_done(struct job *job)
@@ -217,11 +218,13 @@ static int open_source(struct site *site, struct err *err)
     return site_open_at(fd, ".");
 }
 
-static int copy_and_execute(struct job *job, struct err *err)
+/* Returns the number of sites that have data. -ENOSPC: the disk lacks the space. */
+static int make_copies(struct job *job, struct err *err)
 {
     _cleanup_(freep) struct shadow *shadows = xcalloc(job->count, sizeof *shadows);
     struct shadow_result result = {0};
-    size_t count = 0, found = 0;
+    size_t count = 0;
+    int found = 0, r;
 
     for (size_t i = 0; i < job->count; i++) {
         struct site *site = &job->sites[i];
@@ -242,20 +245,55 @@ static int copy_and_execute(struct job *job, struct err *err)
             return site_blame(site, -EIO, err);
         shadows[count++] = (struct shadow){site->name, data, job->shown[i], VIEW "/stamps", .is_new = true};
     }
-    if (count > 0 && shadows_update(shadows, count, &job->units, job->pause_ms, &result, err) < 0)
-        return -EIO;
+    r = count > 0 ? shadows_update(shadows, count, &job->units, job->pause_ms, &result, err) : 0;
     (void)unlink(VIEW "/stamps");
-    return found > 0 ? execute(job, false, err) : 0;
+    (void)flock(job->space_lock, count > 0 ? LOCK_SH : LOCK_UN);
+    return r < 0 ? r : found;
 }
 
-/* All readers use one id, so they take turns. */
+static int lock_space(const struct job *job, int operation, struct err *err)
+{
+    return flock(job->space_lock, operation) < 0 ? fail("lock " VIEW, err) : 0;
+}
+
+/* A reader that lacks space tries again when the other readers have deleted their copies. */
+static int copy_and_execute(struct job *job, struct err *err)
+{
+    int r = lock_space(job, LOCK_SH, err) ?: make_copies(job, err);
+
+    if (r == -ENOSPC) {
+        for (size_t i = 0; i < job->count; i++) {
+            closep(&job->shown[i]);
+            job->shown[i] = -1;
+        }
+        r = discard(job, err) ?: lock_space(job, LOCK_EX, err) ?: make_copies(job, err);
+    }
+    return r > 0 ? execute(job, false, err) : r;
+}
+
+/* All readers use one id, so those of the same data take turns. Each name has a byte of the file 'locks'. */
+static int lock_data(const struct job *job, int locks)
+{
+    _cleanup_(strlist_done) struct strlist names = {0};
+
+    for (size_t i = 0; i < job->count; i++)
+        strlist_add(&names, job->sites[i].name);
+    strlist_sort(&names); /* All processes take the locks in one order. */
+    for (size_t i = 0; i < names.count; i++)
+        if (freeze_lock_name(locks, names.items[i]) < 0)
+            return -1;
+    return 0;
+}
+
 static int read_data(struct job *job, struct err *err)
 {
-    _cleanup_(closep) int lock = open(VIEW, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    _cleanup_(closep) int view = open(VIEW, O_RDONLY | O_DIRECTORY | O_CLOEXEC),
+                          locks = openat(view, "locks", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     int status;
 
-    if (lock < 0 || flock(lock, LOCK_EX) < 0)
+    if (locks < 0 || lock_data(job, locks) < 0)
         return fail("lock " VIEW, err);
+    job->space_lock = view;
     if (discard(job, err) < 0)
         return -EIO;
     status = supervise(copy_and_execute, job);

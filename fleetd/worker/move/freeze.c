@@ -60,14 +60,13 @@ static bool has_stopped(const char *group)
            strstr(text, "populated 0") != NULL;
 }
 
-/* Each group has a byte of one file. Any user could lock the group's own files. */
-static int lock_group(const struct freeze *freeze, const char *group)
+int freeze_lock_name(int locks, const char *name)
 {
-    return fcntl(freeze->locks, F_OFD_SETLKW,
-                 &(struct flock){.l_type = F_WRLCK, .l_start = (off_t)(scan_hash(group) >> 2), .l_len = 1});
+    return fcntl(locks, F_OFD_SETLKW,
+                 &(struct flock){.l_type = F_WRLCK, .l_start = (off_t)(scan_hash(name) >> 2), .l_len = 1});
 }
 
-/* A group that an administrator has frozen is left out, so that it stays frozen. */
+/* Each group has a byte of one file. Any user could lock the group's own files. */
 static int lock_groups(struct freeze *freeze, const struct strlist *units, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist names = {0}, found = {0};
@@ -88,7 +87,8 @@ static int lock_groups(struct freeze *freeze, const struct strlist *units, struc
         _cleanup_(freep) char *path = xasprintf("%s/cgroup.freeze", found.items[i]);
         _cleanup_(closep) int file = open(path, O_RDWR | O_CLOEXEC);
 
-        if ((file < 0 || lock_group(freeze, found.items[i]) < 0) && access(found.items[i], F_OK) == 0)
+        if ((file < 0 || freeze_lock_name(freeze->locks, found.items[i]) < 0) &&
+            access(found.items[i], F_OK) == 0)
             return err_set(err, -EIO, "cannot pause its units: %s: %s", path, strerror(errno));
         if (file < 0 || is_ordered_frozen(file))
             continue;

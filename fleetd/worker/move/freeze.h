@@ -29,3 +29,5 @@ bool freeze_holds(const struct freeze *freeze);
 uint64_t freeze_end(struct freeze *freeze);
 /* Thaws at once what a process has frozen before it was killed. */
 void freeze_end_of(pid_t pid);
+/* Waits for the byte that stands for 'name' in the open file 'locks'. Returns as fcntl(2) does. */
+int freeze_lock_name(int locks, const char *name);
