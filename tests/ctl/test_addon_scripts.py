@@ -121,9 +121,9 @@ def test_restore_warns_only_of_units_that_it_leaves_out(b: Bench) -> None:
 
 
 def test_save_now_says_what_is_saved(b: Bench) -> None:
-    def save_now(later: Json) -> tuple[int, str]:
+    def save_now(*later: Json) -> tuple[int, str]:
         Path(b.folder, "calls").unlink(missing_ok=True)
-        b.file("list-notices.later", json.dumps([notice | later]))
+        b.file("list-notices.later", json.dumps([notice | change for change in later]))
         result = subprocess.run([TOP / "addons/backup/bin/save-now"], env=env, capture_output=True, text=True, timeout=60)
         return result.returncode, result.stdout
 
@@ -133,6 +133,7 @@ def test_save_now_says_what_is_saved(b: Bench) -> None:
     b.file("list-notices", json.dumps([notice]))
     assert save_now({"lastGood": 2}) == (0, "db.service is saved\n")
     assert save_now({"state": "error", "text": "it was not saved: no space"}) == (1, "db.service was not saved: no space\n")
+    assert save_now({"lastGood": 2}, {"topic": "backup.more", "state": "warning", "text": "x was not saved: y"})[0] == 0
     assert save_now({}) == (1, "db.service was not saved: its machine has reported no new snapshot\n")
 
     b.file("list-data", json.dumps([sticky("db.service", "m1", "db"), sticky("new.service", "m8", "db")]))
@@ -166,7 +167,7 @@ def test_save_skips_a_unit_that_has_left_meanwhile(b: Bench) -> None:
 
 
 def test_prune_gives_restic_no_snapshot_id(b: Bench) -> None:
-    env = pretend(b, curl="""echo '{"clusterID": "ab"}'""", restic='echo "$*"') | defaults("backup")
+    env = pretend(b, curl="""echo '{"clusterID": "ab"}'""", restic="echo []", fleetctl="true") | defaults("backup")
     for keep, status in {"7": 1, "30d": 1, "--keep-daily 7 4": 1, "--keep-last=1 2": 1, "": 0, env["KEEP"]: 0,
                          "--keep-within=30d  --repack-small": 0}.items():
         result = subprocess.run([TOP / "addons/backup/bin/prune"], env=env | {"KEEP": keep}, capture_output=True)
@@ -180,6 +181,33 @@ def test_the_password_file_opens_the_repository_without_fleet(b: Bench) -> None:
     env = pretend(b) | {"RESTIC_REPOSITORY": "repository", "CREDENTIALS_DIRECTORY": b.folder, "CACHE_DIRECTORY": b.folder}
     for command in (f"{TOP}/addons/backup/bin/restic", "init"), ("restic", "--no-cache", "-pbackup.RESTIC_PASSWORD", "snapshots"):
         subprocess.check_output(command, env=env, cwd=b.folder)
+
+
+def test_a_credential_for_a_file_becomes_a_path(b: Bench) -> None:
+    env = pretend(b, restic='printenv "$1"') | {"CREDENTIALS_DIRECTORY": b.folder, "CACHE_DIRECTORY": b.folder}
+    env["PATH"] = f"{TOP}/addons/backup/bin:{env['PATH']}"
+    for name, value, is_content in (
+            ("RESTIC_TLS_CLIENT_CERT", "-----BEGIN\nkey\n", True), ("GOOGLE_APPLICATION_CREDENTIALS", "{}", True),
+            ("RCLONE_SFTP_KEY_FILE", "\nkey", True), ("RESTIC_PASSWORD_FILE", "/slash", True),
+            ("RESTIC_CACERT", "/etc/passwd,/etc/group", False), ("AWS_PROFILE", "main", False)):
+        b.file(f"backup.{name}", value)
+        found = subprocess.check_output(["restic", name], env=env, text=True).strip()
+        assert found == (f"{b.folder}/backup.{name}" if is_content else value), (name, found)
+
+
+def test_the_check_skips_no_part(b: Bench) -> None:
+    """Each row has the records, the number of parts, and what is read on day 100."""
+    env = pretend(b)
+    for records, count, expected in (
+            ("", 30, "1/30"), ("", 0, "0/0"), ("number=1,day=99,part=30,damaged=", 30, "1/30"),
+            ("number=10,day=97,part=29,damaged= number=9,day=96,part=28,damaged=29/30", 30, "30/30 1/30 2/30"),
+            ("number=1,day=5,part=7,damaged=", 3, "2/3 3/3 1/3"), ("number=1,day=900,part=7,damaged=", 30, "8/30"),
+            ("number=1,day=90,part=7,damaged=8/30", 0, "8/30")):
+        snapshots = [{"hostname": "fleet-check", "tags": record.split(",")} for record in records.split()]
+        program = f'include "check"; last_record | subsets(100; {count})'
+        found = subprocess.check_output(["jq", "-r", "-L", TOP / "addons/backup/lib", program], env=env, text=True,
+                                        input=json.dumps(snapshots or None))
+        assert found.split() == expected.split(), (records, found)
 
 
 def test_store_accepts_only_files_that_have_vanished(b: Bench) -> None:

@@ -5,7 +5,12 @@
 set -euo pipefail
 
 # shellcheck disable=SC2034 # For the programs that read this file.
-UNITS_SOCKET=/run/fleet/units.sock
+{
+    UNITS_SOCKET=/run/fleet/units.sock
+    LIB=$(realpath "${0%/*}/../lib")
+    REPAIR="fleetctl run --like=backup-data repair"
+    DAMAGED="the repository is damaged; run: $REPAIR"
+}
 
 fail()
 {
@@ -20,6 +25,7 @@ check_settings()
     for name in PAUSE_MAX AGE_MAX; do
         [[ ${!name} =~ ^[1-9][0-9]{0,3}(ms|s|min|h|d)$ ]] || fail "$name must be a time such as 30s, 5min, 30h or 8d."
     done
+    [[ $CHECK_DAYS =~ ^(0|[1-9][0-9]{0,2})$ && $CHECK_DAYS -le 256 ]] || fail "CHECK_DAYS must be a number from 0 to 256."
     # "restic forget" takes a word without an option for the ID of a snapshot, and removes that snapshot.
     [[ "$KEEP " =~ ^\ *(--[a-z-]+(=|\ +)[^\ -][^\ ]*\ +|--[a-z-]+\ +)*$ ]] ||
         fail 'KEEP must have long options of "restic forget", such as KEEP="--keep-daily 7 --keep-weekly 4".'
@@ -46,12 +52,30 @@ snapshot_host()
         'http://localhost/fleet/v1/data?pageSize=1' | jq -er '"fleet-" + (.clusterID | strings)'
 }
 
-# Whether the repository has snapshots of clusters, but none with the host $1. Those of a restored cluster, or of a rehearsal,
+# $1 is the program's name.
+require_operator()
+{
+    fleetctl list-notices -o json >/dev/null ||
+        fail "This needs the role operator. If host_role limits this machine, add --machine=VOTER before \"$1\"."
+}
+
+list_snapshots()
+{
+    restic --no-lock snapshots --json </dev/null
+}
+
+# Prints the record of the daily check among the snapshots $1 (lib/check.jq).
+last_check()
+{
+    jq -c -L "$LIB" 'include "check"; last_record' <<<"$1"
+}
+
+# Whether the snapshots $2 have some of clusters, but none with the host $1. Those of a restored cluster, or of a rehearsal,
 # would become the newest. So only "save-now" makes the first one, which has the tag "first".
 has_only_other_clusters()
 {
-    restic --no-lock snapshots --json </dev/null 2>/dev/null |
-        jq -en --arg own "$1" '[inputs[]?.hostname | strings | select(test("^fleet-[0-9a-f]+$"))] | length > 0 and all(. != $own)' >/dev/null
+    jq -en --arg own "$1" '[inputs[]?.hostname | strings | select(test("^fleet-[0-9a-f]+$"))] | length > 0 and all(. != $own)' \
+        <<<"$2" >/dev/null
 }
 
 # Runs restic, and waits up to two hours for the locks of other machines. "restic unlock" removes only the locks of
