@@ -218,7 +218,7 @@ CLEANFILES += fleetctl/dashboard/files.c
 EXTRA_DIST += fleetctl/dashboard/embed.sh $(DASHBOARD_FILES) fleetctl/dashboard/page/types.d.ts
 
 # The add-ons, in the same way. publish is an example, too.
-ADDONS = $(sort $(patsubst %/MANIFEST,%,$(wildcard $(srcdir)/addons/*/MANIFEST $(srcdir)/examples/publish/MANIFEST)))
+ADDONS = $(sort $(patsubst %/MANIFEST,%,$(wildcard $(srcdir)/addons/*/MANIFEST)))
 nodist_fleetctl_libfleetctl_a_SOURCES += fleetctl/addons/files.c
 fleetctl/addons/files.c: fleetctl/addons/embed.sh $(srcdir)/addons $(foreach addon,$(ADDONS),$(addon) $(wildcard $(addon)/* $(addon)/*/*))
 	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(SHELL) $(srcdir)/fleetctl/addons/embed.sh $(ADDONS) >$@.new && mv $@.new $@
