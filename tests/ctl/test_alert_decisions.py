@@ -50,6 +50,34 @@ def test_alerts_find_the_changes(b: Bench) -> None:
         assert found == expected, (settings, lists, found)
 
 
+def test_alerts_decide_alike_for_other_words(b: Bench) -> None:
+    recorded = [json.loads(line) for line in (TOP / "tests/data/problems-14.jsonl").read_text().splitlines()]
+    expected = [["began machine-lost", "began voter-away", "happened unit.failed-over"],
+                ["began mirror-behind", "began old-data-kept", "ended machine-lost", "ended voter-away"],
+                ["began old-data-kept", "happened unit.failed-over"]]
+    for rewording in (".", '(.[] | .problems[], .failovers[] | .reason, .summary, .advice) = "other words"'):
+        found = decide(b, "changes", rewording + """ | [foreach .[] as $list ({known: {}};
+            .known as $known | $list | compare($known; {severity: "warning", ignored: ""});
+            [.changes[] | .state + " " + .kind])]""", recorded)
+        assert found == expected, found
+
+
+def test_alerts_omit_only_delivered_failovers(b: Bench) -> None:
+    lost = decide(b, "changes", "lost_writes", FAILOVER)
+    others = [lost | {"unit": "db"}, lost | {"since": 5}, lost | {"state": "began"}]
+    for delivered, expected in (("", [lost, *others]), ("1 a\n" + decide(b, "backlog", "failover_key", lost), others)):
+        found = decide(b, "backlog", f"without_delivered({json.dumps(delivered)})", {"changes": [lost, *others]})
+        assert found == {"changes": expected}, found
+
+
+def test_alerts_put_a_new_problem_into_the_subject(b: Bench) -> None:
+    ended = problem("unit-failed", "[x] ERROR: old") | {"state": "ended"}
+    began = problem("unit-failed", "new") | {"state": "began"}
+    for changes, subject, priority in (([ended, began], "[x] ERROR: new", "high"), ([ended], "[x] RESOLVED", "default")):
+        found = decide(b, "message", 'message("x"; 1800) | [mail_subject, ntfy_priority]', {"changes": changes})
+        assert found[0].startswith(subject) and found[1] == priority, found
+
+
 def test_alerts_keep_the_important_changes(b: Bench) -> None:
     ranked = [{"state": "happened", "unit": "a", "severity": "warning"}, {"unit": "", "severity": "warning"},
               {"unit": "a", "severity": "error"}, {"unit": "a", "severity": "warning"}]

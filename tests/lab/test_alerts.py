@@ -249,12 +249,18 @@ def test_lost_writes(cluster: Cluster) -> None:
     cluster.ctl(mirror, "stop", "db.service")
     cluster.ctl(mirror, "move", "--mirror", "db.service")
     receiver.wait(f"from {mirror.name} to its mirror; the writes of at most")
-    receiver.wait(f"-* on {mirror.name}, so look at all 2 copies first")
+    receiver.wait(f"-* on {home.name}, so look at all 2 copies first")
     assert sum(request["body"].count("has failed over") for request in receiver.requests("/hook")) == 2
 
     receiver.host.write("/root/received", "")
     cluster.ctl(mirror, "restart", "alerts.service")
-    receiver.wait(f"from {home.name} to its mirror")
+    receiver.wait("Alerts now run")
+    fail_unit(cluster, mirror, "later.service")
+    receiver.wait("later.service")
+    assert f"from {home.name} to its mirror" not in str(receiver.requests("/hook"))
+    cluster.ctl(mirror, "set-credential", "alerts.WEBHOOK_URL", input=f"{receiver.url}/hook2")
+    cluster.ctl(mirror, "restart", "alerts.service")
+    receiver.wait(f"from {home.name} to its mirror", "/hook2")
 
 
 @lab_test(tier="long", topic="publishing", hosts=2, deadline_s=500)

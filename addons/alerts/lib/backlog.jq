@@ -12,3 +12,7 @@ def merge($max):
 
 # What is left after the delivery of a message; no output if nothing is.
 def rest($message): {changes: .changes[($message.changes | length):]} | select(.changes != []);
+
+# Each start finds the recent failovers again. $delivered has a line for each one that the receiver has accepted.
+def failover_key: select(.state == "happened") | "\(.since) \(.unit)";
+def without_delivered($delivered): .changes |= map(select(any(failover_key; IN($delivered | split("\n")[])) | not));

@@ -29,3 +29,13 @@ def message($name; $max):
 def bare_message($name):
     .changes[0] |= (if .state | IN("began", "ended") then .reason = "see fleetctl journal alerts for the text" else . end)
     | message($name; 0);
+
+# ---- the forms of a message for each receiver ----
+
+def slack_body: {text: (.text | gsub("&"; "&amp;") | gsub("<"; "&lt;") | gsub(">"; "&gt;"))};
+
+def ntfy_priority:
+    if any(.changes[]; .state == "happened" or (.state == "began" and .severity == "error")) then "high" else "default" end;
+
+def mail_subject:
+    .cluster as $name | (.changes | map(select(.state | IN("began", "happened"))) + .)[0] | line($name) | gsub("[^ -~]"; "?") | .[:120];
