@@ -154,7 +154,7 @@ def test_a_failed_pull_names_the_remedy(cluster: Cluster) -> None:
     host.run(["rm", "-r", f"{Registry.STORE}/docker/registry/v2/repositories/gone"])
     podman(host, "rmi", "--force", image.id)
     said = ctl(cluster, "start", "gone.service", status=1)
-    assert "pinned" in said and "apply --pull" in said, said
+    assert "pinned" in said and said.index("apply --pull") < said.index("cannot pull"), said
     ctl(cluster, "destroy", "gone.service")
 
 

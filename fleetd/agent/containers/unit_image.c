@@ -97,7 +97,7 @@ static const char *pull_advice(const struct preparation *p, const struct image_r
     if (!quadlet_has_tag(p->requirements->quadlet))
         return "";
     if (!request->resolves)
-        return "; the cluster has pinned the tag to this digest: if the registry has deleted it, run "
+        return "; the cluster has pinned the tag to a digest: if the registry has deleted it, run "
                "fleetctl apply --pull";
     return strstr(failure, "manifest unknown") != NULL || strstr(failure, "name unknown") != NULL
                ? "; push the image or correct Image=, and apply again; to run an image that the host already "
@@ -132,9 +132,10 @@ static enum prepare_result get(struct preparation *p, struct container_state *st
     if (state->pull == NULL)
         state->pull = image_pull_new(p->agent, &request);
     result = image_pull_advance(state->pull, &text);
+    if (result == PREPARE_FAILED) /* The advice comes first, because a long reason is cut. */
+        return prepare_fail(p, "no image%s (%s)", pull_advice(p, &request, text), text);
     if (result != PREPARE_DONE)
-        return result == PREPARE_FAILED ? prepare_fail(p, "%s%s", text, pull_advice(p, &request, text))
-                                        : prepare_wait(p, "%s", text);
+        return prepare_wait(p, "%s", text);
     image_copy(&state->image, image_pull_image(state->pull));
     result = check_architecture(p, &state->image);
     if (request.resolves && result == PREPARE_DONE)
