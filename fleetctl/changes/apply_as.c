@@ -34,10 +34,13 @@ static bool has_fixed_name(const char *unit)
 
 /* ---- the original ---- */
 
-static void read_addresses(struct shared_view *view, const char *name, const struct unit_file *file)
+static void read_uses(struct apply_as *as, const char *name, const struct unit_file *file)
 {
     _cleanup_(requirements_freep) struct requirements *r = requirements_new(file, name);
+    struct shared_view *view = &as->view;
 
+    for (size_t i = 0; i < r->credentials.count; i++)
+        name_set_add(&as->credentials, r->credentials.items[i].name);
     for (size_t i = 0; i < service_taken_count(&r->service); i++) {
         _cleanup_(freep) char *port = xasprintf("%u", service_taken(&r->service, i)->port);
 
@@ -68,7 +71,7 @@ static void read_original(struct apply_as *as, const char *path)
         return; /* The second reading reports errors. */
     prefix_names_add(&as->names, name, local->file);
     if (is_unit)
-        read_addresses(&as->view, name, local->file);
+        read_uses(as, name, local->file);
     UNIT_OPTION_FOREACH (option, local->file, NULL, NULL)
         if (prefix_option_counts(local->file, option))
             prefix_list_resources(option, &resources);
@@ -104,6 +107,7 @@ int apply_as_begin(struct apply_as *as, struct ctl *ctl, const struct strlist *a
     if (args->count != 1 || dropin_files_list(args->items[0], &entries) < 0)
         return err_set(err, -EINVAL, "--as renames a whole application: name one readable directory");
     as->ctl = ctl;
+    as->needs_cluster = needs_cluster;
     as->view.prefix = as->names.prefix = xasprintf("%s-", name);
     for (size_t i = 0; i < entries.count; i++) {
         _cleanup_(freep) char *path = xasprintf("%s/%s", args->items[0], entries.items[i]);
@@ -119,6 +123,7 @@ void apply_as_done(struct apply_as *as)
     prefix_names_done(&as->names);
     name_set_done(&as->resources);
     name_set_done(&as->seen);
+    name_set_done(&as->credentials);
     name_set_done(&as->view.urls);
     name_set_done(&as->view.ports);
     free(as->view.own_ports);
@@ -342,10 +347,46 @@ static void set_view(struct shared_view *view, const struct member *members, siz
     view->has_own_network = quadlet != NULL && !strlist_has(&quadlet->networks, "host");
 }
 
+/* Whether the copy's name is a word of the credential's, as in "postgres.url.shop_staging". */
+static bool is_named_after(const char *credential, const char *copy)
+{
+    for (const char *at = credential; (at = strstr(at, copy)) != NULL; at++)
+        if ((at == credential || !isalnum((unsigned char)at[-1])) &&
+            !isalnum((unsigned char)at[strlen(copy)]))
+            return true;
+    return false;
+}
+
+/* Another application may generate a credential for the copy, under a name without the prefix. A credential
+ * of the original never counts, nor one that the copy sets itself, or that exists with the prefix. */
+static int find_own_credentials(struct apply_as *as, const struct member *members, size_t count,
+                                struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *stored = NULL;
+
+    for (size_t i = 0; i < count; i++)
+        for (size_t j = 0; j < members[i].requirements->credentials.count; j++) {
+            const char *name = members[i].requirements->credentials.items[j].name;
+            _cleanup_(freep) char *renamed = xasprintf("%s%s", as->names.prefix, name);
+            bool is_own = is_named_after(name, as->ctl->options.as) && !credential_is_pattern(name) &&
+                          !name_set_has(&as->credentials, name);
+
+            for (size_t k = 0; k < count && is_own; k++)
+                is_own = !credential_uses_may_set(&members[k].requirements->credentials, name);
+            if (is_own && stored == NULL && as->needs_cluster &&
+                ctl_read_all(as->ctl, "credentials", "credentials", false, &stored, err) < 0)
+                return -EIO;
+            if (is_own && ctl_api_find(stored, "name", renamed) == NULL)
+                name_set_add(&as->names.own_credentials, name);
+        }
+    return 0;
+}
+
 int apply_as_rename(struct apply_as *as, struct apply_files *files)
 {
     const char *name = as->ctl->options.as;
     _cleanup_(freep) struct member *members = xcalloc(files->count, sizeof *members);
+    struct err why = {0};
 
     if (files->directories.count != 1) {
         print_error("--as renames a whole application: name a directory with unit files");
@@ -360,6 +401,10 @@ int apply_as_rename(struct apply_as *as, struct apply_files *files)
         members[i].requirements = requirements_new(file->local->file, file->name);
         strlist_copy(&members[i].ties, &members[i].requirements->machine_of);
         strlist_add(&members[i].ties, file->name);
+    }
+    if (find_own_credentials(as, members, files->count, &why) < 0) {
+        print_error("Error retrieving the names of credentials: %s", why.text);
+        as->has_failed = true;
     }
     for (size_t i = 0; i < files->count; i++) {
         struct local_file *unit = files->items[i].local;

@@ -10,9 +10,11 @@
 struct apply_as {
     struct ctl *ctl;
     struct prefix_names names;
-    struct name_set resources; /* Of the original (units/prefix/leaks.h). */
-    struct name_set seen;      /* Files that were searched, and lines that were printed. */
-    struct shared_view view;   /* Of the unit that is being renamed. */
+    struct name_set credentials; /* Those that the original names. */
+    struct name_set resources;   /* Of the original (units/prefix/leaks.h). */
+    struct name_set seen;        /* Files that were searched, and lines that were printed. */
+    struct shared_view view;     /* Of the unit that is being renamed. */
+    bool needs_cluster;
     bool has_failed;
 };
 

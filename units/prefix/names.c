@@ -164,6 +164,7 @@ void prefix_names_done(struct prefix_names *names)
     name_set_done(&names->units);
     name_set_done(&names->services);
     name_set_done(&names->podman);
+    name_set_done(&names->own_credentials);
     for (size_t i = 0; i < ARRAY_SIZE(roots); i++)
         name_set_done(&names->directories[i]);
 }

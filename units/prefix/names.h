@@ -14,6 +14,7 @@ struct prefix_names {
     struct name_set units, services;
     struct name_set podman; /* Podman's names of containers, pods, networks and volumes. */
     struct name_set directories[PREFIX_ROOT_COUNT]; /* Only the first part of each path. */
+    struct name_set own_credentials;                /* They are the copy's already, and get no prefix. */
 };
 
 /* Adds what a unit, a .network or a .volume file defines. */

@@ -79,6 +79,14 @@ static char *needed(const struct rewriter *rw, const char *word)
 
 /* ---- credentials ---- */
 
+/* 'text' begins with the name of a credential. */
+static bool keeps_name(const struct rewriter *rw, const char *text)
+{
+    _cleanup_(freep) char *name = xstrndup(text, strcspn(text, ":,"));
+
+    return streq(name, CREDENTIAL_ROUTES) || name_set_has(&rw->names->own_credentials, name);
+}
+
 /* ID[:NAME|PATH] */
 static char *loaded(const struct rewriter *rw, const char *word)
 {
@@ -86,7 +94,7 @@ static char *loaded(const struct rewriter *rw, const char *word)
     _cleanup_(freep) char *id = xstrndup(word, size), *name = NULL;
     const char *source = word[size] != '\0' && word[size + 1] != '\0' ? word + size + 1 : id;
 
-    if (strchr(source, '/') != NULL || streq(source, CREDENTIAL_ROUTES))
+    if (strchr(source, '/') != NULL || keeps_name(rw, source))
         return NULL;
     name = any_name(rw, source);
     return xasprintf("%s:%s", id, name);
@@ -95,7 +103,7 @@ static char *loaded(const struct rewriter *rw, const char *word)
 /* NAME[*][:ID] */
 static char *imported(const struct rewriter *rw, const char *word)
 {
-    if (streq(word, CREDENTIAL_ROUTES) || streq(word, "*"))
+    if (keeps_name(rw, word) || streq(word, "*"))
         return NULL;
     if (strchr(word, ':') != NULL || prefix_is_implied(word))
         return any_name(rw, word);
@@ -107,7 +115,7 @@ static char *secret(const struct rewriter *rw, const char *word)
 {
     _cleanup_(freep) char *value = quadlet_secret_name_first(word), *renamed = any_name(rw, value);
 
-    if (strcspn(value, ",") == strlen(CREDENTIAL_ROUTES) && str_has_prefix(value, CREDENTIAL_ROUTES))
+    if (keeps_name(rw, value))
         return NULL;
     if (strstr(value, ",target=") != NULL)
         return TAKE_PTR(renamed);
