@@ -60,8 +60,8 @@ const struct verb verbs[] = {
     {"clean", VERBS_UNITS, "UNIT...", "Delete the state directories of stopped units",
      "Deletes the directories of StateDirectory= on the machine that has the unit's data. The unit is then "
      "no longer bound to that machine. Needs --what=state. Also works for a destroyed unit. "
-     "--what=moved deletes only the old copies that a move, a failover or an earlier mirror has left. "
-     "--what=state also deletes the mirror's copy.",
+     "--what=moved deletes only the old copies that a move, a failover, a restore or a mirror has left. "
+     "--what=state also deletes the mirror's copy, and needs --force if another application needs the data.",
      1, ANY, "No units given", "what force full", .run = verb_clean},
     {"client-cert", VERBS_CLUSTER, "NAME", "Create a client certificate for the remote API",
      "Generates a private key, has the cluster's certificate authority (CA) sign it, and writes the key, the "
@@ -94,8 +94,9 @@ const struct verb verbs[] = {
     {"destroy", VERBS_UNITS, "UNIT|PATTERN...", "Stop units and remove them from the cluster",
      "Without --purge, deletes no data. For an application, such as shop/, names the data and credentials "
      "that remain. --purge deletes those that only this application has; it lists them first, and asks if a "
-     "person gives the command.",
-     1, ANY, "No units given", WAIT "label purge dry-run", .run = verb_destroy, .use = APPLICATION_DESTROY},
+     "person gives the command. If another running application needs the data, --purge needs --force.",
+     1, ANY, "No units given", WAIT "label purge force dry-run", .run = verb_destroy,
+     .use = APPLICATION_DESTROY},
     {"diff", VERBS_UPDATES, "FILE|DIR...", "Compare local unit files with the stored ones",
      "Changes nothing. Also prints the warnings of \"apply\" with the same options, and the units that it "
      "would restart. Exit status: 0 if there are no differences, 1 if there are, 2 on error. With "

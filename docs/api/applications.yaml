@@ -36,6 +36,17 @@ paths:
 
 components:
   schemas:
+    NeededBy:
+      type: array
+      description: The loaded and started units outside the application that need one of its services. A template stands for its replicas.
+      items:
+        type: object
+        required: [unit, application, service, running]
+        properties:
+          unit: {type: string}
+          application: {type: string, description: "Its name, or empty."}
+          service: {type: string, description: "The first such service."}
+          running: {type: boolean, description: "The unit is started, or another one of its application is."}
     Application:
       type: object
       required: [name, id, directory, state, reason, unitCount, wanted, active, urls]
@@ -65,6 +76,7 @@ components:
       properties:
         units: {$ref: Strings, description: "With the instances of its templates."}
         triggered: {$ref: Strings, description: "The units that only an event or another unit starts."}
+        neededBy: {$ref: NeededBy}
         data:
           type: array
           items:

@@ -166,6 +166,8 @@ paths:
             properties:
               units: {$ref: Strings, description: "The units that are placed on these machines."}
               runningJobs: {$ref: Strings, description: "The running jobs among them."}
+              replicated: {$ref: Strings, description: "Those among them that a drain may leave, because their replicated data stays available."}
+              warnings: {$ref: Strings, description: "For people: who depends on the units that a drain moves."}
 
   /fleet/v1/confirm-lost:
     post:

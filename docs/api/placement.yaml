@@ -85,6 +85,7 @@ paths:
                     destroyed: {type: boolean}
                     directories: {$ref: Strings, description: "The directories below /var/lib that must exist."}
                     ifLost: {type: string, description: "Advice for a person: how to run the unit again if this home will not return."}
+                    staysInDrain: {type: boolean, description: "The unit fits on no other machine, and its replicated data stays available without it."}
               leftOut: {$ref: Count}
     post:
       operationId: moveHome
@@ -171,17 +172,19 @@ paths:
         required: true
         schema:
           type: object
-          required: [unit, id]
+          required: [unit]
           properties:
             unit: {type: string}
             id: {$ref: Count}
             force: {type: boolean, description: "Delete the copy without a look at it and at the data of the present home."}
+            displaced: {type: boolean, description: "Instead of the copy of the move id, delete the data that restores have displaced on the home."}
       responses:
         200:
           description: The move is forgotten.
           schema:
             type: object
             properties:
+              displaced: {$ref: Count, description: "The displaced copies that were deleted."}
               machineRemoved: {type: boolean, description: "Nothing was deleted, because the machine is no member any more."}
               warnings: {$ref: Strings, description: "For people: the checks that an older machine has left out."}
         409: {$ref: Failure, description: "The move is not done, a home does not respond, or the deletion may lose data."}
@@ -216,6 +219,7 @@ paths:
                     hasUnknown: {type: boolean, description: "fleet cannot name all its data, or shares a directory with it."}
                     dynamicUser: {type: boolean}
                     replicated: {type: boolean, description: "The unit has ReplicatedState=yes."}
+                    neededBy: {$ref: NeededBy, description: "Not for MayRead=data."}
                     targets: {$ref: Strings, description: "The IDs of up to 32 machines on which the unit fits. Not for MayRead=data."}
                     group:
                       type: object
@@ -258,6 +262,7 @@ paths:
           properties:
             unit: {type: string}
             directories: {$ref: Strings, description: "Further data of the home to delete: see canCleanByName of an application."}
+            force: {type: boolean, description: "Delete the data although another running application needs it."}
       responses:
         200:
           description: What was deleted.
@@ -266,7 +271,9 @@ paths:
             properties:
               machineID: {type: string}
               directories: {$ref: Strings}
-        409: {$ref: Failure, description: "The unit is started, or the machine does not respond."}
+              displaced: {$ref: Count, description: "The copies that restores had displaced."}
+              warnings: {$ref: Strings, description: "For people: the units that depend on the data."}
+        409: {$ref: Failure, description: "The unit is started, another application needs the data, or the machine does not respond."}
         504: {$ref: Failure, description: "The outcome is unknown."}
 
   /fleet/v1/cluster:
@@ -342,10 +349,10 @@ components:
         homeID: {type: string}
         mirror: {type: string, description: "The host name, or empty."}
         mirrorID: {type: string}
-        state: {type: string, enum: [none, unstarted, copying, ready, behind, failing, unfit], description: "See list-mirrors in fleetctl(1)."}
+        state: {type: string, enum: [none, replicated, unstarted, copying, ready, behind, failing, unfit], description: "See list-mirrors in fleetctl(1)."}
         hasCopy: {type: boolean, description: "The mirror has a complete copy."}
         ageSeconds: {type: [integer, "null"], description: "Of that copy, rounded up."}
-        failover: {type: string, enum: [automatic, manual, none], description: "What follows if the home is lost now. none: no mirror has a copy."}
+        failover: {type: string, enum: [automatic, manual, replicated, none], description: "What follows if the home is lost now. replicated: other instances keep the data available. none: no mirror has a copy."}
         lossSeconds: {type: [integer, "null"], description: "An automatic failover would lose the writes of at most this time."}
         reason: {type: string, description: "For people: why the failover would not be automatic."}
         fault: {type: string, description: "For people: why the mirror does not work."}

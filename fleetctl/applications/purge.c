@@ -150,7 +150,6 @@ static bool person_agrees(void)
 int purge_plan(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *moves = NULL;
-    bool is_complete = true;
     const char *arg;
     json_t *application;
 
@@ -166,13 +165,49 @@ int purge_plan(struct ctl *ctl, const struct strlist *args)
         return ctl_error("--purge needs a leader, which knows who else uses the data");
     if (read_moves(ctl, "moves?mirrors=yes", &moves) != CTL_EXIT_DONE)
         return CTL_EXIT_FAILED;
-    json_object_foreach (ctl->applications, arg, application) {
+    json_object_foreach (ctl->applications, arg, application)
         plan_application(ctl, application, moves);
-        is_complete = is_complete && !leaves_data(application);
-    }
     if (ctl->options.dry_run || terminal_has_person())
         applications_report_remains(ctl, ctl->options.dry_run ? "Would keep" : "Will keep");
     fflush(stdout);
+    return CTL_EXIT_DONE;
+}
+
+/* Names the running units that need data which the purge deletes, and that it leaves. Returns whether there
+ * are any. */
+static bool name_clients(const struct ctl *ctl, const char *arg, const json_t *application)
+{
+    bool deletes = false, has_clients = false;
+
+    JSON_FOREACH (data, json_object_get(application, "data"))
+        deletes = deletes || is_marked(data);
+    JSON_FOREACH (client, json_object_get(application, "neededBy")) {
+        const char *unit = ctl_api_text(client, "unit"), *owner = ctl_api_text(client, "application");
+
+        if (!deletes || !ctl_api_flag(client, "running") || applications_have(ctl, unit))
+            continue;
+        print_warning("%s%s%s needs the data of %s (Needs=%s)", unit,
+                      owner[0] != '\0' ? " of application " : "", owner, arg,
+                      ctl_api_text(client, "service"));
+        has_clients = true;
+    }
+    return has_clients;
+}
+
+int purge_confirm(struct ctl *ctl)
+{
+    bool is_complete = true, is_needed = false;
+    const char *arg;
+    json_t *application;
+
+    json_object_foreach (ctl->applications, arg, application) {
+        is_needed = name_clients(ctl, arg, application) || is_needed;
+        is_complete = is_complete && !leaves_data(application);
+    }
+    if (is_needed && !ctl->options.force)
+        return ctl_error("Nothing %s destroyed or deleted, because other applications need the data: stop "
+                         "them first, or use --force",
+                         ctl->options.dry_run ? "would be" : "was");
     if (ctl->options.dry_run)
         return is_complete ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
     return !terminal_has_person() || person_agrees() ? CTL_EXIT_DONE

@@ -17,6 +17,7 @@
 #define CONFLICT_RETRIES  3
 
 #define LEVEL_NEW_OPTIONS 13
+#define LEVEL_REPLICATION 14
 #define TEMPLATES_FEW     2u /* Their replicas cannot keep the leader busy for long. */
 
 struct sending {
@@ -150,16 +151,15 @@ bool change_fits(const json_t *units)
     return json_array_size(first) == json_array_size(units);
 }
 
-/* The first option among the units that needs feature level 13; NULL: there is none. */
-static const char *find_new_option(const json_t *units)
+/* The first option among the units that is of this era; NULL: there is none. */
+static const char *find_new_option(const json_t *units, enum requirements_era era)
 {
     enum xfleet_option kind;
 
     JSON_FOREACH (unit, units)
         JSON_FOREACH (option, json_object_get(unit, "options"))
             if (streq(ctl_api_text(option, "section"), XFLEET_SECTION) &&
-                xfleet_find(ctl_api_text(option, "name"), &kind) &&
-                xfleet_row(kind)->era >= REQUIREMENTS_RELEASES)
+                xfleet_find(ctl_api_text(option, "name"), &kind) && xfleet_row(kind)->era == era)
                 return xfleet_row(kind)->name;
     return NULL;
 }
@@ -168,15 +168,17 @@ static const char *find_new_option(const json_t *units)
 static int check_level(struct ctl_api *api, const json_t *units, struct err *err)
 {
     _cleanup_(json_decrefp) json_t *level = NULL;
-    const char *option = find_new_option(units);
+    const char *newest = find_new_option(units, REQUIREMENTS_REPLICATION),
+               *option = newest ?: find_new_option(units, REQUIREMENTS_RELEASES);
     const int r = option != NULL ? ctl_api_call(api, "GET", "level", NULL, 0, &level, err) : 0;
 
-    if (option == NULL || (r < 0 && r != -ENOENT) || ctl_api_number(level, "level") >= LEVEL_NEW_OPTIONS)
+    if (option == NULL || (r < 0 && r != -ENOENT) ||
+        ctl_api_number(level, "level") >= (newest != NULL ? LEVEL_REPLICATION : LEVEL_NEW_OPTIONS))
         return r;
     return err_set(
         err, -EPROTO,
-        "%s= requires fleet 3.1.0 or newer on all machines (fleetctl list-machines shows the older ones)",
-        option);
+        "%s= requires fleet %s or newer on all machines (fleetctl list-machines shows the older ones)",
+        option, newest != NULL ? "3.2.0" : "3.1.0");
 }
 
 int change_send(struct ctl_api *api, struct change_request *c, struct err *err)

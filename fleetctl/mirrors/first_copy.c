@@ -44,7 +44,8 @@ static int read_mirrors(struct ctl *ctl, const struct strlist *units, json_t *mi
         const char *name = ctl_api_text(mirror, "unit");
         _cleanup_(freep) char *template = unit_name_template(name);
 
-        if (!is_in(mirror, "none") && (strlist_has(units, name) || strlist_has(units, template ?: name)))
+        if (!is_in(mirror, "none") && !is_in(mirror, "replicated") &&
+            (strlist_has(units, name) || strlist_has(units, template ?: name)))
             json_array_append(mirrors, (json_t *)mirror);
     }
     return 0;

@@ -20,13 +20,26 @@ static char *seconds_text(const json_t *mirror, const char *key)
                : xstrdup("");
 }
 
+static bool is_replicated(const json_t *mirror)
+{
+    return streq(ctl_api_text(mirror, "state"), "replicated");
+}
+
+/* Whether the other instances keep the data available without this one's home. */
+static bool is_dispensable(const json_t *mirror)
+{
+    return streq(ctl_api_text(mirror, "failover"), "replicated");
+}
+
 char *mirror_text(const json_t *mirror)
 {
     const char *host = ctl_api_text(mirror, "mirror"), *fault = ctl_api_text(mirror, "fault");
     _cleanup_(freep) char *age = seconds_text(mirror, "ageSeconds");
     struct strbuf text = {0};
 
-    if (host[0] == '\0')
+    if (is_replicated(mirror))
+        strbuf_add(&text, "replicated");
+    else if (host[0] == '\0')
         strbuf_add(&text,
                    streq(ctl_api_text(mirror, "state"), "none") ? "no mirror" : "waiting for a new mirror");
     else if (age[0] != '\0')
@@ -45,6 +58,8 @@ static char *cost_text(const json_t *mirror)
     const char *failover = ctl_api_text(mirror, "failover");
     _cleanup_(freep) char *loss = seconds_text(mirror, "lossSeconds");
 
+    if (is_dispensable(mirror))
+        return xstrdup("is covered by other instances");
     if (streq(failover, "automatic"))
         return xasprintf("fails over%s%s", loss[0] != '\0' ? ", and loses at most " : "", loss);
     return xstrdup(streq(failover, "manual") ? "waits for a person" : "waits for its home");
@@ -52,7 +67,8 @@ static char *cost_text(const json_t *mirror)
 
 char *mirror_cost_text(const json_t *mirror)
 {
-    const char *reason = ctl_api_flag(mirror, "hasCopy") ? ctl_api_text(mirror, "reason") : "";
+    const char *reason =
+        ctl_api_flag(mirror, "hasCopy") || is_replicated(mirror) ? ctl_api_text(mirror, "reason") : "";
     _cleanup_(freep) char *cost = cost_text(mirror);
     char *text = xasprintf("%s%s%s", cost, reason[0] != '\0' ? ": " : "", reason);
 
@@ -63,19 +79,24 @@ char *mirror_cost_text(const json_t *mirror)
 void mirrors_add_rows(struct ctl *ctl, struct strlist *rows)
 {
     _cleanup_(json_decrefp) json_t *list = NULL;
-    size_t without = 0;
+    size_t without = 0, covered = 0;
 
     if (ctl->stale || ctl_read_all(ctl, "mirrors", "mirrors", false, &list, NULL) < 0)
         return;
-    JSON_FOREACH (mirror, list)
+    JSON_FOREACH (mirror, list) {
         without += streq(ctl_api_text(mirror, "state"), "none");
+        covered += is_dispensable(mirror);
+    }
     if (without > 0)
         strlist_take(rows, xasprintf("%zu unit%s no mirror (fleetctl list-mirrors)", without,
                                      without == 1 ? " has" : "s have"));
+    if (covered > 0)
+        strlist_take(rows, xasprintf("%zu replicated unit%s covered by other instances", covered,
+                                     covered == 1 ? " is" : "s are"));
     JSON_FOREACH (mirror, list) {
         _cleanup_(freep) char *text = mirror_text(mirror), *cost = mirror_cost_text(mirror);
 
-        if (!streq(ctl_api_text(mirror, "state"), "none"))
+        if (!streq(ctl_api_text(mirror, "state"), "none") && !is_dispensable(mirror))
             strlist_take(rows, xasprintf("%s: %s; without %s it %s", ctl_api_text(mirror, "unit"), text,
                                          ctl_api_text(mirror, "home"), cost));
     }

@@ -26,10 +26,10 @@ static int ask(struct ctl *ctl, const json_t *body, json_t **ret)
 }
 
 /* The leader's plan leaves sticky units where they are. The keys of 'movable' go with their state. */
-static void omit_movable(json_t *plan, const json_t *movable)
+static void omit_movable(json_t *plan, const char *name, const json_t *movable)
 {
-    json_t *list = json_object_get(plan, "unplaced"),
-           *count = json_object_get(json_object_get(plan, "counts"), "unplaced");
+    json_t *list = json_object_get(plan, name),
+           *count = json_object_get(json_object_get(plan, "counts"), name);
 
     for (size_t i = json_array_size(list); i-- > 0;)
         if (json_object_get(movable, ctl_api_text(json_array_get(list, i), "unit")) != NULL) {
@@ -45,9 +45,12 @@ int plan_try_drain(struct ctl *ctl, json_t *ids, const json_t *movable)
 
     if (code != CTL_EXIT_DONE)
         return code;
-    omit_movable(plan, movable);
-    if (json_object_size(movable) == 0 ||
-        plan_count(plan, "moves") + plan_count(plan, "unplaced") + plan_count(plan, "unknown") > 0)
+    omit_movable(plan, "unplaced", movable);
+    omit_movable(plan, "replicated", movable);
+    if (json_object_size(movable) == 0 || plan_count(plan, "moves") + plan_count(plan, "unplaced") +
+                                                  plan_count(plan, "unknown") +
+                                                  plan_count(plan, "replicated") >
+                                              0)
         plan_print(ctl, plan, false);
     return plan_count(plan, "unplaced") == 0 || ctl->options.no_block ? CTL_EXIT_DONE : CTL_EXIT_FAILED;
 }

@@ -93,6 +93,7 @@ static bool print_units(struct ctl *ctl, const json_t *plan, bool with_waiting)
         {"finishing", "would finish first"},
         {"queued", "would wait for its turn"},
         {"unknown", "has an unknown outcome"},
+        {"replicated", "would stay with its home"},
         {"down", "would be down meanwhile"},
         {"unplaced", "would have no machine"},
     };

@@ -59,7 +59,8 @@ static int drain(struct ctl *ctl, const char *machine)
     if (r < 0)
         return ctl_fail(&err, r, "Error draining this host");
     JSON_FOREACH (name, json_object_get(reply, "units"))
-        strlist_add(&units, json_string_value(name) != NULL ? json_string_value(name) : "");
+        if (!ctl_api_contains(json_object_get(reply, "replicated"), name))
+            strlist_add(&units, json_string_value(name) != NULL ? json_string_value(name) : "");
     return units.count > 0 ? wait_until_elsewhere(ctl, &units, ids) : CTL_EXIT_DONE;
 }
 

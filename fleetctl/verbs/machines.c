@@ -19,37 +19,29 @@
 /* How long a drain lets running jobs go on, if it is not told. */
 #define JOBS_DEFAULT_MS 3600000u
 
-/* Sets the machines' availability. *ret has the names of the units that are placed on them. 'ret_jobs' may be
- * NULL: whether jobs run there. */
-static int set_availability(struct ctl *ctl, json_t *ids, const char *availability, struct strlist *ret,
-                            bool *ret_jobs)
+/* Sets the machines' availability. The caller owns the response; 'ret' may be NULL. */
+static int set_availability(struct ctl *ctl, json_t *ids, const char *availability, json_t **ret)
 {
     _cleanup_(json_decrefp) json_t *body =
         json_pack("{s:O, s:s}", "machines", ids, "availability", availability);
-    _cleanup_(json_decrefp) json_t *reply = NULL;
     struct err err = {0};
     int r;
 
     if (ctl->options.deadline_ms > 0)
         json_object_set_new(body, "deadlineMs", json_integer((json_int_t)ctl->options.deadline_ms));
-    r = ctl_api_call(ctl->api, "POST", "availability", body, 0, &reply, &err);
+    r = ctl_api_call(ctl->api, "POST", "availability", body, 0, ret, &err);
     if (r < 0)
         return ctl_fail(&err, r, "Error changing the machines' availability");
-    if (ret_jobs != NULL)
-        *ret_jobs = json_array_size(json_object_get(reply, "runningJobs")) > 0;
-    JSON_FOREACH (name, json_object_get(reply, "units"))
-        strlist_add(ret, json_string_value(name) != NULL ? json_string_value(name) : "");
     return CTL_EXIT_DONE;
 }
 
 static int change(struct ctl *ctl, const struct strlist *args, const char *availability, const char *what)
 {
     _cleanup_(json_decrefp) json_t *ids = json_array();
-    _cleanup_(strlist_done) struct strlist units = {0};
     int code = machine_read_ids(ctl, args, ids);
 
     if (code == CTL_EXIT_DONE)
-        code = set_availability(ctl, ids, availability, &units, NULL);
+        code = set_availability(ctl, ids, availability, NULL);
     if (code == CTL_EXIT_DONE)
         machine_print_each(ctl, ids, what);
     return code;
@@ -69,29 +61,48 @@ int verb_uncordon(struct ctl *ctl, const struct strlist *args)
     return code;
 }
 
+/* Adds the units for which a drain waits, and names the others. The keys of 'moved' have left with their
+ * data. */
+static void find_leaving(const json_t *reply, const json_t *moved, struct strlist *ret)
+{
+    JSON_FOREACH (unit, json_object_get(reply, "units")) {
+        const char *name = json_string_value(unit) ?: "";
+
+        if (ctl_api_contains(json_object_get(reply, "replicated"), unit) &&
+            json_object_get(moved, name) == NULL)
+            print_line("Unit %s stays with its home: its replicated data stays available without it", name);
+        else
+            strlist_add(ret, name);
+    }
+    fflush(stdout);
+}
+
 int verb_drain(struct ctl *ctl, const struct strlist *args)
 {
     _cleanup_(json_decrefp) json_t *ids = json_array();
     _cleanup_(strlist_done) struct strlist units = {0};
     int code = machine_read_ids(ctl, args, ids);
-    _cleanup_(json_decrefp) json_t *movable = json_object(), *moved = json_object();
-    bool jobs_run = false;
+    _cleanup_(json_decrefp) json_t *movable = json_object(), *moved = json_object(), *reply = NULL;
 
     if (code == CTL_EXIT_DONE && ctl->options.with_state)
         code = move_state_off(ctl, ids, true, movable);
     if (code == CTL_EXIT_DONE && ctl->options.dry_run)
         return plan_try_drain(ctl, ids, movable);
     if (code == CTL_EXIT_DONE)
-        code = set_availability(ctl, ids, "draining", &units, &jobs_run);
+        code = set_availability(ctl, ids, "draining", &reply);
+    JSON_FOREACH (warning, json_object_get(reply, "warnings"))
+        print_warning("%s", json_string_value(warning) ?: "");
     if (code == CTL_EXIT_DONE && ctl->options.with_state)
         code = move_state_off(ctl, ids, false, moved);
     if (code != CTL_EXIT_DONE)
         return code;
+    find_leaving(reply, moved, &units);
     if (ctl->options.no_block) {
         machine_print_each(ctl, ids, "is being drained");
         return CTL_EXIT_DONE;
     }
-    if (jobs_run) /* Then they leave, which takes as long as for any other unit. */
+    /* After their time, jobs leave, which takes as long as for any other unit. */
+    if (json_array_size(json_object_get(reply, "runningJobs")) > 0)
         ctl->options.deadline_ms =
             (ctl->options.deadline_ms > 0 ? ctl->options.deadline_ms : JOBS_DEFAULT_MS) + WAIT_DEFAULT_MS;
     code = units.count > 0 ? wait_until_elsewhere(ctl, &units, ids) : CTL_EXIT_DONE;

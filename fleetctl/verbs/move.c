@@ -152,8 +152,6 @@ int verb_clean(struct ctl *ctl, const struct strlist *args)
         return ctl_usage("clean needs --what=state, which deletes the units' data, or --what=moved, which "
                          "deletes the old copies of moves; for other resources use "
                          "systemctl clean on the machine");
-    if (ctl->options.force && !streq(what, "moved"))
-        return ctl_usage("--force is only for --what=moved");
     for (size_t i = 0; i < args->count; i++)
         if (application_is_argument(args->items[i]))
             return refuse_clean(args->items[i]);

@@ -319,6 +319,8 @@ int move_state_off(struct ctl *ctl, const json_t *machine_ids, bool only_check, 
         JSON_FOREACH (home, json_object_get(reply, "homes")) {
             const char *unit = ctl_api_text(home, "unit");
 
+            if (ctl_api_flag(home, "staysInDrain"))
+                continue;
             if (!ctl_api_flag(home, "destroyed") && json_object_get(moved, unit) == NULL)
                 worst = run_move(ctl, unit, NULL, only_check, moved) ?: worst;
             else if (ctl_api_flag(home, "destroyed") && only_check)
@@ -389,11 +391,24 @@ int move_state_clean_copy(struct ctl *ctl, const char *unit, const json_t *move,
     return CTL_EXIT_DONE;
 }
 
+static void print_cleaned(const char *unit, const json_t *reply)
+{
+    const json_int_t count = ctl_api_number(reply, "displaced");
+
+    JSON_FOREACH (warning, json_object_get(reply, "warnings"))
+        print_warning("%s", json_string_value(warning) ?: "");
+    if (count > 0)
+        print_line("Unit %s cleaned on its home: deleted %" JSON_INTEGER_FORMAT
+                   " earlier cop%s that a restore or move had displaced",
+                   unit, count, count == 1 ? "y" : "ies");
+}
+
 int move_state_clean(struct ctl *ctl, const char *unit)
 {
-    _cleanup_(json_decrefp) json_t *reply = NULL;
+    _cleanup_(json_decrefp) json_t *reply = NULL, *cleaned = NULL,
+                                   *body = json_pack("{s:s, s:b}", "unit", unit, "displaced", true);
     struct err err = {0};
-    const int r = get(ctl, "moves?unit=", unit, &reply, &err);
+    int r = get(ctl, "moves?unit=", unit, &reply, &err);
     int worst = CTL_EXIT_DONE;
     bool has_copy = false;
 
@@ -404,15 +419,23 @@ int move_state_clean(struct ctl *ctl, const char *unit)
             has_copy = true;
             worst = move_state_clean_copy(ctl, unit, move, ctl->options.force) ?: worst;
         }
-    if (!has_copy)
+    if (worst != CTL_EXIT_DONE)
+        return worst;
+    r = ctl_api_call(ctl->api, "POST", "clean-moved", body, API_ORDER_WAIT_MS_MAX, &cleaned, &err);
+    if (r < 0 && r != -ENOENT) /* An older leader looks for a move. */
+        return move_fail(ctl, &err, r, "cleaning", unit);
+    print_cleaned(unit, cleaned);
+    if (!has_copy && ctl_api_number(cleaned, "displaced") == 0)
         print_line("No move has left an old copy of %s", unit);
-    return worst;
+    return CTL_EXIT_DONE;
 }
 
 int move_state_delete(struct ctl *ctl, const char *unit, json_t *further)
 {
     _cleanup_(freep) char *legend = NULL, *paths = NULL;
-    _cleanup_(json_decrefp) json_t *body = json_pack("{s:s, s:O*}", "unit", unit, "directories", further),
+    _cleanup_(json_decrefp) json_t *body =
+                                       json_pack("{s:s, s:O*, s:o*}", "unit", unit, "directories", further,
+                                                 "force", ctl->options.force ? json_true() : NULL),
                                    *reply = NULL;
     struct err err = {0};
     const int r = ctl_api_call(ctl->api, "POST", "clean", body, API_ORDER_WAIT_MS_MAX, &reply, &err);
@@ -427,6 +450,7 @@ int move_state_delete(struct ctl *ctl, const char *unit, json_t *further)
         print_line(
             "Unit %s has no home any more; nothing was deleted on %s, because no StateDirectory= is known",
             unit, legend);
+    print_cleaned(unit, reply);
     fflush(stdout);
     return CTL_EXIT_DONE;
 }

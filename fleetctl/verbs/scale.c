@@ -221,6 +221,7 @@ static int post(const struct scaling *s)
             return code;
         r = change_send(s->ctl->api, &request, &err);
     }
+    change_warn_of_others(replies);
     return r < 0 ? ctl_fail(&err, r, "Error scaling units") : CTL_EXIT_DONE;
 }
 

@@ -195,6 +195,14 @@ static int plan(struct removal *m, const struct strlist *args, struct err *err)
     return r;
 }
 
+/* A purge has printed the warnings with its plan. */
+static int post(const struct removal *m, json_t *generations, struct err *err)
+{
+    if (m->ctl->options.purge)
+        return change_send(m->ctl->api, &(struct change_request){.units = m->changes}, err);
+    return change_post(m->ctl->api, m->changes, generations, err);
+}
+
 static int commit(struct removal *m, const struct strlist *args, json_t *generations, struct err *err)
 {
     int r;
@@ -207,7 +215,7 @@ static int commit(struct removal *m, const struct strlist *args, json_t *generat
             return r;
         if (!m->again)
             say_unknown(m);
-        r = change_post(m->ctl->api, m->changes, generations, err);
+        r = post(m, generations, err);
         if (!change_try_again(&retry, r))
             return r;
     }
@@ -282,11 +290,29 @@ int verb_unload(struct ctl *ctl, const struct strlist *args)
     return take_down(ctl, args, WAIT_UNLOAD);
 }
 
+/* Prints the plan of a purge with the leader's warnings, and decides whether the purge may go on. */
+static int prepare_purge(struct ctl *ctl, const struct strlist *args)
+{
+    _cleanup_(removal_done) struct removal m = {.ctl = ctl, .what = WAIT_DESTROY};
+    _cleanup_(json_decrefp) json_t *replies = json_array();
+    const int code = purge_plan(ctl, args);
+
+    if (code != CTL_EXIT_DONE)
+        return code;
+    /* A viewer may see the plan, but cannot try a change. The real request reports any other error. */
+    if (plan(&m, args, &(struct err){0}) >= 0)
+        (void)change_send(ctl->api,
+                          &(struct change_request){.units = m.changes, .dry_run = true, .replies = replies},
+                          &(struct err){0});
+    change_warn_of_others(replies);
+    return purge_confirm(ctl);
+}
+
 int verb_destroy(struct ctl *ctl, const struct strlist *args)
 {
-    const int code = ctl->options.purge ? purge_plan(ctl, args) : CTL_EXIT_DONE;
+    const int code = ctl->options.purge ? prepare_purge(ctl, args) : CTL_EXIT_DONE;
 
-    if (ctl->options.dry_run && !ctl->options.purge)
-        return ctl_usage("fleetctl destroy: --dry-run needs --purge");
+    if ((ctl->options.dry_run || ctl->options.force) && !ctl->options.purge)
+        return ctl_usage("fleetctl destroy: --%s needs --purge", ctl->options.dry_run ? "dry-run" : "force");
     return code != CTL_EXIT_DONE || ctl->options.dry_run ? code : take_down(ctl, args, WAIT_DESTROY);
 }

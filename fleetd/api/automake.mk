@@ -3,6 +3,7 @@ noinst_LIBRARIES += fleetd/api/libapi.a
 fleetd_api_libapi_a_SOURCES = \
 	fleetd/api/api.c fleetd/api/api.h \
 	fleetd/api/applications/applications.c \
+	fleetd/api/applications/needed_by.c fleetd/api/applications/needed_by.h \
 	fleetd/api/applications/other_data.c fleetd/api/applications/other_data.h \
 	fleetd/api/applications/remains.c fleetd/api/applications/remains.h \
 	fleetd/api/applications/summary.c fleetd/api/applications/summary.h \

@@ -4,6 +4,7 @@
 #include "raftstore/registry/route_claims.h"
 
 #include "base/alloc.h"
+#include "raftstore/registry/contents.h"
 #include "raftstore/registry/credentials.h"
 #include "units/name.h"
 
@@ -27,6 +28,18 @@ bool route_table_is_loaded_by(const struct registry_unit *unit)
         if (streq(uses->items[i].name, CREDENTIAL_ROUTES))
             return credential_uses_have(uses, CREDENTIAL_ROUTES);
     return false;
+}
+
+void route_add_proxy_parts(const struct registry_unit *loader, struct strlist *parts)
+{
+    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(loader->content);
+
+    UNIT_OPTION_FOREACH (option, file, "Unit", "PropagatesReloadTo") {
+        _cleanup_(freep) char *names = unit_name_expand(loader->name, option->value);
+
+        xfleet_split_words(names, parts);
+    }
+    strlist_add(parts, loader->name);
 }
 
 /* While a rollout changes the port, the route needs the number that the service address accepts longest. */

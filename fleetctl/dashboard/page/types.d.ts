@@ -296,6 +296,7 @@ export interface Plan {
   moves: PlanEntry[];
   unplaced: PlanEntry[];
   down: PlanEntry[];
+  replicated?: PlanEntry[];
   counts: { moves: number; unplaced: number; waiting: number; unknown: number };
   voters: { count: number; remaining: number; majority: boolean };
   unreserved: { overfilled: Placed[] };

@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "base/alloc.h"
+#include "fleetd/api/applications/needed_by.h"
 #include "fleetd/api/applications/remains.h"
 #include "fleetd/api/applications/summary.h"
 #include "fleetd/api/overview/survey.h"
@@ -95,6 +96,7 @@ int api_application_get(struct api_request *request, struct err *err)
     const struct registry *registry = api_registry(request);
     const char *id = request->name;
     _cleanup_(strlist_done) struct strlist units = {0}, triggered = {0};
+    _cleanup_(dependents_search_done) struct dependents_search search = {.registry = registry};
     json_t *json;
 
     if (!sees_application(request, id))
@@ -106,6 +108,7 @@ int api_application_get(struct api_request *request, struct err *err)
     if (!api_is_releaser(request)) {
         json_object_set_new(json, "data", remains_data_json(registry, id, &units));
         json_object_set_new(json, "credentials", remains_credentials_json(registry, id, &units));
+        needed_by_set(json, registry, dependents_of_application(&search, id));
     }
     return api_answer_json(request, json);
 }

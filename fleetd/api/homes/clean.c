@@ -6,12 +6,12 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/applications/needed_by.h"
 #include "fleetd/api/homes/homes.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/homes/replication.h"
 #include "fleetd/scheduler/mirrors/outlook.h"
-
-#define REPLY_MS 5000u /* Beyond the time for which the machine waits. */
 
 int api_clean_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
@@ -22,6 +22,8 @@ int api_clean_begin(struct api_request *request, const Fleet__ApiRequest *messag
 
     if (r >= 0)
         r = http_json_get_array(body, "directories", &names, err);
+    if (r >= 0)
+        r = http_json_read(body, &(struct http_json_member){"force", .flag = &work->forces}, 1, err);
     for (size_t i = 0; r >= 0 && i < json_array_size(names); i++)
         strlist_add(&work->directories, json_string_value(json_array_get(names, i)) ?: "");
     return r;
@@ -29,11 +31,13 @@ int api_clean_begin(struct api_request *request, const Fleet__ApiRequest *messag
 
 static int answer_cleaned(struct api_request *request, struct err *err)
 {
-    const struct home_request *work = request->work;
+    struct home_request *work = request->work;
     json_t *json = json_object();
 
     http_json_set_text(json, "machineID", work->from);
     http_json_set_array(json, "directories", http_json_texts(&work->directories));
+    http_json_set_nonzero(json, "displaced", work->displaced_count);
+    needed_by_warn(json, api_registry(request), &(struct strlist){.items = &work->unit, .count = 1});
     return api_answer_json(request, json);
 }
 
@@ -160,11 +164,25 @@ static int check_unit(struct home_request *work, struct err *err)
                : check_mirror(work, err);
 }
 
+static int check_dependents(const struct home_request *work, struct err *err)
+{
+    const struct registry *registry = api_registry(work->request);
+    _cleanup_(dependents_search_done) struct dependents_search search = {.registry = registry};
+    _cleanup_(freep) char *needed = dependents_describe(registry, dependents_of(&search, work->unit), NULL);
+
+    if (needed == NULL || work->forces || work->directories.count == 0 ||
+        replication_without(api_scheduler(work->request), registry, registry_unit(registry, work->unit), NULL)
+            .is_available)
+        return 0;
+    return err_set(err, -EBUSY, "its data is %s: stop those applications first, or use --force", needed);
+}
+
 static void on_deleted(const Fleet__HostReply *reply, const char *why, void *data)
 {
     struct home_request *work = data;
 
     work->ask = NULL;
+    work->displaced_count = reply != NULL ? home_request_count_displaced(reply) : 0;
     if (reply == NULL)
         api_answer_error(work->request, 504, "outcome unknown: %s; remove the cause, and repeat the command",
                          why);
@@ -178,16 +196,9 @@ static void on_deleted(const Fleet__HostReply *reply, const char *why, void *dat
 static int delete_state(struct home_request *work, struct err *err)
 {
     struct api_request *request = work->request;
-    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
     struct err why = {0};
-    int r;
+    const int r = home_request_clean(work, on_deleted, &why);
 
-    query.question = FLEET__HOST_QUESTION__HOST_QUESTION_CLEAN;
-    query.unit = work->unit;
-    query.state_directories = work->directories.items;
-    query.n_state_directories = work->directories.count;
-    r = api_ask(request, work->from, &query, API_ORDER_WAIT_MS_MAX + REPLY_MS, on_deleted, work, &work->ask,
-                &why);
     if (r == -EAGAIN)
         return err_set(err, r, "%s", why.text);
     if (r < 0)
@@ -203,7 +214,7 @@ static int delete_state(struct home_request *work, struct err *err)
 int api_clean_ask(struct api_request *request, struct err *err)
 {
     struct home_request *work = request->work;
-    int r = check_unit(work, err);
+    int r = check_unit(work, err) ?: check_dependents(work, err);
 
     if (r < 0)
         return r;

@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/hex.h"
+#include "fleetd/api/applications/needed_by.h"
 #include "fleetd/api/routes.h"
 #include "raftstore/registry/applications.h"
 #include "raftstore/registry/contents.h"
@@ -81,6 +82,7 @@ int api_data_get(struct api_request *request, struct err *err)
     const struct registry *registry = api_registry(request);
     const bool is_unit = request->caller.unit[0] != '\0' && request->via != NULL;
     _cleanup_(strlist_done) struct strlist names = {0};
+    _cleanup_(dependents_search_done) struct dependents_search search = {.registry = registry};
     char cluster[2 * CLUSTER_ID_SIZE + 1];
     struct api_page page;
     json_t *json;
@@ -99,8 +101,10 @@ int api_data_get(struct api_request *request, struct err *err)
         if (home == NULL || !api_page_wants(&page, unit->name))
             continue;
         json = data_json(registry, unit, home);
-        if (!is_unit)
+        if (!is_unit) {
             json_object_set_new(json, "targets", targets_json(request, unit));
+            needed_by_set(json, registry, dependents_of(&search, unit->name));
+        }
         api_page_add(&page, json);
     }
     json = api_page_end(&page, "data");

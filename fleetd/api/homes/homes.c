@@ -10,17 +10,38 @@
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/checks/checks.h"
-#include "raftstore/registry/homes/data.h"
+#include "fleetd/scheduler/homes/replication.h"
 #include "units/name.h"
 
 #define HOMES_LISTED_MAX 1000u
 #define LOOK_MS          5000u
+#define REPLY_MS         5000u /* Beyond the time for which a machine waits for a deletion. */
 
 /* ---- GET /homes ---- */
 
-static json_t *home_json(const struct registry *registry, const struct registry_home *home)
+/* Whether a drain may leave the replicated unit on its home, and no other machine could take it. */
+static bool stays_in_drain(const struct scheduler *scheduler, const struct registry *registry,
+                           const struct registry_home *home)
 {
-    _cleanup_(freep) char *if_lost = registry_home_restore_text(registry, home->unit);
+    const struct registry_unit *unit = registry_unit(registry, home->unit);
+    size_t count;
+    const struct registry_machine *const *machines = registry_machines(registry, &count);
+
+    if (!replication_after_drain(scheduler, registry, unit, NULL).is_available)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(freep) char *refusal = scheduler_move_refusal(scheduler, unit, machines[i]->id);
+
+        if (refusal == NULL && !streq(machines[i]->id, home->machine_id))
+            return false;
+    }
+    return true;
+}
+
+static json_t *home_json(const struct scheduler *scheduler, const struct registry *registry,
+                         const struct registry_home *home)
+{
+    _cleanup_(freep) char *if_lost = replication_remedy(scheduler, registry, home);
     json_t *json = json_object();
 
     http_json_set_text(json, "unit", home->unit);
@@ -29,6 +50,7 @@ static json_t *home_json(const struct registry *registry, const struct registry_
     json_object_set_new(json, "destroyed", json_boolean(registry_unit(registry, home->unit) == NULL));
     http_json_set_array(json, "directories", http_json_texts(&home->directories));
     http_json_set_text(json, "ifLost", if_lost);
+    http_json_set_if_true(json, "staysInDrain", stays_in_drain(scheduler, registry, home));
     return json;
 }
 
@@ -50,7 +72,7 @@ int api_homes_get(struct api_request *request, struct err *err)
         if (unit != NULL && registry_home_of(registry, unit) == NULL)
             continue;
         if (json_array_size(homes) < HOMES_LISTED_MAX)
-            json_array_append_new(homes, home_json(registry, home));
+            json_array_append_new(homes, home_json(api_scheduler(request), registry, home));
         else
             left_out++;
     }
@@ -137,6 +159,29 @@ int home_request_read_look(struct home_request *work, const Fleet__HostReply *re
     if (r >= 0)
         *ret = json_incref(json_object_get(json, "stateDirectories"));
     return r;
+}
+
+int home_request_clean(struct home_request *work, api_host_done *done, struct err *err)
+{
+    Fleet__HostRequest query = FLEET__HOST_REQUEST__INIT;
+
+    query.question = FLEET__HOST_QUESTION__HOST_QUESTION_CLEAN;
+    query.unit = work->unit;
+    query.state_directories = work->directories.items;
+    query.n_state_directories = work->directories.count;
+    query.only_displaced = work->only_displaced;
+    return api_ask(work->request, work->from, &query, API_ORDER_WAIT_MS_MAX + REPLY_MS, done, work,
+                   &work->ask, err);
+}
+
+uint64_t home_request_count_displaced(const Fleet__HostReply *reply)
+{
+    _cleanup_(http_json_decrefp) json_t *json = NULL;
+    uint64_t count = 0;
+
+    if (http_json_parse_object(reply->json.data, reply->json.len, &json, NULL) >= 0)
+        (void)http_json_get_count(json, "displaced", 0, &count, NULL);
+    return count;
 }
 
 int home_request_propose(struct home_request *work, api_step *applied)

@@ -27,7 +27,10 @@ struct home_request {
 
     /* Of the deletion of an old copy. 'directories' are those of which the present home has no data. */
     size_t looked_count; /* The move's directories about which their homes have responded. */
-    bool forces;
+
+    /* Of any deletion. */
+    bool forces, only_displaced;
+    uint64_t displaced_count;
 };
 
 /* Reads "unit" of the body, and makes the request's work. *ret_body is the caller's. Fails if the body is
@@ -46,6 +49,11 @@ int home_request_look(struct home_request *work, const struct strlist *directori
  * machine cannot tell. */
 int home_request_read_look(struct home_request *work, const Fleet__HostReply *reply, const char *why,
                            json_t **ret, struct err *err);
+
+/* Lets the machine 'from' delete 'directories' with the copies that restores have displaced, or only those
+ * copies. */
+int home_request_clean(struct home_request *work, api_host_done *done, struct err *err);
+uint64_t home_request_count_displaced(const Fleet__HostReply *reply);
 
 int home_request_propose(struct home_request *work, api_step *applied);
 

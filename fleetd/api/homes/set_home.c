@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/applications/needed_by.h"
 #include "fleetd/api/homes/homes.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
@@ -59,7 +60,7 @@ static bool is_gone(const struct api_request *request, const char *machine_id)
 
 static int answer_moved(struct api_request *request, struct err *err)
 {
-    const struct home_request *work = request->work;
+    struct home_request *work = request->work;
     const struct registry *registry = api_registry(request);
     const struct registry_home *home = registry_recorded_home(registry, work->unit);
     const struct registry_unit *unit = registry_unit(registry, work->unit);
@@ -71,6 +72,7 @@ static int answer_moved(struct api_request *request, struct err *err)
         http_json_set_array(json, "stranded", stranded_json(registry, home));
         http_json_set_if_true(json, "oldHomeIsGone", is_gone(request, work->from));
         warn_of_users(json, registry, home, work->from);
+        needed_by_warn(json, registry, &(struct strlist){.items = &work->unit, .count = 1});
     }
     if (unit != NULL) {
         http_json_set_text(json, "desiredState", unit_state_to_string(unit->desired));

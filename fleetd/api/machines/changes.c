@@ -9,9 +9,11 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/applications/needed_by.h"
 #include "fleetd/api/machines/machines.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/homes/replication.h"
 #include "protocol/limits.h"
 
 /* How long a drain lets running jobs go on. */
@@ -225,19 +227,26 @@ static void find_units(const struct api_request *request, struct strlist *ret)
 /* Answers with the units on the machines, for clients that wait until a machine is empty. */
 static int made_available(struct api_request *request, struct err *err)
 {
-    _cleanup_(strlist_done) struct strlist units = {0};
-    json_t *answer, *names = json_array(), *jobs = json_array();
+    _cleanup_(strlist_done) struct strlist units = {0}, moving = {0};
+    const struct scheduler *scheduler = api_scheduler(request);
+    const struct registry *registry = api_registry(request);
+    json_t *answer = json_object(), *names = json_array(), *jobs = json_array();
 
     find_units(request, &units);
     for (size_t i = 0; i < units.count; i++) {
+        const struct registry_unit *unit = registry_unit(registry, units.items[i]);
+
         if (i > 0 && streq(units.items[i], units.items[i - 1]))
             continue;
         json_array_append_new(names, http_json_text(units.items[i]));
-        if (scheduler_is_at_work(api_scheduler(request),
-                                 registry_unit(api_registry(request), units.items[i])))
+        if (replication_after_drain(scheduler, registry, unit, NULL).is_available)
+            http_json_add_text(answer, "replicated", unit->name);
+        if (unit->desired == UNIT_STATE_LAUNCHED && registry_binding(registry, unit) == NULL)
+            strlist_add(&moving, unit->name);
+        if (scheduler_is_at_work(scheduler, unit))
             json_array_append_new(jobs, http_json_text(units.items[i]));
     }
-    answer = json_object();
+    needed_by_warn(answer, registry, &moving);
     http_json_set_array(answer, "units", names);
     http_json_set_array(answer, "runningJobs", jobs);
     return api_answer_json(request, answer);

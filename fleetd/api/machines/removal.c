@@ -9,16 +9,21 @@
 #include "fleetd/api/machines/members.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/homes/replication.h"
 #include "protocol/limits.h"
 
-/* Counts the units that a drain would move. Global units run on every machine, and just stop. */
-static size_t count_placed(const struct api_request *request, const char *machine_id)
+/* Counts the units that a drain would move. Global units run on every machine, and just stop. A drain also
+ * leaves a replicated unit whose data stays available. */
+static size_t count_placed(const struct api_request *request, const struct registry_machine *machine)
 {
     const struct registry_unit *unit;
     size_t placed = 0;
 
-    REGISTRY_FOREACH (unit, api_registry(request), INDEX_ON_MACHINE, machine_id)
-        placed += !unit->requirements->global && streq(unit->target, machine_id);
+    REGISTRY_FOREACH (unit, api_registry(request), INDEX_ON_MACHINE, machine->id)
+        placed += !unit->requirements->global && streq(unit->target, machine->id) &&
+                  (machine->availability != MACHINE_DRAINING ||
+                   !replication_after_drain(api_scheduler(request), api_registry(request), unit, NULL)
+                        .is_available);
     return placed;
 }
 
@@ -43,7 +48,7 @@ static int check_units(struct api_request *request, const struct registry_machin
     if (streq(api_query(request, "force"), "yes") ||
         scheduler_machine_state(api_scheduler(request), machine->id) == MACHINE_LOST)
         return 0;
-    count = count_placed(request, machine->id);
+    count = count_placed(request, machine);
     if (count == 0)
         return 0;
     return err_set(err, -EEXIST,

@@ -13,6 +13,7 @@
 #include "fleetd/api/monitoring/instances.h"
 #include "fleetd/api/monitoring/problems.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/scheduler/homes/replication.h"
 #include "fleetd/scheduler/mirrors/outlook.h"
 #include "fleetd/scheduler/problems/problems.h"
 #include "fleetd/security/authority.h"
@@ -159,10 +160,13 @@ static void add_sticky_unit(struct strbuf *parts, const struct registry *registr
 {
     const struct mirror_outlook outlook = mirror_outlook_of(scheduler, home->unit);
     const char *machine = registry_home_name(registry, home);
+    const bool is_replicated =
+        replication_without(scheduler, registry, registry_unit(registry, home->unit), NULL).is_available;
 
-    exposition_sample(
-        &parts[DATA_FAILOVER], data_families[DATA_FAILOVER].name,
-        LABELS("unit", home->unit, "machine", machine, "failover", outlook_kind_to_string(outlook.kind)), 1);
+    exposition_sample(&parts[DATA_FAILOVER], data_families[DATA_FAILOVER].name,
+                      LABELS("unit", home->unit, "machine", machine, "failover",
+                             is_replicated ? "replicated" : outlook_kind_to_string(outlook.kind)),
+                      1);
     if (outlook.has_age)
         exposition_sample_milli(&parts[DATA_AGE], data_families[DATA_AGE].name,
                                 LABELS("unit", home->unit, "machine", machine, "mirror", outlook.mirror_name),

@@ -8,11 +8,22 @@
 
 #include "base/cleanup.h"
 #include "fleetd/api/routes.h"
+#include "fleetd/scheduler/homes/replication.h"
 #include "fleetd/scheduler/mirrors/outlook.h"
 
 static void set_count_or_null(json_t *json, const char *key, bool is_known, uint64_t count)
 {
     json_object_set_new(json, key, is_known ? json_integer((json_int_t)count) : json_null());
+}
+
+/* A replicated unit has no mirror, unless it shares that of another unit. */
+static void set_replication(json_t *json, struct replication rest)
+{
+    _cleanup_(freep) char *reason = replication_describe(rest);
+
+    http_json_set_text(json, "state", "replicated");
+    http_json_set_text(json, "failover", rest.is_available ? "replicated" : "none");
+    http_json_set_text(json, "reason", reason);
 }
 
 json_t *api_mirror_json(const struct api_request *request, const char *name)
@@ -42,6 +53,8 @@ json_t *api_mirror_json(const struct api_request *request, const char *name)
     http_json_set_nonzero_or_null(json, "pauseMs", outlook.pause_ms);
     http_json_set_count(json, "doneBytes", outlook.progress.done_bytes);
     http_json_set_count(json, "totalBytes", outlook.progress.total_bytes);
+    if (unit->requirements->state.is_replicated && registry_mirror_of(registry, name) == NULL)
+        set_replication(json, replication_without(api_scheduler(request), registry, unit, NULL));
     return json;
 }
 

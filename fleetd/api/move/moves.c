@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/api/applications/needed_by.h"
 #include "fleetd/api/move/request.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/scheduler/mirrors/failover.h"
@@ -145,6 +146,7 @@ static int answer_move(struct api_request *request, const struct registry_move *
     if (move_is_failover(move) && move->phase == MOVE_STOPPING)
         describe_takeover(request, move, json);
     warn_of_dependents(request->work, json);
+    needed_by_warn(json, api_registry(request), &move->group.units);
     move_request_warn_of_older(request, json, move->from, "whether other processes use the data");
     move_request_warn_of_older(request, json, move->to,
                                "whether the units can start there, and keeps no disk space free");

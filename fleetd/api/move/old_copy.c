@@ -186,6 +186,49 @@ static int go_on(struct home_request *work, struct err *err)
     return purge(work, move);
 }
 
+/* ---- what restores have displaced on the present home ---- */
+
+static void on_displaced_deleted(const Fleet__HostReply *reply, const char *why, void *data)
+{
+    struct home_request *work = data;
+
+    work->ask = NULL;
+    if (reply == NULL)
+        api_answer_error(work->request, 504, "outcome unknown: %s; repeat the command", why);
+    else if (reply->error[0] != '\0')
+        api_answer_error(work->request, 409, "%s", reply->error);
+    else
+        api_answer_json(work->request,
+                        json_pack("{s:I}", "displaced", (json_int_t)home_request_count_displaced(reply)));
+}
+
+/* The registry knows nothing of such copies, and most units have none. So an obstacle is only a warning. */
+static int delete_displaced(struct home_request *work)
+{
+    struct api_request *request = work->request;
+    const struct registry *registry = api_registry(request);
+    const struct registry_home *home = registry_recorded_home(registry, work->unit);
+    struct err why = {0};
+    int r;
+
+    /* An older machine would delete the present data. */
+    if (home == NULL || registry_level(registry) < FEATURE_LEVEL_DISPLACED)
+        return api_answer_json(request, json_object());
+    memcpy(work->from, home->machine_id, sizeof work->from);
+    home_request_find_directories(work);
+    r = registry_move_of(registry, work->unit) != NULL ? err_set(&why, -EBUSY, "the unit is being moved")
+                                                       : check_sound(request, home, &why);
+    if (r >= 0)
+        r = home_request_clean(work, on_displaced_deleted, &why);
+    request->proposed = r >= 0;
+    if (r >= 0)
+        return 0;
+    (void)err_prefix(&why, r, "any data that a restore has displaced stays");
+    return api_answer_json(request, json_pack("{s:[o]}", "warnings", http_json_text(why.text)));
+}
+
+/* ---- the request ---- */
+
 int api_clean_moved_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
 {
     _cleanup_(http_json_decrefp) json_t *body = NULL;
@@ -193,11 +236,16 @@ int api_clean_moved_begin(struct api_request *request, const Fleet__ApiRequest *
     struct home_request *work = request->work;
 
     if (r >= 0)
-        r = http_json_read(body, &(struct http_json_member){"force", .flag = &work->forces}, 1, err);
+        r = http_json_read(body,
+                           (struct http_json_member[]){{"force", .flag = &work->forces},
+                                                       {"displaced", .flag = &work->only_displaced}},
+                           2, err);
     return r < 0 ? r : http_json_get_count(body, "id", 0, &work->move_id, err);
 }
 
 int api_clean_moved_ask(struct api_request *request, struct err *err)
 {
-    return go_on(request->work, err);
+    struct home_request *work = request->work;
+
+    return work->only_displaced ? delete_displaced(work) : go_on(work, err);
 }

@@ -138,8 +138,7 @@ static void add_lists(json_t *json, const struct scenario_outcome *outcome)
     }
     list = add_list(json, "down", outcome->outage_count);
     for (size_t i = 0; i < outcome->outage_count; i++) {
-        struct prospect entry = {.unit = outcome->outages[i].unit,
-                                 .reason = (char *)"no other instance is active"};
+        struct prospect entry = {.unit = outcome->outages[i].unit, .reason = outcome->outages[i].reason};
 
         memcpy(entry.from, outcome->outages[i].machine_id, sizeof entry.from);
         add_entry(list, &entry, &size);

@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "fleetd/api/router.h"
 #include "fleetd/http/json.h"
+#include "fleetd/scheduler/checks/dependents.h"
 #include "fleetd/scheduler/mirrors/outlook.h"
 #include "fleetd/scheduler/reboots/stops.h"
 #include "raftstore/registry/reboots/reboots.h"
@@ -103,11 +104,17 @@ static void add_units(struct reboot_preview *preview, const struct scheduler *sc
                       const struct registry_machine *machine)
 {
     _cleanup_(reboot_stops_done) struct reboot_stops stops;
+    _cleanup_(dependents_search_done) struct dependents_search search = {.registry =
+                                                                             api_registry(preview->request)};
 
     reboot_predict_stops(scheduler, machine->id, &stops);
-    for (size_t i = 0; i < stops.count; i++)
-        add_stop(preview, machine, stops.items[i].unit->name, stops.items[i].reason,
-                 stops.items[i].is_downtime);
+    for (size_t i = 0; i < stops.count; i++) {
+        const struct reboot_stop *stop = &stops.items[i];
+        _cleanup_(freep) char *reason =
+            stop->is_downtime ? dependents_extend_reason(&search, stop->unit->name, stop->reason) : NULL;
+
+        add_stop(preview, machine, stop->unit->name, reason ?: stop->reason, stop->is_downtime);
+    }
     for (const struct registry_move *mirror = registry_mirrors(api_registry(preview->request));
          mirror != NULL; mirror = mirror->next)
         if (streq(mirror->from, machine->id) && mirror_outlook_carries(scheduler, mirror))

@@ -8,22 +8,10 @@
 #include "fleetd/scheduler/discovery/routes.h"
 #include "fleetd/scheduler/placement/machine_facts.h"
 #include "fleetd/scheduler/problems/conditions.h"
-#include "raftstore/registry/contents.h"
+#include "raftstore/registry/route_claims.h"
 #include "units/name.h"
 
 #define LOST_NAMES_MAX 5u
-
-static void add_parts(const struct registry_unit *loader, struct strlist *parts)
-{
-    _cleanup_(unit_file_freep) struct unit_file *file = registry_content_parse(loader->content);
-
-    UNIT_OPTION_FOREACH (option, file, "Unit", "PropagatesReloadTo") {
-        _cleanup_(freep) char *names = unit_name_expand(loader->name, option->value);
-
-        xfleet_split_words(names, parts);
-    }
-    strlist_add(parts, loader->name);
-}
 
 static bool is_to_run(const struct api_request *request, const struct registry_unit *unit,
                       const struct registry_machine *machine)
@@ -72,7 +60,7 @@ static void check_proxy(const struct api_request *request, const struct registry
     size_t count;
     const struct registry_machine *const *machines = registry_machines(api_registry(request), &count);
 
-    add_parts(loader, &parts);
+    route_add_proxy_parts(loader, &parts);
     for (size_t i = 0; i < count && delivery->state < DELIVERY_PENDING; i++)
         if (is_entry_host(request, machines[i], &parts))
             for (size_t j = 0; j < parts.count; j++)
@@ -176,7 +164,7 @@ bool proxies_find_port(const struct api_request *request, const char *name, uint
     const struct registry_unit *loader;
 
     REGISTRY_FOREACH (loader, api_registry(request), INDEX_PROXIES, "")
-        add_parts(loader, &parts);
+        route_add_proxy_parts(loader, &parts);
     for (size_t i = 0; i < count; i++)
         for (size_t j = 0; j < parts.count; j++) {
             const struct registry_machine *machine = machines[(turn + i) % count];

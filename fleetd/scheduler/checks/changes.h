@@ -47,7 +47,6 @@ struct unit_change {
 
     /* What the checks have found. */
     struct strlist warnings;
-    char *dependents;           /* Names the units that depend on one that restarts; NULL: none does. */
     bool affects_others;        /* A warning is about a unit of another application. */
     bool misses_data;           /* It may start without data that a machine has, and names no machine. */
     bool lacks_service_network; /* The names of its Needs= cannot resolve in its container. */

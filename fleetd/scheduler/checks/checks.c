@@ -27,8 +27,9 @@ static const struct check checks[] = {
     /* A rollback that is refused would leave a broken revision running, and mirror-behind tells the rest. */
     {"mirror",           check_mirror,           NULL,                  {REFUSE, REFUSE, WARN,   SKIP,   SKIP}},
     {"global-template",  check_global_template,  NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
-    /* "spare-machine", "instances", "needs" and "schedule" find mistakes in a file that stop no running unit. */
+    /* These two, "instances", "needs" and "schedule" find mistakes in a file that stop no running unit. */
     {"spare-machine",    check_spare_machine,    NULL,                  {REFUSE, SKIP,   WARN,   SKIP,   SKIP}},
+    {"replication",      check_replication,      NULL,                  {FORCE,  SKIP,   WARN,   SKIP,   SKIP}},
     {"machines",         check_machines,         NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, SKIP}},
     {"instances",        NULL,                   check_instances,       {REFUSE, SKIP,   WARN,   SKIP,   SKIP}},
     {"machine-of-cycle", check_machine_of_cycle, NULL,                  {REFUSE, REFUSE, REFUSE, REFUSE, WARN}},

@@ -67,6 +67,36 @@ int check_in_place(struct unit_changes *changes, struct unit_change *change, str
     return 0;
 }
 
+/* ---- replicated data ---- */
+
+/* A lost machine counts. A template that has replicas only gets a warning, so that it can be repaired while a
+ * machine is being replaced. */
+int check_replication(struct unit_changes *changes, struct unit_change *change, struct err *err)
+{
+    const struct requirements *r = change->requirements;
+    _cleanup_(freep) char *replica = NULL, *text = NULL;
+    size_t count, members = 0;
+    const struct registry_machine *const *machines = registry_machines(changes->registry, &count);
+
+    if (!r->state.is_replicated || !unit_name_is_template(change->name))
+        return 0;
+    replica = registry_replica_name(change->name, 1);
+    if (!placement_keeps_apart(&r->placement) && !requirements_glob_any(&r->conflicts, replica)) {
+        change_warn(change, "its instances may share a machine, and be lost together: add MaxPer=machine=1");
+        return 0;
+    }
+    for (size_t i = 0; i < count; i++)
+        members += machines[i]->registered;
+    if (change->replicas <= members)
+        return 0;
+    text = xasprintf("it replicates its data on %u machines, but the cluster has only %zu: join %zu more",
+                     change->replicas, members, change->replicas - members);
+    if (change->before == NULL || change->before->replicas.number_count == 0)
+        return err_set(err, -EINVAL, "%s", text);
+    change_warn(change, "%s", text);
+    return 0;
+}
+
 /* ---- units that would be stopped ---- */
 
 /* A unit that stays sticky must fit its home. */

@@ -31,7 +31,7 @@ check_each check_mirror, check_mirror_advice;
 check_each check_needs, check_service_network;
 check_all check_missing_needs;
 /* places.c */
-check_each check_spare_machine, check_machines, check_in_place, check_shared_port;
+check_each check_spare_machine, check_replication, check_machines, check_in_place, check_shared_port;
 check_all check_capacity, check_global_ports, check_overfills;
 /* takeovers.c */
 check_each check_takeover;

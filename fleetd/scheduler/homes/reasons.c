@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetd/scheduler/homes/replication.h"
 #include "fleetd/scheduler/homes/restore.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/mirrors/failover.h"
@@ -102,7 +103,7 @@ char *scheduler_home_gone_text(const struct scheduler *scheduler, const struct r
     if (registry_mirror_of(scheduler->registry, home->unit) != NULL &&
         (with_mirror = mirror_text(scheduler, home, which)) != NULL)
         return with_mirror;
-    restore = registry_home_restore_text(scheduler->registry, home->unit);
+    restore = replication_remedy(scheduler, scheduler->registry, home);
     return xasprintf(
         "%s %s %s", which,
         is_member(scheduler, home)
@@ -129,6 +130,7 @@ char *scheduler_home_stays_text(const struct scheduler *scheduler, const struct 
     const struct registry_home *home = scheduler_binding(scheduler, unit);
     const struct registry_machine *machine;
     const struct registry_move *mirror;
+    const struct replication rest = replication_after_drain(scheduler, scheduler->registry, unit, NULL);
     _cleanup_(freep) char *which = NULL;
 
     if (home == NULL)
@@ -136,6 +138,12 @@ char *scheduler_home_stays_text(const struct scheduler *scheduler, const struct 
     which = describe(scheduler, unit, home);
     machine = registry_machine(scheduler->registry, home->machine_id);
     mirror = registry_mirror_of(scheduler->registry, home->unit);
+    if (rest.count > 0) {
+        _cleanup_(freep) char *state = replication_describe(rest);
+
+        return xasprintf("%s %s, and the unit stays there; without the drained machines, %s", which,
+                         scheduler_drain_cause(scheduler, machine), state);
+    }
     if (machine_reboot_is(machine, REBOOT_DRAINING) && mirror_can_carry(scheduler, mirror))
         return xasprintf("%s %s, so the unit moves to its mirror, %s", which,
                          scheduler_drain_cause(scheduler, machine),

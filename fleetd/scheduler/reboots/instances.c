@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "fleetd/scheduler/drains/start_result.h"
+#include "fleetd/scheduler/homes/replication.h"
 #include "raftstore/registry/reboots/reboots.h"
 #include "units/name.h"
 
@@ -64,6 +65,9 @@ bool reboot_has_other_instance(const struct scheduler *scheduler, const struct r
 
     if (template == NULL || unit->requirements->global)
         return is_spared_elsewhere(scheduler, unit, machine_id, horizon);
+    if (unit->requirements->state.is_replicated && registry_home_of(scheduler->registry, unit) != NULL &&
+        !replication_without(scheduler, scheduler->registry, unit, NULL).is_available)
+        return false;
     prefix = xstrndup(template, strcspn(template, "@") + 1);
     at = registry_index_seek(scheduler->registry, INDEX_ALL, "", prefix);
     while ((other = ordered_next_pointer(&at)) != NULL && str_has_prefix(other->name, prefix))

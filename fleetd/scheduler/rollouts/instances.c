@@ -129,7 +129,7 @@ static void add_unit(struct review *r, const struct registry_unit *unit)
     added->is_tied = unit->requirements->machine_of.count > 0 ||
                      registry_index_count(r->scheduler->registry, INDEX_NAMING, unit->name) > 0;
     added->is_primary = unit->requirements->state.is_replicated &&
-                        registry_notice(r->scheduler->registry, unit->name, "primary") != NULL;
+                        registry_notice(r->scheduler->registry, unit->name, "update-last") != NULL;
     added->retried = !instance.outdated && wants_another_try(r, watch, unit->generation);
     added->outdated = instance.outdated || added->retried;
     added->foreign =

@@ -4,6 +4,7 @@
 #include "fleetd/scheduler/scenarios/outages.h"
 
 #include "base/alloc.h"
+#include "fleetd/scheduler/checks/dependents.h"
 #include "fleetd/scheduler/drains/handover.h"
 #include "units/name.h"
 
@@ -11,6 +12,7 @@ struct search {
     const struct scheduler *scheduler;
     const struct scenario *scenario;
     struct name_set dark; /* Templates without an active instance on a machine that is left. */
+    struct dependents_search dependents;
     struct scenario_outcome *outcome;
 };
 
@@ -60,6 +62,7 @@ static bool add_if_last(struct search *search, const struct registry_unit *unit,
     GROW(outcome->outages, outcome->outage_capacity, outcome->outage_count + 1);
     outage = &outcome->outages[outcome->outage_count++];
     outage->unit = xstrdup(unit->name);
+    outage->reason = dependents_extend_reason(&search->dependents, unit->name, "no other instance is active");
     snprintf(outage->machine_id, sizeof outage->machine_id, "%s", machine_id);
     return true;
 }
@@ -78,7 +81,10 @@ static bool stops_first(const struct search *search, const struct prospect *pros
 void scenario_find_outages(const struct scheduler *scheduler, const struct scenario *scenario,
                            struct scenario_outcome *outcome)
 {
-    struct search search = {.scheduler = scheduler, .scenario = scenario, .outcome = outcome};
+    struct search search = {.scheduler = scheduler,
+                            .scenario = scenario,
+                            .dependents.registry = scheduler->registry,
+                            .outcome = outcome};
     const struct registry_unit *unit;
 
     for (size_t i = 0; i < outcome->prospect_count; i++) {
@@ -91,4 +97,5 @@ void scenario_find_outages(const struct scheduler *scheduler, const struct scena
             if (unit->requirements->global && add_if_last(&search, unit, machine->name))
                 break;
     name_set_done(&search.dark);
+    dependents_search_done(&search.dependents);
 }

@@ -26,8 +26,10 @@ void scenario_outcome_free(struct scenario_outcome *outcome)
         free(outcome->prospects[i].unit);
         free(outcome->prospects[i].reason);
     }
-    for (size_t i = 0; i < outcome->outage_count; i++)
+    for (size_t i = 0; i < outcome->outage_count; i++) {
         free(outcome->outages[i].unit);
+        free(outcome->outages[i].reason);
+    }
     free(outcome->prospects);
     free(outcome->outages);
     free(outcome);

@@ -7,6 +7,7 @@
 #include "fleetd/scheduler/credentials.h"
 #include "fleetd/scheduler/drains/budget.h"
 #include "fleetd/scheduler/drains/drain.h"
+#include "fleetd/scheduler/homes/replication.h"
 #include "fleetd/scheduler/homes/uses.h"
 #include "fleetd/scheduler/jobs/jobs.h"
 #include "fleetd/scheduler/problems/missing_files.h"
@@ -40,6 +41,7 @@ struct search {
     struct drain drain; /* The trial, and which of its moves a drain would make. */
     const struct name_map *failovers;
     struct name_set seen;
+    struct name_set gone; /* The lost and the drained machines of the scenario. */
     struct scenario_outcome *outcome;
 };
 
@@ -142,6 +144,20 @@ static void add_failover(struct search *search, const struct plan_unit *unit, en
     added->needs_mirror = true;
 }
 
+/* The unit stays with a home that is lost or drained. */
+static void add_sticky(struct search *search, const struct plan_unit *unit, enum prospect_kind kind)
+{
+    const struct scheduler *scheduler = search->scheduler;
+    const struct registry_unit *stored = registry_unit(scheduler->registry, unit->name);
+    const struct replication rest =
+        is_drained(search, unit->target)
+            ? replication_after_drain(scheduler, scheduler->registry, stored, &search->gone)
+            : replication_without(scheduler, scheduler->registry, stored, &search->scenario->lost);
+
+    add(search, unit, rest.is_available ? PROSPECT_REPLICATED : kind, OBSTACLE_STICKY,
+        rest.count > 0 ? replication_describe(rest) : sticky_text(scheduler, unit));
+}
+
 /* The trial gives the unit no machine, or leaves it on a lost one. 'kind' is that of a unit that needs one.
  */
 static void add_without_machine(struct search *search, const struct plan_unit *unit, enum prospect_kind kind)
@@ -154,7 +170,7 @@ static void add_without_machine(struct search *search, const struct plan_unit *u
     if (failover != NULL)
         add_failover(search, unit, kind, failover);
     else if (has_lost_home(search, unit))
-        add(search, unit, kind, OBSTACLE_STICKY, sticky_text(search->scheduler, unit));
+        add_sticky(search, unit, kind);
     else if (pending == NULL)
         add(search, unit, kind, OBSTACLE_LEASE,
             xstrdup("OnDisconnect=stop has not taken effect on its machine, so it waits for confirm-lost"));
@@ -249,6 +265,10 @@ void scenario_find_prospects(const struct scheduler *scheduler, const struct sce
         name_set_add(&search.seen, outcome->prospects[i].unit);
     find_leaving(&search);
     NAME_SET_FOREACH (machine, &scenario->lost)
+        name_set_add(&search.gone, machine->name);
+    NAME_SET_FOREACH (machine, &scenario->drained)
+        name_set_add(&search.gone, machine->name);
+    NAME_SET_FOREACH (machine, &scenario->lost)
         examine_machine(&search, machine->name, PROSPECT_UNPLACED);
     NAME_SET_FOREACH (machine, &scenario->drained)
         examine_machine(&search, machine->name, PROSPECT_UNPLACED);
@@ -259,5 +279,6 @@ void scenario_find_prospects(const struct scheduler *scheduler, const struct sce
     if (scenario->lists_waiting)
         examine_waiting(&search);
     name_set_done(&search.seen);
+    name_set_done(&search.gone);
     free(search.drain.leaves);
 }

@@ -20,8 +20,6 @@
 #include "units/local_state/rules.h"
 #include "units/quadlet/quadlet.h"
 
-#define SITE_DISPLACED "displaced"
-
 /* A volume with a driver or a device has its data elsewhere. */
 #define MOUNTPOINT_FORMAT \
     "--format={{if and (eq .Driver \"local\") (not (index .Options \"device\"))}}{{.Mountpoint}}{{end}}"
@@ -124,7 +122,7 @@ static int locate_volume(struct site *site, bool creates, struct err *err)
 
 char *site_work_name(const struct site *site, uint64_t id)
 {
-    return xasprintf(".fleet-move-%" PRIu64 "-%.*s", id, (int)strcspn(site->data, "/"), site->data);
+    return xasprintf(SITE_WORK_PREFIX "%" PRIu64 "-%.*s", id, (int)strcspn(site->data, "/"), site->data);
 }
 
 static int locate(struct site *site, bool is_private, bool creates, struct err *err)

@@ -16,8 +16,11 @@
 
 #define MOVES_DIRECTORY "/run/fleet/moves"
 
+#define SITE_WORK_PREFIX ".fleet-move-"
+
 #define SITE_PARTIAL   "partial"
 #define SITE_COMPLETE  "complete"
+#define SITE_DISPLACED "displaced"
 #define SITE_OLD       "old"
 #define SITE_OLD_EMPTY "empty"
 

@@ -356,9 +356,10 @@ static int clean(const struct asked *asked, json_t **ret, struct err *err)
     r = unit_status_connect(false, &bus, err);
     if (r >= 0)
         r = unit_state_delete(bus, asked->request, asked->cancel_fd, err);
-    if (r >= 0)
-        *ret = json_object();
-    return r;
+    if (r < 0)
+        return r;
+    *ret = json_pack("{s:i}", "displaced", r);
+    return 0;
 }
 
 static int reboot(const struct asked *asked, json_t **ret, struct err *err)

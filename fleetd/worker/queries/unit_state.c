@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 
 #include "base/alloc.h"
@@ -274,12 +275,44 @@ static int run_for_volumes(sd_bus *bus, const Fleet__HostRequest *request, const
     return 0;
 }
 
+/* Returns the number of copies. The unit may run meanwhile. The program asks Podman, as for a move. */
+static int delete_displaced(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, struct err *err)
+{
+    _cleanup_(freep) char *name =
+        xasprintf("fleetd-clean-%" PRIu64 "-%" PRIu64 ".service", now_ms(), request->id);
+    _cleanup_(fclosep) FILE *output = fdopen(memfd_create("displaced", MFD_CLOEXEC), "r");
+    _cleanup_(strlist_done) struct strlist argv = {0};
+    const int fd = output != NULL ? fileno(output) : -errno;
+    const struct unit_order order = {.units = &name,
+                                     .unit_count = 1,
+                                     .command = &argv,
+                                     .kind = PROCESS_MOVE,
+                                     .output_fd = &fd,
+                                     .until_ms = now_ms() + API_ORDER_WAIT_MS_MAX,
+                                     .cancel_fd = cancel_fd};
+    int r, count = 0;
+
+    if (output == NULL)
+        return err_set(err, fd, "cannot create a file in memory: %s", strerror(-fd));
+    strlist_take(&argv, xasprintf("%s/fleet-clean", libexec_directory()));
+    strlist_add(&argv, request->only_displaced ? "spare-displaced" : "displaced");
+    for (size_t i = 0; i < request->n_state_directories; i++)
+        strlist_add(&argv, request->state_directories[i]);
+    r = unit_state_run(bus, order, err);
+    rewind(output);
+    for (int c; (c = getc(output)) != EOF;)
+        count += c == '\n';
+    return r < 0 ? r : count;
+}
+
 int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist check = {0}, argv = {0};
     size_t number = 0;
     int r = make_command(request, "delete", &argv, err);
 
+    if (r >= 0 && request->only_displaced)
+        return delete_displaced(bus, request, cancel_fd, err);
     if (r >= 0)
         r = make_command(request, "check", &check, err);
     if (r >= 0)
@@ -288,5 +321,7 @@ int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel
         r = run_for_volumes(bus, request, CHECK_VOLUME, &number, cancel_fd, err);
     if (r >= 0)
         r = run_for_volumes(bus, request, DELETE_VOLUME, &number, cancel_fd, err);
-    return r < 0 ? r : run_command(bus, request, PROCESS_CLEAN, &argv, number, cancel_fd, err);
+    if (r >= 0)
+        r = run_command(bus, request, PROCESS_CLEAN, &argv, number, cancel_fd, err);
+    return r < 0 ? r : delete_displaced(bus, request, cancel_fd, err);
 }

@@ -19,7 +19,8 @@ json_t *unit_state_find(sd_bus *bus, const Fleet__HostRequest *request, int canc
 void unit_state_add_data(struct podman_asker *asker, const Fleet__HostRequest *request, json_t *response);
 
 /* Deletes the request's directories, unless its unit runs here. fleetd's sandbox cannot, so a temporary
- * service runs fleet-clean. That also works for a unit that systemd no longer has. */
+ * service runs fleet-clean. That also works for a unit that systemd no longer has. Returns how many
+ * copies it has deleted that restores had displaced. */
 int unit_state_delete(sd_bus *bus, const Fleet__HostRequest *request, int cancel_fd, struct err *err);
 
 /* Runs the order's command to its end. If one of fleet's own programs fails, the error has its message. */

@@ -335,6 +335,62 @@ static void a_command_names_what_it_does_to_another_application(void **state)
     assert_has(world, "side.service of application user (/user) stops with it");
 }
 
+#define SHOP_NEEDS "needed by web@.service (application shop, Needs=db)"
+
+static void clean(struct world *world, const char *unit)
+{
+    _cleanup_(freep) char *body = xasprintf("{\"unit\":\"%s\"}", unit);
+
+    ask(world, "POST", V1 "/clean", body);
+}
+
+static void data_behind_a_proxy_has_the_clients_of_the_proxy(void **state)
+{
+    struct world *world = *state;
+
+    apply(world, 200, "/db", 0, "db.service", WEB, "store.service", STATE("rows"), "watch.service",
+          RUNS FLEET "Needs=db\n", NULL);
+    apply(world, 200, "/shop", 0, "web@.service", RUNS FLEET "Needs=db\n", NULL);
+    has_started(world, "store.service");
+    ask(world, "GET", V1 "/data", NULL);
+    assert_has(world, "\"neededBy\":[{\"application\":\"shop\",\"running\":true,\"service\":\"db\",\"unit\":"
+                      "\"web@.service\"}]");
+    command(world, "watch.service", "\"restart\":true");
+    assert_lacks(world, "warnings");
+    command(world, "db.service", "\"restart\":true");
+    assert_has(world, "it restarts, and is " SHOP_NEEDS);
+    command(world, "store.service", "\"stop\":true");
+    assert_has(world, "it stops, and is " SHOP_NEEDS);
+    clean(world, "store.service");
+    assert_int_equal(world->status, 409);
+    assert_has(world, "its data is " SHOP_NEEDS);
+
+    command(world, "store.service", "\"destroy\":true");
+    clean(world, "store.service");
+    assert_has(world, "its data is " SHOP_NEEDS);
+    command(world, "watch.service", "\"destroy\":true");
+    command(world, "db.service", "\"destroy\":true");
+    clean(world, "store.service");
+    assert_has(world, "its data is " SHOP_NEEDS);
+}
+
+static void sites_depend_on_what_serves_them(void **state)
+{
+    static const char *const servers[] = {"config.service", "proxy.service", "names.service"};
+    struct world *world = *state;
+
+    apply(world, 200, "/entry", 0, "config.service",
+          "[Unit]\nPropagatesReloadTo=proxy.service\n" RUNS "LoadCredential=fleet.routes\n", "proxy.service",
+          RUNS, "names.service", RUNS FLEET "ServesSites=yes\n", "rest.service", RUNS, NULL);
+    apply(world, 200, "/shop", 0, "web@.service", SITE("shop.test"), NULL);
+    for (size_t i = ARRAY_SIZE(servers); i-- > 0;) {
+        command(world, servers[i], "\"destroy\":true");
+        assert_has(world, "it stops, and is needed by web@.service (application shop, a published site)");
+    }
+    command(world, "rest.service", "\"destroy\":true");
+    assert_lacks(world, "warnings");
+}
+
 static void finish_requests(struct world *world)
 {
     for (int i = 0; i < 4; i++) {
@@ -500,6 +556,8 @@ int main(void)
         TWO(data_that_others_name_is_not_its_own),
         TWO(the_data_of_a_destroyed_unit_stays_with_its_application),
         TWO(a_command_names_what_it_does_to_another_application),
+        TWO(data_behind_a_proxy_has_the_clients_of_the_proxy),
+        TWO(sites_depend_on_what_serves_them),
         TWO(requests_at_the_same_time_share_nothing),
         TWO(a_rollback_and_a_request_at_the_same_time_share_nothing),
         TWO(no_new_client_reaches_two_applications),

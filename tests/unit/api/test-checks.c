@@ -154,6 +154,7 @@ static const struct fault faults[] = {
     {"mirror", "RRW--", X, STATE("x"), STATE("x") MIRRORED "FailoverMaxLossSec=1min\n", .said = "needs three voters"},
     {"global-template", "RRRR-", XS, REPLICAS, RUNS FLEET "Global=yes\n", .said = "cannot become global"},
     {"spare-machine", "R-W--", XS, REPLICAS, REPLICAS "UpdateOrder=start-first\nConflicts=x@*\n", .said = "needs a machine without a replica"},
+    {"replication", "W-W--", XS, REPLICAS, REPLICAS "ReplicatedState=yes\n", .said = "may share a machine"},
     {"machines", "RRRR-", X, RUNS, RUNS FLEET "MachineMetadata=role=none\n", .said = "no machine has"},
     {"instances", "R-W--", XS, REPLICAS, REPLICAS "Announce=6553%i\n", .said = "65536", .prepare = is_scaled_up},
     {"machine-of-cycle", "RRRRW", X, RUNS, RUNS FLEET "MachineOf=other.service\n", .said = "MachineOf forms a cycle",

@@ -21,7 +21,7 @@
 
 /* One instance for each word: its state ("good", "starting", "failed", "away", "unheard"), in capital letters
  * if the instance has the new revision. '*' means a third revision. '!' means that the instance failed on
- * the new revision, and is due for a retry. */
+ * the new revision, and is due for a retry. '^' marks a primary. */
 static size_t read_instances(const char *text, struct rollout_instance *ret)
 {
     static const char *const words[] = {"good", "starting", "failed", "away", "unheard"};
@@ -34,13 +34,15 @@ static size_t read_instances(const char *text, struct rollout_instance *ret)
     strlist_add_split(&list, text, ' ');
     for (size_t i = 0; i < list.count; i++) {
         const bool foreign = str_has_suffix(list.items[i], "*"), retried = str_has_suffix(list.items[i], "!");
+        const bool is_primary = str_has_suffix(list.items[i], "^");
         int state;
 
-        if (foreign || retried)
+        if (foreign || retried || is_primary)
             list.items[i][strlen(list.items[i]) - 1] = '\0';
         state = STR_INDEX(words, list.items[i]);
         ret[i] = (struct rollout_instance){
             .name = names[i], .outdated = state >= 0, .foreign = foreign, .retried = retried, .why = "why"};
+        ret[i].is_primary = is_primary;
         ret[i].state = (enum instance_state)(state >= 0 ? state : STR_INDEX(capitals, list.items[i]));
     }
     count = list.count;
@@ -116,6 +118,9 @@ static void what_is_away_counts(void **state)
     /* A retry comes even before that. */
     assert_step(with(&policy), "failed failed failed! good", "updates w3 w1");
     assert_step(with(&policy), "good good* good good*", "updates w2 w4"); /* Then what has a third content. */
+    assert_step(with(&policy), "good^ good good", "updates w2 w3");
+    assert_step(with(&policy), "good^ GOOD GOOD", "updates w1");
+    assert_step(with(&policy), "good good failed^", "updates w3 w1");
 }
 
 static void a_share_is_at_least_one(void **state)

@@ -25,21 +25,23 @@ export function mirrorsResource(unit = "") {
 /** @param {Mirror} mirror */
 function copyCell({ mirror, mirrorID, state, hasCopy, ageSeconds, fault }) {
   const age = ageSeconds !== null ? `${duration(ageSeconds * 1000)} old` : hasCopy ? "of unknown age" : "no copy yet";
-  const without = state === "none" ? "none" : "none yet";
+  const without = state === "none" || state === "replicated" ? state : "none yet";
   return [mirrorID ? [machineLink({ machineID: mirrorID, hostname: mirror }), `, ${age}`] : without, detail(fault)];
 }
 
 /** @param {Mirror} mirror */
-function costCell({ failover, lossSeconds, reason }) {
+function costCell({ state, failover, lossSeconds, reason }) {
+  if (state === "replicated") return failover === "replicated" ? "is covered by other instances" : ["waits for its home", detail(reason)];
   if (failover === "automatic") return lossSeconds === null ? "fails over" : `fails over, and loses at most ${lossSeconds} s`;
   return failover === "manual" ? ["waits for a person", detail(reason)] : "waits for its home";
 }
 
 /**
- * Mirrors with a fault come first, and units without a mirror last.
+ * Mirrors with a fault come first, units without a mirror later, and units that other instances cover last.
  * @param {Mirror} mirror
  */
-function rank({ state }) {
+function rank({ state, failover }) {
+  if (failover === "replicated") return 3;
   return state === "none" ? 2 : Number(state === "ready");
 }
 

@@ -64,6 +64,7 @@ export function lossView(plan, { hostname }) {
   return [
     callout(...verdict(plan)),
     entryTable(plan),
+    (plan.replicated ?? []).slice(0, ROWS_MAX).map(({ unit, reason }) => note(unitLink(unit), ` would stop, but ${reason}.`)),
     counts.unknown > 0 && note(`Another scheduler decides about ${count(counts.unknown, "unit")}.`),
     unreserved.overfilled.map((full) => note("Units without a reservation would overfill ", machineLink(full, plan), ".")),
     note(more > 0 && `${more} more: `, command(fleetctl("plan", `--lose=${hostname}`))),
