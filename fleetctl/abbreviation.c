@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "base/str.h"
 
-enum era { ERA_EXACT = 1, ERA_FIRST_FLEET, ERA_UNLISTED, ERA_2_11, ERA_2_12, ERA_3_1, ERA_COUNT };
+enum era { ERA_EXACT = 1, ERA_FIRST_FLEET, ERA_UNLISTED, ERA_2_11, ERA_2_12, ERA_3_1, ERA_3_2, ERA_COUNT };
 
 /* Each name is between spaces. The first fleet also had "destroy", but an abbreviation that could mean
  * something else destroys nothing. */
@@ -23,6 +23,8 @@ static const char *const names[ERA_COUNT] = {
     [ERA_3_1] =
         " add import list-data list-mirrors list-notices notify release --allow-setuid --apply --clear "
         "--compose --env --like --mirror --publish --purge --severity --tag ",
+    [ERA_3_2] =
+        " restore --allow-empty --before --cluster --database --from --into --lost --snapshot --undo ",
 };
 
 static enum era era_of(const char *name)

@@ -180,6 +180,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/verbs/restart.c \
 	fleetctl/verbs/rollout.c \
 	fleetctl/verbs/rotate-authority.c \
+	fleetctl/verbs/restore.c \
 	fleetctl/verbs/run.c \
 	fleetctl/verbs/scale.c \
 	fleetctl/verbs/settings.c \

@@ -142,6 +142,18 @@ static const struct row {
     {"publish", 0, LIST, FIELD(publish), "SERVICE=URL",
      "serve the service there; SERVICE:PORT chooses a port"},
     {"machine", 0, TEXT, FIELD(machine), "MACHINE", "select this machine (ID or host name)"},
+    {"machine", 0, TEXT, FIELD(machine), "MACHINE", "put the data on this machine", .variant = "restore"},
+    {"replace", 0, BOOL, FIELD(replace), NULL, "replace data that is in use; it is kept",
+     .variant = "restore"},
+    {"database", 0, LIST, FIELD(restore.databases), "NAME", "restore this database from its dump"},
+    {"into", 0, TEXT, FIELD(restore.into), "NAME", "load the dump into this new database"},
+    {"from", 0, TEXT, FIELD(restore.from), "UNIT|APP/", "use the snapshots of this unit or application"},
+    {"before", 0, TEXT, FIELD(restore.before), "TIME", "use the last snapshot before this time"},
+    {"snapshot", 0, TEXT, FIELD(restore.snapshot), "ID", "use this snapshot"},
+    {"cluster", 0, TEXT, FIELD(restore.cluster), "ID", "use the snapshots of this cluster"},
+    {"lost", 0, BOOL, FIELD(restore.lost), NULL, "restore only units whose home is lost"},
+    {"allow-empty", 0, BOOL, FIELD(restore.allow_empty), NULL, "start without data that no snapshot has"},
+    {"undo", 0, TEXT, FIELD(restore.undo), "ID", "return to the data that this restore has replaced"},
     {"unit", 0, LIST, FIELD(units), "UNIT", "select the machine that has this unit"},
     {"unit", 'u', LIST, FIELD(units), "UNIT", "show entries of this unit or pattern", .variant = "journal"},
     {"user", 'u', LIST, FIELD(users), "USER[:GROUP]", "run the command as this user", .variant = "exec"},
@@ -766,18 +778,37 @@ void ctl_options_print_help(const char *names)
     }
 }
 
+static void add_word(const struct row *row, const void *field, struct strlist *words)
+{
+    const enum kind kind = resolve_alias(row)->kind;
+
+    if (kind == TEXT)
+        strlist_take(words, xasprintf("--%s=%s", row->name, *(char *const *)field));
+    else if (kind == BOOL && *(const bool *)field)
+        strlist_take(words, xasprintf("--%s", row->name));
+}
+
 void ctl_options_repeat(const struct ctl_options *o, struct strlist *words)
 {
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
-        const struct row *option = resolve_alias(&rows[i]);
-        const void *field = (const char *)o + option->offset;
+        const void *field = (const char *)o + resolve_alias(&rows[i])->offset;
 
-        if (!o->given[i] || field == &o->dry_run || field == &o->if_unchanged)
+        if (o->given[i] && field != &o->dry_run && field != &o->if_unchanged)
+            add_word(&rows[i], field, words);
+    }
+}
+
+void ctl_options_pass(const struct ctl_options *o, const char *names, struct strlist *words)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        const void *field = (const char *)o + resolve_alias(&rows[i])->offset;
+        const struct strlist *list = rows[i].kind == LIST ? field : NULL;
+
+        if (!o->given[i] || !is_allowed(&rows[i], names))
             continue;
-        if (option->kind == TEXT)
-            strlist_take(words, xasprintf("--%s=%s", rows[i].name, *(char *const *)field));
-        else if (option->kind == BOOL && *(const bool *)field)
-            strlist_take(words, xasprintf("--%s", rows[i].name));
+        add_word(&rows[i], field, words);
+        for (size_t j = 0; list != NULL && j < list->count; j++)
+            strlist_take(words, xasprintf("--%s=%s", rows[i].name, list->items[j]));
     }
 }
 

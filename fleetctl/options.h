@@ -23,7 +23,10 @@
 
 /* A set of options is a list of names with blanks between them. "all:run" is --all with the help text of its
  * variant "run". "message:unlisted" is not in the help: the verb ignores it, or refuses it with advice. */
-#define OPTIONS_APPLY      "all-at-once force if-unchanged prune pull"
+#define OPTIONS_APPLY "all-at-once force if-unchanged prune pull"
+#define OPTIONS_RESTORE                                                                                 \
+    "database into from before snapshot cluster lost undo allow-empty replace:restore machine:restore " \
+    "allow-setuid dry-run"
 #define OPTIONS_SHORT_HELP "endpoint tunnel request-timeout debug help version"
 #define OPTIONS_GLOBAL                                                                                  \
     OPTIONS_SHORT_HELP " ca-file cert-file key-file ssh-username ssh-timeout strict-host-key-checking " \
@@ -52,6 +55,14 @@ struct run_options {
     char *description, *slice, *uid, *gid, *nice, *working_directory, *like;
     struct strlist environment; /* NAME or NAME=VALUE. */
     int times, parallel;        /* -1: not given. */
+    const char *farewell; /* No option: replaces the message that a broken pipe has stopped the command. */
+};
+
+/* Of "restore", which passes them to a program. */
+struct restore_options {
+    struct strlist databases;
+    char *into, *from, *before, *snapshot, *cluster, *undo;
+    bool lost, allow_empty;
 };
 
 /* Of "events"; the texts are NULL if they are not given. */
@@ -126,6 +137,7 @@ struct ctl_options {
     struct dashboard_options dashboard;
     struct reboot_options reboot;
     struct plan_options plan;
+    struct restore_options restore;
     char *severity; /* This and the next one: for notify. */
     bool clear;
     bool with_state;                          /* For drain. */
@@ -164,3 +176,6 @@ const char *ctl_options_wrong(const struct ctl_options *o, const char *allowed);
 /* Adds the switches and text options of the command line to 'words', for the command that follows a dry run:
  * without --dry-run and --if-unchanged. */
 void ctl_options_repeat(const struct ctl_options *o, struct strlist *words);
+
+/* Adds the switches, texts and lists of the set 'names' that are on the command line to 'words'. */
+void ctl_options_pass(const struct ctl_options *o, const char *names, struct strlist *words);

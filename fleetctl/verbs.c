@@ -301,6 +301,11 @@ const struct verb verbs[] = {
      "rolling restart, unless --all-at-once is given.",
      1, ANY, "No units given", WAIT "ssh-port:unlisted all-at-once label", .run = verb_restart,
      .use = APPLICATION_STOP},
+    {"restore", VERBS_UNITS, "[UNIT|APP/...]", "Restore data or a database from the add-on backup",
+     "First says which data goes back to which time, whom that concerns, and what it leaves out. Keeps the "
+     "data that it replaces, and prints the command that returns to it. Goes on after Ctrl-C. For the "
+     "cluster's own data, use \"fleetd --restore FILE\".",
+     0, ANY, NULL, OPTIONS_RESTORE, .run = verb_restore},
     {"resume", VERBS_UPDATES, "UNIT|PATTERN...", "Resume paused rolling updates",
      "Failed instances are retried.", 1, ANY, "No units given", "message label no-block deadline full",
      .run = verb_resume, .use = APPLICATION_STOP},
@@ -422,8 +427,6 @@ static const struct {
     {"ps", "is \"fleetctl list-units\""},
     {"reenable", "is not needed: a unit started with \"fleetctl start\" starts again after a reboot"},
     {"reload-or-restart", "is \"fleetctl reload UNIT || fleetctl restart UNIT\""},
-    {"restore",
-     "is \"fleetctl run --like=backup restore UNIT\", or \"fleetd --restore FILE\" for the cluster"},
     {"revert", "is \"fleetctl rollback UNIT\""},
     {"rm", "is \"fleetctl destroy UNIT\""},
     {"rollout", "is \"fleetctl list-rollouts\", \"pause\", \"resume\" or \"rollback\""},

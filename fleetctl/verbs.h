@@ -109,6 +109,7 @@ verb_run verb_remove_machine;
 verb_run verb_reset_failed;
 verb_run verb_resolve;
 verb_run verb_restart;
+verb_run verb_restore;
 verb_run verb_resume;
 verb_run verb_revoke_client_cert;
 verb_run verb_rollback;

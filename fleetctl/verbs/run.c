@@ -142,13 +142,16 @@ static bool has_input(const struct ctl_options *o)
            !(S_ISCHR(input.st_mode) && stat("/dev/null", &null) == 0 && input.st_rdev == null.st_rdev);
 }
 
-/* Whether a value comes from the user, and may be wrong. */
+/* Whether a value for systemd comes from the user, and may be wrong. */
 static bool has_values(const struct ctl_options *o)
 {
     const struct run_options *run = &o->run;
 
-    return o->properties.count > 0 || run->environment.count > 0 || run->uid != NULL || run->gid != NULL ||
-           run->nice != NULL || run->slice != NULL || run->working_directory != NULL;
+    for (size_t i = 0; i < o->properties.count; i++)
+        if (!str_has_prefix(o->properties.items[i], "X-Fleet."))
+            return true;
+    return run->environment.count > 0 || run->uid != NULL || run->gid != NULL || run->nice != NULL ||
+           run->slice != NULL || run->working_directory != NULL;
 }
 
 /* Says, also with --quiet, that --pipe works like --wait. */
@@ -391,7 +394,9 @@ static int wait_for_end(struct run *run)
 
     clean_up(run, fate); /* First, or the cluster would retry the job that the relay stops. */
     is_closed = pipe == NULL || run_pipe_close(pipe);
-    if (pipe != NULL && fate == RUN_UNWANTED && (!is_closed || code != RUN_EXIT_UNREAD))
+    if (fate == RUN_UNWANTED && ctl->options.run.farewell != NULL)
+        print_error("%s", ctl->options.run.farewell);
+    else if (pipe != NULL && fate == RUN_UNWANTED && (!is_closed || code != RUN_EXIT_UNREAD))
         print_error("The output is incomplete. %s, and does not run again.",
                     is_closed ? "The command is stopped"
                               : "If the command still runs, it is stopped within a few minutes");

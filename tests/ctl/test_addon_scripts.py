@@ -44,10 +44,9 @@ def wait_for(condition: Callable[[], bool]) -> None:
 
 # ---- backup ----
 
-# Prints the list of each verb. From the first download on, it prefers the file with ".later".
+# Prints the list of each verb. From the first change on, it prefers the file with ".later".
 FLEETCTL = """
 cd "$STATE"
-[[ $1 != list-units ]] || echo "WARNING: left out, because the machine is lost" >&2
 case $1 in
 list-*) if [[ -e calls && -e $1.later ]]; then cat "$1.later"; else cat "$1"; fi ;;
 *) echo "$*" >>calls ;;
@@ -61,65 +60,6 @@ def sticky(name: str, home: str, directory: str) -> Json:
             "group": {"units": [name], "directories": [directory], "requiredCount": 1}}
 
 
-def restore(b: Bench, data: list[Json], *arguments: str, **lists: list[Json]) -> tuple[int, str, str]:
-    """m1 has fewer units than m2, and the other machines are lost. Returns the status, the output, and the changes."""
-    machines = [{"machine": f"m{n}", "hostname": f"m{n}", "state": "ready", "units": n} for n in (1, 2)]
-    snapshots = [{"id": "1", "short_id": "1", "time": "2027-01-31T03:30:00Z", "hostname": "fleet-ab",
-                  "tags": [f"unit={unit['name']}"], "paths": [f"/run/fleet-data/state/{unit['directories'][0]}"]}
-                 for unit in data]
-    env = pretend(b, fleetctl=FLEETCTL, curl="""echo '{"clusterID": "ab"}'""", restic='cat "$STATE/list-snapshots"')
-    for path in [*Path(b.folder).glob("list-*"), *Path(b.folder).glob("calls")]:
-        path.unlink()
-    usual = {"data": data, "machines": machines, "snapshots": snapshots, "unit_files": [], "units": [], "mirrors": [],
-             "settings": []}
-    for name, items in (usual | lists).items():
-        b.file(f"list-{name.replace('_later', '.later').replace('_', '-')}", json.dumps(items))
-    result = subprocess.run([TOP / "addons/backup/bin/restore", *arguments], env=env, capture_output=True, text=True, timeout=120)
-    calls = Path(b.folder, "calls")
-    return result.returncode, result.stdout + result.stderr, calls.read_text() if calls.exists() else ""
-
-
-def test_restore_spares_the_data_of_another_unit(b: Bench) -> None:
-    shop, blog = sticky("shop.service", "m8", "db"), sticky("blog.service", "m1", "db/main")
-    code, said, _ = restore(b, [shop, blog], "--lost")
-    assert code == 0 and "shop.service on m2" in said, said
-    code, said, calls = restore(b, [shop, blog], "--lost", "--machine=m1")
-    assert code == 1 and "blog.service" in said and not calls, said
-    code, said, calls = restore(b, [shop, sticky("blog.service", "m9", "db")], "--lost", "--machine=m1")
-    assert code == 1 and "same name" in said and "Nothing was restored" in said and not calls, said
-    code, said, calls = restore(b, [shop], "--lost", data_later=[shop, blog])
-    assert code == 1 and "blog.service" in said and " install " not in calls, said
-
-
-def test_restore_prefers_a_mirror(b: Bench) -> None:
-    data, mirror = [sticky("db.service", "m8", "db")], {"unit": "db.service", "hasCopy": True, "mirrorID": "m2"}
-    code, said, calls = restore(b, data, "--lost", mirrors=[mirror])
-    assert code == 1 and "fleetctl move --mirror db.service" in said and not calls, said
-    assert restore(b, data, "--lost", "--replace", "--dry-run", mirrors=[mirror])[0] == 0
-    assert restore(b, data, "--lost", "--dry-run", mirrors=[mirror | {"mirrorID": "m9"}])[0] == 0
-
-
-def test_restore_sees_a_start_during_the_download(b: Bench) -> None:
-    data = [sticky("db.service", "m8", "db")]
-    launched = [{"unit": "db.service", "global": False, "dstate": "launched", "result": ""}]
-    code, said, calls = restore(b, data, "--lost", unit_files_later=launched)
-    assert code == 0 and 0 < calls.find("stop db.service") < calls.index(" install ") < calls.index("start db"), (said, calls)
-    code, said, calls = restore(b, data, "--lost", unit_files=launched, unit_files_later=[])
-    assert code == 0 and "start db" not in calls, (said, calls)
-    code, said, calls = restore(b, data, "--lost", data_later=[sticky("db.service", "m2", "db")])
-    assert code == 1 and "meanwhile" in said and " install " not in calls, said
-
-
-def test_restore_warns_only_of_units_that_it_leaves_out(b: Bench) -> None:
-    data = [sticky("db.service", "m8", "db"), sticky("blog.service", "m3", "blog")]
-    code, said, _ = restore(b, data, "--lost")
-    assert code == 0 and "left out" not in said, said
-    machines = [{"machine": name, "hostname": name, "state": state} for name, state in (("m1", "ready"), ("m3", "joining"))]
-    for units, status in ((data, 0), (data[1:], 1)):
-        code, said, _ = restore(b, units, "--lost", machines=machines)
-        assert code == status and "blog.service is left out, because m3 is joining" in said and "confirm-lost m3" in said, said
-
-
 def test_save_now_says_what_is_saved(b: Bench) -> None:
     def save_now(*later: Json) -> tuple[int, str]:
         Path(b.folder, "calls").unlink(missing_ok=True)
@@ -129,6 +69,7 @@ def test_save_now_says_what_is_saved(b: Bench) -> None:
 
     env = pretend(b, fleetctl=FLEETCTL, curl="""echo '{"clusterID": "ab"}'""", restic="echo []") | defaults("backup")
     b.file("list-data", json.dumps([sticky("db.service", "m1", "db")]))
+    b.file("list-unit-files", "[]")
     notice = {"name": "db.service", "topic": "backup", "state": "good", "lastGood": 1}
     b.file("list-notices", json.dumps([notice]))
     assert save_now({"lastGood": 2}) == (0, "db.service is saved\n")

@@ -16,8 +16,8 @@ FAILOVER = {"number": 31, "at": 1801369572000, "kind": "unit.failed-over", "seve
             "machineID": "b", "hostname": "node2", "reason": "from node3 to its mirror; the writes of at most 17s are lost"}
 
 
-def decide(b: Bench, module: str, program: str, given: Any) -> Any:
-    return json.loads(subprocess.check_output(["jq", "-L", TOP / "addons/alerts/lib", f'include "{module}"; {program}'],
+def decide(b: Bench, module: str, program: str, given: Any, addon: str = "alerts") -> Any:
+    return json.loads(subprocess.check_output(["jq", "-L", TOP / f"addons/{addon}/lib", f'include "{module}"; {program}'],
                                               input=json.dumps(given), text=True, env=pretend(b)))
 
 

@@ -51,6 +51,7 @@ import test_quadlets
 import test_rebalance
 import test_reboots
 import test_remote
+import test_restore_plan
 import test_retry
 import test_rollouts
 import test_rules
@@ -1454,7 +1455,8 @@ def main() -> int:
                test_completions, test_directories, test_events, test_habits, test_hostile, test_labels, test_lists,
                test_membership, test_rebalance, test_remote, test_retry, test_rollouts, test_rules, test_run, test_runs, test_top,
                test_convert, test_credentials, test_dashboard, test_homes, test_plan, test_problems, test_quadlets, test_reboots,
-               test_convert_routes, test_mirrors, test_against, test_proxy, test_slips, test_unit_files, test_alert_decisions)
+               test_convert_routes, test_mirrors, test_against, test_proxy, test_slips, test_unit_files, test_alert_decisions,
+               test_restore_plan)
     tests = {**globals(), **{name: value for module in modules for name, value in vars(module).items()}}
     for name, test in sorted(tests.items()):
         if not name.startswith("test_") or not callable(test) or (sys.argv[2:] and not any(part in name for part in sys.argv[2:])):

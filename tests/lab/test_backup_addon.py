@@ -117,6 +117,8 @@ def test_the_page(cluster: Cluster) -> None:
     Reader(cluster, TOP / "docs/guide" / PAGE).follow()
     wait_whole(host, "wiki.service")
     assert len(copies(cluster)) == 1
+    run_script(host, example(PAGE, "OnCalendar=hourly"))
+    assert "*:00:00" in host.run(["systemctl", "show", "-p", "TimersCalendar", "backup-data.timer"]).stdout
 
 
 @lab_test(tier="long", hosts=2)
@@ -276,6 +278,9 @@ def test_faults(cluster: Cluster) -> None:
         assert result.returncode == 1 and words in result.stderr, result
     assert second.main_pid("tied.service") == pid and not copies(cluster)
 
+    assert notices(cluster)["disk restore"]["state"] == "warning"
+    cluster.ctl(first, "notify", "restore", "--unit=disk", "--clear")
+
     # The restore only reads the repository: here, it can make no lock.
     lose(cluster, second)
     vault.run(["sh", "-ec", "rm -r /srv/restic/locks; touch /srv/restic/locks"])
@@ -417,7 +422,7 @@ def test_a_container_on_a_worker(cluster: Cluster) -> None:
     assert "--machine=VOTER" in tool(cluster, f"--machine={worker.name}", "restore", "notes", check=False).stderr
     assert "set-uid" in tool(cluster, f"--machine={voter.name}", "restore", "--replace", "notes", check=False).stderr
     assert podman(worker, "exec", "systemd-notes", "cat", "/data/note") == "later"
-    tool(cluster, f"--machine={voter.name}", "restore", "--replace", "--allow-setuid", "notes/")
+    cluster.ctl(voter, "restore", "--replace", "--allow-setuid", "notes/", timeout=300)
     assert podman(worker, "exec", "systemd-notes", "sh", "-c", "echo more >>/data/note; cat /data/note") == "saved\nmore"
     voter.run(["mkdir", "-p", "/srv/mounted"])
     tool(cluster, f"--machine={voter.name}", "restore", "--replace", "--allow-setuid", f"--machine={voter.name}", "notes")

@@ -38,7 +38,7 @@ def test_each_loss(cluster: Cluster) -> None:
 
     before = {"2027-01-31 12:00 UTC": run_script(one, "date -u -d 1sec '+%F %T UTC'").strip()}
     run_script(three, "printf damaged | tee /var/lib/{db,uploads}/note")
-    run_script(one, example(PAGE, "restore --dry-run --replace", before) + example(PAGE, "restore --replace", before))
+    run_script(one, example(PAGE, "restore --dry-run --replace", before))
     assert_notes(cluster, one, db="saved", uploads="saved")
 
     three.write("/var/lib/db/note", "mirrored")

@@ -78,14 +78,14 @@ has_only_other_clusters()
         <<<"$2" >/dev/null
 }
 
-# Runs restic, and waits up to two hours for the locks of other machines. "restic unlock" removes only the locks of
+# Runs a command with restic, and waits up to two hours for the locks of other machines. "restic unlock" removes only the locks of
 # processes that are gone. restic before 0.16 cannot wait, and has no exit status for a lock.
-restic_in_turn()
+in_turn()
 {
     local errors status until=$((SECONDS + 7200))
     while true; do
         status=0
-        { errors=$(restic "$@" 2>&1 >&3 </dev/null) || status=$?; } 3>&1
+        { errors=$("$@" 2>&1 >&3 </dev/null) || status=$?; } 3>&1
         if [[ $status = 0 || $errors != *'repository is already locked'* ]] || ((SECONDS > until)); then
             [ -z "$errors" ] || echo "$errors" >&2
             return $status
@@ -93,6 +93,11 @@ restic_in_turn()
         restic --quiet unlock </dev/null >&2 || return
         sleep $((2 + RANDOM % 9))
     done
+}
+
+restic_in_turn()
+{
+    in_turn restic "$@"
 }
 
 # Whether the setting $1 has one of the other arguments. Its words are patterns, and a unit's may lack ".service". A word matches

@@ -29,7 +29,8 @@ static void add_reason(struct strbuf *reason, const struct registry_notice *noti
 
     strbuf_addf(reason, "%s%s: ", reason->size > 0 ? "; " : "", notice->topic);
     if (notice->severity == SEVERITY_INFO)
-        strbuf_addf(reason, "the last one is from %s, which is more than %s ago", time, ttl);
+        strbuf_addf(reason, "the last one is from %s, which is more than %s ago%s%s", time, ttl,
+                    notice->text[0] != '\0' ? ", and says: " : "", notice->text);
     else
         strbuf_add(reason, notice->text[0] != '\0' ? notice->text : "no reason was given");
 }

@@ -36,7 +36,7 @@
 #define PAUSE_DEFAULT_MS 30000u
 
 struct job {
-    uint64_t id, pause_ms;
+    uint64_t id, kept_id, pause_ms;
     bool refuses_setuid;
     struct strlist units, optional, live, private;
     char **command;
@@ -371,6 +371,54 @@ static int stage(struct job *job, struct err *err)
     return status;
 }
 
+/* Opens the work directory of the restore 'id', if that has put data aside. *ret_entry names the data. */
+static int open_kept(const struct site *site, uint64_t id, const char **ret_entry)
+{
+    _cleanup_(closep) int work = site_find_work(site, id);
+
+    for (const char *const *entry = (const char *const[]){SITE_DISPLACED, SITE_OLD, NULL}; *entry != NULL;
+         entry++)
+        if (work >= 0 && faccessat(work, *entry, F_OK, 0) == 0) {
+            *ret_entry = *entry;
+            return TAKE_FD(work);
+        }
+    return -ENOENT;
+}
+
+static int list_kept(struct job *job, struct err *err)
+{
+    for (size_t i = 0; i < job->count; i++) {
+        const char *entry;
+
+        if (site_find(&job->sites[i], err) < 0)
+            return site_blame(&job->sites[i], -EIO, err);
+        job->shown[i] = open_kept(&job->sites[i], job->id, &entry);
+        if (job->shown[i] >= 0)
+            puts(job->sites[i].name);
+    }
+    return 0;
+}
+
+/* Puts the present data aside, and the kept data in its place. Neither is ever a staged copy, which "discard"
+ * would delete. */
+static int exchange(struct site *site, struct site *kept, struct err *err)
+{
+    const char *entry = NULL;
+    _cleanup_(closep) int from = site_find(kept, err) < 0 ? -EIO : open_kept(kept, kept->move_id, &entry),
+                          work = -1;
+
+    if (from < 0)
+        return err_set(err, -ENODATA, "it has no kept data with this id");
+    work = site_open_target(site, kept->is_private, err);
+    if (work < 0)
+        return work;
+    if ((renameat(site->parent, site->data, work, SITE_DISPLACED) < 0 && errno != ENOENT) ||
+        renameat(from, entry, site->parent, site->data) < 0)
+        return fail("rename it", err);
+    (void)unlinkat(kept->parent, kept->work, AT_REMOVEDIR);
+    return 0;
+}
+
 static int check_installable(const struct job *job, struct site *site, struct err *err)
 {
     _cleanup_(closep) int present = open_present(site, err), work = site_find_work(site, job->id),
@@ -378,7 +426,7 @@ static int check_installable(const struct job *job, struct site *site, struct er
 
     if (present < 0 && present != -ENOENT)
         return present;
-    if (copy < 0)
+    if (copy < 0 && job->kept_id == 0)
         return err_set(err, -ENODATA, "it has no staged copy with this id");
     return present >= 0 ? site_check_writers(site, present, false, 0, err) : 0;
 }
@@ -400,7 +448,10 @@ static int install(struct job *job, struct err *err)
         if (check_installable(job, &job->sites[i], err) < 0)
             return site_blame(&job->sites[i], -EIO, err);
     for (size_t i = 0; i < job->count; i++) {
-        if (condition_replace_data(site_install, &job->sites[i], false, err) < 0)
+        _cleanup_(site_done) struct site kept = {job->sites[i].name, job->kept_id, .parent = -1};
+
+        if ((job->kept_id != 0 && exchange(&job->sites[i], &kept, err) < 0) ||
+            condition_replace_data(site_install, &job->sites[i], false, err) < 0)
             return site_blame(&job->sites[i], -EIO, err);
         name_displaced(&job->sites[i]);
     }
@@ -431,16 +482,21 @@ static const struct task {
     bool has_command, has_id;
 } tasks[] = {
     {"read", read_data, true, false},  {"stage", stage, true, true},    {"install", install, false, true},
-    {"discard", discard, false, true}, {"retire", retire, false, true},
+    {"discard", discard, false, true}, {"retire", retire, false, true}, {"kept", list_kept, false, true},
 };
 
 static int read_options(struct job *job, int argc, char **argv, struct err *err)
 {
     static const struct option known[] = {
-        {"id", required_argument, NULL, 'i'},      {"pause", required_argument, NULL, 'p'},
-        {"unit", required_argument, NULL, 'u'},    {"optional", required_argument, NULL, 'o'},
-        {"live", required_argument, NULL, 'l'},    {"private", required_argument, NULL, 'd'},
-        {"refuse-setuid", no_argument, NULL, 's'}, {0},
+        {"id", required_argument, NULL, 'i'},
+        {"pause", required_argument, NULL, 'p'},
+        {"unit", required_argument, NULL, 'u'},
+        {"optional", required_argument, NULL, 'o'},
+        {"live", required_argument, NULL, 'l'},
+        {"private", required_argument, NULL, 'd'},
+        {"refuse-setuid", no_argument, NULL, 's'},
+        {"kept", required_argument, NULL, 'k'},
+        {0},
     };
 
     for (;;)
@@ -448,6 +504,10 @@ static int read_options(struct job *job, int argc, char **argv, struct err *err)
         case 'i':
             if (parse_uint64(optarg, STAGE_ID_MIN, UINT64_MAX, &job->id) < 0)
                 return err_set(err, -EINVAL, "--id needs a number with at least 13 digits");
+            break;
+        case 'k':
+            if (parse_uint64(optarg, STAGE_ID_MIN, UINT64_MAX, &job->kept_id) < 0)
+                return err_set(err, -EINVAL, "--kept needs the id of an earlier installation");
             break;
         case 'p':
             if (duration_parse(optarg, &job->pause_ms, err) < 0)
@@ -496,9 +556,10 @@ static const struct task *read_job(struct job *job, int argc, char **argv, struc
         if (streq(task->name, argv[optind]) && task->has_command == (job->command != NULL) &&
             task->has_id == (job->id != READ_ID))
             return read_names(job, argv + optind + 1, (size_t)(end - optind - 1), err) < 0 ? NULL : task;
-    err_set(err, -EINVAL,
-            "usage: read DATA... -- COMMAND, stage --id=ID DATA... -- COMMAND, or install|discard|retire "
-            "--id=ID DATA... (man fleet-data)");
+    err_set(
+        err, -EINVAL,
+        "usage: read DATA... -- COMMAND, stage --id=ID DATA... -- COMMAND, or install|discard|retire|kept "
+        "--id=ID DATA... (man fleet-data)");
     return NULL;
 }
 

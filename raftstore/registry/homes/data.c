@@ -326,7 +326,7 @@ char *registry_home_restore_text(const struct registry *registry, const char *un
     const bool has_addon = saver != NULL && grants_may_notify(&saver->requirements->grants, "backup");
 
     return xasprintf("%s %s%s; without a backup, start the unit without its state: fleetctl move %s --empty",
-                     has_addon ? "restore its backup: fleetctl run --like=backup-data restore --lost"
+                     has_addon ? "restore its backup: fleetctl restore --lost"
                                : "restore a backup on another machine, and run: fleetctl move",
                      unit, has_addon ? "" : " MACHINE --copied", unit);
 }

@@ -21,6 +21,7 @@ RELEASES = ("release shop", "release blog")
 TIMER = "[Timer]\nOnCalendar={}\nAccuracySec=1s\n[X-Fleet]\nUpdateWatchSec=1s\n"
 POSTS = "upper/var/lib/private/posts"  # In Host.dir.
 JOB = "[Service]\nType=oneshot\n{}\n[X-Fleet]\nRunOnce=yes\n"
+CONNECT = "fleetctl run -q --like=postgres-admin connect"
 
 
 def act(*choices: Sequence[str], overlaps: Sequence[str] = (),
@@ -188,7 +189,7 @@ def release_broken_database(judge: Judge) -> None:
 def rename(judge: Judge) -> None:
     old = judge.site.data_unit("blog")
     judge.run(f"mv blog/{old} blog/{old.replace('.', '-new.')}; fleetctl apply --prune blog/")
-    judge.site.saved_at = None  # A restore finds only the snapshots with the unit's present name.
+    judge.site.saved_at = None  # Without --from, a restore finds only the snapshots with the unit's present name.
 
 
 # Passwords, certificates and alerts.
@@ -302,12 +303,74 @@ def restore_deleted_posts(judge: Judge) -> None:
 
 @act(seeds="1")
 def restore_dropped_table(judge: Judge) -> None:
-    """As emergency.md says."""
     have_backup(judge)
-    with judge.without("shop"):
-        judge.run("fleetctl run -q --like=postgres-admin connect shop psql -c 'DROP TABLE orders'")
-    judge.restore("--replace shop/", ["orders", "uploads"])
+    with judge.undisturbed("blog"):
+        with judge.without("shop"):
+            judge.run(f"{CONNECT} shop psql -c 'DROP TABLE orders'")
+        judge.restore("--replace --database=shop", ["orders"])
+        judge.require_serving(2, "the restore")
+
+
+def require_saved_orders(judge: Judge, user: str, database: str) -> None:
+    orders = judge.site.shell(f"{CONNECT} {user} psql -d {database} -Atc 'TABLE orders'").split()
+    lacking = [visit for visit in judge.site.visits("shop") if visit.is_acknowledged and visit.ended < (judge.site.saved_at or 0)
+               and visit.name not in orders and ("orders", visit.name) not in judge.written_off]
+    judge.require(1, orders and not lacking, f"{database} lacks {len(lacking)} orders from before the backup")
+
+
+@act(seeds="2")
+def restore_beside(judge: Judge) -> None:
+    have_backup(judge)
+    with judge.undisturbed("shop"):
+        judge.run("fleetctl restore --database=shop --into=shop_old")
+        require_saved_orders(judge, "shop", "shop_old")
+        judge.site.shell(f"{CONNECT} shop dropdb shop_old")
+
+
+@act(seeds="13")
+def rehearse_restore(judge: Judge) -> None:
+    have_backup(judge)
+    with judge.undisturbed("shop"):
+        judge.run("fleetctl restore --replace --from=shop/ --database=staging")
+        require_saved_orders(judge, "staging", "staging")
+
+
+@act(seeds="23")
+def restore_interrupted(judge: Judge) -> None:
+    """The client ends during the download."""
+    def has_ended() -> bool:
+        return all(notice["topic"] != "restore" for notice in judge.site.listed("list-notices"))
+
+    have_backup(judge)
+    assert judge.site.saved_at
+    judge.site.shell(f"exec 3< <(exec fleetctl restore --replace {judge.site.data_unit('blog')}); grep -q Downloading <&3; kill $!")
+    judge.require(3, holds_within(RECOVER_S, has_ended), "the restore does not finish without its client")
+    judge.taken_back["posts"] = (judge.site.saved_at, time.monotonic())
     judge.require_serving(2, "the restore")
+
+
+# PostgreSQL.
+
+@act(seeds="13")
+def set_wrong_parameter(judge: Judge) -> None:
+    judge.site.write("postgres/conf.d/wrong.conf", "shared_preload_libraries = 'absent'\n")
+    with judge.undisturbed("shop"):
+        judge.require(2, judge.run("fleetctl apply postgres/", may_fail=True).status == 1, "a wrong parameter is accepted")
+        judge.run("rm postgres/conf.d/wrong.conf; fleetctl apply postgres/")
+
+
+@act(seeds="2")
+def set_parameter(judge: Judge) -> None:
+    judge.site.write("postgres/conf.d/more.conf", "max_connections = 120\n")
+    judge.run("fleetctl apply postgres/")
+    value = judge.site.shell(f"{CONNECT} shop psql -Atc 'SHOW max_connections'").strip()
+    judge.require(2, value == "120", f"max_connections is still {value}")
+
+
+@act()
+def purge_needed_database(judge: Judge) -> None:
+    command = judge.run("fleetctl destroy --purge postgres/", may_fail=True)
+    judge.require(2, command.status == 1 and all(site in command.output for site in SITES), "no refusal names both sites")
 
 
 # Hosts.

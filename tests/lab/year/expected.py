@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -20,15 +19,4 @@ class Expected(NamedTuple):
     repair: Callable[[Judge], object] = lambda judge: None  # Runs at the breach, so that the act can go on.
 
 
-def give_orders_up(judge: Judge) -> None:
-    judge.taken_back["orders"] = (0, time.monotonic())
-    judge.run("fleetctl start shop-migrate")
-
-
-EXPECTED = [
-    Expected("change-database-password", 2, r"^blog does not serve .*password authentication failed",
-             "a new password does not restart the users of postgres.password.*",
-             lambda judge: judge.run("fleetctl restart blog-web@")),
-    Expected("restore-dropped-table", 2, r'^shop does not serve after the restore.*orders\W+ does not exist',
-             "the restore of an application leaves its database out", give_orders_up),
-]
+EXPECTED: list[Expected] = []

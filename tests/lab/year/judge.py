@@ -216,7 +216,7 @@ class Judge:
         """'stores' are those that the team has named."""
         assert self.site.saved_at
         with self.without(*SITES):
-            self.run(f"fleetctl run --like=backup-data restore {arguments}")
+            self.run(f"fleetctl run --like=backup-data restore {arguments}")  # The control has no other command.
         self.taken_back |= dict.fromkeys(stores, (self.site.saved_at, time.monotonic()))
 
     def check_writes(self, site: str) -> None:

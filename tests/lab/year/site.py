@@ -195,7 +195,7 @@ class Site:
         for name, settings in {
             "publish": "",
             "address": f"ADDRESS={ADDRESS}",
-            "postgres": "DATABASES=shop blog",
+            "postgres": "DATABASES=shop blog staging",
             "backup": REPOSITORY,
             "alerts": f"MAIL_TO=ops@team.test\nMAIL_FROM=fleet@team.test\nMAIL_SERVER=smtp://{self.outside.ip}:2525",
         }.items():

@@ -119,8 +119,7 @@ static void test_move_is_the_way_out_when_the_home_is_gone(void **state)
             "restore a backup on another machine, and run: fleetctl move db.service MACHINE --copied; "
             "without a backup, start the unit without its state: fleetctl move db.service --empty");
         user_submits(&w, "backup-data.service", PLAIN "[X-Fleet]\nMayNotify=backup\n", INACTIVE);
-        assert_reason(
-            &w, DB, "restore its backup: fleetctl run --like=backup-data restore --lost db.service; without");
+        assert_reason(&w, DB, "restore its backup: fleetctl restore --lost db.service; without");
         user_moves(&w, DB, "c");
         assert_true(is_assigned(&w, "c", DB));
         assert_non_null(strstr(registry_unit(w.registry, DB)->reason, "the home of its data"));

@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+# The steps of a restore's plan for databases. $in is the input of plan.jq.
+include "servers";
+include "snapshots";
+
+def address: if .application == "" then .unit else .application + "/" end;
+
+# The input is a server. The results pair a database with a unit that loads one of its credentials.
+def uses($in):
+    . as $server | .prefixes[] as $prefix | $in.credentials[] | select(.name | startswith($prefix))
+    | {database: (.name | ltrimstr($prefix)), unit: (.units - $server.units)[]};
+
+def used_by($in; $units): [uses($in) | select(.unit | IN($units[])).database] | unique;
+
+# Without a credential that tells, each unit that needs the server may use the database.
+def clients($in; $name):
+    . as $server | [uses($in)] as $uses
+    | [($uses[] | select(.database == $name).unit),
+       ($in.data[] | select(.name | IN($server.units[])).neededBy[]?.unit | select(IN($uses[].unit) | not)),
+       (select(.replaced == []) | (.units - [.unit])[])];
+
+def has_database($in; $name): any($in.present[.unit][]?; . == $name);
+
+# The dumps for the database $name of a server. --from names another server, the clients of a database, or a database.
+def source_dumps($in; $name):
+    def named($database): map(select(.database == $database));
+    dumps_of($in; [.unit]) as $own | dumps_of($in; $in.source) as $theirs | used_by($in; $in.source) as $used
+    | if $in.options.from == null then $own | named($name)
+      elif $theirs != [] then $theirs | named($name)
+      elif ($used | length) == 1 then $own | named($used[0])
+      else $own | named($in.options.from) end;
+
+# The input is a server. The database "new" takes the place of "name", which becomes "kept".
+def database_step($in; $name):
+    source_dumps($in; $name) as $dumps | ($in.options.into // $name) as $target
+    | ($target | if $in.options.undo then beside("before"; $in.options.undo) else beside("restoring"; $in.id) end) as $new
+    | {server: ., name: $target, $new, kept: ($target | beside("before"; $in.id)), exists: has_database($in; $target),
+       snapshot: ($dumps | best), source: ($dumps | last.database), sourceUnit: ($dumps | last.units[0]),
+       like: (if $in.options.from and has_database($in; $name) then $name else null end),
+       clients: (if $in.options.into then [] else clients($in; $name) end),
+       isPossible: ($dumps != [] or has_database($in; $new))};
+
+# For --database, among the servers of the input.
+def named_database($in; $name):
+    map(database_step($in; $name) | select(.isPossible)) as $steps
+    | ($steps | map(select($in.options.from == null or (.server.unit | IN($in.source[]) | not)))) as $others
+    | if ($steps | length) == 1 then $steps[0]
+      elif ($others | length) == 1 then $others[0]
+      elif $steps != [] then {error: "Several servers have a database \($name). Add one of: \([$steps[].server.unit] | join(", "))"}
+      elif . == [] then {error: "No unit has a dump program. If you use the add-on postgres, apply it again; only later backups have dumps."}
+      elif $in.options.undo then {error: "The restore \($in.options.undo) has kept no database \($name)."}
+      else (dumps_of($in; [.[].unit]) | map(.database) | unique) as $saved
+          | {error: ("No snapshot has a dump \(if $in.options.from then "of \($in.options.from) for" else "of" end) the database \($name). "
+                     + if $saved != [] then "There are dumps of: \($saved | join(", "))"
+                       else "To list them: fleetctl run --like=backup-data restic snapshots" end)}
+      end;
+
+# A dropped database keeps its last snapshots. So an absent one returns only if it was saved within a day of the server's last dump.
+def all_databases($in):
+    dumps_of($in; [.unit]) as $dumps
+    | ([$dumps[].database, $in.present[.unit][]? | select(is_database_name and is_ordinary)] | unique[]) as $name
+    | database_step($in; $name)
+    | if .isPossible | not then {note: "Left out: the database \($name), which has no earlier state, and stays as it is."}
+      elif .exists or .snapshot.at > ($dumps | last.at) - 86400 then .
+      else {note: "Left out: the database \($name), which the last backups lack. To restore it: fleetctl restore --database=\($name)"}
+      end;
+
+def database_errors($in):
+    if .exists and $in.options.into then "The database \(.name) exists. Give --into a new name."
+    elif $in.options.from and [.source, .sourceUnit] == [.name, .server.unit] then
+        "--from=\($in.options.from) must not change, but \(.name) is its database. Give --database the one that gets the data."
+    elif .exists and ($in.options.replace | not) then
+        "The database \(.name) would lose all changes since the backup. Add --replace, or load it beside the present one: "
+        + "--database=\(.name) --into=NAME"
+    else empty end;
+
+def describe_database($in):
+    "The \(if .exists then "" else "new " end)database \(.name) of \(.server | address) "
+    + if .snapshot == null then "as it was before the restore \($in.options.undo)"
+      else (.snapshot | describe_snapshot) + if $in.options | .from or .into then ", with the dump of \(.source)" else "" end end;

@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The plan of a restore, from recorded responses. node1 has shop-web, blog-web and the second members of postgres."""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import Any
+
+from bench import Bench
+from test_addon_scripts import TOP
+from test_alert_decisions import decide
+
+# The rows change the recording with these functions.
+CHANGES = """
+def id_of($host): .machines[] | select(.hostname == $host).machine;
+def unit($name): .data[] | select(.name == $name + ".service");
+def state($host; $state): (.machines[] | select(.hostname == $host).state) = $state
+    | .data[].targets = [.machines[] | select(.state == "ready").machine];
+def lose: state("node1"; "lost");
+def lose_all: .machines[].machine += "new" | state(""; "");
+def move($name; $host): unit($name).machineID = id_of($host);
+def directory($name; $path): unit($name) |= (.directories = [$path] | .group.directories = [$path]);
+def mirror($host): .mirrors = [{unit: "shop-web.service", hasCopy: true, mirrorID: id_of($host)}];
+def snapshot($tag): .snapshots[] | select(any(.tags[]; . == $tag));
+def second($changes): .snapshots += [snapshot("database=shop") + {id: "22222222"} + $changes];
+def wanted($state): (.files[] | select(.unit == "shop-web.service").dstate) = $state;
+def needs: unit("blog-web").neededBy = [{unit: "shop-web.service", application: "shop"}];
+"""
+OLD = 'del(snapshot("dump"))'
+LATER = 'time: "2027-01-02T03:00:00Z"'
+
+# The arguments, a change, and a pattern for the plan. An error is its last line, behind "!".
+PLANS = [
+    ("shop/", ".", "!shop-web.service is active"),
+    ("--replace shop/", ".", "shop from snapshot 49a7d306.*Left out: the database shop of postgres/.* --database=shop$"),
+    ("--replace shop/", "needs", "Left out: the data of blog/"),
+    ("--replace blog/", "needs", "concerns: shop-web.service\n"),
+    ("--replace --database=shop shop/", ".", "49a7d306.*0d6a5cf5 [^\n]*$"),
+    ("--replace --database=shop postgres/", ".", "^The database shop [^\n]*\nThis also concerns: shop-web.service$"),
+    ("--database=shop", ".", "!.*Add --replace"),
+    ("--database=shop --into=old", ".", "^The new database old [^\n]*$"),
+    ("--replace --database=shop --into=blog", ".", "!The database blog exists"),
+    ("--database=shop --into=old shop/", ".", "!--into restores only"),
+    ("--replace --database=shop", f"second({{{LATER}}})", "snapshot 22222222"),
+    ("--replace --database=shop --before=1798858800", f"second({{{LATER}}})", "snapshot 0d6a5cf5"),
+    ("--replace --database=shop --snapshot=0d", f"second({{{LATER}}})", "snapshot 0d6a5cf5"),
+    ("--replace --database=shop", 'second({time: "2027-01-02T03:00:00.5+01:00"})', "snapshot 0d6a5cf5"),
+    ("--replace --database=shop", f'second({{{LATER}, hostname: "fleet-ab"}})', "0d6a5cf5.*--cluster=ab"),
+    ("--replace --database=shop --cluster=ab", 'second({hostname: "fleet-ab"})', "22222222 .* of the cluster ab"),
+    ("--replace --database=shop", OLD, "!No snapshot has a dump"),
+    ("--replace --from=shop/ --database=staging", ".", "^The database staging .* 0d6a5cf5"),
+    ("--replace --from=shop/ --database=shop", ".", "!--from=shop/ must not change"),
+    ("--replace --from=shop/ shop/", ".", "!--from=shop/ must not change"),
+    ("--replace --from=shop/ blog/", ".", "/var/lib/blog from snapshot 49a7d306"),
+    ("--from=shop/ blog/", ".states = []", "!blog-web.service has data of its own"),
+    ("--replace --allow-empty shop/", ".snapshots = null", "!No snapshot has data"),
+    ("--replace postgres/", ".", "^(The database [^\n]*\n){4}This also concerns: blog-web.service, shop-web.service$"),
+    ("--replace postgres/", OLD, "^(postgres-[^\n]*\n[^\n]* from snapshot [^\n]*\n?){6}$"),
+    ("--replace postgres/", f'snapshot("data") += {{{LATER}}}', "member-3 from snapshot"),
+    ("--replace postgres/", f'snapshot("unit=postgres-etcd@1.service") += {{{LATER}}}', "^The database"),
+    ("--replace postgres/", 'second({time: "2026-01-01T00:00:00Z", tags: ["dump", "unit=postgres-admin.service", "database=x"]})',
+     "Left out: the database x"),
+    ("--replace postgres/", ".present = null", "!.* --allow-empty postgres/"),
+    ("--replace --allow-empty postgres/", ".present = null", "member-3 starts empty.*new database shop"),
+    ("--replace postgres-member@2", ".", "!.*restored together"),
+    ("--lost", "lose", r"^blog-web.service on (node.):.*shop-web.service on (?!\1).*member@2.service is left out"),
+    ("--lost", "lose_all | .present = null", r"r@1.service on (node.).*@2.service on (?!\1)(node.).*@3.service on (?!\1|\2).*new data"),
+    ("--lost shop/", 'state("node1"; "joining")', "left out, because node1 is joining.*confirm-lost.*!No such unit"),
+    ("--lost shop/", 'lose | mirror("node2")', "!.*fleetctl move --mirror shop-web.service"),
+    ("--lost --replace shop/", 'lose | mirror("node2")', "49a7d306[^\n]*$"),
+    ("--lost shop/", 'lose | mirror("node1")', "49a7d306"),
+    ("--lost shop/", 'lose | directory("blog-web"; "shop/a") | move("blog-web"; "node2")', "on node3"),
+    ("--lost shop/", 'lose | directory("blog-web"; "shop/a") | move("blog-web"; "node3")', "on node2"),
+    ("--lost --machine=node2 shop/", 'lose | directory("postgres-etcd@3"; "shop/a")', "!.*etcd@3.service would have data"),
+    ("--lost --allow-empty --machine=node2", 'lose | directory("blog-web"; "shop")', "!.*the same name"),
+]
+
+
+def plan(b: Bench, arguments: str, program: str) -> Any:
+    def units(word: str) -> list[str]:
+        return [file["unit"] for file in given["files"] if file["unit"].startswith(word.rstrip("/"))]
+
+    given = json.loads((TOP / "tests/data/restore-input.json").read_text())
+    options = {name: value or True for name, value in re.findall(r"--([\w-]+)=?(\S*)", arguments)}
+    given |= {"options": options | {"databases": re.findall(r"--database=(\S+)", arguments)},
+              "named": [{"word": word, "units": units(word)} for word in arguments.split() if word[0] != "-"],
+              "source": units(str(options.get("from", "-")))}
+    return decide(b, "plan", f'include "groups"; {CHANGES} {program}', given, "backup")
+
+
+def test_restore_plans(b: Bench) -> None:
+    for arguments, change, pattern in PLANS:
+        text = "\n".join(plan(b, arguments, f'{change} | plan | .lines + .warnings + ["!" + .errors[]]'))
+        assert re.search(pattern, text, re.DOTALL) and ("!" in text) == ("!" in pattern.replace("?!", "")), (arguments, change, text)
+
+
+def test_restore_sees_changes_during_the_download(b: Bench) -> None:
+    for before, after, launched, error in (
+            ('wanted("loaded")', 'wanted("launched")', 1, "^$"), (".", 'wanted("loaded")', 0, "^$"),
+            (".", 'move("shop-web"; "node3")', 1, "meanwhile"), (".", 'del(unit("shop-web"))', 1, "meanwhile"),
+            (".", 'state("node1"; "ready")', 1, "node1 is back"), (".", 'directory("postgres-etcd@3"; "shop")', 1, "same name")):
+        group = plan(b, "--lost --machine=node2 shop/", f"lose | {before} | ({after}) as $now | plan.groups[0] | renewed($now)")
+        assert len(group["launched"]) == launched and re.search(error, "".join(group["errors"])), (after, group)
