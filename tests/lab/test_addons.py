@@ -99,7 +99,9 @@ def test_a_copy_of_publish_becomes_the_addon(cluster: Cluster) -> None:
 
     [steps] = re.findall(r"`(rm -r publish/.*?)`", (TOP / "CHANGELOG.md").read_text())
     with site.without_loss("the change"), site.with_websocket():
-        assert "WARNING" not in (said := run_script(site.host, f"cd /root; exec 2>&1; {steps}")), said
+        said = run_script(site.host, f"cd /root; exec 2>&1; {steps}")
+        assert re.findall("WARNING: (.*)", said) == [
+            "publish-config.service: it restarts, and is needed by web@.service (application web, a published site)"], said
         site.ctl("start", "publish-issue.service")
     assert site.certificates("a.test") == certificates and site.ca.orders() == 1
     assert lives(cluster.hosts, "publish-proxy.service") == proxies

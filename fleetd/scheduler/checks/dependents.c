@@ -110,7 +110,7 @@ static bool serves_sites(struct dependents_search *search, const struct registry
 
     if (search->proxy_parts.count == 0)
         REGISTRY_FOREACH (loader, search->registry, INDEX_PROXIES, "")
-            if (!loader->requirements->job.ends)
+            if (!loader->requirements->job.ends || loader->requirements->job.remains)
                 route_add_proxy_parts(loader, &search->proxy_parts);
     return unit->requirements->publish.serves_sites || strlist_has(&search->proxy_parts, unit->name);
 }
