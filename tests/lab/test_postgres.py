@@ -12,10 +12,11 @@ import time
 from collections.abc import Sequence
 
 from fleet import TOP, Cluster, install_names
+from internet import give_tunnels
 from lab import Host, wait_until
 from pages import Reader, example
 from publishing import prepare
-from test_backup_addon import add_backup, set_up_vault
+from test_survive import machines
 from testing import Needs, NotHere, lab_test
 
 TOPIC = "survive"
@@ -69,11 +70,11 @@ class Database:
         self.away: list[Host] = []
 
     @classmethod
-    def set_up(cls, cluster: Cluster) -> Database:
+    def set_up(cls, cluster: Cluster, replace: dict[str, str] = {}) -> Database:
         database = cls(cluster)
         for host in cluster.hosts:
             prepare_host(cluster, host)
-        database.shell(example(PAGE, "fleetctl add postgres"))
+        database.shell(example(PAGE, "fleetctl add postgres", replace))
         database.sql("CREATE TABLE rows (name text PRIMARY KEY)")
         cluster.hosts[0].write("/root/load/client.py", CLIENT)
         cluster.hosts[0].write("/root/load/client.service", CLIENT_UNIT)
@@ -92,9 +93,16 @@ class Database:
         return self.cluster.ctl(self.present[0], "run", "-q", "--like=postgres-admin", "connect", user, "psql", "-qAtc", query,
                                 timeout=DEADLINE_S, input="").stdout.strip()
 
-    def notices(self) -> dict[str, str]:
+    def notices(self, unit: str = "postgres-watch.service") -> dict[str, str]:
         rows = json.loads(self.shell("fleetctl list-notices -o json").stdout)
-        return {row["topic"]: row["text"] for row in rows if row["name"] == "postgres-watch.service"}
+        return {row["topic"]: row["text"] for row in rows if row["name"] == unit}
+
+    def wait_notice(self, unit: str, topic: str, words: str) -> str:
+        def read() -> str:
+            time.sleep(1)
+            return self.notices(unit).get(topic, "")
+
+        return wait_until(read, DEADLINE_S, f"the notice {topic} of {unit}", accept=lambda text: words in text)
 
     def unit_on(self, host: Host, kind: str = "member") -> str:
         [unit] = [unit["Id"] for unit in host.show_units([f"postgres-{kind}@*.service"], ["Id", "ActiveState"])
@@ -105,6 +113,13 @@ class Database:
         """Asks one member through its own socket, so that the result does not depend on the add-on's reports."""
         directory = runtime_directory(self.unit_on(host))
         return host.run(["psql", "-h", directory, "-p", "15433", "-U", "patroni", "-d", "postgres", "-Atc", query]).stdout.strip()
+
+    def starts(self, hosts: Sequence[Host] = ()) -> list[str]:
+        return [self.ask(host, "SELECT pg_postmaster_start_time()") for host in hosts or self.present]
+
+    def timeline(self) -> int:
+        """Each change of the primary adds one."""
+        return int(self.ask(self.wait_whole()[0], "SELECT pg_walfile_name(pg_current_wal_lsn())")[:8], 16)
 
     def roles(self) -> tuple[Host, Host, Host]:
         """The primary, the synchronous standby, and the other one."""
@@ -201,11 +216,12 @@ def test_ten_power_cuts_and_partitions_lose_no_commit(cluster: Cluster) -> None:
 
 
 def roll_out(database: Database) -> None:
-    began = time.time()
+    timeline, began = database.timeline(), time.time()
     database.shell("mkdir -p postgres/conf.d; printf 'max_connections = 120\\nwork_mem 5MB # More.\\n' "
                    ">postgres/conf.d/postgresql.conf; fleetctl apply postgres/")
     for host in database.wait_whole():
         assert database.ask(host, "SELECT current_setting('max_connections'), current_setting('work_mem')") == "120|5MB"
+    assert database.timeline() == timeline + 1
     print(f"rollout: no writes for {database.longest_pause(began, database.present):.1f} s", flush=True)
     database.check_ledgers()
 
@@ -268,16 +284,36 @@ def stop_standbys(database: Database) -> None:
     database.check_ledgers()
 
 
+def remove_wal(database: Database, primary: Host) -> None:
+    for _ in range(4):
+        database.ask(primary, "SELECT pg_current_xact_id(), pg_switch_wal()")
+        database.ask(primary, "CHECKPOINT")
+
+
 def outrun_a_standby(database: Database) -> None:
     database.shell("mkdir -p postgres/conf.d; echo wal_keep_size=16MB >postgres/conf.d/wal.conf; fleetctl apply postgres/")
     primary, _, other = database.wait_whole()
     unit = database.unit_on(other)
     database.shell(f"fleetctl stop {unit}")
-    for _ in range(4):
-        database.ask(primary, "SELECT pg_current_xact_id(), pg_switch_wal()")
-        database.ask(primary, "CHECKPOINT")
+    remove_wal(database, primary)
     database.shell(f"fleetctl start {unit}")
-    assert "copying the database again" in other.journal(unit, 1000)
+    assert "needs WAL that the primary has removed" in other.journal(unit, 1000)
+    database.wait_whole()
+    database.check_ledgers()
+
+
+def outrun_an_old_primary(database: Database) -> None:
+    """After its rewind, it never accepts connections. While it is away, fleet knows that the database needs no restore."""
+    primary, synchronous, _ = database.wait_whole()
+    unit = database.unit_on(primary)
+    assert "no mirror" not in database.shell("fleetctl status; fleetctl plan --lose-any").stdout
+    primary.power_cut()
+    database.wait_writes(time.time())
+    remove_wal(database, synchronous)
+    database.wait_notice("postgres-watch.service", "members", unit.removesuffix(".service"))
+    wait_until(lambda: database.shell("fleetctl status", check=False).stdout, DEADLINE_S, "the remedy",
+               accept=lambda text: "remove-machine" in text and "restore" not in text)
+    primary.boot()
     database.wait_whole()
     database.check_ledgers()
 
@@ -287,6 +323,40 @@ def test_a_standby_that_was_away_is_not_promoted_and_catches_up(cluster: Cluster
     database = Database.set_up(cluster)
     stop_standbys(database)
     outrun_a_standby(database)
+    outrun_an_old_primary(database)
+
+
+def hang_etcd(database: Database) -> None:
+    host = database.present[0]
+    unit = database.unit_on(host, "etcd")
+    pid = host.main_pid(unit)
+    host.run(["kill", "-STOP", str(pid)])
+    wait_until(lambda: host.main_pid(unit) not in (0, pid), DEADLINE_S, "etcd to restart")
+    database.wait_whole()
+
+
+def leave_mesh(database: Database) -> None:
+    def wait_addresses(prefix: str) -> None:
+        wait_until(lambda: all(row["primaryIP"].startswith(prefix) for row in machines(database.cluster).values()), DEADLINE_S,
+                   f"addresses in {prefix}")
+
+    for host in database.present:
+        give_tunnels(host)
+    database.shell("fleetctl add mesh; fleetctl apply mesh/")
+    wait_addresses("10.97.")
+    database.shell("fleetctl restart postgres-etcd@; fleetctl destroy mesh/")
+    wait_addresses("10.77.")
+    wait_until(lambda: database.shell("fleetctl run -q --like=postgres-admin patronictl switchover --force").stdout, DEADLINE_S,
+               "etcd to work", accept=lambda text: "Successfully" in text)
+    database.wait_whole()
+
+
+@lab_test(tier="long")
+def test_etcd_recovers_from_dead_connections(cluster: Cluster) -> None:
+    database = Database.set_up(cluster)
+    leave_mesh(database)
+    hang_etcd(database)
+    database.check_ledgers()
 
 
 def replace_host(database: Database) -> None:
@@ -353,33 +423,6 @@ def test_two_empty_members_found_no_second_database(cluster: Cluster) -> None:
     lose_two_disks(Database.set_up(cluster))
 
 
-def back_up_and_restore(database: Database) -> None:
-    set_up_vault(database.cluster)
-    database.check_ledgers()
-    saved, began = dict(database.acknowledged), time.time()
-    add_backup(database.cluster)
-    _, synchronous, _ = database.wait_whole()
-    print(f"backup: no writes for {database.longest_pause(began, database.present):.1f} s", flush=True)
-
-    database.shell("fleetctl run --like=backup-data restore --replace " +
-                   " ".join(database.unit_on(synchronous, kind) for kind in ("etcd", "member")))
-    database.wait_whole()
-    database.check_ledgers()
-
-    database.shell("fleetctl stop client; fleetctl run --all rm /root/ledger")
-    database.sql("DROP TABLE rows")
-    database.shell(example(PAGE, "restore --replace") + "fleetctl start client")
-    database.acknowledged = saved
-    database.interrupt(database.wait_whole()[0], "restored primary")
-    database.wait_whole()
-    database.check_ledgers()
-
-
-@lab_test(tier="long", hosts=4, spare=1)
-def test_a_backup_restores_one_member_or_the_database(cluster: Cluster) -> None:
-    back_up_and_restore(Database.set_up(cluster))
-
-
 def try_ports(database: Database) -> None:
     def status(kind: str, port: int, path: str, party: str = "", *options: str) -> str:
         certificate = ["--cert", f"/root/{party}.pem"] if party else []
@@ -404,6 +447,16 @@ def try_ports(database: Database) -> None:
     assert not refusal("user=patroni sslcert=/root/member.pem sslkey=/root/member.pem")
 
 
+def change_password(database: Database) -> None:
+    """The clients have the URL, and this unit has the password."""
+    host = database.present[0]
+    host.write("/root/holder.service", "[Service]\nLoadCredential=password:postgres.password.shop\nExecStart=sleep infinity\n"
+               "ExecStartPre=cp %d/password /root/password\n[X-Fleet]\nGlobal=yes\nUpdateWatchSec=100ms\n")
+    database.shell("fleetctl apply holder.service; printf %s \"n@w/'pw\" | " + example(PAGE, "--no-restart"))
+    wait_until(lambda: host.read("/root/password"), DEADLINE_S, "the unit to restart", accept="n@w/'pw".__eq__)
+    assert database.sql("SELECT 1") == "1"
+
+
 def try_settings(database: Database) -> None:
     def refusal(path: str, text: str) -> str:
         host.write(f"/root/postgres/{path}", text)
@@ -415,9 +468,7 @@ def try_settings(database: Database) -> None:
     processes = [host.main_pid(database.unit_on(host)) for host in database.present]
     assert '"Shop": a name has' in refusal("postgres.env", "DATABASES=Shop\n")
     host.write("/root/postgres/postgres.env", 'DATABASES="shop my-wiki"\n')
-    assert "shared_bufers" in refusal("conf.d/own.conf", "shared_bufers = 1GB\n")
-    assert "replication depends on synchronous_commit" in refusal("conf.d/own.conf", "synchronous_commit = off\n")
-    database.shell("rm postgres/conf.d/own.conf; fleetctl apply postgres/")
+    database.shell("fleetctl apply postgres/")
     assert processes == [host.main_pid(database.unit_on(host)) for host in database.present]
 
     database.shell(f"{tool} connect shop pg_dump -Fc >shop.dump;"
@@ -426,8 +477,7 @@ def try_settings(database: Database) -> None:
     assert "permission denied" in database.shell(f"{tool} connect my-wiki psql -d shop", check=False).stderr
     assert "add blog to DATABASES" in database.shell(f"{tool} connect blog psql", check=False).stderr
 
-    database.shell("printf %s \"n@w/'pw\" | fleetctl set-credential --no-restart postgres.password.shop;"
-                   "fleetctl start postgres-admin")
+    change_password(database)
     primary, synchronous, _ = database.wait_whole()
     assert "Sync Standby" in database.shell(f"{tool} patronictl list").stdout
     database.shell(f"{tool} patronictl switchover --force")

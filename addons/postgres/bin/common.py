@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import functools
 import hashlib
 import http.client
@@ -12,6 +13,7 @@ import json
 import os
 import socket
 import ssl
+import struct
 import subprocess
 import sys
 import threading
@@ -25,7 +27,18 @@ NUMBERS = (1, 2, 3)
 SQL_PORT, API_PORT, ETCD_PORT, PEER_PORT = 15433, 15434, 15435, 15436
 SCOPE = "postgres"
 SUPERUSER = "patroni"  # The role of the members' certificate. It has no password.
+# While this file exists, a member does not take over from a primary that has stopped.
+NO_PROMOTION = Path(os.environ.get("RUNTIME_DIRECTORY", "/run"), "no-promotion")
+NOTIFY_SOCKET = os.environ.get("NOTIFY_SOCKET", "")
 last_status = ""
+
+
+class Failure(Exception):
+    """Its text is for the user."""
+
+
+def one_line(text: object) -> str:
+    return " ".join(str(text).split())
 
 
 def member_host(number: int) -> str:
@@ -43,17 +56,41 @@ def instance_number(word: str) -> int:
 
 
 def tell_systemd(message: str) -> None:
-    address = os.environ["NOTIFY_SOCKET"]
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as link:
-        link.sendto(message.encode(), "\0" + address[1:] if address[0] == "@" else address)
+        link.sendto(message.encode(), "\0" + NOTIFY_SOCKET[1:] if NOTIFY_SOCKET[0] == "@" else NOTIFY_SOCKET)
 
 
 def set_status(text: str) -> None:
     global last_status
     if text != last_status:
         last_status = text
-        print(text, flush=True)
-        tell_systemd(f"STATUS={text}")
+        if text:
+            print(text, flush=True)
+        if NOTIFY_SOCKET:
+            tell_systemd(f"STATUS={text}")
+
+
+class Notices:
+    """Sends a notice when it changes. With 'repeat_s', it also renews the notice, which is otherwise overdue."""
+
+    def __init__(self, repeat_s: int = 0) -> None:
+        self.repeat_s = repeat_s
+        self.sent: dict[str, tuple[str, float]] = {}
+
+    def send(self, topic: str, severity: str, text: str) -> None:
+        """An empty text clears the notice."""
+        last, sent_at = self.sent.get(topic, (None, 0))
+        if text == last and not (text and 0 < self.repeat_s < time.monotonic() - sent_at):
+            return
+        ttl = [f"--ttl={5 * self.repeat_s}s"] if self.repeat_s else []
+        arguments = [f"--severity={severity}", *ttl, text] if text else ["--clear"]
+        if subprocess.run(["fleetctl", "notify", topic, *arguments]).returncode == 0:
+            if text and text != last:
+                print(f"{topic}: {text}", flush=True)
+            self.sent[topic] = text, time.monotonic()
+
+    def warn(self, topic: str, text: str) -> None:
+        self.send(topic, "warning", text)
 
 
 # ---- credentials ----
@@ -132,6 +169,12 @@ def find_primary(client: Client, first: int = 1) -> tuple[int, dict[str, Any]]:
     return 0, {}
 
 
+def followers(status: dict[str, Any]) -> set[int]:
+    """The members that stream from the primary with this status."""
+    names = {standby["application_name"] for standby in status.get("replication", []) if standby["state"] == "streaming"}
+    return {number for number in NUMBERS if f"member{number}" in names}
+
+
 def patroni_client_settings() -> dict[str, Any]:
     key = pem_file("member.key")
     return {
@@ -154,7 +197,27 @@ def superuser_login(host: str, port: int) -> dict[str, Any]:
             "sslmode": "verify-full", "sslrootcert": pem_file("cert.member"), "sslcert": key, "sslkey": key}
 
 
+@contextlib.contextmanager
+def session(**login: Any) -> Iterator[Any]:
+    """Yields a cursor that commits each statement. The options overrule those that a database's owner has set."""
+    import psycopg2  # type: ignore  # Only the members' hosts have it.
+    defaults = {"options": "-c search_path=pg_catalog -c role=none", "tcp_user_timeout": 10000, "keepalives_idle": 5}
+    with contextlib.closing(psycopg2.connect(**{**defaults, **login})) as connection:
+        connection.autocommit = True
+        yield connection.cursor()
+
+
 # ---- state directories ----
+
+def time_of_birth(path: Path) -> tuple[int, int]:
+    """Seconds and nanoseconds, or zeros if the file system has none. Python has no statx(2)."""
+    at_fdcwd, statx_btime, btime_offset = -100, 0x800, 80
+    result = ctypes.create_string_buffer(256)
+    if ctypes.CDLL(None, use_errno=True).statx(at_fdcwd, bytes(path), 0, statx_btime, result) != 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), str(path))
+    seconds, nanoseconds = struct.unpack_from("qI", result, btime_offset)
+    return (seconds, nanoseconds) if struct.unpack_from("I", result)[0] & statx_btime else (0, 0)
+
 
 class State:
     """A state directory. Its data is in "data". The file "stamp" has its own time of birth, which a restored or moved copy
@@ -165,18 +228,20 @@ class State:
         self.data = self.path / "data"
         self.stamp = self.path / "stamp"
 
-    def birth(self) -> str:
-        seconds, inode = subprocess.check_output(["stat", "-c", "%.9W %i", self.stamp], text=True).split()
-        return seconds if float(seconds) else inode
+    def valid_stamps(self) -> list[str]:
+        """The best comes first. Version 1 of the add-on stored the output of stat(1), which may be any of them."""
+        seconds, nanoseconds = time_of_birth(self.stamp)
+        times = [f"{seconds}.{nanoseconds:09}", f"{seconds}.000000000", str(seconds)] if seconds else []
+        return [*times, str(self.stamp.stat().st_ino)]
 
     def is_original(self) -> bool:
-        return self.stamp.exists() and self.stamp.read_text() == self.birth()
+        return self.stamp.exists() and self.stamp.read_text() in self.valid_stamps()
 
     def mark_original(self) -> None:
         self.stamp.touch()
         # What was deleted before must stay deleted.
         subprocess.run(["sync", "-f", self.stamp], check=True)
-        self.stamp.write_text(self.birth())
+        self.stamp.write_text(self.valid_stamps()[0])
         subprocess.run(["sync", self.stamp, self.path], check=True)
 
     def delete_data(self) -> None:
@@ -189,11 +254,11 @@ class State:
 
 @contextlib.contextmanager
 def waiting(party: str, port: int, offer: Any) -> Iterator[None]:
-    """Tells the other two that this member has no original data. Each request gets 503 and {"waiting": offer}."""
+    """Responds to each request with 503. An offer, as {"waiting": offer}, says that this member has no original data."""
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=pem_file(f"cert.{party}"))
     context.load_cert_chain(pem_file(f"{party}.key"))
     context.verify_mode = ssl.CERT_REQUIRED
-    body = json.dumps({"waiting": offer}).encode()
+    body = json.dumps({} if offer is None else {"waiting": offer}).encode()
 
     class Server(http.server.ThreadingHTTPServer):
         def server_bind(self) -> None:

@@ -18,6 +18,7 @@ from lab import LabError  # noqa: E402
 
 WITHOUT_STORY = {
     "comparison.md": "it compares products, and has no commands",
+    "postgres-upgrades.md": "it needs two releases of Debian; the long tests of test_postgres_upgrades.py follow it",
 }
 
 
