@@ -326,6 +326,7 @@ components:
             Scales a template down even if replicas that remain are not active. Otherwise that is refused (409) if an active replica
             would be removed, unless the new number is 0 or allAtOnce is set. The error then has the reason replicas-down, and its
             detail has the names of those replicas, separated by spaces.
+        expectMachines: {type: boolean, description: "Too few machines for a template with ReplicatedState=yes are only a warning."}
         allowSharing:
           type: boolean
           description: >-

@@ -41,6 +41,8 @@ static int read_options(const struct ctl_options *o, json_t *more)
         json_object_set_new(more, "allAtOnce", json_true());
     if (o->force)
         json_object_set_new(more, "allowSharing", json_true());
+    if (o->no_block && !terminal_has_person())
+        json_object_set_new(more, "expectMachines", json_true());
     if (o->prune)
         json_object_set_new(more, "prune", json_true());
     if (o->if_unchanged == NULL)

@@ -93,6 +93,7 @@ def test_needed_data_is_deleted_only_by_force(cluster: Cluster) -> None:
     host = user.host
     host.write("/root/db/member@.service", MEMBER + APART)
     user.says("apply /root/db", "on 3 machines, but the cluster has only 1", code=1)
+    user.says("apply --dry-run --no-block /root/db", "WARNING", "on 3 machines, but the cluster has only 1")
     assert "member" not in user.says("list-unit-files")
     user.apply_database(MEMBER)
     user.awaits("status", "no other machine is left with its replicated data")

@@ -72,6 +72,7 @@ struct batch {
     const json_t *origins;      /* Their computers and paths; may be NULL. Borrowed from the body. */
     const json_t *repositories; /* Their marks; may be NULL. Borrowed from the body. */
     bool dry_run, skips_preview, at_once, prune, force;
+    bool expects_machines;       /* A script's "apply --no-block" */
     bool allows_sharing;         /* "apply --force" */
     bool is_divisible;           /* The client can send the items in several requests. */
     size_t diagnoses_left;       /* How many more replicas batch_diagnose() visits in this turn. */

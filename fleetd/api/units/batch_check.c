@@ -106,6 +106,7 @@ int batch_read_json(struct batch *batch, json_t *body, struct err *err)
         {"prune", .flag = &batch->prune},
         {"force", .flag = &batch->force},
         {"allowSharing", .flag = &batch->allows_sharing},
+        {"expectMachines", .flag = &batch->expects_machines},
         {"message", .text = &batch->message},
         {"ifVersion", .count = &batch->if_version, .otherwise = UINT64_MAX},
         {"folders", .array = &batch->directories},
@@ -440,6 +441,7 @@ static void list_changes(struct batch *batch)
     changes->data = batch;
     changes->find_data = find_data;
     changes->is_forced = batch->allows_sharing;
+    changes->expects_machines = batch->expects_machines;
     for (const struct item *item = batch->items; item < batch->items + batch->count; item++)
         changes_add(changes, (struct unit_change){
                                  .name = item->name,

@@ -83,7 +83,8 @@ struct unit_changes {
     const struct registry *registry;
     const struct scheduler *scheduler;
     uint64_t wall_ms;
-    bool is_forced; /* The user has given --force. */
+    bool is_forced;        /* The user has given --force. */
+    bool expects_machines; /* The client may join further machines afterwards. */
     /* Returns false if the machines have not been asked for the credential yet. NULL: they are never asked.
      */
     bool (*ask_hosts)(void *data, const char *credential, struct survey_result *ret);

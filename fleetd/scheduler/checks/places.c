@@ -91,7 +91,7 @@ int check_replication(struct unit_changes *changes, struct unit_change *change, 
         return 0;
     text = xasprintf("it replicates its data on %u machines, but the cluster has only %zu: join %zu more",
                      change->replicas, members, change->replicas - members);
-    if (change->before == NULL || change->before->replicas.number_count == 0)
+    if (!changes->expects_machines && (change->before == NULL || change->before->replicas.number_count == 0))
         return err_set(err, -EINVAL, "%s", text);
     change_warn(change, "%s", text);
     return 0;

@@ -66,7 +66,8 @@ int freeze_lock_name(int locks, const char *name)
                  &(struct flock){.l_type = F_WRLCK, .l_start = (off_t)(scan_hash(name) >> 2), .l_len = 1});
 }
 
-/* Each group has a byte of one file. Any user could lock the group's own files. */
+/* Each group has a byte of one file. Any user could lock the group's own files. A group that an administrator
+ * has frozen is left out, so that it stays frozen. */
 static int lock_groups(struct freeze *freeze, const struct strlist *units, struct err *err)
 {
     _cleanup_(strlist_done) struct strlist names = {0}, found = {0};
