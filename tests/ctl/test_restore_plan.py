@@ -65,7 +65,8 @@ PLANS = [
     ("--replace --allow-empty postgres/", ".present = null", "member-3 starts empty.*new database shop"),
     ("--replace postgres-member@2", ".", "!.*restored together"),
     ("--lost", "lose", r"^blog-web.service on (node.):.*shop-web.service on (?!\1).*member@2.service is left out"),
-    ("--lost", "lose_all | .present = null", r"r@1.service on (node.).*@2.service on (?!\1)(node.).*@3.service on (?!\1|\2).*new data"),
+    ("--lost", "lose_all | .present = null",
+     r"r@1.service on (node.).*@2.service on (?!\1)(node.).*@3.service on (?!\1|\2).*new data"),
     ("--lost shop/", 'state("node1"; "joining")', "left out, because node1 is joining.*confirm-lost.*!No such unit"),
     ("--lost shop/", 'lose | mirror("node2")', "!.*fleetctl move --mirror shop-web.service"),
     ("--lost --replace shop/", 'lose | mirror("node2")', "49a7d306[^\n]*$"),
@@ -92,7 +93,8 @@ def plan(b: Bench, arguments: str, program: str) -> Any:
 def test_restore_plans(b: Bench) -> None:
     for arguments, change, pattern in PLANS:
         text = "\n".join(plan(b, arguments, f'{change} | plan | .lines + .warnings + ["!" + .errors[]]'))
-        assert re.search(pattern, text, re.DOTALL) and ("!" in text) == ("!" in pattern.replace("?!", "")), (arguments, change, text)
+        assert re.search(pattern, text, re.DOTALL), (arguments, change, text)
+        assert ("!" in text) == ("!" in pattern.replace("?!", "")), (arguments, change, text)
 
 
 def test_restore_sees_changes_during_the_download(b: Bench) -> None:

@@ -123,7 +123,7 @@ def undo_a_dropped_table(cluster: Cluster) -> None:
     shell(cluster, SAVE)
     time = {"2027-01-31 12:00 UTC": shell(cluster, "date -u -d 1sec '+%F %T UTC'").strip()}
     sql(cluster, "DROP TABLE orders; CREATE TABLE later ()")
-    assert re.search("Left out: the database shop .*--database=shop", shell(cluster, "fleetctl restore --dry-run --replace shop/"))
+    assert re.search("Left out: the database .*--database=shop", shell(cluster, "fleetctl restore --dry-run --replace shop/"))
     assert "concerns: blog-web.service, shop-web" in shell(cluster, "fleetctl restore --dry-run --replace postgres/")
 
     output = shell(cluster, example("emergency.md", "--replace --database", time))
@@ -194,7 +194,8 @@ def restore_old_snapshots(cluster: Cluster) -> None:
     output = shell(cluster, SAVE)
     assert "dumps of postgres-admin.service is saved" in output and "@" not in output, output
     shell(cluster, f"fleetctl restore --replace --before={time} postgres/")
-    assert contents(cluster) == before
+    # The recovery from a frozen copy advances sequences.
+    assert all("setval" in line for line in set(contents(cluster)) ^ set(before))
 
 
 @lab_test(tier="long")

@@ -2,7 +2,7 @@
 """Loads an archive of pg_dump from standard input, in one pass.
 
 Only a superuser can restore extensions and owners. But a load also runs the application's own code, such as a CHECK constraint,
-which must not reach other databases. So a role without other rights loads the rows, and each function runs as its owner meanwhile.
+which must not reach other databases. So an unprivileged role loads the rows, and each function runs as its owner meanwhile.
 """
 
 from __future__ import annotations

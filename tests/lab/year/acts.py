@@ -343,7 +343,8 @@ def restore_interrupted(judge: Judge) -> None:
 
     have_backup(judge)
     assert judge.site.saved_at
-    judge.site.shell(f"exec 3< <(exec fleetctl restore --replace {judge.site.data_unit('blog')}); grep -q Downloading <&3; kill $!")
+    judge.site.shell(f"exec 3< <(exec fleetctl restore --replace {judge.site.data_unit('blog')});"
+                     "grep -q Downloading <&3; kill $!")
     judge.require(3, holds_within(RECOVER_S, has_ended), "the restore does not finish without its client")
     judge.taken_back["posts"] = (judge.site.saved_at, time.monotonic())
     judge.require_serving(2, "the restore")
