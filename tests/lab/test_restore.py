@@ -283,8 +283,8 @@ def return_and_take_other_data(cluster: Cluster) -> None:
     assert shell(cluster, example(PAGE, "restic dump", {"wiki": "db", "rows.db": "note"}) + "cat note") == "saved"
 
 
-def interrupt_restores(cluster: Cluster) -> None:
-    with held_restore(cluster, "fleetctl restore") as (client, home):
+def end_the_client(cluster: Cluster) -> None:
+    with held_restore(cluster, "fleetctl restore") as (client, _):
         shell(cluster, "kill -INT $(cat /run/client)")
         assert "that has begun goes on" in client.communicate(timeout=60)[0] and client.returncode == 130
         kept = copies(cluster)
@@ -292,9 +292,12 @@ def interrupt_restores(cluster: Cluster) -> None:
     wait_until(lambda: "db restore" not in notices(cluster), 120, "the end of the restore")
     assert note(cluster, "db") == "saved"
 
-    with held_restore(cluster, "fleetctl restore") as (client, _):
+
+def end_the_job(cluster: Cluster) -> None:
+    with held_restore(cluster, "fleetctl restore") as (client, home):
         shell(cluster, "fleetctl stop 'backup-restore-*'")
-    assert "Nothing was restored" in client.communicate(timeout=120)[0] and client.returncode == 1
+    output = client.communicate(timeout=120)[0]
+    assert "Nothing was restored" in output and client.returncode == 1, output
     wait_until(lambda: note(cluster, "db") == "later", 60, "the unit to run on its own data")
 
     victim = next(host for host in cluster.hosts[1:] if host is not home)
@@ -324,7 +327,8 @@ def test_undo_from_and_interruptions(cluster: Cluster) -> None:
     set_up_notes(cluster)
     add_backup(cluster)
     return_and_take_other_data(cluster)
-    interrupt_restores(cluster)
+    end_the_client(cluster)
+    end_the_job(cluster)
     rename(cluster)
 
 
