@@ -143,7 +143,7 @@ def enter(release: str, arch: str = "") -> None:
         mount(f"/{name}", root / name, flags=MS_BIND | MS_REC)
     for name in VOLATILE:
         mount("tmpfs", root / name, "tmpfs", MS_NOSUID | MS_NODEV, f"mode={'1777' if name == 'tmp' else '755'}")
-    for folder in {TOP, BASE_DIR, *([Path(git)] if git else [])}:
+    for folder in {TOP, BASE_DIR, *([Path(git)] if git else []), *CACHE.glob("rclone")}:  # That one is from tools/setup-s3.
         (root / folder.relative_to("/")).mkdir(parents=True, exist_ok=True)
         mount(folder, root / folder.relative_to("/"), flags=MS_BIND | MS_REC)
     mount("none", root, flags=MS_BIND | MS_REMOUNT | MS_RDONLY)
