@@ -75,7 +75,7 @@ class Bench:
             seconds = pool.submit(timed, self.cluster.hosts[0], script)
             while not wait([seconds], 0.5).done:
                 samples.append(self.memory_mb())
-        restic, others = map(max, zip(*samples))
+        restic, others = (max(column) for column in zip(*samples))
         return Cost(seconds.result(), self.processor_s() - before_s, restic, others - samples[0][1])
 
     def run(self, size_mb: int) -> dict[str, tuple[Cost, Cost]]:
