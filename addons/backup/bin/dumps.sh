@@ -19,13 +19,25 @@ list_servers()
     jq -cs -L "$LIB" 'include "servers"; servers(.[0]; .[1]; .[2:])' <<<"$files $sticky $applications"
 }
 
+# Whether EXCLUDE names all units that the dumps of the server $1 replace.
+excludes_members()
+{
+    local unit=''
+    for unit in $(jq -r '.replaced[]' <<<"$1"); do is_listed "$EXCLUDE" "$unit" "${unit/@*./@.}" || return 1; done
+    [ -n "$unit" ]
+}
+
 # Prints a line for each server. "isSaved" says whether a backup has its dumps.
 mark_servers()
 {
     local server names
     list_servers | jq -c '.[]' | while read -r server; do
         mapfile -t names < <(jq -r '.unit, (.unit | sub("@.*\\."; "@.")), (.application | select(. != "") + "/")' <<<"$server")
-        if is_listed "$EXCLUDE" "${names[@]}"; then echo "$server"; else jq -c '.isSaved = .isStarted' <<<"$server"; fi
+        if is_listed "$EXCLUDE" "${names[@]}" || excludes_members "$server"; then
+            echo "$server"
+        else
+            jq -c '.isSaved = .isStarted' <<<"$server"
+        fi
     done
 }
 

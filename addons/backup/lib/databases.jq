@@ -5,6 +5,13 @@ include "snapshots";
 
 def address: if .application == "" then .unit else .application + "/" end;
 
+def command($in):
+    "fleetctl restore --replace"
+    + ([$in.options | (.before | values | " --before='\(tonumber | strftime("%Y-%m-%d %H:%M:%S UTC"))'"),
+                      (.cluster | values | " --cluster=\(.)"), (.from | values | " --from=\(.)")] | add // "");
+
+def is_named_by($units): any(.unit, .replaced[]; IN($units[]));
+
 # The input is a server. The results pair a database with a unit that loads one of its credentials.
 def uses($in):
     . as $server | .prefixes[] as $prefix | $in.credentials[] | select(.name | startswith($prefix))
@@ -22,11 +29,12 @@ def clients($in; $name):
 def has_database($in; $name): any($in.present[.unit][]?; . == $name);
 
 # The dumps for the database $name of a server. --from names another server, the clients of a database, or a database.
+# A server gets the dumps of another one only if an argument names it.
 def source_dumps($in; $name):
     def named($database): map(select(.database == $database));
     dumps_of($in; [.unit]) as $own | dumps_of($in; $in.source) as $theirs | used_by($in; $in.source) as $used
     | if $in.options.from == null then $own | named($name)
-      elif $theirs != [] then $theirs | named($name)
+      elif $theirs != [] then (if is_named_by($in.source + [$in.named[].units[]]) then $theirs else [] end) | named($name)
       elif ($used | length) == 1 then $own | named($used[0])
       else $own | named($in.options.from) end;
 
@@ -43,9 +51,7 @@ def database_step($in; $name):
 # For --database, among the servers of the input.
 def named_database($in; $name):
     map(database_step($in; $name) | select(.isPossible)) as $steps
-    | ($steps | map(select($in.options.from == null or (.server.unit | IN($in.source[]) | not)))) as $others
     | if ($steps | length) == 1 then $steps[0]
-      elif ($others | length) == 1 then $others[0]
       elif $steps != [] then {error: "Several servers have a database \($name). Add one of: \([$steps[].server.unit] | join(", "))"}
       elif . == [] then {error: "No unit has a dump program. If you use the add-on postgres, apply it again; only later backups have dumps."}
       elif $in.options.undo then {error: "The restore \($in.options.undo) has kept no database \($name)."}
@@ -55,20 +61,25 @@ def named_database($in; $name):
                        else "To list them: fleetctl run --like=backup-data restic snapshots" end)}
       end;
 
-# A dropped database keeps its last snapshots. So an absent one returns only if it was saved within a day of the server's last dump.
+# A dropped database keeps its last snapshots. So an absent one returns only if a unit uses it, or if it was saved within a day of
+# the server's last dump.
 def all_databases($in):
-    dumps_of($in; [.unit]) as $dumps
-    | ([$dumps[].database, $in.present[.unit][]? | select(is_database_name and is_ordinary)] | unique[]) as $name
+    dumps_of($in; [.unit]) as $dumps | [uses($in).database] as $used
+    | ([$dumps[].database, $used[], $in.present[.unit][]? | select(is_database_name and is_ordinary)] | unique[]) as $name
     | database_step($in; $name)
-    | if .isPossible | not then {note: "Left out: the database \($name), which has no earlier state, and stays as it is."}
-      elif .exists or .snapshot.at > ($dumps | last.at) - 86400 then .
-      else {note: "Left out: the database \($name), which the last backups lack. To restore it: fleetctl restore --database=\($name)"}
+    | if .isPossible or .exists or $in.options.undo or $in.options["allow-empty"] | not then
+          {error: "No snapshot has a dump of the database \($name), which units use. To go on without: --allow-empty"}
+      elif .isPossible | not then {note: "Left out: the database \($name), which has no earlier state, and stays as it is."}
+      elif .exists or ($name | IN($used[])) or .snapshot.at > ($dumps | last.at) - 86400 then .
+      else {note: "Left out: the database \($name), which the last backups lack. To restore it: \(command($in)) --database=\($name)"}
       end;
 
 def database_errors($in):
     if .exists and $in.options.into then "The database \(.name) exists. Give --into a new name."
     elif $in.options.from and [.source, .sourceUnit] == [.name, .server.unit] then
         "--from=\($in.options.from) must not change, but \(.name) is its database. Give --database the one that gets the data."
+    elif $in.options.from and .source != .name and (.exists or $in.options.into | not) then
+        "The database \(.name) does not exist, so it has no owner for the data. Create it first."
     elif .exists and ($in.options.replace | not) then
         "The database \(.name) would lose all changes since the backup. Add --replace, or load it beside the present one: "
         + "--database=\(.name) --into=NAME"

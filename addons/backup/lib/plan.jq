@@ -8,8 +8,6 @@ include "snapshots";
 include "groups";
 include "databases";
 
-def is_named_by($units): any(.unit, .replaced[]; IN($units[]));
-
 # ---- what the arguments choose ----
 
 # Beside --database, an argument with a server only says where that database is.
@@ -50,11 +48,6 @@ def server_queries:
       (searched_servers[] | select($in.options.undo or any(source_dumps($in; $in.options.databases[]); . != [])));
 
 # ---- what the restore leaves out ----
-
-def command($in):
-    "fleetctl restore --replace"
-    + ([$in.options | (.before | values | " --before='\(tonumber | strftime("%Y-%m-%d %H:%M:%S UTC"))'"),
-                      (.cluster | values | " --cluster=\(.)"), (.from | values | " --from=\(.)")] | add // "");
 
 def skipped_units:
     (.sticky - .chosen)[]

@@ -12,7 +12,9 @@ def servers($files; $data; $applications):
         replaced: [select(.labels["backup.replaces"] == "replicated") | $data[]
                    | select(.replicated and (.name | IN($application.units[]))).name]}
        + if .labels["backup.run"] then {how: "run", program: .labels["backup.run"], isStarted: true}
-         else {how: "exec", program: .labels["backup.exec"], isStarted: (.dstate == "launched")} end];
+         else {how: "exec", program: .labels["backup.exec"], isStarted: (.dstate == "launched")} end
+     | .replaced as $replaced
+     | .isStarted = (.isStarted and ($replaced == [] or any($files[]; (.unit | IN($replaced[])) and .dstate == "launched")))];
 
 # One voter saves all dumps. The result is null if no voter takes backups.
 def dumping_machine($members; $machines; $states):

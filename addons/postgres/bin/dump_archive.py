@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Loads an archive of pg_dump from standard input, in one pass.
 
-Only a superuser can restore extensions and owners. But a load also runs the application's own code, such as a CHECK constraint,
-which must not reach other databases. So an unprivileged role loads the rows, and each function runs as its owner meanwhile.
+Only a superuser can restore extensions and owners. But a load also runs the application's own code, such as a CHECK constraint.
+So an unprivileged role loads the rows, and each function runs as its owner meanwhile. Definitions can still make the
+superuser evaluate an expression, such as the CHECK of a domain in a default value.
 """
 
 from __future__ import annotations
@@ -78,7 +79,7 @@ def load_rows(session: Session, loader: str, head: Path, entries: Path) -> None:
     with contextlib.suppress(BrokenPipeError), process.stdin:
         process.stdin.write(head.read_bytes())
         process.stdin.flush()
-        while os.splice(0, process.stdin.fileno(), BLOCK_SIZE):
+        while os.splice(0, process.stdin.fileno(), BLOCK_SIZE):  # type: ignore
             pass
     require_success(process)
 

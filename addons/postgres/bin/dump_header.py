@@ -21,13 +21,12 @@ SELECT to_jsonb(d) || jsonb_build_object(
                       FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole WHERE setdatabase = d.oid))
 FROM pg_database d WHERE datname = %s"""
 
-# The roles that a database names, with their members. The database "postgres" has all roles.
+# The roles that a database names. The database "postgres" has all roles.
 ROLES = """
-WITH RECURSIVE d AS (SELECT * FROM pg_database WHERE datname = %s), named(id) AS (
+WITH d AS (SELECT * FROM pg_database WHERE datname = %s), named(id) AS (
     SELECT refobjid FROM pg_shdepend, d WHERE dbid = d.oid OR (classid = 'pg_database'::regclass AND objid = d.oid)
     UNION SELECT setrole FROM pg_db_role_setting, d WHERE setdatabase = d.oid
-    UNION SELECT r.oid FROM pg_authid r, d WHERE datname = 'postgres'
-    UNION SELECT member FROM pg_auth_members, named WHERE roleid = id)
+    UNION SELECT r.oid FROM pg_authid r, d WHERE datname = 'postgres')
 SELECT to_jsonb(r) || jsonb_build_object(
     'comment', shobj_description(r.oid, 'pg_authid'),
     'settings', (SELECT setconfig FROM pg_db_role_setting WHERE setdatabase = 0 AND setrole = r.oid))
@@ -40,8 +39,7 @@ FROM pg_auth_members m"""
 
 def read(session: Session, name: str) -> Row:
     [database] = session.column(DATABASE, name)
-    return {"database": database, "roles": session.column(ROLES, name), "memberships": session.column(MEMBERSHIPS),
-            "extensions": session.column("SELECT extname FROM pg_extension")}
+    return {"database": database, "roles": session.column(ROLES, name), "memberships": session.column(MEMBERSHIPS)}
 
 
 def add_settings(server: Session, database: str | None, role: str | None, settings: list[str]) -> None:

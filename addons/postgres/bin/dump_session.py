@@ -35,7 +35,7 @@ def primary() -> tuple[str, int]:
 class Session:
     def __init__(self, database: str = "postgres") -> None:
         host, self.version = primary()
-        self.login = superuser_login(host, SQL_PORT) | {
+        self.login: dict[str, Any] = superuser_login(host, SQL_PORT) | {
             "dbname": database, "keepalives_idle": 10, "keepalives_interval": 5, "connect_timeout": 30,
             "options": OPTIONS + (" -c transaction_timeout=0" if self.version >= 17 else "")}
         self.connection = psycopg2.connect(**self.login, client_encoding="UTF8")
