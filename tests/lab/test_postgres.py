@@ -312,7 +312,7 @@ def outrun_an_old_primary(database: Database) -> None:
     remove_wal(database, synchronous)
     database.wait_notice("postgres-watch.service", "members", unit.removesuffix(".service"))
     wait_until(lambda: database.shell("fleetctl status", check=False).stdout, DEADLINE_S, "the remedy",
-               accept=lambda text: "remove-machine" in text and "restore" not in text)
+               accept=lambda text: "data stays available" in text and "restore --lost" not in text)
     primary.boot()
     database.wait_whole()
     database.check_ledgers()

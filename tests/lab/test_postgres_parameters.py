@@ -95,7 +95,7 @@ def refuse_logins(database: Database) -> None:
     assert first.show(unit, "ActiveState") == "activating" and database.starts(others) == starts
     database.ask(first, "ALTER SYSTEM RESET ssl_ca_file")
     database.ask(first, "SELECT pg_reload_conf()")
-    wait_until(lambda: not set(database.starts(others)) & set(starts), DEADLINE_S, "the rollout to go on")
+    wait_until(lambda: primary.name not in database.notices()["primary"], DEADLINE_S, "the rollout to reach the primary")
 
 
 def remove_library(database: Database) -> None:
