@@ -342,7 +342,7 @@ def leave_mesh(database: Database) -> None:
 
     for host in database.present:
         give_tunnels(host)
-    database.shell("fleetctl add mesh; fleetctl apply mesh/")
+    database.shell("fleetctl add mesh; echo NETWORK=10.97.0.0/24 >>mesh/mesh.env; fleetctl apply mesh/")
     wait_addresses("10.97.")
     database.shell("fleetctl restart postgres-etcd@; fleetctl destroy mesh/")
     wait_addresses("10.77.")
