@@ -101,7 +101,7 @@ def refuse_logins(database: Database) -> None:
 def remove_library(database: Database) -> None:
     host = database.wait_whole()[2]
     unit = database.unit_on(host)
-    database.sql("CREATE EXTENSION pg_trgm")
+    database.sql("CREATE EXTENSION pg_trgm; ALTER DATABASE shop SET default_transaction_isolation = serializable")
     library = database.ask(host, "SELECT setting || '/pg_trgm.so' FROM pg_config WHERE name = 'PKGLIBDIR'")
     host.run(["mv", library, "/root/library"])
     database.wait_notice(unit, "libraries", "pg_trgm for the database shop")

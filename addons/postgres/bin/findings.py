@@ -52,6 +52,8 @@ def needed_libraries(login: dict[str, Any]) -> dict[str, str]:
     for [name] in databases:
         # The database may be gone by now.
         with contextlib.suppress(psycopg2.OperationalError), session(**{**login, "dbname": name}) as cursor:
+            # The owner may have chosen a short timeout, or "serializable", which a standby refuses.
+            cursor.execute("SET statement_timeout = 0; SET default_transaction_isolation = 'read committed'")
             cursor.execute("SELECT DISTINCT probin FROM pg_proc WHERE probin IS NOT NULL AND oid >= 16384")  # Not initdb's.
             libraries.update((library, f"the database {name}") for [library] in cursor)
     return libraries
