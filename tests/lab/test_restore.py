@@ -54,9 +54,9 @@ CREATE FUNCTION actor() RETURNS text IMMUTABLE LANGUAGE plpgsql AS
     'BEGIN ASSERT NOT (SELECT rolsuper FROM pg_roles WHERE rolname = current_user); RETURN 1; END';
 CREATE TABLE "it{em}s" (id serial PRIMARY KEY, name citext CHECK (current_setting('is_superuser') = 'off'),
                         made text GENERATED ALWAYS AS (actor()) STORED);
-CREATE INDEX ON "it{em}s" (plain(name)); INSERT INTO "it{em}s" (name) VALUES ('thé');
+ALTER TABLE "it{em}s" ADD CHECK (plain(name) <> ''); INSERT INTO "it{em}s" (name) VALUES ('thé');
 ALTER TABLE "it{em}s" ENABLE ROW LEVEL SECURITY; CREATE POLICY few ON "it{em}s" TO readers USING (id < 9);
-GRANT SELECT ON "it{em}s" TO readers; CREATE MATERIALIZED VIEW names AS SELECT plain(name) FROM "it{em}s";
+GRANT SELECT ON "it{em}s" TO readers; CREATE MATERIALIZED VIEW names AS SELECT unaccent(name) FROM "it{em}s";
 SELECT lo_from_bytea(4242, 'large')"""
 
 
