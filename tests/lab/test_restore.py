@@ -150,6 +150,17 @@ def rehearse_in_staging(cluster: Cluster) -> None:
     assert (contents(cluster), contents(cluster, "pg_dumpall -r")) == before
 
 
+def restore_without_a_role(cluster: Cluster) -> None:
+    """A copy gives a dropped role no login, and the next restore says so."""
+    sql(cluster, "CREATE ROLE gone LOGIN PASSWORD 'secret' IN ROLE shop; GRANT SELECT ON orders TO gone", "postgres", "shop")
+    shell(cluster, SAVE)
+    sql(cluster, "DROP OWNED BY gone; DROP ROLE gone", "postgres", "shop")
+    shell(cluster, f"fleetctl restore --database=shop --into=copy; {ADMIN} connect shop dropdb copy")
+    assert sql(cluster, "SELECT rolcanlogin OR pg_has_role(oid, 'shop', 'member') FROM pg_roles WHERE rolname = 'gone'") == "f"
+    output = shell(cluster, "fleetctl restore --replace --database=shop")
+    assert re.findall(r"Left out: the role (\w+) .*: (.*)", output) == [("gone", "IN ROLE shop, LOGIN")], output
+
+
 def fail_a_load(cluster: Cluster) -> None:
     """One dump is cut, and one has a row that its constraint no longer allows."""
     state = "SELECT oid, datname FROM pg_database UNION SELECT oid, rolname FROM pg_roles ORDER BY 1"
@@ -159,7 +170,7 @@ def fail_a_load(cluster: Cluster) -> None:
     assert "end of file" in shell(cluster, f"head -c -40 shop.dump | {ADMIN} dumps load cut", 1)
     output = shell(cluster, "fleetctl restore --replace --database=shop --database=staging", 1)
     assert "odd_check" in output and "Nothing was restored" in output and sql(cluster, state, "postgres") == before, output
-    follow(cluster, notices(cluster)["postgres-admin restore"]["text"], "give it up")
+    follow(cluster, notices(cluster)["postgres-admin restore.shop.staging"]["text"], "give it up")
     sql(cluster, "DROP TABLE odd", "staging")
 
 
@@ -171,6 +182,7 @@ def test_one_database_returns_while_the_other_serves(cluster: Cluster) -> None:
     began = len(ledger(cluster, "blog"))
     undo_a_dropped_table(cluster)
     rehearse_in_staging(cluster)
+    restore_without_a_role(cluster)
     fail_a_load(cluster)
     wait_writes(cluster, "blog")
     assert set(ledger(cluster, "blog")[began:]) <= set(sql(cluster, "TABLE orders", "blog").split())
@@ -304,8 +316,8 @@ def end_the_job(cluster: Cluster) -> None:
     with held_restore(cluster, f"fleetctl run --like=backup-data --machine={victim.name} restore"):
         lose(cluster, victim)
     wait_until(lambda: "if it has died" in shell(cluster, "fleetctl status -o json | jq .problems || true"), 120, "the problem")
-    follow(cluster, notices(cluster)["db restore"]["text"], "run")
-    assert note(cluster, "db") == "saved" and "db restore" not in notices(cluster)
+    follow(cluster, notices(cluster)["db restore"]["text"].partition("; fleetctl start")[0], "run")
+    assert note(cluster, "db") == "saved" and not {"db restore", "db stopped-by-restore"} & notices(cluster).keys()
     victim.boot()
     cluster.wait_ready()
 

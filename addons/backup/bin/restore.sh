@@ -12,8 +12,8 @@ PROGRESS_SEC=5
 read_cluster()
 {
     local list
-    for list in data machines unit-files units mirrors; do persist fleetctl "list-$list" -o json || exit; done |
-        jq -cs '{data: .[0], machines: .[1], files: .[2], states: .[3], mirrors: .[4]}'
+    for list in data machines unit-files units mirrors notices; do persist fleetctl "list-$list" -o json || exit; done |
+        jq -cs '{data: .[0], machines: .[1], files: .[2], states: .[3], mirrors: .[4], notices: .[5]}'
 }
 
 # fleet_data MACHINE ARGUMENT...

@@ -44,7 +44,7 @@ def database_step($in; $name):
     | ($target | if $in.options.undo then beside("before"; $in.options.undo) else beside("restoring"; $in.id) end) as $new
     | {server: ., name: $target, $new, kept: ($target | beside("before"; $in.id)), exists: has_database($in; $target),
        snapshot: ($dumps | best), source: ($dumps | last.database), sourceUnit: ($dumps | last.units[0]),
-       like: (if $in.options.from and has_database($in; $name) then $name else null end),
+       like: (if ($in.options | .from or .into) and has_database($in; $name) then $name else null end),
        clients: (if $in.options.into then [] else clients($in; $name) end),
        isPossible: ($dumps != [] or has_database($in; $new))};
 

@@ -7,6 +7,10 @@ def is_within($name): . + "/" | startswith($name + "/");
 def names: [.members[].name] | join(", ");
 def machine($in): . as $id | first($in.machines[] | select(.machine == $id)) // {state: "lost"};
 
+# The input is an entry of "fleetctl list-unit-files". An unfinished restore may have stopped the unit.
+def is_to_run($in):
+    (.dstate == "launched" and .result == "") or (.unit | IN($in.notices[]? | select(.topic == "stopped-by-restore").name));
+
 # The input is an entry of "fleetctl list-data".
 def group_facts($in):
     .group as $group | .machineID as $home | ($home | machine($in).state) as $state
@@ -14,7 +18,7 @@ def group_facts($in):
     | {$home, hostname, $state, $members,
        active: [$in.states[] | select(.machine == $home and $state != "lost" and (.unit | IN($members[].name)))
                 | select(.active | IN("active", "activating", "reloading")).unit],
-       launched: [$in.files[] | select((.unit | IN($group.units[])) and (.global | not) and .dstate == "launched" and .result == "").unit],
+       launched: [$in.files[] | select((.unit | IN($group.units[])) and (.global | not) and is_to_run($in)).unit],
        mirrored: [$in.mirrors[] | select((.unit | IN($members[].name)) and .hasCopy and (.mirrorID | machine($in).state) == "ready").unit],
        fitting: ([$members[].targets | arrays | select(. != [])] | reduce .[] as $ids (.[0] // []; . - (. - $ids)))};
 

@@ -2,7 +2,7 @@
 # The plan of a restore. Its input has:
 #   options, id, own    the command's options by name, the restore's ID, and this cluster's host in snapshots
 #   named, source       {word, units} for each argument, and the units of --from
-#   data, machines, files, states, mirrors, credentials, snapshots, servers    the lists of fleetctl, restic and servers.jq
+#   data, machines, files, states, mirrors, notices, credentials, snapshots, servers    the lists of fleetctl, restic and servers.jq
 #   kept, present       the responses to kept_queries and server_queries
 include "snapshots";
 include "groups";

@@ -70,6 +70,26 @@ def create_missing_roles(server: Session, header: Row) -> list[str]:
     return list(missing)
 
 
+def without_rights(header: Row) -> Row:
+    """For a copy beside the original. Its objects need their roles, but a dropped role must not regain its access."""
+    powerless = dict.fromkeys(ATTRIBUTES, False) | {"rolinherit": True, "rolpassword": None}
+    return header | {"roles": [role | powerless for role in header["roles"]], "memberships": []}
+
+
+def rights_of(header: Row, role: Row) -> set[str]:
+    return {*(word for key, word in ATTRIBUTES.items() if role[key]),
+            *(f"SET {setting}" for setting in role["settings"] or [] if not setting.startswith("fleet.")),
+            *(f"IN ROLE {grant['role']}" for grant in header["memberships"] if grant["member"] == role["rolname"])}
+
+
+def lacking_rights(server: Session, header: Row) -> dict[str, list[str]]:
+    """What each role had at the time of the dump, and lacks now. The value of a setting may be a secret, and is left out."""
+    now = read(server, "postgres")
+    present = {role["rolname"]: rights_of(now, role) for role in now["roles"]}
+    return {role["rolname"]: sorted(right.partition("=")[0] for right in lacking) for role in header["roles"]
+            if (lacking := rights_of(header, role) - present.get(role["rolname"], set()))}
+
+
 def create_database(server: Session, name: str, saved: Row) -> None:
     """Only superusers can connect to it."""
     provider = {"c": "libc", "i": "icu ICU_LOCALE {locale}", "b": "builtin BUILTIN_LOCALE {locale}"}[saved["datlocprovider"]]
