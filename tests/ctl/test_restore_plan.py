@@ -25,6 +25,7 @@ def mirror($host): .mirrors = [{unit: "shop-web.service", hasCopy: true, mirrorI
 def snapshot($tag): .snapshots[] | select(any(.tags[]; . == $tag));
 def second($changes): .snapshots += [snapshot("database=shop") + {id: "22222222"} + $changes];
 def wanted($state): (.files[] | select(.unit == "shop-web.service").dstate) = $state;
+def uploads: unit("blog-web").application = "postgres" | .named[].units += ["blog-web.service"];
 def needs: unit("blog-web").neededBy = [{unit: "shop-web.service", application: "shop"}];
 """
 OLD = 'del(snapshot("dump"))'
@@ -38,6 +39,9 @@ PLANS = [
     ("--replace blog/", "needs", "concerns: shop-web.service\n"),
     ("--replace --database=shop shop/", ".", "49a7d306.*0d6a5cf5 [^\n]*$"),
     ("--replace --database=shop postgres/", ".", "^The database shop [^\n]*\nThis also concerns: shop-web.service$"),
+    ("--replace --database=shop postgres/", "uploads", "^blog-web.service on [^@]*The database shop [^@]*$"),
+    ("--replace --database=shop", "uploads", "Left out: the files of blog-web.service. "),
+    ("--database=shop --into=old postgres/", "uploads", "^The new database old [^\n]*$"),
     ("--database=shop", ".", "!.*Add --replace"),
     ("--database=shop --into=old", ".", "^The new database old [^\n]*$"),
     ("--replace --database=shop --into=blog", ".", "!The database blog exists"),
@@ -52,7 +56,7 @@ PLANS = [
     ("--replace --from=shop/ --database=staging", ".", "^The database staging .* 0d6a5cf5"),
     ("--replace --from=shop/ --database=shop", ".", "!--from=shop/ must not change"),
     ("--replace --from=shop/ shop/", ".", "!--from=shop/ must not change"),
-    ("--replace --from=shop/ blog/", ".", "/var/lib/blog from snapshot 49a7d306"),
+    ("--replace --from=shop/ blog/", ".", "/var/lib/blog from snapshot 49a7d306.*passwords .* of shop/"),
     ("--from=shop/ blog/", ".states = []", "!blog-web.service has data of its own"),
     ("--replace --allow-empty shop/", ".snapshots = null", "!No snapshot has data"),
     ("--replace postgres/", ".", "^(The database [^\n]*\n){4}This also concerns: blog-web.service, shop-web.service$"),
@@ -106,6 +110,7 @@ def test_restore_plans(b: Bench) -> None:
 def test_restore_sees_changes_during_the_download(b: Bench) -> None:
     for before, after, launched, error in (
             ('wanted("loaded")', 'wanted("launched")', 1, "^$"), (".", 'wanted("loaded")', 0, "^$"),
+            ('wanted("loaded")', '.notices = [{name: "shop-web.service", topic: "stopped-by-restore"}]', 1, "^$"),
             (".", 'move("shop-web"; "node3")', 1, "meanwhile"), (".", 'del(unit("shop-web"))', 1, "meanwhile"),
             (".", 'state("node1"; "ready")', 1, "node1 is back"), (".", 'directory("postgres-etcd@3"; "shop")', 1, "same name")):
         group = plan(b, "--lost --machine=node2 shop/", f"lose | {before} | ({after}) as $now | plan.groups[0] | renewed($now)")

@@ -55,7 +55,7 @@ def named_database($in; $name):
       elif $steps != [] then {error: "Several servers have a database \($name). Add one of: \([$steps[].server.unit] | join(", "))"}
       elif . == [] then {error: "No unit has a dump program. If you use the add-on postgres, apply it again; only later backups have dumps."}
       elif $in.options.undo then {error: "The restore \($in.options.undo) has kept no database \($name)."}
-      else (dumps_of($in; [.[].unit]) | map(.database) | unique) as $saved
+      else (dumps_of($in; [.[].unit] + $in.source) | map(.database) | unique) as $saved
           | {error: ("No snapshot has a dump \(if $in.options.from then "of \($in.options.from) for" else "of" end) the database \($name). "
                      + if $saved != [] then "There are dumps of: \($saved | join(", "))"
                        else "To list them: fleetctl run --like=backup-data restic snapshots" end)}

@@ -10,12 +10,17 @@ include "databases";
 
 # ---- what the arguments choose ----
 
-# Beside --database, an argument with a server only says where that database is.
+# Beside --database, a server in an argument only says where that database is. The argument's other data is restored.
+def without_servers($in):
+    .units as $units
+    | if $in.options.databases == [] or all($in.servers[]; is_named_by($units) | not) then .
+      else .units -= [$in.servers[] | .unit, .replaced[]] | select($in.options.into == null and any(.units[]; IN($in.data[].name))) end;
+
 def with_choice:
     . as $in
     | .usable = usable($in)
     | .sourceApplication = (first(.data[] | select(.name | IN($in.source[])).application) // "")
-    | .arguments = [.named[] | select(.units as $units | $in.options.databases == [] or all($in.servers[]; is_named_by($units) | not))]
+    | .arguments = [.named[] | without_servers($in)]
     | .units = if .named == [] and .options.databases == [] then [.data[].name] else [.arguments[].units[]] end
     | .units as $units
     | .data |= map(.state = (.machineID | machine($in).state))
@@ -71,11 +76,17 @@ def needed_data($databases):
 # The other data of the applications that the restore concerns.
 def neighbouring_data($groups; $databases):
     . as $in | [$groups[].members[]] as $members
-    | [$members[].application, (.data[].neededBy[]? | select(.unit | IN($databases[].clients[])).application) | select(. != "")] as $applications
+    | [$members[].application, (select(.options.into == null) | $databases[].server.application),
+       (.data[].neededBy[]? | select(.unit | IN($databases[].clients[])).application) | select(. != "")] as $applications
     | [.data[] | select((.application | IN($applications[])) and .directories != [] and (.name | IN($members[].name) | not)).name]
+      - [$databases[].server | .unit, .replaced[]]
     | select(. != []) | "Left out: the files of \(join(", ")). To restore them: \(command($in)) \(join(" "))";
 
 def unsaved_paths: .members[] | select(.paths != []) | "Left out: \(.paths | join(", ")) of \(.name), which no backup has.";
+
+def foreign_logins($groups):
+    select(.sourceApplication != "" and any(.sourceApplication != $groups[].members[].application; .))
+    | "Users and passwords in these files, as those of a database server, become those of \(.options.from). Credentials do not change.";
 
 def concerned($in; $groups; $databases):
     [$groups[].members[]] as $members
@@ -92,7 +103,8 @@ def argument_errors:
 
 def server_errors($in; $groups):
     if .isWhole == false then "The units of \(address) have one database server's data, and are restored together: \(command($in)) \(address)"
-    elif .unit | IN($groups[].members[].name) then "\(.unit) cannot load a dump while its files are restored. Use two commands."
+    elif .unit | IN($groups[].members[].name) then
+        "\(.unit) cannot load a dump, because its files are restored with the others. Leave out --database, or name only \(.unit)."
     elif .isRebuilt then empty
     elif $in.present[.unit] == null then
         "\(.unit) cannot list its databases. Start or repair the server first."
@@ -116,7 +128,7 @@ def plan:
     | {$groups, $databases,
        subjects: ([$groups[].members[].name, ($databases[].server | .unit, .replaced[])] | unique),
        lines: [($all[] | select(.target) | describe_group($in)), ($databases[] | describe_database($in)),
-               concerned($in; $groups; $databases), ($steps[].note | values),
+               concerned($in; $groups; $databases), foreign_logins($groups), ($steps[].note | values),
                (select(.options.undo == null) | $groups[] | unsaved_paths),
                (select(.options | .lost or .undo | not) | needed_data($databases), neighbouring_data($all; $databases))],
        warnings: [skipped_units],
