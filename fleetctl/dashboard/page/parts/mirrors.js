@@ -31,7 +31,8 @@ function copyCell({ mirror, mirrorID, state, hasCopy, ageSeconds, fault }) {
 
 /** @param {Mirror} mirror */
 function costCell({ state, failover, lossSeconds, reason }) {
-  if (state === "replicated") return failover === "replicated" ? "is covered by other instances" : ["waits for its home", detail(reason)];
+  if (failover === "replicated") return "is covered by other instances";
+  if (state === "replicated") return ["waits for its home", detail(reason)];
   if (failover === "automatic") return lossSeconds === null ? "fails over" : `fails over, and loses at most ${lossSeconds} s`;
   return failover === "manual" ? ["waits for a person", detail(reason)] : "waits for its home";
 }
