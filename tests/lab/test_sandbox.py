@@ -43,6 +43,8 @@ KINDS = {
     "the watcher of mirrored data": Kind("limits", ("data/watch-fleet-state@.service",)),
     "`fleet-clean`": Kind("limits", ("fleetd/worker/queries/unit_state.c", "fleetd/worker/queries/unit_actions.c"),
                           "fleetd-clean-", capabilities=1 << 19 | 0b1010, writes_etc=True),
+    # test_shared_database.py runs it.
+    "the deletion of replaced data": Kind("root", ("fleetd/worker/queries/unit_state.c",)),
     "a query": Kind("root", ("fleetd/worker/queries/podman_state.c", "fleetd/worker/usage/disks.c"), "fleetd-ask-podman-"),
     # test_streams.py and test_container_exec.py show that its command has the unit's sandbox. Podman and the runtime are
     # root's, as is the "podman run" whose variables they get.
