@@ -108,16 +108,6 @@ bool fit_has_same_labels(const struct plan_machine *a, const struct plan_machine
                                                        : a->hostname == b->hostname);
 }
 
-/* 'value': NULL: the machine has no such key. */
-static bool fit_value(const struct requirements_metadata *wanted, const char *value)
-{
-    if (value == NULL)
-        return wanted->values.count + wanted->patterns.count == 0;
-    return !strlist_has(&wanted->excluded, value) &&
-           (wanted->values.count + wanted->patterns.count == 0 || strlist_has(&wanted->values, value) ||
-            requirements_glob_any(&wanted->patterns, value));
-}
-
 static void add_values(struct strbuf *text, const char *key, const char *relation, const char *word,
                        const struct strlist *values)
 {
@@ -195,7 +185,7 @@ static enum fit fit_podman(const struct plan_machine *m, const struct quadlet *q
 bool fit_has_metadata(const struct plan_machine *m, const struct requirements *r)
 {
     for (size_t i = 0; i < r->metadata_count; i++)
-        if (!fit_value(&r->metadata[i], fit_find_label(m, r->metadata[i].key)))
+        if (!requirements_metadata_allows(&r->metadata[i], fit_find_label(m, r->metadata[i].key)))
             return false;
     return fit_podman(m, r->quadlet, NULL) == FIT_YES;
 }
@@ -212,7 +202,7 @@ enum fit fit_machine(const struct cluster *c, const struct requirements *r, uint
     for (size_t i = 0; i < r->metadata_count; i++) {
         const char *value = fit_find_label(c->machines[machine], r->metadata[i].key);
 
-        if (fit_value(&r->metadata[i], value))
+        if (requirements_metadata_allows(&r->metadata[i], value))
             continue;
         if (why != NULL)
             explain_metadata(&r->metadata[i], value, why);

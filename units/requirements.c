@@ -603,3 +603,12 @@ bool requirements_glob_any(const struct strlist *patterns, const char *name)
             return true;
     return false;
 }
+
+bool requirements_metadata_allows(const struct requirements_metadata *wanted, const char *value)
+{
+    if (value == NULL)
+        return wanted->values.count + wanted->patterns.count == 0;
+    return !strlist_has(&wanted->excluded, value) &&
+           (wanted->values.count + wanted->patterns.count == 0 || strlist_has(&wanted->values, value) ||
+            requirements_glob_any(&wanted->patterns, value));
+}

@@ -142,6 +142,9 @@ int requirements_check(const struct requirements *r, struct err *err);
  * other units, too, or could not have it: -EINVAL. */
 int requirements_check_leased_name(const char *name, struct err *err);
 
+/* Whether a machine with this value of the key fits. 'value' is NULL if the machine has no such key. */
+bool requirements_metadata_allows(const struct requirements_metadata *wanted, const char *value);
+
 /* Matches a whole unit name like Go's path.Match (tests/COMPATIBILITY.md, row 2.4): '*' (anything but '/'),
  * '?', classes, and escapes with '\'. An invalid pattern matches nothing. Takes at most strlen(pattern) *
  * strlen(name) steps. */

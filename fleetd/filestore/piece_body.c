@@ -25,7 +25,7 @@ int file_id_from_json(const json_t *object, struct file_id *ret, struct err *err
         return r;
     if (!file_hash_is_valid(hash))
         return err_set(err, -EINVAL, "\"sha256\" must be 64 hex digits in lower case");
-    return file_id_make(hash, size, ret) ? 0 : err_set(err, -EINVAL, "a file may have at most 1 GiB");
+    return file_id_make(hash, size, ret) ? 0 : err_set(err, -EINVAL, "a file may have at most 8 GiB");
 }
 
 int piece_body_parse(const char *body, size_t size, struct piece_body *ret, struct err *err)

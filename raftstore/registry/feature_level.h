@@ -146,6 +146,8 @@
 #define FEATURE_LEVEL_INTERRUPTIONS 14u
 /* ReplicatedState=. */
 #define FEATURE_LEVEL_REPLICATION 14u
+/* Files beyond MANIFEST_OLD_FILE_MAX. */
+#define FEATURE_LEVEL_IMAGES 14u
 /* HostRequest.only_displaced. */
 #define FEATURE_LEVEL_DISPLACED 14u
 /* RestrictServices=, PrivatePorts=, private_ports=all, and RegisterMachine.other_ips. */

@@ -86,7 +86,7 @@ def test_bad_files_are_refused_before_anything_is_sent(b: Bench) -> None:
         os.mkfifo(f"{b.folder}/d/conf/pipe")
 
     def huge() -> None:
-        os.truncate(f"{b.folder}/d/conf/a", (1 << 30) + 1)
+        os.truncate(f"{b.folder}/d/conf/a", (8 << 30) + 1)
 
     def many() -> None:
         for number in range(4096):
@@ -101,7 +101,7 @@ def test_bad_files_are_refused_before_anything_is_sent(b: Bench) -> None:
         ({"conf/up": "-> .."}, None, "%Y/conf/up: it is a link to a directory that contains it"),
         ({"conf": "-> conf"}, None, "%Y/conf: Too many levels of symbolic links"),
         ({"conf/a": "x"}, fifo, "%Y/conf/pipe: it is a FIFO"),
-        ({"conf/a": "x"}, huge, "conf/a: it has 1073741825 bytes, the limit is 1G"),
+        ({"conf/a": "x"}, huge, "conf/a: it has 8589934593 bytes, the limit is 8G"),
         ({"conf/a": "x"}, many, "more than 4096 files"),
     ]
     for files, finish, why in cases:

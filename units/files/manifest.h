@@ -26,7 +26,8 @@
 #define MANIFEST_ENTRIES_MAX     4096u
 #define MANIFEST_PATH_MAX        1024u /* Bytes. */
 #define MANIFEST_DEPTH_MAX       32u   /* Components of a path. */
-#define MANIFEST_FILE_SIZE_MAX   ((uint64_t)1024 * 1024 * 1024)
+#define MANIFEST_FILE_SIZE_MAX   ((uint64_t)8 << 30)
+#define MANIFEST_OLD_FILE_MAX    ((uint64_t)1 << 30)  /* The same below FEATURE_LEVEL_IMAGES. */
 #define MANIFEST_SMALL_COUNT_MAX 256u                 /* Small files of one manifest. */
 #define MANIFEST_SMALL_BYTES_MAX ((size_t)512 * 1024) /* Their bytes together. */
 #define MANIFEST_SIZE_MAX        ((size_t)768 * 1024) /* Bytes of an encoded manifest. */

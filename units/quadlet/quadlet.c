@@ -64,7 +64,8 @@ static char *read_last(const struct reader *rd, const char *option)
 
 static enum quadlet_image_kind image_kind_of(const struct reader *rd, const char *image)
 {
-    static const char *const transports[] = {"oci-archive:", "docker-archive:", "oci:/", "dir:/"};
+    static const char *const transports[] = {"oci-archive:", "docker-archive:", "oci:/", "dir:/",
+                                             QUADLET_SENT_DIRECTORY};
     _cleanup_(freep) char *pull = read_last(rd, "Pull");
     const char *at = strchr(image, '@');
 

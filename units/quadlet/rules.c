@@ -171,6 +171,8 @@ void quadlet_imply_rules(struct requirements *r, const struct unit_file *file, c
             r->credentials.vary = true;
     if (r->era < REQUIREMENTS_CONTAINERS)
         r->era = REQUIREMENTS_CONTAINERS;
+    if (r->era < REQUIREMENTS_REPLICATION && str_has_prefix(r->quadlet->image, QUADLET_SENT_DIRECTORY))
+        r->era = REQUIREMENTS_REPLICATION;
     r->prepare.needed = true;
 }
 

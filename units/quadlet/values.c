@@ -211,7 +211,8 @@ static const char *find_relative(const struct unit_option *option, const char *v
     if (streq(option->name, "EnvironmentFile") || streq(option->name, "SeccompProfile")) {
         start = streq(value, "unconfined") ? NULL : value;
     } else if (streq(option->name, "Image") &&
-               (str_has_prefix(value, "oci-archive:") || str_has_prefix(value, "docker-archive:"))) {
+               (str_has_prefix(value, "oci-archive:") || str_has_prefix(value, "docker-archive:") ||
+                str_has_prefix(value, QUADLET_SENT_DIRECTORY))) {
         start = strchr(value, ':') + 1;
         ends = ":";
     } else if (streq(option->name, "Volume") && value[0] == '.' && strchr(value, ':') != NULL) {

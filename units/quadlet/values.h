@@ -8,6 +8,8 @@
 #include "units/file.h"
 
 #define QUADLET_DIGEST_SIZE 72 /* "sha256:", 64 hex digits and a NUL. */
+/* Begins an Image= that is a directory among the unit's files, with one file for each layer. */
+#define QUADLET_SENT_DIRECTORY "dir:./"
 
 /* Appends the values of the option: its words if the generator splits it (Mount=, Secret=, ...), or else the
  * whole line without its outer quotes. An empty line has none. */

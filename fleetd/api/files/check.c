@@ -50,6 +50,16 @@ void known_manifests_done(struct known_manifests *known)
         manifest_done(&known->items[i].manifest);
 }
 
+int api_files_check_size(const struct registry *registry, uint64_t size, struct err *err)
+{
+    if (size <= MANIFEST_OLD_FILE_MAX || registry_level(registry) >= FEATURE_LEVEL_IMAGES)
+        return 0;
+    return err_set(err, -EINVAL,
+                   "a file of more than 1 GiB requires fleet %s or newer on all machines (fleetctl "
+                   "list-machines shows the older ones)",
+                   level_row(FEATURE_LEVEL_IMAGES)->version);
+}
+
 static int find_manifest(const struct registry *registry, const char *hash, struct known_manifests *known,
                          const struct manifest **ret, struct err *err)
 {
@@ -63,6 +73,8 @@ static int find_manifest(const struct registry *registry, const char *hash, stru
             return 0;
         }
     r = registry_read_manifest(registry, hash, &manifest, err);
+    for (size_t i = 0; i < manifest.count && r == 0; i++)
+        r = api_files_check_size(registry, manifest.entries[i].size, err);
     if (r < 0)
         return r;
     known->read_count++;

@@ -26,3 +26,6 @@ void known_manifests_done(struct known_manifests *known);
  * cluster lacks: -EINVAL. A dry run uploads nothing, so for it the cluster may lack files. */
 int api_files_check(const struct registry *registry, const char *name, const struct unit_file *file,
                     bool dry_run, struct known_manifests *known, struct err *err);
+
+/* Refuses the size of a file if an older machine would reject its manifest: -EINVAL. */
+int api_files_check_size(const struct registry *registry, uint64_t size, struct err *err);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
+#include "fleetd/api/files/check.h"
 #include "fleetd/api/files/file_store.h"
 
 #include <errno.h>
@@ -131,6 +132,9 @@ int api_file_store_reserve(struct api_request *request, struct err *err)
 
     if (!is_ready(request, &view))
         return 0;
+    for (size_t i = 0; i < reservation->count; i++)
+        if (api_files_check_size(view.registry, reservation->ids[i].size, err) < 0)
+            return -EINVAL;
     r = catalog_reserve(catalog, &view, reservation->ids, reservation->count, reservation->dry_run, err);
     if (r < 0)
         return r;

@@ -633,7 +633,7 @@ static void test_an_acknowledged_file_stays_on_two_voters(void **state)
 
 static void test_names(void **state)
 {
-    static const char *const wrong[] = {"", "-", "-01", "-+1", "-1 ", "-1.upload", "-1073741825", "/1"};
+    static const char *const wrong[] = {"", "-", "-01", "-+1", "-1 ", "-1.upload", "-8589934593", "/1"};
     struct file_id id = id_of(1), parsed;
 
     assert_true(file_id_parse(id.name, &parsed));

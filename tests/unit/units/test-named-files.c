@@ -82,7 +82,7 @@ static void test_invalid_manifests(void **state)
         {"file small " HASH_A " 01 a|", "canonical"},
         {"file huge " HASH_A " 1 a|", "canonical"},
         {"file small " HASH_A " 524289 a|", "at most 256 small files"},
-        {"file large " HASH_A " 1073741825 a|", "the limit is 1G"},
+        {"file large " HASH_A " 8589934593 a|", "the limit is 8G"},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {

@@ -98,6 +98,7 @@ static void test_kinds_of_images(void **state)
         {"Image=localhost:5000/web", QUADLET_IMAGE_TAG},
         {"Image=a/web\nPull=never", QUADLET_IMAGE_LOCAL},
         {"Image=" DIGEST, QUADLET_IMAGE_LOCAL},
+        {"Image=dir:./web", QUADLET_IMAGE_ARCHIVE},
         {"Image=oci-archive:./web.tar", QUADLET_IMAGE_ARCHIVE},
         {"Rootfs=/srv/root", QUADLET_IMAGE_NONE},
     };
@@ -306,6 +307,7 @@ static void test_relative_paths_are_files_of_the_unit(void **state)
         {"Volume=./my conf/:/etc/web:ro", "my conf", "%Y/my conf/:/etc/web:ro"},
         {"Mount=type=bind,src=./a,dst=/a,ro", "a", "\"type=bind,src=%Y/a,dst=/a,ro\""},
         {"EnvironmentFile=a.env /b.env \"c d\"", "a.env|c d", "\"%Y/a.env\" \"/b.env\" \"%Y/c d\""},
+        {"Image=dir:./web", "web", "dir:%Y/web"},
         {"Image=oci-archive:./web.tar:v1", "web.tar", "oci-archive:%Y/web.tar:v1"},
         {"Volume=%Y/conf:/etc/web:ro", "conf", "(none)"},
         {"Volume=data:/data", "", "(none)"},
