@@ -118,6 +118,14 @@ static const char *parse_on_disconnect(struct requirements *r, const char *value
     return stop || streq(value, "keep") || value[0] == '\0' ? NULL : "expected keep or stop";
 }
 
+static const char *parse_reboot_delay(struct requirements *r, const char *value)
+{
+    r->reboot_delay_ms = 0;
+    if (value[0] != '\0' && duration_parse(value, &r->reboot_delay_ms, NULL) < 0)
+        return "expected a time span";
+    return NULL;
+}
+
 static const char *parse_override_host_unit(struct requirements *r, const char *value)
 {
     r->override_host_unit = xfleet_is_true(value);
@@ -330,6 +338,8 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"RestrictServices", NULL, XFLEET_LINE, service_parse_restrict, .era = REQUIREMENTS_REPLICATION},
     [XFLEET_PRIVATE_PORTS] =
         {"PrivatePorts", NULL, XFLEET_LINE, service_parse_privacy, .era = REQUIREMENTS_REPLICATION},
+    [XFLEET_REBOOT_DELAY] =
+        {"RebootDelaySec", NULL, XFLEET_LINE, parse_reboot_delay, .era = REQUIREMENTS_REPLICATION},
     [XFLEET_RELEASED_BY] =
         {"ReleasedBy", NULL, XFLEET_LINE, release_parse_clients, .era = REQUIREMENTS_RELEASES, .is_list = true},
 };

@@ -91,6 +91,7 @@ struct requirements {
     uint64_t stop_ms;             /* With OnDisconnect=stop: how long the unit may take to stop, never 0. With
                                      OnDisconnect=keep: 0. */
     uint64_t start_ms;            /* TimeoutStartSec=: how long an active copy may take to serve its ports. */
+    uint64_t reboot_delay_ms;     /* RebootDelaySec= */
     bool override_host_unit;      /* The unit may replace a host's own unit of the same name. */
     bool has_replicas;            /* Of a template: Replicas= is set. */
     unsigned replicas;

@@ -154,6 +154,8 @@
 #define FEATURE_LEVEL_RESTRICTIONS 14u
 /* Absolute paths in a query for data (protocol/data_query.h). */
 #define FEATURE_LEVEL_PATH_QUERIES 14u
+/* Every host lets GET /machines and GET /problems wait for a change. */
+#define FEATURE_LEVEL_LIST_WAITS 14u
 
 struct feature_level {
     const char *version;  /* The oldest version of fleet with this level. */

@@ -138,6 +138,21 @@ static char *external_wait(const struct round *round, const struct registry_rebo
     return NULL;
 }
 
+/* A new leader counts from its own beginning, because the units may not have heard its predecessor. */
+static char *delay_wait(const struct round *round, const struct registry_reboot *reboot,
+                        struct reboot_watch *watch)
+{
+    watch->since_ms = watch->since_ms ?: round->scheduler->now_ms;
+    for (size_t i = 0; i < reboot->units.count; i++) {
+        const struct registry_unit *unit = registry_unit(round->scheduler->registry, reboot->units.items[i]);
+
+        if (unit != NULL && round->scheduler->now_ms - watch->since_ms <
+                                earlier_ms(unit->requirements->reboot_delay_ms, REBOOT_DELAY_MAX_MS))
+            return xasprintf("the RebootDelaySec= of %s has not passed", unit->name);
+    }
+    return NULL;
+}
+
 /* ---- the active states ---- */
 
 /* The machine must not hold up the others, or stay marked for nothing. */
@@ -155,16 +170,18 @@ static void give_way(struct round *round, const struct registry_reboot *reboot, 
 static void drive_draining(struct round *round, const struct registry_reboot *reboot,
                            struct reboot_watch *watch)
 {
+    _cleanup_(freep) char *delay = delay_wait(round, reboot, watch);
     bool has_failed, is_downtime;
 
     if (registry_reboots_are_halted(round->scheduler->registry)) {
         add_step(round, reboot, REBOOT_QUEUED, "the queue is halted");
-    } else if (is_overdue(round, reboot, watch, REBOOT_DRAIN_MS) && watch->waits_for != NULL) {
+    } else if (is_overdue(round, reboot, watch, REBOOT_DRAIN_MS) && watch->waits_for != NULL &&
+               !watch->is_delayed) {
         fail_after(round, reboot, "it was not drained", REBOOT_DRAIN_MS, watch->waits_for);
     } else if (wait_for(watch, outer_obstacle(round, reboot))) {
         give_way(round, reboot, watch, REBOOT_QUEUED);
     } else if (wait_for(watch, reboot_drain_progress(round->scheduler, reboot, &has_failed)) ||
-               wait_for(watch, external_wait(round, reboot, watch))) {
+               wait_for(watch, external_wait(round, reboot, watch) ?: xstrdup(delay))) {
         watch->blocked_ms = 0;
         if (has_failed)
             add_step(round, reboot, REBOOT_FAILED, watch->waits_for);
@@ -175,6 +192,7 @@ static void drive_draining(struct round *round, const struct registry_reboot *re
     } else if (!round->is_decided) {
         add_step_with_units(round, reboot, REBOOT_REBOOTING);
     }
+    watch->is_delayed = delay != NULL;
 }
 
 /* The cluster may have changed since the step, and a new leader cannot know whether the machine has its

@@ -21,8 +21,10 @@
 #define REBOOT_LEADER_WAIT_MS (5 * 60000u)
 /* A queue without a window fails if no machine could begin for this long. */
 #define REBOOT_STALL_MS (60 * 60000u)
-#define REBOOT_RETRY_MS 5000u /* The pause before an order is repeated. */
-#define REBOOT_REFUSALS 3u    /* A machine fails when it has refused its order this often. */
+/* The limit of RebootDelaySec=. */
+#define REBOOT_DELAY_MAX_MS (10 * 60000u)
+#define REBOOT_RETRY_MS     5000u /* The pause before an order is repeated. */
+#define REBOOT_REFUSALS     3u    /* A machine fails when it has refused its order this often. */
 
 #define REBOOT_VOTERS_MAX 16u
 

@@ -8,9 +8,11 @@
 /* Belongs to one entry in one state. */
 struct reboot_watch {
     uint64_t version;    /* The entry's. */
+    uint64_t since_ms;   /* When this leader first saw the drain; 0: it has not. */
     char *waits_for;     /* NULL: not known yet. */
     uint64_t due_ms;     /* When the time for this state is over; 0: not computed yet. */
     uint64_t blocked_ms; /* Since when an obstacle has held its drain or its order; 0: none does. */
+    bool is_delayed;     /* At the last decision, a RebootDelaySec= had not passed. */
     /* The order. */
     uint64_t order_ms; /* Not before this time; UINT64_MAX: one is on its way, or was accepted. */
     bool is_accepted;

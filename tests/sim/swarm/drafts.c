@@ -94,6 +94,7 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
     /* No kind of unit gets these four. */
     [XFLEET_REPLICATED_STATE] = {MIRROR_SEEDS, 0, 0, {"yes"}},
     [XFLEET_SERVES_SITES] = {MIRROR_SEEDS, 0, 0, {"yes"}},
+    [XFLEET_REBOOT_DELAY] = {MIRROR_SEEDS, 0, 0, {"5s"}},
     [XFLEET_RESTRICT_SERVICES] = {MIRROR_SEEDS, 0, 0, {"yes"}},
     [XFLEET_PRIVATE_PORTS] = {MIRROR_SEEDS, 0, 0, {"no"}},
     [XFLEET_RELEASED_BY] = {1, ANY, 0, {"ci"}},
