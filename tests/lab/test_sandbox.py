@@ -29,7 +29,7 @@ class Kind(NamedTuple):
     writes_etc: bool = False
 
 
-# The names are those of "What each party can do" in docs/guide/security.md.
+# The names are those of docs/design/parties.md.
 KINDS = {
     "`ExecPrepare=`": Kind("unit", ("fleetd/agent/prepare/command.c", "fleetd/agent/prepare/helper_unit.c")),
     "the health checker": Kind("unit", ("fleetd/agent/health/step.c",) * 2),
@@ -138,7 +138,7 @@ def test_each_kind_of_process_has_its_row(cluster: Cluster) -> None:
         found[str(path.relative_to(TOP))] += len(STARTS.findall(code))
     listed = Counter([*NO_PROCESS_OF_A_UNIT, *(source for kind in KINDS.values() for source in kind.sources)])
     assert +found == listed, (found - listed, listed - found)
-    for page in ("docs/guide/security.md", "tests/promises.md"):
+    for page in ("docs/design/parties.md", "tests/promises.md"):
         assert not [name for name in KINDS if f"\n| {name}" not in (TOP / page).read_text()], page
 
 
