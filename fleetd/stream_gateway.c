@@ -22,6 +22,7 @@ struct gateway_client {
     struct stream_gateway *gateway;
     struct http_request *request; /* NULL: the stream has its connection. */
     struct access_caller caller;
+    bool for_viewers;
     char *peer, *machine; /* For messages. */
     struct stream *stream;
     uint64_t check_id, check_ms;
@@ -90,6 +91,7 @@ static void dial(struct stream_gateway *gateway, struct http_request *request, c
         .gateway = gateway,
         .request = request,
         .caller = *request->caller,
+        .for_viewers = str_has_suffix(request->path, "/viewer-streams"),
         .peer = xstrdup(request->peer),
         .machine = xasprintf("%s at %s", text_of(json, "hostname"), peer.address),
         .stream = stream_dial(worker_streams(gateway->worker), &peer, &callbacks, client),
@@ -139,7 +141,7 @@ void stream_gateway_tick(struct stream_gateway *gateway)
         access_to_wire(&client->caller, &caller);
         check.id = client->check_id;
         check.method = (char *)"GET";
-        check.path = (char *)"/fleet/v1/streams";
+        check.path = (char *)(client->for_viewers ? "/fleet/v1/viewer-streams" : "/fleet/v1/streams");
         check.peer = client->peer;
         check.caller = &caller;
         uplink_send(worker_uplink(gateway->worker), SESSION_UP(API_REQUEST, .api_request = &check));

@@ -36,8 +36,12 @@ const char *grants_parse_read(struct requirements *r, const char *value)
         r->grants.reads_data = true;
     else if (streq(value, "machines"))
         r->grants.reads_machines = true;
+    else if (streq(value, "metrics"))
+        r->grants.reads_metrics = true;
     else
-        return "expected problems, data or machines";
+        return "expected problems, data, machines or metrics";
+    if (r->grants.reads_metrics && r->era < REQUIREMENTS_REPLICATION)
+        r->era = REQUIREMENTS_REPLICATION;
     return NULL;
 }
 

@@ -15,7 +15,7 @@ struct requirements;
 struct grants {
     struct strlist topics; /* Each may end in '*'. */
     struct strlist claims; /* Keys of metadata. */
-    bool reads_problems, reads_data, reads_machines;
+    bool reads_problems, reads_data, reads_machines, reads_metrics;
 };
 
 /* The parsers for the table in options.h. */

@@ -340,6 +340,8 @@ static const struct xfleet_row rows[XFLEET_OPTION_COUNT] = {
         {"PrivatePorts", NULL, XFLEET_LINE, service_parse_privacy, .era = REQUIREMENTS_REPLICATION},
     [XFLEET_REBOOT_DELAY] =
         {"RebootDelaySec", NULL, XFLEET_LINE, parse_reboot_delay, .era = REQUIREMENTS_REPLICATION},
+    [XFLEET_VIEWER_PORT] =
+        {"ViewerPort", NULL, XFLEET_LINE, service_parse_viewer_port, .era = REQUIREMENTS_REPLICATION},
     [XFLEET_RELEASED_BY] =
         {"ReleasedBy", NULL, XFLEET_LINE, release_parse_clients, .era = REQUIREMENTS_RELEASES, .is_list = true},
 };

@@ -17,7 +17,7 @@ enum port_closing privacy_of_port(const struct requirements *r, const struct ann
         return PORT_STAYS_OPEN;
     if (r->quadlet != NULL && !strlist_has(&r->quadlet->networks, "host"))
         return port->is_private ? PORT_CLOSES_PUBLISHED : PORT_STAYS_OPEN;
-    return r->service.privacy == PRIVACY_YES || r->service.dynamic || !is_public_by_default(port)
-               ? PORT_CLOSES_PLAIN
-               : PORT_STAYS_OPEN;
+    if (r->service.privacy == PRIVACY_YES)
+        return PORT_CLOSES_ALWAYS;
+    return r->service.dynamic || !is_public_by_default(port) ? PORT_CLOSES_PLAIN : PORT_STAYS_OPEN;
 }

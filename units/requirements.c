@@ -267,6 +267,7 @@ struct requirements *requirements_new(const struct unit_file *file, const char *
     reservation_read_limits(&rd.r->reservation, file);
     health_read_service(&rd.r->health, file);
     rd.r->prepare.needed |= health_is_checked(&rd.r->health);
+    rd.r->prepare.needed |= rd.r->service.privacy == PRIVACY_YES;
     job_read_service(&rd.r->job, file);
     state_read_service(rd.r, file, name);
     rd.r->state.loose = loose_data_find(file, name, rd.r);

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "units/name.h"
 #include "units/requirements.h"
 #include "units/text.h"
@@ -136,6 +137,14 @@ const char *service_parse_optional(struct requirements *r, const char *value)
     GROW(service->optional, service->optional_capacity, service->optional_count + 1);
     service->optional[service->optional_count++] = port;
     return NULL;
+}
+
+const char *service_parse_viewer_port(struct requirements *r, const char *value)
+{
+    r->service.viewer_port = 0;
+    return value[0] == '\0' || parse_unsigned(value, 1, UINT16_MAX, &r->service.viewer_port) == 0
+               ? NULL
+               : "expected the number of one TCP port of Announce=";
 }
 
 const char *service_parse_alias(struct requirements *r, const char *value)

@@ -42,6 +42,7 @@ struct service_rules {
     struct announced_port *optional; /* OptionalPorts=. No names. */
     size_t optional_count, optional_capacity;
     enum port_privacy privacy;
+    unsigned viewer_port;   /* ViewerPort=; 0: none. */
     bool is_restricted;     /* RestrictServices=yes */
     bool hides_variables;   /* FleetVariables=no */
     struct strlist names;   /* ServiceAlias=: further services with all its ports. */
@@ -60,6 +61,7 @@ const char *service_parse_alias(struct requirements *r, const char *value);
 const char *service_parse_variables(struct requirements *r, const char *value);
 const char *service_parse_restrict(struct requirements *r, const char *value);
 const char *service_parse_privacy(struct requirements *r, const char *value);
+const char *service_parse_viewer_port(struct requirements *r, const char *value);
 
 /* The ports that a copy takes on its host: the published ones, and the announced ones unless they are
  * dynamic. */

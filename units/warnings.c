@@ -487,6 +487,10 @@ static void check_option(struct finder *f, enum xfleet_option kind, const struct
         check_published_port(f, option);
     if (kind == XFLEET_OPTIONAL_PORTS)
         check_optional_ports(f, option);
+    if (kind == XFLEET_VIEWER_PORT && first_replica_service(f)->viewer_port != 0 &&
+        port_set_of_number(first_replica_service(f), first_replica_service(f)->viewer_port, false) == 0)
+        warn(f, option, xstrdup("ViewerPort= has no effect: the unit does not announce that TCP port"),
+             xstrdup("write the number as in Announce="));
     if (kind == XFLEET_DYNAMIC_PORT)
         check_dynamic_ports(f, option);
     if (is_checked_strictly(kind) || check_notation(f, kind, option) || check_first(f, kind, option))

@@ -59,6 +59,7 @@ components:
         repository: {type: string, description: "Its entries in repositories of POST /units, merged."}
         state: {type: string, enum: [degraded, unknown, changing, running, finished, stopped]}
         reason: {type: string}
+        addOn: {type: string, description: "The name of the add-on, if the application is one."}
         unitCount: {$ref: Count, description: "Without the instances of its templates."}
         wanted: {$ref: Count, description: "The instances that are to run."}
         active: {$ref: Count}

@@ -101,6 +101,31 @@ paths:
             error, and neither absent nor more is set.
           content: {application/octet-stream: {x-first-line: {$ref: PipeResponse}}}
 
+  /fleet/v1/viewer-streams:
+    get:
+      operationId: checkViewerStreams
+      summary: Check that the caller may have streams to a ViewerPort=
+      description: As GET /streams, for the streams of POST /viewer-streams.
+      x-role: viewer
+      responses:
+        204: {description: The caller has the role.}
+    post:
+      operationId: openViewerStream
+      summary: Open a stream to the ViewerPort= of a service
+      description: >-
+        As POST /streams, but without an event. Status 404: no unit of the service has that ViewerPort=. A machine serves 32 such
+        streams; a further one ends the oldest.
+      x-role: viewer
+      requestBody:
+        required: true
+        schema:
+          type: object
+          required: [service, port]
+          properties:
+            service: {type: string}
+            port: {$ref: Count}
+      responses:
+        101: {description: The connection now carries the frames of docs/design/streams.md.}
   /fleet/v1/streams:
     get:
       operationId: checkStreams

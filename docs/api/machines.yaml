@@ -311,6 +311,7 @@ components:
               <<: *usage
               peakMemory: {$ref: Count, description: "systemd's MemoryPeak, which includes the page cache."}
               cpuUsec: {$ref: Count, description: "The CPU time since the unit was started."}
+              application: {type: string, description: The name of the unit's application.}
               dataSize: {$ref: Count, description: "The disk space of a sticky unit's data, at its last measurement."}
 
     Member:

@@ -198,9 +198,10 @@ void ctl_api_set_waiter(struct ctl_api *api, ctl_api_waiter *waiter, void *data)
 
 static bool is_write(const char *method, const char *path, const json_t *body)
 {
-    static const char *const reads[] = {
-        "wait",    "statuses",   "journals", "output", "pipe", "file-store",
-        "uploads", "properties", "plan",     "streams"}; /* They read, although they have a body. */
+    /* They read, although they have a body. */
+    static const char *const reads[] = {"wait", "statuses",   "journals",      "output",
+                                        "pipe", "file-store", "uploads",       "properties",
+                                        "plan", "streams",    "viewer-streams"};
 
     return STR_INDEX(reads, path) < 0 && !streq(method, "GET") && !ctl_api_flag(body, "dryRun");
 }

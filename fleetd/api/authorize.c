@@ -138,6 +138,10 @@ static int admit_unit(const struct api_request *request, struct err *err)
         has = r->grants.reads_machines;
         lacks = "MayRead=machines";
         break;
+    case GRANT_METRICS:
+        has = r->grants.reads_metrics;
+        lacks = "MayRead=metrics";
+        break;
     case GRANT_CLAIM:
         has = strlist_has(&r->grants.claims, request->name);
         lacks = "MayClaim= for this key";

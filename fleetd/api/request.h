@@ -86,6 +86,7 @@ enum api_grant {
     GRANT_PROBLEMS,
     GRANT_DATA,
     GRANT_MACHINES,
+    GRANT_METRICS,
     GRANT_CLAIM
 };
 

@@ -532,7 +532,8 @@ static void pass_on(struct router *router, struct http_request *request, const F
 
         reply_error(request, 404, text);
     } else if (reply->status == 200 && streq(request->method, "POST") &&
-               str_has_suffix(request->path, "/streams")) {
+               (str_has_suffix(request->path, "/streams") ||
+                str_has_suffix(request->path, "/viewer-streams"))) {
         router->callbacks.open_stream(request, reply, router->data);
     } else {
         http_reply(request, reply->status, reply->content_type[0] != '\0' ? reply->content_type : NULL,

@@ -57,7 +57,7 @@ api_begin api_clean_moved_begin;
 api_step api_clean_moved_ask;
 
 /* queries/streams.c */
-api_begin api_streams_begin;
+api_begin api_streams_begin, api_viewer_streams_begin;
 api_step api_streams_open;
 
 /* images/pull.c */

@@ -46,8 +46,8 @@ static const struct feature_level levels[] = {
     [14] = {"3.2.0",
             "rollouts that wait for announced ports; the probe of published URLs; revisions of "
             "activated units that wait for jobs; switchovers; the return of a failed move; move --kept; "
-            "RestrictServices=, PrivatePorts= and private_ports=all; ReplicatedState=; built images; files "
-            "of more than 1 GiB"},
+            "RestrictServices=, PrivatePorts= and private_ports=all; ReplicatedState=; RebootDelaySec=; "
+            "ViewerPort= and MayRead=metrics; built images; files of more than 1 GiB"},
 };
 
 _Static_assert(ARRAY_SIZE(levels) == FEATURE_LEVEL + 1, "each level has its row");

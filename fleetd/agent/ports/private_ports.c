@@ -42,12 +42,18 @@ static bool has_token(const struct private_ports *self, const char *prefix)
     return false;
 }
 
+/* Whether some rules hold with any value of the setting. */
+static bool has_own_rules(const struct private_ports *self)
+{
+    return has_token(self, PORTS_RESTRICTED) || has_token(self, PRIVATE_ALWAYS);
+}
+
 bool private_ports_exist(const struct agent *agent)
 {
     const struct private_ports *self = &agent->private_ports;
 
-    return has_token(self, PORTS_HOST) || has_token(self, PRIVATE_AHEAD) ||
-           has_token(self, PORTS_RESTRICTED) || (self->closes_all && has_token(self, PRIVATE_PLAIN));
+    return has_token(self, PORTS_HOST) || has_token(self, PRIVATE_AHEAD) || has_own_rules(self) ||
+           (self->closes_all && has_token(self, PRIVATE_PLAIN));
 }
 
 static void list_plain_port(const struct private_ports *self, const char *kind, const char *token,
@@ -68,6 +74,11 @@ static void list_token(const struct private_ports *self, const char *token, stru
     if (str_has_prefix(token, PRIVATE_PLAIN)) {
         list_plain_port(self, PORTS_HOST, token, to);
         list_plain_port(self, PORTS_SOCKET, token, to);
+    } else if (str_has_prefix(token, PRIVATE_ALWAYS)) {
+        const char *port = token + strlen(PRIVATE_ALWAYS);
+
+        /* The token itself is for adopt_list(). */
+        strbuf_addf(to, "%s\n" PORTS_HOST "%s\n" PORTS_SOCKET "%s\n", token, port, port);
     } else if (self->enabled || !is_port) {
         strbuf_addf(to, "%s\n", token);
     }
@@ -182,7 +193,7 @@ static int write_list(const struct private_ports *self, const char *version, boo
 static void update_list(struct agent *agent)
 {
     struct private_ports *self = &agent->private_ports;
-    const bool has_entries = self->enabled ? private_ports_exist(agent) : has_token(self, PORTS_RESTRICTED);
+    const bool has_entries = self->enabled ? private_ports_exist(agent) : has_own_rules(self);
     _cleanup_(freep) char *version = NULL;
     int r;
 
@@ -191,7 +202,8 @@ static void update_list(struct agent *agent)
         return;
     }
     /* Without the machines' addresses, the rules would cut their connections to a service that runs. */
-    if (has_entries && name_set_count(&self->machines) == 0 && self->closes_all &&
+    if (has_entries && name_set_count(&self->machines) == 0 &&
+        (self->closes_all || has_token(self, PRIVATE_ALWAYS)) &&
         uv_now(agent->loop) < self->outdated_ms + WATCH_MS)
         return;
     if (self->directory == NULL) {

@@ -59,18 +59,32 @@ static bool owns_socket(const struct preparation *p, const struct announced_port
 /* The same for a unit in the host's network, which may have listened before it has announced the port. */
 static bool owns_plain_socket(const struct preparation *p, const struct announced_port *port)
 {
-    _cleanup_(freep) char *token = port_token(PRIVATE_PLAIN, port, port->port);
+    _cleanup_(freep) char *token = port_token(PRIVATE_PLAIN, port, port->port),
+                          *always = port_token(PRIVATE_ALWAYS, port, port->port);
     enum listener listener;
 
     if (p->requirements->service.dynamic || port->udp ||
-        name_set_has(&p->agent->private_ports.entries, token))
+        name_set_has(&p->agent->private_ports.entries, token) ||
+        name_set_has(&p->agent->private_ports.entries, always))
         return true;
     listener = port_listener(port->port, p->name);
     return listener == LISTENER_NONE ||
            (listener == LISTENER_OWN && p->unit->written != NULL && !agent_unit_is_down(p->unit));
 }
 
-/* Returns whether the revision has a private port. */
+/* Returns a port of PrivatePorts=yes that cannot be closed, because another program has it; or 0. */
+static unsigned find_foreign_port(const struct preparation *p)
+{
+    const struct service_rules *rules = &p->requirements->service;
+
+    for (size_t i = 0; i < rules->port_count && p->unit != NULL && !p->is_carried_out; i++)
+        if (privacy_of_port(p->requirements, &rules->ports[i]) == PORT_CLOSES_ALWAYS &&
+            !owns_plain_socket(p, &rules->ports[i]))
+            return rules->ports[i].port;
+    return 0;
+}
+
+/* Returns whether the revision has a port that must be closed now. */
 static bool use_ports(struct preparation *p, const struct agent_ports *map)
 {
     const struct service_rules *rules = &p->requirements->service;
@@ -83,9 +97,11 @@ static bool use_ports(struct preparation *p, const struct agent_ports *map)
 
         if (closing == PORT_STAYS_OPEN || (closing == PORT_CLOSES_PLAIN && !p->assignment->closes_ports))
             continue;
-        has_any = true;
+        has_any |= closing == PORT_CLOSES_ALWAYS || p->agent->private_ports.enabled;
         if (p->unit == NULL) {
             private_step_use(p, PRIVATE_AHEAD);
+        } else if (closing == PORT_CLOSES_ALWAYS) {
+            use_port(p, PRIVATE_ALWAYS, port, on_host);
         } else if (closing == PORT_CLOSES_PLAIN) {
             use_port(p, owns_plain_socket(p, port) ? PRIVATE_PLAIN : PRIVATE_FOREIGN, port, on_host);
         } else {
@@ -106,10 +122,17 @@ static bool is_restricted(const struct preparation *p)
 enum prepare_result private_step_close(struct preparation *p, const struct agent_ports *map)
 {
     const struct private_ports *ports = &p->agent->private_ports;
-    const bool closes = use_ports(p, map) && ports->enabled, restricts = is_restricted(p);
+    const unsigned foreign = find_foreign_port(p);
+    const bool closes = foreign == 0 && use_ports(p, map), restricts = is_restricted(p);
     const char *error;
     int r;
 
+    if (foreign != 0)
+        return prepare_fail(
+            p,
+            "cannot close port %u for PrivatePorts=yes, because another program listens there: "
+            "stop that program, or choose another port or machine",
+            foreign);
     if ((!closes && !restricts) || p->is_carried_out)
         return PREPARE_DONE;
     r = private_ports_check(p->agent, &error);
@@ -130,7 +153,7 @@ enum prepare_result private_step_close(struct preparation *p, const struct agent
 static bool applies(const struct preparation *p)
 {
     return (p->requirements->quadlet != NULL && p->requirements->service.port_count > 0) ||
-           is_restricted(p) || p->assignment->closes_ports;
+           is_restricted(p) || p->assignment->closes_ports || p->requirements->service.privacy == PRIVACY_YES;
 }
 
 static enum prepare_result prepare(struct preparation *p, void **state)

@@ -12,5 +12,7 @@
 /* A port in the host's network, such as "tcp/8080". With private_ports=all, it stands for PORTS_SOCKET, and
  * for PORTS_HOST, because the service may run a container by itself. */
 #define PRIVATE_PLAIN "plain="
+/* Such a port that is closed with any value of the setting. */
+#define PRIVATE_ALWAYS "always="
 /* Such a port that stays open, because another program has it. */
 #define PRIVATE_FOREIGN "foreign="

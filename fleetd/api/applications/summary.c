@@ -30,6 +30,7 @@ void application_summary_done(void *data)
 {
     struct application_summary *summary = data;
 
+    free(summary->addon);
     free(summary->reason);
     strlist_done(&summary->idle);
 }
@@ -52,6 +53,8 @@ void application_summary_add(struct application_summary *summary, const struct r
         is_template ? unit->requirements->has_replicas && unit->replicas.desired != UNIT_STATE_LAUNCHED
                     : condition >= CONDITION_LOADED;
 
+    if (summary->addon == NULL)
+        summary->addon = xstrdup(unit->requirements->addon.name);
     if (is_idle && !unit->requirements->job.ends && unit->timer == NULL)
         strlist_add(&summary->idle, unit->name);
     if (!is_template || condition <= CONDITION_STUCK) {
@@ -115,6 +118,7 @@ json_t *application_summary_json(const struct api_request *request, const char *
     http_json_set_text(json, "id", id);
     http_json_set_text(json, "directory", directory);
     http_json_set_text(json, "repository", marks);
+    http_json_set_text(json, "addOn", summary->addon);
     http_json_set_text(json, "state", words[fault != NULL ? APPLICATION_DEGRADED : summary->state]);
     http_json_set_text_or_empty(json, "reason", fault ?: summary->reason ?: "");
     http_json_set_count(json, "unitCount", registry_index_count(api_registry(request), INDEX_SET, id));

@@ -20,6 +20,7 @@ enum application_state {
 struct application_summary {
     enum application_state state;
     char *reason; /* NULL: the state needs none. */
+    char *addon;  /* The AddOn= of one of its units, or NULL. */
     size_t counts[CONDITION_COUNT], wanted, active;
     struct strlist idle; /* The units that are not started, without commands that end. */
 };

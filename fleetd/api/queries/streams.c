@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* POST /streams chooses the far end of a client's stream, and tells that machine to expect it. The response
- * is for the client's fleetd, which then dials (docs/design/streams.md). */
+ * is for the client's fleetd, which then dials (docs/design/streams.md). POST /viewer-streams does the same
+ * for a ViewerPort=. */
 #include <config.h>
 
 #include "fleetd/api/queries/streams.h"
@@ -33,7 +34,7 @@ struct api_stream {
         *pipe_key; /* Borrowed from 'body'. */
     uint64_t port, rows, columns;
     struct strlist command, environment;
-    bool dry_run;
+    bool dry_run, for_viewers;
     /* The far end. */
     char *unit, *ip;
     unsigned host_port;
@@ -95,6 +96,17 @@ int api_streams_begin(struct api_request *request, const Fleet__ApiRequest *mess
         (!pipe_id_is_valid(stream->pipe_id) || !pipe_id_is_valid(stream->pipe_key)))
         return err_set(err, -EINVAL, "\"pipeID\" and \"key\" must have %d hex digits", PIPE_ID_SIZE - 1);
     return stream->port != 0 ? 0 : unit_name_check_stored(stream->name, err);
+}
+
+int api_viewer_streams_begin(struct api_request *request, const Fleet__ApiRequest *message, struct err *err)
+{
+    const int r = api_streams_begin(request, message, err);
+    struct api_stream *stream = request->work;
+
+    stream->for_viewers = true;
+    if (r == 0 && (stream->port == 0 || stream->service[0] == '\0' || json_object_size(stream->body) != 2))
+        return err_set(err, -EINVAL, "the body must have \"service\" and \"port\", and no other member");
+    return r;
 }
 
 /* ---- choosing the far end ---- */
@@ -198,6 +210,8 @@ static int choose_copy(struct api_stream *stream, struct choice *best, struct er
 static const struct announced_port *find_announced(const struct api_stream *stream, const char *service,
                                                    const char *unit, const struct service_rules *rules)
 {
+    if (stream->for_viewers && rules->viewer_port != stream->port)
+        return NULL;
     for (size_t i = 0; i < rules->port_count; i++)
         if (rules->ports[i].port == stream->port && !rules->ports[i].udp &&
             service_has_port(service, unit, rules, &rules->ports[i]))
@@ -216,9 +230,12 @@ static void consider_instance(struct api_stream *stream, const char *service,
         unit != NULL && report != NULL ? registry_find_content(registry, unit, report->hash) : NULL;
     const struct service_rules *rules =
         content != NULL ? &registry_requirements(unit, content)->service : NULL;
-    const struct announced_port *dynamic =
-        rules != NULL && rules->dynamic ? find_announced(stream, service, unit->name, rules) : NULL;
+    const struct announced_port *announced =
+        rules != NULL ? find_announced(stream, service, unit->name, rules) : NULL;
+    const struct announced_port *dynamic = announced != NULL && rules->dynamic ? announced : NULL;
 
+    if (stream->for_viewers && announced == NULL)
+        return;
     for (size_t i = 0; i < instance->n_ports; i++) {
         const Fleet__ServicePort *port = instance->ports[i];
         const bool is_meant = dynamic != NULL ? streq(port->name, dynamic->name) : port->port == stream->port;
@@ -254,6 +271,9 @@ static int choose_instance(struct api_stream *stream, struct choice *best, struc
     REGISTRY_FOREACH (unit, api_registry(stream->request), INDEX_ANNOUNCING, service)
         if (find_announced(stream, service, unit->name, &unit->requirements->service) != NULL)
             return 0;
+    if (stream->for_viewers)
+        return err_set(err, -ENOENT, "no unit of the service %s has ViewerPort=%u", service,
+                       (unsigned)stream->port);
     return err_set(err, -ENOENT,
                    "no unit announces TCP port %u as %s; fleetctl list-services shows the announced ports",
                    (unsigned)stream->port, service);
@@ -335,7 +355,8 @@ static void on_reply(const Fleet__HostReply *reply, const char *why, void *data)
         api_answer_error(stream->request, 502, "cannot open a stream to %s: %s", hostname, why);
         return;
     }
-    note_event(stream, hostname);
+    if (!stream->for_viewers) /* Reads cause no events. */
+        note_event(stream, hostname);
     api_answer_json(stream->request, TAKE_PTR(stream->grant));
 }
 
@@ -362,6 +383,7 @@ static int ask_machine(struct api_stream *stream, const char *machine_id, Fleet_
     pipe.stream = true;
     far.pipe = stream->port == 0 && pipe.id[0] != '\0' ? &pipe : NULL;
     far.peer = peer;
+    far.for_viewers = stream->for_viewers;
     far.unit = stream->unit;
     far.ip = stream->ip;
     far.port = stream->host_port;
@@ -446,5 +468,7 @@ const char *api_stream_refusal(struct api *api, const Fleet__StreamCheck *check)
         (check->key[0] != '\0' && !streq(check->key, format_key(near, key))))
         return "the client's machine was removed or replaced";
     access_from_wire(check->caller, &request.caller);
-    return api_admit(&request, PKI_ROLE_OPERATOR, NULL) < 0 ? "the client has lost its role" : NULL;
+    return api_admit(&request, check->for_viewers ? PKI_ROLE_VIEWER : PKI_ROLE_OPERATOR, NULL) < 0
+               ? "the client has lost its role"
+               : NULL;
 }

@@ -20,6 +20,7 @@
 #include "fleetd/http/json.h"
 #include "fleetd/scheduler/prepare/old_copy.h"
 #include "protocol/limits.h"
+#include "raftstore/registry/applications.h"
 
 #define ASK_MS        1000u /* The timeout for a host's answer: "fleetctl top" asks every few seconds. */
 #define DISK_PATH_MAX 200u
@@ -97,6 +98,14 @@ static const struct reservation *reservation_on(const struct asked *asked, const
     return &registry_requirements(unit, content)->reservation;
 }
 
+static void set_application(const struct registry *registry, json_t *json, const char *unit)
+{
+    const struct registry_unit *member = registry_application_member(registry, unit);
+
+    if (member != NULL && member->set != 0 && member->directory != NULL)
+        http_json_set_text(json, "application", application_name(application_directory(member->directory)));
+}
+
 /* 'unit' NULL: the cluster does not have it there any more. 'measured' NULL: it has no processes. */
 static void add_unit(struct asked *asked, const char *name, const struct registry_unit *unit,
                      const json_t *measured)
@@ -112,6 +121,7 @@ static void add_unit(struct asked *asked, const char *name, const struct registr
         return;
     json = json_object();
     json_object_set_new(json, "name", http_json_text(name));
+    set_application(api_registry(asked->usage->request), json, name);
     if (unit != NULL) {
         http_json_set_count(json, "reservedMemory", memory);
         http_json_set_count(json, "reservedCpuPercent", reservation->cpu);

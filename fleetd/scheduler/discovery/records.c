@@ -420,6 +420,8 @@ static bool is_closed(const struct registry *registry, const struct service_rule
     const enum port_closing closing =
         privacy_of_port(CONTAINER_OF(rules, struct requirements, service), port);
 
+    if (closing == PORT_CLOSES_ALWAYS)
+        return true;
     return closing == PORT_CLOSES_PLAIN ? setting == PRIVATE_PORTS_ALL
                                         : closing == PORT_CLOSES_PUBLISHED && setting != PRIVATE_PORTS_NO;
 }

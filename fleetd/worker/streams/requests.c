@@ -20,6 +20,8 @@
 
 #define HELPER_SOCKET "/run/fleet-stream.sock" /* As in data/fleet-stream.socket. */
 #define CHECK_MS      5000u
+#define VIEWERS_MAX   32u /* Streams to ViewerPort=. Each has a process, and operators need the other slots. \
+                           */
 
 struct far_end {
     struct stream_requests *requests;
@@ -63,6 +65,21 @@ static void on_end(const char *why, void *data)
     far_end_free(data);
 }
 
+/* The oldest stream gives way, so that idle ones shut no viewer out. */
+static void limit_viewers(struct stream_requests *requests)
+{
+    struct far_end *oldest = NULL;
+    unsigned count = 0;
+
+    for (struct far_end *end = requests->all; end != NULL; end = end->next)
+        if (end->request->for_viewers && count++ == 0)
+            oldest = end;
+    if (count <= VIEWERS_MAX)
+        return;
+    stream_close(oldest->stream);
+    far_end_free(oldest);
+}
+
 void stream_request_expect(struct stream_requests *requests, struct streams *streams,
                            const Fleet__StreamRequest *request)
 {
@@ -73,6 +90,7 @@ void stream_request_expect(struct stream_requests *requests, struct streams *str
     end->request = decode_copy(request);
     end->stream = stream_expect(streams, request->peer, &callbacks, end);
     DL_APPEND(requests->all, end);
+    limit_viewers(requests);
 }
 
 /* Sends one message. Returns the first stream that did not fit. */
@@ -91,6 +109,7 @@ static const struct far_end *send_checks(const struct far_end *end, struct uplin
         check->machine_id = end->request->peer->machine_id;
         check->key = end->request->peer->key;
         check->caller = end->request->caller;
+        check->for_viewers = end->request->for_viewers;
         list[message.n_checks++] = check;
     }
     if (message.n_checks > 0)

@@ -24,11 +24,12 @@
 #include "units/local_state/rules.h"
 #include "units/quadlet/quadlet.h"
 
-#define SPACE_PAUSE_MS   1000u
-#define SIZES_PAUSE_MS   30000u
-#define COST_FACTOR      20u
-#define SIZES_TIMEOUT_MS 1800000u
-#define LOW_BYTES_MAX    (UINT64_C(1) << 30)
+#define SPACE_PAUSE_MS    1000u
+#define SIZES_PAUSE_MS    30000u
+#define COST_FACTOR       20u
+#define SIZES_COST_FACTOR 400u /* A monitor asks for the sizes all day. */
+#define SIZES_TIMEOUT_MS  1800000u
+#define LOW_BYTES_MAX     (UINT64_C(1) << 30)
 
 /* One measurement. Its thread and the loop each hold a reference, and the last one frees it. */
 struct survey {
@@ -236,14 +237,14 @@ static void begin(struct disks *disks, struct series *series, void (*measure)(st
     pthread_sigmask(SIG_SETMASK, &before, NULL);
 }
 
-static bool is_due(const struct series *series, uint64_t pause_ms)
+static bool is_due(const struct series *series, uint64_t pause_ms, unsigned cost_factor)
 {
     const struct survey *latest = series->latest;
 
     return series->running == NULL &&
            (latest == NULL || latest->end_ms == 0 ||
             (now_ms() >= latest->end_ms + pause_ms &&
-             now_ms() >= latest->begin_ms + COST_FACTOR * (latest->end_ms - latest->begin_ms)));
+             now_ms() >= latest->begin_ms + cost_factor * (latest->end_ms - latest->begin_ms)));
 }
 
 static bool is_recent(const struct series *series, uint64_t patience_ms)
@@ -255,10 +256,11 @@ bool disks_refresh(struct disks *disks, bool with_sizes, uint64_t patience_ms)
 {
     collect(&disks->space);
     collect(&disks->sizes);
-    if (is_due(&disks->space, SPACE_PAUSE_MS))
+    if (is_due(&disks->space, SPACE_PAUSE_MS, COST_FACTOR))
         begin(disks, &disks->space, measure_space);
     if (with_sizes && name_map_count(&disks->units) > 0 &&
-        is_due(&disks->sizes, disks->has_new_unit ? SPACE_PAUSE_MS : SIZES_PAUSE_MS)) {
+        (disks->has_new_unit ? is_due(&disks->sizes, SPACE_PAUSE_MS, COST_FACTOR)
+                             : is_due(&disks->sizes, SIZES_PAUSE_MS, SIZES_COST_FACTOR))) {
         disks->has_new_unit = false;
         begin(disks, &disks->sizes, measure_sizes);
     }

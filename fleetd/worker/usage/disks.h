@@ -2,7 +2,7 @@
 /* The disks that have this host's images and the data of its sticky units, and the size of that data.
  *
  * A thread reads the free space regularly. Sizes cost a walk of each tree, so they are measured only on
- * demand, for a twentieth of the time at most. A disk may hang, so nothing ever waits for these threads. */
+ * demand, for a small part of the time. A disk may hang, so nothing ever waits for these threads. */
 #pragma once
 
 #include <stdbool.h>

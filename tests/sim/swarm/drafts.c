@@ -97,6 +97,7 @@ static const struct samples samples[XFLEET_OPTION_COUNT] = {
     [XFLEET_REBOOT_DELAY] = {MIRROR_SEEDS, 0, 0, {"5s"}},
     [XFLEET_RESTRICT_SERVICES] = {MIRROR_SEEDS, 0, 0, {"yes"}},
     [XFLEET_PRIVATE_PORTS] = {MIRROR_SEEDS, 0, 0, {"no"}},
+    [XFLEET_VIEWER_PORT] = {MIRROR_SEEDS, 0, 0, {"80"}},
     [XFLEET_RELEASED_BY] = {1, ANY, 0, {"ci"}},
     [XFLEET_MIRROR_INTERVAL] = {MIRROR_SEEDS, APP_SERVICE | APP_TEMPLATE, 0, {"2s", "5s", "5s", "10s"}},
     [XFLEET_FAILOVER_MAX_LOSS] = {MIRROR_SEEDS,

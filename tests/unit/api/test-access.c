@@ -235,6 +235,8 @@ static const struct {
     {"POST", "releases", false, OPERATE},
     {"GET", "streams", false, OPERATE},
     {"POST", "streams", false, OPERATE},
+    {"GET", "viewer-streams", false, VIEWER},
+    {"POST", "viewer-streams", false, VIEWER},
     {"GET", "port-checks", true, OPERATE},
     {"GET", "runs", false, VIEWER},
     {"GET", "timers", false, VIEWER},

@@ -127,6 +127,10 @@ static void test_the_far_end_learns_of_a_lost_right(void **state)
     check.key = (char *)"";
     set_setting(world, "host_role", "viewer");
     assert_string_equal(api_stream_refusal(world->api, &check), "the client has lost its role");
+    check.for_viewers = true;
+    assert_null(api_stream_refusal(world->api, &check));
+    set_setting(world, "host_role", "none");
+    assert_string_equal(api_stream_refusal(world->api, &check), "the client has lost its role");
     set_setting(world, "host_role", "admin");
     remove_machine(world, ID_TWIN);
     assert_string_equal(api_stream_refusal(world->api, &check),

@@ -274,7 +274,7 @@ static void test_which_ports_are_closed(void **state)
         {NULL, "[X-Fleet]\nAnnounce=5432\nPrivatePorts=no\n", PORT_STAYS_OPEN},
         {NULL, "[X-Fleet]\nAnnounce=22\n", PORT_STAYS_OPEN},
         {NULL, "[X-Fleet]\nAnnounce=443/udp\n", PORT_STAYS_OPEN},
-        {NULL, "[X-Fleet]\nAnnounce=80\nPrivatePorts=yes\n", PORT_CLOSES_PLAIN},
+        {NULL, "[X-Fleet]\nAnnounce=80\nPrivatePorts=yes\n", PORT_CLOSES_ALWAYS},
         {NULL, "[X-Fleet]\nAnnounce=80\nDynamicPort=yes\n", PORT_CLOSES_PLAIN},
         {"a.container", IMAGE "[X-Fleet]\nAnnounce=80\n", PORT_CLOSES_PUBLISHED},
         {"a.container", IMAGE "[X-Fleet]\nAnnounce=80\nPrivatePorts=no\n", PORT_STAYS_OPEN},
