@@ -110,7 +110,7 @@ static int run(struct ctl *ctl, int argc, char **argv)
         ctl_options_given(&ctl->options, "state failed all label") != NULL)
         return run_verb(ctl, verb_find("list-units", NULL), &none); /* Like "systemctl --failed". */
     if (ctl->options.args.count == 0)
-        return verb_help(ctl, &none);
+        return ctl->options.help ? verb_help(ctl, &none) : verbs_introduce();
     if (ctl->options.help)
         return verb_help(ctl, &ctl->options.args);
     verb = verb_find(ctl->options.args.items[0], &err);

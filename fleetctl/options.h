@@ -19,7 +19,7 @@
 #define OPTIONS_REQUEST_TIMEOUT_DEFAULT 10000 /* ms */
 #define OPTIONS_LINES_DEFAULT           10
 #define OPTIONS_LINES_ALL               INT_MAX /* --lines=all */
-#define OPTIONS_ROWS_MAX                192
+#define OPTIONS_ROWS_MAX                256
 
 /* A set of options is a list of names with blanks between them. "all:run" is --all with the help text of its
  * variant "run". "message:unlisted" is not in the help: the verb ignores it, or refuses it with advice. */

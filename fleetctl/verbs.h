@@ -17,7 +17,9 @@ typedef int verb_run(struct ctl *ctl, const struct strlist *args);
 
 /* The parts of the list in "fleetctl help". */
 enum verb_group {
+    VERBS_APPLICATIONS,
     VERBS_UNITS,
+    VERBS_DATA,
     VERBS_UPDATES,
     VERBS_CREDENTIALS,
     VERBS_JOBS,
@@ -44,6 +46,7 @@ struct verb {
     enum application_use use;      /* Of a verb that takes patterns of units. */
     verb_run *run;                 /* NULL: the verb is help, or only shows its 'listing'. */
     const struct listing *listing; /* Its fields replace VERB_FIELDS in 'detail'; NULL: it prints no list. */
+    const char *examples[2];       /* Command lines without "fleetctl", or NULL. */
 };
 
 extern const struct verb verbs[];
@@ -52,6 +55,9 @@ extern const size_t verb_count;
 /* Finds the verb with this name, or the only one that begins with it, or the only one of the first fleet
  * that does. Otherwise returns NULL and a text. */
 const struct verb *verb_find(const char *word, struct err *err);
+
+/* Prints the one screen that "fleetctl" shows without a command. Returns an enum ctl_exit. */
+int verbs_introduce(void);
 
 verb_run verb_add;
 verb_run verb_apply;

@@ -12,12 +12,14 @@
 #define TAB_COLUMN     8
 #define SUMMARY_COLUMN 28 /* A tab, 19 characters for the command, a space. */
 
-/* The verbs that most users need, most important first. */
-static const char *const everyday[] = {"apply", "status",  "journal", "list-units", "list-machines",
-                                       "start", "restart", "stop",    "destroy"};
+/* The verbs that most users need, in the order of a first site. */
+static const char *const everyday[] = {"setup",  "add",     "apply", "start",    "list-units",
+                                       "status", "journal", "exec",  "rollback", "restore"};
 
 static const char *const group_titles[] = {
-    [VERBS_UNITS] = "Units",
+    [VERBS_APPLICATIONS] = "Applications and their units",
+    [VERBS_UNITS] = "Commands of systemctl",
+    [VERBS_DATA] = "Data of units",
     [VERBS_UPDATES] = "Updates and scaling",
     [VERBS_CREDENTIALS] = "Credentials",
     [VERBS_JOBS] = "Jobs and timers",
@@ -38,12 +40,32 @@ static void print_summary(const struct verb *verb)
     print_wrapped(verb->summary, SUMMARY_COLUMN, SUMMARY_COLUMN);
 }
 
+static void print_title(void)
+{
+    printf("NAME:\n\tfleetctl - control the units of a fleet cluster\n\n"
+           "USAGE:\n\tfleetctl [OPTION...] COMMAND [ARGUMENT...]\n\n");
+}
+
+static void print_everyday(void)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(everyday); i++)
+        print_summary(verb_find(everyday[i], NULL));
+}
+
+int verbs_introduce(void)
+{
+    print_title();
+    printf("COMMON COMMANDS:\n");
+    print_everyday();
+    printf("\nALL COMMANDS AND OPTIONS:\n\tfleetctl help [COMMAND]\n");
+    return CTL_EXIT_DONE;
+}
+
 /* Prints each verb once, without empty lines: scripts read the list from "COMMANDS:" to the next empty
  * line. */
 static void print_verbs(void)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(everyday); i++)
-        print_summary(verb_find(everyday[i], NULL));
+    print_everyday();
     for (size_t group = 0; group < VERB_GROUP_COUNT; group++) {
         printf("    %s:\n", group_titles[group]);
         for (size_t i = 0; i < verb_count; i++)
@@ -54,10 +76,8 @@ static void print_verbs(void)
 
 static void print_root(void)
 {
-    printf("NAME:\n\tfleetctl - control the units of a fleet cluster\n\n"
-           "USAGE:\n\tfleetctl [OPTION...] COMMAND [ARGUMENT...]\n\n"
-           "VERSION:\n\t%s\n\nCOMMANDS:\n",
-           PACKAGE_VERSION);
+    print_title();
+    printf("VERSION:\n\t%s\n\nCOMMANDS:\n", PACKAGE_VERSION);
     print_verbs();
     printf("\nOPTIONS:\n");
     ctl_options_print_help(OPTIONS_SHORT_HELP);
@@ -85,6 +105,12 @@ static void print_verb(const struct verb *verb)
     printf("\nUSAGE:\n\tfleetctl %s [OPTION...] %s\n\nDESCRIPTION:\n\t", verb->name, verb->args);
     print_description(verb);
     printf("\n");
+    if (verb->examples[0] != NULL) {
+        printf("EXAMPLES:\n");
+        for (size_t i = 0; i < ARRAY_SIZE(verb->examples) && verb->examples[i] != NULL; i++)
+            printf("\tfleetctl %s\n", verb->examples[i]);
+        printf("\n");
+    }
     if (verb->options[0] != '\0') {
         printf("OPTIONS:\n");
         ctl_options_print_help(verb->options);

@@ -70,10 +70,21 @@ def test_help_begins_with_what_everybody_needs(b: Bench) -> None:
     listed = b.run("help")[1].split("COMMANDS:\n")[1].split("\n\n")[0]
     everyday, *groups = re.split(r"^    [A-Za-z ]+:\n", listed, flags=re.M)
     verbs = [re.findall(r"^\t([a-z][a-z-]*) ", group, re.M) for group in (everyday, *groups)]
-    assert verbs[0] == ["apply", "status", "journal", "list-units", "list-machines", "start", "restart", "stop", "destroy"]
+    assert verbs[0] == ["setup", "add", "apply", "start", "list-units", "status", "journal", "exec", "rollback", "restore"]
     assert len(groups) >= 3 and all(group == sorted(group) and group for group in verbs[1:]), verbs
     named = [verb for group in verbs for verb in group]
     assert len(named) == len(set(named)), named
+    alone = b.run()[1]
+    assert everyday + "\n" in alone and "fleetctl help" in alone and len(alone.splitlines()) < 24, alone
+    assert b.run("--help")[1] == b.run("help")[1]
+    for verb in verbs[0]:
+        assert f"EXAMPLES:\n\tfleetctl {verb}" in b.run("help", verb)[1], verb
+
+
+def test_help_says_what_each_force_overrules(b: Bench) -> None:
+    verbs = "apply clean destroy leave move remove-credential remove-machine rotate-authority scale set-credential".split()
+    texts = [text for verb in verbs for text in re.findall(r"^\t--force {2,}(.*)", b.run("help", verb)[1], re.M)]
+    assert len(texts) == len(set(texts)) == len(verbs), texts
 
 
 def test_start_of_stored_units_by_pattern(b: Bench) -> None:

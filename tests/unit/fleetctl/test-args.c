@@ -491,6 +491,28 @@ static void test_verbs_are_sorted_and_whole(void **state)
     }
 }
 
+static void check_example(const struct verb *verb, const char *line)
+{
+    struct ctl_options o;
+    struct err err = {0};
+
+    if (parse(&o, line, &err) < 0 || ctl_options_settle(&o, verb->options, &err) < 0)
+        fail_msg("%s: %s", line, err.text);
+    assert_string_equal(o.args.items[0], verb->name);
+    if (ctl_options_wrong(&o, verb->options) != NULL)
+        fail_msg("%s: an option belongs to another command", line);
+    if (o.args.count - 1 < verb->args_min || o.args.count - 1 > verb->args_max)
+        fail_msg("%s: wrong number of arguments", line);
+    ctl_options_done(&o);
+}
+
+static void test_examples_parse(void **state)
+{
+    for (size_t i = 0; i < verb_count; i++)
+        for (size_t j = 0; j < ARRAY_SIZE(verbs[i].examples) && verbs[i].examples[j] != NULL; j++)
+            check_example(&verbs[i], verbs[i].examples[j]);
+}
+
 #define NOW 1795702241ull /* Thu 2026-11-26 14:10:41 UTC, 15:10:41 in the test's time zone. */
 
 /* systemd.time(7) */
@@ -707,6 +729,7 @@ int main(void)
         cmocka_unit_test(test_abbreviations_keep_their_meaning),
         cmocka_unit_test(test_every_option_of_a_verb_exists),
         cmocka_unit_test(test_verbs_are_sorted_and_whole),
+        cmocka_unit_test(test_examples_parse),
         cmocka_unit_test(test_long_options_with_one_dash),
         cmocka_unit_test(test_no_pager),
         cmocka_unit_test(test_a_letter_of_two_options),
