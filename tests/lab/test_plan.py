@@ -38,7 +38,7 @@ def warnings(host: Host) -> list[str]:
             if problem["kind"] == "no-spare-room"]
 
 
-@lab_test(tier="story", pages=["planning.md"], hosts=3, conf=CONF)
+@lab_test(tier="story", pages=["placement.md"], hosts=3, conf=CONF)
 def test_a_power_cut_comes_as_planned(cluster: Cluster) -> None:
     cluster.wait_voters(3)
     victim = cluster.wait_leader()

@@ -112,11 +112,11 @@ def test_guide_install(lab: Lab) -> None:
     Reader(cluster, GUIDE / "install.md").follow()
 
 
-@lab_test(tier="story", pages=["directories.md"], hosts=1, conf={"metadata": "zone=b"})
+@lab_test(tier="story", pages=["applications.md"], hosts=1, conf={"metadata": "zone=b"})
 def test_guide_directories(cluster: Cluster) -> None:
     [host] = cluster.hosts
     host.write("/root/shop/web@.service", "[Service]\nExecStart=/bin/sleep 1d\n[X-Fleet]\nReplicas=1\nMachineMetadata=disk=ssd\n")
-    host.write("/root/shop/web@.service.d/production.conf", example("directories.md", "production.conf"))
+    host.write("/root/shop/web@.service.d/production.conf", example("applications.md", "production.conf"))
     cluster.ctl(host, "apply", "/root/shop")
     assert len(lives([host], "web@*")) == 6 and host.show("web@6.service", "User") == "www-data"
 

@@ -64,7 +64,7 @@ def silent_outages(visits: Sequence[Visit], alerts_at: Sequence[float]) -> list[
 def departures(plan: Mapping[str, Any], before: set[tuple[str, str]], after: set[tuple[str, str]]) -> list[str]:
     """Law 4: how the places of active units differ from the plan of a loss or a drain. A place is a unit and a machine ID.
 
-    Only a failover must end on the planned machine: planning.md allows other units to get another one.
+    Only a failover must end on the planned machine: placement.md allows other units to get another one.
     """
     gone, found = {*plan["lost"], *plan["drained"]}, []
     for move in plan["moves"]:
