@@ -27,6 +27,11 @@ static struct architecture find(const char *name)
     return (struct architecture){name, name, ""};
 }
 
+const char *architecture_name(const char *name)
+{
+    return find(name).name;
+}
+
 const char *architecture_of_host(void)
 {
     static struct utsname host;

@@ -4,6 +4,9 @@
 
 #include <stdbool.h>
 
+/* "amd64" for "x86_64", and so on. Static, or 'name' itself. */
+const char *architecture_name(const char *name);
+
 /* The architecture of this host's kernel. Static. */
 const char *architecture_of_host(void);
 

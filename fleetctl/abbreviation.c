@@ -25,7 +25,7 @@ static const char *const names[ERA_COUNT] = {
         "--compose --env --like --mirror --publish --purge --severity --tag ",
     [ERA_3_2] =
         " restore setup --allow-empty --before --cluster --database --from --from-cluster --install --into "
-        "--lost --network --now --package --prepare --replace-machine --snapshot --undo ",
+        "--lost --network --no-build --now --package --prepare --replace-machine --snapshot --undo ",
 };
 
 static enum era era_of(const char *name)

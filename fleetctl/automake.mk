@@ -15,6 +15,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/check_host/facts.c fleetctl/check_host/facts.h \
 	fleetctl/check_host/firewall.c fleetctl/check_host/firewall.h \
 	fleetctl/check_host/member.c fleetctl/check_host/member.h \
+	fleetctl/convert/build.c fleetctl/convert/build.h \
 	fleetctl/convert/caddy.c fleetctl/convert/caddy.h \
 	fleetctl/convert/commands.c fleetctl/convert/commands.h \
 	fleetctl/convert/compose.c fleetctl/convert/compose.h \
@@ -67,7 +68,16 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/events/events.c \
 	fleetctl/events/output.c fleetctl/events/output.h \
 	fleetctl/events/query.c fleetctl/events/query.h \
+	fleetctl/builds/archive.c fleetctl/builds/archive.h \
+	fleetctl/builds/build_file.c fleetctl/builds/build_file.h \
+	fleetctl/builds/builder.c fleetctl/builds/builder.h \
+	fleetctl/builds/builds.c fleetctl/builds/builds.h \
+	fleetctl/builds/platform.c fleetctl/builds/platform.h \
+	fleetctl/builds/recipe.c fleetctl/builds/recipe.h \
+	fleetctl/builds/scratch.c fleetctl/builds/scratch.h \
+	fleetctl/builds/stored_image.c fleetctl/builds/stored_image.h \
 	fleetctl/files/attach.c fleetctl/files/attach.h \
+	fleetctl/files/image_files.c fleetctl/files/image_files.h \
 	fleetctl/files/private_files.c fleetctl/files/private_files.h \
 	fleetctl/files/tree_checks.c fleetctl/files/tree_checks.h \
 	fleetctl/files/local_tree.c fleetctl/files/local_tree.h \

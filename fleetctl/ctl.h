@@ -32,6 +32,7 @@ struct ctl {
     json_t *machines;         /* Machine id -> machine; NULL: not read yet. */
     json_t *applications;     /* Argument -> the application that it names; NULL: none does. */
     struct read_meter read_meter;
+    struct builds *builds;   /* See builds/builds.h. */
     json_t *results;         /* See wait/results.h; NULL: the verb has no use for them. */
     uint64_t wait_begin_ms;  /* --deadline counts from then; 0: from the beginning of each wait. */
     struct strlist uploaded; /* The SHA-256 of each large file that the file store has lacked. */

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "fleetctl/applications/arguments.h"
+#include "fleetctl/builds/builds.h"
 #include "fleetctl/client/routes.h"
 #include "fleetctl/ctl.h"
 #include "fleetctl/output/output.h"
@@ -129,6 +130,7 @@ int main(int argc, char **argv)
     output_prepare();
     log_set_sink(sink_stderr);
     code = run(&ctl, argc, argv);
+    builds_done(&ctl);
     ctl_done(&ctl);
     if (!output_finish() && code == CTL_EXIT_DONE)
         code = CTL_EXIT_FAILED;

@@ -107,6 +107,8 @@ static const struct row {
     {"prune", 0, BOOL, FIELD(prune), NULL, "destroy units whose files were removed from these directories"},
     {"pull", 0, BOOL, FIELD(pull), NULL,
      "resolve image tags again, and update the containers whose image has changed"},
+    {"no-build", 0, BOOL, FIELD(no_build), NULL,
+     "build no images: containers keep those that they have in the cluster"},
     {"install", 0, BOOL, FIELD(install), NULL,
      "first install the programs of RequiresProgram= that hosts lack"},
     {"now", 0, BOOL, FIELD(now), NULL, "also ask for its secrets, install its programs, and apply it"},

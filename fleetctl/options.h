@@ -23,7 +23,7 @@
 
 /* A set of options is a list of names with blanks between them. "all:run" is --all with the help text of its
  * variant "run". "message:unlisted" is not in the help: the verb ignores it, or refuses it with advice. */
-#define OPTIONS_APPLY "all-at-once force if-unchanged prune pull"
+#define OPTIONS_APPLY "all-at-once force if-unchanged no-build prune pull"
 #define OPTIONS_RESTORE                                                                                      \
     "database into from before snapshot from-cluster lost undo allow-empty replace:restore machine:restore " \
     "allow-setuid dry-run"
@@ -128,7 +128,7 @@ struct ctl_options {
     char *ttl, *revoke, *token_file, *role, *file; /* NULL: not given. */
     int uses, voters;                              /* 0: not given. */
     bool list, force, show_status, cancel;
-    bool dry_run, at_once, prune, pull, purge, fatal_warnings;
+    bool dry_run, at_once, prune, pull, no_build, purge, fatal_warnings;
     char *message, *if_unchanged, *as, *tag; /* NULL: not given. */
     int to;                                  /* A revision; 0: not given. */
     struct strlist revisions;                /* --revision */

@@ -284,7 +284,7 @@ static int rename_files(struct apply_as *as, struct local_file *unit, struct err
         return 0;
     local_tree_done(&unit->tree);
     manifest_set_in_unit(unit->file, NULL);
-    r = local_tree_read(unit->path, unit->file, &as->ctl->read_meter, texts, &unit->tree, err);
+    r = local_tree_read(unit->path, unit->file, &as->ctl->read_meter, texts, unit->image, &unit->tree, err);
     if (r == 0)
         manifest_set_in_unit(unit->file, unit->tree.hash);
     return r;

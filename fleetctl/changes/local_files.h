@@ -21,12 +21,13 @@
 struct local_file {
     char *path;
     struct unit_file *file;
-    struct unit_warnings notes;     /* Of unit_file_read(). */
-    struct strlist parts;           /* The paths of its drop-ins (dropin_files.h). */
-    struct strlist directories;     /* The paths of the directories that belong to it. */
-    struct strlist companion_paths; /* Of the Quadlet files that travel with it, and of their directories. */
-    struct local_tree tree;         /* The files that it names (fleetctl/files/attach.h). */
-    char *first_image;              /* FIRST_IMAGE_OPTION of a Quadlet file, or NULL. */
+    struct unit_warnings notes;      /* Of unit_file_read(). */
+    struct strlist parts;            /* The paths of its drop-ins (dropin_files.h). */
+    struct strlist directories;      /* The paths of the directories that belong to it. */
+    struct strlist companion_paths;  /* Of the Quadlet files that travel with it, and of their directories. */
+    struct local_tree tree;          /* The files that it names (fleetctl/files/attach.h). */
+    const struct image_files *image; /* NULL: it is not built (fleetctl/builds/builds.h). Borrowed. */
+    char *first_image;               /* FIRST_IMAGE_OPTION of a Quadlet file, or NULL. */
     char hash[UNIT_HASH_SIZE];
 };
 

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetctl/builds/builds.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/changes/unit_directory.h"
 #include "fleetctl/files/attach.h"
@@ -56,8 +57,10 @@ static void __attribute__((format(printf, 2, 3))) say(struct strlist *lines, con
 static int read_source(struct ctl *ctl, const char *path, const char *name, struct local_file **ret,
                        struct err *err)
 {
-    const int r = files_read_unit(ctl, path, name, NULL, ret, err);
+    int r;
 
+    builds_set_mode(ctl, ctl->options.replace ? BUILDS_ALL : BUILDS_NEW);
+    r = files_read_unit(ctl, path, name, NULL, ret, err);
     if (*ret == NULL)
         return r == -ENOENT ? 0 : err_prefix(err, r, "failed getting Unit(%s) from file", path);
     return r < 0 ? err_prefix(err, r, "%s", path) : 0;

@@ -6,7 +6,9 @@
 #include <ctype.h>
 #include <errno.h>
 
+#include "fleetctl/builds/recipe.h"
 #include "fleetctl/changes/local_files.h"
+#include "fleetctl/convert/build.h"
 #include "fleetctl/convert/commands.h"
 #include "fleetctl/convert/data.h"
 #include "fleetctl/convert/docker.h"
@@ -138,17 +140,21 @@ static const char *save_command(struct draft *d, const char *image)
                         commands_word(p, image));
 }
 
+/* Such a service gets its images from a registry. */
+static bool is_released(const struct draft *d)
+{
+    return d->project->recipes != NULL && node_child(node_child(d->node, "x-fleet"), "ReleasedBy") != NULL;
+}
+
 /* An image without a registry travels with the unit, as an archive. */
-static void add_build(struct draft *d, struct node *build, const char *image)
+static void add_command(struct draft *d, struct node *build, const char *image, const char *path,
+                        bool is_remote)
 {
     struct project *p = d->project;
-    const char *given = build->kind == NODE_MAP ? node_get_text(p, build, "context") : node_text(p, build),
-               *path = project_locate(p, build->at, given[0] != '\0' ? given : "."),
-               *context = project_path(p, path),
+    const char *context = project_path(p, path),
                *tag = image[0] != '\0'
                           ? image
                           : project_text(p, "%s-%s", p->docker_name, project_lower(p, d->node->key));
-    const bool is_remote = strstr(given, "://") != NULL || str_has_prefix(given, "git@");
     const char *arguments = is_remote ? NULL : build_arguments(d, build, context), *command;
     _cleanup_(project_file_done) struct project_file directory = {0};
 
@@ -172,11 +178,28 @@ static void add_build(struct draft *d, struct node *build, const char *image)
         command = project_text(p, "%s && %s", command, save_command(d, tag));
     if (d->image == NULL)
         name_set_add(&p->builds, command);
+    draft_note(d, NOTE_COMMENT, build->at,
+               "These files build no image. After a change of the sources, run this before fleetctl apply "
+               "--pull: (%s)",
+               command);
+}
+
+static void add_build(struct draft *d, struct node *build, const char *image)
+{
+    struct project *p = d->project;
+    const char *given = build->kind == NODE_MAP ? node_get_text(p, build, "context") : node_text(p, build),
+               *path = project_locate(p, build->at, given[0] != '\0' ? given : ".");
+
+    if (p->recipes == NULL)
+        add_command(d, build, image, path, recipe_is_url(given));
+    else if (!is_released(d))
+        build_add_recipe(d, build, recipe_is_url(given) ? given : project_path(p, path));
+    else if (is_pushed(image))
+        draft_note(d, NOTE_REMARK, build->at, "%s is not built, because it has ReleasedBy", d->node->key);
+    else
+        project_fail(p, build->at, "%s has ReleasedBy, so it is not built: add \"image: REGISTRY/NAME:TAG\"",
+                     d->node->key);
     read_copied_settings(d, build, path);
-    draft_note(
-        d, NOTE_COMMENT, build->at,
-        "fleet builds no image. After a change of the sources, run this before fleetctl apply --pull: (%s)",
-        command);
     for (struct node *child = build->first; child != NULL; child = child->next) {
         child->is_used = true;
         node_clear(child);
@@ -186,13 +209,13 @@ static void add_build(struct draft *d, struct node *build, const char *image)
 /* The service that builds this one's image into an archive; NULL: none does. */
 static const struct draft *find_builder(const struct draft *d, const char *image)
 {
-    if (is_pushed(image))
+    if (d->project->recipes != NULL ? is_released(d) : is_pushed(image))
         return NULL;
     if (node_get(d->project, d->node, "build") != NULL)
         return d;
     NAME_MAP_FOREACH (struct draft, other, &d->project->services)
         if (image[0] != '\0' && streq(node_get_text(d->project, other->node, "image"), image) &&
-            node_get(d->project, other->node, "build") != NULL)
+            node_get(d->project, other->node, "build") != NULL && !is_released(other))
             return other;
     return NULL;
 }
@@ -270,7 +293,7 @@ static const char *find_digest(struct draft *d, const char *image)
 
 static void note_push(struct draft *d, const struct node *build, const char *image)
 {
-    if (build != NULL && str_has_prefix(image, "docker.io/"))
+    if (build != NULL && !is_released(d) && str_has_prefix(image, "docker.io/"))
         draft_note(d, NOTE_WARNING, build->at,
                    "the commands push %s, and a new repository there is public by default: make it private "
                    "first, or remove image, and convert again",
@@ -334,7 +357,8 @@ const char *image_add(struct draft *d)
     if (d->image != NULL) {
         image = keep_image(d, build, builder, image);
     } else if (builder != NULL) {
-        image = project_text(p, "docker-archive:./%s.tar", builder->name);
+        image = p->recipes != NULL ? build_placeholder(builder)
+                                   : project_text(p, "docker-archive:./%s.tar", builder->name);
     } else {
         image = full_name(p, image);
         note_push(d, build, image);

@@ -57,6 +57,7 @@ struct project {
     const char *real_directory; /* The same as an absolute path, without the slash. */
     const char *machine_id;     /* Of this computer; NULL: it is no member of a cluster. */
     const char *name;           /* At first the directory's name. */
+    struct name_map *recipes;   /* builds_recipes(); NULL: the user builds the images. */
 
     /* The results. */
     const char *error;

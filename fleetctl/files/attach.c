@@ -47,10 +47,10 @@ static int attach(struct ctl *ctl, struct local_file *unit, const char *name, st
     ctl->read_meter.api = ctl->api;
     ctl->read_meter.progress.quiet = ctl->options.quiet;
     local_names_translate(unit->file, unit->path);
-    r = companions_read(unit, name, &ctl->read_meter, texts, err);
+    r = companions_read(unit, name, ctl, texts, err);
     if (r < 0)
         return r;
-    r = local_tree_read(unit->path, unit->file, &ctl->read_meter, texts, &unit->tree, &why);
+    r = local_tree_read(unit->path, unit->file, &ctl->read_meter, texts, unit->image, &unit->tree, &why);
     if (r == 0 && unit->tree.manifest.count > 0)
         manifest_set_in_unit(unit->file, unit->tree.hash);
     local_file_update_hash(unit);

@@ -128,6 +128,8 @@ static bool is_on_disk(const char *path, bool is_pattern, void *data)
     struct stat st;
     bool exists;
 
+    if (image_files_have(walk->tree->image, path))
+        return walk->has_any = true;
     if (is_pattern)
         add_matches(walk, path, &matches);
     exists = is_pattern ? matches.count > 0 : lstat(whole, &st) == 0 || errno == EACCES || errno == ELOOP;
@@ -167,6 +169,8 @@ static void enqueue_named(struct walk *walk, const char *path)
 {
     _cleanup_(strlist_done) struct strlist matches = {0};
 
+    if (image_files_have(walk->tree->image, path))
+        return;
     if (is_on_disk(path, false, walk))
         enqueue(walk, path);
     else
@@ -330,6 +334,8 @@ static int hash_entry(const struct local_tree *tree, struct manifest_entry *entr
     const char *known;
     int r;
 
+    if (image_files_have(tree->image, entry->path))
+        return 0;
     if (text_of(tree, entry) != NULL)
         return entry->is_large
                    ? err_set(err, -E2BIG,
@@ -437,10 +443,10 @@ static void add_texts(struct walk *walk)
 }
 
 int local_tree_read(const char *path, const struct unit_file *file, struct read_meter *meter, json_t *texts,
-                    struct local_tree *ret, struct err *err)
+                    const struct image_files *image, struct local_tree *ret, struct err *err)
 {
-    _cleanup_(local_tree_done) struct local_tree tree = {.directory = local_tree_directory_of(path),
-                                                         .texts = json_incref(texts)};
+    _cleanup_(local_tree_done) struct local_tree tree = {
+        .directory = local_tree_directory_of(path), .texts = json_incref(texts), .image = image};
     _cleanup_(walk_done) struct walk walk = {.tree = &tree, .seen = json_object()};
     _cleanup_(strlist_done) struct strlist named = {0};
     int r;
@@ -450,6 +456,8 @@ int local_tree_read(const char *path, const struct unit_file *file, struct read_
     if (manifest_of_unit(file) != NULL && !has_any_file(&walk, file))
         return 0;
     add_texts(&walk);
+    for (size_t i = 0; image != NULL && i < image->manifest.count; i++)
+        manifest_add(&tree.manifest, &image->manifest.entries[i]);
     r = named_paths_find(file, is_on_disk, &walk, &named, err);
     for (size_t i = 0; i < named.count; i++)
         enqueue_named(&walk, named.items[i]);

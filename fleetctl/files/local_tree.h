@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/str.h"
+#include "fleetctl/files/image_files.h"
 #include "fleetctl/files/read_meter.h"
 #include "units/file.h"
 #include "units/files/manifest.h"
@@ -16,16 +17,17 @@ struct local_tree {
     struct manifest manifest; /* Empty: the unit names no file. */
     char hash[FILE_HASH_SIZE];
     json_t *texts; /* Path -> text, of the files that fleetctl has made; NULL: there are none. */
+    const struct image_files *image; /* Borrowed; NULL: the unit has no built image. */
 };
 
 /* Finds and hashes the files that the unit file at 'path' names. Links are followed, but not out of its
  * directory. All units of a command share the 'meter'.
- * 'texts' has further files, which are not read from the disk; it may be NULL.
+ * 'texts' and 'image' have further files, which are not read from the disk; both may be NULL.
  *
  * If the unit names a manifest and none of its files is there, the tree is empty and there is no error: that
  * is the output of "fleetctl cat". Fails with -EINVAL or -E2BIG and a text. */
 int local_tree_read(const char *path, const struct unit_file *file, struct read_meter *meter, json_t *texts,
-                    struct local_tree *ret, struct err *err);
+                    const struct image_files *image, struct local_tree *ret, struct err *err);
 
 void local_tree_done(struct local_tree *tree);
 

@@ -29,8 +29,7 @@ static bool has_private_key(const struct local_tree *tree, const struct manifest
             strstr(text.text, " PRIVATE KEY-----\r") != NULL);
 }
 
-/* .env and .env.production, but not their samples. */
-static bool is_dotenv(const char *name)
+bool private_files_is_dotenv(const char *name)
 {
     static const char *const samples[] = {".dist", ".example", ".sample", ".template"};
 
@@ -86,7 +85,7 @@ void private_files_check(struct local_file *unit)
                  xasprintf("%s has a private key, and every user of the unit's machines can read it",
                            entry->path),
                  USE_CREDENTIAL);
-        } else if (is_dotenv(local_file_name(entry->path))) {
+        } else if (private_files_is_dotenv(local_file_name(entry->path))) {
             warn(unit, xasprintf("%s is sent, and " PUBLIC, entry->path),
                  "for secrets, " USE_CREDENTIAL "; otherwise give it another name");
         } else if (is_private(&unit->tree, entry) && ++private_count <= NAMED_MAX) {

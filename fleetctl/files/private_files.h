@@ -7,3 +7,6 @@
 
 /* Adds warnings to the unit's notes. After local_tree_read(). */
 void private_files_check(struct local_file *unit);
+
+/* .env and .env.production, but not their samples. */
+bool private_files_is_dotenv(const char *name);

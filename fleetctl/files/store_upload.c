@@ -28,14 +28,13 @@
 #define RESTARTS_MAX   3u     /* Of one file, from its first byte. */
 
 struct file {
-    const struct store_source *source;
+    struct store_source *source;
     uint64_t offset;      /* This host's fleetd has this many bytes. */
     uint64_t list_offset; /* It wants the list of chunks from here; the file's size: it does not. */
     size_t wanted;        /* The next request covers this many bytes at most. */
     unsigned restarts;
     bool was_damaged; /* Then all of it is sent. */
     bool complete;    /* This host's fleetd has had the whole file. */
-    bool counted;     /* In 'count' and 'bytes' of the upload. */
 };
 
 struct upload {
@@ -53,6 +52,7 @@ struct upload {
     size_t count; /* The files that the cluster has lacked. */
     uint64_t bytes, stored_bytes, sent_bytes;
     const char *first_name;
+    bool has_own_files; /* Not all of them belong to images. */
 };
 
 static void upload_done(struct upload *upload)
@@ -98,9 +98,10 @@ static void count_missing(struct upload *upload, const json_t *pending)
     for (size_t i = 0; i < json_array_size(pending); i++) {
         struct file *file = missing_file(upload, pending, i);
 
-        if (file == NULL || file->counted)
+        if (file == NULL || file->source->was_missing)
             continue;
-        file->counted = true;
+        file->source->was_missing = true;
+        upload->has_own_files |= !file->source->is_of_image;
         strlist_add(&upload->ctl->uploaded, file->source->hash);
         upload->bytes += file->source->size;
         if (upload->count++ == 0)
@@ -195,6 +196,7 @@ static int send_piece(struct upload *upload, struct file *file, size_t size, con
         return err_set(err, -EBADMSG, "fleetd's response is invalid");
     set_offset(upload, file, (uint64_t)json_integer_value(offset));
     upload->sent_bytes += size;
+    file->source->sent_bytes += size;
     file->list_offset = number_up_to(reply, "listOffset", source->size);
     file->wanted = number_up_to(reply, "wanted", PIECE_SIZE);
     if (ctl_api_flag(reply, "complete"))
@@ -238,10 +240,15 @@ static int send_pieces(struct upload *upload, struct file *file, int fd, const s
 
 static int send_file(struct upload *upload, struct file *file, struct err *err)
 {
-    _cleanup_(closep) int fd = open(file->source->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    _cleanup_(closep) int fd = file->source->is_of_image
+                                   ? dup(file->source->fd)
+                                   : open(file->source->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     struct stat before;
     int r;
 
+    if (fd < 0 && file->source->is_of_image)
+        return err_set(err, -EINVAL,
+                       "the file store lacks a part of a built image: run fleetctl apply without --no-build");
     if (fd < 0 || fstat(fd, &before) < 0)
         return err_set(err, -EIO, "cannot read %s: %m", file->source->path);
     r = send_pieces(upload, file, fd, &before, err);
@@ -249,8 +256,9 @@ static int send_file(struct upload *upload, struct file *file, struct err *err)
         _cleanup_(freep) char *real = realpath(file->source->path, NULL);
         char hash[FILE_HASH_SIZE];
 
-        if (real == NULL || local_tree_hash_file(real, file->source->size, hash, NULL, NULL) < 0 ||
-            !streq(hash, file->source->hash))
+        if (!file->source->is_of_image &&
+            (real == NULL || local_tree_hash_file(real, file->source->size, hash, NULL, NULL) < 0 ||
+             !streq(hash, file->source->hash)))
             return changed(file, err);
         file->restarts += file->offset == 0;
         file->was_damaged = true;
@@ -337,8 +345,7 @@ static int check_only(struct upload *upload, struct err *err)
     return r;
 }
 
-int store_upload(struct ctl *ctl, const struct store_source *sources, size_t count, bool dry_run,
-                 struct err *err)
+int store_upload(struct ctl *ctl, struct store_source *sources, size_t count, bool dry_run, struct err *err)
 {
     _cleanup_(upload_done) struct upload upload = {
         .ctl = ctl,
@@ -362,7 +369,7 @@ int store_upload(struct ctl *ctl, const struct store_source *sources, size_t cou
             list, json_pack("{s:s,s:I}", "sha256", sources[i].hash, "size", (json_int_t)sources[i].size));
     }
     r = dry_run ? check_only(&upload, err) : send_and_wait(&upload, err);
-    if (r < 0 || upload.count == 0 || ctl->options.quiet)
+    if (r < 0 || !upload.has_own_files || ctl->options.quiet)
         return r;
     progress_done(&upload.progress);
     what = describe(&upload);

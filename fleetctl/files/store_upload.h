@@ -10,9 +10,13 @@ struct store_source {
     const char *name; /* For people. */
     const char *hash;
     uint64_t size;
+    bool is_of_image; /* Then 'fd' has its bytes, or is -1, and the caller reports the result. */
+    int fd;
+    /* store_upload() sets these. */
+    bool was_missing;
+    uint64_t sent_bytes;
 };
 
 /* Sends only the files that the cluster lacks. No hash may come twice. A dry run only checks that the files
  * fit into the store. Fails like ctl_api_call(). */
-int store_upload(struct ctl *ctl, const struct store_source *sources, size_t count, bool dry_run,
-                 struct err *err);
+int store_upload(struct ctl *ctl, struct store_source *sources, size_t count, bool dry_run, struct err *err);

@@ -16,6 +16,7 @@
 #include "base/utf8.h"
 #include "fleetctl/files/stored.h"
 #include "fleetctl/output/output.h"
+#include "units/quadlet/values.h"
 
 /* A file in memory that diff(1) can read by its path. */
 static int memory_file(const char *text)
@@ -174,6 +175,13 @@ static int compare_file(struct ctl *ctl, const struct version versions[static 2]
     return 0;
 }
 
+/* The line Image= shows that a built image differs. */
+static bool is_of_image(const struct version *version, const char *path)
+{
+    return str_has_prefix(path, IMAGES_DIRECTORY) &&
+           strstr(version->side->text, "Image=" QUADLET_SENT_DIRECTORY IMAGES_DIRECTORY) != NULL;
+}
+
 static int compare_files(struct ctl *ctl, const struct version versions[static 2], struct err *err)
 {
     _cleanup_(strlist_done) struct strlist paths = {0};
@@ -181,7 +189,8 @@ static int compare_files(struct ctl *ctl, const struct version versions[static 2
 
     for (size_t v = 0; v < 2; v++)
         for (size_t i = 0; i < versions[v].manifest->count; i++)
-            strlist_add(&paths, versions[v].manifest->entries[i].path);
+            if (!is_of_image(&versions[v], versions[v].manifest->entries[i].path))
+                strlist_add(&paths, versions[v].manifest->entries[i].path);
     strlist_sort(&paths);
     for (size_t i = 0; i < paths.count && r == 0; i++)
         if (i == 0 || !streq(paths.items[i - 1], paths.items[i]))

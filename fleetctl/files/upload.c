@@ -6,7 +6,9 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/size.h"
 #include "fleetctl/files/store_upload.h"
+#include "fleetctl/output/output.h"
 #include "protocol/base64.h"
 #include "protocol/file_limits.h"
 #include "units/quadlet/names.h"
@@ -124,11 +126,45 @@ static int send_small(struct upload *upload, const struct local_tree *tree, stru
     return add_to_batch(upload, manifest, size, err);
 }
 
+static struct store_source source_of(const struct local_tree *tree, const struct manifest_entry *entry)
+{
+    const bool is_of_image = image_files_have(tree->image, entry->path);
+
+    return (struct store_source){.path = local_tree_path(tree, entry),
+                                 .name = is_of_image ? "a part of an image" : entry->path,
+                                 .hash = entry->hash,
+                                 .size = entry->size,
+                                 .is_of_image = is_of_image,
+                                 .fd = is_of_image ? image_files_descriptor(tree->image, entry->hash) : -1};
+}
+
+/* 'places' has the index in 'sources' for each hash. A layer counts as sent for the first image that has it.
+ */
+static void print_image(const struct image_files *image, const struct store_source *sources, json_t *places,
+                        bool dry_run)
+{
+    _cleanup_(freep) char *sent = NULL, *size = NULL;
+    uint64_t sent_bytes = 0, bytes = 0;
+
+    for (size_t i = 0; i < image->manifest.count; i++) {
+        const struct manifest_entry *entry = &image->manifest.entries[i];
+        const json_int_t place = ctl_api_number(places, entry->hash);
+
+        bytes += entry->size;
+        if (json_object_del(places, entry->hash) == 0 && sources[place].was_missing)
+            sent_bytes += dry_run ? entry->size : sources[place].sent_bytes;
+    }
+    sent = size_format(sent_bytes);
+    size = size_format(bytes);
+    print_error("Built %s; %s %s of %s", image->name, dry_run ? "would send up to" : "sent", sent, size);
+}
+
 static int send_large(struct ctl *ctl, const struct local_file *const *units, size_t count, bool dry_run,
                       struct err *err)
 {
     _cleanup_(json_decrefp) json_t *seen = json_object();
     _cleanup_(freep) struct store_source *sources = NULL;
+    _cleanup_(name_set_done) struct name_set printed = {0};
     size_t source_count = 0, capacity = 0;
     int r;
 
@@ -138,14 +174,15 @@ static int send_large(struct ctl *ctl, const struct local_file *const *units, si
 
             if (!entry->is_large || json_object_get(seen, entry->hash) != NULL)
                 continue;
-            json_object_set_new(seen, entry->hash, json_true());
+            json_object_set_new(seen, entry->hash, json_integer((json_int_t)source_count));
             GROW(sources, capacity, source_count + 1);
-            sources[source_count++] = (struct store_source){.path = local_tree_path(&units[i]->tree, entry),
-                                                            .name = entry->path,
-                                                            .hash = entry->hash,
-                                                            .size = entry->size};
+            sources[source_count++] = source_of(&units[i]->tree, entry);
         }
     r = store_upload(ctl, sources, source_count, dry_run, err);
+    for (size_t i = 0; i < count && r == 0 && sources != NULL; i++)
+        if (units[i]->image != NULL && units[i]->image->name != NULL &&
+            name_set_add(&printed, units[i]->image->name))
+            print_image(units[i]->image, sources, seen, dry_run);
     for (size_t i = 0; i < source_count; i++)
         free(sources[i].path);
     return r;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "fleetctl/builds/builds.h"
 #include "fleetctl/changes/dropin_files.h"
 #include "fleetctl/quadlet/local_names.h"
 #include "fleetctl/quadlet/pods.h"
@@ -21,7 +22,7 @@
 
 struct reader {
     struct local_file *unit;
-    struct read_meter *meter;
+    struct ctl *ctl;
     json_t *texts;
     struct err *err;
 };
@@ -128,10 +129,14 @@ static int add_named(const struct reader *rd, struct unit_file *file)
 static int add_pod_file(const struct reader *rd, struct local_file *local)
 {
     const char *name = local_file_name(local->path);
+    _cleanup_(freep) char *service = quadlet_service_name(name, local->file);
     int r = add_named(rd, local->file);
 
     if (r == 0)
-        r = local_tree_read(local->path, local->file, rd->meter, NULL, &local->tree, rd->err);
+        r = builds_resolve(rd->ctl, local, service, rd->err);
+    if (r == 0)
+        r = local_tree_read(local->path, local->file, &rd->ctl->read_meter, NULL, local->image, &local->tree,
+                            rd->err);
     if (r < 0)
         return streq(local->path, rd->unit->path) ? r : err_prefix(rd->err, r, "%s", name);
     manifest_set_in_unit(local->file, local->tree.manifest.count > 0 ? local->tree.hash : NULL);
@@ -185,10 +190,10 @@ static int check_twin(const struct local_file *unit, const char *name, struct er
     return err_set(err, -EINVAL, "it and %s are both unit %s: remove or rename one", twin, template ?: name);
 }
 
-int companions_read(struct local_file *unit, const char *name, struct read_meter *meter, json_t *texts,
+int companions_read(struct local_file *unit, const char *name, struct ctl *ctl, json_t *texts,
                     struct err *err)
 {
-    const struct reader rd = {.unit = unit, .meter = meter, .texts = texts, .err = err};
+    const struct reader rd = {.unit = unit, .ctl = ctl, .texts = texts, .err = err};
     _cleanup_(strlist_done) struct strlist pod = {0};
     int r;
 
@@ -197,6 +202,8 @@ int companions_read(struct local_file *unit, const char *name, struct read_meter
     r = check_twin(unit, name, err);
     if (r == 0)
         r = add_named(&rd, unit->file);
+    if (r == 0)
+        r = builds_resolve(ctl, unit, name, err);
     if (r == 0)
         r = pods_find_files(unit, &pod, err);
     return r == 0 && pod.count > 0 ? add_pod(&rd, &pod) : r;

@@ -6,8 +6,9 @@
 #include <jansson.h>
 
 #include "fleetctl/changes/local_files.h"
+#include "fleetctl/ctl.h"
 
-/* Completes the unit's file to its stored form, and adds file name -> text to 'texts'. 'name' is the unit's,
- * and 'meter' as for local_tree_read(). Does nothing for other units. Fails with a text. */
-int companions_read(struct local_file *unit, const char *name, struct read_meter *meter, json_t *texts,
+/* Completes the unit's file to its stored form, and adds file name -> text to 'texts'. 'name' is the unit's.
+ * Builds images by builds_resolve(). Does nothing for other units. Fails with a text. */
+int companions_read(struct local_file *unit, const char *name, struct ctl *ctl, json_t *texts,
                     struct err *err);

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/cleanup.h"
+#include "fleetctl/builds/builds.h"
 #include "fleetctl/changes/change.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/changes/pattern_jobs.h"
@@ -91,6 +92,7 @@ static void compare_file(struct restart *m, const char *path, const json_t *unit
     _cleanup_(freep) char *template_path = local_names_template_path(path);
     _cleanup_(local_file_freep) struct local_file *source = NULL;
 
+    builds_set_mode(m->ctl, BUILDS_CHECK);
     if (files_read_unit(m->ctl, path, name, NULL, &source, NULL) == -ENOENT && source == NULL &&
         template_path != NULL)
         files_read_unit(m->ctl, template_path, name, NULL, &source, NULL);

@@ -4,6 +4,7 @@
  * signatures, and later only printed that it no longer did.) */
 #include <config.h>
 
+#include "fleetctl/builds/builds.h"
 #include "fleetctl/changes/apply_request.h"
 #include "fleetctl/changes/missing_needs.h"
 #include "fleetctl/changes/peer_graph.h"
@@ -34,6 +35,7 @@ static int read_and_probe(struct apply_request *request, struct ctl *ctl, const 
         ctl->options.request_timeout_ms = PROBE_MS;
     ctl_api_new(&ctl->options, &ctl->api, NULL);
     ctl->read_meter.limit = UINT64_MAX; /* The exit status does not depend on the cluster. */
+    builds_set_mode(ctl, BUILDS_CHECK);
     code = apply_request_read(request, ctl, args);
     *ret_level = code == CTL_EXIT_DONE ? probe_cluster(ctl) : APPLY_LEVEL_UNKNOWN;
     ctl->options.request_timeout_ms = timeout_ms;

@@ -278,7 +278,7 @@ static void choose_large(struct manifest *manifest)
     for (size_t i = 0; i < manifest->count; i++) {
         struct manifest_entry *entry = &manifest->entries[i];
 
-        if (entry->kind == MANIFEST_DIRECTORY)
+        if (entry->kind == MANIFEST_DIRECTORY || entry->is_large)
             continue;
         bytes += entry->size;
         entry->is_large = ++count > MANIFEST_SMALL_COUNT_MAX || bytes > MANIFEST_SMALL_BYTES_MAX;

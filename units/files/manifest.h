@@ -65,7 +65,7 @@ int manifest_check_path(const char *path, struct err *err);
 void manifest_add(struct manifest *manifest, const struct manifest_entry *entry);
 
 /* Sorts the entries, drops repeated paths, and sets 'is_large': the smallest files are small, as many as the
- * limits allow. Fails like manifest_parse(). */
+ * limits allow, unless they are marked as large already. Fails like manifest_parse(). */
 int manifest_finish(struct manifest *manifest, struct err *err);
 
 /* The caller owns the bytes. */

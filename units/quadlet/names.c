@@ -22,8 +22,8 @@ static const struct {
                       "fleet does not run .kube files, because their containers are outside of the unit's "
                       "limits; write a .pod file and .container files"},
     [QUADLET_BUILD] = {".build", "Build", "-build",
-                       "fleet does not run .build files, because each machine would build another image; "
-                       "push the image to a registry, or ship it by Image=oci-archive:./FILE"},
+                       "fleet does not run .build files on the cluster; fleetctl apply builds one if Image= "
+                       "of a container names it"},
     [QUADLET_IMAGE] = {".image", "Image", "-image",
                        "fleet does not run .image files, because it pulls images itself; name the image in "
                        "Image= of the container"},

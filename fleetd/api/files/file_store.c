@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <config.h>
 
-#include "fleetd/api/files/check.h"
 #include "fleetd/api/files/file_store.h"
 
 #include <errno.h>
 
+#include "fleetd/api/files/check.h"
 #include "fleetd/api/routes.h"
 #include "fleetd/filestore/catalog/uses.h"
 #include "fleetd/filestore/piece_body.h"

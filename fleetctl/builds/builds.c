@@ -1,0 +1,313 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/builds/builds.h"
+
+#include "base/alloc.h"
+#include "fleetctl/builds/build_file.h"
+#include "fleetctl/builds/builder.h"
+#include "fleetctl/builds/platform.h"
+#include "fleetctl/builds/stored_image.h"
+#include "fleetctl/changes/dropin_files.h"
+#include "fleetctl/output/output.h"
+#include "units/requirements.h"
+
+#define LEVEL_IMAGES 14
+#define BUILT_PREFIX QUADLET_SENT_DIRECTORY IMAGES_DIRECTORY /* "ID-FINGERPRINT" follows. */
+#define PLACEHOLDER  "not-built"
+
+struct builds {
+    enum builds_mode mode;
+    struct name_map recipes;
+    struct name_map results; /* key_of() -> struct build */
+    struct name_map images;  /* A number -> struct image_files */
+    struct name_set printed;
+    json_t *machines;
+    bool has_failed;
+};
+
+/* A unit on the way to its image. */
+struct target {
+    struct ctl *ctl;
+    struct local_file *unit;
+    const char *name;
+    struct recipe *recipe;
+    struct stored_image *stored;
+    struct image_files *image;
+    struct err *err;
+};
+
+static struct builds *builds_of(struct ctl *ctl)
+{
+    ctl->builds = ctl->builds ?: NEW0(struct builds);
+    return ctl->builds;
+}
+
+void builds_set_mode(struct ctl *ctl, enum builds_mode mode)
+{
+    builds_of(ctl)->mode = mode;
+}
+
+struct name_map *builds_recipes(struct ctl *ctl)
+{
+    return &builds_of(ctl)->recipes;
+}
+
+void builds_done(struct ctl *ctl)
+{
+    _cleanup_(freep) struct builds *builds = TAKE_PTR(ctl->builds);
+
+    if (builds == NULL)
+        return;
+    name_map_done(&builds->recipes, recipe_done);
+    name_map_done(&builds->results, build_done);
+    name_map_done(&builds->images, image_files_done);
+    name_set_done(&builds->printed);
+    json_decref(builds->machines);
+}
+
+/* Takes over 'text'. */
+static void print_once(const struct target *t, bool is_warning, char *text)
+{
+    if (name_set_add(&t->ctl->builds->printed, text))
+        (is_warning ? print_warning : print_error)("%s", text);
+    free(text);
+}
+
+/* ---- the unit ---- */
+
+static void set_image(struct unit_file *file, const char *value)
+{
+    for (size_t i = 0; i < file->count; i++)
+        if (streq(file->options[i].section, "Container") && streq(file->options[i].name, "Image")) {
+            free(file->options[i].value);
+            file->options[i].value = xstrdup(value);
+        }
+}
+
+static void use_stored(const struct target *t)
+{
+    set_image(t->unit->file, unit_file_last(t->stored->file, "Container", "Image"));
+    for (size_t i = 0; i < t->stored->files.count; i++)
+        manifest_add(&t->image->manifest, &t->stored->files.entries[i]);
+}
+
+static int use_saved(const struct target *t, const struct build *build)
+{
+    _cleanup_(freep) char *value =
+        xasprintf(BUILT_PREFIX "%.*s-%s", SHORT_ID_SIZE, build->id, build->fingerprint);
+
+    set_image(t->unit->file, value);
+    for (size_t i = 0; i < build->saved.manifest.count; i++) {
+        struct manifest_entry entry = build->saved.manifest.entries[i];
+        _cleanup_(freep) char *path = xasprintf("%s/%s", value + strlen(QUADLET_SENT_DIRECTORY), entry.path);
+
+        entry.path = path;
+        manifest_add(&t->image->manifest, &entry);
+    }
+    if (str_has_prefix(t->stored->value ?: "", BUILT_PREFIX))
+        print_once(
+            t, false,
+            xasprintf(
+                "The image of %s is new (%.*s): that is a release, even if only the build cache was missing",
+                t->recipe->name, SHORT_ID_SIZE, build->id));
+    else
+        print_once(t, true,
+                   xstrdup("every user of a unit's machines can read its built image: keep secrets out of "
+                           "the image's files and build arguments"));
+    return manifest_finish(&t->image->manifest, t->err);
+}
+
+/* ---- building ---- */
+
+static int read_cluster(const struct target *t)
+{
+    _cleanup_(json_decrefp) json_t *level = NULL;
+    int r;
+
+    if (t->ctl->builds->machines != NULL)
+        return 0;
+    r = ctl_read(t->ctl, "level", &level, t->err);
+    if (r < 0 && r != -ENOENT)
+        return r;
+    if (ctl_api_number(level, "level") < LEVEL_IMAGES)
+        return err_set(t->err, -EPROTO,
+                       "builds require fleet 3.2.0 or newer on all machines (fleetctl list-machines shows "
+                       "the older ones)");
+    return ctl_read_all(t->ctl, "machines", "machines", false, &t->ctl->builds->machines, t->err);
+}
+
+/* The caller owns the text. */
+static char *key_of(const struct recipe *recipe, const char *platform)
+{
+    const struct strlist *const lists[] = {&recipe->tags, &recipe->options, &recipe->environment};
+    struct strbuf key = {0};
+
+    strbuf_addf(&key, "%s\n%s\n%s\n", platform, recipe->context, recipe->file ?: recipe->text ?: "");
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        for (size_t j = 0; j < lists[i]->count; j++)
+            strbuf_addf(&key, "%zu:%s", strlen(lists[i]->items[j]), lists[i]->items[j]);
+    return strbuf_take(&key);
+}
+
+static int run_builder(const struct target *t, struct build *build, const char *platform)
+{
+    const struct build_options options = {
+        .platform = platform, .pulls = t->ctl->options.pull, .is_copy = t->ctl->options.as != NULL};
+    _cleanup_(strlist_done) struct strlist dotenvs = {0};
+    int r = builder_choose(build, t->recipe, t->err);
+
+    if (r < 0)
+        return r;
+    if (t->recipe->unset_secret != NULL)
+        return err_set(t->err, -EINVAL, "a build secret needs the variable %s: set it",
+                       t->recipe->unset_secret);
+    print_error("Building %s for %s with %s", t->recipe->name, platform, build->program);
+    r = builder_build(build, t->recipe, &options, t->err);
+    if (r < 0)
+        return r;
+    builder_prune(build, t->stored->value ?: "");
+    recipe_list_dotenvs(t->recipe, builder_is_podman(build), &dotenvs);
+    for (size_t i = 0; i < dotenvs.count; i++)
+        print_once(t, true,
+                   xasprintf("the build can copy %s into the image, which every user of its machines can "
+                             "read: add %s to .dockerignore",
+                             dotenvs.items[i], local_file_name(dotenvs.items[i])));
+    return 0;
+}
+
+static bool has_id(const struct stored_image *stored, const char *id)
+{
+    for (size_t i = 0; i < stored->files.count; i++)
+        if (streq(stored->files.entries[i].hash, id))
+            return true;
+    return false;
+}
+
+static int use_build(const struct target *t, struct build *build)
+{
+    const struct stored_image *stored = t->stored;
+    int r = stored_image_find_held(t->ctl, t->stored, t->err);
+    const bool is_current =
+        stored->held.count == stored->files.count &&
+        (has_id(stored, build->id) || str_has_suffix(stored->value ?: "", build->fingerprint));
+
+    if (r == 0 && !is_current && build->saved.manifest.count == 0)
+        r = builder_save(build, &stored->held, t->err);
+    if (r < 0)
+        return r;
+    t->image->source = &build->saved;
+    t->image->name = is_current ? NULL : xstrdup(t->recipe->name);
+    if (!is_current && !has_id(stored, build->id))
+        return use_saved(t, build);
+    print_once(t, false, xasprintf("Built %s; the image is unchanged", t->recipe->name));
+    use_stored(t);
+    return 0;
+}
+
+static int build_image(const struct target *t)
+{
+    struct builds *builds = t->ctl->builds;
+    _cleanup_(freep) char *platform = NULL, *key = NULL;
+    struct build *build;
+    int r = recipe_complete(t->recipe, t->err) ?: read_cluster(t);
+
+    if (r == 0)
+        r = platform_choose(builds->machines, t->recipe, t->unit->file, t->name, &platform, t->err);
+    if (r < 0)
+        return r;
+    if (builds->has_failed)
+        return err_set(t->err, -ECANCELED, "skipped, because another build has failed");
+    key = key_of(t->recipe, platform);
+    build = NAME_MAP_ENSURE(&builds->results, key, struct build);
+    if (build->id[0] == '\0')
+        r = run_builder(t, build, platform);
+    return r ?: use_build(t, build);
+}
+
+static int get_image(const struct target *t)
+{
+    const enum builds_mode mode = t->ctl->builds->mode;
+    const bool no_build = t->ctl->options.no_build;
+    int r = t->ctl->api != NULL ? stored_image_read(t->ctl, t->name, t->stored, t->err) : 0;
+
+    if (mode == BUILDS_CHECK) {
+        if (r < 0)
+            stored_image_done(t->stored);
+        r = no_build ? 0 : recipe_complete(t->recipe, t->err);
+    }
+    if (r < 0)
+        return r;
+    if (t->stored->file != NULL && (mode != BUILDS_ALL || no_build)) {
+        use_stored(t);
+        platform_keep(t->unit->file, t->stored->file);
+        return 0;
+    }
+    if (mode == BUILDS_CHECK) {
+        set_image(t->unit->file, BUILT_PREFIX PLACEHOLDER);
+        manifest_add(&t->image->manifest, &(struct manifest_entry){.path = IMAGES_DIRECTORY PLACEHOLDER,
+                                                                   .kind = MANIFEST_DIRECTORY});
+        return 0;
+    }
+    return no_build ? err_set(t->err, -EINVAL, "the cluster has no image to keep: omit --no-build")
+                    : build_image(t);
+}
+
+/* ---- recipes ---- */
+
+/* Returns 1 if the unit takes its image from a registry instead. */
+static int read_build_file(struct local_file *unit, const char *name, struct recipe *ret, struct err *err)
+{
+    _cleanup_(requirements_freep) struct requirements *requirements = requirements_new(unit->file, NULL);
+    _cleanup_(freep) char *path = local_file_template_path(unit->path, name);
+    _cleanup_(local_file_freep) struct local_file *local = NULL;
+    int r = dropin_files_read_quadlet(path, name, &local, err);
+
+    if (r == -ENOENT)
+        return err_set(err, -EINVAL, "it needs %s, which is not in its directory: copy or link it there",
+                       name);
+    strlist_add(&unit->companion_paths, path);
+    if (r < 0)
+        return err_prefix(err, -EINVAL, "%s", name);
+    for (size_t i = 0; i < local->directories.count; i++)
+        strlist_add(&unit->companion_paths, local->directories.items[i]);
+    if (requirements->released_by.count == 0)
+        return build_file_read(local->file, path, ret, err) < 0 ? err_prefix(err, -EINVAL, "%s", name) : 0;
+    quadlet_list(local->file, "Build", "ImageTag", &ret->tags);
+    if (ret->tags.count == 0 || strchr(ret->tags.items[0], '/') == NULL ||
+        str_has_prefix(ret->tags.items[0], "localhost/"))
+        return err_set(err, -EINVAL,
+                       "a unit with ReleasedBy= is not built: name an image in a registry in ImageTag= of %s",
+                       name);
+    set_image(unit->file, ret->tags.items[0]);
+    return 1;
+}
+
+int builds_resolve(struct ctl *ctl, struct local_file *unit, const char *name, struct err *err)
+{
+    struct builds *builds = builds_of(ctl);
+    _cleanup_(freep) char *value = quadlet_last(unit->file, "Container", "Image"), *number = NULL;
+    _cleanup_(stored_image_done) struct stored_image stored = {0};
+    _cleanup_(recipe_done) struct recipe of_file = {0};
+    struct target t = {.ctl = ctl,
+                       .unit = unit,
+                       .name = name,
+                       .recipe = name_map_get(&builds->recipes, value) ?: &of_file,
+                       .stored = &stored,
+                       .err = err};
+    int r = 0;
+
+    if (t.recipe == &of_file) {
+        if (quadlet_kind_of(value) != QUADLET_BUILD || strpbrk(value, ":/") != NULL)
+            return 0;
+        r = read_build_file(unit, value, &of_file, err);
+    }
+    if (r == 0) {
+        number = xasprintf("%zu", name_map_count(&builds->images));
+        unit->image = t.image = NAME_MAP_ENSURE(&builds->images, number, struct image_files);
+        if (get_image(&t) < 0)
+            r = err_prefix(err, -EINVAL, "the build of %s", t.recipe->name);
+    }
+    builds->has_failed |= r < 0;
+    return r < 0 ? r : 0;
+}

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/builds/recipe.h"
+
+#include <fcntl.h>
+#include <fnmatch.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/file.h"
+#include "fleetctl/files/private_files.h"
+
+#define IGNORE_FILE_MAX ((size_t)1 << 20)
+
+/* These variables control the builder, or the programs that it starts. */
+#define BUILDER_VARIABLES                                                                              \
+    "@(PATH|HOME|USER|SHELL|ENV|TMPDIR|GO*|LD_*|GCONV_*|BASH*|XDG_*|DBUS_*|SSH_*|SSL_*|GIT_*|DOCKER*|" \
+    "BUILDX_*|BUILDKIT_*|BUILDAH_*|PODMAN_*|CONTAINER*|STORAGE_*|REGISTRY_AUTH_FILE|*_PROXY|*_proxy)"
+#define SECRET_VARIABLES "*@(TOKEN*|PASSW*|_PASS|_PAT|_AUTH|SECRET*|KEY*|CREDENTIAL*)"
+
+void recipe_done(void *data)
+{
+    struct recipe *recipe = data;
+
+    free(recipe->name);
+    free(recipe->path);
+    free(recipe->context);
+    free(recipe->file);
+    free(recipe->text);
+    free(recipe->platform);
+    free(recipe->podman_key);
+    free(recipe->unset_secret);
+    strlist_done(&recipe->tags);
+    strlist_done(&recipe->options);
+    strlist_done(&recipe->environment);
+    *recipe = (struct recipe){0};
+}
+
+bool recipe_is_url(const char *context)
+{
+    return strstr(context, "://") != NULL || str_has_prefix(context, "git@");
+}
+
+/* Whether the text has a URL with a password or a token. */
+static bool has_login(const char *text)
+{
+    const char *host = strstr(text, "://");
+
+    return host != NULL && strstr(text, "ssh://") == NULL && host[3 + strcspn(host + 3, "/@")] == '@';
+}
+
+int recipe_add_argument(struct recipe *recipe, const char *name, const char *value, struct err *err)
+{
+    const char *own = getenv(name);
+    const bool controls =
+        fnmatch(BUILDER_VARIABLES, name, FNM_EXTMATCH) == 0 &&
+        (fnmatch(SECRET_VARIABLES, name, FNM_EXTMATCH) != 0 || str_has_prefix(name, "GIT_CONFIG"));
+
+    if (name[0] == '\0' || strchr(name, '=') != NULL)
+        return err_set(err, -EINVAL, "a build argument has no valid name");
+    if (!controls || (own != NULL && streq(own, value))) {
+        strlist_take(&recipe->options, xasprintf("--build-arg=%s", name));
+        strlist_take(&recipe->environment, xasprintf("%s=%s", name, value));
+        return 0;
+    }
+    if (has_login(value))
+        return err_set(err, -EINVAL,
+                       "the build argument %s has a password, which the list of processes would show: export "
+                       "the variable with this value, or use a build secret",
+                       name);
+    strlist_take(&recipe->options, xasprintf("--build-arg=%s=%s", name, value));
+    return 0;
+}
+
+/* Docker and Podman prefer different names, and both must build the same file. */
+static char *find_file(const struct recipe *recipe)
+{
+    const char *const names[] = {recipe->path != NULL ? "Containerfile" : "Dockerfile", "Dockerfile",
+                                 "dockerfile", "Containerfile"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", recipe->context, names[i]);
+
+        if (access(path, F_OK) == 0)
+            return TAKE_PTR(path);
+    }
+    return xasprintf("%s/%s", recipe->context, names[0]);
+}
+
+int recipe_complete(struct recipe *recipe, struct err *err)
+{
+    _cleanup_(closedirp) DIR *dir = NULL;
+    bool shows_login = has_login(recipe->context) || has_login(recipe->file ?: "");
+
+    for (size_t i = 0; i < recipe->options.count; i++)
+        shows_login |= has_login(recipe->options.items[i]);
+    if (shows_login)
+        return err_set(err, -EINVAL,
+                       "a URL has a login, which the list of processes would show: use ssh, or a local copy");
+    if (recipe_is_url(recipe->context))
+        return 0;
+    dir = opendir(recipe->context);
+    if (dir == NULL)
+        return err_set(err, -EINVAL, "cannot read the context %s: %m", recipe->context);
+    if (recipe->text != NULL)
+        return 0;
+    if (recipe->file == NULL)
+        recipe->file = find_file(recipe);
+    return recipe_is_url(recipe->file) || access(recipe->file, R_OK) == 0
+               ? 0
+               : err_set(err, -EINVAL, "cannot read %s: %m", recipe->file);
+}
+
+/* The builder reads only the first of these files that exists. */
+static void read_ignored(const struct recipe *recipe, bool is_podman, struct strlist *ret)
+{
+    _cleanup_(freep) char *directory = xasprintf("%s/", recipe->context);
+    const char *const stems[] = {recipe->file ?: directory, directory};
+
+    for (size_t i = 0; i < 2 * ARRAY_SIZE(stems); i++) {
+        _cleanup_(freep) char *path = xasprintf("%s.%signore", stems[i / 2],
+                                                is_podman && i % 2 == 0 ? "container" : "docker"),
+                              *text = NULL;
+
+        if (file_read_at(AT_FDCWD, path, FILE_REGULAR, IGNORE_FILE_MAX, &text, NULL) < 0)
+            continue;
+        for (char *c = text; (c = strchr(c, '\r')) != NULL;)
+            *c = '\n';
+        strlist_add_split(ret, text, '\n');
+        return;
+    }
+}
+
+/* For a name at the top of the context. The last pattern that matches decides. */
+static bool is_ignored(const struct strlist *patterns, const char *name)
+{
+    _cleanup_(freep) char *with_slash = xasprintf("%s/", name);
+
+    for (size_t i = patterns->count; i-- > 0;) {
+        const bool is_exception = patterns->items[i][0] == '!';
+        const char *pattern = patterns->items[i] + is_exception;
+
+        while (pattern[0] == '/' || str_has_prefix(pattern, "./") || str_has_prefix(pattern, "**/"))
+            pattern = strchr(pattern, '/') + 1;
+        if (fnmatch(pattern, str_has_suffix(pattern, "/") ? with_slash : name, 0) == 0)
+            return !is_exception;
+    }
+    return false;
+}
+
+void recipe_list_dotenvs(const struct recipe *recipe, bool is_podman, struct strlist *ret)
+{
+    _cleanup_(closedirp) DIR *dir = opendir(recipe->context);
+    _cleanup_(strlist_done) struct strlist patterns = {0};
+
+    read_ignored(recipe, is_podman, &patterns);
+    DIRECTORY_FOREACH (entry, dir)
+        if (private_files_is_dotenv(entry->d_name) && !is_ignored(&patterns, entry->d_name))
+            strlist_take(ret, xasprintf("%s/%s", recipe->context, entry->d_name));
+    strlist_sort(ret);
+}
