@@ -91,7 +91,6 @@ def test_with_all_add_ons_outsiders_see_only_the_public_ports(lab: Lab) -> None:
 
     site = Site(lab)
     site.set_up_cluster()
-    site.shell("fleetctl set private_ports=all")
     for host in site.servers:
         give_tunnels(host)
     site.shell(example("survive.md", "fleetctl add mesh"))

@@ -49,8 +49,7 @@ def test_the_laws_hold(lab: Lab) -> None:
 def test_an_older_version_breaks_each_law(lab: Lab) -> None:
     """The control: a judge that finds nothing here is blind. Expected failures count as breaches."""
     script = (HERE / "scripts/control").read_text()
-    lab.build = previous_build(RELEASE_3_1_0)
-    year = Year(Site(lab), script)
+    year = Year(Site(lab, previous_build(RELEASE_3_1_0)), script)
     year.site.set_up()
     year.play()
     wanted = {(line, int(law)) for line, law in re.findall(r"^(.*?) +# law (\d)$", script, re.MULTILINE)}

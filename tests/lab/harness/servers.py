@@ -24,15 +24,15 @@ HOME = "/home/alice"
 SEAL = "find . -type f ! -name SHA256SUMS -printf '%P\\n' | sort | xargs sha256sum >SHA256SUMS"
 BASE_PACKAGES = ["nftables", "rsync"]
 PODMAN = ["podman", "ca-certificates", "aardvark-dns", "catatonit"]
-# The layout of tools/package, from an ordinary build in seconds.
+# The layout of tools/package, from an ordinary build in seconds. make rebuilds no program, even on another release.
 QUICK_TARBALL = f"""
-make -s install DESTDIR="$1" >/dev/null
-installer=$(sed -n 's/^abs_top_srcdir = //p' Makefile)/tools/packaging/install.sh
+make -s -o Makefile -o all-am $(find . -type f -executable -printf '-o %P ') install-exec-am install-data-am DESTDIR="$1" >/dev/null
+top=$(sed -n 's/^abs_top_srcdir = //p' Makefile)
 tree=$1/usr/local
-cp "$installer" "$tree"
-cp fleetd/fleetd "$tree/bin"
+cp "$top/tools/packaging/install.sh" "$tree"
+cp -r "$top/README.md" "$top/docs" "$tree/share/doc/fleet"
 cd "$tree"
-rm -r sbin
+mv sbin/* bin && rmdir sbin
 mv "$1/etc" .
 mkdir -p lib/fleet && mv lib/libnss_fleet* lib/fleet
 sed -i s,/usr/local/sbin/,/usr/bin/, lib/systemd/system/fleetd.service
@@ -47,15 +47,18 @@ def rented(suite: str, count: int) -> dict[int, str]:
     return {number: f"rented-{suite}" for number in range(1, count + 1)}
 
 
-def give_tarball(lab: Lab, directory: str = "fleet", build: Path | None = None) -> None:
-    """Unpacks it in the user's home. FLEET_LAB_PORTABLE names a directory with a real tarball of the lab's build."""
+def give_tarball(lab: Lab, directory: str = "fleet", source: Path | None = None) -> None:
+    """Unpacks it in the user's home. 'source' is a tarball or another build. FLEET_LAB_PORTABLE names a directory with a real
+    tarball of the lab's build."""
     assert lab.build is not None
     with tempfile.TemporaryDirectory() as work:
         tarball = Path(work, "fleet.tar.gz")
-        if build is None and "FLEET_LAB_PORTABLE" in os.environ:
+        if source is not None and source.is_file():
+            tarball = source
+        elif source is None and "FLEET_LAB_PORTABLE" in os.environ:
             tarball = portable_package(lab.build, ".tar.gz")
         else:
-            subprocess.run(["sh", "-ec", QUICK_TARBALL, "sh", work, tarball], cwd=build or lab.build, check=True)
+            subprocess.run(["sh", "-ec", QUICK_TARBALL, "sh", work, tarball], cwd=source or lab.build, check=True)
         lab.hosts[-1].install(tarball, f"{HOME}/{directory}.tar.gz", 0o644)
     laptop(lab, f"rm -rf {directory}; mkdir {directory}; tar -xf {directory}.tar.gz --strip-components=1 -C {directory}")
 
@@ -87,13 +90,20 @@ def serve_packages(lab: Lab, suite: str, packages: Sequence[str]) -> None:
     wait_until(lambda: host.run(["ss", "-Hltn", "sport = :3142"]).stdout, 60, "the repository")
 
 
-def rent(lab: Lab, suite: str, packages: Sequence[str] = ()) -> None:
-    """The user may log in as root, and as admin, who has sudo. The repository has setup's packages, and these."""
-    *servers, own = lab.hosts
+def create_user(lab: Lab, known_hosts: str) -> str:
+    """Returns the public key of the laptop's user."""
+    own = lab.hosts[-1]
     own.run(["useradd", "--create-home", "--user-group", "alice"])
     key = laptop(lab, "mkdir .ssh; ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519; cat .ssh/id_ed25519.pub")
     own.write(f"{HOME}/.ssh/config", "KexAlgorithms curve25519-sha256\n")  # The default takes far more processor time.
-    own.write(f"{HOME}/.ssh/known_hosts", "* " + servers[0].read("/etc/ssh/ssh_host_ed25519_key.pub"))
+    own.write(f"{HOME}/.ssh/known_hosts", known_hosts)
+    return key
+
+
+def rent(lab: Lab, suite: str, packages: Sequence[str] = ()) -> None:
+    """The user may log in as root, and as admin, who has sudo. The repository has setup's packages, and these."""
+    *servers, own = lab.hosts
+    key = create_user(lab, "* " + servers[0].read("/etc/ssh/ssh_host_ed25519_key.pub"))
     serve_packages(lab, suite, [*BASE_PACKAGES, *PODMAN, *packages])
     for host in servers:
         like_a_server(host)
@@ -109,6 +119,14 @@ def rent(lab: Lab, suite: str, packages: Sequence[str] = ()) -> None:
             host.install(library, str(library))
         host.systemctl("enable", "--now", "share-mounts.service", "ssh.service", timeout=120)
     give_tarball(lab)
+
+
+def move_behind_jump_host(lab: Lab) -> None:
+    """The sshd of node2 gets port 2222, and that of node3 admits only node2."""
+    for host, line in ((lab.node2, "Port 2222"), (lab.node3, f"AllowUsers *@{lab.node2.ip} *@{lab.node2.ip6}")):
+        host.write("/etc/ssh/sshd_config.d/lab.conf", f"{line}\n")
+        host.systemctl("restart", "ssh")
+    lab.node4.run(["sh", "-c", f"printf 'Host node3\\nProxyJump root@node2:2222\\n' >>{HOME}/.ssh/config"])
 
 
 def apt_install(host: Host, *packages: str) -> None:

@@ -79,8 +79,8 @@ def boot(judge: Judge) -> None:
 def replace(judge: Judge, old: Host) -> None:
     judge.site.servers.remove(old)
     judge.site.servers.append(judge.site.spares.pop(0))
-    judge.site.join(judge.site.servers[-1])
-    judge.site.cluster.wait_voters(3, RECOVER_S)
+    judge.site.run_setup(judge.site.servers[-1:], f"--replace={old.name}")
+    judge.require_serving(2, "setup --replace")
 
 
 def have_backup(judge: Judge) -> None:
@@ -595,7 +595,6 @@ def replace_dead_host(judge: Judge) -> None:
         with judge.losing(home, by_hand="blog"):
             judge.require_alert(judge.site.data_unit("blog"), time.monotonic())
         with judge.without("blog"):
-            judge.run(f"fleetctl remove-machine {home.name}")
-        replace(judge, home)
+            replace(judge, home)
         if not judge.type_remedies("blog"):
             judge.restore("--lost --replace blog/", ["posts"])

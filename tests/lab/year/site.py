@@ -16,9 +16,10 @@ from containers import Image, Registry, set_up_podman
 from fleet import Cluster
 from lab import Host, Lab
 from pages import DEFAULT_ROUTE
+from servers import create_user, give_tarball, laptop
 from test_alerts import Receiver
 from test_backup_addon import REPOSITORY, set_up_vault
-from test_postgres import prepare_host
+from test_remote import FOLDER, serve_ssh, start_sshd
 from test_shutdown import LOGIND
 from test_survive import start_program
 from test_survive_site import PROGRAMS
@@ -45,7 +46,8 @@ def holds_within(seconds: float, condition: Callable[[], Any], interval_s: float
 
 
 class Site:
-    def __init__(self, lab: Lab) -> None:
+    def __init__(self, lab: Lab, older_build: Path | None = None) -> None:
+        self.older_build = older_build  # For the servers. The laptop has the lab's build.
         self.cluster = Cluster(lab, hosts=lab.hosts[:3])
         self.servers = self.cluster.hosts
         *self.spares, self.outside = lab.hosts[3:]
@@ -160,31 +162,39 @@ class Site:
 
     # The first day.
 
-    def install(self, host: Host) -> None:
+    def prepare(self, host: Host) -> None:
         set_up_podman([host])
         host.write("/etc/containers/containers.conf.d/programs.conf", PROGRAMS)
         host.write("/etc/systemd/system/default-route.service", DEFAULT_ROUTE)
         host.write("/etc/fleet/fleet.conf.d/disk.conf", "metadata = disk=ssd\n")
         host.systemctl("unmask", "--quiet", LOGIND)
         host.systemctl("enable", "--quiet", "--now", "default-route.service")
-        self.cluster.install(host)
-        prepare_host(self.cluster, host)
         host.sync()
-        host.systemctl("start", LOGIND, "fleetd")
+        host.systemctl("start", LOGIND)
 
-    def join(self, host: Host) -> None:
-        self.install(host)
-        self.cluster.ctl(host, "join", self.desk.ip, "--token-file=-", input=self.shell("fleetctl join-token"))
+    def run_setup(self, new_hosts: list[Host], option: str = "") -> None:
+        """From a laptop on the outside host."""
+        for host in new_hosts:
+            self.prepare(host)
+        for host in self.servers:
+            if not host.is_active("remote-sshd.service"):  # It ends with a boot.
+                host.run(["mkdir", "-p", "/run/sshd"])
+                start_sshd(host)
+        package = "--package=older.tar.gz" if self.older_build else ""
+        laptop(self.cluster.lab, f"fleetctl setup {package} {option} " + " ".join(f"root@{host.name}" for host in new_hosts))
 
     def set_up_cluster(self) -> None:
+        lab = self.cluster.lab
         self.registry, self.receiver = Registry(self.outside), Receiver(self.cluster)
         set_up_vault(self.cluster)
-        self.install(self.desk)
+        key = create_user(lab, "".join(f"{host.name} {serve_ssh(host)}\n" for host in lab.hosts[:-1]))
+        for host in lab.hosts[:-1]:
+            host.write(f"{FOLDER}/authorized", key)
+        give_tarball(lab)
+        if self.older_build:
+            give_tarball(lab, "older", self.older_build)
         self.files.mkdir()
-        self.shell("fleetctl init; fleetctl set service_network=10.96.0.0/16")
-        for host in self.servers[1:]:
-            self.join(host)
-        self.cluster.wait_voters(3, COMMAND_DEADLINE_S)
+        self.run_setup(self.servers)
 
     def set_up_addons(self) -> None:
         self.make_certificate("valid.pem", "-days 365")
