@@ -7,6 +7,7 @@ fleetctl_libfleetctl_a_SOURCES = \
 	fleetctl/addons/directory.c fleetctl/addons/directory.h \
 	fleetctl/addons/install.c fleetctl/addons/install.h \
 	fleetctl/addons/job.c fleetctl/addons/job.h \
+	fleetctl/addons/needs.c fleetctl/addons/needs.h \
 	fleetctl/addons/now.c fleetctl/addons/now.h \
 	fleetctl/addons/settings.c fleetctl/addons/settings.h \
 	fleetctl/addons/shipped.c fleetctl/addons/shipped.h \

@@ -9,11 +9,19 @@
 #include "base/cleanup.h"
 #include "base/times.h"
 #include "fleetctl/addons/job.h"
+#include "fleetctl/addons/needs.h"
 #include "fleetctl/addons/shipped.h"
 #include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/run/machines.h"
+#include "fleetctl/setup/session.h"
 #include "units/options.h"
+
+struct task {
+    const char *description, *error;
+    const char *command[6]; /* Ends with NULL. The prefix of its messages and the arguments follow it. */
+    void (*add_arguments)(const char *name, const struct unit_file *file, struct strlist *arguments);
+};
 
 /* Appends the script's arguments that an add-on's manifest has. */
 static void add_manifest(const char *name, struct strlist *arguments)
@@ -29,6 +37,33 @@ static void add_manifest(const char *name, struct strlist *arguments)
     if (script != NULL)
         strlist_take(arguments, xasprintf("BeforeInstall=%s", script->content.text));
 }
+
+static void add_programs(const char *name, const struct unit_file *file, struct strlist *arguments)
+{
+    _cleanup_(requirements_freep) struct requirements *unit = requirements_new(file, name);
+
+    for (size_t i = 0; i < unit->addon.programs.count; i++)
+        strlist_take(arguments, xasprintf("RequiresProgram=%s", unit->addon.programs.items[i]));
+    if (unit->addon.programs.count > 0 && unit->addon.name != NULL)
+        add_manifest(unit->addon.name, arguments);
+}
+
+static void add_ports(const char *name, const struct unit_file *file, struct strlist *arguments)
+{
+    _cleanup_(addon_needs_done) struct addon_needs needs = {0};
+
+    addon_needs_add(&needs, name, file);
+    strlist_copy(arguments, &needs.ports);
+}
+
+static const struct task programs = {"Install missing programs",
+                                     "Error installing programs",
+                                     {"/bin/sh", "-c", addon_install_script, "install-programs"},
+                                     add_programs};
+static const struct task ports = {"Open the ports of add-ons",
+                                  "Error opening ports",
+                                  {"/bin/bash", "-c", setup_script, "fleet-setup", "open"},
+                                  add_ports};
 
 /* Asks the leader for the machines that the unit's MachineMetadata= allows. */
 static int match_metadata(struct ctl *ctl, const struct unit_file *file, json_t *ids, struct err *err)
@@ -53,23 +88,20 @@ static bool has_id(const json_t *machine, const char *wanted)
 }
 
 /* Adds the script's arguments for the unit to each of its machines, as keys of the member "install". */
-static int add_unit(struct ctl *ctl, const char *name, const struct unit_file *file, json_t *machines,
-                    struct err *err)
+static int add_unit(struct ctl *ctl, const struct task *task, const char *name, const struct unit_file *file,
+                    json_t *machines, struct err *err)
 {
     _cleanup_(requirements_freep) struct requirements *unit = requirements_new(file, name);
     _cleanup_(json_decrefp) json_t *matching = json_array();
     _cleanup_(strlist_done) struct strlist arguments = {0};
     int r;
 
-    if (unit->addon.programs.count == 0)
+    task->add_arguments(name, file, &arguments);
+    if (arguments.count == 0)
         return 0;
     r = unit->metadata_count > 0 ? match_metadata(ctl, file, matching, err) : 0;
     if (r < 0 && r != -ENOENT)
         return r;
-    for (size_t i = 0; i < unit->addon.programs.count; i++)
-        strlist_take(&arguments, xasprintf("RequiresProgram=%s", unit->addon.programs.items[i]));
-    if (unit->addon.name != NULL)
-        add_manifest(unit->addon.name, &arguments);
     JSON_FOREACH (machine, machines) {
         if ((unit->has_machine_id && !has_id(machine, unit->machine_id)) ||
             (unit->metadata_count > 0 && !ctl_api_contains(matching, json_object_get(machine, "id"))))
@@ -83,7 +115,7 @@ static int add_unit(struct ctl *ctl, const char *name, const struct unit_file *f
 }
 
 /* Runs the script at once on all machines that have these arguments, and takes the arguments from them. */
-static int install_on_group(struct ctl *ctl, json_t *machines, json_t *arguments)
+static int run_on_group(struct ctl *ctl, const struct task *task, json_t *machines, json_t *arguments)
 {
     _cleanup_(strlist_done) struct strlist ids = {0}, command = {0};
     const char *argument, *hostname = "";
@@ -98,48 +130,56 @@ static int install_on_group(struct ctl *ctl, json_t *machines, json_t *arguments
             strlist_add(&ids, ctl_api_text(machine, "id"));
             hostname = ctl_api_text(machine, "hostname");
         } else {
-            print_warning("%s takes no jobs now, so it gets no programs: run \"fleetctl apply --install\" "
+            print_warning("%s takes no jobs now, so it is left out: run \"fleetctl apply --install\" "
                           "when it is back",
                           ctl_api_text(machine, "hostname"));
         }
     }
     if (ids.count == 0)
         return CTL_EXIT_DONE;
-    strlist_add_split(&command, "/bin/sh -c", ' ');
-    strlist_add(&command, addon_install_script);
-    strlist_add(&command, "install-programs");
+    for (const char *const *word = task->command; *word != NULL; word++)
+        strlist_add(&command, *word);
     /* With several machines, "run" begins each line with the host's name. */
     strlist_take(&command, ids.count == 1 ? xasprintf("%s: ", hostname) : xstrdup(""));
     json_object_foreach (arguments, argument, value)
         strlist_add(&command, argument);
-    return addon_job_run(
-        ctl, (struct run_options){.wait = true, .description = (char *)"Install missing programs"}, &ids,
-        &command);
+    return addon_job_run(ctl, (struct run_options){.wait = true, .description = (char *)task->description},
+                         &ids, &command);
 }
 
-static int install(struct ctl *ctl, json_t *machines)
+static int run_task(struct ctl *ctl, const struct task *task, json_t *machines)
 {
     JSON_FOREACH (machine, machines) {
         _cleanup_(json_decrefp) json_t *arguments = json_incref(json_object_get(machine, "install"));
-        const int code = arguments != NULL ? install_on_group(ctl, machines, arguments) : CTL_EXIT_DONE;
+        const int code = arguments != NULL ? run_on_group(ctl, task, machines, arguments) : CTL_EXIT_DONE;
 
         if (code == CTL_EXIT_INTERRUPTED)
             return code;
         if (code != CTL_EXIT_DONE)
-            return ctl_error("Error installing programs: remove the cause above, and repeat the command");
+            return ctl_error("%s: remove the cause above, and repeat the command", task->error);
     }
     return CTL_EXIT_DONE;
 }
 
-int addon_install_files(struct ctl *ctl, const struct apply_files *files)
+static int run_for_files(struct ctl *ctl, const struct task *task, const struct apply_files *files)
 {
     _cleanup_(json_decrefp) json_t *machines = NULL;
     struct err err = {0};
     int r = ctl_read_all(ctl, "machines?lost=yes", "machines", false, &machines, &err);
 
     for (size_t i = 0; i < files->count && r == 0; i++)
-        r = add_unit(ctl, files->items[i].name, files->items[i].local->file, machines, &err);
-    return r < 0 ? ctl_fail(&err, r, "Error installing programs") : install(ctl, machines);
+        r = add_unit(ctl, task, files->items[i].name, files->items[i].local->file, machines, &err);
+    return r < 0 ? ctl_fail(&err, r, "%s", task->error) : run_task(ctl, task, machines);
+}
+
+int addon_install_files(struct ctl *ctl, const struct apply_files *files)
+{
+    return run_for_files(ctl, &programs, files);
+}
+
+int addon_open_ports(struct ctl *ctl, const struct apply_files *files)
+{
+    return run_for_files(ctl, &ports, files);
 }
 
 int addon_install_stored(struct ctl *ctl)
@@ -153,7 +193,7 @@ int addon_install_stored(struct ctl *ctl)
         _cleanup_(unit_file_freep) struct unit_file *file = cluster_units_options(unit);
 
         if (r == 0 && unit_file_last(file, XFLEET_SECTION, "AddOn")[0] != '\0')
-            r = add_unit(ctl, ctl_api_text(unit, "name"), file, machines, &err);
+            r = add_unit(ctl, &programs, ctl_api_text(unit, "name"), file, machines, &err);
     }
-    return r < 0 ? ctl_fail(&err, r, "Error installing programs") : install(ctl, machines);
+    return r < 0 ? ctl_fail(&err, r, "%s", programs.error) : run_task(ctl, &programs, machines);
 }

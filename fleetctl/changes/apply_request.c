@@ -19,6 +19,7 @@
 #include "fleetctl/quadlet/pull.h"
 #include "fleetctl/wait/url_probe.h"
 #include "units/name.h"
+#include "units/options.h"
 
 /* Below this feature level, fleetd does not know "apply": it would change all instances at once, and start
  * stopped units. */
@@ -352,6 +353,35 @@ int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_
 }
 
 /* ---- a dry run ---- */
+
+static void remove_programs(json_t *options)
+{
+    enum xfleet_option kind;
+
+    for (size_t i = json_array_size(options); i-- > 0;)
+        if (xfleet_find(ctl_api_text(json_array_get(options, i), "name"), &kind) &&
+            kind == XFLEET_REQUIRES_PROGRAM)
+            json_array_remove(options, i);
+}
+
+int apply_request_check_for_install(struct apply_request *request, struct ctl *ctl, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *units = json_deep_copy(request->units), *replies = json_array();
+    struct change_request dry = {
+        .units = units, .more = request->change.more, .dry_run = true, .replies = replies};
+    int r = check_aliases(&request->files, ctl, err);
+
+    /* The units are first tried as they are, because a stored unit without its programs would count as
+     * changed. */
+    if (r == 0 && change_send(ctl->api, &dry, &(struct err){0}) < 0) {
+        JSON_FOREACH (unit, units)
+            remove_programs(json_object_get(unit, "options"));
+        r = change_send(ctl->api, &dry, err);
+        if (r == 0 && ctl->options.dry_run)
+            json_object_set_new(request->change.more, "allowSharing", json_true()); /* As --force does. */
+    }
+    return r == 0 && request->is_strict ? check_taken(request, ctl, replies, err) : r;
+}
 
 void apply_request_print_effect(const json_t *unit)
 {

@@ -33,6 +33,10 @@ int apply_request_prepare(struct apply_request *request, struct ctl *ctl, json_i
 /* Reads the cluster's feature level; 0 if fleetd is too old to tell. Fails like ctl_read(). */
 int apply_request_read_level(struct ctl *ctl, json_int_t *ret, struct err *err);
 
+/* Fails if the request would be refused even with all programs of RequiresProgram=. Otherwise --dry-run only
+ * warns of missing ones. */
+int apply_request_check_for_install(struct apply_request *request, struct ctl *ctl, struct err *err);
+
 /* Sends the request, sets change.replies, and prints the cluster's warnings. Fails like change_send(). */
 int apply_request_send(struct apply_request *request, struct ctl *ctl, bool dry_run, struct err *err);
 

@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 
@@ -18,6 +19,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "base/times.h"
 #include "fleetctl/client/certificates.h"
 #include "fleetctl/client/endpoint.h"
 #include "fleetctl/client/old_texts.h"
@@ -74,9 +76,6 @@ struct ctl_api {
     char *reason, *detail; /* Of the last call's error; NULL: it had none. */
     char error[CURL_ERROR_SIZE];
 };
-
-/* Further clients of this process begin here, and so do not wait for the same dead host. */
-static _Atomic size_t last_route;
 
 /* ---- set-up ---- */
 
@@ -142,7 +141,7 @@ int ctl_api_new(const struct ctl_options *o, struct ctl_api **ret, struct err *e
     if (r == 0 && api->routes.has_tls)
         r = certificates_load(o, &api->certificates, err);
     if (r == 0)
-        r = use_route(api, last_route % api->routes.count, err);
+        r = use_route(api, api_routes_first(&api->routes), err);
     if (r < 0)
         return r;
     prepare_handles(api);
@@ -529,11 +528,34 @@ static int call_waiter(struct ctl_api *api, struct err *err)
                        err);
 }
 
+/* ssh reads its input only after the login. */
+static bool ssh_has_read_request(struct ctl_api *api)
+{
+    fd_set reads = {0}, writes = {0}, others = {0};
+    int fd = -1, unread = 0;
+
+    curl_multi_fdset(api->multi, &reads, &writes, &others, &fd);
+    return fd >= 0 && FD_ISSET(fd, &reads) && ioctl(fd, TIOCOUTQ, &unread) == 0 && unread == 0;
+}
+
+/* If there are other routes, a hung fleetd does not get the time that the login has left over. */
+static bool is_hung(struct ctl_api *api, uint64_t *login_end_ms)
+{
+    const uint64_t limit_ms = api->options->request_timeout_ms;
+
+    if (api->tunnel == NULL || api->logged_in || api->routes.count == 1 || limit_ms == 0)
+        return false;
+    if (!ssh_has_read_request(api))
+        *login_end_ms = now_ms();
+    return now_ms() - *login_end_ms > limit_ms + POLL_MS;
+}
+
 /* Like curl_easy_perform(), but also ends with -EINTR for an interrupt, or with the error of the tunnel or
  * the waiter. The caller removes the handle from api->multi. */
 static int perform(struct ctl_api *api, CURLcode *ret, struct err *err)
 {
     struct curl_waitfd interrupt = {.fd = api->interrupt_fd, .events = CURL_WAIT_POLLIN};
+    uint64_t login_end_ms = now_ms();
     CURLMsg *message;
     int running = 1, left, r = 0;
 
@@ -545,7 +567,9 @@ static int perform(struct ctl_api *api, CURLcode *ret, struct err *err)
             break;
         if (api->tunnel != NULL)
             r = tunnel_serve(api->tunnel, err);
-        if (r < 0)
+        if (is_hung(api, &login_end_ms))
+            *ret = CURLE_OPERATION_TIMEDOUT;
+        if (r < 0 || *ret != CURLE_OK)
             break;
         if (api->waiter != NULL)
             r = call_waiter(api, err);
@@ -698,7 +722,7 @@ static int try_route(struct ctl_api *api, size_t index, struct err *err)
 /* Only reads, so that no change goes to a host that is then given up. */
 static int choose_route(struct ctl_api *api, struct err *err)
 {
-    const size_t count = api->routes.count,
+    const size_t count = api->routes.count, before = api->route,
                  first = api->route + api->answered; /* A failed route is the last. */
     size_t leaderless = count;
     int r = 0;
@@ -723,7 +747,8 @@ static int choose_route(struct ctl_api *api, struct err *err)
     if (r < 0)
         return r;
     api->is_chosen = true;
-    last_route = api->route;
+    if (api->route != before)
+        api_routes_prefer(&api->routes, api->route);
     return 0;
 }
 

@@ -17,6 +17,7 @@
 #include "units/file.h"
 
 #define SUFFIX          ".conf"
+#define PREFERRED       ".%s.host"
 #define SECTION         "Cluster"
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
@@ -70,7 +71,13 @@ static int read_named(const char *name, struct remembered *ret, struct err *err)
     if (r < 0)
         return err_prefix(err, r, "%s", path);
     ret->name = xstrdup(name);
+    if (unit_file_get(file, SECTION, "CreatingOn") != NULL) {
+        strlist_add(&ret->hosts, unit_file_last(file, SECTION, "CreatingOn"));
+        return 1;
+    }
     ret->id = xstrdup(unit_file_last(file, SECTION, "ID"));
+    UNIT_OPTION_FOREACH (option, file, SECTION, "UntrustedHost")
+        strlist_add(&ret->untrusted, option->value);
     UNIT_OPTION_FOREACH (option, file, SECTION, "Host")
         strlist_add(&ret->hosts, option->value);
     if (ret->id[0] == '\0' || ret->hosts.count == 0)
@@ -122,22 +129,12 @@ int remembered_lock(struct err *err)
     return fd;
 }
 
-int remembered_write(const struct remembered *cluster, struct err *err)
+static int write_file(const char *name, const char *text, struct err *err)
 {
-    _cleanup_(freep) char *directory = directory_path(), *name = xasprintf("%s" SUFFIX, cluster->name),
-                          *text = NULL;
-    _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
+    _cleanup_(freep) char *directory = directory_path();
     _cleanup_(closep) int fd = -1;
-    int r;
+    int r = make_directories(directory, err);
 
-    unit_file_add(file, SECTION, "ID", cluster->id);
-    for (size_t i = 0; i < cluster->hosts.count; i++)
-        unit_file_add(file, SECTION, "Host", cluster->hosts.items[i]);
-    r = check_name(cluster->name, err) ?: unit_file_check(file, err);
-    if (r < 0)
-        return r;
-    text = unit_file_serialize(file, NULL);
-    r = make_directories(directory, err);
     if (r < 0)
         return r;
     fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -147,10 +144,55 @@ int remembered_write(const struct remembered *cluster, struct err *err)
     return r < 0 ? err_set(err, r, "cannot write %s%s: %s", directory, name, strerror(-r)) : 0;
 }
 
+int remembered_write(const struct remembered *cluster, struct err *err)
+{
+    _cleanup_(freep) char *name = xasprintf("%s" SUFFIX, cluster->name), *text = NULL;
+    _cleanup_(unit_file_freep) struct unit_file *file = unit_file_new();
+    int r;
+
+    if (cluster->id != NULL)
+        unit_file_add(file, SECTION, "ID", cluster->id);
+    for (size_t i = 0; i < cluster->hosts.count; i++)
+        unit_file_add(file, SECTION, cluster->id != NULL ? "Host" : "CreatingOn", cluster->hosts.items[i]);
+    for (size_t i = 0; i < cluster->untrusted.count; i++)
+        unit_file_add(file, SECTION, "UntrustedHost", cluster->untrusted.items[i]);
+    r = check_name(cluster->name, err) ?: unit_file_check(file, err);
+    if (r < 0)
+        return r;
+    text = unit_file_serialize(file, NULL);
+    return write_file(name, text, err);
+}
+
+void remembered_prefer(const char *name, const char *host)
+{
+    _cleanup_(freep) char *file = xasprintf(PREFERRED, name);
+
+    write_file(file, host, NULL);
+}
+
+void remembered_sort(struct remembered *cluster)
+{
+    _cleanup_(freep) char *directory = directory_path(),
+                          *path = xasprintf("%s" PREFERRED, directory, cluster->name), *host = NULL;
+    char **hosts = cluster->hosts.items;
+    size_t size;
+
+    if (file_read_at(AT_FDCWD, path, FILE_REGULAR, (size_t)UNIT_FILE_SIZE_MAX, &host, &size) < 0 ||
+        !strlist_has(&cluster->hosts, host))
+        return;
+    while (!streq(hosts[0], host)) { /* The hosts before it have failed, so they go to the end. */
+        char *failed = hosts[0];
+
+        memmove(hosts, hosts + 1, (cluster->hosts.count - 1) * sizeof *hosts);
+        hosts[cluster->hosts.count - 1] = failed;
+    }
+}
+
 void remembered_done(struct remembered *cluster)
 {
     free(cluster->name);
     free(cluster->id);
     strlist_done(&cluster->hosts);
+    strlist_done(&cluster->untrusted);
     *cluster = (struct remembered){0};
 }

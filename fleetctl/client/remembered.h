@@ -9,8 +9,9 @@
 /* All zero is an empty one. */
 struct remembered {
     char *name;
-    char *id;             /* "cluster" of GET /status. */
+    char *id;             /* "cluster" of GET /status. NULL: setup was about to create it on the only host. */
     struct strlist hosts; /* Each is [USER@]HOST[:PORT], for ssh. */
+    struct strlist untrusted; /* Further hosts, through which no command may go. */
 };
 
 /* Reads the cluster 'name', or the only one if 'name' is NULL. Returns 1, or 0 if there is no such file.
@@ -25,6 +26,12 @@ int remembered_lock(struct err *err);
 
 /* Creates or replaces the file atomically. */
 int remembered_write(const struct remembered *cluster, struct err *err);
+
+/* Stores the host that later commands try first. It is only a hint, so errors are ignored. */
+void remembered_prefer(const char *name, const char *host);
+
+/* Moves that host to the front of cluster->hosts. */
+void remembered_sort(struct remembered *cluster);
 
 /* Appends the names of all remembered clusters, sorted. */
 void remembered_list(struct strlist *ret);

@@ -11,6 +11,8 @@
 #include "fleetctl/client/ssh.h"
 #include "fleetctl/output/output.h"
 
+static _Atomic size_t last_route; /* In a list from the options. */
+
 static bool names_address(const struct ctl_options *o)
 {
     return o->tunnel != NULL || !streq(o->endpoint, OPTIONS_ENDPOINT_DEFAULT) ||
@@ -43,6 +45,11 @@ static int find_hosts(const struct ctl_options *o, struct remembered *ret, struc
     if (names_address(o) || (o->cluster == NULL && has_fleetd()))
         return 0;
     r = remembered_read(o->cluster, ret, err);
+    if (r > 0 && ret->id == NULL)
+        return err_set(err, -EINVAL, "the setup of the cluster \"%s\" has not ended: repeat fleetctl setup",
+                       ret->name);
+    if (r > 0)
+        remembered_sort(ret);
     if (r != 0 || o->cluster == NULL)
         return r;
     path = remembered_path(o->cluster);
@@ -100,6 +107,7 @@ int api_routes_find(const struct ctl_options *o, struct api_routes *ret, struct 
     if (urls.count == 0)
         strlist_add(&urls, "");
     ret->cluster_id = TAKE_PTR(cluster.id);
+    ret->cluster_name = TAKE_PTR(cluster.name);
     ret->items = xcalloc(urls.count * cluster.hosts.count, sizeof *ret->items);
     for (size_t i = 0; i < urls.count; i++)
         for (size_t j = 0; j < cluster.hosts.count; j++) {
@@ -123,6 +131,20 @@ void api_routes_done(struct api_routes *routes)
     }
     free(routes->items);
     free(routes->cluster_id);
+    free(routes->cluster_name);
+}
+
+size_t api_routes_first(const struct api_routes *routes)
+{
+    return routes->cluster_name != NULL ? 0 : last_route % routes->count;
+}
+
+void api_routes_prefer(const struct api_routes *routes, size_t index)
+{
+    if (routes->cluster_name != NULL)
+        remembered_prefer(routes->cluster_name, routes->items[index].tunnel);
+    else
+        last_route = index;
 }
 
 int api_routes_check_member(struct api_routes *routes, const char *where, const json_t *status,

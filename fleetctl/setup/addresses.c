@@ -71,14 +71,16 @@ const char *addresses_for_services(const struct survey *hosts, size_t count)
     return NULL;
 }
 
-void addresses_plan_rules(const struct survey *host, const struct strlist *members, struct host_plan *plan,
-                          struct strlist *warnings)
+void addresses_plan_rules(const struct survey *host, const struct strlist *members,
+                          const struct strlist *ports, struct host_plan *plan, struct strlist *warnings)
 {
     _cleanup_(strlist_done) struct strlist wanted = {0}, withheld = {0};
 
     if (*host->firewall == '\0')
         return;
     strlist_add_split(&wanted, "80/tcp 443/tcp mesh", ' ');
+    for (size_t i = 0; i < ports->count && host_is_new(plan); i++)
+        strlist_add(&wanted, ports->items[i]);
     if (streq(host->firewall, "ufw")) /* Podman adds its own rules to firewalld. */
         strlist_add_split(&wanted, "podman-input podman-from podman-to", ' ');
     for (size_t i = 0; i < members->count; i++)

@@ -12,7 +12,8 @@ void addresses_choose(const struct survey *host, const struct network *wanted, c
 const char *addresses_for_services(const struct survey *hosts, size_t count);
 
 /* Sets the rules that the host's firewall lacks, and its own ones for former members. 'members' are
- * addresses. Only a new host gets rules for ports and interfaces: on a member, they may be closed on purpose.
+ * addresses, and 'ports' are those of add-ons. Only a new host gets rules for ports and interfaces: on a
+ * member, they may be closed on purpose.
  */
-void addresses_plan_rules(const struct survey *host, const struct strlist *members, struct host_plan *plan,
-                          struct strlist *warnings);
+void addresses_plan_rules(const struct survey *host, const struct strlist *members,
+                          const struct strlist *ports, struct host_plan *plan, struct strlist *warnings);

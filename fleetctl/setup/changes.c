@@ -169,14 +169,14 @@ static const struct survey *refresh_and_remember(struct setup *s)
 {
     const struct survey *contact = setup_refresh(s);
 
-    return contact != NULL && setup_remember(s, contact->cluster) ? contact : NULL;
+    return contact != NULL && setup_remember(s, contact) ? contact : NULL;
 }
 
 static bool create_cluster(struct setup *s)
 {
     if (s->plan.hosts[0].part == PART_FOUNDER) {
         if (!setup_check_host(s, 0, NULL, 0, NULL) || !on_all(s, request_id, NULL) ||
-            !SETUP_STEP(s, 0, "create") || refresh_and_remember(s) == NULL)
+            !setup_remember(s, NULL) || !SETUP_STEP(s, 0, "create") || refresh_and_remember(s) == NULL)
             return false;
         PROGRESS(s, 0, "created the cluster");
     }
@@ -207,7 +207,17 @@ static bool join(struct setup *s, size_t host, const struct survey *contact)
         return false;
     PROGRESS(s, host, "joined");
     s->latest[host].has_data = true;
-    return setup_remember(s, contact->cluster);
+    return setup_remember(s, contact);
+}
+
+/* The contact may be another one than in the plan. */
+static bool may_join(struct setup *s, size_t host, const struct survey *contact)
+{
+    const struct survey *witness = survey_missing_witness(s->latest, s->count, s->cluster.id);
+
+    if (witness != NULL)
+        print_error(SETUP_NO_WITNESS, contact->destination, witness->destination);
+    return witness == NULL && setup_check_host(s, host, leader_address(contact), 0, NULL);
 }
 
 /* A machine is removed only when all new hosts are fit. */
@@ -220,7 +230,7 @@ static bool change_members(struct setup *s)
         return false;
     for (size_t i = 0; i < s->count; i++)
         if (s->plan.hosts[i].part == PART_JOINER)
-            ok &= setup_check_host(s, i, leader_address(contact), 0, NULL);
+            ok &= may_join(s, i, contact);
     for (size_t i = 0; i < s->plan.removals.count && ok; i++) {
         ok = SETUP_STEP(s, index_of(s, contact), "fleetctl", "remove-machine", "--",
                         s->plan.removals.items[i]);
@@ -230,6 +240,8 @@ static bool change_members(struct setup *s)
     for (size_t i = 0; i < s->count && ok; i++)
         if (s->plan.hosts[i].part == PART_JOINER)
             ok = join(s, i, contact);
+    if (ok && s->cluster.untrusted.count > 0) /* The new hosts are among them. */
+        ok = refresh_and_remember(s) != NULL;
     return ok && on_all(s, request_revoke, report_revoke);
 }
 

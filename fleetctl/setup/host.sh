@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
-# The steps that "fleetctl setup" runs on a host, as root. examples/ansible shares the step "packages".
+# The steps that "fleetctl setup" runs on a host, as root. examples/ansible shares the step "packages", and
+# "apply --install" runs the step "open".
 #
 #   host.sh STEP [ARGUMENT...]    runs step_STEP
 #   host.sh serve                 runs the steps that arrive on standard input (session.h)
@@ -65,7 +66,7 @@ is_ready()
     api /readyz >/dev/null
 }
 
-# ---- firewalls: a rule is a member's address, PORT/tcp, or a word for an interface ----
+# ---- firewalls: a rule is a member's address, PORT/PROTOCOL, or a word for an interface ----
 
 active_firewall()
 {
@@ -81,7 +82,7 @@ list_ufw()
 {
     ufw show added | sed -En 's/ comment .*//; s/^ufw (route )?(allow|deny|reject|limit) /\1/
         s/^in on podman\+$/podman-input/p; s/^route in on podman\+$/podman-from/p; s/^route out on podman\+$/podman-to/p
-        s/^in on fleet-mesh$/mesh/p; s/^from ([^ ]+)$/\1/p; /^[0-9]+\/tcp$/p'
+        s/^in on fleet-mesh$/mesh/p; s/^from ([^ ]+)$/\1/p; /^[0-9]+\/(tcp|udp)$/p; s,^[0-9]+$,&/tcp &/udp,p'
 }
 
 # change_ufw add|remove RULE
@@ -94,7 +95,7 @@ change_ufw()
     podman-from) words=(route allow in on podman+) ;;
     podman-to) words=(route allow out on podman+) ;;
     mesh) words=(allow in on fleet-mesh) ;;
-    */tcp) words=(allow "$2") ;;
+    */*) words=(allow "$2") ;;
     *) words=(allow from "$2") ;;
     esac
     if [ "$1" = add ]; then ufw "${words[@]}" comment 'fleetctl setup'; else ufw delete "${words[@]}"; fi
@@ -120,11 +121,17 @@ change_firewalld()
     [[ $2 != *:* ]] || family=ipv6
     case $2 in
     mesh) words=(--zone=trusted "--$1-interface=fleet-mesh") ;;
-    */tcp) words=("--zone=$(zone_of show default)" "--$1-port=$2") ;;
+    */*) words=("--zone=$(zone_of show default)" "--$1-port=$2") ;;
     *) words=("--zone=$(zone_of get "$2")" "--$1-rich-rule=rule family=$family source address=$2 accept") ;;
     esac
     firewall-cmd "${words[@]}"
     firewall-cmd --permanent "${words[@]}"
+}
+
+record_rule()
+{
+    install -d -m 700 $state
+    grep -qsxF "$1" $own_rules || echo "$1" >>$own_rules
 }
 
 # firewall ufw|firewalld add|remove RULE...
@@ -132,14 +139,29 @@ step_firewall()
 {
     local rule
 
-    install -d -m 700 $state
     for rule in "${@:3}"; do
-        grep -qsxF "$rule" $own_rules || echo "$rule" >>$own_rules
+        record_rule "$rule"
         "change_$1" "$2" "$rule" >/dev/null
         if [ "$2" = remove ]; then
             grep -vxF "$rule" $own_rules >$own_rules.new || true
             mv $own_rules.new $own_rules
         fi
+    done
+}
+
+# open PREFIX PORT/PROTOCOL...: a port stays as it is if it has a rule, or if the administrator has deleted that of this script.
+step_open()
+{
+    local firewall known port
+
+    firewall=$(active_firewall)
+    [ -n "$firewall" ] || return 0
+    known=$("list_$firewall" && cat $own_rules 2>/dev/null || true)
+    for port in "${@:2}"; do
+        ! grep -qwF "$port" <<<"$known" || continue
+        "change_$firewall" add "$port" >/dev/null
+        record_rule "$port"
+        echo "$1allowed $port in $firewall"
     done
 }
 
@@ -196,6 +218,8 @@ step_survey()
     fact hostname uname -n
     fact arch uname -m
     fact systemd systemctl show --property=Version --value
+    fact systems sed -En 's/"//g; s/^ID(_LIKE)?=//p' /etc/os-release
+    fact missing missing_packages podman
     fact configured configured public_ip
     fact default addresses_of -4 address show dev "$(interface_of show default)"
     fact addresses addresses_of address show
@@ -216,6 +240,11 @@ step_survey()
     is_ready && members=$(api /fleet/v1/members) || return 0
     fact members echo "$members"
     [[ $members != *'"lost"'* ]] || fact mirrors fleetctl list-mirrors --output=json
+}
+
+step_get()
+{
+    api "/fleet/v1/$1" || fail "fleetd does not respond to GET /$1: see fleetctl status there"
 }
 
 step_id()
@@ -270,15 +299,23 @@ install_packages()
     fi
 }
 
-# packages [podman]: installs what the tarball needs, and prints the packages that were missing.
-step_packages()
+# missing_packages [podman]
+missing_packages()
 {
-    local iproute=iproute2 pair missing=()
+    local iproute=iproute2 pair
 
     ! has dnf || iproute=iproute
     for pair in "$@" tar gzip ip:$iproute nft:nftables rsync; do
-        has "${pair%:*}" || missing+=("${pair#*:}")
+        has "${pair%:*}" || echo "${pair#*:}"
     done
+}
+
+# packages [podman]: installs what the tarball needs, and prints the packages that were missing.
+step_packages()
+{
+    local missing
+
+    mapfile -t missing < <(missing_packages "$@")
     if has apt-get; then
         # A power cut may have left packages unpacked.
         [ -z "$(dpkg --audit; ls /var/lib/dpkg/updates)" ] || within $lock_s dpkg_is_free || true
@@ -314,6 +351,7 @@ step_start()
     if [ -n "${1:-}" ]; then
         mkdir -p /etc/fleet/fleet.conf.d
         printf '# Written by fleetctl setup.\npublic_ip = %s\n' "$1" >/etc/fleet/fleet.conf.d/40-setup.conf
+        sync /etc/fleet/fleet.conf.d{/40-setup.conf,}
         [ "$(configured public_ip)" = "$1" ] || fail "another file in /etc/fleet/fleet.conf.d sets public_ip: remove that line"
         systemctl try-restart fleetd.service
     fi

@@ -7,6 +7,7 @@
 #include "fleetctl/check_host/checks.h"
 #include "fleetctl/client/api.h"
 #include "fleetctl/setup/addresses.h"
+#include "units/addon.h"
 
 #define ID_PREFIX_MIN 8
 
@@ -167,6 +168,17 @@ static bool is_repeated(const struct planner *p, const struct survey *host)
     return false;
 }
 
+/* An interrupted run was about to create the cluster on this host. */
+static enum host_part check_former_founder(struct planner *p, const struct survey *host)
+{
+    if (!host->responds)
+        SAY(p, obstacles,
+            "%s does not respond, and may have created the cluster: repair it, or delete "
+            "~/.config/fleet/clusters/%s.conf",
+            host->destination, p->input->name);
+    return is_target(p, host) && host->responds ? PART_JOINER : PART_NONE;
+}
+
 static enum host_part choose_part(struct planner *p, const struct survey *host)
 {
     bool lacks_member = p->contact == NULL;
@@ -176,6 +188,8 @@ static enum host_part choose_part(struct planner *p, const struct survey *host)
             host->destination);
         return PART_SILENT;
     }
+    if (!host->is_named && p->input->id == NULL && !host->has_data)
+        return check_former_founder(p, host);
     if (survey_is_foreign(host, p->input->id)) {
         SAY(p, warnings, "%s belongs to another cluster now, and is dropped from the remembered hosts",
             host->destination);
@@ -370,7 +384,39 @@ static void plan_firewalls(struct planner *p)
             strlist_add(&addresses, plan_of(p, host)->address);
     HOST_FOREACH (host, p)
         if (host_takes_part(plan_of(p, host)) && addresses.count > 0)
-            addresses_plan_rules(host, &addresses, plan_of(p, host), &p->plan->warnings);
+            addresses_plan_rules(host, &addresses, &p->input->addons->ports, plan_of(p, host),
+                                 &p->plan->warnings);
+}
+
+/* The list of members decides which cluster a host joins, whom the firewalls admit, and which hosts are
+ * forgotten. */
+static void check_witness(struct planner *p)
+{
+    const struct survey *witness = survey_missing_witness(p->input->hosts, p->input->count, p->input->id);
+    bool uses_members = p->plan->removals.count > 0;
+
+    HOST_FOREACH (host, p) {
+        const struct host_plan *plan = plan_of(p, host);
+
+        uses_members |= host_is_new(plan) || plan->add_rules.count + plan->remove_rules.count > 0 ||
+                        (plan->part == PART_NONE && !host->responds);
+    }
+    if (p->contact != NULL && witness != NULL && uses_members && p->plan->obstacles.count == 0)
+        SAY(p, obstacles, SETUP_NO_WITNESS, p->contact->destination, witness->destination);
+}
+
+static void describe_addons(const struct planner *p, const struct survey *host, struct strbuf *text)
+{
+    _cleanup_(strlist_done) struct strlist named = {0};
+
+    for (size_t i = 0; i < p->input->addons->programs.count; i++) {
+        _cleanup_(freep) char *package = program_package(p->input->addons->programs.items[i], host->systems);
+
+        if (!strlist_has(&named, package))
+            strbuf_addf(text, "%s %s", named.count == 0 ? "; install for the add-ons, if needed:" : "",
+                        package);
+        strlist_add(&named, package);
+    }
 }
 
 static void describe(struct planner *p, const struct survey *host)
@@ -380,6 +426,8 @@ static void describe(struct planner *p, const struct survey *host)
                           *removed = strlist_join(&plan->remove_rules, ", ");
     _cleanup_(strbuf_done) struct strbuf text = {0};
 
+    if (host_is_new(plan) && *host->missing != '\0')
+        strbuf_addf(&text, "; install %s", host->missing);
     if (plan->package != NULL && (*host->version == '\0' || !host->has_data))
         strbuf_addf(&text, "; install fleet %s", plan->package->version);
     else if (plan->package != NULL)
@@ -398,6 +446,8 @@ static void describe(struct planner *p, const struct survey *host)
                     p->input->name, plan->address);
     else if (plan->configures)
         strbuf_add(&text, "; store the new cluster's settings");
+    if (host_is_new(plan))
+        describe_addons(p, host, &text);
     if (text.size > 0)
         SAY(p, actions, "%s:%s", host->hostname, text.text + 1);
 }
@@ -431,6 +481,7 @@ void setup_plan_make(const struct setup_input *input, struct setup_plan *ret)
         SAY(p, obstacles, "--replace needs a cluster: name one of its members, too");
     check_removals(p);
     plan_firewalls(p);
+    check_witness(p);
     HOST_FOREACH (host, p) {
         if (plan_of(p, host)->configures)
             plan_settings(p, host);

@@ -3,20 +3,25 @@
 #pragma once
 
 #include "base/network.h"
+#include "fleetctl/addons/needs.h"
 #include "fleetctl/setup/host_plan.h"
 #include "fleetctl/setup/package.h"
 #include "fleetctl/setup/survey.h"
 
 #define SETUP_DISSENT "%s and %s disagree about the members: compare fleetctl list-members on both"
+#define SETUP_NO_WITNESS                                                                                 \
+    "only %s reports the members, and %s does not confirm them: repair that host, or, if you trust the " \
+    "first, name it and no other member"
 
 struct setup_input {
     const struct survey *hosts; /* The named ones come first. */
     size_t count;
     struct packages *packages;
-    const char *name;       /* Of the remembered cluster. */
-    const char *id;         /* Of the remembered cluster; NULL: there is none. */
+    const char *name; /* Of the remembered cluster. */
+    const char *id;   /* Of the remembered cluster; NULL: there is none, or its creation was interrupted. */
     struct network network; /* --network */
     const struct strlist *replace;
+    const struct addon_needs *addons; /* Of the applied add-ons, for new hosts. */
 };
 
 /* It points into the input. */

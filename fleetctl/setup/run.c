@@ -38,7 +38,6 @@ void setup_survey(struct setup *s, struct survey *into)
         SESSION_REQUEST(&s->sessions.items[i], "survey");
     sessions_wait(&s->sessions);
     for (size_t i = 0; i < s->count; i++) {
-        into[i].destination = s->destinations.items[i];
         survey_parse(&into[i], s->sessions.items[i].status == 0 ? s->sessions.items[i].output : NULL);
         setup_finish(s, i);
     }
@@ -67,17 +66,31 @@ const struct survey *setup_refresh(struct setup *s)
     return NULL;
 }
 
-bool setup_remember(struct setup *s, const char *id)
+/* A host that has just joined is untrusted until the contact lists it. */
+static bool is_untrusted(const struct setup *s, size_t host, const struct survey *contact)
+{
+    const json_t *member = members_find(contact->members, s->hosts[host].id);
+
+    return s->hosts[host].is_untrusted ||
+           (member != NULL ? ctl_api_flag(member, "untrusted") : s->hosts[host].is_named);
+}
+
+bool setup_remember(struct setup *s, const struct survey *contact)
 {
     struct err err = {0};
 
-    if (s->cluster.id == NULL)
-        s->cluster.id = xstrdup(id);
     strlist_done(&s->cluster.hosts);
-    for (size_t i = 0; i < s->count; i++)
+    strlist_done(&s->cluster.untrusted);
+    if (contact == NULL)
+        strlist_add(&s->cluster.hosts, s->destinations.items[0]);
+    else if (s->cluster.id == NULL)
+        s->cluster.id = xstrdup(contact->cluster);
+    for (size_t i = 0; i < s->count && contact != NULL; i++)
         if (host_is_new(&s->plan.hosts[i]) ? s->latest[i].has_data || !s->hosts[i].is_named
                                            : s->plan.hosts[i].part != PART_NONE)
-            strlist_add(&s->cluster.hosts, s->destinations.items[i]);
+            strlist_add(&s->latest[i] != contact && is_untrusted(s, i, contact) ? &s->cluster.untrusted
+                                                                                : &s->cluster.hosts,
+                        s->destinations.items[i]);
     if (remembered_write(&s->cluster, &err) >= 0)
         return true;
     print_error("Cannot remember the cluster: %s", err.text);

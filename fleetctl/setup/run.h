@@ -37,8 +37,9 @@ void setup_survey(struct setup *s, struct survey *into);
  * error. */
 const struct survey *setup_refresh(struct setup *s);
 
-/* Writes the cluster's file, with the members in 'latest' and the silent hosts. */
-bool setup_remember(struct setup *s, const char *id);
+/* Writes the cluster's file, with the members in 'latest' and the silent hosts. Without a contact, it records
+ * that the first host is about to create the cluster. */
+bool setup_remember(struct setup *s, const struct survey *contact);
 
 /* Runs check-host, and repeats it for 'patience_ms' while the host is unfit. 'member' may be NULL. Adds the
  * warnings to 'warnings', unless that is NULL: text -> array of host names. */

@@ -22,6 +22,7 @@
 #define LOGIN_MS     UINT64_C(300000)  /* A person may have to check a host key. */
 #define STEP_MS      UINT64_C(3600000) /* ssh notices a dead host much earlier. */
 #define HEARTBEAT_MS 3000
+#define LOGINS_MAX   8 /* At once. By default, the sshd of a jump host drops some of more than 10. */
 
 #define PROMPT   "fleet-setup-password:"
 #define GREETING "fleet-setup-begins"
@@ -30,8 +31,6 @@
 #define COMMAND                                                                                    \
     "sh -c '[ \"$(id -u)\" = 0 ] || set -- sudo -S -p " PROMPT " \"$@\"; exec \"$@\"' sh bash -c " \
     "'printf " GREETING "; IFS= read -r -d \"\" script && eval \"$script\"' fleet-setup serve"
-
-extern const char setup_script[]; /* host.sh */
 
 static void set_result(struct session *s, int status, const char *output, const char *errors)
 {
@@ -192,6 +191,8 @@ static void advance(struct sessions *all, struct session *s)
     if (s->error_fd >= 0 && !receive(s->error_fd, &s->ssh_errors))
         close(TAKE_FD(s->error_fd));
     if (!is_open) {
+        if (!s->is_serving && s->received.size > 0) /* Cloud images print the right user there. */
+            strbuf_addf(&s->ssh_errors, "\n%s", s->received.text);
         disconnect(s, s->is_serving ? "the connection has ended" : "cannot get a root shell by ssh");
     } else if (s->end_ms != 0 && now_ms() > s->end_ms) {
         disconnect(s, "the host has not responded in time");
@@ -246,7 +247,8 @@ void sessions_open(struct sessions *all, const struct ctl_options *o, const stru
         all->items[all->count++] =
             (struct session){.destination = destinations->items[i], .fd = -1, .error_fd = -1};
         log_in(&all->items[i], o);
-        if (isatty(STDIN_FILENO)) /* ssh may ask questions, and two would mix. */
+        /* On a terminal, ssh may ask questions, and two would mix. */
+        if (isatty(STDIN_FILENO) || all->count % LOGINS_MAX == 0)
             sessions_wait(all);
     }
     sessions_wait(all);

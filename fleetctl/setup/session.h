@@ -14,6 +14,9 @@
 
 #define SESSION_BROKEN (-1)
 
+/* The text of host.sh. make generates the definition. */
+extern const char setup_script[];
+
 struct session {
     const char *destination;
     int status;            /* Of the last step, or SESSION_BROKEN from the end of the connection on. */

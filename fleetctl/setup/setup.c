@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/times.h"
+#include "fleetctl/changes/cluster_units.h"
 #include "fleetctl/output/output.h"
 #include "fleetctl/output/terminal.h"
 #include "fleetctl/setup/run.h"
@@ -16,6 +17,7 @@
 
 #define DEFAULT_NAME "default"
 #define LOCK_SECONDS "1800"
+#define PAGES_MAX    10000u
 #define ELECTION_MS  10000u
 
 static void setup_done(struct setup *s)
@@ -50,6 +52,7 @@ static int gather_hosts(struct setup *s, const struct strlist *args, struct err 
         s->cluster.name = xstrdup(s->ctl->options.cluster ?: DEFAULT_NAME);
     add_destinations(s, args);
     add_destinations(s, &s->cluster.hosts);
+    add_destinations(s, &s->cluster.untrusted);
     if (s->destinations.count == 0)
         return err_set(err, -EINVAL,
                        "no cluster \"%s\" is remembered: name its hosts, as in fleetctl setup root@HOST",
@@ -57,8 +60,14 @@ static int gather_hosts(struct setup *s, const struct strlist *args, struct err 
     s->count = s->destinations.count;
     s->hosts = xcalloc(s->count, sizeof *s->hosts);
     s->latest = xcalloc(s->count, sizeof *s->latest);
-    for (size_t i = 0; i < s->count; i++)
-        s->hosts[i].is_named = strlist_has(args, s->destinations.items[i]);
+    for (size_t i = 0; i < s->count; i++) {
+        struct survey *host = &s->hosts[i];
+
+        host->destination = s->destinations.items[i];
+        host->is_named = strlist_has(args, host->destination);
+        host->is_untrusted = !host->is_named && strlist_has(&s->cluster.untrusted, host->destination);
+        s->latest[i] = *host;
+    }
     return 0;
 }
 
@@ -101,6 +110,10 @@ static bool lock_hosts(struct setup *s)
 
 static bool awaits_leader(const struct setup *s)
 {
+    const struct survey *witness = survey_missing_witness(s->hosts, s->count, s->cluster.id);
+
+    if (witness != NULL && *witness->cluster != '\0')
+        return true;
     for (size_t i = 0; i < s->count; i++)
         if (*s->hosts[i].cluster != '\0')
             return survey_contact(s->hosts, s->count, s->cluster.id) == NULL ||
@@ -108,17 +121,48 @@ static bool awaits_leader(const struct setup *s)
     return false;
 }
 
+/* Reads the cluster's units, if a host may join. */
+static bool survey_addons(struct setup *s, struct addon_needs *ret)
+{
+    const struct survey *contact = survey_contact(s->hosts, s->count, s->cluster.id);
+    _cleanup_(freep) char *path = NULL;
+
+    for (size_t i = 0; i < s->count && path == NULL; i++)
+        if (s->hosts[i].responds && !s->hosts[i].has_data)
+            path = xstrdup("units");
+    for (size_t pages = 0; contact != NULL && path != NULL && pages < PAGES_MAX; pages++) {
+        const size_t host = (size_t)(contact - s->hosts);
+        _cleanup_(json_decrefp) json_t *page = NULL;
+        _cleanup_(freep) char *token = NULL;
+
+        if (!SETUP_STEP(s, host, "get", path))
+            return false;
+        page = json_loads(s->sessions.items[host].output, 0, NULL);
+        JSON_FOREACH (unit, json_object_get(page, "units")) {
+            _cleanup_(unit_file_freep) struct unit_file *file = cluster_units_options(unit);
+
+            addon_needs_add(ret, ctl_api_text(unit, "name"), file);
+        }
+        token = ctl_api_escape(ctl_api_text(page, "nextPageToken"));
+        free(path);
+        path = *token != '\0' ? xasprintf("units?nextPageToken=%s", token) : NULL;
+    }
+    return true;
+}
+
 /* Returns the plan's actions and warnings as one text, or NULL if it has obstacles. Prints it unless it
  * equals 'shown'. */
 static char *make_plan(struct setup *s, const struct network *network, const char *shown)
 {
+    _cleanup_(addon_needs_done) struct addon_needs addons = {0};
     const struct setup_input input = {s->hosts,
                                       s->count,
                                       &s->packages,
                                       s->cluster.name,
                                       s->cluster.id,
                                       *network,
-                                      &s->ctl->options.setup.replace};
+                                      &s->ctl->options.setup.replace,
+                                      &addons};
     _cleanup_(freep) char *actions = NULL, *warnings = NULL, *text = NULL;
     const uint64_t end_ms = now_ms() + ELECTION_MS;
     const struct setup_plan *plan = &s->plan;
@@ -127,6 +171,8 @@ static char *make_plan(struct setup *s, const struct network *network, const cha
     do
         setup_survey(s, s->hosts);
     while (awaits_leader(s) && now_ms() < end_ms && pause_ms(SETUP_POLL_MS) >= 0);
+    if (!survey_addons(s, &addons))
+        return NULL;
     setup_plan_make(&input, &s->plan);
     actions = strlist_join(&plan->actions, "\n");
     warnings = strlist_join(&plan->warnings, "\n");

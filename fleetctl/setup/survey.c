@@ -23,6 +23,8 @@ void survey_parse(struct survey *survey, const char *text)
     survey->hostname = fact(survey, "hostname");
     survey->arch = fact(survey, "arch");
     survey->systemd = fact(survey, "systemd");
+    survey->systems = fact(survey, "systems");
+    survey->missing = fact(survey, "missing");
     survey->configured = fact(survey, "configured");
     survey->format = fact(survey, "format");
     survey->version = fact(survey, "version");
@@ -54,7 +56,9 @@ void survey_done(struct survey *survey)
     json_decref(survey->status);
     json_decref(survey->members);
     json_decref(survey->mirrors);
-    *survey = (struct survey){.destination = survey->destination, .is_named = survey->is_named};
+    *survey = (struct survey){.destination = survey->destination,
+                              .is_named = survey->is_named,
+                              .is_untrusted = survey->is_untrusted};
 }
 
 const char *survey_name(const struct survey *survey)
@@ -72,15 +76,21 @@ bool survey_is_foreign(const struct survey *host, const char *id)
     return !host->is_named && id != NULL && *host->cluster != '\0' && !streq(host->cluster, id);
 }
 
+static bool is_heard(const struct survey *host, const char *id)
+{
+    return !survey_is_foreign(host, id) && !host->is_untrusted &&
+           !ctl_api_flag(members_find(host->members, host->id), "untrusted");
+}
+
 static bool knows_members(const struct survey *host, const char *id)
 {
-    return host->members != NULL && *host->cluster != '\0' && !survey_is_foreign(host, id);
+    return host->members != NULL && *host->cluster != '\0' && is_heard(host, id);
 }
 
 /* By the list of members, because the other hosts confirm that. */
 static int rank(const struct survey *host)
 {
-    const json_t *member = ctl_api_find(json_object_get(host->members, "members"), "machineID", host->id);
+    const json_t *member = members_find(host->members, host->id);
 
     return is_voter(member) + ctl_api_flag(member, "leader");
 }
@@ -101,6 +111,7 @@ static bool lists(const struct survey *host, const json_t *member)
         if (streq(ctl_api_text(own, "machineID"), ctl_api_text(member, "machineID")) &&
             streq(ctl_api_text(own, "address"), ctl_api_text(member, "address")) &&
             is_voter(own) == is_voter(member) &&
+            ctl_api_flag(own, "untrusted") == ctl_api_flag(member, "untrusted") &&
             ctl_api_flag(own, "leader") == ctl_api_flag(member, "leader"))
             return true;
     return false;
@@ -122,6 +133,26 @@ const struct survey *survey_dissenter(const struct survey *hosts, size_t count, 
         if (knows_members(&hosts[i], id) && !(confirms(&hosts[i], contact) && confirms(contact, &hosts[i])))
             return &hosts[i];
     return NULL;
+}
+
+const struct survey *survey_missing_witness(const struct survey *hosts, size_t count, const char *id)
+{
+    const struct survey *contact = survey_contact(hosts, count, id), *missing = NULL;
+
+    for (const struct survey *host = hosts; host < hosts + count && contact != NULL; host++) {
+        if (streq(host->id, contact->id) || !is_heard(host, id))
+            continue;
+        if (knows_members(host, id))
+            return NULL;
+        if ((host->has_data || !host->responds) && (host->is_named || !contact->is_named))
+            missing = missing ?: host;
+    }
+    return missing;
+}
+
+const json_t *members_find(const json_t *members, const char *machine_id)
+{
+    return ctl_api_find(json_object_get(members, "members"), "machineID", machine_id);
 }
 
 char *member_host(const json_t *member)
@@ -160,7 +191,7 @@ struct votes members_count_votes(const json_t *members)
 
 bool members_need(const json_t *members, const char *machine_id)
 {
-    const json_t *member = ctl_api_find(json_object_get(members, "members"), "machineID", machine_id);
+    const json_t *member = members_find(members, machine_id);
     const struct votes votes = members_count_votes(members);
 
     return is_voter(member) && works(member) && votes.working - 1 <= votes.present / 2;

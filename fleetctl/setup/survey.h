@@ -9,10 +9,13 @@
 /* A text that the host has not reported is "". */
 struct survey {
     const char *destination;
-    bool is_named; /* On the command line. The other hosts are remembered. */
+    bool is_named;     /* On the command line. The other hosts are remembered. */
+    bool is_untrusted; /* It is remembered as such, and not named. */
     bool responds;
 
     const char *id, *hostname, *arch, *systemd;
+    const char *systems;    /* As for program_package(). */
+    const char *missing;    /* The packages that a new host would get. */
     const char *configured; /* public_ip of fleet.conf. */
     const char *format;     /* Of the installed fleet: "tarball", or words such as "an RPM". */
     const char *version, *build;
@@ -31,7 +34,7 @@ struct survey {
     struct strlist lines; /* Owns the texts. */
 };
 
-/* Replaces all but 'destination' and 'is_named'. 'text' NULL: the host has not responded. */
+/* Replaces all but 'destination', 'is_named' and 'is_untrusted'. 'text' NULL: the host has not responded. */
 void survey_parse(struct survey *survey, const char *text);
 void survey_done(struct survey *survey);
 
@@ -39,7 +42,7 @@ void survey_done(struct survey *survey);
 const char *survey_name(const struct survey *survey);
 
 /* Whether a host that is not named belongs to another cluster than 'id', the remembered one or NULL. The next
- * two functions ignore such a host. */
+ * three functions ignore such a host, and an untrusted one. */
 bool survey_is_foreign(const struct survey *host, const char *id);
 
 /* The member that knows most about the cluster, if possible the leader. NULL: none reaches a leader. */
@@ -49,7 +52,14 @@ const struct survey *survey_contact(const struct survey *hosts, size_t count, co
  * contact decides which cluster new hosts join, so it must not be used while there is one. */
 const struct survey *survey_dissenter(const struct survey *hosts, size_t count, const char *id);
 
+/* If only the contact reports the members: a host that may be a member, and should confirm them. NULL: there
+ * is none, or the user vouches for the contact by naming no other member. */
+const struct survey *survey_missing_witness(const struct survey *hosts, size_t count, const char *id);
+
 /* The following functions take the response of GET /members, or an item of it. */
+
+/* NULL: the machine is no member. */
+const json_t *members_find(const json_t *members, const char *machine_id);
 
 /* The IP address or name without its port. The caller owns it. */
 char *member_host(const json_t *member);

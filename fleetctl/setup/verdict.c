@@ -156,8 +156,8 @@ static bool install_programs(struct setup *s)
         SESSION_REQUEST(&s->sessions.items[i], "unlock");
     sessions_wait(&s->sessions);
     for (size_t i = 0; i < s->count; i++)
-        if (s->plan.hosts[i].admits && &s->latest[i] != contact &&
-            !connect_to(s->ctl, s->hosts[i].destination))
+        if (s->plan.hosts[i].admits && strlist_has(&s->cluster.hosts, s->hosts[i].destination) &&
+            &s->latest[i] != contact && !connect_to(s->ctl, s->hosts[i].destination))
             return false;
     return connect_to(s->ctl, contact->destination) && addon_install_stored(s->ctl) == CTL_EXIT_DONE;
 }

@@ -88,6 +88,10 @@ static int send_files(struct ctl *ctl, const struct strlist *args, struct apply_
     r = apply_request_read_level(ctl, &level, &err);
     if (r == 0)
         r = apply_request_prepare(request, ctl, level, &err);
+    if (r == 0 && ctl->options.install) {
+        r = apply_request_check_for_install(request, ctl, &err);
+        r = remaining_are_down(ctl) ? 0 : r; /* They are started below. */
+    }
     if (r == 0 && ctl->options.install && !dry_run)
         code = addon_install_files(ctl, &request->files);
     if (code != CTL_EXIT_DONE)
@@ -118,6 +122,8 @@ int verb_apply(struct ctl *ctl, const struct strlist *args)
         print_command(ctl, args, request.change.version);
     } else if (is_accepted) {
         code = follow(ctl, &request.files, request.change.replies);
+        if (code == CTL_EXIT_DONE && ctl->options.install)
+            code = addon_open_ports(ctl, &request.files);
     }
     apply_report_end(ctl, is_accepted ? &request.change : NULL, code);
     return code;

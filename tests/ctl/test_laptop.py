@@ -52,13 +52,15 @@ def test_laptop_repeats_no_change_on_another_host(b: Bench) -> None:
 def test_laptop_chooses_a_remembered_cluster(b: Bench) -> None:
     ssh = Ssh(b, SSH_FAILS="1", XDG_CONFIG_HOME=b.folder)
     b.fake.add("a.service", SERVICE)
-    b.file("fleet/clusters/prod.conf", "[Cluster]\nID=aa\nHost=one\nHost=me@two:2222\n")
+    b.file("fleet/clusters/prod.conf", "[Cluster]\nID=aa\nHost=one\nUntrustedHost=worker\nHost=me@two:2222\n")
     b.expect(["cat", "a"], 2, "", ["unset one"], env=dict(ssh.env, FLEETCTL_CLUSTER="prod"))
     b.expect(["cat", "a"], 2, "", ["unset one"], env=dict(ssh.env, FLEETCTL_CLUSTER="prod", FLEETCTL_TUNNEL="other"))
     b.expect(["--cluster=prod", "cat", "a"], 1, "", ["to one failed", "to me@two:2222 failed"],
              env=dict(ssh.env, FLEETCTL_TUNNEL="x"))
     b.file("fleet/clusters/odd.conf", "[Cluster]\nID=aa\nHost=one\nHost=-v\n")
     b.file("fleet/clusters/empty.conf", "")
+    b.file("fleet/clusters/new.conf", "[Cluster]\nCreatingOn=one\n")
+    b.expect(["--cluster=new", "status"], 1, "", ["repeat fleetctl setup"], env=ssh.env)
     for words, code, text in (("--cluster=odd status", 1, 'odd.conf: "-v" is not'), ("--cluster=empty status", 1, "lacks ID="),
                               ("--cluster=no status", 1, "no.conf does not exist"), ("--cluster= status", 1, "not a valid name"),
                               ("--cluster=../x status", 1, "not a valid name"), ("--tunnel=, status", 1, "has no host"),

@@ -20,14 +20,6 @@ TOPIC = "features"
 NEEDS = Needs(deadline_s=900)
 CLUSTERS = "/root/.config/fleet/clusters"
 HOLD_LOCK = "import fcntl, time; f = open('/var/lib/apt/lists/lock', 'w'); fcntl.lockf(f, fcntl.LOCK_EX); time.sleep(900)"
-RATIO = """
-import statistics, subprocess, sys, time
-def took(*command):
-    begin = time.monotonic()
-    subprocess.run(command, check=True, capture_output=True)
-    return time.monotonic() - begin
-print(statistics.median(took("fleetctl", "status") / took("ssh", sys.argv[1], "true") for _ in range(15)))
-"""
 
 
 def shell(host: Host, script: str, status: int = 0, input: str | None = None) -> str:
@@ -61,8 +53,6 @@ def test_a_remembered_cluster_outlives_a_host(cluster: Cluster) -> None:
     hosts = "".join(f"Host=root@{host.ip}\n" for host in cluster.hosts)
     laptop.write(f"{CLUSTERS}/prod.conf", f"[Cluster]\nID={own}\n{hosts}")
     assert three.name in shell(laptop, "fleetctl list-machines --fields=hostname")
-    ratio = float(laptop.run(["python3", "-c", RATIO, one.ip], timeout=300).stdout)
-    print(f"status takes {ratio:.2f} times as long as ssh HOST true")
 
     for host in (laptop, one):
         host.write(f"{CLUSTERS}/test.conf", f"[Cluster]\nID=0123\n{hosts}")
@@ -75,7 +65,14 @@ def test_a_remembered_cluster_outlives_a_host(cluster: Cluster) -> None:
     said = shell(laptop, "echo piped | fleetctl --cluster=prod run --pipe --machine=node2 cat")
     assert "piped" in said and said.count(f"ssh to root@{one.ip} failed") == 1, said
     assert shell(laptop, f"fleetctl --tunnel={one.ip},{two.ip} ssh {three.name} hostname").endswith(f"{three.name}\n")
-    assert ratio <= 1.2
+    assert "another host" not in shell(laptop, "fleetctl --cluster=prod list-units")
+
+    one.boot()
+    cluster.wait_ready(3)
+    cluster.ctl(three, "transfer-leadership", three.name)
+    two.systemctl("kill", "--signal=STOP", "fleetd")
+    said = shell(laptop, "timeout 55 fleetctl --cluster=prod --request-timeout=5 list-units")  # A login may take 60 s.
+    assert "another host: no response" in said, said
 
 
 @lab_test(tier="long", hosts=2)
@@ -93,7 +90,12 @@ def test_add_now_installs_what_a_host_lacks(cluster: Cluster) -> None:
     assert shell(full, "fleetctl list-unit-files --no-legend") == ""
     full.write("/root/own.service", unit + f"MachineMetadata=hostname={full.name}\n")
     json.loads(cluster.ctl(full, "apply", "--install", "-o", "json", "/root/own.service").stdout)
-    assert "lacks haproxy" in shell(full, "fleetctl add publish && fleetctl apply --install --dry-run publish/", 1)
+    assert "apply --install installs" in shell(full, "fleetctl add publish && fleetctl apply publish/", 1)
+    said = shell(full, "fleetctl apply --install --dry-run publish/")
+    assert "apt install haproxy socat" in said and "To apply exactly this plan" in said and "--force" not in said, said
+    for refused in ("[Service]\nLoadCredential=absent", "ReserveMemory=1000T"):
+        full.write("/root/own.service", f"{unit}{refused}\n")
+        assert "installing" not in shell(full, "fleetctl apply --install own.service", 1)
     assert load_state(bare, "haproxy.service") == "not-found"
 
     bare.run(["systemd-run", "--unit=lock", "python3", "-c", HOLD_LOCK])

@@ -8,12 +8,17 @@ import os
 import re
 import signal
 import subprocess
-from collections.abc import Iterator
-from contextlib import contextmanager
+import tempfile
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
 
+from fleet import TOP
 from lab import Lab, wait_until
-from servers import HOME, SEAL, apt_install, as_user, give_tarball, laptop, rebuild, rent, rented, wait_for_loss
-from test_versions import LEVEL_13, previous_build
+from packages import PORTABLE_ENV, hold_dpkg_lock
+from servers import (HOME, SEAL, apt_install, as_user, give_tarball, laptop, move_behind_jump_host, rebuild, rent, rented,
+                     wait_for_loss)
+from test_versions import LEVEL_13, unpack
 from testing import Needs, lab_test
 from witness import lives
 
@@ -67,6 +72,28 @@ def kill_in(lab: Lab, command: str, step: str) -> None:
         os.killpg(process.pid, signal.SIGKILL)
 
 
+def cut_in(lab: Lab, command: str, step: str) -> None:
+    """setup itself lives on, and must report the failure."""
+    with start(lab, f"{command} --debug") as process:
+        read_until(process, f"step {step}\n")
+        os.killpg(process.pid, signal.SIGSTOP)
+        for pid in subprocess.check_output(["pgrep", "--pgroup", str(process.pid), "--exact", "ssh"]).split():
+            with suppress(ProcessLookupError):
+                os.kill(int(pid), signal.SIGKILL)
+        os.killpg(process.pid, signal.SIGCONT)
+        said = process.communicate()[0]
+    assert process.returncode == 1 and "the connection has ended" in said, said
+
+
+def previous_tarball() -> Path:
+    directory = TOP / f"build-previous-{LEVEL_13}-tarball"
+    if not any(directory.glob("*.tar.gz")):
+        with tempfile.TemporaryDirectory() as tree:
+            unpack(LEVEL_13, Path(tree))
+            subprocess.run([f"{tree}/tools/package", "--format=tar", directory], env=PORTABLE_ENV, check=True)
+    return next(directory.glob("*.tar.gz"))
+
+
 def deploy(lab: Lab, fleetctl: str = "fleetctl") -> None:
     lab.node4.write(f"{HOME}/site/web@.service", WEB)
     laptop(lab, f"{fleetctl} apply site/")
@@ -91,9 +118,7 @@ def undisturbed(lab: Lab) -> Iterator[None]:
 @lab_test(tier="long")
 def test_the_survey_names_all_obstacles(lab: Lab) -> None:
     rent(lab, "bookworm", ["ufw", "firewalld"])
-    lab.node2.write("/etc/ssh/sshd_config.d/port.conf", "Port 2222\n")
-    lab.node2.systemctl("restart", "ssh")
-    lab.node4.run(["sh", "-c", f"printf 'Host node3\\nProxyJump root@node2:2222\\n' >>{HOME}/.ssh/config"])
+    move_behind_jump_host(lab)
     lab.node3.run(["sh", "-ec", "echo 'admin:open sesame' | chpasswd; sed -i s/NOPASSWD:/PASSWD:/ /etc/sudoers.d/admin"])
     lab.node1.write("/root/.bashrc", "echo Welcome\n")
 
@@ -109,7 +134,10 @@ def test_the_survey_names_all_obstacles(lab: Lab) -> None:
         rename(number, f"node{number}")
     lab.node1.write("/root/.bashrc", "")
     assert "Host key verification failed" in laptop(lab, "fleetctl setup --known-hosts-file=/dev/null root@node1", status=1)
-    assert "as 10.77.0.1" in laptop(lab, "fleetctl setup --dry-run root@node1; test ! -e x")
+    said = laptop(lab, "fleetctl setup --dry-run root@node1; test ! -e x")
+    assert "install podman nftables rsync;" in said and "as 10.77.0.1" in said, said
+    lab.node1.run(["sed", "-i", 's/^/command="echo Please log in as debian" /', "/home/admin/.ssh/authorized_keys"])
+    assert "Please log in as debian" in laptop(lab, "fleetctl setup admin@node1", status=1)
     assert not any((host.root / "var/lib/fleet-setup").exists() for host in lab.hosts)
 
 
@@ -118,6 +146,7 @@ def test_one_host_grows_to_three(lab: Lab) -> None:
     apt_install(lab.node2, "ufw")
     lab.node2.run(["sh", "-ec", "ufw allow 2222/tcp; ufw allow from 10.77.0.9; ufw --force enable"], timeout=120)
     lab.node1.run(["systemd-run", "--socket-property=ListenStream=5432", "true"])
+    hold_dpkg_lock(lab.node1)
     said = laptop(lab, "fleetctl setup root@node1")
     assert "other programs listen on 5432/tcp (systemd);" in said, said
     assert "installed nftables rsync" in said and "older than 4.9" in said and "has 1 machine;" in said, said
@@ -152,10 +181,24 @@ def test_a_version_that_does_not_start_is_taken_back(lab: Lab) -> None:
         said = laptop(lab, "bad/bin/fleetctl setup", status=1)
         assert "has its previous version again" in said and "saved the cluster's data" in said, said
         assert sum(host.main_pid("fleetd.service") != pid for host, pid in zip(lab.hosts, daemons)) == 1
-        kill_in(lab, "bad/bin/fleetctl setup", "upgrade")
+        kill_in(lab, "bad/bin/fleetctl setup", "backup")
+        cut_in(lab, "bad/bin/fleetctl setup", "upgrade")
         assert "need no change" in laptop(lab, "fleetctl setup")
     assert not any((host.root / "usr/local/libexec/fleet-extra").exists() for host in lab.hosts)
     assert all((host.root / "var/lib/fleet-setup").stat().st_mode & 0o777 == 0o700 for host in lab.hosts[:3])
+
+
+@lab_test(tier="long")
+def test_an_upgrade_without_a_leader(lab: Lab) -> None:
+    laptop(lab, f"rm -rf next; cp -r fleet next; cd next; touch libexec/fleet-extra; {SEAL}")
+    for host in lab.hosts[:3]:
+        host.systemctl("stop", "fleetd")
+    units = lives(lab.hosts, "web@*")
+    said = laptop(lab, "next/bin/fleetctl setup")
+    assert "no backup precedes" in said and said.count("runs fleet") == 3 and WHOLE in said, said
+    assert all((host.root / "usr/local/libexec/fleet-extra").exists() for host in lab.hosts[:3])
+    assert len(units) == 3 and lives(lab.hosts, "web@*") == units
+    laptop(lab, "rm -r fleet; mv next fleet")
 
 
 @lab_test(tier="long")
@@ -188,15 +231,41 @@ def test_firewalls_follow_the_members(lab: Lab) -> None:
 
 
 @lab_test(tier="long")
-def test_each_step_can_be_interrupted(lab: Lab) -> None:
+def test_no_command_goes_through_an_untrusted_member(lab: Lab) -> None:
+    laptop(lab, "fleetctl set host_role=none; fleetctl setup admin@node3; fleetctl setup")
+    assert "\nUntrustedHost=admin@node3\n" in laptop(lab, "cat .config/fleet/clusters/default.conf")
+    assert WHOLE in laptop(lab, "fleetctl promote node3; fleetctl setup admin@node3")
+    assert "Untrusted" not in laptop(lab, "cat .config/fleet/clusters/default.conf")
+
+
+def interrupt_each_step(lab: Lab, interrupt: Callable[[Lab, str, str], None]) -> None:
     begin_again(lab)
     lab.node3.run(["sh", "-ec", "dpkg --purge rsync; gpasswd --delete admin fleet"], timeout=120)
-    for step in ("lock", "survey", "packages", "receive", "install", "admit", "firewall", "start", "create", "configure"):
-        kill_in(lab, SETUP, step)
+    lab.node2.run(["ufw", "delete", "allow", "80/tcp"], timeout=120)
+    for step in ("lock", "survey", "packages", "receive", "install", "admit", "firewall", "start", "fleetctl", "create"):
+        interrupt(lab, SETUP, step)
+    lab.node1.systemctl("stop", "ssh")
+    assert "root@node1 does not respond" in laptop(lab, "fleetctl setup root@node2:2222 admin@node3", status=1)
+    lab.node1.systemctl("start", "ssh")
+    interrupt(lab, SETUP, "configure")
+
+
+@lab_test(tier="long")
+def test_each_step_can_be_killed(lab: Lab) -> None:
+    interrupt_each_step(lab, kill_in)
     with start(lab, f"{SETUP} --debug") as process:  # No packet tells the hosts that their client has gone.
         read_until(process, "step join\n")
         lab.node4.power_cut()
     lab.node4.boot()
+    assert WHOLE in laptop(lab, SETUP)
+    assert_whole(lab)
+
+
+@lab_test(tier="long")
+def test_each_step_can_lose_its_connections(lab: Lab) -> None:
+    interrupt_each_step(lab, cut_in)
+    for step in ("join", "unlock"):
+        cut_in(lab, SETUP, step)
     assert WHOLE in laptop(lab, SETUP)
     assert_whole(lab)
     lab.node2.run(["ufw", "disable"], timeout=120)
@@ -220,7 +289,7 @@ def test_two_runs_at_once_form_one_cluster(lab: Lab) -> None:
 @lab_test(tier="long")
 def test_an_upgrade_from_3_1_0_disturbs_nothing(lab: Lab) -> None:
     begin_again(lab)
-    give_tarball(lab, "old", previous_build(LEVEL_13))
+    give_tarball(lab, "old", previous_tarball())
     laptop(lab, f"{SETUP} --package=old.tar.gz")
     deploy(lab, "old/bin/fleetctl --tunnel=root@node1")
     [leader] = [member["hostname"] for member in json.loads(laptop(lab, "fleetctl list-members -o json")) if member["leader"]]

@@ -11,12 +11,12 @@ from internet import give_tunnels
 from lab import Lab, wait_until
 from publishing import ROOT, Pebble
 from s3 import S3, SECRETS
-from servers import HOME, apt_install, laptop, rebuild, rent, rented, wait_for_loss
+from servers import HOME, apt_install, laptop, move_behind_jump_host, rebuild, rent, rented, wait_for_loss
 from testing import lab_test
 
 TOPIC = "packages"
 PROXY = ["haproxy", "lego", "socat", "openssl", "curl", "jq"]
-ADDONS = ["wireguard-tools", "wireguard-go", "gdnsd", "bind9-dnsutils", "restic"]
+ADDONS = ["wireguard-tools", "wireguard-go", "gdnsd", "bind9-dnsutils", "restic", "iputils-arping"]
 SITE = """[Service]
 DynamicUser=yes
 ExecStart=/usr/bin/python3 -m http.server -d /srv 8080
@@ -28,7 +28,7 @@ Publish=https://shop.test
 
 def assert_served(lab: Lab, number: int) -> None:
     curl = ["curl", "-sf", "-m5", "--cacert", ROOT, "--resolve", f"shop.test:443:10.77.0.{number}", "https://shop.test/"]
-    wait_until(lambda: lab.node4.run(curl, check=False).stdout, 180, f"the site on node{number}")
+    wait_until(lambda: lab.node4.run(curl, check=False).stdout, 180, f"the site at 10.77.0.{number}")
 
 
 def three_commands(lab: Lab, hosts: str) -> None:
@@ -55,7 +55,7 @@ def seven_more_commands(lab: Lab) -> None:
     laptop(lab, f"fleetctl add --now backup -E RESTIC_REPOSITORY={s3.url}/fleet")
     laptop(lab, "fleetctl add --now alerts -E MAIL_TO=me@shop.test -E MAIL_FROM=fleet@shop.test -E MAIL_SERVER=smtp://node4")
     assert any((lab.node4.root / "srv/s3/backups/fleet/snapshots").iterdir())
-    wait_until(lambda: lab.node3.run(["dig", "+short", f"@{lab.node1.ip}", "shop.test"], check=False).stdout, 120, "the name",
+    wait_until(lambda: lab.node4.run(["dig", "+short", f"@{lab.node2.ip}", "shop.test"], check=False).stdout, 120, "the name",
                accept=lambda addresses: lab.node2.ip in addresses)
     for number in (1, 2, 3):
         assert_served(lab, number)
@@ -79,10 +79,13 @@ def test_debian_13_with_sudo_ufw_and_docker(lab: Lab) -> None:
     apt_install(lab.node1, "docker.io")
     lab.node1.systemctl("start", "docker", timeout=120)
     apt_install(lab.node2, "ufw")
-    lab.node2.run(["sh", "-ec", "ufw allow 22/tcp; ufw --force enable"], timeout=120)
-    three_commands(lab, "root@node1 root@node2 admin@node3")
+    lab.node2.run(["sh", "-ec", "ufw allow 2222/tcp; ufw --force enable"], timeout=120)
+    move_behind_jump_host(lab)
+    three_commands(lab, "root@node1 root@node2:2222 admin@node3")
     assert laptop(lab, "fleetctl list-machines --full --fields=metadata").count("podman=") == 3
     seven_more_commands(lab)
+    laptop(lab, "fleetctl add --now address -E ADDRESS=10.77.0.100")
+    assert_served(lab, 100)
     replace_a_host(lab)
 
 
@@ -90,5 +93,5 @@ def test_debian_13_with_sudo_ufw_and_docker(lab: Lab) -> None:
 def test_debian_12_and_a_later_host(lab: Lab) -> None:
     rent(lab, "bookworm", PROXY)
     three_commands(lab, "admin@node1 root@node2")
-    laptop(lab, "fleetctl setup root@node3")
+    assert "for the add-ons, if needed: haproxy" in laptop(lab, "fleetctl setup root@node3")
     assert_served(lab, 3)

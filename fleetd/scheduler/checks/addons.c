@@ -140,7 +140,9 @@ static int refuse(const struct name_map *groups, struct err *err)
     }
     if (more > 0)
         strbuf_addf(&text, "; %zu more hosts lack programs", more);
-    return text.size > 0 ? err_set(err, -EINVAL, "%s", text.text) : 0;
+    return text.size > 0
+               ? err_set(err, -EINVAL, "%s; fleetctl apply --install installs these packages", text.text)
+               : 0;
 }
 
 static void warn_of_silent(struct unit_change *change, const struct strlist *silent)

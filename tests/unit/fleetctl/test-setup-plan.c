@@ -40,7 +40,9 @@ static const struct row {
     const char *name, *hosts[4];
     /* A part of each line, in order: the warnings, then the obstacles or else the actions. */
     const char *expected;
-    size_t named; /* With 'id'. Otherwise all hosts are named. */
+    size_t named;               /* Without this and 'id', all hosts are named. */
+    size_t untrusted;           /* The number of a host that is remembered as such. */
+    const char *program, *port; /* Of an add-on. */
     const char *id, *replace, *network, *chosen_version, *service_network;
 } rows[] = {
     {.name = "new",
@@ -97,7 +99,7 @@ static const struct row {
      "data of db|remove the lost machine n3|; join",
      .replace = "n3"},
     {.name = "replaced by ID",
-     {BARE(4), DATA THIRD("lost"), MEMBER(2), SILENT},
+     {BARE(4), DATA THIRD("lost"), SECOND(BOTH "," VOTER(3, "lost")), SILENT},
      "data of db|h4 is no member|remove|; join",
      .named = 1,
      .id = "A",
@@ -153,6 +155,63 @@ static const struct row {
      {SECOND(BOTH "," VOTER(3, "ready") ",{'leader':true,'address':'192.0.2.1:7390'}"), THIRD("ready"),
       BARE(4)},
      "h1 and h2 disagree"},
+    {.name = "one host's word",
+     {BARE(4), THIRD("ready"), SILENT},
+     "h3 does not respond|only h2 reports",
+     .named = 1,
+     .id = "A"},
+    {.name = "one host's word by two logins",
+     {BARE(4), THIRD("ready"), THIRD("ready"), MEMBER(2)},
+     "only h2 reports",
+     .named = 1,
+     .id = "A"},
+    {.name = "one host's word among the named", {THIRD("ready"), MEMBER(2), BARE(4)}, "only h1 reports"},
+    {.name = "one host's word drops no host", {ALONE, SILENT}, "h2 is no member|only h1 reports", .id = "A"},
+    {.name = "one host's word opens no firewall",
+     {THIRD("ready"), UFW "\n" MEMBER(2)},
+     "only h1 reports",
+     .id = "A"},
+    {.name = "one host's word is not needed", {THIRD("ready"), STOPPED(2)}, "n2: start fleetd", .id = "A"},
+    {.name = "vouched for",
+     {BARE(4), THIRD("ready"), SILENT},
+     "h3 does not respond|; join",
+     .named = 2,
+     .id = "A"},
+    {.name = "an untrusted host is no contact",
+     {BARE(4), SECOND(BOTH), SILENT},
+     "h3 does not respond|name a voter",
+     .named = 1,
+     .id = "A",
+     .untrusted = 2},
+    {.name = "an untrusted host is no witness",
+     {BARE(4), THIRD("ready"), MEMBER(2)},
+     "; join",
+     .named = 1,
+     .id = "A",
+     .untrusted = 3},
+    {.name = "the founder is silent",
+     {BARE(2), SILENT},
+     "h2 does not respond, and may have created",
+     .named = 1},
+    {.name = "the founder has created it",
+     {BARE(2), "unconfigured=yes\n" ALONE},
+     "; join|n1: store",
+     .named = 1},
+    {.name = "the founder has not",
+     {BARE(2), INSTALLED BARE(1)},
+     "n2: install fleet 3.2.0; create",
+     .named = 1},
+    {.name = "packages",
+     {"missing=podman rsync\n" BARE(2), "missing=podman\n" ALONE},
+     "n2: install podman rsync; install fleet"},
+    {.name = "packages of add-ons",
+     {"systems=rocky fedora\n" BARE(2), ALONE},
+     "if needed: jq bind-utils.",
+     .program = "jq|dig dnsutils fedora:bind-utils|jq"},
+    {.name = "ports of add-ons",
+     {UFW "\n" BARE(2), UFW "\n" ALONE},
+     "allow 53/udp, 10.0.0.1 in|n1: allow 10.0.0.2 in",
+     .port = "53/udp"},
 };
 
 static void parse(struct survey *survey, const char *text)
@@ -195,14 +254,22 @@ static void test_plans(void **state)
             {.destination = "h1"}, {.destination = "h2"}, {.destination = "h3"}, {.destination = "h4"}};
         _cleanup_(strlist_done) struct strlist replace = {0};
         _cleanup_(setup_plan_done) struct setup_plan plan = {0};
-        struct setup_input input = {
-            .hosts = hosts, .packages = &packages, .name = "c", .id = row->id, .replace = &replace};
+        _cleanup_(addon_needs_done) struct addon_needs addons = {0};
+        struct setup_input input = {.hosts = hosts,
+                                    .packages = &packages,
+                                    .name = "c",
+                                    .id = row->id,
+                                    .replace = &replace,
+                                    .addons = &addons};
 
+        strlist_add_split(&addons.programs, row->program ?: "", '|');
+        strlist_add_split(&addons.ports, row->port ?: "", ' ');
         strlist_add_split(&replace, row->replace ?: "", ' ');
         if (row->network != NULL)
             assert_int_equal(network_parse(row->network, &input.network, NULL), 0);
         for (; input.count < ARRAY_SIZE(hosts) && row->hosts[input.count] != NULL; input.count++) {
-            hosts[input.count].is_named = row->id == NULL || input.count < row->named;
+            hosts[input.count].is_named = (row->id == NULL && row->named == 0) || input.count < row->named;
+            hosts[input.count].is_untrusted = input.count + 1 == row->untrusted;
             parse(&hosts[input.count], row->hosts[input.count]);
         }
         setup_plan_make(&input, &plan);

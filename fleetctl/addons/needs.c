@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <config.h>
+
+#include "fleetctl/addons/needs.h"
+
+#include "fleetctl/addons/shipped.h"
+#include "units/options.h"
+
+void addon_needs_add(struct addon_needs *needs, const char *name, const struct unit_file *file)
+{
+    _cleanup_(requirements_freep) struct requirements *unit = requirements_new(file, name);
+    _cleanup_(addon_done) struct addon addon = {0};
+
+    if (unit->addon.name == NULL)
+        return;
+    for (size_t i = 0; i < unit->addon.programs.count; i++)
+        strlist_add(&needs->programs, unit->addon.programs.items[i]);
+    /* Only a global unit serves: a job of the add-on may run on other machines, too. */
+    if (!unit->global || addon_load(unit->addon.name, &addon, NULL) < 0)
+        return;
+    UNIT_OPTION_FOREACH (option, addon.manifest, ADDON_SECTION, "OpenPort")
+        if (!strlist_has(&needs->ports, option->value))
+            strlist_add(&needs->ports, option->value);
+}
+
+void addon_needs_done(struct addon_needs *needs)
+{
+    strlist_done(&needs->programs);
+    strlist_done(&needs->ports);
+}
